@@ -195,7 +195,7 @@ set(client ${PROJECT_SOURCE_DIR}/client)
 foreach(app express django)
   cloakroom_script(stores_${app} stores ${stores}/run.py ${app})
 endforeach()
-foreach(app flask php laravel rack rails recipe)
+foreach(app flask fastapi php laravel rack rails recipe)
   cloakroom_script(stores_${app} frameworks ${stores}/run.py ${app})
 endforeach()
 cloakroom_script(stores_install frameworks ${stores}/install_test.py)
@@ -217,7 +217,7 @@ set_tests_properties(upstream_django PROPERTIES LABELS "frameworks;python" TIMEO
                      ENVIRONMENT CLOAKROOM_BUILD=${PROJECT_BINARY_DIR})
 cloakroom_package_test(php frameworks python3 -B -m unittest discover -s tests -p *_test.py)
 cloakroom_package_test(ruby frameworks ruby -I lib test/store_test.rb)
-set_property(TEST package_python stores_django stores_flask stores_recipe site_Allauth
+set_property(TEST package_python stores_django stores_flask stores_fastapi stores_recipe site_Allauth
              APPEND PROPERTY LABELS python)
 set_property(TEST package_php stores_php stores_laravel site_DokuWiki site_SimpleSAMLphp
              APPEND PROPERTY LABELS php)

@@ -66,7 +66,7 @@ class Install(unittest.TestCase):
         self.execute("v/bin/python", "-m", "pip", "install", "--no-index", "--no-build-isolation",
                      "--no-cache-dir", requirement)
         marker, = self.project.glob("v/lib/*/site-packages/cloakroom/py.typed")
-        self.log_in("django", "flask", PYTHONPATH=str(marker.parents[1]))
+        self.log_in("django", "flask", "fastapi", PYTHONPATH=str(marker.parents[1]))
 
     def test_the_wheel(self) -> None:
         self.with_pip(self.archive("cloakroom-*.whl"))

@@ -30,7 +30,7 @@ BOOKWORM_GEMS = ["ruby-warden", "ruby-devise", "ruby-responders", "ruby-redis-ra
                  "ruby-redis-actionpack"]
 PYTHON = ["redis-py", "hiredis", "django-redis", "django-allauth", "djangorestframework",
           "channels", "flask=3", "flask-login", "flask-session", "flask-socketio", "pip",
-          "setuptools"]
+          "setuptools", "fastapi-core", "uvicorn", "wsproto"]
 DEBIAN = {"trixie": PHP + RUBY, "sid": [*PHP, *RUBY, "simplesamlphp"]}
 CONDA = {"django5": ["django=5.2", *PYTHON], "django6": ["django=6", *PYTHON]}
 

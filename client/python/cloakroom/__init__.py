@@ -1,15 +1,20 @@
-"""Typed calls for Cloakroom over redis-py. The session stores are `cloakroom.django` and
-`cloakroom.flask`."""
+"""Typed calls for Cloakroom over redis-py. The session stores are `cloakroom.django`,
+`cloakroom.flask` and `cloakroom.asgi`. Other frameworks use `cloakroom.core`."""
 
+from . import asgi
 from ._calls import AsyncCloakroom, Cloakroom
+from ._checker import Reason
 from ._errors import (CookieNotSendable, Error, Exists, NoSession, NoUser, Partial, Quota, Revoked,
                       SessionLimit, Taken, TooBig, UserMismatch, VersionConflict)
 from ._nodes import any_node
 from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
+from ._watcher import AsyncWatch, AsyncWatcher, Watch, Watcher
+from .core import AsyncSessions, Sessions
 
 __all__ = [
-    "AsyncCloakroom", "Cloakroom", "CookieNotSendable", "Device", "Ended", "Error", "Exists",
-    "Friend", "FriendCounts", "FriendState", "NoSession", "NoUser", "Page", "Partial", "Quota",
-    "Revoked", "Session", "SessionLimit", "Taken", "TooBig", "User", "UserMismatch",
-    "VersionConflict", "any_node",
+    "AsyncCloakroom", "AsyncSessions", "AsyncWatch", "AsyncWatcher", "Cloakroom",
+    "CookieNotSendable", "Device", "Ended", "Error", "Exists", "Friend", "FriendCounts",
+    "FriendState", "NoSession", "NoUser", "Page", "Partial", "Quota", "Reason", "Revoked",
+    "Session", "SessionLimit", "Sessions", "Taken", "TooBig", "User", "UserMismatch",
+    "VersionConflict", "Watch", "Watcher", "any_node", "asgi",
 ]

@@ -7,7 +7,7 @@ from uuid import UUID
 
 from . import _replies as read
 from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
-from ._wire import Awaiting, Blocking, Plan, Sender, Word, call, listed, option, paired
+from ._wire import Awaiting, Blocking, Plan, Planning, Sender, Word, call, listed, option, paired
 
 Id = str | int
 Fields = Mapping[str, Word]
@@ -201,9 +201,13 @@ class _Friends(Sender):
         yield ["FRIEND.REPAIR", self.namespace, user, other]
 
 
+class SessionPlans(_Sessions, Planning):
+    """The session calls as plans."""
+
+
 class Cloakroom(_Sessions, _Ids, _Users, _Friends, Blocking):
     """The sessions and tables of a namespace, over a `redis.Redis`."""
 
 
 class AsyncCloakroom(_Sessions, _Ids, _Users, _Friends, Awaiting):
-    """The calls of `Cloakroom` as coroutines, over a `redis.asyncio.Redis`."""
+    """The calls of `Cloakroom` as coroutines. A blocking client runs in threads."""

@@ -27,6 +27,7 @@ GRACE_MS = 60_000
 # Where reads do not prolong a session, this field has its end in unix seconds, and the version of
 # the write that set it. A write by somebody who does not know the field makes it void.
 VALID_UNTIL = "_valid_until"
+EXPIRES = "_cookie_expires"  # in unix seconds, as last sent; the application does not see it
 # If it is unknown whether a token was replaced, the cookie has the old and the new one.
 EITHER = "~"
 
@@ -90,6 +91,9 @@ class RequestSession:
     def stored(self) -> Data:
         return self.store.data(self._fields, self.user)
 
+    def has_changed(self, data: Data) -> bool:
+        return bool(self.store.changes(self._fields, self.store.fields(data)))
+
     def names_new_user(self, data: Data) -> bool:
         return self.store.user_of(data) not in ("", self._named)
 
@@ -122,7 +126,7 @@ class RequestSession:
             yield from self.login(user, data) if user else self.logout(data)
         elif self.token is None:
             yield from self._create("", data)
-        elif force or self.store.changes(self._fields, self.store.fields(data)):
+        elif force or self.has_changed(data):
             yield from self._set(data)
 
     def login(self, user: str, data: Data) -> Plan[None]:

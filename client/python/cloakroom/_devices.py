@@ -3,9 +3,10 @@
 from collections.abc import Mapping
 from typing import Any
 
-from ._calls import Cloakroom
+from ._calls import Cloakroom, SessionPlans
 from ._core import RequestSession
 from ._replies import Device, Ended
+from ._wire import Blocks, Plan, Sender, T, call
 
 
 def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
@@ -13,57 +14,75 @@ def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
             "ip": environ.get("REMOTE_ADDR") or ""}
 
 
-class Devices:
+class DeviceCalls:
     """A visitor has no devices."""
 
-    _room: Cloakroom
+    _room: Sender
+    _core: RequestSession
     _cookie: str | None  # as the request has brought it
 
+    @property
+    def _plans(self) -> SessionPlans:
+        return SessionPlans(self._room.client, self._room.namespace)
+
     def _opened(self) -> RequestSession:
-        raise NotImplementedError
+        return self._core
 
     def _logged_in(self) -> RequestSession:
         """First stores a login that the application has made by setting the user's key."""
-        raise NotImplementedError
+        return self._opened()
 
     def _drop(self) -> None:
         """Empties the request's session, which has ended."""
         raise NotImplementedError
 
-    def devices(self) -> list[Device]:
+    @call
+    def devices(self) -> Plan[list[Device]]:
         """The sessions of the user; this one is `current`."""
         own = self._logged_in()
-        return self._room.devices(own.user, own.token) if own.user else []
+        return (yield from self._plans.devices(own.user, own.token)) if own.user else []
 
-    def end_device(self, handle: str) -> bool:
+    @call
+    def end_device(self, handle: str) -> Plan[bool]:
         """Logs out one device. False if the user has none with that handle."""
         own = self._logged_in()
-        if not own.user or not own.token or not self._room.end_device(own.user, handle):
+        if not (own.user and own.token and (yield from self._plans.end_device(own.user, handle))):
             return False
-        if self._room.get_session(own.token) is None:
+        if (yield from self._plans.get_session(own.token)) is None:
             self._drop()
         return True
 
-    def end_other_devices(self) -> int:
+    @call
+    def end_other_devices(self) -> Plan[int]:
         """Logs out all devices but this one, and returns how many."""
         own = self._logged_in()
-        return self._room.end_all_devices(own.user, own.token) if own.user else 0
+        return (yield from self._plans.end_all_devices(own.user, own.token)) if own.user else 0
 
-    def end_all_devices(self) -> int:
+    @call
+    def end_all_devices(self) -> Plan[int]:
         """Logs out everywhere, also here, and returns on how many devices."""
         own = self._logged_in()
         if not own.user:
             return 0
-        count = self._room.end_all_devices(own.user)
+        count = yield from self._plans.end_all_devices(own.user)
         self._drop()
         return count
 
-    def ended_devices(self) -> list[Ended]:
+    @call
+    def ended_devices(self) -> Plan[list[Ended]]:
         """The user's sessions that have ended, the newest first."""
         own = self._logged_in()
-        return self._room.ended_devices(own.user) if own.user else []
+        return (yield from self._plans.ended_devices(own.user)) if own.user else []
 
-    def why_ended(self) -> Ended | None:
+    @call
+    def why_ended(self) -> Plan[Ended | None]:
         """Why the login of the request's cookie has ended."""
         self._opened()
-        return self._room.why_ended(self._cookie) if self._cookie else None
+        return (yield from self._plans.why_ended(self._cookie)) if self._cookie else None
+
+
+class Devices(DeviceCalls, Blocks):
+    _room: Cloakroom
+
+    def _run(self, plan: Plan[T]) -> T:
+        return self._room._run(plan)

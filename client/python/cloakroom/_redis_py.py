@@ -9,7 +9,7 @@ import redis.asyncio
 
 LOST = redis.ConnectionError, redis.TimeoutError
 READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
-         "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"}
+         "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK"}
 
 
 class Resent(Exception):

@@ -3,9 +3,13 @@ yields commands, is sent their replies or thrown their errors, and returns the r
 
 import asyncio
 import contextlib
+import contextvars
 import functools
+import inspect
+import os
 import time
 from collections.abc import Callable, Collection, Coroutine, Generator, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 import redis
@@ -19,7 +23,7 @@ Word = str | bytes | int
 Plan = Generator[Sequence[Word], Any, T]
 PAUSE = ()  # a plan yields this in place of a command to wait a moment
 _PAUSE_S = 0.02
-_FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON")  # a RedisCluster must be told where these go
+_FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON", "SESSION.CHECK")  # a RedisCluster must be told a node
 
 
 class Client(Protocol):
@@ -55,6 +59,32 @@ def _typed_errors() -> Iterator[None]:
         raise
 
 
+@functools.cache
+def _threads(pid: int) -> ThreadPoolExecutor:
+    """A stalled server must not fill the loop's default executor. A fork needs new threads."""
+    return ThreadPoolExecutor(64, "cloakroom")
+
+
+def is_asyncio(client: Client) -> bool:
+    return inspect.iscoroutinefunction(client.execute_command)
+
+
+async def without_blocking(client: Client, function: Callable[..., Any], *args: Any) -> Any:
+    """Calls a function that uses `client`: in a thread, unless that is an asyncio client."""
+    context = contextvars.copy_context()
+    result = function(*args) if is_asyncio(client) else await asyncio.wrap_future(
+        _threads(os.getpid()).submit(lambda: context.run(function, *args)))
+    return await result if inspect.isawaitable(result) else result
+
+
+class Blocks:
+    """Tells type checkers that each `call` of a class returns its result."""
+
+
+class Awaits:
+    """Tells type checkers that each `call` of a class returns a coroutine."""
+
+
 class Sender:
     def __init__(self, client: Client, namespace: str) -> None:
         self.client = client
@@ -74,7 +104,14 @@ class Sender:
         return self.client.execute_command(name, *encoded, **options)
 
 
-class Blocking(Sender):
+class Planning(Sender):
+    """Its calls return their plans, for use within other plans."""
+
+    def _run(self, plan: Plan[T]) -> Plan[T]:
+        return plan
+
+
+class Blocking(Sender, Blocks):
     def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
         with _typed_errors():
@@ -96,14 +133,14 @@ class Blocking(Sender):
             return cast(T, stop.value)
 
 
-class Awaiting(Sender):
+class Awaiting(Sender, Awaits):
     async def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
         fix_asyncio_hiredis()
         if hasattr(self.client, "get_random_node") and hasattr(self.client, "initialize"):
             await self.client.initialize()  # a RedisCluster knows no nodes before
         with _typed_errors():
-            return await self._execute(*command)
+            return await without_blocking(self.client, self._execute, *command)
 
     async def _run(self, plan: Plan[T]) -> T:
         try:
@@ -122,7 +159,7 @@ class Awaiting(Sender):
 
 
 class call(Generic[P, T]):
-    """Makes a plan a method: an ordinary one of `Blocking`, and a coroutine of `Awaiting`."""
+    """Makes a plan a method, which hands it to the `_run` of its object."""
 
     def __init__(self, plan: Callable[Concatenate[Any, P], Plan[T]]) -> None:
         @functools.wraps(plan)
@@ -131,10 +168,16 @@ class call(Generic[P, T]):
         self._method: Any = method
 
     @overload
-    def __get__(self, sender: Blocking, owner: object) -> Callable[P, T]: ...
+    def __get__(self, sender: None, owner: object) -> Callable[Concatenate[Any, P], T]: ...
 
     @overload
-    def __get__(self, sender: Awaiting, owner: object) -> Callable[P, Coroutine[Any, Any, T]]: ...
+    def __get__(self, sender: Blocks, owner: object) -> Callable[P, T]: ...
+
+    @overload
+    def __get__(self, sender: Planning, owner: object) -> Callable[P, Plan[T]]: ...
+
+    @overload
+    def __get__(self, sender: Awaits, owner: object) -> Callable[P, Coroutine[Any, Any, T]]: ...
 
     def __get__(self, sender: object, owner: object) -> Any:
         return self._method.__get__(sender, owner)

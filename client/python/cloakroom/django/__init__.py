@@ -1,7 +1,8 @@
 """Django's sessions in Cloakroom: `SESSION_ENGINE = "cloakroom.django"`."""
 
+from ..asgi import CloakroomSocketMiddleware
 from ._hooks import SessionMiddleware
 from ._session import SessionStore
 from ._settings import cloakroom
 
-__all__ = ["SessionMiddleware", "SessionStore", "cloakroom"]
+__all__ = ["CloakroomSocketMiddleware", "SessionMiddleware", "SessionStore", "cloakroom"]

@@ -15,6 +15,7 @@ from redis import RedisError
 
 from .._devices import device_meta
 from .._errors import Error
+from ..asgi._sockets import SOCKET, watch_session
 from ._session import SessionStore
 from ._settings import option
 
@@ -99,6 +100,9 @@ async def _resolve_session(self: Any) -> None:
 
     session._core.can_send_cookie = self.scope["type"] != "websocket"
     self.real_send = note_headers
+    if SOCKET in self.scope:
+        await database_sync_to_async(session._opened)()  # the switch may query the database
+        await watch_session(self.scope)
 
 
 # Other receivers must find the login stored, and must not hear of one that is refused.
@@ -110,6 +114,7 @@ _django_process_response = middleware.SessionMiddleware.process_response
 middleware.SessionMiddleware.process_response = _process_response
 
 with contextlib.suppress(ImportError):
+    from channels.db import database_sync_to_async
     from channels.sessions import InstanceSessionWrapper
     _channels_resolve_session = InstanceSessionWrapper.resolve_session
     InstanceSessionWrapper.resolve_session = _resolve_session

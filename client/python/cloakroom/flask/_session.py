@@ -9,7 +9,7 @@ from flask import Flask, Request, g, has_app_context
 from flask.sessions import SecureCookieSession
 
 from .._calls import Cloakroom
-from .._core import RequestSession
+from .._core import EXPIRES, RequestSession
 from .._devices import Devices
 from .._errors import CookieNotSendable, NoSession, Revoked, SessionLimit
 from .._store import Data
@@ -18,7 +18,6 @@ from .._wire import Plan
 if TYPE_CHECKING:
     from ._login import RememberMe
 
-EXPIRES = "_cookie_expires"  # in unix seconds, as last sent; the application does not see it
 REMEMBER = "_remember_seconds"  # a key of Flask-Login
 
 

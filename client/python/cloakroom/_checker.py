@@ -1,0 +1,216 @@
+"""Finds out when watched sessions end. Messages say when to ask; only SESSION.CHECK decides."""
+
+import asyncio
+import contextlib
+import json
+import random
+import time
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
+from dataclasses import dataclass
+from typing import Any, Literal
+
+import redis
+import redis.asyncio
+
+from ._store import log
+from ._wire import Awaiting, Word, is_asyncio, without_blocking
+
+Reason = Literal["ended", "reauth", "unavailable"]
+
+_PAIRS_MAX = 1000  # of one SESSION.CHECK
+_GATHER_S = 0.005  # checks that become due within this time share a command
+_RETRY_S = 0.5
+_REPLY_S = 10  # a node holds a command for up to 5 s while a shard has no primary
+
+
+@dataclass(eq=False)
+class Watched:
+    user: bytes
+    handle: bytes
+    mark: int  # changes with each password check
+    on_end: Callable[[Reason], object]
+    batch: object = None  # the latest that has checked it, and the only one that may retry
+    outage: asyncio.TimerHandle | None = None  # runs while a check is unanswered
+
+    def settle(self) -> None:
+        if self.outage:
+            self.outage.cancel()
+        self.outage = None
+
+
+def check_command(namespace: str, batch: list[Watched], *options: Word) -> list[Word]:
+    return ["SESSION.CHECK", namespace, *options, "USERS", len(batch),
+            *(word for each in batch for word in (each.user, each.handle))]
+
+
+@contextlib.asynccontextmanager
+async def _private_client(client: Any) -> AsyncIterator[Any]:
+    """A client for any one node. Its connections never return to the application's pool, where
+    a request could read what an abandoned call has left."""
+    module, model = redis.asyncio if is_asyncio(client) else redis, client
+    if hasattr(client, "get_random_node"):
+        node = client.get_random_node()
+        model = node if is_asyncio(client) else client.get_redis_connection(node)
+    model = getattr(model, "connection_pool", model)
+    pool = module.ConnectionPool(connection_class=model.connection_class, **(
+        model.connection_kwargs | {"socket_timeout": _REPLY_S, "decode_responses": False}))
+    try:
+        yield module.Redis(connection_pool=pool)
+    finally:
+        with contextlib.suppress(Exception):  # it must not replace a cancellation
+            await without_blocking(client, pool.disconnect)
+
+
+class Checker:
+    """The watched sessions of one event loop, and their subscription. It stops when it finds none
+    left."""
+
+    def __init__(self, room: Awaiting, check_every: float, max_outage: float) -> None:
+        self._room, self._check_every, self._max_outage = room, check_every, max_outage
+        self.loop = asyncio.get_running_loop()
+        self._by_handle: dict[bytes, set[Watched]] = {}
+        self._due: set[Watched] = set()
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._sweep: asyncio.TimerHandle | None = None
+        self._subscribed = False
+        self._warned: set[str] = set()
+        self.running = True
+        self._spawn(self._poll())
+        self._spawn(self._stay_subscribed())
+
+    def add(self, watched: Watched) -> None:
+        self._by_handle.setdefault(watched.handle, set()).add(watched)
+        self._check_soon([watched])  # its message may have come already
+
+    def remove(self, watched: Watched) -> None:
+        watched.settle()
+        if self._has(watched):
+            self._by_handle[watched.handle].remove(watched)
+            if not self._by_handle[watched.handle]:
+                del self._by_handle[watched.handle]
+
+    def _has(self, watched: Watched) -> bool:
+        return watched in self._by_handle.get(watched.handle, ())
+
+    def _all(self) -> Iterable[Watched]:
+        return (each for group in self._by_handle.values() for each in group)
+
+    def _end(self, watched: Watched, reason: Reason) -> None:
+        if self._has(watched):
+            self.remove(watched)
+            watched.on_end(reason)
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        self._tasks.add(task := self.loop.create_task(work))
+        task.add_done_callback(self._tasks.discard)
+
+    def _warn_once(self, command: str, error: object) -> None:
+        if command not in self._warned:
+            self._warned.add(command)
+            log.warning("%s for watched sessions has failed, and is retried: %r", command, error)
+
+    async def _poll(self) -> None:
+        try:
+            while self._by_handle:
+                await asyncio.sleep(self._check_every)
+                self._check_soon(each for each in self._all() if not each.outage)
+        finally:
+            self.running = False
+            for task in self._tasks:
+                task.cancel()
+
+    def _check_soon(self, watched: Iterable[Watched]) -> None:
+        was_idle = not self._due
+        self._due.update(watched)
+        if was_idle and self._due:
+            self.loop.call_later(_GATHER_S, self._check_due)
+
+    def _check_all(self) -> None:
+        self._sweep = None
+        self._check_soon(self._all())
+
+    def _check_due(self) -> None:
+        due, self._due = list(filter(self._has, self._due)), set()
+        for start in range(0, len(due), _PAIRS_MAX):
+            self._spawn(self._check(due[start:start + _PAIRS_MAX]))
+
+    async def _check(self, batch: list[Watched]) -> None:
+        for each in batch:
+            each.batch = batch
+        ask = self._ask_together
+        while left := [each for each in batch if each.batch is batch and self._has(each)]:
+            for each in left:
+                each.outage = each.outage or self.loop.call_later(
+                    self._max_outage, self._end, each, "unavailable")
+            try:
+                marks = await ask(left)
+            except Exception as error:
+                marks = [error] * len(left)
+            for each, mark in zip(left, marks):
+                if isinstance(mark, Exception):
+                    self._warn_once("SESSION.CHECK", mark)
+                    continue
+                each.settle()
+                if each.batch is batch:
+                    each.batch = None
+                if mark != each.mark:
+                    self._end(each, "ended" if mark is None else "reauth")
+            if ask == self._ask_singly:
+                await asyncio.sleep(_RETRY_S)
+            ask = self._ask_singly
+
+    async def _ask_together(self, batch: list[Watched]) -> Any:
+        return await asyncio.wait_for(self._room.send(*check_command(self._room.namespace, batch)),
+                                      min(_REPLY_S, self._max_outage / 2))
+
+    async def _ask_singly(self, batch: list[Watched]) -> Any:
+        """An error answers a whole command, and a lost shard must not affect the others' users."""
+        async with _private_client(self._room.client) as client:
+            pipeline = client.pipeline(transaction=False)
+            for each in batch:
+                pipeline.execute_command(*check_command(self._room.namespace, [each]))
+            replies = await without_blocking(client, lambda: pipeline.execute(raise_on_error=False))
+        return [reply if isinstance(reply, Exception) else reply[0] for reply in replies]
+
+    async def _stay_subscribed(self) -> None:
+        while self.running:
+            pause = _RETRY_S
+            try:
+                async with _private_client(self._room.client) as client:
+                    await self._listen(client, client.pubsub())
+            except Exception as error:
+                self._warn_once("SUBSCRIBE", error)
+                if isinstance(error, redis.exceptions.NoPermissionError):
+                    pause = _REPLY_S
+            if self._subscribed:
+                self._subscribed = False
+                self._check_all()
+            await asyncio.sleep(pause)
+
+    async def _listen(self, client: Any, pubsub: Any) -> None:
+        """Repeats SUBSCRIBE as a heartbeat. A confirmation that nobody has asked for shows that
+        redis-py has reconnected, so messages may be lost."""
+        asked_at, confirmed = float("-inf"), True
+        while self.running:
+            if time.monotonic() > asked_at + _REPLY_S:
+                if not confirmed:
+                    raise redis.TimeoutError(f"No reply within {_REPLY_S} s")
+                asked_at, confirmed = time.monotonic(), False
+                await without_blocking(client, pubsub.subscribe,
+                                       f"__sessions__:{self._room.namespace}")
+            message = await without_blocking(client, lambda: pubsub.get_message(timeout=0.5))
+            if message and message["type"] == "subscribe":
+                if confirmed or not self._subscribed:
+                    self._warned.clear()
+                    self._check_all()
+                self._subscribed = confirmed = True
+            elif message:
+                with contextlib.suppress(ValueError, LookupError, TypeError):
+                    self._handle(json.loads(message["data"]))
+
+    def _handle(self, message: Any) -> None:
+        if message["event"] in ("end", "reauth"):
+            self._check_soon(self._by_handle.get(str(message["handle"]).encode(), ()))
+        elif message["event"] == "check" and not self._sweep:  # all processes get it at once
+            self._sweep = self.loop.call_later(random.uniform(0, min(self._check_every / 2, 0.5)),
+                                               self._check_all)

@@ -1,0 +1,127 @@
+"""Tells a socket or a stream when its user's session ends."""
+
+import asyncio
+import contextlib
+import functools
+import inspect
+import math
+import os
+import threading
+from collections.abc import Callable
+
+from ._checker import Checker, Reason, Watched, check_command
+from ._devices import DeviceCalls, Devices
+from ._replies import named, text
+from ._store import log, send
+from ._wire import Awaiting, Blocking, Plan, Sender, call
+
+OnEnd = Callable[[Reason], object]
+_callbacks: set["asyncio.Future[object]"] = set()  # the loop keeps only weak references to tasks
+
+
+class _Watch(Sender):
+    reason: Reason | None = None  # why the watch has ended
+    _active: tuple[Checker, Watched] | None = None
+
+    @call
+    def touch(self) -> Plan[None]:
+        """Counts as a use of the session, which an open socket alone does not."""
+        if active := self._active:
+            yield from send(*check_command(self.namespace, [active[1]], "TOUCH"))
+
+    def stop(self) -> None:
+        """Ends the watch without the callback. Any thread can call it, any number of times."""
+        active, self._active = self._active, None
+        if active:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                active[0].loop.call_soon_threadsafe(active[0].remove, active[1])
+
+    def _end(self, on_end: OnEnd, reason: Reason) -> None:
+        self.reason, self._active = reason, None
+        try:
+            if inspect.isawaitable(result := on_end(reason)):
+                _callbacks.add(task := asyncio.ensure_future(result))
+                task.add_done_callback(_callbacks.discard)
+        except Exception:
+            log.exception("The callback of a watch has failed")
+
+
+class Watch(_Watch, Blocking):
+    """The watch of one socket or stream. A visitor's does nothing."""
+
+
+class AsyncWatch(_Watch, Awaiting):
+    """A `Watch` whose `touch` is a coroutine."""
+
+
+class _Watcher:
+    def __init__(self, *, check_every: float = 10, max_outage: float = 30) -> None:
+        """
+        check_every  seconds between the checks of all sessions, which make up for lost messages
+        max_outage   seconds without an answer, after which a watch ends as "unavailable"
+        """
+        for name, seconds in (("check_every", check_every), ("max_outage", max_outage)):
+            if not 0 < seconds < math.inf:
+                raise ValueError(f"{name} is {seconds!r}, must be a positive number of seconds")
+        self._limits = check_every, max_outage
+        self._checkers: dict[object, Checker] = {}
+
+    async def _start(self, watch: _Watch, session: DeviceCalls, on_end: OnEnd) -> None:
+        """Trades the token for the handle, which outlasts renewals."""
+        core, room = session._core, Awaiting(watch.client, watch.namespace)
+        user, token = core.user, core.token
+        if not user or not token:
+            return
+        try:
+            found = named(await asyncio.wait_for(room._run(core.store.on(
+                "GET", token, "NODATA", "NOTOUCH", "MARK")), self._limits[1]) or ())
+        except Exception as error:
+            log.warning("A session cannot be watched: %r", error)
+            return watch._end(on_end, "unavailable")
+        if text(found.get("user", b"")) != user:
+            return watch._end(on_end, "ended")
+        watched = Watched(found["user"], found["handle"], found["mark"],
+                          lambda reason: watch._end(on_end, reason) if watch._active else None)
+        checker = self._checker(room)
+        watch._active = checker, watched
+        checker.add(watched)
+
+    def _checker(self, room: Awaiting) -> Checker:
+        self._checkers = {key: each for key, each in self._checkers.copy().items() if each.running}
+        key = asyncio.get_running_loop(), id(room.client), room.namespace
+        checker = self._checkers[key] = self._checkers.get(key) or Checker(room, *self._limits)
+        return checker
+
+
+class AsyncWatcher(_Watcher):
+    """Watches sessions of this package through their own client. Make one for each process."""
+
+    async def watch(self, session: DeviceCalls, on_end: OnEnd) -> AsyncWatch:
+        """Calls `on_end` once with the reason, possibly before this returns."""
+        if isinstance(session, Devices):  # Django loads a session at its first use
+            await asyncio.to_thread(session._opened)
+        watch = AsyncWatch(session._room.client, session._room.namespace)
+        await self._start(watch, session, on_end)
+        return watch
+
+
+@functools.cache
+def _background_loop(pid: int) -> asyncio.AbstractEventLoop:
+    loop = asyncio.new_event_loop()
+    threading.Thread(target=loop.run_forever, name="cloakroom-watcher", daemon=True).start()
+    return loop
+
+
+class Watcher(_Watcher):
+    """`AsyncWatcher` for blocking code. Its thread starts with the first watch of a process."""
+
+    _starting = threading.Lock()
+
+    def watch(self, session: Devices, on_end: OnEnd) -> Watch:
+        """`on_end` runs in the watcher's thread, and must not block."""
+        session._opened()
+        watch = Watch(session._room.client, session._room.namespace)
+        with self._starting:
+            loop = _background_loop(os.getpid())
+        asyncio.run_coroutine_threadsafe(self._start(watch, session, on_end), loop).result()
+        return watch

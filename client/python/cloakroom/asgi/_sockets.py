@@ -1,0 +1,122 @@
+"""Closes a WebSocket when its user's session ends."""
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable, MutableMapping
+from typing import Any
+
+from .._checker import Reason
+from .._devices import DeviceCalls
+from .._store import log
+from .._watcher import AsyncWatch, AsyncWatcher
+
+Scope = MutableMapping[str, Any]
+Message = MutableMapping[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+App = Callable[[Scope, Receive, Send], Awaitable[None]]
+
+_CODES = {"ended": 4401, "reauth": 4409, "unavailable": 4503}
+SOCKET = "cloakroom.socket"
+_CLEANUP_S = 5  # after which an application that ignores the disconnect is cancelled
+
+
+class _Refused(Exception):
+    """The watch has ended at once, so the application must not start."""
+
+
+async def watch_session(scope: Scope) -> None:
+    """A session middleware calls this for a CloakroomSocketMiddleware further out. So the watched
+    session is the very one that the application sees."""
+    socket, session = scope.get(SOCKET), scope.get("session")
+    if socket and not socket.watch and isinstance(session, DeviceCalls):
+        socket.watch = await socket.watcher.watch(session, socket.ended.set_result)
+        scope["cloakroom.watch"] = socket.watch
+        if socket.ended.done():
+            raise _Refused
+
+
+class _Socket:
+    """Passes messages on until the watch ends, and none afterwards."""
+
+    def __init__(self, watcher: AsyncWatcher, receive: Receive, send: Send) -> None:
+        self.watcher, self._receive, self._send = watcher, receive, send
+        self.watch: AsyncWatch | None = None
+        self.ended: asyncio.Future[Reason] = asyncio.Future()
+        self.accepted = False
+        self._incoming: asyncio.Future[Message] | None = None  # outlasts a cancelled `receive`
+        self._turn = asyncio.Lock()
+
+    async def receive(self) -> Message:
+        async with self._turn:
+            if not self.ended.done():
+                incoming = self._incoming = self._incoming or asyncio.ensure_future(self._receive())
+                await self.until_ended_or(incoming)
+            if self.ended.done():
+                return self._closing("websocket.disconnect")
+            self._incoming, message = None, incoming.result()
+        if message["type"] == "websocket.disconnect":
+            self.stop()
+        return message
+
+    async def send(self, message: Message) -> None:
+        if self.ended.done():  # an error would make Channels skip the consumer's `disconnect`
+            return await asyncio.sleep(0)
+        self.accepted |= message["type"] == "websocket.accept"
+        await self._send(message)
+
+    async def until_ended_or(self, other: "asyncio.Future[Any]") -> None:
+        await asyncio.wait([other, self.ended], return_when=asyncio.FIRST_COMPLETED)
+
+    async def close(self) -> None:
+        with contextlib.suppress(Exception):  # each server has its own error for a closed socket
+            if not self.accepted:  # a refused handshake would tell the browser no reason
+                await self._send({"type": "websocket.accept"})
+            await self._send(self._closing("websocket.close"))
+
+    def stop(self) -> None:
+        if self.watch:
+            self.watch.stop()
+        if self._incoming:
+            self._incoming.cancel()
+
+    def _closing(self, kind: str) -> Message:
+        return {"type": kind, "code": _CODES[self.ended.result()], "reason": self.ended.result()}
+
+
+class CloakroomSocketMiddleware:
+    """Goes outside or inside of the session middleware: that of Channels, or that of this package.
+    The options are those of AsyncWatcher. The socket's watch is `scope["cloakroom.watch"]`."""
+
+    def __init__(self, app: App, *, check_every: float = 10, max_outage: float = 30) -> None:
+        self.app, self._warned = app, False
+        self._watcher = AsyncWatcher(check_every=check_every, max_outage=max_outage)
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] != "websocket":
+            return await self.app(scope, receive, send)
+        socket = _Socket(self._watcher, receive, send)
+        serving = asyncio.create_task(self._serve({**scope, SOCKET: socket}, socket))
+        try:
+            await socket.until_ended_or(serving)
+            if socket.ended.done():
+                await socket.close()
+                await asyncio.wait([serving], timeout=_CLEANUP_S)
+        finally:
+            socket.stop()
+            if serving.cancel():
+                await asyncio.wait([serving])
+        if not serving.cancelled():
+            serving.result()
+
+    async def _serve(self, scope: Scope, socket: _Socket) -> None:
+        async def send(message: Message) -> None:
+            await socket.send(message)
+            if socket.accepted and not socket.watch and not self._warned:
+                self._warned = True
+                log.warning("No logout closes the WebSocket at %r: no middleware has given it a "
+                            "Cloakroom session", scope.get("path"))
+
+        with contextlib.suppress(_Refused):
+            await watch_session(scope)
+            await self.app(scope, socket.receive, send)

@@ -1,0 +1,248 @@
+"""Sessions for any framework: open one from the request's cookie, and commit it before the
+response. Logins are explicit calls."""
+
+import asyncio
+import contextlib
+import copy
+import json
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ._calls import AsyncCloakroom, Cloakroom
+from ._core import EXPIRES, LONGEST_S, RequestSession
+from ._devices import DeviceCalls, Devices
+from ._errors import NoSession
+from ._store import Data, Fields, Store
+from ._wire import Awaits, Client, Plan, Sender, T, call, is_asyncio
+
+__all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
+
+_TWO_WEEKS = 14 * 86400
+_MAX_AGE = "_cookie_max_age"  # a field of sessions whose login has chosen the cookie's lifetime
+_USER = "\0user"  # names the user to RequestSession, and is never stored
+
+
+@dataclass(frozen=True)
+class Cookie:
+    """To delete the cookie, `value` is empty and `max_age` is 0."""
+
+    value: str
+    max_age: int | None  # seconds; None: until the browser closes
+
+
+class _Store(Store):
+    """Takes the user from the server, and from no field."""
+
+    def fields(self, data: Data) -> Fields:
+        return super().fields({key: value for key, value in data.items() if key != _USER})
+
+    def data(self, fields: Fields, user: str) -> Data:
+        return super().data(fields, user) | {_USER: user}
+
+
+def _checked(max_age: int | None) -> int | None:
+    if max_age is not None and not (type(max_age) is int and 0 < max_age <= LONGEST_S):
+        raise ValueError(f"max_age is {max_age!r}, must be 1 to {LONGEST_S} seconds")
+    return max_age
+
+
+class _Sessions:
+    cloakroom: Sender
+    _calls: type[Sender]
+
+    def __init__(self, client: Client, namespace: str, *, max_age: int | None = _TWO_WEEKS,
+                 serializer: Any = json) -> None:
+        """
+        max_age     seconds that a cookie and its session last without use. With None, the cookie
+                    lasts until the browser closes, and the session two weeks
+        serializer  has `dumps` and `loads` for each value
+        """
+        def dumps(value: Any) -> bytes:
+            dumped: str | bytes = serializer.dumps(value)
+            return dumped.encode() if isinstance(dumped, str) else dumped
+
+        if self._calls is Cloakroom and is_asyncio(client):
+            raise TypeError("Sessions needs a blocking client; use AsyncSessions")
+        self.cloakroom = self._calls(client, namespace)
+        self._max_age = _checked(max_age)
+        self._store = _Store(namespace, _USER, dumps, serializer.loads)
+
+    def _lifetime(self, data: Data) -> int:
+        return data.get(_MAX_AGE) or self._max_age or _TWO_WEEKS
+
+
+class _Session(DeviceCalls):
+    def __init__(self, sessions: _Sessions) -> None:
+        self.data: dict[str, Any] = {}
+        self._sessions, self._room = sessions, sessions.cloakroom
+        self._core = RequestSession(sessions._store, sessions._lifetime)
+        self._notes: Data = {}  # the stored _MAX_AGE and EXPIRES
+        self._prolonged = self._ended = False
+
+    @property
+    def user(self) -> str | None:
+        return self._core.user or None
+
+    @property
+    def id(self) -> str | None:
+        """The secret in the cookie, or None until the session is stored."""
+        return self._core.token
+
+    @property
+    def cookie(self) -> Cookie | None:
+        """What `commit` returns. Send it with an error page too: the id may have been replaced."""
+        core = self._core
+        if value := core.new_cookie or (self._prolonged and not core.overtaken and core.token):
+            return Cookie(value, self._notes.get(_MAX_AGE, self._sessions._max_age))
+        return Cookie("", 0) if self._ended and self._cookie and not core.token else None
+
+    @call
+    def login(self, user: str | int, *, max_age: int | None = None,
+              auth_at: int | None = None) -> Plan[None]:
+        """Saves under a new id; the old one ends at once. The data stay, unless another user was
+        logged in. `auth_at` is the `at` of a User. Raises SessionLimit or Revoked."""
+        if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
+            raise ValueError(f"A user is a non-empty string or an integer, not {user!r}")
+        core, name = self._core, str(user)
+        notes = {_MAX_AGE: max_age} if _checked(max_age) else {}
+        if core.user not in ("", name):
+            self._show({})
+        core.auth_at = auth_at
+        yield from self._replace_id(lambda data: core.login(name, data), name, notes)
+
+    @call
+    def renew(self) -> Plan[None]:
+        """Saves under a new id. Raises NoSession if the user has been logged out meanwhile."""
+        if self._core.token or self.data:
+            yield from self._replace_id(self._core.renew, self._core.user, self._notes)
+
+    @call
+    def logout(self, *, keep_data: bool = False) -> Plan[None]:
+        """Ends the session. With `keep_data`, it goes on as a visitor's."""
+        if keep_data:
+            with contextlib.suppress(NoSession):
+                return (yield from self._write(self._core.logout, "", self._notes))
+        yield from self._core.logout()
+        self._drop()
+
+    @call
+    def increment(self, key: str, by: int = 1) -> Plan[int]:
+        """Adds to an integer in the server, so that no concurrent addition is lost."""
+        yield from self._save(create=True)
+        self.data[key] = value = yield from self._core.increment(key, by)
+        return value
+
+    @call
+    def save(self) -> Plan[None]:
+        """Stores the changed keys. Raises NoSession if the session has ended meanwhile."""
+        return self._save()
+
+    @call
+    def commit(self) -> Plan[Cookie | None]:
+        """Saves, unless the session has ended meanwhile, and returns the cookie to set, if any.
+        Afterwards, a call that needs another cookie raises CookieNotSendable."""
+        with contextlib.suppress(NoSession):
+            yield from self._save()
+        self._core.can_send_cookie = False
+        return self.cookie
+
+    def _open(self, cookie: str | None, meta: Mapping[str, str] | None,
+              can_set_cookie: bool) -> Plan[None]:
+        self._cookie, self._core.meta = cookie, meta or {}
+        self._core.can_send_cookie = can_set_cookie
+        if cookie:
+            self._show((yield from self._core.open(cookie)))
+
+    def _save(self, create: bool = False) -> Plan[None]:
+        """A cookie is prolonged only by a write, which shows that its id is still the newest."""
+        core, dated = self._core, self._dated(self._notes)
+        age = dated.get(EXPIRES, 0) - self._notes.get(EXPIRES, float("inf"))
+        if core.token is None:
+            if self.data or create:
+                yield from self._write(core.commit, "", dated)
+        elif (age > 1 + self._sessions._lifetime(dated) // 100
+              and core.can_send_cookie and not core.unconfirmed):
+            yield from self._write(core.commit, core.user, dated)
+            self._prolonged = True
+        elif core.has_changed(self.data | self._notes):
+            yield from self._write(core.commit, core.user, self._notes)
+
+    def _dated(self, notes: Data) -> Data:
+        """The notes for a cookie that is sent now."""
+        max_age = notes.get(_MAX_AGE, self._sessions._max_age)
+        return notes | {EXPIRES: int(time.time()) + max_age} if max_age else notes
+
+    def _write(self, operation: Callable[[Data], Plan[None]], user: str, notes: Data) -> Plan[None]:
+        # Another task may change a nested value while the command is under way.
+        yield from operation(copy.deepcopy(self.data | notes | {_USER: user}))
+        self._notes = notes
+
+    def _replace_id(self, operation: Callable[[Data], Plan[None]], user: str,
+                    notes: Data) -> Plan[None]:
+        """A failure discards unsaved changes: the old id must not get what was for the new one."""
+        try:
+            yield from self._write(operation, user, self._dated(notes))
+        except BaseException:
+            self._show(self._core.stored())
+            raise
+
+    def _show(self, stored: Data) -> None:
+        stored.pop(_USER, None)
+        self._notes = {key: stored.pop(key) for key in (_MAX_AGE, EXPIRES) if key in stored}
+        for key in list(self.data):  # `clear` of an ASGI session is a logout
+            del self.data[key]
+        self.data.update(stored)
+
+    def _drop(self) -> None:
+        self._core.detach()
+        self._ended = True
+        self._show({})
+
+
+class Session(_Session, Devices):
+    """The session of one request. Each key of `data` is stored as a field of its own."""
+
+
+class AsyncSession(_Session, Awaits):
+    """The calls of `Session` as coroutines. Concurrent ones run in turn."""
+
+    _room: AsyncCloakroom
+
+    def __init__(self, sessions: "AsyncSessions") -> None:
+        super().__init__(sessions)
+        self._turn = asyncio.Lock()
+
+    async def _run(self, plan: Plan[T]) -> T:
+        async with self._turn:
+            with contextlib.closing(plan):  # a cancelled plan cleans up before the next one runs
+                return await self._room._run(plan)
+
+
+class Sessions(_Sessions):
+    """The sessions of a namespace, over a `redis.Redis`. One object serves all requests."""
+
+    cloakroom: Cloakroom
+    _calls = Cloakroom
+
+    def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
+             can_set_cookie: bool = True) -> Session:
+        """Reads the session of a cookie's value. An unknown value gives an empty session. `meta`
+        describes the device. On a WebSocket, pass `can_set_cookie=False`."""
+        session = Session(self)
+        session._run(session._open(cookie, meta, can_set_cookie))
+        return session
+
+
+class AsyncSessions(_Sessions):
+    """`Sessions` for asyncio. A blocking client runs in threads."""
+
+    cloakroom: AsyncCloakroom
+    _calls = AsyncCloakroom
+
+    async def open(self, cookie: str | None, *, meta: Mapping[str, str] | None = None,
+                   can_set_cookie: bool = True) -> AsyncSession:
+        session = AsyncSession(self)
+        await session._run(session._open(cookie, meta, can_set_cookie))
+        return session

@@ -1,0 +1,99 @@
+"""The session middleware in Starlette, where the cases of tests/stores do not reach."""
+
+import asyncio
+import contextlib
+import http.cookies
+import threading
+import unittest
+
+import redis
+from clients import StoreCase, result
+from starlette.applications import Starlette
+from starlette.responses import JSONResponse, StreamingResponse
+from starlette.routing import Route
+
+from cloakroom import CookieNotSendable, Sessions
+from cloakroom.asgi import SessionMiddleware
+
+
+class AsgiTest(StoreCase, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.jar = http.cookies.SimpleCookie("session=unknown")
+        await self.visit(lambda session: session.login("ana"))
+
+    async def visit(self, action, scheme="http", **options):
+        async def view(request):
+            return await result(action(request.session)) or JSONResponse(request.session)
+
+        async def send(message):
+            if line := dict(message.get("headers", ())).get(b"set-cookie"):
+                self.line, self.jar = line.decode(), http.cookies.SimpleCookie(line.decode())
+
+        app = Starlette(routes=[Route("/", view)])
+        app.add_middleware(SessionMiddleware, client=self.client, namespace=self._testMethodName,
+                           **options)
+        headers = [(b"cookie", b'odd="\xff; x'), (b"cookie", f"session={self.cookie}".encode())]
+        await app({"type": "http", "method": "GET", "path": "/", "scheme": scheme,
+                   "headers": headers}, asyncio.Future, send)
+
+    @property
+    def cookie(self):
+        return self.jar["session"].value
+
+    def sees(self, cookie):
+        session = Sessions(self.client, self._testMethodName).open(cookie)
+        return session.user, session.data
+
+    async def test_the_attributes_of_the_cookie(self):
+        usual = "Path=/; HttpOnly; SameSite=Lax; Max-Age=1209600"
+        for options, attributes in (
+                ({}, usual), ({"scheme": "https"}, f"{usual}; Secure"),
+                ({"scheme": "https", "https_only": False}, usual),
+                ({"max_age": None, "same_site": "none", "path": "/a", "domain": "b.example"},
+                 "Path=/a; Domain=b.example; HttpOnly; SameSite=None; Secure")):
+            await self.visit(lambda session: session.renew(), **options)
+            self.assertEqual(self.line, f"session={self.cookie}; {attributes}")
+
+    async def test_clear_logs_out(self):
+        old = self.cookie
+        await self.visit(lambda session: session.clear() or session.update(flash="bye"))
+        self.assertEqual(self.sees(old), (None, {}))
+        self.assertEqual(self.sees(self.cookie), (None, {"flash": "bye"}))
+        await self.visit(lambda session: session.clear())
+        self.assertEqual(self.cookie, "")
+
+    async def test_an_error_page_has_the_new_cookie(self):
+        async def fail(session):
+            await session.renew()
+            session["unsaved"] = 1
+            raise KeyError
+
+        with self.assertRaises(KeyError):
+            await self.visit(fail)
+        self.assertEqual(self.sees(self.cookie), ("ana", {}))
+        for executed in (False, True):
+            with self.outage(1, executed), self.assertRaises(redis.ConnectionError):
+                await self.visit(lambda session: session.renew())
+            await self.visit(lambda session: self.assertEqual(session.user, "ana"))
+
+    async def test_a_stream_can_save_but_not_log_in(self):
+        async def body(session):
+            yield "begun"
+            with contextlib.suppress(CookieNotSendable):
+                await session.login("bob")
+            session["sent"] = True
+
+        await self.visit(lambda session: StreamingResponse(body(session)))
+        self.assertEqual(self.sees(self.cookie), ("ana", {"sent": True}))
+
+    async def test_the_loop_runs_while_a_blocking_client_waits(self):
+        loop, turns = asyncio.get_running_loop(), []
+
+        def hold(_):
+            loop.call_soon_threadsafe((ran := threading.Event()).set)
+            turns.append(ran.wait(30))
+
+        with self.tap.calling(hold):
+            await self.visit(lambda session: session.update(cart=1))
+        self.assertEqual(turns, [True, True])

@@ -1,0 +1,90 @@
+"""The application of ../CONTRACT.md in FastAPI."""
+
+import asyncio
+import os
+
+import redis.asyncio
+import uvicorn
+from fastapi import Depends, FastAPI, Request, WebSocket
+from fastapi.responses import JSONResponse
+
+import cloakroom
+
+env = os.environ.get
+client = {"asyncio": redis.asyncio, "blocking": redis}[env("STORE_CLIENT")].from_url(
+    f"redis://127.0.0.1:{env('STORE_PORT')}", socket_timeout=int(env("STORE_TIMEOUT_MS")) / 1000)
+app = FastAPI()
+app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
+                   namespace=env("STORE_NAMESPACE"))
+app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,
+                   check_every=int(env("CHECK_EVERY_MS", 10_000)) / 1000,
+                   max_outage=int(env("MAX_OUTAGE_MS", 30_000)) / 1000)
+app.add_exception_handler(cloakroom.SessionLimit, lambda *_: JSONResponse({}, 409))
+
+
+@Depends
+async def gated(request: Request, gate: int = 0):
+    if gate:
+        reader, writer = await asyncio.open_connection("127.0.0.1", gate)
+        await reader.read()
+        writer.close()
+    return request.session
+
+
+@app.get("/me")
+async def me(session=gated):
+    return {"user": session.user} | {
+        key: session.get(key) for key in ("cart", "lang", "flash", "count")}
+
+
+@app.get("/devices")
+async def devices(session=gated):
+    return [{"handle": each.handle, "current": each.current, **each.meta}
+            for each in await session.devices()]
+
+
+@app.get("/why")
+async def why(session=gated):
+    ended = await session.why_ended()
+    return {"reason": ended and ended.reason}
+
+
+@app.get("/{action}")
+async def act(action: str, key: str = "", value: str = "", user: str = "", handle: str = "",
+              remember: int | None = None, session=gated):
+    match action:
+        case "set":
+            session[key] = value
+        case "unset":
+            session.pop(key, None)
+        case "incr":
+            await session.increment("count")
+        case "login":
+            await session.login(user, max_age=remember)
+        case "renew":
+            await session.renew()
+        case "logout":
+            await session.logout()
+        case "leave":
+            session["flash"] = "bye"
+            await session.logout(keep_data=True)
+        case "end":
+            await session.end_device(handle)
+        case "end-others":
+            await session.end_other_devices()
+        case "end-all":
+            await session.end_all_devices()
+    return {}
+
+
+@app.websocket("/socket")
+async def socket(websocket: WebSocket):
+    await websocket.accept()
+    await websocket.send_json({"user": websocket.session.user})
+    async for text in websocket.iter_text():
+        if text == "touch":
+            await websocket.scope["cloakroom.watch"].touch()
+        await websocket.send_json({"user": websocket.session.user})
+
+
+uvicorn.run(app, port=int(env("PORT")), ws="wsproto", log_level="warning")
