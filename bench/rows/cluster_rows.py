@@ -14,8 +14,9 @@ from clusters import Node
 from context import Context
 from on_disk import wait_for
 from redis_tools import CLIENTS, PIPELINE
-from resp import Connection, ReplyError
+from resp import Connection, ReplyError, send_all
 from row import Goal, Row
+from shard_sites import Shards
 from sites import Cluster, SentinelSite, Site, cpu_s
 from turns import Figures, Stopwatch, in_turns, median_of
 
@@ -26,6 +27,9 @@ FAST = (f"down-after-milliseconds {SentinelSite.NAME} 500",
 READS_A_SECOND = 20_000
 READS_A_QUANTUM = 20
 QUANTUM_MS = 100
+SOCKETS = 10_000
+CHECK_EVERY_S = 10
+PAIRS_A_CHECK = 1000
 WAITS = {"wait_ms": "longest wait for a write, ms", "lost": "writes lost that WAIT 1 had confirmed"}
 
 
@@ -193,6 +197,32 @@ def run_replica_reads(context: Context) -> tuple[dict, dict]:
         "reads": reads, "frozen_ms": lambda: max(frozen_ms() for _ in range(3))}}), {}
 
 
+def run_sockets(context: Context) -> tuple[dict, dict]:
+    """Each socket has a user of its own, and all checks go through one node."""
+    site = Shards(1)
+    context.stack.callback(site.stop)
+    client = context.stack.enter_context(contextlib.closing(site.nodes[0].connect()))
+    count = context.count(SOCKETS, 10)
+    checks = []
+    for first in range(0, count, PAIRS_A_CHECK):
+        users = range(first, min(first + PAIRS_A_CHECK, count))
+        made = send_all(client, [("SESSION.CREATE", "web", user) for user in users])
+        checks.append(["SESSION.CHECK", "web", "USERS", len(users),
+                       *(word for user, each in zip(users, made) for word in (user, each[3]))])
+
+    def percent() -> float:
+        running = [site.server(number) for number in range(len(site.nodes))]
+        before = cpu_s(running)
+        if not all(all(client.call(*words)) for words in checks):
+            raise RuntimeError("a live session was not found")
+        return (cpu_s(running) - before) / CHECK_EVERY_S * 100
+
+    measured = in_turns(context, 5, {OURS: {"one": percent}})
+    site.grow(3)
+    measured[OURS].update(in_turns(context, 5, {OURS: {"three": percent}})[OURS])
+    return measured, {}
+
+
 ROWS = [
     Row("cluster-logout", "one client's SESSION.DESTROY, which waits for both replicas, against "
         "DEL and WAIT in one write", run_logout,
@@ -215,4 +245,7 @@ ROWS = [
          "cpu": "CPU of the primary, times that for the same reads at the primary",
          "frozen_ms": "SESSION.SET while the replica is frozen, ms"},
         [Goal("forwarded", "own", 10), Goal("cpu", "own", 0.1), Goal("frozen_ms", "own", 250)]),
+    Row("cluster-sockets", f"SESSION.CHECK of {SOCKETS:,} sockets every {CHECK_EVERY_S} s: CPU of "
+        "all nodes, % of a core", run_sockets, {"one": "one shard", "three": "three shards"},
+        [Goal("one", "own", 0.5), Goal("three", "own", 0.5)]),
 ]

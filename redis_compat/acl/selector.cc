@@ -8,6 +8,7 @@
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/foreign_commands.h"
+#include "redis_compat/command/pubsub.h"
 
 namespace cloakroom {
 namespace {
@@ -226,6 +227,8 @@ bool Selector::ReadsAllKeys() const {
 }
 
 bool Selector::AllowsChannel(std::string_view channel, bool is_pattern) const {
+  if (!is_pattern && channel.starts_with(kSessionChannel))
+    return AllowsNamespace(channel.substr(kSessionChannel.size()));
   return all_channels_ || std::any_of(channels_.begin(), channels_.end(), [&](const auto& glob) {
            return is_pattern ? glob == channel : GlobMatch(glob, channel, false);
          });

@@ -35,7 +35,8 @@ class Selector {
   [[nodiscard]] bool AllowsKey(std::string_view key, uint8_t use) const;
   /// Whether it has a pattern that allows to read any key.
   [[nodiscard]] bool ReadsAllKeys() const;
-  /// A pattern of channels must be one of the selector's, letter for letter.
+  /// A pattern of channels must be one of the selector's, letter for letter. A session channel
+  /// needs the right to its namespace instead.
   [[nodiscard]] bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   [[nodiscard]] bool AllowsNamespace(std::string_view ns) const;
   [[nodiscard]] bool AllowsAnyNamespace() const;

@@ -411,7 +411,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
   requests_->Step();
   scripts_.Step(now_us);
   if (member_->topology() != nullptr && events_.has_subscribers()) {
-    event_relay_.Announce(*member_->topology(), self());
+    event_relay_.Announce(*member_->topology(), self(), events_.has_session_listeners());
     events_timer_->StartRound(EventRelay::kAnnounceUs / 1000);
   }
   if (event_relay_.any()) event_relay_.Flush(*topology(), self(), rpc_->shard.replica_acks());

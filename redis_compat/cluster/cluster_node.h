@@ -77,6 +77,7 @@ class ClusterNode final : public ClusterControl {
     std::function<void(StreamPtr stream)> replica_accepted;
     /// Whether this node has subscribers.
     std::function<bool()> has_subscribers;
+    std::function<bool()> has_session_listeners;
     /// Another node has sent a key event or a message for them.
     EventRelay::Receive message;
     /// The text of a script that this node has compiled, or nullptr.

@@ -8,6 +8,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kListensUs = 4 * EventRelay::kAnnounceUs;
+constexpr std::string_view kWantsLogins = "\x01";
 constexpr size_t kEventBytesMax = size_t{1} << 20;  // of a turn. What is more is lost
 
 void Append(std::string& out, std::string_view channel, std::string_view payload, bool sharded) {
@@ -19,30 +20,37 @@ void Append(std::string& out, std::string_view channel, std::string_view payload
 
 }  // namespace
 
-void EventRelay::Announce(const Topology& newest, NodeId self) {
+void EventRelay::Announce(const Topology& newest, NodeId self, bool wants_logins) {
   const int64_t now_us = clock_.MonotonicUs();
   const bool is_due = announced_us_ == 0 || now_us - announced_us_ >= kAnnounceUs;
-  if (!is_due && version_ == newest.version) return;
+  const bool is_same = std::exchange(wants_logins_, wants_logins) == wants_logins;
+  if (!is_due && is_same && version_ == newest.version) return;
+  // An older node would show the names of users to subscribers who lack the namespace.
+  allows_logins_ = AllSupport(newest, Feature::kSessionChecks);
   announced_us_ = now_us;
   version_ = newest.version;
   for (const TopologyShard& shard : newest.shards)
     if (shard.primary != kNoNode && shard.primary != self)
-      post_(shard.primary, NodeMessageKind::kListens, {});
+      post_(shard.primary, NodeMessageKind::kListens,
+            wants_logins && allows_logins_ ? kWantsLogins : "");
 }
 
 void EventRelay::OnMessage(const NodeMessage& message, const Topology& newest) {
-  if (message.kind == NodeMessageKind::kListens)
+  if (message.kind == NodeMessageKind::kListens) {
     listeners_[message.from] = clock_.MonotonicUs() + kListensUs;
+    if (message.payload == kWantsLogins) logins_until_us_ = listeners_[message.from];
+  }
   const bool has_events = message.kind == NodeMessageKind::kShardEvents;
   if (!has_events && message.kind != NodeMessageKind::kKeyEvents) return;
   const bool is_hidden = has_events && kEventsOwn.IsOn(&newest) &&
                          newest.ShardWith(message.from) != newest.ShardWith(message.to);
-  const Audience audience = is_hidden ? Audience::kPlainClients : Audience::kAll;
   for (ByteReader in(message.payload); in.ok() && in.left() > 0;) {
     const bool sharded = in.Varint() != 0;
     const std::string_view channel = in.Sized();
     const std::string_view payload = in.Sized();
-    if (in.ok()) receive_(channel, payload, sharded, audience);
+    const bool is_for_all = !is_hidden || channel.starts_with(kSessionChannel);
+    if (in.ok())
+      receive_(channel, payload, sharded, is_for_all ? Audience::kAll : Audience::kPlainClients);
   }
 }
 
@@ -80,6 +88,7 @@ void EventRelay::Flush(const Topology& newest, NodeId self, const ReplicaAcks& a
   all_messages_.clear();
   const int64_t now_us = listeners_.empty() ? 0 : clock_.MonotonicUs();
   std::erase_if(listeners_, [now_us](const auto& each) { return each.second < now_us; });
+  if (logins_until_us_ < now_us) logins_until_us_ = 0;
   if (listeners_.empty()) held_.clear();
 }
 

@@ -33,7 +33,8 @@ class EventRelay final : public RemoteListeners {
       : clock_(clock), post_(std::move(post)), receive_(std::move(receive)) {}
 
   /// Tells the primaries that this node has subscribers, if it is time to.
-  void Announce(const Topology& newest, NodeId self);
+  ///   wants_logins  whether some of them may listen to a session channel
+  void Announce(const Topology& newest, NodeId self, bool wants_logins);
   /// Takes a message of the kinds kListens, kKeyEvents and kShardEvents. Others are ignored.
   void OnMessage(const NodeMessage& message, const Topology& newest);
   /// Sends a message to subscribers at nodes that have no copy of this node's shard. The others get
@@ -46,6 +47,9 @@ class EventRelay final : public RemoteListeners {
 
   // RemoteListeners
   [[nodiscard]] bool any() const override { return !listeners_.empty(); }
+  [[nodiscard]] bool WantsLogins(bool has_local) const override {
+    return (has_local && allows_logins_) || logins_until_us_ != 0;
+  }
   void Deliver(std::string_view channel, std::string_view payload) override;
 
  private:
@@ -58,6 +62,9 @@ class EventRelay final : public RemoteListeners {
   std::string all_messages_;             // the same for all that Publish got
   // The events of each turn, with the read index that they wait for.
   std::deque<std::pair<uint64_t, std::string>> held_;
+  int64_t logins_until_us_ = 0;  // until when another node wants the session channels; 0: none does
+  bool wants_logins_ = false;    // as of the last announcement
+  bool allows_logins_ = false;   // whether all nodes knew the session channels then
   int64_t announced_us_ = 0;
   uint64_t version_ = 0;  // of the topology, when that was
 };

@@ -2,7 +2,9 @@
 
 #include <iterator>
 
+#include "store/base/check.h"
 #include "store/base/format.h"
+#include "store/base/utf8.h"
 
 namespace cloakroom {
 namespace {
@@ -54,6 +56,24 @@ constexpr std::string_view NameOf(SessionChange change) {
   return "session.expired";
 }
 
+/// Appends a member of a JSON object, and a comma. Text that is not UTF-8 loses its non-ASCII
+/// bytes, and follows in hex as a further member.
+void AppendJsonMember(std::string& out, std::string_view name, std::string_view text) {
+  const bool is_utf8 = IsUtf8(text);
+  out.append("\"").append(name).append("\":\"");
+  for (const char c : text) {
+    const unsigned byte = static_cast<uint8_t>(c);
+    if (byte < 0x20 || c == '"' || c == '\\')
+      AppendFormat(out, "\\u{:04x}", byte);
+    else if (byte >= 0x80 && !is_utf8)
+      out += "\\ufffd";
+    else
+      out += c;
+  }
+  out += "\",";
+  if (!is_utf8) AppendFormat(out, R"("{}_hex":"{}",)", name, HexText(text));
+}
+
 }  // namespace
 
 std::optional<uint32_t> ParseEventClasses(std::string_view letters) {
@@ -77,7 +97,7 @@ std::string EventClassLetters(uint32_t classes) {
 }
 
 KeyEvents::~KeyEvents() {
-  if (observes_) shard_.keys().set_event_observer(nullptr);
+  if (observes_ || watches_logins_) shard_.keys().set_event_observer(nullptr);
 }
 
 void KeyEvents::set_classes(uint32_t classes) {
@@ -92,7 +112,15 @@ void KeyEvents::set_classes(uint32_t classes) {
 
 void KeyEvents::SetKeyObserver(EventObserver* observer) {
   key_observer_ = observer;
-  shard_.keys().set_event_observer(observes_ ? this : observer);
+  shard_.keys().set_event_observer(observes_ || watches_logins_ ? this : observer);
+}
+
+void KeyEvents::UpdateSessionChannels() {
+  const bool has_local = pubsub_.HasSessionListeners();
+  const bool watches = remote_ == nullptr ? has_local : remote_->WantsLogins(has_local);
+  if (watches == watches_logins_) return;
+  watches_logins_ = watches;
+  SetKeyObserver(key_observer_);
 }
 
 void KeyEvents::PublishPending(std::string& out, size_t shift) {
@@ -128,6 +156,22 @@ void KeyEvents::SessionChanged(std::string_view ns, const SessionHandle& handle,
   Publish(EventClass::kModule, NameOf(change), 0, name);
 }
 
+void KeyEvents::LoginChanged(const LoginEvent& event) {
+  constexpr std::string_view kKinds[] = {"login", "reauth", "end", "check"};
+  DCHECK(event.user.empty() == (event.kind == LoginEvent::Kind::kEndAll));
+  if (IsMuted()) return;
+  std::string json = "{";
+  AppendJsonMember(json, "event", kKinds[static_cast<size_t>(event.kind)]);
+  AppendJsonMember(json, "user", event.user);
+  AppendJsonMember(json, "handle", event.user.empty() ? "" : HandleText(event.handle));
+  AppendJsonMember(json, "reason", event.reason);
+  AppendJsonMember(json, "by", event.by);
+  AppendFormat(json, "\"time\":{}}}",
+               ToWall(event.at != 0 ? event.at : shard_.now(), shard_.wall_offset_ms()));
+  channel_.assign(kSessionChannel).append(event.ns);
+  Deliver(json);
+}
+
 void KeyEvents::Deliver(std::string_view payload) {
   (void)pubsub_.Deliver(channel_, payload, false);
   if (remote_ != nullptr && remote_->any()) remote_->Deliver(channel_, payload);
@@ -135,9 +179,7 @@ void KeyEvents::Deliver(std::string_view payload) {
 
 void KeyEvents::Publish(EventClass type, std::string_view event, uint32_t db,
                         std::string_view key) {
-  // Loading a state repeats events of the past.
-  if (!pending_.Wants(type) || !HasListeners() || shard_.loading()) return;
-  if (remote_ != nullptr && shard_.following()) return;
+  if (!pending_.Wants(type) || !HasListeners() || IsMuted()) return;
   if (pending_.Wants(EventClass::kKeyspace)) {
     channel_.clear();
     AppendFormat(channel_, "__keyspace@{}__:{}", db, key);

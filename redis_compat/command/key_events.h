@@ -24,12 +24,15 @@ class RemoteListeners {
  public:
   virtual ~RemoteListeners() = default;
   [[nodiscard]] virtual bool any() const = 0;
+  /// Whether the session channels are on, given whether this node has subscribers for them.
+  [[nodiscard]] virtual bool WantsLogins(bool has_local) const { return has_local; }
   virtual void Deliver(std::string_view channel, std::string_view payload) = 0;
 };
 
-/// Publishes key events (notify-keyspace-events). Commands add their events to a KeyEventList.
-/// Events without a command, such as expiry, come from the keyspace, which is observed only while
-/// their classes are enabled. Without subscribers or enabled classes this costs one branch.
+/// Publishes key events (notify-keyspace-events) and the session channels. Commands add their
+/// events to a KeyEventList. Events without a command, such as expiry, come from the keyspace,
+/// which is observed only while their classes are enabled. Without subscribers or enabled classes
+/// this costs one branch.
 class KeyEvents final : public EventObserver {
  public:
   KeyEvents(PubSub& pubsub, Shard& shard) : pubsub_(pubsub), shard_(shard) {}
@@ -42,6 +45,9 @@ class KeyEvents final : public EventObserver {
   void SetKeyObserver(EventObserver* observer);
   /// In a cluster, only the primary of a shard publishes events, and other nodes get them from it.
   void set_remote(RemoteListeners* remote) { remote_ = remote; }
+
+  /// Switches the session channels on or off, depending on whether anybody listens.
+  void UpdateSessionChannels();
 
   /// The list for the events of the command that writes `reply`. nullptr: there are no subscribers.
   [[nodiscard]] KeyEventList* ListFor(Reply& reply) {
@@ -68,10 +74,16 @@ class KeyEvents final : public EventObserver {
   void KeyEvicted(uint32_t db, std::string_view key) override;
   void SessionChanged(std::string_view ns, const SessionHandle& handle,
                       SessionChange change) override;
+  [[nodiscard]] bool watches_logins() const override { return watches_logins_; }
+  void LoginChanged(const LoginEvent& event) override;
 
  private:
   [[nodiscard]] bool HasListeners() const {
     return pubsub_.HasListeners() || (remote_ != nullptr && remote_->any());
+  }
+  /// Loading a state repeats events of the past, and a cluster's replica gets its primary's.
+  [[nodiscard]] bool IsMuted() const {
+    return shard_.loading() || (remote_ != nullptr && shard_.following());
   }
   void Deliver(std::string_view payload);
 
@@ -83,6 +95,7 @@ class KeyEvents final : public EventObserver {
   bool on_ = false;
   bool expiry_enabled_ = false;
   bool observes_ = false;
+  bool watches_logins_ = false;
   std::string channel_;  // reused buffer
 };
 

@@ -24,6 +24,13 @@ uint32_t CountFor(const ClientState& client, Topic topic) {
   return client.subscriptions_of(Topic::kChannel) + client.subscriptions_of(Topic::kPattern);
 }
 
+bool MayMatchSessionChannel(Topic topic, std::string_view name) {
+  if (topic == Topic::kShard) return false;
+  return name.starts_with(kSessionChannel) ||
+         (topic == Topic::kPattern &&
+          kSessionChannel.starts_with(name.substr(0, name.find_first_of("*?[\\"))));
+}
+
 }  // namespace
 
 PubSub::PubSub(ServerControl& server, const Keyspace& keys)
@@ -36,6 +43,7 @@ void PubSub::Subscribe(ClientState& client, Topic topic, std::string_view name) 
   if (it == subjects.end()) {
     it = subjects.try_emplace(std::string(name)).first;
     it->second.name = it->first;
+    if (MayMatchSessionChannel(topic, name)) ++session_subjects_;
   }
   Subject& subject = it->second;
   const auto [mine, added] = clients_[&client][static_cast<size_t>(topic)].try_emplace(&subject);
@@ -98,7 +106,9 @@ void PubSub::Drop(ClientState& client, Topic topic, Subject& subject) {
   --client.subscriptions[which];
   client.subscription_memory_bytes -= BytesOf(subject.name);
   if (!client.subscribed()) clients_.erase(mine);
-  if (subject.subscribers.empty()) Of(topic).erase(Of(topic).find(subject.name));
+  if (!subject.subscribers.empty()) return;
+  if (MayMatchSessionChannel(topic, subject.name)) --session_subjects_;
+  Of(topic).erase(Of(topic).find(subject.name));
 }
 
 void PubSub::Confirm(const ClientState& client, Topic topic, bool subscribed,
@@ -131,7 +141,7 @@ size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool 
     static_cast<void>(message.Bulk(channel));
     static_cast<void>(message.Bulk(payload));
     message.Flush();
-    receivers += Send(it->second, audience);
+    receivers += Send(it->second, channel, audience);
   }
   if (!sharded) {
     for (const auto& [pattern, subject] : Of(Topic::kPattern)) {
@@ -144,7 +154,7 @@ size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool 
       static_cast<void>(message.Bulk(channel));
       static_cast<void>(message.Bulk(payload));
       message.Flush();
-      receivers += Send(subject, audience);
+      receivers += Send(subject, channel, audience);
     }
   }
   ClearBuffer(message_, kKeepBytesMax);
@@ -152,10 +162,13 @@ size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool 
 }
 
 /// Sends message_ to the subscribers. Only its first byte depends on the protocol.
-size_t PubSub::Send(const Subject& subject, Audience audience) {
+size_t PubSub::Send(const Subject& subject, std::string_view channel, Audience audience) {
+  const bool is_guarded = may_receive_ != nullptr && channel.starts_with(kSessionChannel);
   size_t receivers = 0;
   for (ClientState* const client : subject.subscribers) {
     if (audience == Audience::kPlainClients && client->cluster_aware) continue;
+    if (is_guarded && client->rights != nullptr && !may_receive_(*client->rights, channel))
+      continue;
     ++receivers;
     message_[0] = client->protocol == 2 ? '*' : '>';
     if (client == running_) {

@@ -18,6 +18,9 @@ namespace cloakroom {
 
 struct ServerControl;
 
+/// The prefix of a session channel, which reports logins and logouts. The namespace follows it.
+inline constexpr std::string_view kSessionChannel = "__sessions__:";
+
 /// Gets every message that a client publishes, to pass it on to replicas. Key events are not among
 /// them, because each node makes its own.
 class PublishObserver {
@@ -62,11 +65,16 @@ class PubSub {
   size_t Deliver(std::string_view channel, std::string_view payload, bool sharded,
                  Audience audience = Audience::kAll);
   void set_observer(PublishObserver* observer) { observer_ = observer; }
+  /// Sets the check of rights for each message of a session channel, which any pattern may match.
+  using MayReceive = bool (*)(const AclUser& user, std::string_view channel);
+  void set_may_receive(MayReceive may_receive) { may_receive_ = may_receive; }
 
   /// Whether anybody is subscribed to a channel or pattern. Sharded channels do not count.
   [[nodiscard]] bool HasListeners() const {
     return !Of(Topic::kChannel).empty() || !Of(Topic::kPattern).empty();
   }
+  /// Whether a subscription may match a session channel.
+  [[nodiscard]] bool HasSessionListeners() const { return session_subjects_ > 0; }
   /// The number of channels or patterns that have subscribers.
   [[nodiscard]] size_t Count(Topic topic) const { return Of(topic).size(); }
   [[nodiscard]] size_t SubscribersOf(Topic topic, std::string_view name) const;
@@ -128,11 +136,13 @@ class PubSub {
   void Drop(ClientState& client, Topic topic, Subject& subject);
   void Confirm(const ClientState& client, Topic topic, bool subscribed,
                const std::string_view* name);
-  size_t Send(const Subject& subject, Audience audience);
+  size_t Send(const Subject& subject, std::string_view channel, Audience audience);
   void Finish(std::string& out);
 
   ServerControl& server_;
   PublishObserver* observer_ = nullptr;
+  MayReceive may_receive_ = nullptr;
+  size_t session_subjects_ = 0;
   std::array<Subjects, kTopics> subjects_;
   std::unordered_map<const ClientState*, Client> clients_;
   uint64_t serial_ = 0;

@@ -24,11 +24,13 @@ constexpr std::string_view kNoOp = "CLUSTER MYID\r\n";
 std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args words,
                             TimeMs delay_ms) {
   std::string bytes;
+  std::vector<size_t> users;
+  (void)FindKeys(spec, words, users);
   if ((spec.flags & (kOfUserAnywhere | kCountsSessions)) != 0 &&
       AllSupport(topology, Feature::kSessionTransits))
     AppendCommand(bytes,
                   {"CLUSTER", "TRANSITS", words.size() > 1 && IsOfNamespaces(spec) ? words[1] : "",
-                   words.size() > 2 ? words[2] : "", std::to_string(delay_ms)});
+                   users.size() == 1 ? words[users[0]] : "", std::to_string(delay_ms)});
   return bytes;
 }
 

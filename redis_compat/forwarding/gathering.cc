@@ -21,6 +21,8 @@ ReplyToken ValueOf(std::string_view map, std::string_view name) {
   return {};
 }
 
+bool IsNilReply(std::string_view reply) { return FirstToken(reply).kind == ReplyKind::kNil; }
+
 // A cursor behind which no session is.
 constexpr std::string_view kNothingMore = "0-0";
 
@@ -63,7 +65,8 @@ bool Gathering::OverlapsTransit(int64_t round_us) const {
     return part.role == Part::kTransits &&
            SessionTransits::MayHaveOverlapped(FirstToken(part.reply).number, round_us);
   };
-  return std::ranges::any_of(parts_, overlaps) && std::ranges::none_of(Answers(), Fails);
+  if (std::ranges::none_of(parts_, overlaps) || std::ranges::any_of(Answers(), Fails)) return false;
+  return merge_ != ReplyMerge::kByKeys || std::ranges::any_of(InOrder(), IsNilReply);
 }
 
 bool Gathering::agrees() const {
@@ -138,7 +141,7 @@ std::string Gathering::Reply() const {
   if (std::ranges::any_of(answers, Fails)) return Errors();
   if (!agrees()) return "-PARTIAL The shards have not agreed in time who owns which slot\r\n";
   const std::string& first = answers.front()->reply;
-  if (merge_ == ReplyMerge::kByKeys) return InOrder();
+  if (merge_ == ReplyMerge::kByKeys) return ArrayOf(InOrder());
   if (merge_ == ReplyMerge::kEachSum || merge_ == ReplyMerge::kEachLeast) return Pairs();
   if (merge_ == ReplyMerge::kSamePolicy) {
     const std::string difference = PolicyDifference();
@@ -158,7 +161,7 @@ std::string Gathering::Reply() const {
   // Of several answers any one will do, if it is one.
   for (size_t i = 0; i < answers.size(); ++i) {
     const std::string& reply = answers[(i + draw_) % answers.size()]->reply;
-    if (FirstToken(reply).kind != ReplyKind::kNil) return reply;
+    if (!IsNilReply(reply)) return reply;
   }
   return first;
 }
@@ -170,6 +173,8 @@ std::string Gathering::Errors() const {
     return !Fails(part) || part->reply.starts_with("-PARTIAL");
   };
   if (!before_ && std::ranges::none_of(answers, has_effect)) return failed.reply;
+  if (merge_ == ReplyMerge::kByKeys && failed.keys.empty() && failed.reply.starts_with("-TRYAGAIN"))
+    return failed.reply;
   // SCRIPT KILL finds its script in one shard.
   if (merge_ == ReplyMerge::kAnySuccess)
     for (const Part* const part : answers)
@@ -219,17 +224,19 @@ std::string Gathering::Join(bool sorted_once) const {
   return ArrayOf(all);
 }
 
-/// The values of all keys, in the order in which the client has named them.
-std::string Gathering::InOrder() const {
+/// The values of all keys, in the order in which the client has named them. If each shard was asked
+/// for all keys, a value wins over a null.
+std::vector<std::string_view> Gathering::InOrder() const {
   std::vector<std::string_view> all;
-  for (const Part& part : parts_) {
-    const std::vector<std::string_view> elements = EncodedElements(part.reply);
-    for (size_t i = 0; i < part.keys.size() && i < elements.size(); ++i) {
-      if (all.size() <= part.keys[i]) all.resize(part.keys[i] + 1);
-      all[part.keys[i]] = elements[i];
+  for (const Part* const part : Answers()) {
+    const std::vector<std::string_view> elements = EncodedElements(part->reply);
+    for (size_t i = 0; i < elements.size() && (part->keys.empty() || i < part->keys.size()); ++i) {
+      const size_t at = part->keys.empty() ? i : part->keys[i];
+      if (all.size() <= at) all.resize(at + 1);
+      if (all[at].empty() || IsNilReply(all[at])) all[at] = elements[i];
     }
   }
-  return ArrayOf(all);
+  return all;
 }
 
 // The cursor of a list of several shards has "shard:cursor" for each that has more, with commas

@@ -97,7 +97,7 @@ class Gathering {
   [[nodiscard]] std::vector<const Part*> Answers() const;
   [[nodiscard]] std::string Sum(bool least) const;
   [[nodiscard]] std::string Join(bool sorted_once) const;
-  [[nodiscard]] std::string InOrder() const;
+  [[nodiscard]] std::vector<std::string_view> InOrder() const;
   [[nodiscard]] std::string Pairs() const;
   [[nodiscard]] std::string Newest() const;
   [[nodiscard]] std::string NewestEnded() const;

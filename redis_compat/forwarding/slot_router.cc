@@ -44,18 +44,26 @@ std::vector<SlotRouter::Part> SlotRouter::Split(const CommandSpec& spec, Args wo
     return parts;
   }
   const auto step = static_cast<size_t>(std::max(spec.keys.step, 1));
-  std::map<uint32_t, std::vector<size_t>> by_slot;  // places in `keys`
-  for (size_t i = 0; i < keys.size(); ++i) by_slot[SlotOf(words[keys[i]])].push_back(i);
   const size_t end = keys.back() + step;  // further words concern all keys
-  for (auto& [slot, its_keys] : by_slot) {
+  const auto add = [&](uint32_t slot, std::vector<size_t> its_keys) -> Part& {
     Part& part = parts.emplace_back();
     part.slot = slot;
+    part.words.reserve(words.size() - (keys.size() - its_keys.size()) * step);
     for (size_t i = 0; i < keys.front(); ++i) part.words.push_back(words[i]);
     for (const size_t key : its_keys)
       for (size_t i = 0; i < step; ++i) part.words.push_back(words[keys[key] + i]);
     for (size_t i = end; i < words.size(); ++i) part.words.push_back(words[i]);
     part.keys = std::move(its_keys);
+    return part;
+  };
+  if ((spec.flags & kOfUserAnywhere) != 0) {  // a count precedes the users, and each gets a part
+    for (size_t i = 0; i < keys.size(); ++i)
+      add(SlotOf(words[keys[i]]), {i}).words[keys.front() - 1] = "1";
+    return parts;
   }
+  std::map<uint32_t, std::vector<size_t>> by_slot;  // places in `keys`
+  for (size_t i = 0; i < keys.size(); ++i) by_slot[SlotOf(words[keys[i]])].push_back(i);
+  for (auto& [slot, its_keys] : by_slot) add(slot, std::move(its_keys));
   return parts;
 }
 

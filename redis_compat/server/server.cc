@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "redis_compat/acl/permission.h"
 #include "redis_compat/clients/client_greeting.h"
 #include "redis_compat/clients/clients.h"
 #include "redis_compat/clients/listeners.h"
@@ -191,6 +192,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
   options_.config().NoteDirectory(directory_);
   ApplyOptions();
   shard_.BeginTurn();
+  dispatcher_.pubsub().set_may_receive(MayListChannel);
   if (persistence_ != nullptr) WirePersistence();
   if (cluster_ != nullptr) WireCluster();
   env_.scheduler.SetTurn([this] { return RunTurn(); });
@@ -256,6 +258,8 @@ void ServerImpl::WireCluster() {
              const PubSub& pubsub = dispatcher_.pubsub();
              return pubsub.HasListeners() || pubsub.Count(Topic::kShard) > 0;
            },
+       .has_session_listeners =
+           std::bind_front(&PubSub::HasSessionListeners, &dispatcher_.pubsub()),
        .message = std::bind_front(&PubSub::Deliver, &dispatcher_.pubsub()),
        .compiled_script = [this](std::string_view sha) -> const std::string* {
          if (dispatcher_.executor().script_figures().scripts == 0) return nullptr;
@@ -386,6 +390,8 @@ bool ServerImpl::RunTurn() {
   // A primary that hands over has answered for a moment longer than it has executed.
   if (cluster_ != nullptr && !forwarding_->is_here()) turn_.replies().CloseUnanswered();
   if (shard_.following()) role_.NoteLag();
+  KeyEvents& events = dispatcher_.executor().key_events();
+  events.UpdateSessionChannels();
   bool more = turn_.Run();
   if (pauses) [[unlikely]]
     return false;  // the cluster or the snapshot asks for the next turn
@@ -403,6 +409,7 @@ bool ServerImpl::RunTurn() {
   } else if (stop_.stage() != GracefulShutdown::Stage::kEndingLog) {
     if (RunUpkeep(executed)) more = true;
   }
+  events.UpdateSessionChannels();  // logins from other shards arrive between turns
   if (dispatcher_.executor().tracking().Step()) more = true;
   if (turn_.replies().pushed_late()) more = true;
   if (stop_.began()) [[unlikely]] {

@@ -148,6 +148,8 @@ enum class Bug : uint8_t {
   // Client-side caching.
   kKeepsCacheAfterLoss,    // a client is not told that it may have missed an invalidation
   kInvalidationOvertakes,  // an invalidation arrives before the reply that it outdates
+  // Session channels.
+  kReportsMovingCopy,  // a shard reports the end of a session whose slot it does not own
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS

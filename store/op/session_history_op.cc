@@ -10,6 +10,11 @@ bool EndedSession::Has(const SessionKey& token) const {
   return token == key;
 }
 
+std::string_view EndCauseName(EndCause cause) {
+  constexpr std::string_view kNames[] = {"logout", "revoked", "cap", "reuse", "idle", "absolute"};
+  return kNames[static_cast<size_t>(cause)];
+}
+
 std::string EncodeEnded(const EndedSession& record) {
   std::string out(record.key.view());
   AppendSized(out, record.ns);

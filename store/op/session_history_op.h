@@ -27,6 +27,9 @@ enum class EndCause : uint8_t {
   kAbsolute = 5,
 };
 
+/// The name that clients see.
+[[nodiscard]] std::string_view EndCauseName(EndCause cause);
+
 /// The record of an ended session. As an op it adds a record that another shard had.
 ///   key 18 B | ns sized | user sized | handle 12 B | cause | by sized | created | seen | ended |
 ///   until | serial | tokens sized | meta sized

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "store/base/time.h"
 #include "store/op/session_key.h"
 
 namespace cloakroom {
@@ -16,6 +17,18 @@ enum class SessionChange : uint8_t {
   kRevoked,
   kEvicted,
   kExpired,
+};
+
+/// A login, password check or end of a user's session, or the end of all sessions of a namespace.
+struct LoginEvent {
+  enum class Kind : uint8_t { kLogin, kReauth, kEnd, kEndAll };
+  Kind kind = Kind::kLogin;
+  std::string_view ns;
+  std::string_view user{};  // empty for kEndAll
+  SessionHandle handle{};
+  std::string_view reason{};  // of an end
+  std::string_view by{};      // the account that has revoked
+  TimeMs at = 0;              // store time; 0: now
 };
 
 /// Is told of the key events that do not follow from a command alone: the ends of keys by expiry or
@@ -36,6 +49,11 @@ class EventObserver {
   /// are reported over time.
   virtual void SessionChanged(std::string_view ns, const SessionHandle& handle,
                               SessionChange change) = 0;
+
+  /// Whether LoginChanged is to be called.
+  [[nodiscard]] virtual bool watches_logins() const { return false; }
+  /// Called once for each event, in the shard that owns the session. No kEnd follows a kEndAll.
+  virtual void LoginChanged(const LoginEvent& /*event*/) {}
 };
 
 }  // namespace cloakroom

@@ -95,6 +95,10 @@ void SessionRevoker::RevokeNamespace(const RecordHeader& header, const SessionMa
   Namespace& ns = sessions_.namespaces().Make(op.ns);
   const uint64_t serial = sessions_.NextSerial();
   if (ns.counts.live == 0) return;  // earlier revocations cover everything in memory
+  writer_.ReportLogin({.kind = LoginEvent::Kind::kEndAll,
+                       .ns = ns.name,
+                       .reason = EndCauseName(EndCause::kRevoked),
+                       .by = op.by});
   ns.counters.revoked += quotas_.CountsOf(&ns, header.time_ms).live;
   quotas_.UncountAll(ns);
   ns.revocations.push_back(

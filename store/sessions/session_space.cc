@@ -161,6 +161,12 @@ void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs
 }
 
 void SessionSpace::FlushAll() {
+  if (writer_.reports_logins())
+    namespaces().ForEach([this](const Namespace& ns) {
+      if (ns.counts.live > 0)
+        writer_.ReportLogin(
+            {.kind = LoginEvent::Kind::kEndAll, .ns = ns.name, .reason = "flushed"});
+    });
   flushed_.push_back({Flush(), users_.Flush(), quotas_.Flush()});
   revoker_.Flush();
 }

@@ -35,6 +35,7 @@ class SessionSpace final : public SessionTable {
   [[nodiscard]] UserSessions& users() { return users_; }
   [[nodiscard]] const QuotaLedger& quotas() const { return quotas_; }
   [[nodiscard]] SessionWriter& writer() { return writer_; }
+  [[nodiscard]] const SessionWriter& writer() const { return writer_; }
 
   /// Applies one op of a kind from kSessionFirst up.
   void Apply(const RecordHeader& header, const Op& op);

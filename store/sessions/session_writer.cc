@@ -158,11 +158,38 @@ void SessionWriter::ReportTokens(std::string_view keys) const {
     changes_->TokenChanged(SessionKey::FromBytes(keys));
 }
 
+void SessionWriter::ReportAuth(const Entry& entry, bool is_login, TimeMs time) const {
+  if (!reports_logins()) [[likely]]
+    return;
+  const SessionView session = sessions_.View(entry);
+  if (session.anonymous()) return;
+  ReportLogin({.kind = is_login ? LoginEvent::Kind::kLogin : LoginEvent::Kind::kReauth,
+               .ns = sessions_.NamespaceOf(session).name,
+               .user = session.user,
+               .handle = session.handle(),
+               .at = time});
+}
+
+void SessionWriter::ReportEnd(const SessionView& session, const SessionEnding& ending) const {
+  Report(session, ChangeOf(ending.reason));
+  if (!reports_logins() || session.anonymous()) [[likely]]
+    return;
+  if (!sessions_.Owns(SessionKey::FromBytes(session.key).slot()) &&
+      !InjectBug(Bug::kReportsMovingCopy))
+    return;
+  const Namespace& ns = sessions_.NamespaceOf(session);
+  if (ending.cause == EndCause::kRevoked &&
+      std::ranges::count(ns.revocations, ending.serial, &Revocation::serial) > 0)
+    return;  // kEndAll has covered it
+  ReportLogin({LoginEvent::Kind::kEnd, ns.name, session.user, session.handle(),
+               EndCauseName(ending.cause), ending.by, ending.at});
+}
+
 void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& ending, TimeMs now) {
   const SessionKey session_key = SessionKey::FromBytes(key.bytes);  // `key` may be in the entry
   sessions_.table().WillChange(session_key.ref());
   const SessionView session = sessions_.View(*entry);
-  Report(session, ChangeOf(ending.reason));
+  ReportEnd(session, ending);
   if (changes_ != nullptr && ending.reason != SessionEnd::kExpired) [[unlikely]]
     changes_->SessionEnded(session_key);
   if (!InjectBug(Bug::kMoveForgetsEarlierIds)) ReportTokens(session.spent);
@@ -266,6 +293,7 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
   if (slid) users_.index().SetTimes(ns.id, op.user, op.handle, op.seen, entry->deadline());
   if (is_event && observer_ != nullptr) [[unlikely]]
     Report(sessions_.View(*entry), change);
+  if (new_owner || op.auth_at != old.auth_at) ReportAuth(*entry, new_owner, header.time_ms);
 }
 
 void SessionWriter::Slide(const SessionSlideOp& op) {
@@ -370,6 +398,10 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   Withdraw(op.key, *old_entry, old);
   Entry* const next = Store(op.next, nullptr);
   CHECK(AddToIndex(op.next, next));
+  // A session that leaves for another shard is reported there.
+  const bool leaves = op.nonce.chosen() && op.nonce.leaves();
+  if (old.anonymous() || op.abs_start != old.abs_start || (op.disarms && !leaves))
+    ReportAuth(*next, old.anonymous(), header.time_ms);
 
   // The draft has taken over the use of the shape.
   old_entry = sessions_.At(op.key);
@@ -390,8 +422,9 @@ void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
   ChangeSpent(old.spent, [](SpentToken& spent) { spent.nonce = kNoSuccessor; });
   sessions_.NoteStoreForm();
   const uint64_t serial = sessions_.NextSerial();
-  Remember(old, {SessionEnd::kDestroyed, time, EndCause::kLogout, time, serial}, time);
-  Report(old, SessionChange::kDestroyed);
+  const SessionEnding ending{SessionEnd::kDestroyed, time, EndCause::kLogout, time, serial};
+  Remember(old, ending, time);
+  ReportEnd(old, ending);
   ++ns.counters.destroyed;
   ++ns.counters.created;
   if (!old.anonymous()) ++ns.counters.logouts;

@@ -32,6 +32,15 @@ class SessionWriter {
   /// Sets the observer of changed sessions. nullptr: none, which costs nothing.
   void set_change_observer(ChangeObserver* observer) { changes_ = observer; }
 
+  /// Whether the observer wants LoginEvents. New ops must then carry the details of these.
+  [[nodiscard]] bool reports_logins() const {
+    return observer_ != nullptr && observer_->watches_logins();
+  }
+  void ReportLogin(const LoginEvent& event) const {
+    if (reports_logins()) [[unlikely]]
+      observer_->LoginChanged(event);
+  }
+
   // Ops.
   void Put(const RecordHeader& header, const SessionPutOp& op);
   void Slide(const SessionSlideOp& op);
@@ -90,6 +99,10 @@ class SessionWriter {
       return;
     observer_->SessionChanged(sessions_.NamespaceOf(session).name, session.handle(), change);
   }
+
+  /// Reports a login or password check of the session in `entry`, if it has a user.
+  void ReportAuth(const Entry& entry, bool is_login, TimeMs time) const;
+  void ReportEnd(const SessionView& session, const SessionEnding& ending) const;
 
   /// Reports a change of tokens to the change observer. `keys` holds their SessionKeys.
   void ReportTokens(std::string_view keys) const;

@@ -147,7 +147,8 @@ Result<MintedSession> RotateSession(const SessionSpace& space, const ShownToken&
   op.key = opened.found.key;
   op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(checked, policy))
                         : MintNonce(SlotFor(space, user, token.key), random);
-  op.disarms = Disarms(space, view, request, now);
+  // Nothing else in the op shows a password check in the same millisecond as the last one.
+  op.disarms = Disarms(space, view, request, now) || (checked && space.writer().reports_logins());
   op.grace_until = checked ? now : now + request.grace_ms.value_or(policy.grace_ms);
   op.tombstone_ms = policy.tombstone_ms;
   op.user = user;

@@ -23,6 +23,16 @@ bool SlideIsDue(const SessionView& session, TimeMs deadline, const SessionPolicy
   return SlidDeadline(session, now) - deadline >= std::max(quantum, TimeMs{1});
 }
 
+int64_t AuthMark(const SessionView& session) {
+  constexpr uint64_t kPrime = (uint64_t{1} << 31) - 1;
+  constexpr uint64_t kFactor = 1'583'458'089;
+  // A move does not shift an AUTHAT near 0 exactly, so all very early ones count as the same.
+  const auto auth_ms =
+      static_cast<uint64_t>(std::max<TimeMs>(session.auth_at - session.created + kSpanMsMax, 0));
+  const auto start_ms = static_cast<uint64_t>(session.abs_start - session.created);
+  return static_cast<int64_t>(1 + (start_ms % kPrime * kFactor + auth_ms) % kPrime);
+}
+
 SessionPutOp UnchangedPut(const SessionSpace& space, const SessionSpace::Found& found) {
   const SessionView& session = found.view;
   SessionPutOp op;
@@ -104,8 +114,9 @@ FoundSession LookUp(const SessionSpace& space, const SessionKey& token, bool may
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by) {
   const SessionPolicy& policy = space.PolicyOf(&ns);
-  if (reason == SessionEnd::kReused && policy.history_ms == 0) reason = SessionEnd::kRevoked;
-  Add(batch, SessionEndOp{key, reason, now + policy.tombstone_ms, LoggedAccount(policy, by)});
+  const bool has_details = LogsEndDetails(space, policy);
+  if (reason == SessionEnd::kReused && !has_details) reason = SessionEnd::kRevoked;
+  Add(batch, SessionEndOp{key, reason, now + policy.tombstone_ms, has_details ? by : ""});
 }
 
 Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::string_view user,

@@ -52,11 +52,15 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by = {});
 
-/// What an op says of the account `by`: only a history needs it, and older builds cannot read it.
-[[nodiscard]] inline std::string_view LoggedAccount(const SessionPolicy& policy,
-                                                    std::string_view by) {
-  return policy.history_ms == 0 ? std::string_view() : by;
+/// Whether ops tell a reuse from a revocation, and name the revoking account. Old builds cannot
+/// read that, so it is logged only for the history and for LoginEvents.
+[[nodiscard]] inline bool LogsEndDetails(const SessionSpace& space, const SessionPolicy& policy) {
+  return policy.history_ms != 0 || space.writer().reports_logins();
 }
+
+/// A number in [1, 2^31) that only a password check changes. It is made of time differences, which
+/// neither a step of the clock nor a move to another shard affects. All builds must agree on it.
+[[nodiscard]] int64_t AuthMark(const SessionView& session);
 
 /// When the user has logged in: `given`, but at most `now`. Without `given` it is `otherwise`.
 ///   errors  kRevoked  the login is not after the user's last REVOKE ... ALL, or the last REVOKEALL

@@ -79,7 +79,7 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
   op.except = except.live.value_or(SessionKey{});
   op.until = now + policy.abs_ms;
   op.tombstone_until = now + policy.tombstone_ms;
-  op.by = LoggedAccount(policy, by);
+  if (LogsEndDetails(space, policy)) op.by = by;
   if (found != nullptr && SharesRevocation(space, *found, user, memory_is_full && ended == 0, now))
       [[unlikely]] {
     const std::string shared = SharedRevocationName(user);
@@ -125,7 +125,8 @@ uint64_t RevokeNamespace(const SessionSpace& space, std::string_view ns, TimeMs 
                                .tombstone_until = now});
   if (found == nullptr || found->counts.live == 0) return 0;
   const uint64_t ended = space.OwnCountsOf(found, now).live;
-  Add(batch, SessionMarkNamespaceOp{ns, now + policy.tombstone_ms, LoggedAccount(policy, by)});
+  Add(batch, SessionMarkNamespaceOp{ns, now + policy.tombstone_ms,
+                                    LogsEndDetails(space, policy) ? by : ""});
   return ended;
 }
 

@@ -1,5 +1,5 @@
 // The table of the SESSION.* family. The handlers are in session_make.cc, session_use.cc,
-// session_list.cc and session_ended.cc. They call the functions of store/types.
+// session_list.cc, session_check.cc and session_ended.cc. They call the functions of store/types.
 
 #include <string>
 #include "redis_compat/command/registry.h"
@@ -83,6 +83,18 @@ constexpr CommandSpec DestroyRow() {
   return row.With(FixedFootprint<Footprint::kTokens, Footprint::kSessions>);
 }
 
+// Libraries refuse keys of several slots, so COMMAND shows the namespace as the key.
+constexpr CommandSpec CheckRow() {
+  CommandSpec row = SessionRow(
+      "session.check", -4,
+      kReadonly | kSessionKeys | kNeverMoved | kSplitsKeys | kOfUserAnywhere | kShowsKey, {0, 0, 2},
+      "Tells whether sessions are still live, by user and handle",
+      "ns [TOUCH] USERS n user handle [user handle ...]", SessionCheck, ReplyMerge::kByKeys);
+  row.since = "0.3.0";
+  row.find_keys = FindCheckedUsers;
+  return row;
+}
+
 /// For the commands that concern all sessions of a namespace. No login needs them.
 constexpr CommandSpec Dangerous(CommandSpec row) {
   row.categories = "session dangerous";
@@ -119,7 +131,7 @@ constexpr CommandSpec kSession[] = {
         .With(SessionPutFootprint),
     TokenRow("session.get", -2, kReadonly | kFast, kFirstKey, "Reads a session, and keeps it alive",
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
-             "[MAXAUTHAGE seconds | BRIEF] [NS ns]",
+             "[MAXAUTHAGE seconds | BRIEF] [MARK] [NS ns]",
              SessionGet),
     TokenRow(
         "session.set", -2, kShrink | kMayGrow, kFirstKey,
@@ -175,6 +187,7 @@ constexpr CommandSpec kSession[] = {
     Newer(SessionRow("session.ended", 3, kReadonly | kOfUserAnywhere | kOfHistory, kSecond,
                      "Lists a user's ended sessions, the newest first", "ns user", SessionEnded,
                      ReplyMerge::kNewestEnded)),
+    CheckRow(),
     Newer(SessionRow("session.help", 1, kAnytime, kNoKeys, "Prints this help", "", SessionHelp)),
 };
 

@@ -76,6 +76,7 @@ constexpr std::array kRows = {
     WordsRow("DEL", kOptDel, Form::kNames, &O::deleted),
     WordsRow("UNCHANGED", kOptUnchanged, Form::kNames, &O::unchanged),
     WordsRow("HANDLE", kOptHandle, Form::kNames, &O::handles),
+    WordsRow("USERS", kOptUsers, Form::kPairs, &O::handles),
     TextRow("USER", kOptUser, &O::user),
     TextRow("CURSOR", kOptCursor, &O::cursor),
     TextRow("CURRENT", kOptCurrent, &O::token),
@@ -92,6 +93,8 @@ constexpr std::array kRows = {
     OptionRow{"ALL", kOptAll, Form::kFlag},
     OptionRow{"LOGOUT", kOptLogout, Form::kFlag},
     OptionRow{"BRIEF", kOptBrief, Form::kFlag},
+    OptionRow{"MARK", kOptMark, Form::kFlag},
+    OptionRow{"TOUCH", kOptTouch, Form::kFlag},
 };
 
 /// The rows by the number of their option's bit.
@@ -122,6 +125,7 @@ constexpr std::array kExclusions = {
     Exclusion{kOptIfVer, kOptSince, "IFVER and SINCE exclude each other"},
     Exclusion{kOptNx, kOptIfVer, "NX and IFVER exclude each other"},
     Exclusion{kOptBrief, kOptMaxAuthAge, "BRIEF and MAXAUTHAGE exclude each other"},
+    Exclusion{kOptBrief, kOptMark, "BRIEF and MARK exclude each other"},
     Exclusion{kOptAll, kOptHandle, "ALL and HANDLE exclude each other"},
 };
 
@@ -263,6 +267,7 @@ constexpr ShownWords kShown[] = {
     {"STATS", "o"},
     {"WHY", "-", kOptNs},
     {"ENDED", "oo"},
+    {"CHECK", "o", kOptUsers},
 };
 
 static_assert(kTokenBytesMin <= kForeignTokenCharsMin);
@@ -302,7 +307,7 @@ size_t RedactOption(std::span<std::string> words, uint64_t shown) {
   const size_t parts = row->form == Form::kPairs ? 2 : 1;
   const bool fits = is_number && number >= 0 && static_cast<uint64_t>(number) <= left / parts;
   const size_t count = fits ? static_cast<size_t>(number) * parts : left;
-  const bool open = fits && row->option == kOptHandle;
+  const bool open = fits && (row->option & (kOptHandle | kOptUsers)) != 0;
   for (size_t i = 0; i < count; ++i) Redact(words[2 + i], open);
   return 2 + count;
 }

@@ -52,6 +52,9 @@ enum SessionOption : uint64_t {
   kOptTo = 1ULL << 31,       // TO id
   kOptLogout = 1ULL << 32,   // LOGOUT
   kOptBrief = 1ULL << 33,    // BRIEF
+  kOptMark = 1ULL << 34,     // MARK
+  kOptTouch = 1ULL << 35,    // TOUCH
+  kOptUsers = 1ULL << 36,    // USERS n user handle ...
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.
@@ -67,7 +70,7 @@ struct SessionOptions {
   WordSpan fields;  // FIELDS, with values or without
   WordSpan deleted;
   WordSpan unchanged;
-  WordSpan handles;
+  WordSpan handles;  // HANDLE, or the pairs of USERS
   int64_t if_version = 0;
   int64_t since = 0;
   int64_t if_newer = 0;

@@ -1,6 +1,5 @@
 // SESSION.WHY and ENDED: the history of ended sessions.
 
-#include <array>
 #include <string>
 #include <vector>
 
@@ -15,13 +14,11 @@ namespace cloakroom {
 namespace {
 
 void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& reply) {
-  constexpr std::array<std::string_view, 6> kCauses = {"logout", "revoked", "cap",
-                                                       "reuse",  "idle",    "absolute"};
   reply.Map(9);
   reply.Pair("ns", record.ns);
   reply.Pair("user", record.user);
   WriteHandle(record.handle, reply);
-  reply.Pair("reason", kCauses[static_cast<size_t>(record.cause)]);
+  reply.Pair("reason", EndCauseName(record.cause));
   reply.Pair("by", record.by);
   reply.NamedInteger("created", ctx.ToWall(record.created));
   reply.NamedInteger("seen", ctx.ToWall(record.seen));

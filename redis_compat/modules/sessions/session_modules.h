@@ -1,5 +1,7 @@
 #pragma once
 
+#include <vector>
+
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/footprint.h"
@@ -36,6 +38,10 @@ Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionNamespaces(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply);
+
+// session_check.cc: sessions by user and handle
+Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply);
+bool FindCheckedUsers(Args args, std::vector<size_t>& keys);
 
 // session_ended.cc: commands on the history
 Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply);

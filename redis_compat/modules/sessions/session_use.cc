@@ -9,6 +9,7 @@
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/types/session.h"
+#include "store/types/session_rules.h"
 #include "store/types/token.h"
 
 namespace cloakroom {
@@ -53,9 +54,9 @@ void WriteWantedFields(const SessionView& session, const FieldNames& names, Word
 
 /// Writes the names, numbers and times of a session. `data`: meta and fields follow.
 void WriteHead(const CommandContext& ctx, const OpenedSession& opened, const Namespace& ns,
-               bool data, bool reauth, Reply& reply) {
+               bool data, bool reauth, bool mark, Reply& reply) {
   const SessionView& session = opened.found.view;
-  reply.Map(data ? 12 : 10);
+  reply.Map((data ? 12 : 10) + (mark ? 1 : 0));
   reply.Pair("ns", ns.name);
   reply.Pair("user", session.user);
   WriteHandle(session.handle(), reply);
@@ -66,6 +67,7 @@ void WriteHead(const CommandContext& ctx, const OpenedSession& opened, const Nam
   reply.NamedInteger("deadline", ctx.ToWall(opened.deadline));
   reply.NamedInteger("abs", ctx.ToWall(session.abs()));
   reply.NamedInteger("reauth", reauth ? 1 : 0);
+  if (mark) reply.NamedInteger("mark", AuthMark(session));
 }
 
 }  // namespace
@@ -77,7 +79,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions& options,
       ParseSessionOptions(args, 2,
                           kOptNames | kOptNoData | kOptNoTouch | kOptIfNewer | kOptMaxAuthAge |
-                              kOptNs | kOptBrief));
+                              kOptNs | kOptBrief | kOptMark));
   const SessionSpace& space = ctx.keys.sessions();
   const auto opened =
       OpenSession(space, TokenAt(ctx, args, 1, options.ns), !options.has(kOptNoTouch),
@@ -88,13 +90,15 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
     return reply.Null();
   }
   const SessionView& session = opened->found.view;
+  const bool mark = options.has(kOptMark);
+  if (mark && AwaitDistinctMark(ctx, session)) return {};
   const Namespace& ns = space.NamespaceOf(session);
   const bool data =
       !options.has(kOptNoData) && (!options.has(kOptIfNewer) || session.version > options.if_newer);
   const bool reauth =
       options.has(kOptMaxAuthAge) && ctx.now - session.auth_at > options.max_auth_age_ms;
   const bool brief = options.has(kOptBrief);
-  if (!brief) WriteHead(ctx, *opened, ns, data, reauth, reply);
+  if (!brief) WriteHead(ctx, *opened, ns, data, reauth, mark, reply);
   if (brief && !data) BeginFields(session, brief, 0, reply);
   if (!data) return {};
   if (session.compressed_entry != nullptr && !options.has(kOptNoTouch)) [[unlikely]]

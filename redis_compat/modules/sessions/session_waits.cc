@@ -72,6 +72,23 @@ Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
   return true;
 }
 
+Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key) {
+  constexpr TimeMs kWaitMaxMs = 250;
+  CrossShardLogins* const logins = LoginsOfPrimary(ctx);
+  if (logins != nullptr && logins->IsLeaving(key, ctx.client.id))
+    TRY_VOID(SuspendUpTo(ctx, kWaitMaxMs));
+  if (ctx.suspended()) return {};
+  return Fail(Code::kVerbatim, "TRYAGAIN A session is on its way to another shard");
+}
+
+bool AwaitDistinctMark(CommandContext& ctx, const SessionView& session) {
+  const ClientState& client = ctx.client;
+  if (session.login_changed_at() >= ctx.now && client.wait.until_ms == kNoDeadline &&
+      !client.in_exec && !client.in_multi && !ctx.shard.following())
+    ctx.RetryAfter(1);
+  return ctx.suspended();
+}
+
 bool HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr || logins->idle() || ctx.client.in_exec) return false;

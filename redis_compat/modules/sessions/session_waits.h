@@ -6,6 +6,7 @@
 #include "redis_compat/command/context.h"
 #include "store/base/result.h"
 #include "store/op/session_op.h"
+#include "store/sessions/session_value.h"
 
 namespace cloakroom {
 
@@ -23,6 +24,14 @@ namespace cloakroom {
                                            std::string_view user);
 /// Waits until no session of `tokens` is leaving this shard. Returns false after a timeout.
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens);
+
+/// Waits briefly for the session at `key`, which is leaving this shard, and then fails with
+/// TRYAGAIN.
+[[nodiscard]] Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key);
+
+/// Delays the command once if the session's password was checked in this millisecond, because a
+/// further check within it would not change the AuthMark. Returns whether it has done so.
+[[nodiscard]] bool AwaitDistinctMark(CommandContext& ctx, const SessionView& session);
 
 /// Whether the session at `key` is leaving this shard, and its destination already has it. May
 /// suspend the command. False if the destination does not answer within a second.

@@ -198,6 +198,13 @@ std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& m
   Result<MintedSession> made =
       AddArrived(rpc_.sessions(), described, request, shard_.now(), batch_);
   if (!work.End()) return std::nullopt;
+  // The op is also that of a renewal or a moving slot, so applying it reports nothing.
+  if (made && !batch_.empty() && request.is_login && !user.empty()) {
+    shard_.Commit(batch_);
+    rpc_.sessions().writer().ReportLogin(
+        {described.user.empty() ? LoginEvent::Kind::kLogin : LoginEvent::Kind::kReauth,
+         described.ns, user, described.handle});
+  }
   return made;
 }
 

@@ -37,7 +37,8 @@ enum class Feature : uint8_t {
   kBackups = 8,        // consistent snapshots of a cluster, and the restore into a running one
   kReadLeases = 8,
   kRingPlacement = 8,
-  kTracking = 8,  // invalidations for clients of other nodes
+  kTracking = 8,       // invalidations for clients of other nodes
+  kSessionChecks = 8,  // SESSION.CHECK and the session channels
 };
 
 /// The first release that has `feature`.

@@ -1,0 +1,106 @@
+// SESSION.CHECK: whether the sessions behind open sockets are still live.
+
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "redis_compat/acl/accounts.h"
+#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_waits.h"
+#include "store/cluster/topology/features.h"
+#include "store/types/far_login.h"
+#include "store/types/session_rules.h"
+
+namespace cloakroom {
+namespace {
+
+Result<SessionOptions> ParseCheck(Args args) {
+  constexpr size_t kPairsMax = 1000;
+  TRY(SessionOptions options, ParseSessionOptions(args, 2, kOptTouch | kOptUsers));
+  const size_t pairs = options.handles.size() / 2;
+  if (pairs == 0 || pairs > kPairsMax)
+    return Fail(Code::kOutOfRange, "USERS {}, must be 1 to {}", pairs, kPairsMax);
+  TRY_VOID(CheckNamespace(args[1]));
+  for (size_t i = 0; i < pairs; ++i) TRY_VOID(CheckUser(options.handles[2 * i]));
+  return options;
+}
+
+/// A handle is no secret, so the right to check must not be enough to keep a session alive.
+Result<void> CheckMayTouch(const CommandContext& ctx, std::string_view ns) {
+  const ClientState& client = ctx.client;
+  if (client.rights == nullptr) return {};
+  const Command* const touch = ctx.executor.registry().FindOriginal("session.touch");
+  if (touch != nullptr && MayUseNamespace(*client.rights, *touch, ns)) return {};
+  ctx.server.users.accounts().LogDenial(client, DenialReason::kCommand, "session.touch",
+                                        client.user,
+                                        client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  return Fail(Code::kVerbatim,
+              "NOPERM this user has no permissions to run the 'session.touch' command");
+}
+
+FoundSession FindByHandle(const CommandContext& ctx, const Namespace* ns, std::string_view user,
+                          std::string_view text) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const std::optional<SessionHandle> handle = ParseHandle(text);
+  if (ns == nullptr || !handle) return {};
+  const std::optional<SessionKey> key = space.users().FindHandle(*ns, user, *handle, ctx.now);
+  return key ? FindSession(space, *key, ctx.now) : FoundSession();
+}
+
+/// Records a use of each of these live sessions. May suspend the command.
+Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
+  const SessionSpace& space = ctx.keys.sessions();
+  for (const SessionKey& key : keys) {
+    if (!space.IsOpen(key.slot())) {  // only in a scattered namespace
+      if (!ctx.client.in_exec && !ctx.client.in_multi) return ctx.Suspend(await::Slot{});
+      return Fail(Code::kVerbatim, "TRYAGAIN A session is on its way to another shard");
+    }
+    TRY_VOID(OpenSession(space, ShownToken({}, key), true, ctx.executor.gate().MayWrite(), ctx.now,
+                         ctx.batch));
+  }
+  return {};
+}
+
+}  // namespace
+
+bool FindCheckedUsers(Args args, std::vector<size_t>& keys) {
+  const Result<SessionOptions> options = ParseCheck(args);
+  if (!options) return false;
+  const auto first = static_cast<size_t>(options->handles.data() - args.words().data());
+  for (size_t i = 0; i < options->handles.size(); i += 2) keys.push_back(first + i);
+  return true;
+}
+
+/// SESSION.CHECK ns [TOUCH] USERS n user handle ... -> for each pair the AuthMark, or nil.
+Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const SessionOptions& options, ParseCheck(args));
+  if (options.has(kOptTouch)) TRY_VOID(CheckMayTouch(ctx, args[1]));
+  // A replica that lags would take a new session for an ended one.
+  if (ctx.shard.following())
+    return Fail(Code::kVerbatim, "READONLY Only a primary can answer SESSION.CHECK");
+  if (const ClusterControl* const cluster = ctx.server.cluster)
+    TRY_VOID(CheckSupport(cluster->topology(), Feature::kSessionChecks, "SESSION.CHECK needs"));
+  TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
+  if (ctx.suspended()) return {};
+  const SessionSpace& space = ctx.keys.sessions();
+  const Namespace* const ns = space.FindNamespace(args[1]);
+  const WordSpan pairs = options.handles;
+  std::set<SessionKey> touched;
+  reply.Array(pairs.size() / 2);
+  for (size_t i = 0; i < pairs.size(); i += 2) {
+    const FoundSession found = FindByHandle(ctx, ns, pairs[i], pairs[i + 1]);
+    if (found.state != SessionSpace::TokenState::kLive) {
+      reply.Null();
+      continue;
+    }
+    if (!space.OwnsAll() && IsLeaving(space, found, ctx.now)) return AwaitDeparture(ctx, found.key);
+    if (AwaitDistinctMark(ctx, found.view)) return {};
+    if (options.has(kOptTouch)) touched.insert(found.key);
+    reply.Integer(AuthMark(found.view));
+  }
+  return TouchAll(ctx, touched);
+}
+
+}  // namespace cloakroom
