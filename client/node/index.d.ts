@@ -1,26 +1,10 @@
 import type { IncomingMessage } from 'node:http';
 import type { Request } from 'express';
 import { type SessionData, Store } from 'express-session';
+import type { Client, Device, EndedLogin, Id } from './core.js';
 
-/** A client of node-redis (4 or later) or of ioredis. */
-export interface Client {
-  sendCommand(...args: never[]): unknown;
-}
-
-/** A refusal by the server or the store. Connection errors have other classes. */
-export class CloakroomError extends Error {
-  constructor(message: string, options?: { cause?: unknown });
-  /** The first word: `SESSLIMIT`, `NOSESSION`, `NOCOOKIE`, `TAKEN`, `VERCONFLICT`, ... */
-  code: string;
-  /** With `VERCONFLICT`: the present version. */
-  version?: number;
-  /** With `TAKEN`: the unique field, and the id of the user who has the value. */
-  field?: string;
-  holder?: string;
-}
-
-/** A user's id. A number stands for its digits. */
-export type Id = string | number;
+export { CloakroomError } from './core.js';
+export type { Client, Device, EndedLogin, Id, Login } from './core.js';
 
 export interface TakeOver {
   /** When the first worker got this store. It must be the same in all workers, at each start. */
@@ -49,30 +33,6 @@ export interface StoreOptions {
   warn?: (message: string) => void;
   /** Takes over the sessions of connect-redis. */
   takeOver?: TakeOver;
-}
-
-export interface Login {
-  handle: string;
-  agent?: string;
-  ip?: string;
-  meta: Record<string, string>;
-  created: Date;
-  seen: Date;
-}
-
-export interface Device extends Login {
-  /** Whether this is the session of the request. */
-  current: boolean;
-  /** When it ends if nobody uses it. */
-  deadline: Date;
-}
-
-export interface EndedLogin extends Login {
-  user: string;
-  reason: 'logout' | 'revoked' | 'cap' | 'reuse' | 'idle' | 'absolute';
-  /** With `revoked`: the server's account that did it. */
-  by: string;
-  ended: Date;
 }
 
 /** A request, for the user who is logged in, or the id of any user. */

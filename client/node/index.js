@@ -1,6 +1,14 @@
 'use strict';
 const { CloakroomError } = require('./lib/link');
-const { CloakroomStore } = require('./lib/express/store');
 const { Friends, Ids, Users } = require('./lib/tables');
+
+// express-session is an optional peer, and the other classes work without it.
+let CloakroomStore;
+try {
+  ({ CloakroomStore } = require('./lib/express/store'));
+} catch (error) {
+  if (error.code !== 'MODULE_NOT_FOUND') throw error;
+  CloakroomStore = function () { throw error; };
+}
 
 module.exports = { CloakroomError, CloakroomStore, Friends, Ids, Users };

@@ -35,16 +35,16 @@ test("the server's errors are recognized with minified clients", async (t) => {
 });
 
 test('the core needs no other package', async (t) => {
-  const [{ Sessions }, files] = bundle("require('../lib/core/sessions')");
+  const [{ Sessions }, files] = bundle("require('../core')");
   assert.deepEqual(files.filter((file) => /node_modules|express/.test(file)), []);
   const sessions = new Sessions({ client: await connect(t), namespace: 'shop' });
   const session = await sessions.open('unknown');
   session.data.cart = 1;
-  for (const [step, user] of [[() => session.commit(), ''], [() => session.login('ana'), 'ana'],
-    [() => session.renew(), 'ana'], [() => session.logout(), '']]) {
+  for (const [step, user] of [[() => session.commit(), null], [() => session.login('ana'), 'ana'],
+    [() => session.renew(), 'ana'], [() => session.logout({ keepData: true }), null]]) {
     await step();
     const found = await sessions.open(session.id);
     assert.deepEqual([found.user, found.data], [user, { cart: 1 }]);
   }
-  assert.equal((await sessions.open('unknown')).id, '');
+  assert.equal((await sessions.open('unknown')).id, null);
 });

@@ -33,7 +33,7 @@ const nothing = () => ({ id: '', user: '', version: 0, fields: new Map() });
 class Session {
   #sessions;
   #stored;
-  /** @type {() => Record<string, string | undefined>} what the list of devices shows */
+  /** @type {() => import('../../core').Meta} what the list of devices shows */
   meta = () => ({});
   /** Whether the next commit must write the meta. */
   lacksMeta = false;
@@ -98,10 +98,11 @@ class Session {
     else await this.#dropExpiredUndo();
   }
 
-  /** Logs in under a new id. Earlier ids stop working at once. @param {string} user */
-  async login(user, id = newId(user)) {
+  /** Logs in under a new id. Earlier ids stop working at once. @param {string} user
+   * @param {Word[]} options for the rotation of an existing session */
+  async login(user, id = newId(user), options = []) {
     if (this.id && (!this.user || this.user === user)) {
-      if (await this.#ifLive(this.#update(user, id, ['USER', user]))) return;
+      if (await this.#ifLive(this.#update(user, id, ['USER', user, ...options]))) return;
       // An id in its grace cannot log in, and its session must not stay as a second device.
       if (this.user) await this.destroy();
     }

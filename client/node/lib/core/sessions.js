@@ -6,7 +6,7 @@ const { CloakroomError, hasCode, option, pages, record, sender, text } = require
 const { hasTag, parseBrief } = require('./fields');
 const { Session } = require('./session');
 
-/** @import * as api from '../../index' */
+/** @import * as api from '../../core' */
 /** @import { Recognize } from '../connection' */
 /** @import { Word } from '../link' */
 /** @import { Data } from './fields' */

@@ -2,12 +2,10 @@
 // failed save would look like a success, and a refused login would cost the cookie. So a response
 // with unsaved changes waits here, sealed as if it had been sent.
 'use strict';
+const { isPageHeader } = require('../headers');
 
 /** @import { Visit } from './visit' */
 
-// The headers of a response that an error page must not inherit.
-const NOT_FOR_ERRORS =
-  /^(content-(?!security)|(etag|last-modified|location|cache-control|expires|set-cookie)$)/;
 const CLOSE_AFTER_MS = 5000;
 
 function refuseHeaders() {
@@ -68,7 +66,7 @@ function replaceWithError(res, error, next) {
     res.destroy();
   } else {
     Object.assign(res, { statusCode: 500, statusMessage: undefined });
-    for (const name of res.getHeaderNames()) if (NOT_FOR_ERRORS.test(name)) res.removeHeader(name);
+    for (const name of res.getHeaderNames()) if (isPageHeader(name)) res.removeHeader(name);
   }
   if (next) next(error);
   else res.end();

@@ -2,12 +2,13 @@
 'use strict';
 const { promisify } = require('node:util');
 const { Cookie } = /** @type {any} */ (require('express-session'));
+const { noCookie } = require('../headers');
 const { idsOf, newId } = require('../ids');
 const { hasCode } = require('../link');
 const { isEmpty, secondsOf, snapshot, storable, withExpiry } = require('./data');
 const { attachSession, attachVisit, coreOf, setCore } = require('./request');
 const { canSetCookie, responseOf, saveBeforeSending } = require('./response');
-const { noCookie, write } = require('./write');
+const { write } = require('./write');
 
 /** @import { Data } from '../core/fields' */
 /** @import { Session } from '../core/session' */

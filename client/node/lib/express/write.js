@@ -1,6 +1,7 @@
 // express-session has one call, `save`, for logins, logouts and other changes. This chooses the
 // core's call for it.
 'use strict';
+const { noCookie } = require('../headers');
 const { CloakroomError } = require('../link');
 const { isEmpty, isExpired } = require('./data');
 
@@ -17,10 +18,6 @@ const { isEmpty, isExpired } = require('./data');
  * @property {boolean} [isImplicit] the response ends, and the application has not called `save`
  * @property {boolean} [isDiscarded] a logout has left nothing that needs a session
  */
-
-/** @param {string} subject */
-const noCookie = (subject) => new CloakroomError(`NOCOOKIE ${subject} needs a new cookie, so it `
-  + 'must be made in a request, before the headers are sent');
 
 /** @param {Session} session @param {Write} wanted */
 async function write(session, wanted) {
@@ -44,4 +41,4 @@ async function write(session, wanted) {
   if (!isImplicit && !isEmpty(data)) throw noCookie('a new session');
 }
 
-module.exports = { noCookie, write };
+module.exports = { write };

@@ -1,0 +1,162 @@
+import type { Closable, CloseReason, Watch, WatchOptions } from './sockets.js';
+
+export type { CloseReason, Watch };
+
+/** A client of node-redis (4 or later) or of ioredis. */
+export interface Client {
+  sendCommand(...args: never[]): unknown;
+}
+
+/** A refusal by the server or the store. Connection errors have other classes. */
+export class CloakroomError extends Error {
+  constructor(message: string, options?: { cause?: unknown });
+  /** The first word: `SESSLIMIT`, `NOSESSION`, `NOCOOKIE`, `TAKEN`, `VERCONFLICT`, ... */
+  code: string;
+  /** With `VERCONFLICT`: the present version. */
+  version?: number;
+  /** With `TAKEN`: the unique field, and the id of the user who has the value. */
+  field?: string;
+  holder?: string;
+}
+
+/** A user's id. A number stands for its digits. */
+export type Id = string | number;
+
+export interface Login {
+  handle: string;
+  agent?: string;
+  ip?: string;
+  meta: Record<string, string>;
+  created: Date;
+  seen: Date;
+}
+
+export interface Device extends Login {
+  /** Whether this is the session of the request. */
+  current: boolean;
+  /** When it ends if nobody uses it. */
+  deadline: Date;
+}
+
+export interface EndedLogin extends Login {
+  user: string;
+  reason: 'logout' | 'revoked' | 'cap' | 'reuse' | 'idle' | 'absolute';
+  /** With `revoked`: the server's account that did it. */
+  by: string;
+  ended: Date;
+}
+
+/** What the list of devices shows. Empty values are left out. */
+export type Meta = Record<string, string | null | undefined>;
+
+/** JSON values. Declare your keys in `declare module 'cloakroom-session/core'`. */
+export interface SessionData {
+  [key: string]: any;
+}
+
+/** A cookie to set. After a logout, `value` is empty and `maxAge` is 0, which deletes it. */
+export interface Cookie {
+  value: string;
+  /** Seconds. Undefined if the cookie lasts until the browser closes. */
+  maxAge: number | undefined;
+}
+
+export interface SessionsOptions extends WatchOptions {
+  client: Client;
+  namespace: string;
+  /**
+   * Seconds that an unused session and its cookie last. Default: 14 days.
+   * With null, the namespace's policy decides, and the cookie lasts until the browser closes.
+   */
+  maxAge?: number | null;
+  /** How long a user's old id works after `renew`, for requests under way. Default: 10000. */
+  graceMs?: number;
+  /** The default is `console.warn`. */
+  warn?: (message: string) => void;
+}
+
+export interface OpenOptions {
+  /** Stored whenever the session gets an id. */
+  meta?: Meta | (() => Meta);
+  /** If it returns false, calls that need a new cookie fail with `NOCOOKIE`. */
+  canSetCookie?: () => boolean;
+  /** Receives each new cookie at once, even from a call that fails. */
+  onCookie?: (cookie: Cookie) => void;
+}
+
+/** The sessions of one namespace. Create it once for each process. */
+export class Sessions {
+  constructor(options: SessionsOptions);
+  /** Loads the session of a cookie. A missing or unknown value gives an empty session. */
+  open(cookieValue?: string | null, options?: OpenOptions): Promise<Session>;
+  devices(user: Id): Promise<Device[]>;
+  /** Logs out one device. Resolves to whether it was logged in. */
+  endDevice(user: Id, handle: string): Promise<boolean>;
+  /** Logs the user out everywhere. Resolves to the number of ended sessions. */
+  endAll(user: Id): Promise<number>;
+  /** The user's ended logins, the newest first. Needs the policy `history`. */
+  ended(user: Id): Promise<EndedLogin[]>;
+  /** Calls `onEnd` once when a stream of this login must close. A visitor is not watched. */
+  watch(session: Session, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
+  /** Closes a socket of Socket.IO or `ws` when the session's login ends. */
+  closeWith(socket: Closable, session: Session): Promise<Watch>;
+}
+
+/** One request's session. Calls run in order. A failed write resets `data` to what is stored. */
+export interface Session {
+  /** The secret in the cookie. Null until the session is stored. */
+  readonly id: string | null;
+  /** Null for a visitor. */
+  readonly user: string | null;
+  data: SessionData;
+  /** Whether `commit` has anything to store, wait for or return. */
+  readonly needsCommit: boolean;
+  /**
+   * Stores the changed keys, or fails with `NOSESSION` if the session has ended.
+   * Resolves to the cookie if that has changed since the last successful commit.
+   */
+  commit(): Promise<Cookie | undefined>;
+  /** Logs in under a new id, and ends all earlier ids. Clears `data` if it is another user's. */
+  login(user: Id, options?: { maxAge?: number | null; meta?: Meta }): Promise<void>;
+  /** Like `login` for the present user, but fails with `NOSESSION` if the session has ended. */
+  reauth(): Promise<void>;
+  /** Replaces the id. A user's old id works for `graceMs`, without this request's changes. */
+  renew(): Promise<void>;
+  /** Ends the session. With `keepData`, it continues as a visitor's. */
+  logout(options?: { keepData?: boolean }): Promise<void>;
+  /** Adds to an integer in `data` atomically. Resolves to the new value. */
+  increment(key: string, by?: number): Promise<number>;
+  /** The user's sessions. A visitor has none. */
+  devices(): Promise<Device[]>;
+  /** Logs out one of the user's devices. Resolves to whether it was logged in. */
+  endDevice(handle: string): Promise<boolean>;
+  /** Logs out the user's other devices. Resolves to their number. */
+  endOthers(): Promise<number>;
+  /** Logs out everywhere, including here. Resolves to the number of ended sessions. */
+  endAll(): Promise<number>;
+  /** How the login of the request's cookie has ended. Needs the policy `history`. */
+  why(): Promise<EndedLogin | null>;
+  /** The user's ended logins, the newest first. Needs the policy `history`. */
+  ended(): Promise<EndedLogin[]>;
+}
+
+export interface CookieOptions {
+  /** Default: `sid`. */
+  name?: string;
+  /** Default: `/`. */
+  path?: string;
+  domain?: string;
+  /** Default: true. */
+  httpOnly?: boolean;
+  /** Default: `lax`. */
+  sameSite?: 'lax' | 'strict' | 'none' | 'Lax' | 'Strict' | 'None';
+  /** Default: whether the request came over HTTPS, directly or through a proxy. */
+  secure?: boolean;
+}
+
+/** The options of the Fastify plugin and the Hono middleware. */
+export interface AdapterOptions<Request> extends SessionsOptions {
+  cookie?: CookieOptions;
+  /** The default has `agent` and `ip`. */
+  meta?(request: Request): Meta;
+}

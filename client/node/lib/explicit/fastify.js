@@ -1,0 +1,97 @@
+// The Fastify plugin. It opens `request.session` in onRequest, and commits it in onSend.
+'use strict';
+const { Stream } = require('node:stream');
+const { isPageHeader } = require('../headers');
+const { CookieFormat } = require('./cookie');
+const { openExchange, withCookie } = require('./exchange');
+const { Sessions } = require('./sessions');
+
+/** @import { FastifyInstance, FastifyReply } from 'fastify' */
+/** @import { Options } from '../../fastify' */
+
+/**
+ * Makes a reply count as sent while it waits for the store. Otherwise, after an async hook that
+ * sends a refusal without `return reply`, Fastify would go on to the route.
+ * @param {FastifyReply} reply @param {Promise<unknown>} saving @returns {() => void} undoes it
+ */
+function hold(reply, saving) {
+  const { statusCode } = reply;
+  /** @type {FastifyReply['then']} */
+  const then = (resolve, reject) => {
+    const wait = () => reply.then(resolve, reject);
+    saving.then(wait, wait);
+  };
+  Object.defineProperties(reply, Object.getOwnPropertyDescriptors({ sent: true, then }));
+  return () => {
+    for (const name of ['then', 'sent']) Reflect.deleteProperty(reply, name);
+    reply.raw.statusCode = statusCode;
+  };
+}
+
+/** Drops a response, so that an error page can replace it.
+ * @param {FastifyReply} reply @param {any} payload */
+function discard(reply, payload) {
+  reply.code(500);
+  for (const name in reply.getHeaders()) if (isPageHeader(name)) removeHeader(reply, name);
+  payload?.destroy?.();
+  (payload?.body ?? payload)?.cancel?.().catch(() => {});
+}
+
+/** @param {FastifyReply} reply @param {string} name */
+function removeHeader(reply, name) {
+  if (!reply.raw.headersSent) reply.removeHeader(name).raw.removeHeader(name);
+}
+
+/** @param {FastifyReply} reply @param {string} [line] */
+function addCookie(reply, line) {
+  if (!line) return;
+  const lines = withCookie(reply.getHeader('set-cookie'), line);
+  removeHeader(reply, 'set-cookie');
+  reply.header('set-cookie', lines);
+}
+
+/** @param {FastifyInstance} app @param {Options} options */
+async function cloakroom(app, options) {
+  const sessions = new Sessions(options);
+  const format = new CookieFormat(options.cookie);
+  /** @type {WeakMap<object, Awaited<ReturnType<typeof openExchange>>>} */
+  const exchanges = new WeakMap();
+  app.decorate('sessions', sessions);
+  app.decorateRequest('session');
+
+  app.addHook('onRequest', async (request, reply) => {
+    const exchange = await openExchange(sessions, format, {
+      header: (name) => request.headers[name]?.toString(),
+      isHttps: () => request.protocol === 'https',
+      ip: () => request.ip,
+      meta: () => options.meta?.(request),
+      raw: reply.raw,
+    });
+    exchanges.set(request, exchange);
+    request.session = exchange.session;
+  });
+
+  app.addHook('onSend', (request, reply, payload, done) => {
+    const exchange = exchanges.get(request); // none if an earlier hook has replied, or open failed
+    const saving = exchange?.finish();
+    const release = saving && hold(reply, saving);
+    const proceed = (/** @type {Error | null} */ error) => {
+      release?.();
+      if (error) discard(reply, payload);
+      addCookie(reply, exchange?.setCookie());
+      return error ? done(error) : done(null, payload);
+    };
+    if (!saving) return proceed(null);
+    // A stream that fails before Fastify listens to it would end the process.
+    if (payload instanceof Stream) payload.on('error', () => {});
+    saving.then(() => proceed(null), proceed).catch((error) => reply.send(error));
+  });
+}
+
+// What fastify-plugin would set: the hooks apply to the scope that registers the plugin.
+Object.assign(cloakroom, {
+  [Symbol.for('skip-override')]: true,
+  [Symbol.for('plugin-meta')]: { name: 'cloakroom-session' },
+});
+
+module.exports = { cloakroom };

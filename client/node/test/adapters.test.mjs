@@ -1,0 +1,156 @@
+// What the Fastify plugin and the Hono middleware add to the core: cookies, errors and streams.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { get } from 'node:http';
+import { PassThrough, Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { serve } from '@hono/node-server';
+import plugin from 'cloakroom-session/fastify';
+import { cloakroom } from 'cloakroom-session/hono';
+import { Hono } from 'hono';
+import { connect } from './server.js';
+
+const host = '127.0.0.1';
+
+// Each serves `route(session, framework's object)`, which returns a Response.
+const fastify = (name) => async (options, route) => {
+  const app = (await import(name)).default().register(plugin, options);
+  app.setErrorHandler(async (error) => error.code ?? error.name);
+  app.get('/', (request, reply) => route(request.session, reply));
+  app.get('/guarded', { preHandler: (request, reply) => route(request.session, reply) },
+    (request) => request.session.login('unguarded'));
+  await app.listen({ host, port: 0 });
+  return app.server;
+};
+
+async function hono(options, route) {
+  const app = new Hono().use(cloakroom(options));
+  app.onError((error, c) => c.text(error.code ?? error.name));
+  app.get('/', (c) => route(c.var.session, c));
+  const server = serve({ fetch: app.fetch, hostname: host, port: 0, overrideGlobalObjects: false });
+  await once(server, 'listening');
+  return server;
+}
+
+const FRAMEWORKS = {
+  Hono: hono,
+  'Fastify 4': fastify('fastify-4'),
+  ...(parseInt(process.versions.node) >= 20 && { 'Fastify 5': fastify('fastify') }),
+};
+
+/** Returns a browser, which sends one request to the route that it is given. */
+async function start(t, listen, options) {
+  let current;
+  let cookie = '';
+  const server = await listen({ client: await connect(t), namespace: 'shop', ...options },
+    async (...args) => current(...args));
+  t.after(() => server.close());
+  return async (route, { path, headers, onHeaders } = {}) => {
+    current = route;
+    const [res] = await once(get({
+      host, port: server.address().port, path, agent: false,
+      headers: { cookie: `xsid=%; ${cookie}`, ...headers },
+    }), 'response');
+    const cookies = res.headers['set-cookie'] ?? [];
+    cookie = cookies.find((line) => line.startsWith('sid='))?.split(';')[0] ?? cookie;
+    await onHeaders?.();
+    return {
+      status: res.statusCode, headers: res.headers, body: await text(res),
+      cookies: cookies.map((line) => line.replace(/cr_[\w-]+/, 'ID')).sort(),
+    };
+  };
+}
+
+const COOKIE = 'sid=ID; Max-Age=1209600; Path=/; HttpOnly; SameSite=Lax';
+const me = ({ user, data }) => new Response(`${user} ${JSON.stringify(data)}`);
+const login = (session) => session.login('ana').then(() => me(session));
+
+for (const [name, listen] of Object.entries(FRAMEWORKS)) {
+  test(`${name}: the cookie has safe defaults, and joins the route's cookies`, async (t) => {
+    const visit = await start(t, listen);
+    const { cookies } = await visit(async (session) => {
+      await Promise.all([session.login('ana'), session.renew(), session.commit()]);
+      return new Response('', { headers: { 'set-cookie': 'a=1' } });
+    });
+    assert.deepEqual(cookies, ['a=1', COOKIE]);
+    assert.deepEqual((await visit(me)).cookies, []);
+    for (const headers of [{ 'x-forwarded-proto': 'https' }, { forwarded: 'for=_a;proto=https' }]) {
+      assert.deepEqual((await visit(login, { headers })).cookies, [`${COOKIE}; Secure`]);
+    }
+    const left = await visit((session) => session.logout()
+      .then(() => Response.redirect(`http://${host}/`)));
+    assert.deepEqual([left.status, left.cookies],
+      [302, ['sid=; Max-Age=0; Path=/; HttpOnly; SameSite=Lax']]);
+  });
+
+  test(`${name}: options set the cookie's attributes`, async (t) => {
+    const visit = await start(t, listen,
+      { maxAge: null, cookie: { name: '__Host-s', sameSite: 'strict', httpOnly: false } });
+    const { cookies } = await visit(login);
+    assert.deepEqual(cookies, ['__Host-s=ID; Path=/; SameSite=Strict; Secure']);
+    for (const cookie of [{ name: 'a b' }, { path: '/;x' }, { maxAge: 1 }]) {
+      await assert.rejects(start(t, listen, { cookie }), /the option cookie\./);
+    }
+  });
+
+  test(`${name}: an error page replaces the response, and keeps a new id`, async (t) => {
+    const visit = await start(t, listen);
+    for (const [value, error] of [['x'.repeat(2 ** 21), 'TOOBIG'], [1n, 'TypeError']]) {
+      const { status, body, headers } = await visit(async (session, context) => {
+        await session.login('ana');
+        session.data.value = value;
+        context.header('x-frame-options', 'deny');
+        return context.redirect('/done');
+      });
+      assert.deepEqual([status, body, headers.location, headers['x-frame-options']],
+        [500, error, undefined, 'deny']);
+      assert.equal((await visit(me)).body, 'ana {}');
+    }
+    await visit((session) => session.login('bob').then(() => Promise.reject(new Error('bug'))));
+    assert.equal((await visit(me)).body, 'bob {}');
+  });
+
+  test(`${name}: a stream or WebSocket can write, but gets no new id`, async (t) => {
+    const visit = await start(t, listen);
+    assert.equal((await visit(login, { headers: { upgrade: 'WebSocket' } })).body, 'NOCOOKIE');
+    const stream = new PassThrough();
+    let streaming;
+    await visit(async (session) => {
+      streaming = session;
+      await session.login('ana');
+      stream.write('first');
+      return new Response(Readable.toWeb(stream));
+    }, { onHeaders: () => stream.end() });
+    for (const call of ['login', 'renew', 'reauth']) {
+      await assert.rejects(streaming[call]('bob'), { code: 'NOCOOKIE' });
+    }
+    streaming.data.n = 1;
+    await streaming.commit();
+    assert.equal((await visit(me)).body, 'ana {"n":1}');
+  });
+
+  if (listen === hono) continue;
+
+  test(`${name}: a hijacked reply carries the cookie`, async (t) => {
+    const visit = await start(t, listen);
+    const { body } = await visit(async (session, reply) => {
+      await session.login('ana');
+      reply.hijack().raw.writeHead(200, { 'content-type': 'text/event-stream' });
+      reply.raw.end(await session.renew().catch((error) => error.code));
+    });
+    assert.deepEqual([body, (await visit(me)).body], ['NOCOOKIE', 'ana {}']);
+  });
+
+  test(`${name}: a reply that waits for the store counts as sent`, async (t) => {
+    const visit = await start(t, listen);
+    for (const path of ['/', '/guarded']) {
+      const { status, body } = await visit((session, reply) => {
+        session.data.path = path;
+        reply.code(401).send('no');
+      }, { path });
+      assert.deepEqual([status, body], [401, 'no']);
+      assert.equal((await visit(me)).body, `null {"path":"${path}"}`);
+    }
+  });
+}

@@ -1,0 +1,34 @@
+// Only tsc reads this: the types of the core, the Fastify plugin and the Hono middleware.
+import { type Cookie, Sessions } from 'cloakroom-session/core';
+import plugin, { cloakroom as namedPlugin } from 'cloakroom-session/fastify';
+import middleware, { cloakroom as namedMiddleware } from 'cloakroom-session/hono';
+import Fastify from 'fastify';
+import { Hono } from 'hono';
+import { createClient } from 'redis';
+
+declare module 'cloakroom-session/core' {
+  interface SessionData {
+    cart?: string[];
+  }
+}
+
+const options = { client: createClient(), namespace: 'shop' };
+const session = await new Sessions(options).open(undefined, { meta: { agent: null } });
+await session.login(7, { maxAge: 60 });
+(await session.commit()) satisfies Cookie | undefined;
+// @ts-expect-error: a declared key has its type
+session.data.cart = 1;
+// @ts-expect-error: only login sets the user
+session.user = 'ana';
+
+Fastify().register(plugin, { ...options, meta: (request) => ({ ip: request.ip }) })
+  .get('/', (request) => request.server.sessions.devices(request.session.user ?? 1));
+Fastify({ http2: true }).register(namedPlugin, options);
+// @ts-expect-error: the namespace is required
+Fastify().register(plugin, { client: options.client });
+
+const hono = new Hono();
+hono.use(middleware({ ...options, meta: (c) => ({ ip: c.req.header('x-real-ip') }) }));
+hono.get('/', (c) => c.json([c.get('session').user, c.var.session.data.cart?.length]));
+// @ts-expect-error: no such value
+namedMiddleware({ ...options, cookie: { sameSite: 'loose' } });

@@ -1,0 +1,123 @@
+// cloakroom-session/core, as an application without a framework uses it.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Sessions } from 'cloakroom-session/core';
+import { FaultProxy, refuse } from './proxy.js';
+import { connect } from './server.js';
+
+const DAY = 86400;
+
+async function start(t, options) {
+  const proxy = new FaultProxy();
+  const client = await connect(t, undefined, { proxy });
+  const sessions = new Sessions({ client, namespace: 'shop', ...options });
+  const ana = await sessions.open();
+  ana.data.cart = [1];
+  await ana.login('ana');
+  const sees = (id) => sessions.open(id).then(({ user, data }) => [user, data]);
+  return { proxy, sessions, ana, sees, cookie: await ana.commit() };
+}
+
+test('commit returns a cookie only when it has changed', async (t) => {
+  const { ana, cookie, sees } = await start(t);
+  assert.deepEqual(cookie, { value: ana.id, maxAge: 14 * DAY });
+  ana.data.cart.push(2);
+  assert.equal(await ana.commit(), undefined);
+  assert.deepEqual(await sees(ana.id), ['ana', { cart: [1, 2] }]);
+  await ana.logout();
+  assert.deepEqual(await ana.commit(), { value: '', maxAge: 0 });
+  assert.deepEqual(await sees(cookie.value), [null, {}]);
+});
+
+test('no unknown cookie is adopted or causes an error', async (t) => {
+  const { sessions } = await start(t);
+  for (const value of [null, '', 'a', 'a'.repeat(35), 'a'.repeat(5000), 'ã\r\n'.repeat(9)]) {
+    const session = await sessions.open(value);
+    assert.deepEqual([await session.commit(), await session.why()], [undefined, null]);
+    await session.increment('n');
+    assert.match((await session.commit()).value, /^cr_/);
+  }
+});
+
+test('mistakes are refused', async (t) => {
+  const { ana } = await start(t);
+  for (const user of [undefined, null, '', {}]) await assert.rejects(ana.login(user), TypeError);
+  for (const maxAge of [0, 1.5, '60']) await assert.rejects(ana.login(1, { maxAge }), TypeError);
+  assert.throws(() => { ana.cart = 1; }, TypeError);
+  assert.deepEqual([ana.user, ana.data], ['ana', { cart: [1] }]);
+});
+
+test("a login gets none of another user's data or lifetime", async (t) => {
+  const { sessions, ana: session, sees } = await start(t);
+  for (const leave of [() => {}, () => session.logout(), () => session.endAll()]) {
+    await session.login('ana', { maxAge: 60 * DAY });
+    session.data.role = 'admin';
+    await leave();
+    await session.login(7);
+    const { value, maxAge } = await session.commit();
+    assert.deepEqual([await sees(value), maxAge], [['7', {}], 14 * DAY]);
+    assert.deepEqual(await sessions.devices('ana'), []);
+  }
+});
+
+test('without maxAge the policy sets the lifetime', async (t) => {
+  const { ana } = await start(t);
+  await ana.login('ana', { maxAge: null });
+  assert.deepEqual(await ana.commit(), { value: ana.id, maxAge: undefined });
+  const [{ seen, deadline }] = await ana.devices();
+  assert.equal(Math.round((deadline - seen) / 1000), 1800);
+});
+
+test('an old cookie gains no rights', async (t) => {
+  const { sessions, ana, cookie, sees } = await start(t);
+  const socket = await sessions.open(ana.id, { canSetCookie: () => false });
+  socket.data.verified = true;
+  await assert.rejects(socket.reauth(), { code: 'NOCOOKIE' });
+  await socket.commit();
+  await ana.renew();
+  ana.data.role = 'admin';
+  const renewed = await ana.commit();
+  assert.deepEqual(await sees(cookie.value), ['ana', { cart: [1] }]);
+  await ana.reauth();
+  for (const { value } of [cookie, renewed]) assert.deepEqual(await sees(value), [null, {}]);
+});
+
+test('writes to an ended session fail, and only a login begins another', async (t) => {
+  const { sessions, ana, sees } = await start(t);
+  assert.equal(await sessions.endAll('ana'), 1);
+  for (const call of ['commit', 'renew', 'reauth', 'increment']) {
+    ana.data.late = 1;
+    await assert.rejects(ana[call]('n'), { code: 'NOSESSION' }, call);
+    assert.deepEqual([ana.user, await ana.commit()], [null, undefined]);
+  }
+  await ana.login('ana');
+  assert.equal((await sees((await ana.commit()).value))[0], 'ana');
+});
+
+test('calls that overlap run in order', async (t) => {
+  const { ana, sees } = await start(t);
+  const results = await Promise.all(
+    [ana.login('bob'), ana.increment('n'), ana.renew(), ana.increment('n'), ana.commit()]);
+  assert.deepEqual(await sees(results.at(-1).value), ['bob', { n: 2 }]);
+});
+
+test('a failed login that has replaced the id still yields the cookie', async (t) => {
+  const { proxy, ana, sees } = await start(t);
+  proxy.spoil('SESSION.ROTATE', refuse('NOREPLICAS too few'));
+  await assert.rejects(ana.login('ana'), { code: 'NOREPLICAS' });
+  assert.equal((await sees((await ana.commit()).value))[0], 'ana');
+});
+
+test('a cookie in use is extended, unless its id has been replaced', async (t) => {
+  const { sessions, ana, cookie } = await start(t);
+  let now = Date.now();
+  t.mock.method(Date, 'now', () => now);
+  for (const [days, wanted] of [[6, undefined], [2, cookie], [6, undefined]]) {
+    now += days * DAY * 1000;
+    assert.deepEqual(await (await sessions.open(ana.id)).commit(), wanted);
+  }
+  now += 2 * DAY * 1000;
+  const slow = await sessions.open(ana.id);
+  await ana.renew();
+  assert.equal(await slow.commit(), undefined);
+});

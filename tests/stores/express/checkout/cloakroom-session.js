@@ -1,2 +1,0 @@
-// With this folder in NODE_PATH, the package of the checkout is found by its name.
-module.exports = require('../../../../client/node');
