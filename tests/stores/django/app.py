@@ -142,4 +142,8 @@ urlpatterns.append(
 application = get_wsgi_application()
 if MODE == "usual":
     call_command("migrate", "sessions", verbosity=0)
-basehttp.run("127.0.0.1", int(os.environ["PORT"]), application, threading=True)
+if "CHECK_EVERY_MS" in os.environ:
+    import consumers
+    consumers.serve()
+else:
+    basehttp.run("127.0.0.1", int(os.environ["PORT"]), application, threading=True)
