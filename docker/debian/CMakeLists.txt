@@ -10,7 +10,8 @@ endforeach()
 # The pages keep their folders, so that the links between them work.
 set(patterns docs/*.md store/*.md redis_compat/*.md client/*.md bench/*.md docs/*.svg tests/*.md
     docker/*.md docker/*.yml docker/*.yaml docker/*.json docker/Dockerfile client/examples/shop/*.py
-    client/examples/shop/*.html client/examples/shop/*.css client/examples/shop/*.svg docs/*.png
+    client/examples/shop/*.html client/examples/shop/*.css client/examples/shop/*.svg
+    client/examples/shop/*.js docs/*.png
     docker/chart/*.tpl docker/chart/*.txt)
 list(TRANSFORM patterns PREPEND ${PROJECT_SOURCE_DIR}/)
 file(GLOB_RECURSE pages RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS ${patterns})

@@ -16,7 +16,7 @@ from shop import HASHER, NAMESPACE
 ACCOUNTS = {
     "admin": ("STORE_PASSWORD", "+@all ~* &*"),
     "shop": ("SHOP_PASSWORD", "+@session +@id +@user +@friend -@dangerous ns:shop "
-                              "+incr +expire +del ~shop:*"),
+                              "+subscribe +incr +expire +del ~shop:*"),
     "support": ("SUPPORT_PASSWORD", "+session.list +session.ended +session.revoke +user.id "
                                     "+session.namespaces +friend.list +cluster|status ns:*"),
 }

@@ -1,6 +1,7 @@
 """A shop that keeps its sessions, users and friendships in Cloakroom, and nothing anywhere else."""
 
 import secrets
+import threading
 from collections.abc import Iterator
 from datetime import timedelta
 from typing import Literal, cast
@@ -8,7 +9,8 @@ from typing import Literal, cast
 import argon2
 import flask
 import redis
-from cloakroom import Cloakroom, Error, NoUser, Partial, Revoked, Taken, User, VersionConflict
+from cloakroom import (Cloakroom, Error, NoUser, Partial, Revoked, Taken, User, VersionConflict,
+                       Watcher)
 from cloakroom.flask import CloakroomInterface, CloakroomSession
 from flask import abort, flash, g, render_template, request
 from flask.typing import ResponseReturnValue as Page
@@ -23,6 +25,7 @@ NAMESPACE = "shop"
 PRICES = {"coat": 120, "hat": 35, "umbrella": 24}
 FOR_VISITORS = ("home", "add_to_cart", "remove_from_cart", "sign_up", "log_in")
 TRIES_MAX = 10  # of a user's password, in a minute
+STREAMS_MAX = 56  # each holds a thread of the server
 REASONS = {"logout": "you asked for it",
            "revoked": "this session was ended from another device",
            "support": "our support has ended this session",
@@ -40,6 +43,7 @@ app.config.update(SESSION_COOKIE_NAME="shop", SESSION_COOKIE_SAMESITE="Lax",
 app.wsgi_app = SharedDataMiddleware(  # type: ignore
     app.wsgi_app, [("/static", f"{app.root_path}/static")])
 session = cast(CloakroomSession, flask.session)
+watcher, streams, stopping = Watcher(), threading.Semaphore(STREAMS_MAX), threading.Event()
 
 
 def store() -> Cloakroom:
@@ -56,6 +60,8 @@ def go(view: str, message: str = "", kind: str = "done") -> Page:
 
 @app.before_request
 def identify() -> Page | None:
+    if request.endpoint == "events":
+        return None
     if session.new and (ended := session.why_ended()):
         reason = ended.reason if ended.by in (None, app.config["STORE_USER"]) else "support"
         return go("log_in", f"You were logged out because {REASONS[reason]}.", "problem")
@@ -75,7 +81,7 @@ def protect(response: flask.Response) -> flask.Response:
     response.headers["Cache-Control"] = "no-store"
     response.headers["Content-Security-Policy"] = (
         "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; "
-        "frame-ancestors 'none'; base-uri 'none'")
+        "script-src 'self'; connect-src 'self'; frame-ancestors 'none'; base-uri 'none'")
     return response
 
 
@@ -216,6 +222,29 @@ def log_out_everywhere() -> Page:
     g.if_it_fails = "Some devices may still be logged in. Please try again."
     session.end_all_devices()
     return go("log_in", "You are logged out everywhere.")
+
+
+@app.get("/events")
+def events() -> Page:
+    """Server-sent events that tell static/session.js when this device is logged out."""
+    if "user" not in session:
+        return flask.Response("data: ended\n\n", mimetype="text/event-stream")
+    session.save()  # a failure after this view would drop the response without closing it
+    if not streams.acquire(blocking=False):
+        return flask.Response("retry: 10000\n\n", mimetype="text/event-stream")
+    ended = threading.Event()
+    watch = watcher.watch(session, lambda reason: ended.set())
+
+    def stream() -> Iterator[str]:
+        while not (ended.is_set() or stopping.is_set()):
+            yield ":\n\n"  # only a write shows that the browser has left
+            ended.wait(1)
+        yield f"data: {watch.reason or 'unavailable'}\n\n"
+
+    response = flask.Response(stream(), mimetype="text/event-stream")
+    response.call_on_close(watch.stop)
+    response.call_on_close(streams.release)
+    return response
 
 
 def is_confirmed(form: forms.ChangePassword | forms.DeleteAccount) -> bool:

@@ -18,10 +18,15 @@ try:
     import waitress
     from cloakroom.flask import CloakroomInterface
 
-    from shop import NAMESPACE, app
+    from shop import NAMESPACE, STREAMS_MAX, app, stopping
 except ModuleNotFoundError as missing:
     sys.exit(f"{sys.executable} lacks the module {missing.name}. `./dev demo` installs all that "
              "the site needs for /usr/bin/python3; the README.md beside it has the list.")
+
+
+def stop(*_: object) -> None:
+    stopping.set()
+    sys.exit()
 
 
 def main() -> None:
@@ -55,9 +60,11 @@ def main() -> None:
         listener = socket.create_server((options.bind, options.port))
     except (OSError, OverflowError) as error:
         sys.exit(f"The site cannot listen: {error}. Choose another --port or --bind.")
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    for each in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(each, stop)
     print(f"The shop is at http://{options.bind}:{listener.getsockname()[1]}/", flush=True)
-    waitress.serve(app, sockets=[listener], threads=8, max_request_body_size=16_384, **proxy)
+    waitress.serve(app, sockets=[listener], threads=8 + STREAMS_MAX, connection_limit=500,
+                   max_request_body_size=16_384, **proxy)
 
 
 if __name__ == "__main__":

@@ -53,7 +53,9 @@ class DemoTest(unittest.TestCase):
         self.assertFalse(browser.overflows())
 
     def assert_logged_out(self, browser):
-        self.assert_shows(browser, "You were logged out because this session was ended")
+        """The open page goes to the login by itself."""
+        browser.sees("You were logged out because this session was ended", "main")
+        self.assertEqual(browser.current_url, self.site + "login")
         self.assert_shows(browser, "Log in", "nav")
 
     def sign_up_with_a_cart(self, desk):
@@ -122,7 +124,6 @@ class DemoTest(unittest.TestCase):
         desk.shoot("site-devices")
         desk.follow("Log out", "Android")
         self.assertEqual(len(desk.texts("#devices li")), 1)
-        phone.follow("Add to cart", "Hat")  # on a page of the session that has ended
         self.assert_logged_out(phone)
         phone.shoot("site-logged-out")
 
@@ -132,7 +133,6 @@ class DemoTest(unittest.TestCase):
         phone.shoot("site-devices-phone")
         phone.follow("Log out everywhere")
         self.assert_shows(phone, "You are logged out everywhere")
-        desk.refresh()
         self.assert_logged_out(desk)
 
     def call_support(self, desk, phone):
@@ -143,8 +143,7 @@ class DemoTest(unittest.TestCase):
         desk.click("End all sessions")
         desk.click("Yes, log out")
         desk.sees("Revoked by support")
-        phone.refresh()
-        self.assert_shows(phone, "You were logged out because our support")
+        phone.sees("You were logged out because our support")
 
     def change_password(self, desk, phone):
         for browser in (desk, phone):
@@ -154,7 +153,6 @@ class DemoTest(unittest.TestCase):
         desk.fill(password=PASSWORD, new_password=NEW_PASSWORD)
         desk.follow("Change password")
         self.assert_shows(desk, "this device")
-        phone.refresh()
         self.assert_logged_out(phone)
         self.log_in(phone, EMAIL, PASSWORD)
         self.assert_shows(phone, "Wrong email or password")
@@ -167,6 +165,7 @@ class DemoTest(unittest.TestCase):
         desk.fill(password=NEW_PASSWORD)
         desk.follow("Delete account")
         self.assert_shows(desk, "Your account is deleted")
+        phone.sees("Log in", "nav")
         self.log_in(phone, EMAIL, NEW_PASSWORD)
         self.assert_shows(phone, "Wrong email or password")
 

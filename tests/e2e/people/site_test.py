@@ -92,6 +92,22 @@ class PagesTest(unittest.TestCase):
         self.assertEqual(self.ana.get("/").status_code, 503)
         self.assertTrue(is_in(self.ana))
 
+    def test_a_page_of_an_ended_session_learns_why(self):
+        self.store.send("SESSION.POLICY", "shop", "SET", "history", 60)
+        shop.app.config["STORE_USER"], form = "default", {"csrf_token": csrf_token(self.ana)}
+        self.store.end_all_devices(1)
+        self.assertEqual(self.ana.get("/events").text, "data: ended\n\n")
+        page = self.ana.post("/cart/hat/add", data=form, follow_redirects=True)
+        self.assertIn("ended from another device", page.text)
+
+    def test_streams_leave_threads_for_pages(self):
+        streams = [self.ana.get("/events") for _ in range(shop.STREAMS_MAX)]
+        self.assertIn("retry", self.ana.get("/events").text)
+        self.store.end_all_devices(1)
+        for stream in streams:
+            with stream:
+                self.assertIn("data: ended", stream.text)
+
     def test_forms_from_elsewhere_change_nothing(self):
         for path in ("/login", "/logout"):  # as from another site, without the cookie
             self.assertNotIn("Set-Cookie", self.other.post(path, data=ANA).headers)
