@@ -3,18 +3,9 @@
 #include <algorithm>
 #include <boost/histogram/make_histogram.hpp>
 #include <boost/histogram/weight.hpp>
-#include <boost/throw_exception.hpp>
 #include <cmath>
-#include <exception>
 
 #include "store/base/check.h"
-
-#ifdef BOOST_NO_EXCEPTIONS
-/// Boost calls this instead of throwing. That happens only if an invariant of this class is broken.
-void boost::throw_exception(const std::exception& error, const boost::source_location&) {
-  cloakroom::CheckFailed(error.what(), __FILE__, __LINE__);
-}
-#endif
 
 namespace cloakroom::bench {
 namespace {
