@@ -3,6 +3,7 @@
     <file>.</file>
     <file>../../tests/stores/php</file>
     <file>../../tests/stores/laravel</file>
+    <file>../../tests/stores/symfony</file>
     <file>../../tests/stores/sites</file>
     <arg name="extensions" value="php"/>
     <rule ref="PSR12"/>

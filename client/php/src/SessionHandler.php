@@ -13,13 +13,18 @@ use Cloakroom\Native\AfterDestructors;
 use Cloakroom\Native\Format;
 use Cloakroom\Native\Request;
 use Cloakroom\Native\Visit;
+use Cloakroom\Symfony\Bags;
+use Cloakroom\Symfony\HandlerBase;
+use Cloakroom\Symfony\Tokens;
+use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 
 /**
  * Keeps `$_SESSION` in Cloakroom: `session_set_save_handler(new SessionHandler($redis, 'shop'))`.
  *
- * The handler works on `$_SESSION` itself, whatever `session.serialize_handler` makes of it.
+ * The handler works on `$_SESSION` itself, whatever `session.serialize_handler` makes of it. The arguments that PHP
+ * passes are `mixed` because Symfony 5.4 declares no types in the base class.
  */
-final class SessionHandler implements
+final class SessionHandler extends HandlerBase implements
     \SessionHandlerInterface,
     \SessionIdInterface,
     \SessionUpdateTimestampHandlerInterface
@@ -28,6 +33,9 @@ final class SessionHandler implements
 
     /** Strict mode is on only because a handler has turned it on, so the application may choose ids. */
     private static bool $forcedStrict = false;
+
+    /** @internal Set by Symfony\SecurityListener. */
+    public ?\Closure $beforeDeviceCall = null;
 
     private readonly Site $site;
     private readonly AfterDestructors $lastSave;
@@ -40,6 +48,7 @@ final class SessionHandler implements
      * @param int $grace the seconds for which the old id of a user works after session_regenerate_id()
      * @param bool $chooseIds false where a framework sets the cookie from session_id()
      * @param int $buffer how many bytes of output are held back while the session is open
+     * @param string|null $firewall the Symfony firewall or context whose user owns the session
      */
     public function __construct(
         \Redis|\Predis\Client $redis,
@@ -50,18 +59,24 @@ final class SessionHandler implements
         int $grace = 30,
         private readonly bool $chooseIds = true,
         private readonly int $buffer = 1 << 20,
+        ?string $firewall = null,
     ) {
+        parent::__construct();
+        $decodeOld = static fn (string $text): array => Bags::split(Format::decode($text));
         $old = new Connection(static fn () => $takeover->redis ?? $redis);
         $this->site = new Site(
             new Connection(static fn () => $redis),
             $namespace,
-            is_string($user) ? static fn (array $data): mixed => $data[$user] ?? null : $user,
+            static fn (array $fields): mixed => is_string($user)
+                ? $fields[$user] ?? Tokens::user($fields, $firewall)
+                : $user(Bags::join($fields)),
             static fn (): int => (int) (ini_get('session.cookie_lifetime') ?: ini_get('session.gc_maxlifetime')),
             static fn (): array => ($meta ? $meta() : [])
                 + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''],
             error_log(...),
             $grace,
-            $takeover ? new OldKeys($takeover, $old, Format::decode(...)) : null,
+            $takeover ? new OldKeys($takeover, $old, $decodeOld) : null,
+            housekeeping: [Bags::METADATA],
         );
         // Only in strict mode does PHP let a handler replace an unknown id.
         if (!self::isStrict() && session_status() === PHP_SESSION_NONE && !headers_sent()) {
@@ -83,21 +98,44 @@ final class SessionHandler implements
         $this->opened()->reauth();
     }
 
-    /** Adds to the integer `$_SESSION[$key]` so that requests at the same time all count. Returns the sum. */
+    /** Adds to the integer `$_SESSION[$key]`, or Symfony's attribute, so that concurrent requests all count. */
     public function increment(string $key, int $amount = 1): int
     {
-        $sum = $this->opened()->session->increment($key, $_SESSION[$key] ?? null, $amount);
-        return $_SESSION[$key] = $sum ?? ($_SESSION[$key] ?? 0) + $amount;
+        [$session, $field] = [$this->opened()->session, $key];
+        $values = &$_SESSION;
+        if (isset($values[Bags::ATTRIBUTES]) && !isset($values[$key])) {
+            $values = &$values[Bags::ATTRIBUTES];
+            $field = Bags::ATTRIBUTES . "/$key";
+        }
+        $sum = $session->increment($field, $values[$key] ?? null, $amount);
+        return $values[$key] = $sum ?? ($values[$key] ?? 0) + $amount;
     }
 
-    public function open(string $path, string $name): bool
+    /** @internal */
+    public function visit(): ?Visit
+    {
+        return $this->request()->visit;
+    }
+
+    /**
+     * @internal Unlike devices(), this does not save a login that is under way.
+     * @return list<Device>
+     */
+    public function storedDevices(string $user): array
+    {
+        return self::devicesOf(new Session($this->site), $user);
+    }
+
+    public function open(mixed $path, mixed $name): bool
     {
         if (!self::calledBy('session_regenerate_id')) {
             $request = $this->request();
             // A command-line worker need not mark where a request begins, so each start may be another browser's.
             if (PHP_SAPI === 'cli' && !self::calledBy('session_reset')) {
-                $request->visits = [];
+                $request->visits = $request->visit?->hasPrivateAlias() ? [session_id() => $request->visit] : [];
             }
+            $starter = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 3)[2]['class'] ?? '';
+            $request->bySymfony = $starter === NativeSessionStorage::class && ($this->chooseIds || PHP_SAPI !== 'cli');
             [$request->givenId, $request->visit] = [session_id(), null];
         }
         return true;
@@ -114,7 +152,7 @@ final class SessionHandler implements
         };
     }
 
-    public function validateId(string $id): bool
+    public function validateId(mixed $id): bool
     {
         // Except at the start, PHP asks whether a new id collides.
         if ($id !== $this->request->givenId) {
@@ -125,11 +163,12 @@ final class SessionHandler implements
         return $visit->failure !== null || $visit->id() === $id || $visit->hasOldKey;
     }
 
-    public function read(string $id): string
+    public function read(mixed $id): string
     {
         $request = $this->request;
         if (self::calledBy('session_regenerate_id')) {
             ($request->visits[$id] = $request->visit)->takeId($id);
+            self::calledBy('invalidate') || $request->visit->allowLogin();
             return '';
         }
         [$madeByPhp, $request->givenId] = [$id !== ($request->givenId ?? $id), null];
@@ -137,9 +176,14 @@ final class SessionHandler implements
         if ($madeByPhp && !$visit->session->stored) {
             $visit->session->id = $id;
         }
-        $visit->start($id);
+        try {
+            $visit->start($id);
+        } catch (StoreException $e) {
+            Tokens::keepAfterFailedRead();
+            throw $e;
+        }
         $request->visits[$id] = $visit;
-        if ($this->chooseIds && $visit->cookie->canSend()) {
+        if ($visit->chooseIds && $visit->cookie->canSend()) {
             $request->holdOutput($this->buffer);
         }
         // Pages change $_SESSION in destructors, which PHP runs after it has closed a handler like this one.
@@ -148,7 +192,7 @@ final class SessionHandler implements
         return ini_get('session.serialize_handler') === 'php_serialize' ? serialize($_SESSION) : '';
     }
 
-    public function write(string $id, string $data): bool
+    public function write(mixed $id, mixed $data): bool
     {
         $visit = $this->request->visit;
         if (self::calledBy('session_regenerate_id')) {
@@ -161,12 +205,12 @@ final class SessionHandler implements
         return true;
     }
 
-    public function updateTimestamp(string $id, string $data): bool
+    public function updateTimestamp(mixed $id, mixed $data): bool
     {
         return $this->write($id, $data);
     }
 
-    public function destroy(string $id): bool
+    public function destroy(mixed $id): bool
     {
         $visit = $this->request->visit;
         match (true) {
@@ -188,7 +232,7 @@ final class SessionHandler implements
         return true;
     }
 
-    public function gc(int $max_lifetime): int
+    public function gc(mixed $max_lifetime): int
     {
         return 0;
     }
@@ -210,6 +254,8 @@ final class SessionHandler implements
                     $visit = $this->newVisit(null);
                     $visit->session->id = $id;
                 }
+            } elseif (Bags::isDormant($session)) {
+                $visit = $this->newVisit($id);
             }
             $this->request->visits[$id] = $visit;
         } catch (StoreException $e) {
@@ -221,14 +267,16 @@ final class SessionHandler implements
     /** Whether the application has made this id, as in `session_id(session_create_id())`. */
     private function isOwnId(string $id): bool
     {
+        $wantsStrict = self::isStrict() && (!self::$forcedStrict || $this->request->bySymfony);
         // PHP adds the prefix of session_create_id() after it has asked the handler.
         return ($this->request->createdId !== null && str_ends_with($id, $this->request->createdId))
-            || ((self::$forcedStrict || !self::isStrict()) && !$this->request->mayContain($id));
+            || (!$wantsStrict && !$this->request->mayContain($id));
     }
 
     private function newVisit(?string $origin): Visit
     {
-        return new Visit(new Session($this->site, $origin), $this->chooseIds);
+        $bySymfony = $this->request->bySymfony;
+        return new Visit(new Session($this->site, $origin), $this->chooseIds && !$bySymfony, $bySymfony);
     }
 
     /** An error that the page cannot catch, or does not, gives the status 500. */
@@ -248,7 +296,7 @@ final class SessionHandler implements
     }
 
     /** A worker that serves many requests may keep its handler. */
-    private function request(): Request
+    protected function request(): Request
     {
         if (!isset($this->request) || $this->request->isOver()) {
             $this->request = new Request();
@@ -261,13 +309,14 @@ final class SessionHandler implements
 
     private function opened(): Visit
     {
-        $visit = $this->request()->visit;
+        $visit = $this->visit();
         return $visit?->open ? $visit : throw new \LogicException('The session is not open');
     }
 
     private function current(): Session
     {
-        $visit = $this->request()->visit;
+        $this->beforeDeviceCall?->__invoke();
+        $visit = $this->visit();
         $visit?->saveLogin();
         return $visit->session ?? new Session($this->site);
     }

@@ -25,6 +25,8 @@ final class Session
     public bool $superseded = false;
     /** Another request has written meanwhile, and may have renewed the id. */
     public bool $overtaken = false;
+    /** The caller ends another session of the user after the login, so the cap does not apply. */
+    public bool $replacesDevice = false;
 
     private Record $record;
     private int $version = 0;
@@ -80,6 +82,25 @@ final class Session
         }
     }
 
+    /**
+     * Assigns a visitor's session to a user who logged in at `$authAt` without the store noticing. The id stays,
+     * except under the policy strict-login.
+     *
+     * @param array<mixed> $data
+     */
+    public function claim(string $user, array $data, int $authAt): void
+    {
+        // The server refuses this write if the session has been logged out.
+        $this->site->call('SET', $this->id, $this->site->meta());
+        try {
+            $this->put($this->id, $user, $data, 'XX', $authAt);
+        } catch (StoreException $e) {
+            $e->is('USERMISMATCH') || throw $e;
+            $id = $this->makeId($user);
+            $this->rotate($id, $user, $this->draft($id, $user, $data), ['USER', $user, ...self::authAt($authAt)]);
+        }
+    }
+
     /** @return array<mixed> */
     public function data(): array
     {
@@ -115,6 +136,10 @@ final class Session
      */
     public function login(string $user, array $data, string $id): void
     {
+        // Only ROTATE can lift the cap, so such a login starts as a visitor.
+        if ($this->replacesDevice && !$this->stored) {
+            $this->create(Ids::make($id), '', []);
+        }
         $old = $this->stored ? $this->id : null;
         if ($id === $old) {
             $this->put($id, $user, $data, 'XX', $this->began) || throw self::ended();
@@ -122,6 +147,7 @@ final class Session
         }
         $record = $this->draft($id, $user, $data, new Grace());
         $options = [...($this->user === '' ? ['USER', $user] : ['REAUTH']), ...self::authAt($this->began)];
+        array_push($options, ...($this->replacesDevice ? ['MAX', 0, 'EVICT'] : []));
         $continues = $old !== null && in_array($this->user, ['', $user], true);
         if ($continues && $this->rotate($id, $user, $record, $options)) {
             return;

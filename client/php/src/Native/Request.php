@@ -17,6 +17,8 @@ final class Request
     public ?string $createdId = null;
     /** While a session starts: the id with which PHP began, which is empty if it had none. */
     public ?string $givenId = null;
+    /** Symfony has started the session, and asks the handler for the id of the cookie. */
+    public bool $bySymfony = false;
 
     private readonly mixed $time;
     private bool $addedBuffer = false;
@@ -28,7 +30,9 @@ final class Request
 
     public function isOver(): bool
     {
-        return $this->time !== ($_SERVER['REQUEST_TIME_FLOAT'] ?? null);
+        // Between the requests of a worker, Symfony resets the id.
+        return ($this->bySymfony && PHP_SAPI === 'cli' && session_id() === '')
+            || $this->time !== ($_SERVER['REQUEST_TIME_FLOAT'] ?? null);
     }
 
     /** Whether the client may have chosen this id. A command-line worker does not show what the client has sent. */

@@ -6,6 +6,8 @@ namespace Cloakroom\Native;
 
 use Cloakroom\Internal\Session;
 use Cloakroom\StoreException;
+use Cloakroom\Symfony\Bags;
+use Cloakroom\Symfony\Tokens;
 
 /**
  * @internal Keeps `$_SESSION` and the cookie in line with one session, for one request.
@@ -24,21 +26,37 @@ final class Visit
     public bool $hasOldKey = false;
     /** An error that could not be thrown where it happened. */
     public ?\Throwable $failure = null;
+    /** The id that Symfony's getId() has shown to the application. A login keeps it if it is new. */
+    public ?string $shownId = null;
 
     /** The id from session_regenerate_id(), until it is stored. */
     private ?string $nextId = null;
     private bool $endsOldId = false;
     private bool $retimed = false;
     private bool $saving = false;
+    /** @var array<mixed> the fields as they were last loaded or saved */
+    private array $stored = [];
+    /** @var array<string, string> logins that this request has revoked, and that Symfony's firewall will write back */
+    private array $revoked = [];
 
-    public function __construct(public readonly Session $session, private readonly bool $chooseIds)
-    {
+    public function __construct(
+        public readonly Session $session,
+        public readonly bool $chooseIds,
+        private readonly bool $bySymfony,
+    ) {
         $this->cookie = new Cookie();
     }
 
     public function id(): string
     {
         return $this->nextId ?? $this->session->id;
+    }
+
+    /** Whether PHP still knows the session by an id that a login has replaced, and that no browser ever had. */
+    public function hasPrivateAlias(): bool
+    {
+        return $this->bySymfony && $this->phpId === session_id()
+            && !in_array($this->phpId, [$this->id(), $this->session->origin, $this->shownId], true);
     }
 
     public function start(string $phpId): void
@@ -53,7 +71,16 @@ final class Visit
             $this->session->takeOver($phpId);
             $this->hasOldKey = false;
         }
-        $_SESSION = $this->session->data();
+        $this->stored = $this->session->data();
+        if (isset($this->stored[Bags::ATTRIBUTES])) {
+            $this->stored = Bags::upgrade($this->session, $this->stored);
+        }
+        // Symfony's migrate() applies a lifetime by starting the session again.
+        $lifetime = $this->cookie->settings['lifetime'];
+        if ($this->bySymfony && $lifetime > 0 && $lifetime !== $previous->settings['lifetime']) {
+            $this->session->chooseLifetime($lifetime);
+        }
+        $_SESSION = Bags::join($this->stored);
         $this->open = true;
     }
 
@@ -62,8 +89,10 @@ final class Visit
     {
         $this->endsOldId = $this->endsOldId || $delete || $this->session->user !== '';
         $this->open = false;
-        if ($this->user() === '' && $this->session->user !== '') {
-            $this->session->logout($_SESSION ?? []);
+        if ($this->bySymfony && $delete && !$this->fields()) {
+            $this->session->stored && $this->session->destroy();
+        } elseif ($this->user() === '' && $this->session->user !== '') {
+            $this->session->logout($this->fields());
         }
     }
 
@@ -79,12 +108,13 @@ final class Visit
         $this->cookie->isTooLate() && throw self::tooLate();
         $this->session->chooseLifetime($seconds);
         $this->retimed = true;
+        unset($_SESSION[Bags::REMEMBERED]);
     }
 
     /** The user whom `$_SESSION` names. */
     public function user(): string
     {
-        return $this->session->site->userOf($_SESSION ?? []);
+        return $this->userOf($this->fields());
     }
 
     /** Stores a login that the page has made, and tells PHP the new id. */
@@ -107,9 +137,17 @@ final class Visit
     /** Continues as a new visitor after the session was revoked. */
     public function clear(): void
     {
-        [$_SESSION, $this->nextId] = [[], null];
+        Bags::clear();
+        $this->nextId = null;
         self::regenerate();
+        $this->revoked = Tokens::logins($this->stored);
         $this->settleCookie();
+    }
+
+    /** After clear(): the next security token is a new login. */
+    public function allowLogin(): void
+    {
+        $this->revoked = [];
     }
 
     public function destroy(): void
@@ -137,7 +175,12 @@ final class Visit
             if ($this->session->chosenLifetime() === null && $age > $this->session->lifetime() + 1) {
                 $this->session->chooseLifetime($age);
             }
-            $this->store($data ?? $_SESSION ?? [], $reauth);
+            $this->store($data ??= $this->fields(), $reauth);
+            $this->stored = $data;
+            // Symfony deletes the cookie if `$_SESSION` is empty, but another request has stored something.
+            if ($this->bySymfony && $this->session->overtaken && !$_SESSION) {
+                $_SESSION[Bags::METADATA] = [];
+            }
         } finally {
             [$this->saving, $this->nextId] = [false, null];
             $this->settleCookie();
@@ -167,11 +210,29 @@ final class Visit
         $this->settleCookie();
     }
 
+    /** @return array<mixed> `$_SESSION` in the form in which it is stored */
+    private function fields(): array
+    {
+        $fields = Bags::split($_SESSION ?? [], $this->stored);
+        $revoked = $this->revoked ? array_intersect_assoc(Tokens::logins($fields), $this->revoked) : [];
+        return $revoked ? Bags::split(array_diff_key($fields, $revoked)) : $fields;
+    }
+
+    /** @param array<mixed> $data */
+    private function userOf(array $data): string
+    {
+        $site = $this->session->site;
+        $user = $site->userOf($data);
+        // A page without Symfony's classes cannot read the tokens, which is no logout.
+        $isUnknown = $user === '' && in_array('', Tokens::logins($data), true) && $site->userOf($this->stored) === '';
+        return $isUnknown ? $this->session->user : $user;
+    }
+
     /** @param array<mixed> $data */
     private function store(array $data, bool $reauth): void
     {
         $session = $this->session;
-        $user = $session->site->userOf($data);
+        $user = $this->userOf($data);
         if (!$session->stored && $data) {
             $this->requireDelivery($this->id());
         }
@@ -181,6 +242,11 @@ final class Visit
         }
         if ($user !== $session->user) {
             $session->logout($data);
+        }
+        // A login at a further firewall, or with a further factor, ends the old id as the first one does.
+        if ($session->stored && array_filter(array_diff_assoc(Tokens::logins($data), Tokens::logins($this->stored)))) {
+            $this->requireDelivery($this->nextId ??= $session->makeId($user));
+            $reauth = true;
         }
         // SimpleSAMLphp renews the id to turn a stranger away, and expects the owner to keep the old session.
         $keepOld = $this->chooseIds && !$this->endsOldId && !$reauth;
@@ -200,9 +266,14 @@ final class Visit
     private function login(string $user, array $data): void
     {
         $session = $this->session;
-        $session->lost && throw new StoreException('NOSESSION the session has ended');
+        // The logins of other firewalls pass to the new owner's session only if theirs is still live.
+        $inherits = $session->stored && array_intersect_assoc(Tokens::logins($data), Tokens::logins($this->stored));
+        if ($session->lost || ($inherits && !$session->site->call('GET', $session->id, ['NODATA']))) {
+            throw new StoreException('NOSESSION the session has ended');
+        }
         if ($this->nextId !== null || !$session->stored) {
-            $session->login($user, $data, $this->id());
+            $mayMove = $this->bySymfony && $this->id() !== $this->shownId && !$this->cookie->isTooLate();
+            $session->login($user, $data, $mayMove ? $session->makeId($user) : $this->id());
             return;
         }
         if ($session->user === '' && $session->id !== $session->origin) {
@@ -223,7 +294,7 @@ final class Visit
     {
         if ($this->cookie->isTooLate()) {
             $this->cookie->inResponse()[0] === $id || throw self::tooLate();
-        } elseif ($id !== $this->phpId && !$this->maySendCookie()) {
+        } elseif ($id !== $this->phpId && !$this->bySymfony && !$this->maySendCookie()) {
             throw new StoreException('NOCOOKIE the session needs a new id: call session_regenerate_id() first');
         }
     }
@@ -231,7 +302,8 @@ final class Visit
     /** A framework that sets the cookie itself does so only when session_id() has changed. */
     private function maySendCookie(): bool
     {
-        return $this->cookie->canSend() && ($this->chooseIds || $this->phpId === $this->cookie->received);
+        return $this->cookie->canSend()
+            && ($this->chooseIds || $this->bySymfony || $this->phpId === $this->cookie->received);
     }
 
     /** Lets the response name the session that the server has, or none. */
@@ -244,11 +316,12 @@ final class Visit
         }
         [$sent] = $cookie->inResponse();
         $isDue = $session->id !== $session->origin && $this->maySendCookie();
+        $lifetime = isset($this->stored[Bags::REMEMBERED]) ? null : $session->chosenLifetime();
         // PHP's own cookie knows nothing of a chosen lifetime.
-        if ($this->retimed || ($sent === $session->id && $session->chosenLifetime() !== null)) {
-            $cookie->send($session->id, $session->chosenLifetime());
+        if ($this->retimed || ($sent === $session->id && $lifetime !== null)) {
+            $cookie->send($session->id, $lifetime);
         } elseif ($sent !== $session->id) {
-            $isDue ? $cookie->send($session->id, $session->chosenLifetime()) : $cookie->withdraw();
+            $isDue ? $cookie->send($session->id, $lifetime) : $cookie->withdraw();
         }
     }
 

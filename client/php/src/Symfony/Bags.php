@@ -1,0 +1,98 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Symfony;
+
+use Cloakroom\Internal\Session;
+use Cloakroom\StoreException;
+
+/**
+ * @internal Maps Symfony's bags in `$_SESSION` to one field for each attribute and each type of flash message.
+ *
+ * `$_SESSION['_sf2_attributes']['cart']` becomes `_sf2_attributes/cart`. Other keys pass unchanged.
+ */
+final class Bags
+{
+    public const ATTRIBUTES = '_sf2_attributes';
+    public const METADATA = '_sf2_meta';
+    /** Set if the session's lifetime is that of a `remember_me` cookie. Its own cookie keeps the usual one. */
+    public const REMEMBERED = '_cloakroom_remembered';
+    private const SPLIT = [self::ATTRIBUTES, '_symfony_flashes'];
+    /** Symfony updates the time of the last use every second, which would make each page write. */
+    private const LAST_USED_SECONDS = 60;
+
+    /**
+     * @param array<mixed> $data in the form of `$_SESSION`
+     * @param array<mixed> $stored the fields that the server has
+     * @return array<mixed>
+     */
+    public static function split(array $data, array $stored = []): array
+    {
+        foreach (self::SPLIT as $bag) {
+            if (is_array($entries = $data[$bag] ?? null)) {
+                unset($data[$bag]);
+                foreach ($entries as $name => $value) {
+                    $data["$bag/$name"] = $value;
+                }
+            }
+        }
+        [$old, $new] = [$stored[self::METADATA] ?? null, $data[self::METADATA] ?? null];
+        $isRecent = isset($old['u'], $new['u']) && $new['u'] - $old['u'] < self::LAST_USED_SECONDS;
+        // The entry is a reference into Symfony's bag, which an assignment would change.
+        unset($data[self::METADATA]);
+        return $data && $new ? $data + [self::METADATA => $isRecent && $old['c'] === $new['c'] ? $old : $new] : $data;
+    }
+
+    /**
+     * @param array<mixed> $fields may hold whole bags, as version 0.2.0 stores them
+     * @return array<mixed> in the form of `$_SESSION`
+     */
+    public static function join(array $fields): array
+    {
+        foreach ($fields as $key => $value) {
+            if (in_array($bag = strstr("$key", '/', true), self::SPLIT, true)) {
+                $fields[$bag][substr($key, strlen($bag) + 1)] ??= $value;
+                unset($fields[$key]);
+            }
+        }
+        return $fields;
+    }
+
+    /**
+     * Splits the bags of a session that version 0.2.0 has stored, and tells the server the user of its token.
+     *
+     * @param array<mixed> $old
+     * @return array<mixed> the fields
+     */
+    public static function upgrade(Session $session, array $old): array
+    {
+        $fields = self::split(self::join($old));
+        try {
+            if ($session->user === '' && ($user = $session->site->userOf($fields)) !== '') {
+                $session->claim($user, $fields, 1000 * ($fields[self::METADATA]['c'] ?? time()));
+            }
+        } catch (StoreException $e) {
+            $e->is('NOSESSION', 'REVOKED', 'SESSLIMIT', 'VERCONFLICT') || throw $e;
+        }
+        $session->commit($fields = $session->site->onlyOf($session->user, $fields));
+        return $fields;
+    }
+
+    /** Whether the session has idled out, and only stands for a device with a `remember_me` cookie. */
+    public static function isDormant(Session $session): bool
+    {
+        $fields = $session->chosenLifetime() === null ? [] : $session->data();
+        $idle = time() - ($fields[self::METADATA]['u'] ?? time()) - self::LAST_USED_SECONDS;
+        return isset($fields[self::REMEMBERED]) && $idle > $session->site->seconds(null);
+    }
+
+    /** Empties `$_SESSION`, and keeps the references that Symfony's bags hold into it. */
+    public static function clear(): void
+    {
+        $_SESSION = array_intersect_key($_SESSION ?? [], array_flip([...self::SPLIT, self::METADATA]));
+        foreach (array_intersect(self::SPLIT, array_keys($_SESSION)) as $bag) {
+            $_SESSION[$bag] = [];
+        }
+    }
+}

@@ -1,0 +1,61 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Symfony;
+
+use Cloakroom\Native\Request;
+use Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy;
+
+// phpcs:disable PSR1.Classes.ClassDeclaration.MultipleClasses
+if (class_exists(SessionHandlerProxy::class)) {
+    /**
+     * @internal Lets the handler choose ids under Symfony.
+     *
+     * Symfony wraps any other handler in a proxy that hides create_sid(). It also stores the user only after it has
+     * renewed the id, so a login's id can move to the user's slot as late as the save. The cookie comes from getId().
+     */
+    abstract class HandlerBase extends SessionHandlerProxy
+    {
+        public function __construct()
+        {
+            parent::__construct($this);
+        }
+
+        public function getId(): string
+        {
+            $request = $this->request();
+            $visit = $request->visit;
+            if ($visit?->phpId !== session_id()) {
+                return session_id();
+            }
+            $id = $visit->session->stored ? $visit->id() : $visit->phpId;
+            // The frames are this method, the storage, the session, and its caller.
+            $caller = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 4)[3]['class'] ?? '';
+            if (!str_starts_with($caller, 'Symfony\\Component\\')) {
+                $visit->shownId = $id;
+            }
+            if ($id !== $visit->phpId && !$this->isActive() && !headers_sent()) {
+                session_id($visit->phpId = $id);
+                $request->visits[$id] = $visit;
+            }
+            return $id;
+        }
+
+        public function setId(mixed $id): void
+        {
+            parent::setId($id);
+            $this->request()->visit = null;
+        }
+
+        abstract protected function request(): Request;
+    }
+} else {
+    /** @internal The handler's base class where Symfony is not installed. */
+    abstract class HandlerBase
+    {
+        public function __construct()
+        {
+        }
+    }
+}

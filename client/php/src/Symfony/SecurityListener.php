@@ -1,0 +1,152 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Symfony;
+
+use Cloakroom\SessionHandler;
+use Cloakroom\StoreException;
+use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpFoundation\RequestStack;
+use Symfony\Component\HttpKernel\Event\RequestEvent;
+use Symfony\Component\HttpKernel\Event\ResponseEvent;
+use Symfony\Component\HttpKernel\KernelEvents;
+use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
+use Symfony\Component\Security\Core\Exception\AuthenticationException;
+use Symfony\Component\Security\Http\Authenticator\Debug\TraceableAuthenticator;
+use Symfony\Component\Security\Http\Authenticator\RememberMeAuthenticator;
+use Symfony\Component\Security\Http\Event\CheckPassportEvent;
+use Symfony\Component\Security\Http\Event\LoginSuccessEvent;
+use Symfony\Component\Security\Http\RememberMe\RememberMeDetails;
+use Symfony\Component\Security\Http\RememberMe\ResponseListener;
+
+/** Tells the handler of a firewall's logins, and lets the cookie of `remember_me` end with its device. */
+final class SecurityListener implements EventSubscriberInterface
+{
+    /** The request's attribute with the ties of its cookies, by name. */
+    private const RECEIVED = '_cloakroom_received';
+    /** The request's attribute with the tie of the cookie that it has used or set. */
+    private const TIE = '_cloakroom_tie';
+
+    private readonly Cipher $cipher;
+
+    /** @param string $secret encrypts the cookie, so that nobody can remove its tie */
+    public function __construct(
+        private readonly SessionHandler $store,
+        private readonly RequestStack $requests,
+        private readonly TokenStorageInterface $tokens,
+        #[\SensitiveParameter] string $secret,
+    ) {
+        $this->cipher = new Cipher($secret);
+        $store->beforeDeviceCall = $this->storeLogin(...);
+    }
+
+    /** Symfony saves the session at the priority -1000. */
+    public static function getSubscribedEvents(): array
+    {
+        return [
+            KernelEvents::REQUEST => ['decryptCookies', 256],
+            CheckPassportEvent::class => ['requireDevice', 4096],
+            LoginSuccessEvent::class => ['onLogin', 256],
+            KernelEvents::RESPONSE => [['beforeSave', -999], ['afterSave', -1001]],
+        ];
+    }
+
+    public function decryptCookies(RequestEvent $event): void
+    {
+        [$request, $ties] = [$event->getRequest(), []];
+        foreach ($request->cookies as $name => $value) {
+            if (is_string($value) && ($parts = $this->cipher->decrypt($value))) {
+                $request->cookies->set("$name", array_shift($parts));
+                $ties[$name] = new Tie("$name", ...$parts);
+            }
+        }
+        $ties && $request->attributes->set(self::RECEIVED, $ties);
+    }
+
+    public function requireDevice(CheckPassportEvent $event): void
+    {
+        $source = $event->getAuthenticator();
+        $source = $source instanceof TraceableAuthenticator ? $source->getAuthenticator() : $source;
+        if (!$source instanceof RememberMeAuthenticator) {
+            return;
+        }
+        $name = (new \ReflectionProperty(RememberMeAuthenticator::class, 'cookieName'))->getValue($source);
+        $attributes = $this->requests->getMainRequest()->attributes;
+        if ($tie = $attributes->get(self::RECEIVED)[$name] ?? null) {
+            $tie->handles($this->store) || throw new AuthenticationException('The device has been logged out.');
+            $attributes->set(self::TIE, $tie);
+        }
+    }
+
+    public function onLogin(): void
+    {
+        $this->store->visit()?->allowLogin();
+    }
+
+    public function beforeSave(ResponseEvent $event): void
+    {
+        if (!$event->isMainRequest()) {
+            return;
+        }
+        $attributes = $event->getRequest()->attributes;
+        try {
+            $this->prepareTie($event->getRequest());
+        } catch (StoreException $e) {
+            // The save throws it, and stores no login.
+            $this->store->visit()->failure = $e;
+        }
+        $cookie = $attributes->get(ResponseListener::COOKIE_ATTR_NAME);
+        if ($cookie?->getValue() && ($tie = $attributes->get(self::TIE))) {
+            $value = $this->cipher->encrypt($cookie->getValue(), $tie->newOwner ?? $tie->owner, $tie->mark);
+            $event->getResponse()->headers->setCookie($cookie->withValue($value));
+        }
+    }
+
+    public function afterSave(ResponseEvent $event): void
+    {
+        $event->isMainRequest() && $this->storeTie($event->getRequest());
+    }
+
+    /** A lazy firewall may not have started the session, and writes a new token only when the response is ready. */
+    private function storeLogin(): void
+    {
+        $request = $this->requests->getMainRequest();
+        if (!$request || $this->store->visit()?->open === false) {
+            return;
+        }
+        [$token, $key] = [$this->tokens->getToken(), $request->attributes->get('_security_firewall_run')];
+        if ($token?->getUser() && $key) {
+            $request->getSession()->set($key, serialize($token));
+            $this->prepareTie($request);
+            $this->store->visit()?->saveLogin();
+            $this->storeTie($request);
+        }
+    }
+
+    /** Lets the session last as long as the cookie that the request has used or set. */
+    private function prepareTie(Request $request): void
+    {
+        [$visit, $tie] = [$this->store->visit(), $request->attributes->get(self::TIE)];
+        $cookie = $request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
+        // With a token provider, a login by the cookie does not always set it again.
+        $value = $cookie ? $cookie->getValue() : ($tie ? $request->cookies->get($tie->cookieName) : null);
+        if (!$value || !$visit?->open || ($owner = $visit->user()) === '') {
+            return;
+        }
+        $request->attributes->set(self::TIE, $tie ??= Tie::make($cookie->getName()));
+        $tie->prepare($this->store, $visit->session, $owner);
+        $seconds = RememberMeDetails::fromRawCookie($value)->getExpires() - time();
+        if ($seconds > $visit->session->lifetime()) {
+            $visit->session->chooseLifetime($seconds);
+            $_SESSION[Bags::REMEMBERED] = true;
+        }
+    }
+
+    private function storeTie(Request $request): void
+    {
+        $visit = $this->store->visit();
+        $visit && $request->attributes->get(self::TIE)?->store($visit->session);
+    }
+}

@@ -1,0 +1,76 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Symfony;
+
+use Cloakroom\Device;
+use Cloakroom\Internal\Connection;
+use Cloakroom\Internal\Session;
+use Cloakroom\SessionHandler;
+use Cloakroom\StoreException;
+
+/**
+ * @internal Ties a `remember_me` cookie to a device.
+ *
+ * The cookie has the owner of the session and a random mark, whose digest is in the session's meta. It logs in only
+ * while such a session exists, and that login replaces the session.
+ */
+final class Tie
+{
+    /** The owner of the session that is about to be saved. */
+    public ?string $newOwner = null;
+    /** @var list<string> the handles that end after the save */
+    private array $replaced = [];
+
+    /** @param string $owner empty while no session has the mark */
+    public function __construct(public readonly string $cookieName, public string $owner, public readonly string $mark)
+    {
+    }
+
+    public static function make(string $cookieName): self
+    {
+        return new self($cookieName, '', bin2hex(random_bytes(16)));
+    }
+
+    /** @return list<string> the devices with the mark; concurrent logins can leave several */
+    public function handles(SessionHandler $store): array
+    {
+        $isTied = fn (Device $each): bool => ($each->meta[$this->metaKey()] ?? '') === $this->digest($each->handle);
+        return array_column(array_filter($store->storedDevices($this->owner), $isTied), 'handle');
+    }
+
+    /** Runs before the session is saved. Throws if the device has ended during the request. */
+    public function prepare(SessionHandler $store, Session $session, string $newOwner): void
+    {
+        $this->replaced = $this->handles($store);
+        $this->owner === '' || $this->replaced || throw new StoreException('NOSESSION the device has been logged out');
+        [$this->newOwner, $session->replacesDevice] = [$newOwner, $newOwner === $this->owner];
+    }
+
+    /** Moves the mark to the session, if its login has been saved. */
+    public function store(Session $session): void
+    {
+        $site = $session->site;
+        if ($session->user !== $this->newOwner || !($reply = $site->call('GET', $session->id, ['NODATA']))) {
+            return;
+        }
+        $handle = Connection::map($reply)['handle'];
+        $site->call('SET', $session->id, ['META', 1, $this->metaKey(), $this->digest($handle)]);
+        if ($old = array_diff($this->replaced, [$handle])) {
+            $site->connection->call(['SESSION.REVOKE', $site->namespace, $this->owner, 'HANDLE', count($old), ...$old]);
+        }
+        [$this->owner, $this->newOwner] = [$this->newOwner, null];
+    }
+
+    private function metaKey(): string
+    {
+        return "remember:$this->cookieName";
+    }
+
+    /** A logout that keeps the session keeps its meta too, but changes the handle. */
+    private function digest(string $handle): string
+    {
+        return substr(hash('sha256', $this->mark . $handle), 0, 32);
+    }
+}

@@ -1,0 +1,63 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Symfony;
+
+use Symfony\Component\HttpKernel\Event\RequestEvent;
+use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
+
+/** @internal Reads the security tokens that Symfony's firewalls keep in the session. */
+final class Tokens
+{
+    private const PREFIX = Bags::ATTRIBUTES . '/_security_';
+
+    /**
+     * The user of `$firewall`. Without one, that of `main`, or else of the first firewall by name that has a user.
+     *
+     * @param array<mixed> $fields
+     */
+    public static function user(array $fields, ?string $firewall): ?string
+    {
+        $logins = array_filter(self::logins($fields));
+        ksort($logins);
+        $login = $logins[self::PREFIX . ($firewall ?? 'main')] ?? ($firewall === null ? reset($logins) : null);
+        return $login ? explode(' ', $login, 2)[1] : null;
+    }
+
+    /**
+     * The class of a token is part of a login, because it changes with a password check or a second factor.
+     *
+     * @param array<mixed> $fields
+     * @return array<string, string> "<class> <user>" for each field with a token, or '' if it is unreadable
+     */
+    public static function logins(array $fields): array
+    {
+        $isToken = static fn ($value, $key): bool => str_starts_with("$key", self::PREFIX) && is_string($value);
+        return array_map(self::login(...), array_filter($fields, $isToken, ARRAY_FILTER_USE_BOTH));
+    }
+
+    /** A firewall that could not load its token would remove it from the session when the error page is sent. */
+    public static function keepAfterFailedRead(): void
+    {
+        foreach (debug_backtrace(0) as $frame) {
+            if (($event = $frame['args'][0] ?? null) instanceof RequestEvent) {
+                $event->getRequest()->attributes->remove('_security_firewall_run');
+            }
+        }
+    }
+
+    private static function login(string $serialized): string
+    {
+        try {
+            $token = @unserialize($serialized);
+            // The device belongs to the impersonator.
+            while ($token instanceof SwitchUserToken) {
+                $token = $token->getOriginalToken();
+            }
+            return $token::class . ' ' . $token->getUserIdentifier();
+        } catch (\Throwable) {
+            return '';
+        }
+    }
+}

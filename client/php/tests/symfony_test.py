@@ -1,0 +1,179 @@
+"""Symfony's firewalls, and the stored form of its bags, at the application of tests/stores."""
+
+import json
+import re
+import time
+import typing
+import unittest
+
+from pages import DAY, NAMESPACE, ROOT, App, Browser, Place, named
+
+
+def serialized(fields: dict[bytes, bytes]) -> bytes:
+    entries = b"".join(b's:%d:"%s";%s' % (len(key), key, value) for key, value in fields.items())
+    return b"a:%d:{%s}" % (len(fields), entries)
+
+
+class Symfony(unittest.TestCase):
+    worker = False
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.place = cls.enterClassContext(Place())
+        cls.app = cls.enterClassContext(
+            App(ROOT / "tests/stores/symfony", cls.place.port, "cloakroom", worker=cls.worker))
+
+    def setUp(self) -> None:
+        self.place.call("FLUSHALL")
+        self.policy("max", 0, "strict-login", "no")
+
+    def policy(self, *words: object) -> None:
+        self.place.call("SESSION.POLICY", NAMESPACE, "SET", *words)
+
+    def login(self, **query: object) -> Browser:
+        browser = Browser(self.app)
+        browser.get("/login", user="ana", **query)
+        return browser
+
+    def calls(self, browser: Browser, *calls: list[typing.Any]) -> typing.Any:
+        return browser.get("/calls", calls=json.dumps(calls))
+
+    def handles(self, user: str = "ana") -> list[bytes]:
+        _, page = self.place.call("SESSION.LIST", NAMESPACE, user)
+        return [named(each)["handle"] for each in page]
+
+    def fields(self, browser: Browser) -> dict[bytes, bytes]:
+        reply = self.place.call("SESSION.GET", browser.cookie[4:], "BRIEF")
+        return dict(zip(reply[2::2], reply[3::2]))
+
+    def set_last_use(self, browser: Browser, seconds_ago: int) -> bytes:
+        meta = re.sub(rb'(?<="u";i:)\d+', b"%d" % (time.time() - seconds_ago),
+                      self.fields(browser)[b"_sf2_meta"])
+        self.place.call("SESSION.SET", browser.cookie[4:], "FIELDS", 1, "_sf2_meta", meta)
+        return meta
+
+    def restarted(self, browser: Browser) -> Browser:
+        other = browser.copy()
+        other.cookie = ""
+        return other
+
+    def test_an_impersonated_session_stays_the_impersonator_s(self) -> None:
+        browser, before = self.login(), self.handles()
+        for target, user in (("bob", "bob"), ("_exit", "ana"), ("cy", "cy")):
+            self.assertEqual(browser.status("/me", _switch_user=target), 302)
+            self.assertEqual((browser.user, self.handles(), self.handles(target)),
+                             (user, before, []))
+        self.login().get("/end-others")
+        self.assertIsNone(browser.user)
+
+    def test_a_login_at_a_second_firewall_ends_the_old_id(self) -> None:
+        logins = [("/login", "ana"), ("/staff/login", "root")]
+        for order in (logins, logins[::-1]):
+            browser = Browser(self.app)
+            for path, user in order:
+                old = browser.copy()
+                browser.get(path, user=user)
+            self.assertEqual([(each.user, each.get("/staff/me")["user"])
+                              for each in (old, browser)], [(None, None), ("ana", "root")])
+            self.assertEqual((len(self.handles()), self.handles("root")), (1, []))
+            browser.get("/leave")
+            self.assertEqual((browser.get("/staff/me")["user"], self.handles()), ("root", []))
+            browser.get("/staff/logout")
+
+    def test_a_slow_request_does_not_revive_the_other_firewall_s_login(self) -> None:
+        browser = self.login()
+        browser.get("/staff/login", user="root")
+        with browser.slow("/leave"):
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        self.assertIsNone(browser.get("/staff/me")["user"])
+
+    def test_the_id_that_the_application_sees_is_the_cookie_s(self) -> None:
+        browser = Browser(self.app)
+        for call in (["login", "ana"], ["migrate"], ["login", "bob"]):
+            *_, seen = self.calls(browser, ["start"], call, ["id"])
+            self.assertEqual(seen, f"<id>{browser.cookie[4:]}</id>")
+
+    def test_a_shown_flash_does_not_undo_a_concurrent_one(self) -> None:
+        browser = Browser(self.app)
+        self.calls(browser, ["flash", "add", "error", "no"])
+        with browser.slow("/calls", calls='[["flash", "all"]]'):
+            self.place.call("SESSION.SET", browser.cookie[4:], "FIELDS", 1,
+                            "_symfony_flashes/notice", 'a:1:{i:0;s:2:"hi";}')
+        self.assertEqual(self.calls(browser, ["flash", "all"]), [{"notice": ["hi"]}])
+
+    def test_the_time_of_the_last_use_is_stored_once_a_minute(self) -> None:
+        browser = self.login()
+        for age, stays in ((2, True), (61, False)):
+            meta = self.set_last_use(browser, age)
+            browser.get("/me")
+            self.assertEqual(self.fields(browser)[b"_sf2_meta"] == meta, stays)
+
+    def test_sessions_of_version_0_2_0_go_on_unless_they_were_logged_out(self) -> None:
+        model = self.fields(self.login())
+        bag = serialized({b"cart": b"i:3;",
+                          b"_security_main": model[b"_sf2_attributes/_security_main"]})
+        for owner, command, user in (
+                ("ana", ["PING"], "ana"), ("", ["PING"], "ana"),
+                ("", ["SESSION.POLICY", NAMESPACE, "SET", "strict-login", "yes"], "ana"),
+                ("ana", ["SESSION.SET", "x" * 32, "LOGOUT"], None),
+                ("", ["SESSION.REVOKE", NAMESPACE, "ana", "ALL"], None)):
+            with self.subTest(owner=owner, command=command):
+                self.setUp()
+                self.place.call("SESSION.PUT", NAMESPACE, "x" * 32, owner, "FIELDS", 2,
+                                "_sf2_attributes", bag, "_sf2_meta", model[b"_sf2_meta"])
+                self.place.call(*command)
+                browser = Browser(self.app)
+                browser.cookie = "sid=" + "x" * 32
+                self.assertEqual([browser.sees("cart") for _ in range(2)], [(user, 3)] * 2)
+                self.assertEqual(len(self.handles()), int(bool(user)))
+                self.assertNotIn(b"_sf2_attributes", self.fields(browser))
+
+    def test_a_remembered_login_replaces_its_device_also_at_the_cap(self) -> None:
+        self.policy("max", 2)
+        other, browser = self.login(), self.login(_remember_me=1)
+        self.assertLess(browser.cookie_end, time.time() + 15 * DAY)
+        for _ in range(2):
+            browser = self.restarted(browser)
+            self.assertEqual((browser.user, other.user, len(self.handles())), ("ana", "ana", 2))
+        stored = named(self.place.call("SESSION.GET", browser.cookie[4:]))
+        self.assertGreater(stored["deadline"] / 1000, time.time() + 364 * DAY)
+
+    def test_an_ended_device_is_not_remembered(self) -> None:
+        other = self.login(_remember_me=1)
+        for way in ("/end", "/logout", "/leave"):
+            browser = self.login(_remember_me=1)
+            stolen = browser.copy()
+            handle, = (each["handle"] for each in browser.get("/devices") if each["current"])
+            (other if way == "/end" else browser).get(way, handle=handle)
+            browser.get("/login", user="ana")
+            self.assertEqual((self.restarted(stolen).user, stolen.user), (None, None), way)
+        other = self.restarted(other)
+        self.assertEqual(other.user, "ana")
+        other = self.restarted(other)
+        other.get("/end-all")
+        self.assertEqual((other.user, self.handles()), (None, []))
+
+    def test_a_slow_remembered_login_does_not_undo_the_end_of_its_device(self) -> None:
+        browser = self.restarted(self.login(_remember_me=1))
+        with browser.slow("/me"):
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
+        self.assertEqual((browser.user, self.handles()), (None, []))
+
+    def test_the_session_cookie_of_a_remembered_device_idles_out(self) -> None:
+        browser = self.login(_remember_me=1)
+        self.set_last_use(browser, 15 * DAY)
+        old = browser.copy()
+        old.other_cookies.clear()
+        self.assertEqual((old.user, browser.user, len(self.handles())), (None, "ana", 1))
+
+    def test_a_password_check_ends_the_id_of_a_remembered_login(self) -> None:
+        browser = self.restarted(self.login(_remember_me=1))
+        browser.get("/me")
+        old = browser.copy()
+        old.other_cookies.clear()
+        browser.get("/login", user="ana")
+        self.assertEqual((old.user, browser.user), (None, "ana"))
+
+
+class SymfonyWorker(Symfony):
+    worker = True

@@ -1,0 +1,74 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Shop;
+
+use Cloakroom\SessionHandler;
+use Cloakroom\Symfony\SecurityListener;
+use Cloakroom\Takeover;
+use Symfony\Bundle\FrameworkBundle\FrameworkBundle;
+use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
+use Symfony\Bundle\SecurityBundle\SecurityBundle;
+use Symfony\Component\DependencyInjection\Definition;
+use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
+use Symfony\Component\DependencyInjection\Reference;
+use Symfony\Component\HttpFoundation\Session\Storage\Handler\RedisSessionHandler;
+use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
+
+/** Two firewalls serve the same pages: `staff` below /staff, and `main`. */
+final class Kernel extends \Symfony\Component\HttpKernel\Kernel
+{
+    use MicroKernelTrait;
+
+    public function registerBundles(): iterable
+    {
+        return [new FrameworkBundle(), new SecurityBundle()];
+    }
+
+    public function getProjectDir(): string
+    {
+        return getcwd();
+    }
+
+    protected function configureContainer(ContainerConfigurator $container): void
+    {
+        $services = $container->services()->defaults()->autowire()->autoconfigure();
+        $address = ['127.0.0.1', (int) getenv('STORE_PORT')];
+        $services->set(\Redis::class, \Redis::class)
+            ->call('connect', [...$address, 4, null, 0, getenv('STORE_TIMEOUT_MS') / 1000]);
+        $services->set(Login::class);
+        $services->set(Pages::class)->public();
+        [$mode, $redis] = [getenv('STORE_MODE'), new Reference(\Redis::class)];
+        if ($mode === 'plain' || $mode === 'usual') {
+            $services->set($handler = RedisSessionHandler::class)->args([$redis, ['ttl' => 14 * 86400]]);
+        } else {
+            $takeover = new Definition(Takeover::class, [(int) getenv('SWITCHED_AT'), $mode === 'keep', 'sf_s']);
+            $services->set($handler = SessionHandler::class)
+                ->args([$redis, getenv('STORE_NAMESPACE'), '$takeover' => $mode === 'cloakroom' ? null : $takeover]);
+            $services->set(SecurityListener::class)->arg('$secret', '%kernel.secret%');
+        }
+        $container->extension('framework', [
+            'secret' => 'only for tests',
+            'error_controller' => Pages::class . '::error',
+            'session' => [
+                'handler_id' => $handler, 'storage_factory_id' => 'session.storage.factory.native',
+                'name' => 'sid', 'cookie_lifetime' => 14 * 86400,
+            ],
+        ]);
+        $firewall = ['lazy' => true, 'custom_authenticators' => [Login::class]];
+        $container->extension('security', [
+            'providers' => ['all' => ['id' => Login::class]],
+            'firewalls' => [
+                'staff' => $firewall + ['pattern' => '^/staff/'],
+                'main' => $firewall + ['switch_user' => true, 'remember_me' => ['secret' => 'only for tests']],
+            ],
+        ] + (self::MAJOR_VERSION < 6 ? ['enable_authenticator_manager' => true] : []));
+    }
+
+    protected function configureRoutes(RoutingConfigurator $routes): void
+    {
+        $routes->add('main', '/{page}')->controller(Pages::class);
+        $routes->add('staff', '/staff/{page}')->controller(Pages::class);
+    }
+}

@@ -1,0 +1,74 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Shop;
+
+use Cloakroom\Device;
+use Cloakroom\SessionHandler;
+use Cloakroom\StoreException;
+use Symfony\Component\HttpFoundation\JsonResponse;
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
+use Symfony\Component\Security\Http\Authentication\UserAuthenticatorInterface;
+
+/** The paths of ../CONTRACT.md, and the calls of api.py. */
+final class Pages
+{
+    public function __construct(
+        private TokenStorageInterface $tokens,
+        private UserAuthenticatorInterface $firewall,
+        private Login $login,
+        private ?SessionHandler $store = null,
+    ) {
+    }
+
+    public function __invoke(Request $request, string $page): JsonResponse
+    {
+        [$session, $query, $answer] = [$request->getSession(), $request->query->all(), new \stdClass()];
+        $call = fn (array $call): mixed => $this->call($request, ...$call);
+        $row = static fn (Device $each) => ['handle' => $each->handle, 'current' => $each->current] + $each->meta;
+        $me = ['user' => $call(['user']), 'flash' => $session->getFlashBag()->peek('notice')[0] ?? null];
+        if (isset($query['gate'])) {
+            stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . (int) $query['gate']));
+        }
+        match ($page) {
+            'me' => $answer = $me + $session->all() + array_fill_keys(['cart', 'lang', 'count'], null),
+            'calls' => $answer = array_map($call, json_decode($query['calls'], true)),
+            'set' => $session->set($query['key'], $query['value']),
+            'unset' => $session->remove($query['key']),
+            'incr' => $this->store->increment('count'),
+            'login' => isset($query['remember']) && $this->store->rememberFor((int) $query['remember']),
+            'renew' => $session->migrate(true),
+            'logout' => array_map($call, [['invalidate'], ['leave']]),
+            'leave' => array_map($call, [['leave'], ['flash', 'add', 'notice', 'bye']]),
+            'devices' => $answer = array_map($row, $this->store->devices()),
+            'end' => $this->store->endDevice($query['handle']),
+            'end-others' => $this->store->endOtherDevices(),
+            'end-all' => $this->store->endAllDevices(),
+            'why' => $answer->reason = $this->store->whyEnded()?->reason,
+        };
+        return new JsonResponse($answer);
+    }
+
+    public static function error(\Throwable $exception): JsonResponse
+    {
+        return new JsonResponse(null, $exception instanceof StoreException && $exception->is('SESSLIMIT') ? 409 : 500);
+    }
+
+    private function call(Request $request, string $name, mixed ...$arguments): mixed
+    {
+        $session = $request->getSession();
+        return match ($name) {
+            'login' => $this->firewall
+                ->authenticateUser($this->login->loadUserByIdentifier(...$arguments), $this->login, $request),
+            'leave' => $this->tokens->setToken(null),
+            'user' => $this->tokens->getToken()?->getUserIdentifier(),
+            'id' => "<id>{$session->getId()}</id>",
+            'order' => array_values(array_intersect(array_keys($session->all()), $arguments)),
+            'flash' => $session->getFlashBag()->{array_shift($arguments)}(...$arguments),
+            'fail' => throw new \RuntimeException('on purpose'),
+            default => $session->$name(...$arguments),
+        };
+    }
+}

@@ -1,0 +1,34 @@
+<?php
+
+declare(strict_types=1);
+
+use Symfony\Component\HttpFoundation\Request;
+
+require 'Symfony/Bundle/FrameworkBundle/autoload.php';
+require 'Symfony/Bundle/SecurityBundle/autoload.php';
+require getenv('AUTOLOAD');
+require __DIR__ . '/Kernel.php';
+require __DIR__ . '/Login.php';
+require __DIR__ . '/Pages.php';
+
+error_reporting(E_ALL & ~E_DEPRECATED & ~E_USER_DEPRECATED);
+set_error_handler(static function (int $level, string $message, string $file, int $line): bool {
+    return error_reporting() & $level ? throw new ErrorException($message, 0, $level, $file, $line) : false;
+});
+
+$kernel = new Shop\Kernel('prod', false);
+if (PHP_SAPI !== 'cli') {
+    $kernel->handle(Request::createFromGlobals())->send();
+    return;
+}
+
+// A worker that keeps the kernel between requests, as RoadRunner does.
+$server = stream_socket_server('tcp://127.0.0.1:' . getenv('PORT'));
+while ($client = stream_socket_accept($server, -1)) {
+    $head = (string) stream_get_line($client, 1 << 16, "\r\n\r\n");
+    if (preg_match('/^GET (\S+)/', $head, $target)) {
+        parse_str(preg_match('/^Cookie: ([^\r]*)/m', $head, $line) ? str_replace('; ', '&', $line[1]) : '', $cookies);
+        fwrite($client, (string) $kernel->handle(Request::create($target[1], cookies: $cookies)));
+    }
+    fclose($client);
+}
