@@ -3,6 +3,7 @@
 require "logger"
 require "rails"
 require "action_controller/railtie"
+require "action_cable/engine" if ENV["CHECK_EVERY_MS"]
 require "cloakroom/session"
 require "rack/session/pool"
 require "socket"
@@ -48,8 +49,9 @@ class Shop < Rails::Application
     since = Time.at(0, ENV["SWITCHED_AT"].to_i, :millisecond)
     switch = { prefix: "session", keep: mode == "keep", since: since } if mode != "cloakroom"
     redis = Redis.new(url: url, timeout: Integer(ENV.fetch("STORE_TIMEOUT_MS")) / 1000.0)
+    sockets = { check_every: ENV.fetch("CHECK_EVERY_MS", nil), max_outage: ENV.fetch("MAX_OUTAGE_MS", nil) }.compact
     config.session_store :cloakroom_store, redis: redis, namespace: ENV.fetch("STORE_NAMESPACE"), take_over: switch,
-                                           **cookie
+                                           **cookie, **sockets.transform_values { |ms| ms.to_i / 1000.0 }
   end
 end
 
@@ -124,6 +126,8 @@ Shop.routes.draw do
   %w[me set unset login renew logout leave].each { |path| get path, to: "sessions##{path}" }
   %w[incr devices end end-others end-all why].each { |path| get path, to: "devices##{path.tr("-", "_")}" }
 end
+
+require_relative "cable" if defined?(ActionCable) # serves until the process is killed
 
 require "rackup" if Rack.release >= "3"
 server = (defined?(Rackup) ? Rackup : Rack)::Handler::WEBrick

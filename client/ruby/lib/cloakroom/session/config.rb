@@ -4,9 +4,9 @@ module Cloakroom
   module Session
     # What all requests of one store share.
     class Config
-      OPTIONS = %i[redis url namespace user grace serializer take_over].freeze
+      OPTIONS = %i[redis url namespace user grace serializer take_over check_every max_outage].freeze
 
-      attr_reader :client, :users, :codec, :grace, :lifetime
+      attr_reader :client, :users, :codec, :grace, :lifetime, :watcher
 
       def initialize(options)
         @client = Client.new(options[:redis] || Redis.new(options.slice(:url)), options.fetch(:namespace, "web"))
@@ -15,6 +15,7 @@ module Cloakroom
         @takeover = takeover(options[:take_over])
         @grace = options.fetch(:grace, 30).to_f
         @lifetime = Lifetime.of(options)
+        @watcher = Watcher.new(client, **options.slice(:check_every, :max_outage))
       end
 
       # The session of a cookie, or nil.

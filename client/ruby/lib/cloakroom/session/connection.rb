@@ -48,6 +48,9 @@ module Cloakroom
         retry
       end
 
+      # A client with the same settings and a connection of its own.
+      def new_redis = borrow(&:dup)
+
       private
 
       # The words go as bytes, because redis-rb 4 cannot join text with binary strings.

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "rack/session/abstract/id"
+require_relative "cable"
 require_relative "core"
 require_relative "adapter/browser"
 require_relative "adapter/contents"

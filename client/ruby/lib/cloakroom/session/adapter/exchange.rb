@@ -22,7 +22,7 @@ module Cloakroom
 
       attr_reader :logins, :browser
 
-      def_delegators :@config, :client, :users
+      def_delegators :@config, :client, :users, :watcher
       def_delegators :@contents, :session, :options, :data, :restore
       def_delegators :logins, :declare
 

@@ -1,0 +1,133 @@
+# frozen_string_literal: true
+
+require "json"
+require_relative "watch_list"
+
+module Cloakroom
+  module Session
+    # Tells sockets when their sessions end. A message of the server only prompts a check, whose answer decides.
+    # Periodic checks make up for lost messages. Threads and connections start with a process's first watch.
+    class Watcher
+      PAUSE = 0.25
+      # Seconds of silence after which the subscription is renewed, because its connection may be dead.
+      SILENCE = 60
+      TRANSIENT = %w[TRYAGAIN UNCERTAIN PARTIAL CLUSTERDOWN LOADING].freeze
+      private_constant :PAUSE, :SILENCE, :TRANSIENT
+
+      def initialize(client, check_every: 10, max_outage: 30)
+        @client = client
+        @check_every = check_every.to_f
+        @max_outage = max_outage.to_f
+        raise ArgumentError, "check_every and max_outage must be positive" if [@check_every, @max_outage].min <= 0
+
+        @starting = Mutex.new
+        @warnings = Set.new
+      end
+
+      # Calls the block at most once, with "ended", "reauth" or "unavailable". Returns nil if nothing is watched.
+      # A visitor is not watched, because a login would make the handle a user's.
+      def watch(record, &on_end)
+        return unless record.user
+
+        words = ["SESSION.GET", record.token, "NODATA", "NOTOUCH", "MARK", "NS", @client.namespace]
+        found = Client.pairs(@client.connection.insist(*words, despite: TRANSIENT) || [])
+        return yield("ended").then { nil } unless found["user"]&.b == record.user.b
+
+        @starting.synchronize { start unless @pid == Process.pid }
+        WatchList::Watch.new(*found.values_at("user", "handle", "mark"), on_end).tap { |watch| @list.add(watch) }
+      end
+
+      def touch(watch) = check(@client.connection, [watch], "TOUCH") == [watch.mark]
+
+      def stop(watch) = @list.delete(watch)
+
+      private
+
+      def start
+        @list = WatchList.new
+        subscriber, *checkers = Array.new(3) { @client.connection.new_redis }
+        forever { listen(subscriber) }
+        %i[prompt sweep].zip(checkers) { |queue, redis| forever { work(queue, Connection.new(redis)) } }
+        forever(@check_every) { @list.sweep }
+        forever(PAUSE) { @list.overdue(@max_outage).each { |watch| finish(watch, "unavailable") } }
+        @pid = Process.pid
+      end
+
+      def forever(interval = nil)
+        Thread.new do
+          loop do
+            sleep(interval) if interval
+            yield
+          rescue StandardError => e
+            report(e)
+            sleep(2 * PAUSE)
+          end
+        end
+      end
+
+      # Messages may have been lost before a subscription begins, and before its end is noticed.
+      def listen(redis)
+        subscribed = false
+        redis.subscribe_with_timeout(SILENCE, "__sessions__:#{@client.namespace}") do |on|
+          on.subscribe { @list.sweep.then { subscribed = true } }
+          on.message { |_, text| receive(text) }
+        end
+      rescue Redis::TimeoutError
+        nil
+      ensure
+        @list.sweep if subscribed
+        redis.close
+      end
+
+      def receive(text)
+        case JSON.parse(text, symbolize_names: true)
+        in { event: "check" } then @list.sweep
+        in { handle: } then @list.prompt(handle)
+        end
+      rescue JSON::ParserError, EncodingError, NoMatchingPatternError
+        nil # The message is not the server's.
+      end
+
+      # The pause after a sweep spaces out retries, and merges the requests of several shards to check everything.
+      def work(queue, connection)
+        batch = @list.take(queue)
+        pause = check(connection, batch).all?(0) || batch.size < WatchList::PAIRS_MAX
+        sleep(rand(0.5..1) * [PAUSE, @check_every].min) if pause && queue == :sweep
+      end
+
+      # Returns the marks: nil for a session that has ended, and 0 where the server could not tell.
+      def check(connection, batch, *options)
+        marks = ask(connection, batch, options)
+        batch.zip(marks) do |watch, mark|
+          case mark
+          when watch.mark then @list.answered(watch)
+          when 0 then @list.again(watch)
+          else finish(watch, mark ? "reauth" : "ended")
+          end
+        end
+        marks
+      end
+
+      def ask(connection, batch, options)
+        pairs = batch.flat_map { |watch| [watch.user, watch.handle] }
+        connection.call("SESSION.CHECK", @client.namespace, *options, "USERS", batch.size, *pairs)
+      rescue StandardError => e
+        report(e)
+        [0] * batch.size
+      end
+
+      def finish(watch, reason)
+        watch.on_end.call(reason) if stop(watch)
+      rescue StandardError => e
+        report(e)
+      end
+
+      # Logs each kind of error once, unless a retry cures it.
+      def report(error)
+        return if error.is_a?(Redis::BaseConnectionError) || error.message.start_with?(*TRANSIENT)
+
+        warn("cloakroom: watching sockets: #{error.message}") if @warnings.add?(error.message[0, 20])
+      end
+    end
+  end
+end
