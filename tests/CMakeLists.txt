@@ -195,7 +195,7 @@ set(client ${PROJECT_SOURCE_DIR}/client)
 foreach(app express django)
   cloakroom_script(stores_${app} stores ${stores}/run.py ${app})
 endforeach()
-foreach(app flask fastapi php laravel rack rails recipe)
+foreach(app flask fastapi php laravel symfony rack rails recipe)
   cloakroom_script(stores_${app} frameworks ${stores}/run.py ${app})
 endforeach()
 cloakroom_script(stores_install frameworks ${stores}/install_test.py)
@@ -219,8 +219,8 @@ cloakroom_package_test(php frameworks python3 -B -m unittest discover -s tests -
 cloakroom_package_test(ruby frameworks ruby -I lib test/store_test.rb)
 set_property(TEST package_python stores_django stores_flask stores_fastapi stores_recipe site_Allauth
              APPEND PROPERTY LABELS python)
-set_property(TEST package_php stores_php stores_laravel site_DokuWiki site_SimpleSAMLphp
-             APPEND PROPERTY LABELS php)
+set_property(TEST package_php stores_php stores_laravel stores_symfony site_DokuWiki
+             site_SimpleSAMLphp APPEND PROPERTY LABELS php)
 set_property(TEST package_ruby stores_rack stores_rails site_Devise APPEND PROPERTY LABELS ruby)
 
 # The Helm chart, in `./dev test all`. Without helm and the programs of Kubernetes these are skipped.

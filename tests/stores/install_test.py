@@ -83,7 +83,8 @@ class Install(unittest.TestCase):
         self.execute("composer", "require", "--no-interaction", "--no-audit", "cloakroom/session",
                      COMPOSER_ALLOW_SUPERUSER="1", COMPOSER_DISABLE_NETWORK="1",
                      COMPOSER_HOME=str(self.project / "composer"))
-        self.log_in("php", "laravel", AUTOLOAD=str(self.project / "vendor" / "autoload.php"))
+        self.log_in("php", "laravel", "symfony",
+                    AUTOLOAD=str(self.project / "vendor" / "autoload.php"))
 
     def test_the_gem(self) -> None:
         home = str(self.project / "gems")

@@ -7,6 +7,7 @@ use Symfony\Component\HttpFoundation\Request;
 require 'Symfony/Bundle/FrameworkBundle/autoload.php';
 require 'Symfony/Bundle/SecurityBundle/autoload.php';
 require getenv('AUTOLOAD');
+class_exists(Composer\InstalledVersions::class) || require __DIR__ . '/InstalledVersions.php';
 require __DIR__ . '/Kernel.php';
 require __DIR__ . '/Login.php';
 require __DIR__ . '/Pages.php';
