@@ -2,9 +2,11 @@ import type { IncomingMessage } from 'node:http';
 import type { Request } from 'express';
 import { type SessionData, Store } from 'express-session';
 import type { Client, Device, EndedLogin, Id } from './core.js';
+import type { Closable, CloseReason, Watch, WatchOptions } from './sockets.js';
 
 export { CloakroomError } from './core.js';
 export type { Client, Device, EndedLogin, Id, Login } from './core.js';
+export type { CloseReason, Watch };
 
 export interface TakeOver {
   /** When the first worker got this store. It must be the same in all workers, at each start. */
@@ -20,7 +22,7 @@ export interface TakeOver {
   };
 }
 
-export interface StoreOptions {
+export interface StoreOptions extends WatchOptions {
   client: Client;
   namespace: string;
   /** Who is logged in, if anybody. The default finds the user of Passport. */
@@ -64,6 +66,10 @@ export class CloakroomStore extends Store {
   why(req: IncomingMessage): Promise<EndedLogin | null>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */
   ended(who: Who): Promise<EndedLogin[]>;
+  /** Calls `onEnd` once when the request's stream must close. A visitor is not watched. */
+  watch(req: IncomingMessage, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
+  /** Closes a socket when its login ends. A socket of `ws` needs its upgrade request. */
+  closeWith(socket: Closable, req?: IncomingMessage): Promise<Watch>;
 }
 
 export class Ids {

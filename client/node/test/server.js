@@ -45,11 +45,12 @@ const CLIENTS = {
 };
 
 /** Returns a client of a new server, through `proxy` if given. All end with the test `t`. */
-async function connect(t, kind = 'node-redis 5', { proxy, timeout } = {}) {
+async function connect(t, kind = 'node-redis 5', { proxy, timeout, args = [] } = {}) {
   const port = await freePort();
   const folder = mkdtempSync(path.join(tmpdir(), 'cloakroom-node-'));
   const server = spawn(path.resolve(BUILD, 'cloakroom-server'),
-    ['--port', port, '--dir', folder, '--appendonly', 'no', '--save', ''], { stdio: 'ignore' });
+    ['--port', port, '--dir', folder, '--appendonly', 'no', '--save', '', ...args],
+    { stdio: 'ignore' });
   const exited = once(server, 'exit');
   let close = () => {};
   t.after(async () => {
@@ -68,4 +69,4 @@ async function connect(t, kind = 'node-redis 5', { proxy, timeout } = {}) {
   return client;
 }
 
-module.exports = { CLIENTS, connect };
+module.exports = { CLIENTS, connect, freePort };

@@ -7,6 +7,7 @@ import { Redis } from 'ioredis';
 import { createClient } from 'redis';
 import { createClient as createClient4 } from 'redis-4';
 import { createClient as createClient5 } from 'redis-5';
+import { Server } from 'socket.io';
 
 declare module 'express-session' {
   interface SessionData {
@@ -19,15 +20,18 @@ const store = new CloakroomStore({
   namespace: 'shop',
   user: (data) => data.userId,
   meta: (req: Request) => ({ ip: req.ip }),
+  checkEvery: 5000,
   takeOver: { since: new Date(0), client: createClient4(), serializer: JSON },
 });
 express().use(session({ store, secret: 's' })).get('/', async (req, res) => {
+  (await store.watch(req, (reason) => res.end(reason))).stop();
   res.json((await store.devices(req)).map((device) => device.seen.getTime()));
 });
 new CloakroomStore({ client: new Redis(), namespace: 'shop', meta: (r) => ({ ip: r.ip }) });
 new CloakroomStore({
   client: new Redis(), namespace: 'shop', meta: (r: IncomingMessage) => ({ url: r.url }),
 });
+new Server().on('connection', (socket) => store.closeWith(socket));
 const found = await store.get('id');
 if (found) await store.touch('id', { ...found, userId: await store.length() });
 await new Users(new Redis(), 'shop').set(1, { city: null })

@@ -8,39 +8,18 @@ const express = require('express');
 const session = require('express-session');
 const passport = require('passport');
 const { call, makeCalls } = require('./calls');
+const { connect } = require('./clients');
 
-const { PORT, STORE_PORT, STORE_NAMESPACE, STORE_CLIENT, STORE_MODE, SWITCHED_AT } = process.env;
-
-const place = { host: '127.0.0.1', port: Number(STORE_PORT) };
-const timeout = Number(process.env.STORE_TIMEOUT_MS);
-const ioredis = (options) => new (require('ioredis'))({ ...place, lazyConnect: true, ...options });
-const nodeRedis = (options) => require('redis').createClient({ socket: place, ...options });
-
-const CLIENTS = {
-  'node-redis': () => nodeRedis({
-    socket: { ...place, reconnectStrategy: 20 }, disableOfflineQueue: true,
-    commandOptions: { timeout },
-  }),
-  'node-redis-defaults': nodeRedis,
-  ioredis: () => ioredis({
-    enableOfflineQueue: false, maxRetriesPerRequest: 0, retryStrategy: () => 20,
-    commandTimeout: timeout,
-  }),
-  'ioredis-defaults': ioredis,
-  'ioredis-resending-with-timeout': () => ioredis({ commandTimeout: timeout }),
-};
-
-async function connect() {
-  const client = CLIENTS[STORE_CLIENT]();
-  await client.on('error', () => {}).connect(); // each request reports its own error
-  return client;
-}
+const { PORT, STORE_NAMESPACE, STORE_MODE, SWITCHED_AT } = process.env;
+const { CHECK_EVERY_MS, MAX_OUTAGE_MS } = process.env;
 
 function storeOf(client) {
   if (['plain', 'usual'].includes(STORE_MODE)) return new RedisStore({ client });
   const takeOver = STORE_MODE === 'cloakroom' ? undefined
     : { since: Number(SWITCHED_AT), keep: STORE_MODE === 'keep' };
-  return new CloakroomStore({ client, namespace: STORE_NAMESPACE, takeOver });
+  const sockets = CHECK_EVERY_MS
+    && { checkEvery: Number(CHECK_EVERY_MS), maxOutage: Number(MAX_OUTAGE_MS) };
+  return new CloakroomStore({ client, namespace: STORE_NAMESPACE, takeOver, ...sockets });
 }
 
 const PAGES = {
@@ -88,14 +67,15 @@ passport.deserializeUser((user, done) => done(null, user));
 
 connect().then((client) => {
   const app = express();
-  app.use(session({
-    store: storeOf(client),
+  const store = storeOf(client);
+  const sessions = session({
+    store,
     secret: 'only for tests',
     resave: false,
     saveUninitialized: false,
     cookie: { maxAge: 14 * 86400 * 1000 },
-  }));
-  app.use(passport.session());
+  });
+  app.use(sessions, passport.session());
   app.use(async (req, res, next) => {
     if (req.query.gate) await once(net.connect(req.query.gate, '127.0.0.1').resume(), 'close');
     next();
@@ -111,5 +91,6 @@ connect().then((client) => {
     if (res.headersSent) next(error);
     else res.status(error.code === 'SESSLIMIT' ? 409 : 503).json({ error: error.message });
   });
-  app.listen(PORT, '127.0.0.1');
+  const server = app.listen(PORT, '127.0.0.1');
+  if (CHECK_EVERY_MS) require('./sockets').serveSockets(server, store, sessions);
 });

@@ -4,6 +4,8 @@ const { Store } = /** @type {any} */ (require('express-session'));
 const { Sessions } = require('../core/sessions');
 const { isOwnId } = require('../ids');
 const { CloakroomError, hasCode, record, text } = require('../link');
+const { closeWith, stopOnClose } = require('../sockets/close-with');
+const { Watcher } = require('../sockets/watcher');
 const { hideFalseUser, isExpired, secondsOf, snapshot, userFinder, withExpiry } = require('./data');
 const { OldKeys } = require('./old-keys');
 const { answer, coreOf, setCore, visitOf } = require('./request');
@@ -21,6 +23,7 @@ const defaultMeta = (req) => ({
 
 class CloakroomStore extends Store {
   #sessions;
+  #watcher;
   /** @type {OldKeys | undefined} */
   #oldKeys;
   /** @type {import('./visit').Site} */
@@ -32,6 +35,7 @@ class CloakroomStore extends Store {
     this.#sessions = new Sessions({
       ...options, lifetime: secondsOf, retire: (id) => this.#oldKeys?.delete(id),
     });
+    this.#watcher = new Watcher(this.#sessions, options);
     if (options.takeOver) this.#oldKeys = new OldKeys(options.takeOver, options.client);
     this.#site = {
       userOf: userFinder(options.user),
@@ -220,6 +224,22 @@ class CloakroomStore extends Store {
   /** @type {api.CloakroomStore['ended']} */
   async ended(who) {
     return this.#sessions.ended((await this.#identify(who)).user);
+  }
+
+  /** @type {api.CloakroomStore['watch']} */
+  async watch(req, onEnd) {
+    const visit = this.#visit(req);
+    await visit.saveUser();
+    const watching = this.#watcher.watch(visit.core, onEnd);
+    // Socket.IO's first polling request ends long before its socket.
+    const { res, _query: isSocketIo } = /** @type {any} */ (req);
+    return res?.once && !isSocketIo ? stopOnClose(watching, res, res.destroyed) : watching;
+  }
+
+  /** @type {api.CloakroomStore['closeWith']} */
+  closeWith(socket, req = /** @type {any} */ (socket)?.request) {
+    if (!req) throw new TypeError('closeWith needs the request of a ws socket');
+    return closeWith(this.#watcher, socket, this.#findVisit(req)?.core);
   }
 }
 
