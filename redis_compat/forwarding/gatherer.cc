@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "redis_compat/command/cluster_control.h"
@@ -19,6 +20,17 @@ namespace {
 
 constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
 constexpr std::string_view kNoOp = "CLUSTER MYID\r\n";
+constexpr std::string_view kShardIsSilent = "-CLUSTERDOWN None of its nodes can be heard\r\n";
+
+/// Whether the command is a SESSION.CHECK with the option PARTIAL, before or after its pairs.
+bool AllowsPartial(const CommandSpec& spec, Args words) {
+  std::vector<size_t> users;
+  if (spec.merge != ReplyMerge::kByKeys || !IsOfNamespaces(spec) || !FindKeys(spec, words, users))
+    return false;
+  for (size_t i = 2; i < words.size(); ++i)
+    if ((i < users.front() || i > users.back() + 1) && words.Is(i, "PARTIAL")) return true;
+  return false;
+}
 
 /// The CLUSTER TRANSITS that follows a command to all shards. Empty: none does.
 std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args words,
@@ -54,12 +66,25 @@ void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
 void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent) {
   DCHECK(route.order().idle());
   route.order().Gather(std::make_unique<Gathering>(command.spec->merge, 0, silent));
+  Gathering& all = *route.order().gathering();
+  all.allows_partial = AllowsPartial(*command.spec, words);
+  std::set<ShardId> dead;
+  if (all.allows_partial)
+    for (const ShardId shard : router_.shards())
+      if (!IsThere(shard)) dead.insert(shard);
+  std::vector<SlotRouter::Part> parts = SlotRouter::Split(*command.spec, words);
+  const auto is_dead = [&](const auto& part) { return dead.contains(router_.OwnerOf(part.slot)); };
+  if (std::ranges::all_of(parts, is_dead)) dead.clear();  // only a reply concludes a gathering
   std::string bytes;
-  for (SlotRouter::Part& part : SlotRouter::Split(*command.spec, words)) {
+  for (SlotRouter::Part& part : parts) {
     bytes.clear();
     AppendCommand(bytes, part.words);
     const ShardId owner = router_.OwnerOf(part.slot);
-    const size_t number = route.order().gathering()->Expect(owner, std::move(part.keys));
+    const size_t number = all.Expect(owner, std::move(part.keys));
+    if (is_dead(part)) {
+      all.Settle(number, kShardIsSilent);
+      continue;
+    }
     route.To(owner == kNoShard ? router_.home() : owner)
         .Forward(bytes, {.repeatable = IsRepeatable(*command.spec),
                          .slot = static_cast<int32_t>(part.slot),
@@ -91,6 +116,7 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
   gathering->until_us = gathering->began_us + kPrimaryWaitMs * 1000;
   route.order().Gather(std::move(gathering));
   Gathering& all = *route.order().gathering();
+  all.allows_partial = AllowsPartial(*command.spec, words);
   const bool repeatable = IsRepeatable(*command.spec);
   // This node must agree, too: it leaves out the shards that it believes to have no slots.
   if (of_data)
@@ -101,9 +127,12 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
   for (const ShardId shard : router_.shards()) {
     // A shard without slots may have been drained, so that its nodes can be stopped.
     if (!router_.HasSlots(shard) && (of_data || !IsThere(shard))) continue;
-    // Messages are many, and must not each wait for a shard that is dead.
-    if ((command.spec->flags & kPubsub) != 0 && shard != router_.home() && !IsThere(shard)) {
-      all.Settle(all.Expect(shard), "-CLUSTERDOWN None of its nodes can be heard\r\n");
+    // Messages and checks are many, and must not each wait for a shard that is dead.
+    const bool may_skip = all.allows_partial
+                              ? shard != router_.keyless()
+                              : (command.spec->flags & kPubsub) != 0 && shard != router_.home();
+    if (may_skip && !IsThere(shard)) {
+      all.Settle(all.Expect(shard), kShardIsSilent);
       continue;
     }
     PrimaryChannel& channel = route.To(shard);

@@ -138,6 +138,7 @@ std::string Gathering::Reply() const {
   const std::vector<const Part*> answers = Answers();
   if (answers.empty()) return "-CLUSTERDOWN No shard has answered\r\n";
   if (merge_ == ReplyMerge::kCardinality) return Cardinality();
+  if (allows_partial && !std::ranges::all_of(answers, Fails)) return ArrayOf(InOrder());
   if (std::ranges::any_of(answers, Fails)) return Errors();
   if (!agrees()) return "-PARTIAL The shards have not agreed in time who owns which slot\r\n";
   const std::string& first = answers.front()->reply;
@@ -228,14 +229,19 @@ std::string Gathering::Join(bool sorted_once) const {
 /// for all keys, a value wins over a null.
 std::vector<std::string_view> Gathering::InOrder() const {
   std::vector<std::string_view> all;
+  constexpr std::string_view kUndecided = ":0\r\n";
+  bool may_miss_any = !agrees();
   for (const Part* const part : Answers()) {
-    const std::vector<std::string_view> elements = EncodedElements(part->reply);
+    if (Fails(part) && part->keys.empty()) may_miss_any = true;
+    const std::vector<std::string_view> elements =
+        Fails(part) ? std::vector(part->keys.size(), kUndecided) : EncodedElements(part->reply);
     for (size_t i = 0; i < elements.size() && (part->keys.empty() || i < part->keys.size()); ++i) {
       const size_t at = part->keys.empty() ? i : part->keys[i];
       if (all.size() <= at) all.resize(at + 1);
       if (all[at].empty() || IsNilReply(all[at])) all[at] = elements[i];
     }
   }
+  if (may_miss_any) std::ranges::replace_if(all, IsNilReply, kUndecided);
   return all;
 }
 

@@ -37,6 +37,8 @@ class Gathering {
   [[nodiscard]] size_t ExpectTransits() { return ExpectAs(Part::kTransits); }
   [[nodiscard]] size_t ExpectIgnored() { return ExpectAs(Part::kIgnored); }
   int64_t began_us = 0;
+  /// For kByKeys: if only some parts fail, the keys that they leave undecided get the value 0.
+  bool allows_partial = false;
   /// Whether all shards have succeeded, but a session may have changed shards within `round_us`.
   [[nodiscard]] bool OverlapsTransit(int64_t round_us) const;
   [[nodiscard]] int attempts() const { return attempts_; }

@@ -85,11 +85,12 @@ constexpr CommandSpec DestroyRow() {
 
 // Libraries refuse keys of several slots, so COMMAND shows the namespace as the key.
 constexpr CommandSpec CheckRow() {
-  CommandSpec row = SessionRow(
-      "session.check", -4,
-      kReadonly | kSessionKeys | kNeverMoved | kSplitsKeys | kOfUserAnywhere | kShowsKey, {0, 0, 2},
-      "Tells whether sessions are still live, by user and handle",
-      "ns [TOUCH] USERS n user handle [user handle ...]", SessionCheck, ReplyMerge::kByKeys);
+  CommandSpec row =
+      SessionRow("session.check", -4,
+                 kReadonly | kSessionKeys | kNeverMoved | kSplitsKeys | kOfUserAnywhere | kShowsKey,
+                 {0, 0, 2}, "Tells whether sessions are still live, by user and handle",
+                 "ns [TOUCH] [PARTIAL] USERS n user handle [user handle ...]", SessionCheck,
+                 ReplyMerge::kByKeys);
   row.since = "0.3.0";
   row.find_keys = FindCheckedUsers;
   return row;

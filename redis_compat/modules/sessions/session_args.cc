@@ -94,6 +94,7 @@ constexpr std::array kRows = {
     OptionRow{"LOGOUT", kOptLogout, Form::kFlag},
     OptionRow{"BRIEF", kOptBrief, Form::kFlag},
     OptionRow{"MARK", kOptMark, Form::kFlag},
+    OptionRow{"PARTIAL", kOptPartial, Form::kFlag},
     OptionRow{"TOUCH", kOptTouch, Form::kFlag},
 };
 

@@ -55,6 +55,7 @@ enum SessionOption : uint64_t {
   kOptMark = 1ULL << 34,     // MARK
   kOptTouch = 1ULL << 35,    // TOUCH
   kOptUsers = 1ULL << 36,    // USERS n user handle ...
+  kOptPartial = 1ULL << 37,  // PARTIAL
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.

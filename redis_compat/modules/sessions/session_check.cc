@@ -18,7 +18,7 @@ namespace {
 
 Result<SessionOptions> ParseCheck(Args args) {
   constexpr size_t kPairsMax = 1000;
-  TRY(SessionOptions options, ParseSessionOptions(args, 2, kOptTouch | kOptUsers));
+  TRY(SessionOptions options, ParseSessionOptions(args, 2, kOptTouch | kOptPartial | kOptUsers));
   const size_t pairs = options.handles.size() / 2;
   if (pairs == 0 || pairs > kPairsMax)
     return Fail(Code::kOutOfRange, "USERS {}, must be 1 to {}", pairs, kPairsMax);
@@ -73,7 +73,8 @@ bool FindCheckedUsers(Args args, std::vector<size_t>& keys) {
   return true;
 }
 
-/// SESSION.CHECK ns [TOUCH] USERS n user handle ... -> for each pair the AuthMark, or nil.
+/// SESSION.CHECK ns [TOUCH] [PARTIAL] USERS n user handle ... -> for each pair the AuthMark, or
+/// nil. PARTIAL concerns only the node that merges the replies of several shards.
 Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions& options, ParseCheck(args));
   if (options.has(kOptTouch)) TRY_VOID(CheckMayTouch(ctx, args[1]));

@@ -115,7 +115,19 @@ class OneServer(ReplicaCase):
         self.assertEqual(hear(listener), "login bob")
 
 
-class TwoShards(ShardsCase):
+class SeveralShards(ShardsCase):
+    def test_partial_answers_for_the_shards_that_are_up(self) -> None:
+        nodes = self.grow(3, 0)
+        client = self.connect(nodes[0])
+        client.call("SESSION.PUT", "scattered", "an-id-outside-the-slot-of-ana", "ana")
+        checks = [["SESSION.CHECK", ns, "PARTIAL", "USERS", 60] for ns in ("web", "scattered")]
+        for words, user in itertools.product(checks, range(60)):
+            words.extend((user, client.call("SESSION.CREATE", words[1], user)[3]))
+        marks = set(client.call(*checks[0]))
+        nodes[2].kill()
+        for words in checks:
+            self.assertEqual(set(client.call(*words)), {0, *marks})
+
     def test_any_node_and_port_knows_the_sessions_of_all_shards(self) -> None:
         nodes = self.grow(2, 0)
         nodes[0].call("CLUSTER", "SET", "EVENTS", "OWN")

@@ -100,6 +100,39 @@ void Subscribe(Episode& episode) {
   }
 }
 
+void HearLogins(Episode& episode) {
+  World& world = episode.world;
+  const std::string& user = episode.user;
+  const Words ids = {episode.NewId(), episode.NewId(user), episode.NewId(), episode.NewId()};
+  std::optional<std::string> heard;
+  const auto listen = [&](RespClient& client) {
+    heard = client.Listen({"SUBSCRIBE", "__sessions__:" + episode.ns}, 1500);
+  };
+  bool is_in_time = false;
+  const auto send = [&, until_ms = world.now_ms() + 1400](RespClient& client) {
+    world.Sleep(400);
+    if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], ""},
+                          {"SESSION.ROTATE", ids[0], "TO", ids[1], "USER", user},
+                          {"SESSION.ROTATE", ids[1], "TO", ids[2], "REAUTH"},
+                          {"SESSION.ROTATE", ids[2], "TO", ids[3]}}))
+      return;
+    world.Await(400, [&] { return world.IsMoving(ids[3]); });
+    world.SleepUpTo(100);
+    is_in_time = episode.Send(client, {"SESSION.REVOKE", episode.ns, user, "ALL"}).ok() &&
+                 world.now_ms() < until_ms;
+  };
+  const bool was_whole = world.IsWhole();
+  episode.Race({}, {send, listen});
+  if (!heard || episode.MayHaveLostWrites()) return;
+  const bool must_arrive = is_in_time && was_whole && world.IsWhole() && episode.failovers() == 0 &&
+                           world.weather == World::Weather::kCalm;
+  for (const char* const event : {"login", "reauth", "end"}) {
+    const size_t count = Occurrences(*heard, fmt::format(R"("{}","user":"{}")", event, user));
+    episode.Expect(count == 1 || (count == 0 && !must_arrive), "'{}' is reported {} times", event,
+                   count);
+  }
+}
+
 void UseAccount(Episode& episode) {
   const std::string& user = episode.user;
   const std::string secret = "secret:" + user;

@@ -92,6 +92,8 @@ void PlayEpisodes(World& world, size_t players, const std::vector<Story>& storie
 /// A session that ROTATE TO takes from shard to shard exists exactly once for lists, counts and
 /// reads, and no kind of logout misses it.
 void RaceRotation(Episode& episode);
+/// SESSION.CHECK finds sessions with an unchanged mark wherever they move, and none after a logout.
+void CheckSockets(Episode& episode);
 /// After any kind of logout, PUT is refused under the session's last id and all earlier ones.
 void PutAfterLogout(Episode& episode);
 /// A login whose password check came before a revocation is refused, or ended by it.
@@ -141,6 +143,9 @@ void RaceWithWatch(Episode& episode);
 void SendDeepPipeline(Episode& episode);
 /// A subscriber at any node hears a message and a key event once.
 void Subscribe(Episode& episode);
+/// The session channel reports a login, a password check and an end once each, and no renewal or
+/// move.
+void HearLogins(Episode& episode);
 /// Forwarding gives an account no further rights.
 void UseAccount(Episode& episode);
 /// A transaction that a cluster may refuse is executed once, or not at all.

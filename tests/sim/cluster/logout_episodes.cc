@@ -79,6 +79,24 @@ class Device {
                     "{} shows a rotating session {} times", words[0], copies);
   }
 
+  /// Checks the session as a web process does for its sockets, often with a pair of another slot.
+  void Check(RespClient& client, const std::string& mark) {
+    Words words = {"SESSION.CHECK", episode_.ns, "USERS", "1", episode_.user, handle_};
+    if (world_.Chance(50)) {
+      words[3] = "2";
+      words.insert(words.end(), {episode_.user + "x", handle_});
+    }
+    if (world_.Chance(30)) words.emplace_back("TOUCH");
+    if (world_.Chance(50)) words.emplace_back("PARTIAL");
+    const RespValue reply = client.Ask(words);
+    if (!reply.ok()) return client.CheckError(words, reply);
+    if (words.back() == "PARTIAL" && reply.At(0).text == "0") return;
+    const bool is_right =
+        reply.At(0).is_null() ? !logout_.empty() : reply.At(0).text == mark && !has_ended_;
+    episode_.Expect(is_right && reply.At(1).number() == 0,
+                    "CHECK answers {} for mark {}, logout {}", reply.Shown(), mark, logout_);
+  }
+
   void LogOut(RespClient& client) {
     logout_ = AnyLogout();
     const RespValue reply = SendWithFallback(episode_, client, logout_);
@@ -177,6 +195,27 @@ void RaceRotation(Episode& episode) {
   if (world.Chance(50)) lanes.emplace_back(observe);
   if (world.Chance(75)) lanes.emplace_back([&](RespClient& client) { device->LogOut(client); });
   episode.Race({device->id(), next}, lanes);
+}
+
+void CheckSockets(Episode& episode) {
+  const std::shared_ptr<Device> device = Device::LogIn(episode);
+  if (device == nullptr) return;
+  World& world = episode.world;
+  const std::string mark =
+      episode.client.Insist({"SESSION.GET", device->id(), "MARK"})["mark"].text;
+  const std::string next = episode.NewId(world.Chance(25) ? episode.user : "");
+  bool rotates = true;
+  const auto rotate = [&](RespClient& client) {
+    rotates = device->Rotate(client, next);
+    for (int i = 0; i < 3 && rotates; ++i) rotates = device->Rotate(client, episode.NewId());
+    rotates = false;
+  };
+  const auto check = [&](RespClient& client) {
+    for (uint64_t i = 1; i <= 10 && rotates; world.SleepUpTo(4 * i++)) device->Check(client, mark);
+  };
+  episode.Race({device->id(), next}, {rotate, check, check});
+  if (world.Chance(50)) device->LogOut(episode.client);
+  episode.verify = [&episode, device, mark] { device->Check(episode.client, mark); };
 }
 
 void PutAfterLogout(Episode& episode) {

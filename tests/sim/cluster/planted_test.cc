@@ -179,6 +179,11 @@ INSTANTIATE_TEST_SUITE_P(Transit, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kMissesSessionInTransit,
                                                    "MissesSessionInTransit")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(Sockets, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kMissesSessionInTransit,
+                                                   "MissesSessionInTransit"),
+                                         std::pair(Bug::kReportsMovingCopy, "ReportsMovingCopy")),
+                         kName);
 INSTANTIATE_TEST_SUITE_P(Backups, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kBackupSkipsPause, "BackupSkipsPause"),
                                          std::pair(Bug::kBackupMixesTopologies,

@@ -145,8 +145,8 @@ const auto kWorkloadName = [](const auto& param_info) { return std::string(param
 INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                          testing::Values("Rows", "Transit", "LatePuts", "StaleLogins", "FirstStray",
                                          "Caps", "Pipelines", "Atomic", "Memory", "Pauses",
-                                         "Outages", "Pages", "Reuse", "Backups", "Connections",
-                                         "Detours", "Evictions", "ReplicaReads"),
+                                         "Outages", "Pages", "Reuse", "Sockets", "Backups",
+                                         "Connections", "Detours", "Evictions", "ReplicaReads"),
                          kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);

@@ -49,6 +49,7 @@ const std::vector<Workload>& Workloads() {
       {"Backups", {RaceBackup}},
       {"Reuse", {ReuseOldId}},
       {"ReplicaReads", {ReadEverywhere, ReadEverywhere, ReadEverywhere, ExtendAtReplica}},
+      {"Sockets", {CheckSockets, CheckSockets, HearLogins}},
       {"Detours", {RepeatRevocation}},
       {"Connections",
        {RaceWithWatch, RaceWithWatch, SendDeepPipeline, Subscribe, UseAccount, SendMixedTransaction,
@@ -69,9 +70,9 @@ const Workload& WorkloadNamed(std::string_view name) {
 
 /// Only the workloads that check nothing but sessions can run with replica-reads.
 bool HasReplicaReads(std::string_view workload, uint64_t seed) {
-  constexpr std::string_view kOfSessions[] = {"Transit",    "LatePuts", "StaleLogins",
-                                              "FirstStray", "Caps",     "Evictions",
-                                              "Pipelines",  "Atomic",   "Reuse"};
+  constexpr std::string_view kOfSessions[] = {"Transit", "LatePuts",  "StaleLogins", "FirstStray",
+                                              "Caps",    "Evictions", "Pipelines",   "Atomic",
+                                              "Reuse",   "Sockets"};
   return workload == "ReplicaReads" ||
          (seed % 7 == 3 && std::ranges::count(kOfSessions, workload) > 0);
 }
@@ -82,7 +83,8 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
     stories.insert(stories.end(), each.stories.begin(), each.stories.end());
   std::erase(stories, RepeatRevocation);  // it cuts links, whatever the weather
   std::erase(stories, NameEvicted);       // it checks nothing under faults
-  for (const Story story : WorkloadNamed("ReplicaReads").stories) std::erase(stories, story);
+  for (const char* const name : {"ReplicaReads", "Sockets"})
+    for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);
   if (world.weather == World::Weather::kFaults && world.Chance(25))
