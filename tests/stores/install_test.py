@@ -51,14 +51,17 @@ class Install(unittest.TestCase):
 
     def test_the_npm_tarball(self) -> None:
         (self.project / "package.json").write_text("{}")
-        self.execute("npm", "install", "--offline", "--legacy-peer-deps", "--no-audit",
+        self.execute("npm", "install", "--offline", "--no-audit",
                      self.archive("cloakroom-session-*.tgz"))
         self.assertTrue((self.project / "node_modules/cloakroom-session/index.d.ts").exists())
+        self.execute("node", "--input-type=module", "-e",  # with no other package installed
+                     "import {Users} from 'cloakroom-session';"
+                     "import {Sessions} from 'cloakroom-session/core';")
         others = str(HERE / "express" / "node_modules")
         program = "import {CloakroomStore as S} from 'cloakroom-session'; console.log(S.name)"
         self.assertEqual(self.execute("node", "--input-type=module", "-e", program,
                                       NODE_PATH=others), "CloakroomStore")
-        self.log_in("express", NODE_PATH=others)
+        self.log_in("express", "fastify", "hono", NODE_PATH=others)
 
     def with_pip(self, requirement: object) -> None:
         self.execute("/usr/bin/python3", "-m", "venv", "--system-site-packages", "--without-pip",
