@@ -5,8 +5,6 @@
 #include <boost/histogram/weight.hpp>
 #include <cmath>
 
-#include "store/base/check.h"
-
 namespace cloakroom::bench {
 namespace {
 
