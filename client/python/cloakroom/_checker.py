@@ -18,6 +18,7 @@ from ._wire import Awaiting, Word, is_asyncio, without_blocking
 Reason = Literal["ended", "reauth", "unavailable"]
 
 _PAIRS_MAX = 1000  # of one SESSION.CHECK
+_UNKNOWN = 0  # the mark of a session whose shard has not answered
 _GATHER_S = 0.005  # checks that become due within this time share a command
 _RETRY_S = 0.5
 _REPLY_S = 10  # a node holds a command for up to 5 s while a shard has no primary
@@ -38,8 +39,8 @@ class Watched:
         self.outage = None
 
 
-def check_command(namespace: str, batch: list[Watched], *options: Word) -> list[Word]:
-    return ["SESSION.CHECK", namespace, *options, "USERS", len(batch),
+def check_command(namespace: str, batch: list[Watched], option: Word) -> list[Word]:
+    return ["SESSION.CHECK", namespace, option, "USERS", len(batch),
             *(word for each in batch for word in (each.user, each.handle))]
 
 
@@ -137,40 +138,27 @@ class Checker:
     async def _check(self, batch: list[Watched]) -> None:
         for each in batch:
             each.batch = batch
-        ask = self._ask_together
         while left := [each for each in batch if each.batch is batch and self._has(each)]:
             for each in left:
                 each.outage = each.outage or self.loop.call_later(
                     self._max_outage, self._end, each, "unavailable")
-            try:
-                marks = await ask(left)
-            except Exception as error:
-                marks = [error] * len(left)
-            for each, mark in zip(left, marks):
-                if isinstance(mark, Exception):
-                    self._warn_once("SESSION.CHECK", mark)
+            for each, mark in zip(left, await self._marks(left)):
+                if mark == _UNKNOWN:
                     continue
                 each.settle()
                 if each.batch is batch:
                     each.batch = None
                 if mark != each.mark:
                     self._end(each, "ended" if mark is None else "reauth")
-            if ask == self._ask_singly:
-                await asyncio.sleep(_RETRY_S)
-            ask = self._ask_singly
+            await asyncio.sleep(min(_RETRY_S, self._max_outage / 4))
 
-    async def _ask_together(self, batch: list[Watched]) -> Any:
-        return await asyncio.wait_for(self._room.send(*check_command(self._room.namespace, batch)),
-                                      min(_REPLY_S, self._max_outage / 2))
-
-    async def _ask_singly(self, batch: list[Watched]) -> Any:
-        """An error answers a whole command, and a lost shard must not affect the others' users."""
-        async with _private_client(self._room.client) as client:
-            pipeline = client.pipeline(transaction=False)
-            for each in batch:
-                pipeline.execute_command(*check_command(self._room.namespace, [each]))
-            replies = await without_blocking(client, lambda: pipeline.execute(raise_on_error=False))
-        return [reply if isinstance(reply, Exception) else reply[0] for reply in replies]
+    async def _marks(self, batch: list[Watched]) -> list[int | None]:
+        command = check_command(self._room.namespace, batch, "PARTIAL")
+        try:
+            return await asyncio.wait_for(self._room.send(*command), _REPLY_S)
+        except Exception as error:
+            self._warn_once("SESSION.CHECK", error)
+            return [_UNKNOWN] * len(batch)
 
     async def _stay_subscribed(self) -> None:
         while self.running:

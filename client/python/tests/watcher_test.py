@@ -1,0 +1,118 @@
+"""The watchers with each kind of client, and what an application sees of a closed socket."""
+
+import asyncio
+import os
+import queue
+import unittest
+from unittest import mock
+
+import redis.asyncio.cluster
+from clients import KINDS, Shards, StoreCase, result
+
+from cloakroom import AsyncSessions, AsyncWatcher, Sessions, Watcher
+from cloakroom.asgi import CloakroomSocketMiddleware, SessionMiddleware
+
+PATIENCE = 30
+
+
+async def taken(items):
+    return await asyncio.wait_for(items.get(), PATIENCE)
+
+
+async def close(client):
+    await result(getattr(client, "aclose", client.close)())
+
+
+class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        asyncio.get_running_loop().set_debug(False)
+        self.sessions = Sessions(self.client, self._testMethodName)
+        self.room = self.sessions.cloakroom
+        self.token = self.room.login("ana")
+        self.incoming, self.outgoing = asyncio.Queue(), asyncio.Queue()
+
+    async def check_messages_arrive(self, client):
+        """Each logout waits for the previous callback, so first checks cannot find them all."""
+        self.addAsyncCleanup(close, client)
+        sessions, reasons = AsyncSessions(client, "shop"), asyncio.Queue()
+        watcher = AsyncWatcher(check_every=3600)
+        tokens = [await sessions.cloakroom.login(f"\udcff{n}") for n in range(4)]
+        with self.assertNoLogs("cloakroom"):
+            for token in tokens:
+                await (await watcher.watch(await sessions.open(token), reasons.put)).touch()
+            for token in tokens:
+                await sessions.cloakroom.logout(token)
+                self.assertEqual(await taken(reasons), "ended")
+
+    async def test_each_kind_of_client(self):
+        for kind in KINDS:
+            with self.subTest(str(kind)):
+                await self.check_messages_arrive(kind.connect(self.port))
+
+    async def test_cluster_clients(self):
+        place = self.enterContext(Shards())
+        for module in (redis.cluster, redis.asyncio.cluster):
+            await self.check_messages_arrive(
+                module.RedisCluster("127.0.0.1", place.node.client_port))
+
+    async def test_a_lost_shard_is_no_logout(self):
+        reasons, session = asyncio.Queue(), self.sessions.open(self.token)
+        with self.tap.calling(lambda name: b"*1\r\n:0\r\n" if name == b"SESSION.CHECK" else None):
+            await AsyncWatcher(max_outage=0.3).watch(session, reasons.put)
+            self.assertEqual(await taken(reasons), "unavailable")
+
+    def test_a_forked_worker_has_a_watcher_of_its_own(self):
+        watcher, reasons = Watcher(check_every=0.05), queue.Queue()
+        watcher.watch(self.sessions.open(self.token), reasons.put).stop()
+        if not (child := os.fork()):
+            try:
+                watcher.watch(self.sessions.open(self.token), reasons.put)
+                self.room.logout(self.token)
+                os._exit(reasons.get(timeout=PATIENCE) != "ended")
+            finally:
+                os._exit(1)
+        self.assertEqual((os.waitpid(child, 0)[1], reasons.empty()), (0, True))
+
+    def connect(self, app):
+        app = SessionMiddleware(CloakroomSocketMiddleware(app), self.client, self._testMethodName)
+        scope = {"type": "websocket", "headers": [(b"cookie", f"session={self.token}".encode())]}
+        return asyncio.create_task(app(scope, self.incoming.get, self.outgoing.put))
+
+    async def assert_closed(self, code, reason):
+        self.assertEqual([await taken(self.outgoing) for _ in range(2)], [
+            {"type": "websocket.accept"},
+            {"type": "websocket.close", "code": code, "reason": reason}])
+
+    async def test_nothing_passes_after_the_close(self):
+        closed = asyncio.Event()
+
+        async def app(scope, receive, send):
+            await send({"type": "websocket.accept"})
+            await scope["session"].logout()
+            await closed.wait()
+            await send({"type": "websocket.send", "text": "secret"})
+            self.assertEqual((await receive())["type"], "websocket.disconnect")
+
+        self.incoming.put_nowait({"type": "websocket.receive", "text": "queued"})
+        serving = self.connect(app)
+        await self.assert_closed(4401, "ended")
+        closed.set()
+        await serving
+        self.assertTrue(self.outgoing.empty())
+
+    async def test_an_application_that_only_sends_is_cancelled(self):
+        async def app(scope, receive, send):
+            await scope["session"].logout()
+            await asyncio.Future()
+
+        with mock.patch("cloakroom.asgi._sockets._CLEANUP_S", 0):
+            await asyncio.wait_for(self.connect(app), PATIENCE)
+        await self.assert_closed(4401, "ended")
+
+    async def test_a_socket_that_cannot_be_watched_never_reaches_the_application(self):
+        for reply, closing in ((b"-ERR out of order\r\n", (4503, "unavailable")),
+                               (b"$-1\r\n", (4401, "ended"))):
+            replies = [reply, None]
+            with self.tap.calling(lambda _: replies.pop()):
+                await self.connect(None)
+            await self.assert_closed(*closing)
