@@ -108,7 +108,7 @@ class Checker:
     def _warn_once(self, command: str, error: object) -> None:
         if command not in self._warned:
             self._warned.add(command)
-            log.warning("%s for watched sessions has failed, and is retried: %r", command, error)
+            log().warning("%s for watched sessions has failed, and is retried: %r", command, error)
 
     async def _poll(self) -> None:
         try:

@@ -220,8 +220,8 @@ class RequestSession:
             known = yield from self._read("NODATA")
         if known["deadline"] / 1000 < end - SLACK_S and not self.store.warned:
             self.store.warned = True
-            log.warning("The preset of the namespace %r ends sessions before their cookie of %d s",
-                        self.store.namespace, _seconds(self._lifetime))
+            log().warning("The preset of the namespace %r ends sessions before their cookie "
+                          "of %d s", self.store.namespace, _seconds(self._lifetime))
 
     def _accept(self, token: str, reply: Any) -> Plan[Data | None]:
         """Takes the session from a brief GET, unless its notes say that the token is invalid."""

@@ -24,10 +24,14 @@ Fields = dict[str, bytes]
 FindUser = str | Callable[[Mapping[str, Any]], object]
 
 MARK = "cloakroom.moved."  # begins the plain keys that the switch writes
-log = logging.getLogger("cloakroom")
 _INTEGER = re.compile(rb"-?[0-9]+")
 _SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair).decode()
              for pair in itertools.product(string.ascii_letters.encode(), repeat=2)}
+
+
+def log() -> logging.Logger:
+    """A logger made at import would be disabled by the application's `dictConfig`."""
+    return logging.getLogger("cloakroom")
 
 
 def new_token(beside: str) -> str:
@@ -115,7 +119,7 @@ class Store:
             try:
                 data[key] = self.decode(field)
             except Exception:  # each serializer has errors of its own
-                log.warning("The session field %r cannot be read, and is left out", key)
+                log().warning("The session field %r cannot be read, and is left out", key)
                 del fields[key]
         if self.user_of(data) not in ("", user):
             if not isinstance(self.user, str):
@@ -130,7 +134,7 @@ class Store:
             try:
                 fields[str(key)] = self.encode(value)
             except (TypeError, ValueError):
-                log.warning("The session key %r cannot be serialized, and is left out", key)
+                log().warning("The session key %r cannot be serialized, and is left out", key)
         return fields
 
     def changes(self, old: Fields, new: Fields) -> list[Word]:

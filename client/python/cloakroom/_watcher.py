@@ -43,7 +43,7 @@ class _Watch(Sender):
                 _callbacks.add(task := asyncio.ensure_future(result))
                 task.add_done_callback(_callbacks.discard)
         except Exception:
-            log.exception("The callback of a watch has failed")
+            log().exception("The callback of a watch has failed")
 
 
 class Watch(_Watch, Blocking):
@@ -76,7 +76,7 @@ class _Watcher:
             found = named(await asyncio.wait_for(room._run(core.store.on(
                 "GET", token, "NODATA", "NOTOUCH", "MARK")), self._limits[1]) or ())
         except Exception as error:
-            log.warning("A session cannot be watched: %r", error)
+            log().warning("A session cannot be watched: %r", error)
             return watch._end(on_end, "unavailable")
         if text(found.get("user", b"")) != user:
             return watch._end(on_end, "ended")

@@ -114,8 +114,8 @@ class CloakroomSocketMiddleware:
             await socket.send(message)
             if socket.accepted and not socket.watch and not self._warned:
                 self._warned = True
-                log.warning("No logout closes the WebSocket at %r: no middleware has given it a "
-                            "Cloakroom session", scope.get("path"))
+                log().warning("No logout closes the WebSocket at %r: no middleware has given it a "
+                              "Cloakroom session", scope.get("path"))
 
         with contextlib.suppress(_Refused):
             await watch_session(scope)
