@@ -9,6 +9,7 @@ require_relative "login_cases"
 require_relative "logout_cases"
 require_relative "scope_cases"
 require_relative "devise_test"
+require_relative "cable_test"
 
 # The store of Rack.
 class RackTest < Minitest::Test

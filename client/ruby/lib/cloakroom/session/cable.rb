@@ -11,8 +11,16 @@ module Cloakroom
 
       def cloakroom_exchange = env[Exchange::KEY]
 
+      # The record is the one from which the application takes its user.
       def handle_open
-        watch_session
+        start_watch { |watcher, on_end| watcher.watch(cloakroom_exchange.core.record, &on_end) }
+        websocket.alive? ? super : unwatch_session
+      end
+
+      # This follows +connect+, in which Devise may have accepted a "remember me" cookie in place of a session.
+      def send_welcome_message
+        device = env[RememberMe::KEY]&.device if defined?(Session::RememberMe) && !@cloakroom_watch
+        start_watch { |watcher, on_end| watcher.watch_device(*device, &on_end) } if device
         websocket.alive? ? super : unwatch_session
       end
 
@@ -21,13 +29,11 @@ module Cloakroom
         super
       end
 
-      # The record is the one from which the application takes its user.
-      def watch_session
+      def start_watch
         raise "Action Cable must run behind the session middleware" unless cloakroom_exchange
 
-        @cloakroom_watch = cloakroom_exchange.watcher.watch(cloakroom_exchange.core.record) do |reason|
-          close(reason: reason, reconnect: reason != "ended")
-        end
+        on_end = ->(reason) { close(reason: reason, reconnect: reason != "ended") }
+        @cloakroom_watch = yield(cloakroom_exchange.watcher, on_end)
       rescue StandardError => e
         logger.error("cloakroom: cannot watch the session: #{e.message}")
         close(reason: "unavailable", reconnect: true)

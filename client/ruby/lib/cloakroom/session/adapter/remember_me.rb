@@ -36,6 +36,9 @@ module Cloakroom
         { httponly: true, **::Devise::Controllers::Rememberable.cookie_values, **mapping.to.rememberable_options }
       end
 
+      # The owner and handle of the device whose cookie has logged in, or nil.
+      attr_reader :device
+
       def initialize(exchange)
         @exchange = exchange
         @client = exchange.client
@@ -49,10 +52,11 @@ module Cloakroom
       def admit(mapping, resource, cookie)
         user, = @exchange.users.names(session_key(mapping) => mapping.to.serialize_into_session(resource))
         owner, mark = cookie[3]
-        return false if mark && remembered(owner, mark).empty?
+        return false if mark && !(handle = remembered(owner, mark).first)
         return false if user && user != owner && revoked?(user, cookie)
 
         @admitted[mapping] = cookie[3] if mark
+        @device = [owner, handle] if mark
         @exchange.logins.resumed = owner
         true
       end

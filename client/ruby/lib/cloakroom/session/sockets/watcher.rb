@@ -29,12 +29,14 @@ module Cloakroom
       def watch(record, &on_end)
         return unless record.user
 
-        words = ["SESSION.GET", record.token, "NODATA", "NOTOUCH", "MARK", "NS", @client.namespace]
-        found = Client.pairs(@client.connection.insist(*words, despite: TRANSIENT) || [])
-        return yield("ended").then { nil } unless found["user"]&.b == record.user.b
+        reply = insist("SESSION.GET", record.token, "NODATA", "NOTOUCH", "MARK", "NS", @client.namespace)
+        user, handle, mark = Client.pairs(reply || []).values_at("user", "handle", "mark")
+        add(user, handle, (mark if user&.b == record.user.b), on_end)
+      end
 
-        @starting.synchronize { start unless @pid == Process.pid }
-        WatchList::Watch.new(*found.values_at("user", "handle", "mark"), on_end).tap { |watch| @list.add(watch) }
+      # Like #watch, for a socket that has no token.
+      def watch_device(user, handle, &on_end)
+        add(user, handle, insist("SESSION.CHECK", @client.namespace, "USERS", 1, user, handle).first, on_end)
       end
 
       def touch(watch) = check(@client.connection, [watch], "TOUCH") == [watch.mark]
@@ -42,6 +44,15 @@ module Cloakroom
       def stop(watch) = @list.delete(watch)
 
       private
+
+      def insist(*words) = @client.connection.insist(*words, despite: TRANSIENT)
+
+      def add(user, handle, mark, on_end)
+        return on_end.call("ended").then { nil } unless mark
+
+        @starting.synchronize { start unless @pid == Process.pid }
+        WatchList::Watch.new(user, handle, mark, on_end).tap { |watch| @list.add(watch) }
+      end
 
       def start
         @list = WatchList.new
@@ -110,7 +121,7 @@ module Cloakroom
 
       def ask(connection, batch, options)
         pairs = batch.flat_map { |watch| [watch.user, watch.handle] }
-        connection.call("SESSION.CHECK", @client.namespace, *options, "USERS", batch.size, *pairs)
+        connection.call("SESSION.CHECK", @client.namespace, *options, "PARTIAL", "USERS", batch.size, *pairs)
       rescue StandardError => e
         report(e)
         [0] * batch.size

@@ -1,0 +1,30 @@
+# frozen_string_literal: true
+
+require_relative "devise_test"
+
+# A socket that Devise's "remember me" cookie alone has authenticated. tests/stores has the other cases.
+class CableTest < Minitest::Test
+  # The steps in which Action Cable opens a connection.
+  Base = Struct.new(:env, :reasons) do
+    def handle_open = env["warden"].authenticate(scope: :user) && send_welcome_message
+
+    def send_welcome_message = reasons << "welcome"
+
+    def close(reason:, **) = reasons << reason
+
+    def websocket = self
+
+    def alive? = true
+  end
+
+  Connection = Class.new(Base) { include Cloakroom::Session::Cable }
+
+  def test_it_closes_with_the_remembered_device
+    user = User.create!(email: "cable@example.org", password: "for tests")
+    browser = DeviseTest::Device.new(Rails.application).log_in(user).restart
+    reasons = Queue.new
+    browser.run("HTTP_UPGRADE" => "websocket") { Connection.new(request.env, reasons).send(:handle_open).nil? }
+    browser.run { |cloakroom| cloakroom.client.end_all(user.id) }
+    Timeout.timeout(30) { assert_equal %w[welcome ended], [reasons.pop, reasons.pop] }
+  end
+end
