@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import json
 import random
+import threading
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from dataclasses import dataclass
@@ -106,7 +107,8 @@ class Checker:
         task.add_done_callback(self._tasks.discard)
 
     def _warn_once(self, command: str, error: object) -> None:
-        if command not in self._warned:
+        # While Python exits, the threads of a blocking client refuse work.
+        if command not in self._warned and threading.main_thread().is_alive():
             self._warned.add(command)
             log().warning("%s for watched sessions has failed, and is retried: %r", command, error)
 
