@@ -184,7 +184,9 @@ class SocketsInShards(SocketCase):
 
     def setUp(self) -> None:
         super().setUp()
-        names = [self.name, *(self.place.new_user(near=n < 2) for n in range(7))]
+        names = [self.name, self.place.new_user(near=True)]
+        while len(set(map(self.place.shard_of, names))) < 3:
+            names.append(self.place.new_user())
         self.sockets = {name: self.login(name)[1] for name in names}
 
     def assert_open_until_revoked(self) -> None:
@@ -195,6 +197,16 @@ class SocketsInShards(SocketCase):
 
     def test_a_failover_closes_nothing(self) -> None:
         self.place.trouble(self.name)
+        self.place.mend()
+        self.assert_open_until_revoked()
+
+    def test_a_shard_that_is_down_does_not_stop_the_checks_of_others(self) -> None:
+        name = self.place.new_user(near=True)
+        _, sockets = self.login(name, self.polling)
+        with self.polling.tap.without_subscribers(), self.place.without_another_shard():
+            self.await_checks()
+            self.revoke(name)
+            self.assert_closed(sockets)
         self.place.mend()
         self.assert_open_until_revoked()
 

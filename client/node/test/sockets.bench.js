@@ -18,6 +18,7 @@ async function measure(t, { sockets, logouts, seconds }) {
     browsers.send({ url, cookie });
     await once(browsers, 'message');
   }
+  await sleep(seconds * 500); // V8 collects the garbage of the logins
   const before = process.cpuUsage();
   await sleep(seconds * 1000);
   const { user, system } = process.cpuUsage(before);

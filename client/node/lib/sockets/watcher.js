@@ -236,8 +236,9 @@ class Watcher {
   /** @param {Entry[]} batch @param {(words: string[]) => Promise<any>} send
    * @param {...string} options @returns {Promise<boolean>} whether all have got an answer */
   async #check(batch, send, ...options) {
-    const { namespace } = this.#options;
-    const words = ['SESSION.CHECK', namespace, ...options, 'USERS', String(batch.length)];
+    // With PARTIAL, a shard that is down gives 0 for its users and does not fail the whole batch.
+    const words = ['SESSION.CHECK', this.#options.namespace, ...options, 'PARTIAL',
+      'USERS', String(batch.length)];
     for (const { user, handle } of batch) words.push(user, handle);
     /** @type {unknown[] | undefined} */
     let marks;
