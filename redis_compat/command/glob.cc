@@ -3,25 +3,28 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <type_traits>
 
 #include "redis_compat/command/args.h"
 
 namespace cloakroom {
 namespace {
 
-unsigned char Folded(char c, bool ignore_case) {
-  if (ignore_case && c >= 'A' && c <= 'Z') c = static_cast<char>(c | 0x20);
-  return static_cast<unsigned char>(c);
+template <typename Char>
+uint32_t Folded(Char c, bool ignore_case) {
+  const uint32_t code = static_cast<std::make_unsigned_t<Char>>(c);
+  return ignore_case && code >= 'A' && code <= 'Z' ? code | 0x20 : code;
 }
 
 /// Matches `c` against the set that begins at pattern[p] == '[', and moves `p` after it. As in
 /// Redis, a set that is never closed ends with the pattern.
-bool MatchSet(std::string_view pattern, size_t& p, char c, bool ignore_case) {
+template <typename Char>
+bool MatchSet(std::basic_string_view<Char> pattern, size_t& p, Char c, bool ignore_case) {
   ++p;
   const bool negate = p < pattern.size() && pattern[p] == '^';
   if (negate) ++p;
   bool match = false;
-  const unsigned char wanted = Folded(c, ignore_case);
+  const uint32_t wanted = Folded(c, ignore_case);
   while (true) {
     if (p + 1 < pattern.size() && pattern[p] == '\\') {
       ++p;
@@ -32,8 +35,8 @@ bool MatchSet(std::string_view pattern, size_t& p, char c, bool ignore_case) {
     } else if (p >= pattern.size()) {
       break;
     } else if (p + 2 < pattern.size() && pattern[p + 1] == '-') {
-      unsigned char low = Folded(pattern[p], ignore_case);
-      unsigned char high = Folded(pattern[p + 2], ignore_case);
+      uint32_t low = Folded(pattern[p], ignore_case);
+      uint32_t high = Folded(pattern[p + 2], ignore_case);
       if (low > high) std::swap(low, high);
       p += 2;
       if (wanted >= low && wanted <= high) match = true;
@@ -47,7 +50,8 @@ bool MatchSet(std::string_view pattern, size_t& p, char c, bool ignore_case) {
 
 /// Matches one character of the text against the pattern element at `p`, which is no star. Moves
 /// `p` after the element.
-bool MatchOne(std::string_view pattern, size_t& p, char c, bool ignore_case) {
+template <typename Char>
+bool MatchOne(std::basic_string_view<Char> pattern, size_t& p, Char c, bool ignore_case) {
   if (pattern[p] == '?') {
     ++p;
     return true;
@@ -57,9 +61,9 @@ bool MatchOne(std::string_view pattern, size_t& p, char c, bool ignore_case) {
   return Folded(pattern[p++], ignore_case) == Folded(c, ignore_case);
 }
 
-}  // namespace
-
-bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case) {
+template <typename Char>
+bool MatchAll(std::basic_string_view<Char> pattern, std::basic_string_view<Char> text,
+              bool ignore_case) {
   if (text.empty()) return pattern.empty();  // as in Redis, not even * matches an empty text
   constexpr size_t kNoStar = SIZE_MAX;
   size_t p = 0;
@@ -82,6 +86,16 @@ bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case
   }
   while (p < pattern.size() && pattern[p] == '*') ++p;
   return p == pattern.size();
+}
+
+}  // namespace
+
+bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case) {
+  return MatchAll(pattern, text, ignore_case);
+}
+
+bool GlobMatch(std::u32string_view pattern, std::u32string_view text) {
+  return MatchAll(pattern, text, false);
 }
 
 }  // namespace cloakroom

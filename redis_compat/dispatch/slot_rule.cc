@@ -15,8 +15,16 @@ constexpr unsigned kSlotOfCursorShift = 39;
 uint32_t SlotOfCursor(const CommandSpec& spec, Args words) {
   int64_t cursor = 0;
   if ((spec.flags & kCursorFirst) != 0 && words.size() > 1) (void)ParseInteger(words[1], cursor);
-  for (size_t i = 2; (spec.flags & kCursorFirst) == 0 && i + 1 < words.size(); ++i)
-    if (words.Is(i, "CURSOR")) (void)ParseInteger(words[i + 1], cursor);
+  for (size_t i = 2; (spec.flags & kCursorFirst) == 0 && i + 1 < words.size(); ++i) {
+    // A field or a pattern may be spelled like an option.
+    if (words.Is(i, "CURSOR"))
+      (void)ParseInteger(words[++i], cursor);
+    else if (words.Is(i, "MATCH"))
+      i += 2;
+    else if (int64_t count = 0;
+             words.Is(i, "FIELDS") && ParseInteger(words[++i], count) && count > 0)
+      i += static_cast<size_t>(count);
+  }
   const uint64_t slot = static_cast<uint64_t>(cursor) >> kSlotOfCursorShift;
   const uint32_t first = (spec.flags & kFriendSlots) != 0 ? kSlotCount : 0;
   return first + (slot < kSlotCount ? static_cast<uint32_t>(slot) : 0);

@@ -93,6 +93,7 @@ enum class Bug : uint8_t {
   kTrustsLateReply,        // WAIT confirms a lost write whose reply came after the failover
   kLosesLoginAtHandOver,   // a login that is under way is lost with the primary's role
   // Rows that concern several shards.
+  kCountsForeignRows,   // a shard counts the rows of slots that it does not own
   kSendsBeforeSafe,     // a request leaves while a failover could lose the records before it
   kAnswersBeforeSafe,   // so does an answer
   kIgnoresNumbers,      // a request is taken after a later one of the same sender

@@ -4,6 +4,17 @@
 #include <boost/locale/utf.hpp>
 
 namespace cloakroom {
+namespace {
+
+/// Whether a valid character separates lines or paragraphs, or is a bidirectional control.
+bool ControlsLayout(std::string_view character) {
+  auto next = character.begin();
+  const auto code = boost::locale::utf::utf_traits<char>::decode(next, character.end());
+  return code == 0x61C || code == 0x200E || code == 0x200F || (code >= 0x2028 && code <= 0x202E) ||
+         (code >= 0x2066 && code <= 0x2069);
+}
+
+}  // namespace
 
 size_t CharacterBytes(std::string_view text) {
   namespace utf = boost::locale::utf;
@@ -28,8 +39,8 @@ void AppendPrintable(std::string& out, std::string_view text) {
     const size_t size = CharacterBytes(text);
     const std::string_view each = text.substr(0, std::max<size_t>(size, 1));
     text.remove_prefix(each.size());
-    const bool is_control = each < " " || (each >= "\x7F" && each < "\xC2\xA0") ||
-                            each == "\xE2\x80\xA8" || each == "\xE2\x80\xA9";
+    const bool is_control =
+        each < " " || (each >= "\x7F" && each < "\xC2\xA0") || (size > 1 && ControlsLayout(each));
     if (size != 0 && !is_control) {
       out += each;
       continue;

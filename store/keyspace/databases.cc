@@ -40,6 +40,17 @@ Databases::~Databases() {
 // The ops
 
 void Databases::ApplyToKey(const Op& op, const KeyRef& key) {
+  NamespaceCounts* const counts = CountsOf(op.db);
+  if (counts == nullptr) [[likely]]
+    return ApplyUncounted(op, key);
+  const Table& table = *Writable(op.db).table();
+  const size_t before = table.size();
+  ApplyUncounted(op, key);
+  if (table.size() > before) counts->Add(key);
+  if (table.size() < before) counts->Remove(key);
+}
+
+void Databases::ApplyUncounted(const Op& op, const KeyRef& key) {
   switch (op.kind) {
     case OpKind::kPutString:
       return PutString(op, key, Encoding::kPlain);
@@ -223,6 +234,7 @@ void Databases::FlushDb(uint32_t db) {
   if (settings_.observer != nullptr) settings_.observer->DatabaseFlushed(db);
   if (At(db).table() == nullptr) return;
   At(db).Flush(detached_);
+  if (NamespaceCounts* const counts = CountsOf(db)) counts->Clear();
   used_.erase(std::find(used_.begin(), used_.end(), db));
 }
 
@@ -240,6 +252,7 @@ void Databases::Load(uint32_t db, const KeyRef& key, TimeMs deadline,
   if (IsSequence(entry->type())) had_sequences_ = true;
   InitClock(*entry);
   database.Adopt(key, *entry);
+  if (NamespaceCounts* const counts = CountsOf(db)) counts->Add(key);
   if (deadline != kNoDeadline) database.table()->SetDeadline(key, entry, deadline);
 }
 

@@ -13,6 +13,7 @@
 #include "store/keyspace/detached.h"
 #include "store/keyspace/key_observer.h"
 #include "store/keyspace/key_positions.h"
+#include "store/keyspace/namespace_counts.h"
 #include "store/op/op_databases.h"
 #include "store/op/op_reader.h"
 #include "store/sessions/event_observer.h"
@@ -52,6 +53,9 @@ class Databases {
   /// The numbers of the databases that have a table.
   [[nodiscard]] std::span<const uint32_t> used() const { return used_; }
   [[nodiscard]] DetachedTables& detached() { return detached_; }
+  [[nodiscard]] const NamespaceCounts& users() const { return users_; }
+  [[nodiscard]] const NamespaceCounts& friend_lists() const { return friend_lists_; }
+  [[nodiscard]] size_t CounterBytes() const { return users_.bytes() + friend_lists_.bytes(); }
 
   /// The time of the record that is being applied, or was applied last. What is dead by then is
   /// gone for ops.
@@ -89,6 +93,11 @@ class Databases {
   [[nodiscard]] uint64_t expired_fields() const { return expired_fields_; }
 
  private:
+  /// nullptr: the entries of `db` are not counted by namespace.
+  [[nodiscard]] NamespaceCounts* CountsOf(uint32_t db) {
+    return db == kUsersDb ? &users_ : db == kFriendsDb ? &friend_lists_ : nullptr;
+  }
+  void ApplyUncounted(const Op& op, const KeyRef& key);
   void PutString(const Op& op, const KeyRef& key, Encoding encoding);
   void AppendString(const Op& op, const KeyRef& key);
   void WriteString(const Op& op, const KeyRef& key);
@@ -148,6 +157,8 @@ class Databases {
   uint64_t expired_fields_ = 0;
   std::string scratch_;
   bool had_sequences_ = false;
+  NamespaceCounts users_{kUsersDb};
+  NamespaceCounts friend_lists_{kFriendsDb};
 };
 
 }  // namespace cloakroom

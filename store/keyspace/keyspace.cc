@@ -198,6 +198,15 @@ size_t Keyspace::OwnSize(uint32_t db) const {
   return size;
 }
 
+uint64_t Keyspace::OwnUsers(std::string_view ns) const {
+  return impl_->databases.users().Count(ns, impl_->own_slots);
+}
+
+void Keyspace::ForEachRowNamespace(FunctionRef<void(std::string_view)> visit) const {
+  impl_->databases.users().ForEach(impl_->own_slots, visit);
+  impl_->databases.friend_lists().ForEach(impl_->own_slots, visit);
+}
+
 uint64_t Keyspace::ScanSlot(uint32_t db, uint32_t slot, uint64_t cursor, TimeMs now,
                             FunctionRef<void(const Entry&)> visit) const {
   CHECK(slot < kSlotCount);
@@ -417,6 +426,7 @@ Keyspace::Counters Keyspace::counters() const {
 
 Table::Memory Keyspace::memory() const {
   Table::Memory sum = impl_->sessions.memory();
+  sum.index_bytes += impl_->databases.CounterBytes();
   sum += impl_->databases.detached().memory();
   for (const uint32_t db : impl_->databases.used()) sum += memory(db);
   return sum;
@@ -428,6 +438,7 @@ Table::Memory Keyspace::memory(uint32_t db) const {
 
 MemoryUse Keyspace::Use() const {
   MemoryUse use = impl_->sessions.Use();
+  use.used += impl_->databases.CounterBytes();
   if (!impl_->databases.detached().empty()) {
     const size_t detached = impl_->databases.detached().memory().InUse();
     use.used += detached;

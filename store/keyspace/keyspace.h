@@ -82,6 +82,10 @@ class Keyspace {
   void SetOwnSlots(const SlotSet* own, const SlotSet* held);
   /// How many keys of its own slots the shard has. O(slots) if it does not own all.
   [[nodiscard]] size_t OwnSize(uint32_t db) const;
+  /// How many users of `ns` its own slots have. The cost is that of OwnSize.
+  [[nodiscard]] uint64_t OwnUsers(std::string_view ns) const;
+  /// Visits the namespaces with users in its own slots, and then those with friendships.
+  void ForEachRowNamespace(FunctionRef<void(std::string_view)> visit) const;
   /// As Scan, but stops before a slot that belongs to another shard. The cursor leads there.
   uint64_t ScanOwnRun(uint32_t db, uint64_t cursor, TimeMs now,
                       FunctionRef<void(const Entry&)> visit) const;

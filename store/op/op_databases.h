@@ -20,6 +20,8 @@ inline constexpr uint32_t kFriendOutboxDb = kUsersDb + 5;
 inline constexpr uint32_t kLocksDb = kUsersDb + 6;
 inline constexpr uint32_t kReceiptsDb = kUsersDb + 7;
 inline constexpr uint32_t kRowDatabases = 8;
+/// The size of the hash tag with which each key of these databases begins.
+inline constexpr size_t kRowTagBytes = 4;
 
 [[nodiscard]] constexpr bool IsRowDb(uint64_t db) { return db - kUsersDb < kRowDatabases; }
 

@@ -8,8 +8,6 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kRowTagBytes = 4;
-
 /// For each slot, the first two bytes in their order that lead to it from between braces. Four
 /// pairs have the slot's checksum, so one without a closing brace is left.
 const std::array<std::array<char, 2>, kSlotCount>& TagsOfSlots() {

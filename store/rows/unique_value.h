@@ -17,9 +17,7 @@ inline constexpr std::string_view kUniquePrefix = "unique:";
 
 /// The key of the index entry of a value. Values that count as equal have the same. No value: it is
 /// empty, and belongs to nobody.
-///   errors  kInvalid     the field is not unique; or it is folded, and the value is no UTF-8 or
-///   has
-///                        a character that Unicode has not assigned
+///   errors  kInvalid     the field is not unique; or it is folded, and the value is no UTF-8
 ///           kOutOfRange  the value has more than kUniqueValueBytesMax bytes
 [[nodiscard]] Result<std::optional<RowKey>> IndexKey(std::string_view ns, std::string_view field,
                                                      std::string_view value);

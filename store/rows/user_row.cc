@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/rows/folding.h"
 #include "store/rows/unique_value.h"
 
 namespace cloakroom {
@@ -82,10 +83,15 @@ Result<std::vector<UniqueValue>> UserRow::UniqueValues(std::string_view ns) cons
 
 bool UserRow::Has(std::string_view ns, std::string_view index) const {
   const Result<std::vector<UniqueValue>> values = UniqueValues(ns);
-  // If this build's Unicode is older than that of the writer, the entry must stay.
-  return !values || std::ranges::any_of(*values, [index](const UniqueValue& value) {
-    return value.index.bytes == index;
-  });
+  return values && std::ranges::any_of(*values, [index](const UniqueValue& value) {
+           return value.index.bytes == index;
+         });
+}
+
+bool UserRow::MayHave(std::string_view ns, std::string_view index) const {
+  bool may = Has(ns, index);
+  ForEach([&](auto name, auto value) { may = may || HasUnknownFolding(name, value); });
+  return may;
 }
 
 }  // namespace cloakroom

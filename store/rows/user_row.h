@@ -68,6 +68,8 @@ class UserRow {
   [[nodiscard]] Result<std::vector<UniqueValue>> UniqueValues(std::string_view ns) const;
   /// Whether `index` is the key of one of them.
   [[nodiscard]] bool Has(std::string_view ns, std::string_view index) const;
+  /// As Has, but also true if a writer with a newer Unicode may have derived `index` from a value.
+  [[nodiscard]] bool MayHave(std::string_view ns, std::string_view index) const;
 
  private:
   std::string_view bytes_;

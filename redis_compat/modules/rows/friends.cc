@@ -70,8 +70,12 @@ Result<void> FriendCount(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> FriendScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
   TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount));
-  return ScanRows(ctx, kFriendsDb, args[1], options.cursor, options.count, reply,
-                  [&reply](const Entry& entry) { reply.Bulk(RowName::Of(entry.key()).user); });
+  TRY(const RowPage page, ScanRows(ctx, kFriendsDb, args[1], options.cursor, options.count));
+  reply.Array(2);
+  reply.BulkInteger(page.cursor);
+  reply.Array(page.entries.size());
+  for (const Entry* const entry : page.entries) reply.Bulk(RowName::Of(entry->key()).user);
+  return {};
 }
 
 // Writing

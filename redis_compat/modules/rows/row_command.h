@@ -2,11 +2,11 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/registry.h"
 #include "redis_compat/command/reply.h"
-#include "store/base/function_ref.h"
 #include "store/rows/row_key.h"
 
 namespace cloakroom {
@@ -43,10 +43,17 @@ inline Result<void> AwaitRows(CommandContext& ctx) {
   return ctx.Suspend(await::RemoteCall{ctx.client.id});
 }
 
-/// Answers a page of a scan over all shards: the next cursor, and about `count` entries of `db`
-/// that belong to `ns`. `write` writes one of them.
-[[nodiscard]] Result<void> ScanRows(const CommandContext& ctx, uint32_t db, std::string_view ns,
-                                    std::string_view cursor, size_t count, Reply& reply,
-                                    FunctionRef<void(const Entry& entry)> write);
+struct RowPage {
+  int64_t cursor = 0;  // where the scan continues
+  std::vector<const Entry*> entries;
+};
+
+inline constexpr size_t kRowPageBytes = size_t{4} << 20;
+
+/// Takes one step of a scan over all shards, through the entries of `db` that belong to `ns`. The
+/// step ends after about `count` entries, or values of about `bytes_max`.
+[[nodiscard]] Result<RowPage> ScanRows(const CommandContext& ctx, uint32_t db, std::string_view ns,
+                                       std::string_view cursor, size_t count,
+                                       size_t bytes_max = kRowPageBytes);
 
 }  // namespace cloakroom

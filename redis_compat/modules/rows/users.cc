@@ -2,14 +2,19 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/footprint.h"
 #include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
+#include "redis_compat/modules/rows/user_filter.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/topology/features.h"
+#include "store/rows/folding.h"
 #include "store/rows/unique_value.h"
 #include "store/rows/user_row.h"
 #include "store/types/user.h"
@@ -73,25 +78,29 @@ Result<void> UserGet(CommandContext& ctx, Args args, Reply& reply) {
 /// Has `write(id, row, at)` reply with the holder of `ns field value`, if there is one.
 Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const auto& write) {
   TRY(const std::optional<RowKey> index, IndexKey(args[1], args[2], args[3]));
-  if (!index) return reply.Null();
-  const RowName name{args[1], HolderOf(ctx.keys, *index), index->bytes};
-  if (name.user.empty()) return reply.Null();
+  const std::string_view holder = index ? HolderOf(ctx.keys, *index) : "";
+  if (!index || holder.empty()) {
+    if (HasUnknownFolding(args[2], args[3])) TRY_VOID(CheckPortable(args[2], args[3]));
+    return reply.Null();
+  }
+  const RowName name{args[1], holder, index->bytes};
+  const auto write_unless_stale = [&](const UserRow& row, TimeMs at) -> Result<void> {
+    const std::string_view value = row.ValueOf(args[2]).value_or("");
+    if (value != args[3] && !row.Has(name.ns, name.rest) && !HasUnknownFolding(args[2], value))
+      return reply.Null();
+    write(name.user, row, at);
+    return {};
+  };
   ShardRows& rows = ctx.executor.rows();
   const RowKey key = UserKey(name.ns, name.user);
-  if (rows.Serves(key.slot())) {
-    const UserRow row = ReadUser(ctx, key);
-    if (row.ValueOf(args[2]) != args[3] && !row.Has(name.ns, name.rest)) return reply.Null();
-    write(name.user, row, rows.ReadAt());
-    return {};
-  }
+  if (rows.Serves(key.slot())) return write_unless_stale(ReadUser(ctx, key), rows.ReadAt());
   if (ctx.shard.following())
     return Fail(Code::kVerbatim, "TRYAGAIN The cluster has just got another shard");
   const RowAnswer* const answer = rows.lookups().Find(ctx.client.id, name);
   if (answer == nullptr) return AwaitRows(ctx);
   if (answer->verdict == RowAnswer::Verdict::kSilent) return OtherShardIsSilent();
   if (answer->verdict != RowAnswer::Verdict::kDone) return reply.Null();
-  write(name.user, UserRow(answer->text), answer->wall);
-  return {};
+  return write_unless_stale(UserRow(answer->text), answer->wall);
 }
 
 /// USER.FIND ns field value [FIELDS n f ...] -> as USER.GET.
@@ -113,17 +122,44 @@ Result<void> UserIdOf(CommandContext& ctx, Args args, Reply& reply) {
       [&](std::string_view id, const UserRow& /*row*/, TimeMs /*at*/) { reply.Bulk(id); });
 }
 
-/// USER.SCAN ns [CURSOR c] [COUNT n] [FIELDS n f ...] -> cursor, users.
+Result<void> CheckUserSearch(const CommandContext& ctx, std::string_view what_needs) {
+  if (ctx.server.cluster == nullptr) return {};
+  return CheckSupport(ctx.server.cluster->topology(), Feature::kUserSearch, what_needs);
+}
+
+/// USER.COUNT ns -> the number of users in this shard.
+Result<void> UserCount(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckRowNames(args, 0));
+  TRY_VOID(CheckUserSearch(ctx, "USER.COUNT needs"));
+  return reply.Integer(static_cast<int64_t>(ctx.keys.OwnUsers(args[1])));
+}
+
+/// USER.SCAN ns [CURSOR c] [COUNT n] [MATCH f pattern ...] [NOCASE] [WITHSCANNED] [FIELDS n f ...]
+/// -> cursor, users; with WITHSCANNED also how many users were examined.
 Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
+  constexpr uint64_t kSearch = kOptMatch | kOptNoCase | kOptScanned;
   TRY_VOID(CheckRowNames(args, 0));
   TRY(const SessionOptions options,
-      ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptNames));
+      ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptNames | kSearch));
+  if ((options.given & kSearch) != 0) TRY_VOID(CheckUserSearch(ctx, "a search for users needs"));
+  TRY(const UserFilter filter, UserFilter::Parse(options.matches, options.has(kOptNoCase)));
+  TRY(const RowPage page, ScanRows(ctx, kUsersDb, args[1], options.cursor, options.count,
+                                   kRowPageBytes / filter.Cost()));
   const WantedFields wanted(options);
-  return ScanRows(ctx, kUsersDb, args[1], options.cursor, options.count, reply,
-                  [&](const Entry& entry) {
-                    wanted.Write(RowName::Of(entry.key()).user,
-                                 UserRow(ctx.keys.Plain(entry).value()), std::nullopt, reply);
-                  });
+  reply.Array(options.has(kOptScanned) ? 3 : 2);
+  reply.BulkInteger(page.cursor);
+  const size_t place = reply.DeferArray();
+  size_t count = 0;
+  for (const Entry* const entry : page.entries) {
+    const std::string_view id = RowName::Of(entry->key()).user;
+    const UserRow row(ctx.keys.Plain(*entry).value());
+    if (!filter.Passes(id, row)) continue;
+    wanted.Write(id, row, std::nullopt, reply);
+    ++count;
+  }
+  reply.SettleArray(place, count);
+  if (options.has(kOptScanned)) reply.Integer(std::ssize(page.entries));
+  return {};
 }
 
 // Writing
@@ -153,6 +189,9 @@ Result<bool> ReplaceUser(CommandContext& ctx, const RowKey& key, const UserRow& 
   const RowName name = key.name();
   TRY(const std::vector<UniqueValue> had, old.UniqueValues(name.ns));
   TRY(const std::vector<UniqueValue> has, next.UniqueValues(name.ns));
+  for (const std::string_view field : kFoldedFields)
+    if (const auto value = next.ValueOf(field); value && value != old.ValueOf(field))
+      TRY_VOID(CheckPortable(field, *value));
   TRY(const bool may, rows.claims().Claim(ctx.client.id, key, ValuesBesides(has, had), ctx.batch));
   if (!may) return false;
   for (const UniqueValue& value : ValuesBesides(had, has))
@@ -287,6 +326,14 @@ constexpr CommandSpec UserDeleteCommand() {
   return spec.With(FixedFootprint<Footprint::kLists, kAnyValue>);
 }
 
+constexpr CommandSpec UserCountCommand() {
+  CommandSpec spec =
+      RowCommand("user.count", 2, kReadonly | kFast | kAsksAllShards | kNeverMoved, "user", 0,
+                 nullptr, "Counts the users of a namespace", "ns", UserCount);
+  spec.since = "0.3.0";
+  return spec;
+}
+
 constexpr CommandSpec kUsers[] = {
     WithSecrets(RowCommand("user.create", -5, kWrite | kDenyOom | kFast, "user", 2, UserOf,
                            "Creates a user", "ns user-id FIELDS n field value [field value ...]",
@@ -311,9 +358,15 @@ constexpr CommandSpec kUsers[] = {
                            UserSet)
                     .With(UserSetFootprint)),
     UserDeleteCommand(),
-    RowCommand("user.scan", -2, kReadonly | kHasCursor | kNeverMoved, "user dangerous", 0, nullptr,
-               "Lists the users of a namespace, some at each call",
-               "ns [CURSOR cursor] [COUNT count] [FIELDS n field [field ...]]", UserScan),
+    UserCountCommand(),
+    WithSecrets(
+        RowCommand(
+            "user.scan", -2, kReadonly | kHasCursor | kNeverMoved, "user dangerous", 0, nullptr,
+            "Lists or searches the users of a namespace, some at each call",
+            "ns [CURSOR cursor] [COUNT count] [MATCH field pattern [MATCH field pattern ...]] "
+            "[NOCASE] [WITHSCANNED] [FIELDS n field [field ...]]",
+            UserScan),
+        RedactUser<2, 2>),
     RowCommand("user.repair", 3, kWrite | kMayGrow, "user dangerous", 2, UserOf,
                "Writes the index entries of a user's unique values again", "ns user-id", UserRepair)
         .With(FixedFootprint<Footprint::kClaims, kAnyValue>),

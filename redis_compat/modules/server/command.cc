@@ -11,7 +11,6 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
-#include "redis_compat/modules/sessions/session_args.h"
 
 namespace cloakroom {
 namespace {
@@ -119,18 +118,11 @@ Result<void> Help(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
         "The names of commands."}});
 }
 
-/// Hides the words of the command in GETKEYS, which may be tokens or passwords.
+/// Hides the arguments of the command in GETKEYS. It may be renamed or misspelled, so its name does
+/// not tell whether they are secret.
 void RedactAskedAbout(std::span<std::string> words) {
-  constexpr std::string_view kFamily = "session.";
-  constexpr std::string_view kSecret[] = {"acl", "auth", "config", "copyout", "hello", "migrate"};
-  const bool secret = std::any_of(std::begin(kSecret), std::end(kSecret), [&](auto name) {
-    return words.size() > 3 && EqualsIgnoreCase(words[2], name);
-  });
-  if (secret)
-    for (std::string& word : words.subspan(3)) word = kRedacted;
-  if (words.size() > 3 &&
-      EqualsIgnoreCase(std::string_view(words[2]).substr(0, kFamily.size()), kFamily))
-    RedactSession(words.subspan(2));
+  for (size_t i = 2; i < words.size(); ++i)
+    if (i > 2 || words[i].size() >= kTokenBytesMin) words[i] = kRedacted;
 }
 
 constexpr CommandSpec CommandRow(std::string_view name, int arity, std::string_view since,

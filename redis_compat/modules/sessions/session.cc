@@ -178,7 +178,7 @@ constexpr CommandSpec kSession[] = {
                "ns [SET name value [name value ...]]", SessionPolicyCommand,
                ReplyMerge::kSamePolicy),
     SessionRow("session.namespaces", 1, kReadonly | kAsksAllShards, kNoKeys,
-               "Lists the namespaces that have sessions or a policy", "", SessionNamespaces,
+               "Lists the namespaces that have sessions, rows or a policy", "", SessionNamespaces,
                ReplyMerge::kSortedUnion),
     SessionRow("session.stats", -1, kReadonly | kAsksAllShards | kCountsSessions, kNoKeys,
                "Counts the sessions of one namespace, or of all", "[ns]", Limited<SessionStats>,

@@ -22,7 +22,7 @@ constexpr size_t kNamespaceBytesMax = 255;
 constexpr size_t kUserBytesMax = 1024;
 
 /// The words after an option.
-enum class Form : uint8_t { kFlag, kNumber, kWord, kCap, kNames, kPairs };
+enum class Form : uint8_t { kFlag, kNumber, kWord, kCap, kNames, kPairs, kClauses };
 
 struct OptionRow {
   std::string_view word;
@@ -77,6 +77,7 @@ constexpr std::array kRows = {
     WordsRow("UNCHANGED", kOptUnchanged, Form::kNames, &O::unchanged),
     WordsRow("HANDLE", kOptHandle, Form::kNames, &O::handles),
     WordsRow("USERS", kOptUsers, Form::kPairs, &O::handles),
+    WordsRow("MATCH", kOptMatch, Form::kClauses, &O::matches),
     TextRow("USER", kOptUser, &O::user),
     TextRow("CURSOR", kOptCursor, &O::cursor),
     TextRow("CURRENT", kOptCurrent, &O::token),
@@ -96,6 +97,8 @@ constexpr std::array kRows = {
     OptionRow{"MARK", kOptMark, Form::kFlag},
     OptionRow{"PARTIAL", kOptPartial, Form::kFlag},
     OptionRow{"TOUCH", kOptTouch, Form::kFlag},
+    OptionRow{"NOCASE", kOptNoCase, Form::kFlag},
+    OptionRow{"WITHSCANNED", kOptScanned, Form::kFlag},
 };
 
 /// The rows by the number of their option's bit.
@@ -210,6 +213,14 @@ Result<size_t> ReadOption(Args args, size_t i, const OptionRow& row, SessionOpti
     case Form::kCap: {
       TRY(out.cap, ReadCap(args, i + 1));
       return 2;
+    }
+    case Form::kClauses: {
+      size_t end = i;
+      while (end < args.size() && args.Is(end, row.word)) end += 3;
+      if (end > args.size())
+        return Fail(Code::kInvalid, "{} needs a field and a pattern", row.word);
+      out.*row.words = args.From(i).first(end - i);
+      return end - i - 1;
     }
     case Form::kNames:
     case Form::kPairs: {

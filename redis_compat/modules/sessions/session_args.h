@@ -56,6 +56,9 @@ enum SessionOption : uint64_t {
   kOptTouch = 1ULL << 35,    // TOUCH
   kOptUsers = 1ULL << 36,    // USERS n user handle ...
   kOptPartial = 1ULL << 37,  // PARTIAL
+  kOptMatch = 1ULL << 38,    // MATCH field pattern, once or several times in a row
+  kOptNoCase = 1ULL << 39,   // NOCASE
+  kOptScanned = 1ULL << 40,  // WITHSCANNED
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.
@@ -71,6 +74,7 @@ struct SessionOptions {
   WordSpan fields;  // FIELDS, with values or without
   WordSpan deleted;
   WordSpan unchanged;
+  WordSpan matches;  // MATCH, a field and a pattern for each clause
   WordSpan handles;  // HANDLE, or the pairs of USERS
   int64_t if_version = 0;
   int64_t since = 0;

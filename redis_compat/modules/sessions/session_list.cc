@@ -1,6 +1,7 @@
 // SESSION.LIST, SCAN, REVOKE, REVOKEALL, POLICY, NAMESPACES and STATS: many sessions at once.
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -284,17 +285,18 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
   return {};
 }
 
-/// SESSION.NAMESPACES -> the namespaces with sessions or a policy, by name.
+/// SESSION.NAMESPACES -> the namespaces with sessions, rows or a policy, by name.
 Result<void> SessionNamespaces(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  std::vector<SessionSpace::CountedNamespace> all =
-      ctx.keys.sessions().CountByName(ctx.now, SIZE_MAX);
-  std::erase_if(all, [](const auto& each) { return each.counts.live == 0 && !each.ns->policy; });
-  if (const AclUser* const rights = ctx.client.rights.get())
-    std::erase_if(all, [&](const auto& each) {
-      return !MayUseNamespace(*rights, ctx.command, each.ns->name);
-    });
-  reply.Array(all.size());
-  for (const SessionSpace::CountedNamespace& each : all) reply.Bulk(each.ns->name);
+  std::set<std::string_view> names;
+  const auto add = [&](std::string_view ns) {
+    const AclUser* const rights = ctx.client.rights.get();
+    if (rights == nullptr || MayUseNamespace(*rights, ctx.command, ns)) names.insert(ns);
+  };
+  for (const auto& each : ctx.keys.sessions().CountByName(ctx.now, SIZE_MAX))
+    if (each.counts.live > 0 || each.ns->policy) add(each.ns->name);
+  ctx.keys.ForEachRowNamespace(add);
+  reply.Array(names.size());
+  for (const std::string_view name : names) reply.Bulk(name);
   return {};
 }
 

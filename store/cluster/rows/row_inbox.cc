@@ -94,10 +94,10 @@ RowAnswer RowInbox::Fill(const RowRequest& request) {
 RowAnswer RowInbox::LookUp(const RowName& name) {
   const Keyspace& keys = context_.keys();
   const UserRow row = UserRow::At(keys, UserKey(name.ns, name.user));
-  if (row.Has(name.ns, name.rest))
+  const bool is_released = RowKey::Of(kUserOutboxDb, name).Find(keys) != nullptr;
+  if (is_released ? row.Has(name.ns, name.rest) : row.MayHave(name.ns, name.rest))
     return {RowAnswer::Verdict::kDone, std::string(row.bytes()), context_.ReadAt()};
-  if (RowKey::Of(kUserOutboxDb, name).Find(keys) == nullptr && context_.MayLog())
-    outbox_.ReleaseUnlessUsed(name, batch_);
+  if (!is_released && context_.MayLog()) outbox_.ReleaseUnlessUsed(name, batch_);
   return {RowAnswer::Verdict::kLacks};
 }
 

@@ -57,7 +57,7 @@ Result<bool> UniqueClaims::ClaimHere(const RowKey& user, std::span<const UniqueV
     const RowKey holder = UserKey(other.ns, other.user);
     if (!context_.Serves(holder.slot())) return false;
     if (IsClaimed(other) && !InjectBug(Bug::kAskerFrees)) return false;
-    if (UserRow::At(keys, holder).Has(other.ns, other.rest)) return Taken(value, other.user);
+    if (UserRow::At(keys, holder).MayHave(other.ns, other.rest)) return Taken(value, other.user);
   }
   for (const UniqueValue& value : values) {
     if (HolderOf(keys, value.index) != name.user) value.index.Put(keys, name.user, batch);

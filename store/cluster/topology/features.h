@@ -39,6 +39,7 @@ enum class Feature : uint8_t {
   kRingPlacement = 8,
   kTracking = 8,       // invalidations for clients of other nodes
   kSessionChecks = 8,  // SESSION.CHECK and the session channels
+  kUserSearch = 8,     // USER.COUNT, and MATCH in USER.SCAN
 };
 
 /// The first release that has `feature`.

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "store/rows/folding.h"
 #include "store/rows/friendship.h"
 #include "store/rows/ids.h"
 #include "store/rows/unique_value.h"
@@ -57,7 +58,8 @@ TEST_F(RowsTest, EmailsAreFoldedAndOtherUniqueFieldsAreNot) {
   EXPECT_NE(IndexOf("unique:x", "Ana"), IndexOf("unique:x", "ana"));
   EXPECT_EQ(IndexOf("email", "  "), "");
   EXPECT_EQ(IndexOf("email", "\xff"), "email is not valid UTF-8");
-  EXPECT_EQ(IndexOf("email", "\u0378"), "email has a character that Unicode has not assigned");
+  EXPECT_EQ(CheckPortable("email", "\u0378").error().message,
+            "email has a character that Unicode has not assigned");
   EXPECT_EQ(IndexKey("web", "unique:x", std::string(1025, 'x')).error().code, Code::kOutOfRange);
 }
 
