@@ -42,9 +42,10 @@ bool IsAnyOf(std::string_view command, std::initializer_list<std::string_view> n
 
 /// Whether a second execution of the command does no harm.
 bool IsRepeatable(std::string_view command) {
-  return IsAnyOf(command, {"PING", "GET", "SESSION.GET", "SESSION.LIST", "SESSION.WHY",
-                           "SESSION.ENDED", "SESSION.CHECK", "USER.GET", "USER.FIND", "USER.SCAN",
-                           "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"});
+  return IsAnyOf(
+      command, {"PING", "GET", "SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED",
+                "SESSION.CHECK", "USER.GET", "USER.FIND", "USER.SCAN", "USER.COUNT", "FRIEND.CHECK",
+                "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"});
 }
 
 /// The first word of an error reply. Empty for other replies.

@@ -144,9 +144,20 @@ Result<bool> UserClient::Delete(std::string_view ns, std::string_view id) {
 
 Result<UserPage> UserClient::Scan(std::string_view ns, const PageOptions& page,
                                   const std::vector<std::string>& names) {
+  return Search(ns, {}, page, names);
+}
+
+Result<UserPage> UserClient::Search(std::string_view ns, const NamedValues& patterns,
+                                    const PageOptions& page,
+                                    const std::vector<std::string>& names) {
   Words words = WordsOf("USER.SCAN", ns, "CURSOR", page.cursor, "COUNT", page.count);
+  for (const auto& [field, pattern] : patterns) Append(words, "MATCH", field, pattern);
   AppendList(words, "FIELDS", names);
   return CallFor(*link_, words, ReadUserPage);
+}
+
+Result<int64_t> UserClient::Count(std::string_view ns) {
+  return CallFor(*link_, WordsOf("USER.COUNT", ns), ReadNumber);
 }
 
 Result<void> UserClient::Repair(std::string_view ns, std::string_view id) {

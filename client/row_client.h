@@ -108,6 +108,11 @@ class UserClient {
   /// Lists users in no order. A page before the last may be empty.
   [[nodiscard]] Result<UserPage> Scan(std::string_view ns, const PageOptions& page = {},
                                       const std::vector<std::string>& names = {});
+  /// As Scan, but only users of whom any field in `patterns` matches its glob.
+  [[nodiscard]] Result<UserPage> Search(std::string_view ns, const NamedValues& patterns,
+                                        const PageOptions& page = {},
+                                        const std::vector<std::string>& names = {});
+  [[nodiscard]] Result<int64_t> Count(std::string_view ns);
   /// Writes the index entries of a user's unique values again. UserRefusal: kNoUser, kTaken.
   [[nodiscard]] Result<void> Repair(std::string_view ns, std::string_view id);
 

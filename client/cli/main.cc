@@ -23,6 +23,7 @@
 #include "client/cli/sessions_command.h"
 #include "client/cli/table_command.h"
 #include "client/cli/talk/shell.h"
+#include "client/cli/users_command.h"
 #include "client/link.h"
 #include "redis_compat/migrate/redis_url.h"
 #include "store/base/version.h"
@@ -38,6 +39,7 @@ command it opens a prompt, or runs the lines of standard input.
 
 Commands of the tool itself, each with a --help of its own:
   sessions              List or end the sessions of a user
+  users                 List, search, show or erase users
   console               Show users, applications and the cluster in a browser
   cluster               Found, show and change a cluster
   backup                Create, list, verify and restore backups
@@ -136,6 +138,7 @@ std::optional<int> RunOwnCommand(Conversation& server, const std::vector<std::st
                                  bool as_json) {
   if (server.in_transaction()) return std::nullopt;
   if (words.front() == "sessions") return RunSessionsCommand(server, words, as_json);
+  if (words.front() == "users") return RunUsersCommand(server, words, as_json);
   if (!QueriesCluster(words)) return std::nullopt;
   std::vector<std::string> all = words;
   if (as_json) all.emplace_back("--json");
@@ -161,8 +164,8 @@ int RunWords(const ShellOptions& options, const std::vector<std::string>& words)
   if (part == nullptr) return RunShell(options, words);
   if (options.form == ReplyForm::kJson)
     return Misused(
-        "--json is for commands of the server, doctor, sessions and cluster status, locate and "
-        "plan");
+        "--json is for commands of the server, doctor, sessions, users and cluster status, "
+        "locate and plan");
   return part(options.endpoint, words);
 }
 

@@ -69,3 +69,5 @@ class Tables(unittest.TestCase):
         self.assertEqual([each and each[:6] for each in found], rows)
         listed = pages(client, "USER.SCAN", self.ns, "COUNT", 7)
         self.assertEqual({row[1]: row for row in listed}, dict(zip(self.ids, rows)))
+        self.assertEqual(client.call("USER.COUNT", self.ns), len(rows))
+        self.assertIn(self.ns.encode(), client.call("SESSION.NAMESPACES"))

@@ -90,6 +90,7 @@ std::string CommandHelp::Overview() const {
          TextTable({{"  help COMMAND", "its arguments, and what it does"},
                     {"  help @GROUP", "the commands of a group"},
                     {"  sessions list|ended|revoke NS USER", "the devices of a user, as a table"},
+                    {"  users list|show|erase NS [USER]", "the user table"},
                     {"  Tab", "completes a word, or shows the arguments"},
                     {"  Up, Ctrl-R", "find earlier lines"},
                     {"  Ctrl-C", "drops the line, or stops waiting"},
@@ -128,7 +129,7 @@ std::vector<std::string> CommandHelp::Completions(const std::string& line) const
   const std::string typed = line.substr(last);
   std::vector<std::string> before = SplitAt(PageName(line.substr(0, last)), " ");
   std::set<std::string> words;
-  if (before.empty()) words = {"clear", "exit", "help", "sessions"};
+  if (before.empty()) words = {"clear", "exit", "help", "sessions", "users"};
   if (before.size() == 1 && before[0] == "SESSIONS") words = {"ended", "list", "revoke"};
   const bool asks_help = !before.empty() && before[0] == "HELP";
   if (asks_help) before.erase(before.begin());

@@ -72,7 +72,7 @@ std::string HistoryLine(const Registry& registry, std::vector<std::string> words
   const size_t names = command != nullptr && command->parent != nullptr ? 2 : 1;
   if (command != nullptr)
     RedactByRow(*command, names, words);
-  else if (!EqualsIgnoreCase(words[0], "help") && words[0] != "sessions")
+  else if (!EqualsIgnoreCase(words[0], "help") && words[0] != "sessions" && words[0] != "users")
     return "";
   bool follows_mark = false;  // as in HSET user:1 password hunter2
   for (size_t i = names; i < words.size(); ++i) {

@@ -186,4 +186,10 @@ std::string ReplyText(const ReplyTree& reply, ReplyForm form, TimeMs now) {
   return out;
 }
 
+ReplyTree WithMaps(ReplyTree reply) {
+  if (reply.is_aggregate() && reply.elements.size() % 2 == 0) reply.kind = kMap;
+  for (ReplyTree& element : reply.elements) element = WithMaps(std::move(element));
+  return reply;
+}
+
 }  // namespace cloakroom

@@ -18,4 +18,7 @@ enum class ReplyForm : uint8_t {
 /// Formats a reply, with a line feed at its end. `now` is the unix time, for kTerminal.
 [[nodiscard]] std::string ReplyText(const ReplyTree& reply, ReplyForm form, TimeMs now = 0);
 
+/// Marks a session or user, and the aggregates in it, as maps. RESP2 sends them as flat arrays.
+[[nodiscard]] ReplyTree WithMaps(ReplyTree reply);
+
 }  // namespace cloakroom

@@ -36,19 +36,8 @@ Result<ReplyTree> AllSessions(Conversation& server, const SessionsRequest& reque
 
 /// The sessions as a line of JSON. In RESP2, they and their meta have come as flat arrays.
 std::string SessionsAsJson(ReplyTree sessions) {
-  const auto as_map = [](ReplyTree& pairs) {
-    if (pairs.is_aggregate() && pairs.elements.size() % 2 == 0) pairs.kind = ReplyKind::kMap;
-  };
-  for (ReplyTree& session : sessions.elements) {
-    as_map(session);
-    std::ranges::for_each(session.elements, as_map);
-  }
+  for (ReplyTree& session : sessions.elements) session = WithMaps(std::move(session));
   return ReplyText(sessions, ReplyForm::kJson);
-}
-
-std::string CellOf(std::string_view text) {
-  constexpr size_t kColumnsMax = 45;  // the longest address
-  return text.empty() ? "-" : ShortenedText(text, kColumnsMax);
 }
 
 std::string Distance(const ReplyTree& time) {

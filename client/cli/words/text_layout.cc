@@ -62,6 +62,11 @@ std::string WrappedText(std::string_view text, size_t indent) {
   return lines + '\n';
 }
 
+std::string CellOf(std::string_view text) {
+  constexpr size_t kColumnsMax = 45;  // the longest IP address
+  return text.empty() ? "-" : ShortenedText(text, kColumnsMax);
+}
+
 std::string TextTable(const std::vector<TextRow>& rows) {
   std::vector<size_t> widths;
   for (const TextRow& row : rows) {

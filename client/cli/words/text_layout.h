@@ -17,6 +17,9 @@ namespace cloakroom {
 /// Further lines are indented as far. Ends with a line feed.
 [[nodiscard]] std::string WrappedText(std::string_view text, size_t indent);
 
+/// ShortenedText for a cell of a table, or "-" if `text` is empty.
+[[nodiscard]] std::string CellOf(std::string_view text);
+
 using TextRow = std::vector<std::string>;
 
 /// Aligns the columns of a table. Two blanks stand between them. No row is empty.

@@ -173,6 +173,37 @@ class SessionsTest(CliCase):
         self.assertEqual([each["meta"] for each in listed], [{"ip": "::1"}] * 1001)
 
 
+class UsersTest(CliCase):
+    def test_list_and_show(self):
+        self.call("USER.CREATE", "web", 10, "FIELDS", 2, "email", "Ana@x", "pw", "s3same")
+        self.call("USER.CREATE", "web", 9, "FIELDS", 1, "name", "B*\u202eo\u2067")
+        self.assertRegex(self.cli("users", "list", "web"),
+                         r"\n9 .* B\*\\xe2\\x80\\xaeo\\xe2\\x81\\xa7\n10 +Ana@x .*\n2 users in web")
+        self.assertIn("1 of 2 users", self.cli("users", "list", "web", "--search", "*"))
+        self.assertIn("1 of 2 users", self.cli("users", "list", "web", "--limit", "1"))
+        self.assertEqual(json.loads(self.cli("users", "list", "web", "--search", "NA", "--json")),
+                         [{"id": "10", "version": 1, "fields": {"email": "Ana@x"}}])
+        self.assertRegex(self.cli("users", "show", "web", "ana@X"), r"pw +\(redacted\)")
+        self.assertIn("s3same", self.cli("users", "show", "web", "10", "--reveal"))
+        self.cli("users", "show", "web", "11", code=1)
+
+    def test_an_interrupted_erase_can_be_repeated(self):
+        self.call("SESSION.POLICY", "web", "SET", "history", "1d")
+        self.call("USER.CREATE", "web", "ana", "FIELDS", 1, "email", "ana@x")
+        self.call("SESSION.DESTROY", self.log_in()[0])
+        token, _ = self.log_in()
+        self.cli(lines="".join(f"FRIEND.ADD web {each} ana ASK\n" for each in range(1001)))
+        self.assertIn("give the id", self.cli("users", "erase", "web", "ana@x", "--yes", code=1))
+        erase = "users", "erase", "web", "ana", "--yes"
+        self.call("ACL", "SETUSER", "default", "-friend.clear")
+        self.assertIn("friendships may remain", self.cli(*erase, code=1))
+        self.call("ACL", "SETUSER", "default", "+friend.clear")
+        self.cli(*erase)
+        self.assertEqual([self.call("USER.COUNT", "web"), self.call("SESSION.GET", token),
+                          self.call("SESSION.ENDED", "web", "ana"),
+                          self.call("FRIEND.SCAN", "web")], [0, None, [], [b"0", []]])
+
+
 class TerminalTest(CliCase):
     def test_a_session_is_a_map_with_dates(self):
         printed = self.terminal("session.get", self.log_in("José")[0]).type("", "fields")

@@ -21,7 +21,7 @@ COMMANDS = [line.split() for line in (
     "USER.GET web 1", "USER.FIND web email a@b", "USER.SET web 1 FIELDS 1 a b", "USER.SCAN web",
     "USER.REPAIR web 1", "USER.DELETE web 1", "FRIEND.ADD web 1 2", "FRIEND.CHECK web 1 2",
     "FRIEND.LIST web 1", "FRIEND.COUNT web 1", "FRIEND.SCAN web", "FRIEND.REPAIR web 1 2",
-    "FRIEND.REMOVE web 1 2", "FRIEND.CLEAR web 1", "USER.ID web email a@b")]
+    "FRIEND.REMOVE web 1 2", "FRIEND.CLEAR web 1", "USER.ID web email a@b", "USER.COUNT web")]
 
 
 class TablesCase(InFolder):
@@ -142,6 +142,35 @@ class CommandsTest(TablesCase):
                     ("USER.FIND web username \U000e0fff\U00050000", "ERR .*not assigned"),
                     ("USER.CREATE web a FIELDS 1 unique:x \udcff", b"OK"))
 
+    def test_namespaces_are_counted_and_listed_while_they_have_rows(self) -> None:
+        self.expect(("USER.CREATE a 1 FIELDS 0", b"OK"), ("USER.CREATE a 1 FIELDS 0", b"OK"),
+                    ("USER.SET a 1 FIELDS 1 x " + "y" * 5000, 2), ("USER.SET a 1 DEL 1 x", 3),
+                    ("FRIEND.ADD b 1 2", b"friends"), ("FLUSHALL", b"OK"), ("USER.COUNT a", 1),
+                    ("USER.COUNT b", 0), ("SESSION.NAMESPACES", [b"a", b"b", b"default"]),
+                    ("USER.DELETE a 1", 1), ("FRIEND.CLEAR b 1", 0), ("USER.COUNT a", 0),
+                    ("SESSION.NAMESPACES", [b"default"]))
+
+    def test_a_pattern_is_folded_like_its_field(self) -> None:
+        for user, email, name in ((1, " JÖRG@Straße.de", "Jörg"), (2, "a*b@x", ""),
+                                  (3, "aab@x", b"A\xff")):
+            self.client.call("USER.CREATE", "web", user, "FIELDS", 2, "email", email, "name", name)
+        for clause, ids in {
+                "email jo\u0308rg@STRASSE*": b"1", "email j?rg*": b"1", "email j[ÄÖ]r*": b"1",
+                "email a*b@x": b"23", "email a＊b*": b"2", r"email \A\*b*": b"2",
+                "email [A-C]*": b"23", "name jörg": b"", "name JÖRG NOCASE": b"1",
+                "name a* NOCASE": b"3", "name *": b"123", "city *": b"",
+                "name Jö* MATCH id 3 FIELDS 0": b"13"}.items():
+            found = pages(self.client, "USER.SCAN", "web", "MATCH", *clause.split())
+            self.assertEqual(b"".join(sorted(user[1] for user in found)), ids, clause)
+        self.expect(("USER.SCAN web MATCH email", "ERR MATCH needs"),
+                    ("USER.SCAN web" + " MATCH a b" * 9, "ERR .*at most 8"),
+                    ("USER.SCAN web MATCH a " + "b" * 1025, "ERR .*at most 1024"))
+
+    def test_a_search_without_results_takes_bounded_steps(self) -> None:
+        call_all(self.client, [("USER.CREATE", "web", each, "FIELDS", 0) for each in range(1000)])
+        cursor, users, seen = self.client.call("USER.SCAN", "web", "MATCH", "a", "b", "WITHSCANNED")
+        self.assertEqual((cursor != b"0", users, 100 <= seen < 200), (True, [], True))
+
     def test_a_login_fails_if_the_user_was_logged_out_after_the_read(self) -> None:
         for user, ends in enumerate((("USER.DELETE",), ("SESSION.REVOKE", "ALL"))):
             self.client.call("USER.CREATE", "web", user, "FIELDS", 1, "email", user)
@@ -226,6 +255,9 @@ class CommandsTest(TablesCase):
         for line in ("USER.CREATE web 1 FIELDS 2 email secret pw secret",
                      "USER.FIND web email secret FIELDS 1 pw", "USER.SET web 1 FIELDS 2 pw secret",
                      "USER.SET web 1 IFVER 1 DEL 1 email FIELDS 1 pw secret",
+                     "USER.SCAN web COUNT 5 MATCH email secret",
+                     "COMMAND GETKEYS USER.SET web 1 FIELDS 1 pw secret",
+                     "COMMAND GETKEYSANDFLAGS USR.FIND web email secret",
                      "USER.SET web 1 pw secret", "USER.CREATE web 2 FIELD 1 pw secret"):
             self.client.raw(*line.split())
             shown = monitor.read() + self.client.raw("SLOWLOG", "GET", 1)

@@ -81,6 +81,14 @@ TEST_F(RowClientTest, UsersAreWrittenAndScanned) {
   EXPECT_EQ(page.users[0].id, "7");
 }
 
+TEST_F(RowClientTest, UsersAreCountedAndSearched) {
+  server.WillReply(":3\r\n" + Resp({"*2", "0", "*0"}));
+  EXPECT_EQ(*users.Count("web"), 3);
+  EXPECT_EQ(server.Received(), "USER.COUNT web");
+  EXPECT_TRUE(users.Search("web", {{"email", "a*"}}));
+  EXPECT_EQ(server.Received(), "USER.SCAN web CURSOR 0 COUNT 100 MATCH email a*");
+}
+
 TEST_F(RowClientTest, RefusalsHaveAKindAndTakenNamesFieldAndHolder) {
   using enum UserRefusal::Kind;
   const NamedValues fields = {{"email", "a@b"}, {"unique:tax no", "1"}};

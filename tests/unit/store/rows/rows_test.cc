@@ -63,6 +63,33 @@ TEST_F(RowsTest, EmailsAreFoldedAndOtherUniqueFieldsAreNot) {
   EXPECT_EQ(IndexKey("web", "unique:x", std::string(1025, 'x')).error().code, Code::kOutOfRange);
 }
 
+// U+50000 stands for a character that only the writer's utf8proc knows.
+TEST_F(RowsTest, ARowOfANewerUnicodeKeepsItsIndexEntries) {
+  const std::vector<std::string_view> fields = {"email", "a@b", "username", "Li\U00050000"};
+  const std::string bytes = *UserRow().Next({}, fields);
+  const UserRow row(bytes);
+  EXPECT_TRUE(row.Has("web", IndexOf("username", "li\U00050000")));
+  EXPECT_FALSE(row.Has("web", IndexOf("email", "former@b")));
+  EXPECT_TRUE(row.MayHave("web", IndexOf("username", "li\U00050001")));
+  EXPECT_FALSE(CheckPortable("username", "\uA7CB")) << "a capital letter since Unicode 16";
+}
+
+TEST_F(RowsTest, OnlyUsersOfOwnSlotsAreCounted) {
+  for (const char* const id : {"1", "2", "2"}) UserKey("web", id).Put(keys_, "\1", batch_);
+  UserKey("blog", "2").Put(keys_, "\1", batch_);
+  Commit();
+  EXPECT_EQ(keys_.OwnUsers("web"), 2U);
+  const SlotSet own = SlotSet().set(SlotOf("1"));
+  const SlotSet held;
+  keys_.SetOwnSlots(&own, &held);
+  EXPECT_EQ(keys_.OwnUsers("web"), 1U);
+  keys_.ForEachRowNamespace([](std::string_view ns) { EXPECT_EQ(ns, "web"); });
+  keys_.SetOwnSlots(nullptr, nullptr);
+  batch_.FlushDb(kUsersDb);
+  Commit();
+  EXPECT_EQ(keys_.OwnUsers("web"), 0U);
+}
+
 TEST_F(RowsTest, ASequenceEndsWithoutGivingAValueTwice) {
   EXPECT_EQ(*TakeIds(keys_, "web", 2, kIdMax - 3, batch_), kIdMax - 2);
   Commit();
