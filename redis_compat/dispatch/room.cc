@@ -26,7 +26,8 @@ bool QueuesWhileFull(const MultiQueue& queue, const CommandSpec& spec) {
 
 Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
   const LogRoom room = shard.durability().MakeLogRoom(bytes);
-  if (room == LogRoom::kYes || (room == LogRoom::kLater && client.is_script)) return {};
+  if (room == LogRoom::kYes || (room == LogRoom::kLater && (client.is_script || client.in_exec)))
+    return {};
   if (room == LogRoom::kLater) client.wait.reason = await::Room{.log_bytes = bytes};
   return Fail(Code::kRefused, "{}", shard.durability().log_denial());
 }
@@ -146,7 +147,8 @@ Result<void> MakeRoomInMemory(Shard& shard, CommandContext& ctx, Args args, Repl
 
 Result<void> MakeRoomInLog(Shard& shard, const CommandContext& ctx) {
   if ((ctx.command.spec->flags & kWrite) == 0) return {};
-  if (ctx.client.in_exec && !ctx.client.is_script)
+  // What a sparse HyperLogLog logs grows with each addition before it, which no probe can see.
+  if (ctx.client.in_exec && !ctx.client.is_script && ctx.command.spec->group != "hyperloglog")
     return Fail(Code::kRefused, "{}", shard.durability().log_denial());
   return ReserveLog(shard, ctx.client, ctx.batch.bytes().size());
 }

@@ -39,8 +39,8 @@ inline constexpr size_t kBatchCopies = 3;
 
 /// Makes room in the log for the batch. While the log reserves more space, the client waits: a
 /// record without space would hold up the replies after it. Inside EXEC the space was reserved
-/// before, and a command that needs more is refused. A read records little, and nothing while
-/// writes are refused.
+/// before, and a command that needs more is refused; a script or a HyperLogLog only if the disk is
+/// known to be full. A read records little, and nothing while writes are refused.
 [[nodiscard]] Result<void> MakeRoomInLog(Shard& shard, const CommandContext& ctx);
 
 /// Makes room for all commands of the client's queue, in memory and in the log. Called before EXEC

@@ -98,6 +98,15 @@ class OneServer(ReplicaCase):
         self.assertEqual(client.call("PFCOUNT", "k"), 3)
         self.assertEqual([each.call("GET", "k") for each in (client, replica)], [value] * 2)
 
+    # Each addition shifts the rest of a sparse value, so together they log far more than it holds.
+    def test_a_transaction_may_outgrow_the_reserve_of_the_log(self):
+        client = self.enterContext(servers.cloakroom("--appendonly", "yes")).connect()
+        self.addCleanup(client.close)
+        client.call("MULTI")
+        for key in range(16):
+            send_all(client, [("PFADD", key, element) for element in range(1600)])
+        self.assertEqual({str(reply) for reply in client.call("EXEC")}, {"0", "1"})
+
     def test_a_dense_value_is_not_logged_again(self):
         (server, client), (_, replica) = self.start("--hll-sparse-max-bytes", 0), self.start()
         self.follow(replica, server.port)
