@@ -231,6 +231,21 @@ bool Tracking::Shrink() {
   return true;
 }
 
+/// Drops the caches when a primary falls silent, long before its link times out.
+void Tracking::CheckPrimaries() {
+  constexpr TimeMs kCheckMs = 100;
+  constexpr TimeMs kSilentMs = 2000;
+  const ClusterControl* const cluster = server_.cluster;
+  if (cluster == nullptr || shard_.steady() < check_due_ms_ || cluster->topology() == nullptr)
+    return;
+  check_due_ms_ = shard_.steady() + kCheckMs;
+  const int64_t silent =
+      std::ranges::count_if(cluster->topology()->shards, [cluster](const TopologyShard& each) {
+        return cluster->HeardOf(each.primary).silent_ms > kSilentMs;
+      });
+  if (silent > std::exchange(silent_primaries_, silent)) DropCaches();
+}
+
 bool Tracking::Step() {
   bool more = table_.FreeCleared();
   if (active()) {
@@ -241,6 +256,7 @@ bool Tracking::Step() {
     if (!std::exchange(is_stale_, is_stale) && is_stale)
       for (auto& [id, tracker] : trackers_)
         if (ListensHere(tracker)) invalidations_.AddLoss(tracker);
+    CheckPrimaries();
     more |= Shrink();
   }
   invalidations_.DeliverAll();

@@ -80,6 +80,7 @@ class Tracking final : private ChangeObserver, private EventObserver {
   void Flushed();
   [[nodiscard]] size_t BytesMax() const;
   bool Shrink();
+  void CheckPrimaries();
 
   Shard& shard_;
   ServerControl& server_;
@@ -93,6 +94,8 @@ class Tracking final : private ChangeObserver, private EventObserver {
   uint64_t skipped_id_ = 0;  // the client from which NOLOOP has hidden the last change; 0: none
   uint64_t resets_ = 0;      // of the keyspace, as of the last Step
   bool is_stale_ = false;    // this is a replica that is cut off from its cluster's primary
+  TimeMs check_due_ms_ = 0;  // of CheckPrimaries, in steady time
+  int64_t silent_primaries_ = 0;
   std::vector<size_t> key_words_;  // reused buffer
 };
 

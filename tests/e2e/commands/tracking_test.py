@@ -2,6 +2,7 @@
 """CLIENT TRACKING: beside redis-server, with accounts, on replicas, and through cluster nodes."""
 
 import random
+import signal
 import typing
 import unittest
 
@@ -202,6 +203,26 @@ class ClusterTest(ShardsCase):
             self.assertEqual(cache.connection.read(), [b"invalidate", [key]])
         writer.call("LPUSH", "queue", "x")
         self.assertEqual(cache.read(), [b"queue", b"x"])
+
+    def test_a_silent_primary_drops_caches_before_its_link_ends(self) -> None:
+        primary, replica = self.form(2)  # the replica cannot take over
+        cache = Cache(self, replica.connect())
+        cache.call("GET", "k")
+        for node in (primary, replica):
+            self.addCleanup(node.kill)
+        primary.server.process.send_signal(signal.SIGSTOP)
+        self.assertEqual(cache.take(1), [None])
+        self.assertLess(max(each["silent_ms"] for each in replica.status()["nodes"]), 9000)
+
+    def test_a_transaction_is_tracked_on_all_its_shards(self) -> None:
+        nodes = self.grow(2, 0)
+        nodes[0].call("CLUSTER", "SET", "MULTI", "SPLIT")
+        cache = Cache(self, nodes[0].connect(), "OPTIN")
+        send_all(cache.connection, [["CLIENT", "CACHING", "YES"], ["MULTI"],
+                                    *(["PTTL", key] for key in KEYS), ["MGET", *KEYS]])
+        self.assertEqual(cache.call("EXEC")[-1], [None] * len(KEYS))
+        send_all(self.connect(nodes[1]), [["INCR", key] for key in KEYS])
+        self.assert_told(cache, KEYS)
 
     def test_a_failover_drops_caches_and_tracking_goes_on(self) -> None:
         nodes = self.form(3)
