@@ -26,7 +26,7 @@ FAST = (f"down-after-milliseconds {SentinelSite.NAME} 500",
         f"failover-timeout {SentinelSite.NAME} 3000")
 READS_A_SECOND = 20_000
 READS_A_QUANTUM = 20
-QUANTUM_MS = 100
+QUANTUM_MS = 1000  # the default of a minute would make the run too long
 SOCKETS = 10_000
 CHECK_EVERY_S = 10
 PAIRS_A_CHECK = 1000
@@ -239,7 +239,8 @@ ROWS = [
         {"single": "one at a time", "pipelined": f"pipeline {PIPELINE}"},
         [Goal("single", "own", 2.5), Goal("pipelined", "own", 2.5)]),
     Row("cluster-reads", f"{READS_A_SECOND:,} SESSION.GET a second at a replica with replica-reads "
-        f"yes; {CLIENTS} clients, {READS_A_QUANTUM} reads of a session in a quantum",
+        f"yes; {CLIENTS} clients, {READS_A_QUANTUM} reads of a session in a quantum of "
+        f"{QUANTUM_MS:,} ms",
         run_replica_reads,
         {"forwarded": "reads that the replica forwards, %",
          "cpu": "CPU of the primary, times that for the same reads at the primary",

@@ -112,7 +112,7 @@ void ServerReplication::OnPublished(std::string_view channel, std::string_view p
 }
 
 bool ServerReplication::Step() {
-  const bool more = replication_ != nullptr && StepReplication();
+  const bool more = replication_ != nullptr && !slides_.Defers() && StepReplication();
   return copy_out_.Step() || more;
 }
 

@@ -18,6 +18,7 @@
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/jobs/copy_out_jobs.h"
 #include "redis_compat/jobs/redis_primary.h"
+#include "redis_compat/server/slide_batching.h"
 #include "store/base/result.h"
 #include "store/replication/replication.h"
 #include "store/replication/standalone_role.h"
@@ -95,6 +96,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   std::unique_ptr<StandaloneRole> standalone_;
   std::unique_ptr<RedisPrimary> redis_;  // nullptr: the primary, if there is one, is no Redis
   CopyOutJobs copy_out_;
+  SlideBatching slides_{env_.scheduler, dispatcher_};
 };
 
 }  // namespace cloakroom
