@@ -69,7 +69,8 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
 std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args args,
                                               const Command& command) const {
   if (client.cluster_aware && shard_.following())
-    if (std::optional<Error> moved = Redirection(client, args, *command.spec, *server_.cluster))
+    if (std::optional<Error> moved =
+            Redirection(client, args, *command.spec, registry_, *server_.cluster))
       return moved;
   if (AnyOf(client, args, command, Writes)) {
     if (shard_.following() && client.wait.pop_stage() == Wait::Pop::kOnKeys)

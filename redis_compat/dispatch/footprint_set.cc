@@ -55,16 +55,18 @@ bool MayCallSessions(std::string_view text, const Registry& registry) {
 
 }  // namespace
 
+bool ScriptMayUseSessions(const CommandSpec& spec, Args words, const Registry& registry,
+                          const SharedScripts* scripts) {
+  if ((spec.flags & kRunsScripts) == 0 || words.size() < 2) return false;
+  if (!CallsByHash(spec)) return MayCallSessions(words[1], registry);
+  const std::string* const text = scripts == nullptr ? nullptr : scripts->Find(words[1]);
+  return text == nullptr || MayCallSessions(*text, registry);
+}
+
 Footprint FootprintOf(const CommandSpec& spec, Args words, const FootprintContext& context) {
   if (!ArityFits(spec.arity, words.size())) return {};
   if (spec.footprint != nullptr) return spec.footprint(words, context);
-  if ((spec.flags & kRunsScripts) == 0) return {};
-  std::optional<std::string_view> text;
-  if (!CallsByHash(spec))
-    text = words[1];
-  else if (context.scripts != nullptr)
-    if (const std::string* const found = context.scripts->Find(words[1])) text = *found;
-  if (text && !MayCallSessions(*text, context.registry)) return {};
+  if (!ScriptMayUseSessions(spec, words, context.registry, context.scripts)) return {};
   return {.kinds = Footprint::kSessions, .conflicts = Footprint::kSessions};
 }
 

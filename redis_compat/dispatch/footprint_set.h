@@ -9,6 +9,11 @@
 
 namespace cloakroom {
 
+/// Whether the command runs a script that is unknown, names a session command, or computes the name
+/// of a command. `scripts` may be nullptr.
+[[nodiscard]] bool ScriptMayUseSessions(const CommandSpec& spec, Args words,
+                                        const Registry& registry, const SharedScripts* scripts);
+
 [[nodiscard]] Footprint FootprintOf(const CommandSpec& spec, Args words,
                                     const FootprintContext& context);
 

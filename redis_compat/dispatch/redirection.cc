@@ -6,43 +6,15 @@
 
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/cluster_names.h"
-#include "redis_compat/command/shared_scripts.h"
+#include "redis_compat/dispatch/footprint_set.h"
 #include "store/base/hash.h"
 
 namespace cloakroom {
-namespace {
 
-/// Whether a script may call a session command: it names one, or computes the name of a command.
-bool MayCallSessions(std::string_view script) {
-  constexpr std::string_view kCall = "call";
-  constexpr std::string_view kFamily = "SESSION.";
-  const auto take = [&script](std::string_view any_of) {
-    const size_t at = script.find_first_not_of(" \t\r\n");
-    if (at == std::string_view::npos || any_of.find(script[at]) == std::string_view::npos)
-      return false;
-    script.remove_prefix(at + 1);
-    return true;
-  };
-  for (size_t at = script.find(kCall); at != std::string_view::npos; at = script.find(kCall)) {
-    script.remove_prefix(at + kCall.size());
-    if (!take("(") || !take("'\"") || EqualsIgnoreCase(script.substr(0, kFamily.size()), kFamily))
-      return true;
-    script.remove_prefix(std::min(script.find_first_of("'\"\\"), script.size()));
-    if (!take("'\"") || !take(",)")) return true;
-  }
-  return false;
-}
-
-}  // namespace
-
-bool AllowsStaleRead(const CommandSpec& spec, Args args, ClusterControl& cluster) {
-  if ((spec.flags & kReadonly) == 0 || UsesSessions(spec) || !cluster.has_fresh_copy())
-    return false;
-  if ((spec.flags & kRunsScripts) == 0 || args.size() < 2) return true;
-  if (!CallsByHash(spec)) return !MayCallSessions(args[1]);
-  const SharedScripts* const scripts = cluster.scripts();
-  const std::string* const text = scripts == nullptr ? nullptr : scripts->Find(args[1]);
-  return text != nullptr && !MayCallSessions(*text);
+bool AllowsStaleRead(const CommandSpec& spec, Args args, const Registry& registry,
+                     ClusterControl& cluster) {
+  return (spec.flags & kReadonly) != 0 && !UsesSessions(spec) && cluster.has_fresh_copy() &&
+         !ScriptMayUseSessions(spec, args, registry, cluster.scripts());
 }
 
 /// The index of the first key to prefetch. 0: there is none.
@@ -57,10 +29,10 @@ size_t FirstKeyAt(const CommandSpec& spec, Args args) {
 }
 
 std::optional<Error> Redirection(const ClientState& client, Args args, const CommandSpec& spec,
-                                 ClusterControl& cluster) {
+                                 const Registry& registry, ClusterControl& cluster) {
   const size_t at = FirstKeyAt(spec, args);
   const bool stays = ((spec.flags & kNeverMoved) != 0 && !client.in_multi) ||
-                     (client.reads_here && AllowsStaleRead(spec, args, cluster));
+                     (client.reads_here && AllowsStaleRead(spec, args, registry, cluster));
   if (at == 0 || !NeedsPrimary(spec) || stays) return std::nullopt;
   return MovedTo(
       client,

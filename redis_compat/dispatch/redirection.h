@@ -28,14 +28,16 @@ class ClusterControl;
 
 /// Whether this replica may answer the command for a client that accepts slightly old data. That
 /// holds for reads of keys and rows, but never for sessions.
-[[nodiscard]] bool AllowsStaleRead(const CommandSpec& spec, Args args, ClusterControl& cluster);
+[[nodiscard]] bool AllowsStaleRead(const CommandSpec& spec, Args args, const Registry& registry,
+                                   ClusterControl& cluster);
 
 /// The error MOVED, by which a node that is not the primary sends a cluster-aware client to the one
 /// that is. Without a primary the error is CLUSTERDOWN. No value: this node may execute the
 /// command, because it has no key, or because the client has said READONLY and AllowsStaleRead
 /// holds.
 [[nodiscard]] std::optional<Error> Redirection(const ClientState& client, Args args,
-                                               const CommandSpec& spec, ClusterControl& cluster);
+                                               const CommandSpec& spec, const Registry& registry,
+                                               ClusterControl& cluster);
 
 /// The error MOVED for a slot, or CLUSTERDOWN if no other node can serve it.
 [[nodiscard]] Error MovedTo(const ClientState& client, uint32_t slot,

@@ -20,6 +20,8 @@ ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& sh
     return ReplicaRead::kNoLease;
   const FoundSession found = FindSession(sessions, spec.token_key(args[1]), shard.now());
   if (found.state != SessionSpace::TokenState::kLive || found.old_token) return ReplicaRead::kToken;
+  // Only the primary can wait until the next change of the login would get another MARK.
+  if (found.view.login_changed_at() >= shard.now()) return ReplicaRead::kToken;
   const TimeMs deadline = found.entry->deadline();
   const SessionPolicy& policy = sessions.PolicyOf(&sessions.NamespaceOf(found.view));
   if (found.cut || (SlideIsDue(found.view, deadline, policy, shard.now()) &&

@@ -38,6 +38,12 @@ void ClientRoute::NoteRequest(const Footprint& footprint) {
   in_flight_.Add(footprint);
 }
 
+void ClientRoute::NoteLocality(bool is_local) {
+  constexpr int kForwardedWeight = 8;
+  forwarded_score_ = std::clamp(forwarded_score_ + (is_local ? -1 : kForwardedWeight), 0,
+                                kScoreLimit + 2 * kForwardedWeight);
+}
+
 bool ClientRoute::BeforeWait(bool is_here) {
   const SlotRouter& router = context_.router;
   const auto is_home = [&router](const auto& channel) { return channel->shard() == router.home(); };

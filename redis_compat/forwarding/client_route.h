@@ -36,6 +36,11 @@ class ClientRoute {
   [[nodiscard]] bool MayOverlap(const Footprint& footprint) const;
   /// Called before a request is added to a channel.
   void NoteRequest(const Footprint& footprint);
+  /// Notes whether a replica could have answered a request itself.
+  void NoteLocality(bool is_local);
+  /// Whether that held for about 8 in 9 recent requests. If not, local reads that wait for earlier
+  /// replies would cost a pipeline a round trip every few requests.
+  [[nodiscard]] bool is_mostly_local() const { return forwarded_score_ < kScoreLimit; }
   /// Notes that the client writes, to whichever shard.
   void NoteWrite() { has_written_ = true; }
   /// Called before WAIT. Has those who will answer it know what the client has lost. If it has
@@ -49,12 +54,15 @@ class ClientRoute {
   void Detach() { connection_.route = nullptr; }
 
  private:
+  static constexpr int kScoreLimit = 128;
+
   ChannelContext& context_;
   Connection& connection_;
   ReplyOrder order_;
   std::vector<std::unique_ptr<PrimaryChannel>> channels_;
   FootprintSet in_flight_;    // all requests since the route was last idle
   uint64_t moves_ = 0;        // SlotRouter::moves at that time
+  int forwarded_score_ = 0;   // rises with forwarded requests, and falls with local ones
   bool has_written_ = false;  // since the last WAIT
 };
 

@@ -118,25 +118,32 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
       return Verdict::kWait;
   }
   if (!GoesToPrimary(connection, command, words)) return RunHere(connection, command, false);
-  if (settings_.replica_reads && !is_here() && (command->spec->flags & kReadonly) != 0 &&
-      UsesSessions(*command->spec))
-    return TakeSessionRead(connection, *command, words, first_key, bytes);
+  if (settings_.replica_reads && !is_here())
+    return TakeAtReader(connection, *command, words, first_key, bytes);
   return TakeForPrimary(connection, *command, words, first_key, bytes);
 }
 
-/// Answers a session read under the read lease, or forwards it. A read that has to wait for earlier
-/// replies is probed again afterwards.
-Forwarding::Verdict Forwarding::TakeSessionRead(Connection& connection, const Command& command,
-                                                Args words, const KeyRef& first_key,
-                                                std::string_view bytes) {
-  ReplicaRead read = ProbeReplicaRead(*command.spec, words, dispatcher_.shard(), *control_.cluster);
-  if (read == ReplicaRead::kLocal &&
-      (dispatcher_.busy() || dispatcher_.gate().RoleRefusal(connection.client, words, command)))
-    read = ReplicaRead::kNoLease;
+/// Answers a session read under the read lease, and routes all other requests as usual. A read that
+/// has to wait for earlier replies is probed again afterwards.
+Forwarding::Verdict Forwarding::TakeAtReader(Connection& connection, const Command& command,
+                                             Args words, const KeyRef& first_key,
+                                             std::string_view bytes) {
+  const CommandSpec& spec = *command.spec;
+  ClientRoute* const route = connection.route;
+  ReplicaRead read = ProbeReplicaRead(spec, words, dispatcher_.shard(), *control_.cluster);
+  if (read == ReplicaRead::kLocal) {
+    if (dispatcher_.busy() || dispatcher_.gate().RoleRefusal(connection.client, words, command))
+      read = ReplicaRead::kNoLease;
+    else if (route != nullptr && !route->is_mostly_local() && !route->order().idle())
+      read = ReplicaRead::kPipeline;
+  }
   const Verdict verdict = read == ReplicaRead::kLocal
                               ? RunHere(connection, &command, false)
                               : TakeForPrimary(connection, command, words, first_key, bytes);
-  if (verdict == Verdict::kHere || verdict == Verdict::kForwarded)
+  if (verdict != Verdict::kHere && verdict != Verdict::kForwarded) return verdict;
+  if (route != nullptr)
+    route->NoteLocality(verdict == Verdict::kHere || read == ReplicaRead::kPipeline);
+  if ((spec.flags & kReadonly) != 0 && UsesSessions(spec))
     dispatcher_.meter().CountReplicaRead(read);
   return verdict;
 }
@@ -244,7 +251,7 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
   // Only the primary knows who has written, and its broadcasts may be ahead of this copy.
   const TrackingMode* const tracking = connection.client.tracking;
   if (tracking != nullptr && (tracking->bcast || tracking->noloop)) return false;
-  if (!AllowsStaleRead(spec, words, *control_.cluster)) return false;
+  if (!AllowsStaleRead(spec, words, dispatcher_.registry(), *control_.cluster)) return false;
   return connection.route == nullptr || connection.route->watching() == nullptr;
 }
 
@@ -359,7 +366,8 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
 bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
                                const KeyRef& first_key) {
   const Topology* const topology = control_.cluster->topology();
-  const bool reads_here = client.reads_here && AllowsStaleRead(spec, words, *control_.cluster);
+  const bool reads_here =
+      client.reads_here && AllowsStaleRead(spec, words, dispatcher_.registry(), *control_.cluster);
   if (topology == nullptr || reads_here || !NeedsPrimary(spec)) return false;
   const SlotRouter::Route to = router_.Find(spec, words, first_key);
   if (to.kind != Kind::kSlot) return false;

@@ -81,8 +81,8 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec,
                                Args words) const;
   [[nodiscard]] bool QueueNeedsPrimary(const ClientState& client) const;
-  [[nodiscard]] Verdict TakeSessionRead(Connection& connection, const Command& command, Args words,
-                                        const KeyRef& first_key, std::string_view bytes);
+  [[nodiscard]] Verdict TakeAtReader(Connection& connection, const Command& command, Args words,
+                                     const KeyRef& first_key, std::string_view bytes);
   [[nodiscard]] Verdict TakeForPrimary(Connection& connection, const Command& command, Args words,
                                        const KeyRef& first_key, std::string_view bytes);
   [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args words);

@@ -61,6 +61,32 @@ class ReplicaReads(ShardsCase):
                        ("SESSION.REVOKEALL", "web"), ("FLUSHALL",))[user % 4])
             self.assertIsNone(other.call(*read))
 
+    def test_a_pipeline_does_not_stop_at_each_read_between_writes(self) -> None:
+        token, replica = self.login(), self.replicas[0]
+        client, read = self.connect(replica), ("SESSION.GET", token, "BRIEF")
+        replies = send_all(client, [("SESSION.INCR", token, "n", 1), read] * 200)
+        self.assertEqual(replies[::2], [int(reply[3]) for reply in replies[1::2]])
+        wait_for(lambda: send_all(client, [("INCR", "k"), read] * 50)
+                 and replica.info("session_reads_forwarded_pipeline") != "0")
+
+    def test_a_lone_extension_is_replicated(self) -> None:
+        token, replica = self.login(), self.replicas[0]
+        self.writer.call("SESSION.POLICY", "web", "SET", "quantum-ms", 1)
+        for _ in range(5):
+            # Any other command at the primary would end the batch.
+            before = replica.info("master_repl_offset")
+            last = self.writer.call("SESSION.GET", token, "NOTOUCH")
+            while self.writer.call("SESSION.GET", token) == last:
+                pass
+            wait_for(lambda old=before: replica.info("master_repl_offset") != old)
+
+    def test_a_shorter_lifetime_of_the_namespace_holds_at_once(self) -> None:
+        token = self.login()
+        self.writer.call("SESSION.POLICY", "web", "SET", "abs", 900, "idle", 600)
+        for node in self.replicas:
+            self.assertEqual(node.call("SESSION.GET", token, "NOTOUCH"),
+                             self.writer.call("SESSION.GET", token, "NOTOUCH"))
+
     def test_an_old_token_revokes_its_session(self) -> None:
         self.writer.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke")
         old = self.login()

@@ -248,6 +248,7 @@ TEST_F(ForwardingTest, ReadOnlyDoesNotConcernSessions) {
        {"SESSION.GET " + id, "MULTI\r\nSESSION.GET " + id + "\r\nEXEC",
         "EVAL_RO \"return redis.call('session.get', KEYS[1])\" 1 " + id,
         "EVAL_RO \"return redis.pcall('sess' .. 'ion.get', KEYS[1])\" 1 " + id,
+        "EVAL_RO \"return redis['ca' .. 'll']('session.get', KEYS[1])\" 1 " + id,
         "EVAL_RO \"return redis.call(ARGV[1], KEYS[1])\" 1 " + id + " SESSION.GET"})
     EXPECT_NE(Ask(peer, read + "\r\n").find("\r\nana\r\n"), std::string::npos) << read;
   EXPECT_EQ(Ask(peer, "EVAL_RO \"return redis.call( 'GET' , KEYS[1])\" 1 k\r\n"), "$-1\r\n");
