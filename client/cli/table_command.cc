@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
@@ -15,6 +16,7 @@
 #include "client/cli/cluster_progress.h"
 #include "client/cli/table/columns.h"
 #include "client/cli/table/commands.h"
+#include "client/cli/table/friend_columns.h"
 
 namespace cloakroom {
 namespace {
@@ -29,6 +31,7 @@ struct TableArguments {
   size_t connections = 0;
   tables::ImportOptions in;
   std::string separator, quotes, escapes, dates, time_unit, zone;
+  std::vector<std::string> map;
   tables::ExportOptions out;
   bool is_confirmed = false;
 };
@@ -50,20 +53,26 @@ CLI::App* AddTableCommand(CLI::App& app, const char* name, const char* help, Tab
 
 void AddImportOptions(CLI::App& command, TableArguments& a) {
   tables::FileOptions& file = a.in.file;
-  command.add_option("FILE", a.in.path, "CSV, a dump with tabs, or JSON lines; -: standard input")
+  command.add_option("FILE", a.in.path, "CSV, a dump with tabs, or JSON; -: standard input")
       ->required();
   command.add_flag("--update", a.in.updates, "Also change users who exist");
-  command.add_flag("--dry-run", a.in.only_checks, "Only read the file");
+  command.add_flag("--dry-run", a.in.only_checks, "Only check the file, also for duplicates");
   command.add_option("--refused", a.in.refused_path, "For refused rows; default: FILE.refused")
       ->type_name("FILE");
   const auto add = [&command](const char* name, auto& value, const char* help) {
     return command.add_option(name, value, help)->group("What the file may not show");
   };
+  add("--map", a.map,
+      "Import a column as a field; friends have a, b, state, since; - leaves it out")
+      ->type_name("SOURCE=FIELD")
+      ->allow_extra_args(false);
+  add("--model", file.model, "Which model of a Django dump, such as auth.user")->type_name("NAME");
   add("--columns", file.columns, "Names of the columns, such as id,email,-,name; - leaves one out")
       ->type_name("NAMES")
       ->delimiter(',')
       ->allow_extra_args(false);
-  add("--header-line", file.header_line, "The line of the header")->check(CLI::PositiveNumber);
+  add("--header-line", file.header_line, "The line of the header; 0: there is none")
+      ->check(CLI::NonNegativeNumber);
   add("--encoding", file.encoding, "As iconv names it, such as ISO-8859-2")->type_name("NAME");
   add("--separator", a.separator, "One character, or `tab`")->type_name("CHAR");
   add("--quotes", a.quotes, "Whether quotes enclose cells")->check(CLI::IsMember({"yes", "no"}));
@@ -83,10 +92,38 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
   command.add_flag("--keep-case", file.keeps_case, "Do not put the names of fields in lower case");
 }
 
+Result<void> ReadMappings(const std::vector<std::string>& words, tables::FileOptions& file) {
+  for (const std::string& word : words) {
+    const size_t at = word.rfind('=');
+    if (at == word.npos || at == 0 || tables::Folded(word.substr(at + 1)).empty())
+      return Fail(Code::kInvalid, "--map {} must be SOURCE=FIELD, or SOURCE=- to leave it out",
+                  word);
+    const tables::Mapping mapping{word.substr(0, at), word.substr(at + 1)};
+    if (file.kind == tables::Kind::kFriends && tables::FriendField(mapping.field).empty())
+      return Fail(Code::kInvalid, "--map {}: the field must be a, b, state, since or -", word);
+    if (std::ranges::count(file.map, mapping.source, &tables::Mapping::source) > 0)
+      return Fail(Code::kInvalid, "--map names the column {} twice", mapping.source);
+    file.map.push_back(mapping);
+  }
+  return {};
+}
+
+void NoteUnusedOptions(const CLI::App& command, const TableArguments& a) {
+  const auto note = [&command](std::initializer_list<const char*> names, const char* where) {
+    for (const char* const name : names)
+      if (const CLI::Option* option = command.get_option_no_throw(name); option && !option->empty())
+        fmt::print(stderr, "cloakroom-cli: note: {} has no effect {}\n", name, where);
+  };
+  if (a.kind == "users") note({"--dates", "--time-unit", "--zone", "--rows"}, "on users");
+  if (a.kind == "friends") note({"--keep-case"}, "on friends");
+  if (a.in.only_checks) note({"--refused", "--connections", "--patience"}, "with --dry-run");
+}
+
 /// Sets the options that the user gives as words.
 Result<void> ReadFileWords(TableArguments& a, tables::Kind kind) {
   tables::FileOptions& file = a.in.file;
   file.kind = kind;
+  TRY_VOID(ReadMappings(a.map, file));
   if (a.in.updates && kind == tables::Kind::kFriends)
     return Fail(Code::kInvalid, "--update is only for users");
   if (a.separator == "tab" || a.separator == "\\t") a.separator = "\t";
@@ -187,8 +224,11 @@ int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& wo
     fmt::print(stderr, "cloakroom-cli: {}\n", read.error().message);
     return kTableMisused;
   }
-  const Result<tables::Outcome> outcome =
-      RunOnTable(app.get_subcommands().front()->get_name(), kind, a);
+  const CLI::App& command = *app.get_subcommands().front();
+  a.in.file.has_no_header = command.get_name() == "import" && command.count("--header-line") > 0 &&
+                            a.in.file.header_line == 0;
+  NoteUnusedOptions(command, a);
+  const Result<tables::Outcome> outcome = RunOnTable(command.get_name(), kind, a);
   if (!outcome) {
     fmt::print(stderr, "cloakroom-cli: {}\n", outcome.error().message);
     return kTableFailed;

@@ -16,17 +16,26 @@ void CheckExport(const Row& row) {
   std::string line;
   AppendJsonUser(line, row.id, row.fields);
   const Result<JsonRow> read = ParseJsonLine(line);
-  CHECK(read && read->is_exported && read->cells.front().text == row.id);
+  CHECK(read && read->writer == Writer::kExport && read->cells.front().text == row.id);
   // A line of JSON may have named a field twice.
   if (read->cells.size() != row.fields.size() + 1) return;
   for (size_t i = 0; i < row.fields.size(); ++i)
-    CHECK(Field(read->names[i + 1], read->cells[i + 1].text) == row.fields[i]);
+    CHECK(read->names[i + 1] == ColumnOfField(row.fields[i].first) &&
+          read->cells[i + 1].text == row.fields[i].second);
 }
 
-void ReadAs(Kind kind, std::string bytes) {
+void CheckEscaping(std::string_view text) {
+  Record record;
+  record.cells = {{EscapeCell(text)}, {EscapeCell(text, /*is_id=*/true)}};
+  CHECK(!record.cells[0].text.starts_with('=') && record.cells[0].text.find(";=") == text.npos);
+  UnescapeCells(Apostrophes::kOurs, record);
+  CHECK(record.cells[0].text == text && record.cells[1].text == text);
+}
+
+void ReadAs(const FileOptions& options, std::string bytes) {
   Result<TextFile> text = TextFile::Open(FilePtr(fmemopen(bytes.data(), bytes.size(), "r")), "");
   if (!text) return;
-  Result<TableFile> file = TableFile::Open(*std::move(text), {.kind = kind});
+  Result<TableFile> file = TableFile::Open(*std::move(text), options);
   if (!file) {
     CHECK(!file.error().message.empty());
     return;
@@ -34,11 +43,11 @@ void ReadAs(Kind kind, std::string bytes) {
   uint64_t rows = 0;
   uint64_t last_line = 0;
   const auto check = [&](const Row& row) -> Result<void> {
-    CHECK(row.line > last_line);
+    CHECK(row.line >= last_line && row.number == rows + 1);
     last_line = row.line;
     ++rows;
     CHECK(row.fault.empty() ? !row.id.empty() : row.fault.starts_with("line "));
-    if (row.fault.empty() && kind == Kind::kUsers) CheckExport(row);
+    if (row.fault.empty() && options.kind == Kind::kUsers) CheckExport(row);
     return {};
   };
   if (!file->Check(check)) return;
@@ -53,7 +62,9 @@ void ReadAs(Kind kind, std::string bytes) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cloakroom::tables;
   if (size == 0) return 0;
-  for (const Kind kind : {Kind::kUsers, Kind::kFriends})
-    ReadAs(kind, std::string(reinterpret_cast<const char*>(data), size));
+  const std::string bytes(reinterpret_cast<const char*>(data), size);
+  CheckEscaping(bytes);
+  for (const Kind kind : {Kind::kUsers, Kind::kFriends}) ReadAs({.kind = kind}, bytes);
+  ReadAs({.map = {{"p.0", "id"}, {"email", "-"}}}, bytes);
   return 0;
 }

@@ -8,104 +8,76 @@
 #include <map>
 #include <utility>
 
+#include "client/cli/table/friend_columns.h"
+#include "client/cli/table/sheet_cells.h"
 #include "client/cli/table/splitter.h"
 #include "store/base/utf8.h"
 
 namespace cloakroom::tables {
 namespace {
 
-// Lists of words, each between spaces.
-constexpr std::string_view kFirstUserWords =
-    " a 1 one first small smaller low left from source src sender requester inviter owner ";
-constexpr std::string_view kSecondUserWords =
-    " b 2 two second big bigger large high right to target dst receiver recipient addressee invitee"
-    " requestee requested other friend friendid buddy contact ";
-constexpr std::string_view kAnyUserWords =
-    " id uid uuid user userid username member person account ";
-constexpr std::string_view kOtherSinceNames =
-    " created created_at createdat friends_since since_ms date time timestamp ";
-
-bool IsAmong(std::string_view word, std::string_view list) {
-  return word.find(' ') == word.npos && list.find(fmt::format(" {} ", word)) != list.npos;
-}
-
-/// The runs of letters and those of digits.
-std::vector<std::string> WordsOfName(std::string_view name) {
-  std::vector<std::string> words;
-  char before = ' ';
-  for (const char c : name) {
-    const bool is_part = absl::ascii_isalnum(c);
-    if (is_part &&
-        (!absl::ascii_isalnum(before) || absl::ascii_isdigit(before) != absl::ascii_isdigit(c)))
-      words.emplace_back();
-    if (is_part) words.back() += c;
-    before = c;
-  }
-  return words;
-}
-
-bool NamesUser(std::string_view name) {
-  const std::vector<std::string> words = WordsOfName(name);
-  if (words.empty() || absl::ascii_isdigit(name.front())) return false;
-  return words.back() == "id" || std::ranges::all_of(words, [](const std::string& word) {
-           return IsAmong(word, kFirstUserWords) || IsAmong(word, kSecondUserWords) ||
-                  IsAmong(word, kAnyUserWords);
-         });
-}
-
-/// Below 0 for a name of the user who asks, above 0 for one of the user who is asked.
-int SideOf(std::string_view name) {
-  int side = 0;
-  for (const std::string& word : WordsOfName(name))
-    side += (IsAmong(word, kSecondUserWords) ? 1 : 0) - (IsAmong(word, kFirstUserWords) ? 1 : 0);
-  return side;
-}
-
-/// Gives the columns `left` their parts in a friendship.
-Result<void> AssignFriendColumns(std::vector<size_t> left, Columns& columns) {
-  const auto take = [&](std::string_view list) {
-    const auto found =
-        std::ranges::find_if(left, [&](size_t i) { return IsAmong(columns.names[i], list); });
-    if (found == left.end()) return Columns::kNone;
-    const size_t column = *found;
-    left.erase(found);
-    return column;
-  };
-  columns.state = take(" state ");
-  if (columns.state == Columns::kNone) columns.state = take(" status ");
-  columns.since = take(" since ");
-  if (columns.since == Columns::kNone) columns.since = take(kOtherSinceNames);
-  if (left.size() < 2) return Fail(Code::kNotFound, "there must be two columns of ids");
-
-  std::vector<size_t> ids = left;
-  std::erase_if(ids, [&](size_t i) { return !NamesUser(columns.names[i]); });
-  // Beside two others, `id` is the number of the row.
-  if (ids.size() > 2) std::erase_if(ids, [&](size_t i) { return columns.names[i] == "id"; });
-  columns.is_sure = ids.size() == 2 || columns.names.front() == kReasonColumn ||
-                    columns.state != Columns::kNone || columns.since != Columns::kNone;
-  if (left.size() == 2) ids = left;
-  if (ids.size() != 2)
-    return Fail(ids.size() > 2 ? Code::kInvalid : Code::kNotFound,
-                "which two columns are the ids? Say it with --header-line and --columns, such as "
-                "--columns=-,a,b,since");
-  if (SideOf(columns.names[ids[0]]) > SideOf(columns.names[ids[1]])) std::swap(ids[0], ids[1]);
-  columns.id = ids[0];
-  columns.other = ids[1];
-  std::erase_if(left, [&](size_t i) { return i == columns.id || i == columns.other; });
-  columns.unused = std::move(left);
-  return {};
-}
+constexpr std::string_view kFieldPrefix = "field:";
 
 /// The name of a column, as the server is to have it. What makes a field unique is in lower case.
-std::string NameOfColumn(std::string_view written, const FileOptions& options) {
+std::string NameOfColumn(std::string_view written, bool keeps_case) {
   constexpr std::string_view kUnique = "unique:";
   std::string folded = Folded(written);
-  if (!options.keeps_case || options.kind == Kind::kFriends ||
-      IsAmong(folded, " id email username "))
-    return folded;
+  if (!keeps_case || IsAmong(folded, " id email username ")) return folded;
   std::string name(Trimmed(written));
   if (folded.starts_with(kUnique)) name.replace(0, kUnique.size(), kUnique);
   return name;
+}
+
+size_t IndexOfName(const std::vector<std::string>& names, std::string_view name) {
+  const auto found = std::ranges::find(names, name);
+  return found == names.end() ? Columns::kNone : static_cast<size_t>(found - names.begin());
+}
+
+/// Renames columns as --map says, and returns which ones.
+std::vector<bool> ApplyMappings(const FileOptions& options, Writer writer, Columns& columns) {
+  std::vector<bool> is_mapped(columns.names.size());
+  const bool was_refused = IndexOfName(columns.sources, kReasonColumn) == 0;
+  for (size_t m = 0; m < options.map.size(); ++m) {
+    const auto& [source, written] = options.map[m];
+    const std::string field = options.kind == Kind::kFriends
+                                  ? std::string(FriendField(written))
+                                  : NameOfColumn(written, /*keeps_case=*/true);
+    size_t column = IndexOfName(columns.sources, source);
+    for (size_t i = 0;
+         column == Columns::kNone && writer != Writer::kExport && i < is_mapped.size(); ++i)
+      if (!is_mapped[i] && Folded(columns.sources[i]) == Folded(source)) column = i;
+    // The header of refused rows is already mapped.
+    const bool is_done = was_refused && IndexOfName(columns.sources, field) != Columns::kNone;
+    if (is_done || column != Columns::kNone) columns.used_mappings.push_back(m);
+    const bool is_replaced = std::ranges::count(options.map, source, &Mapping::field) > 0;
+    if (column == Columns::kNone || (is_done && (field != "-" || is_replaced))) continue;
+    columns.names[column] = field;
+    is_mapped[column] = true;
+  }
+  return is_mapped;
+}
+
+/// Finds a missing id or email under the names that Auth0, Firebase, Django and Clerk use.
+Result<void> ApplyServiceNames(const std::vector<bool>& is_mapped, Writer writer,
+                               Columns& columns) {
+  std::vector<std::string>& names = columns.names;
+  std::vector<size_t> ids;
+  for (size_t i = 0; i < names.size(); ++i) {
+    if (is_mapped[i]) continue;
+    if (names[i] == "primary_email_address" && IndexOfName(names, "email") == Columns::kNone)
+      names[i] = "email";
+    if (IsAmong(Squeezed(names[i]),
+                writer == Writer::kDjango ? " pk " : " userid localid pk id uid uuid "))
+      ids.push_back(i);
+  }
+  if (ids.empty() || IndexOfName(names, "id") != Columns::kNone) return {};
+  if (ids.size() > 1 || !IsAmong(Folded(names[ids[0]]), " user_id localid pk "))
+    return Fail(ids.size() > 1 ? Code::kInvalid : Code::kNotFound,
+                "which column is the id? Say it, such as with {}",
+                MapOption(columns.sources[ids[0]], "id"));
+  names[ids[0]] = "id";
+  columns.is_id_inferred = true;
+  return {};
 }
 
 }  // namespace
@@ -116,6 +88,14 @@ std::string Columns::Describe(size_t column) const {
   text += " (";
   AppendPrintable(text, std::string_view(names[column]).substr(0, 64));
   return text + ")";
+}
+
+std::string Columns::FieldOf(size_t column) const {
+  if (column == id) return other == kNone ? "id" : "a";
+  if (column == other) return "b";
+  if (column == state) return "state";
+  if (column == since) return "since";
+  return std::ranges::binary_search(fields, column) ? names[column] : "-";
 }
 
 std::string Folded(std::string_view text) {
@@ -144,11 +124,44 @@ std::string Quoted(std::string_view text) {
   return quoted + (text.size() > kShownBytes ? "...'" : "'");
 }
 
-Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& options) {
+std::string Squeezed(std::string_view name) {
+  std::string squeezed;
+  for (const char c : name)
+    if (absl::ascii_isalnum(c)) squeezed += absl::ascii_tolower(c);
+  return squeezed;
+}
+
+bool IsAmong(std::string_view word, std::string_view list) {
+  return word.find(' ') == word.npos && list.find(fmt::format(" {} ", word)) != list.npos;
+}
+
+std::string MapOption(std::string_view source, std::string_view field) {
+  const auto is_plain = [](char c) { return absl::ascii_isalnum(c) || c == '_' || c == '-'; };
+  return fmt::format("--map {}={}",
+                     std::ranges::all_of(source, is_plain) ? std::string(source) : Quoted(source),
+                     field);
+}
+
+std::string ColumnOfField(std::string_view field) {
+  const bool is_reserved = Trimmed(field).empty() || field == "id" || field == "-" ||
+                           field == kReasonColumn || field == kExportColumn ||
+                           field.starts_with(kFieldPrefix);
+  return std::string(is_reserved ? kFieldPrefix : "").append(field);
+}
+
+Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& options,
+                            Writer writer) {
   Columns columns;
-  for (std::string& name : names) name = NameOfColumn(name, options);
-  while (!names.empty() && names.back().empty()) names.pop_back();
-  columns.names = std::move(names);
+  const bool of_users = options.kind == Kind::kUsers;
+  const bool is_exact = of_users && writer == Writer::kExport;
+  const bool keeps_case =
+      of_users && (options.keeps_case || IndexOfName(names, kReasonColumn) == 0);
+  while (!names.empty() && Trimmed(names.back()).empty()) names.pop_back();
+  for (const std::string& name : names)
+    columns.names.push_back(is_exact ? name : NameOfColumn(name, keeps_case));
+  columns.sources = std::move(names);
+  const std::vector<bool> is_mapped = ApplyMappings(options, writer, columns);
+  if (of_users && !is_exact) TRY_VOID(ApplyServiceNames(is_mapped, writer, columns));
   std::vector<size_t> named;
   for (size_t i = 0; i < columns.names.size(); ++i) {
     const std::string& name = columns.names[i];
@@ -162,16 +175,21 @@ Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& o
         columns.id = i;
       else
         columns.fields.push_back(i);
-    if (columns.id == Columns::kNone) return Fail(Code::kNotFound, "there must be a column `id`");
+    if (columns.id == Columns::kNone)
+      return Fail(Code::kNotFound, "there must be a column `id`; name it with --map COLUMN=id");
   }
   std::map<std::string_view, size_t> seen;
   for (const size_t i : named) {
-    if (!IsUtf8(columns.names[i]))
+    if (!is_exact && !IsUtf8(columns.names[i]))
       return Fail(Code::kInvalid, "the name of column {} is not valid text; try --encoding", i + 1);
     if (const auto [first, is_new] = seen.emplace(columns.names[i], i); !is_new)
-      return Fail(Code::kInvalid, "{} has the name of column {}", columns.Describe(i),
-                  first->second + 1);
+      return Fail(Code::kInvalid,
+                  "{} has the name of column {}; rename one, or leave it out with {}",
+                  columns.Describe(i), first->second + 1,
+                  MapOption(columns.sources[is_mapped[i] ? first->second : i], "-"));
   }
+  for (std::string& name : columns.names)
+    if (is_exact && name.starts_with(kFieldPrefix)) name.erase(0, kFieldPrefix.size());
   return columns;
 }
 

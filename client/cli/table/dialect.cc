@@ -2,6 +2,10 @@
 
 #include <absl/strings/ascii.h>
 
+#include <algorithm>
+#include <set>
+
+#include "client/cli/table/json_lines.h"
 #include "client/cli/table/records.h"
 
 namespace cloakroom::tables {
@@ -207,11 +211,52 @@ class Judge {
   Evidence found_;    // without escapes, and with quotes until the file turns out to have none
 };
 
+/// A Django dump may hold all tables of a site, whose primary keys overlap. Picks the one to
+/// import.
+Result<void> SettleModel(TextFile& file, const FileOptions& options, Layout& layout) {
+  constexpr size_t kModelsMax = 10'000;
+  std::set<std::string> models;
+  std::set<std::string> fitting;
+  bool has_logins = false;
+  TRY_VOID(ForEachRecord(file, layout.dialect, 1, [&](Record& record) -> Result<bool> {
+    const Result<JsonRow> row = ParseJsonLine(record.text);
+    if (!row) return true;
+    if (row->writer != Writer::kDjango) return !models.empty();
+    const auto has = [&row](const char* name) { return std::ranges::count(row->names, name) > 0; };
+    const bool has_login = has("email") || has("username") || has("last_login");
+    const bool is_user = row->model.ends_with(".user") || (has("password") && has_login);
+    has_logins |= has_login;
+    if (options.model.empty() ? is_user && options.kind == Kind::kUsers
+                              : Folded(row->model) == Folded(options.model))
+      fitting.insert(row->model);
+    models.insert(row->model);
+    return models.size() < kModelsMax;
+  }));
+  if (models.empty()) return {};
+  if (models.size() == 1 && options.model.empty() && (has_logins || options.kind == Kind::kFriends))
+    fitting = models;
+  if (fitting.size() != 1) {
+    std::string names;
+    for (const std::string& model : fitting.empty() ? models : fitting)
+      names += " " + Quoted(model);
+    return Fail(Code::kInvalid, "which Django model has the rows? Give --model one of{}", names);
+  }
+  layout.model = *fitting.begin();
+  if (models.size() > 1)
+    layout.notes.push_back(
+        fmt::format("objects of other models than {} are skipped; --model names another",
+                    Quoted(layout.model)));
+  return {};
+}
+
 }  // namespace
 
 Result<void> SettleDialect(TextFile& file, const FileOptions& options, Layout& layout) {
-  // A file of refused rows is plain CSV, whatever its rows look like.
-  if (layout.is_json || layout.columns.names.front() == kReasonColumn) return {};
+  if (layout.is_json) TRY_VOID(SettleModel(file, options, layout));
+  if (!options.model.empty() && layout.model.empty())
+    return Fail(Code::kInvalid, "--model applies only to the JSON of Django's dumpdata");
+  if (layout.is_plain_csv) layout.dialect.null_word = options.null_word.value_or("");
+  if (layout.is_json || layout.is_plain_csv) return {};
   layout.dialect.cr_ends_line = layout.has_only_cr || layout.dialect.separator != '\t';
   layout.dialect.quotes = options.quotes.value_or(true);
   return Judge(file, options, layout).Settle();

@@ -1,5 +1,8 @@
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -8,7 +11,7 @@
 #include "client/cli/table/dates.h"
 #include "client/cli/table/output_file.h"
 #include "client/cli/table/scans.h"
-#include "store/base/number.h"
+#include "client/cli/table/sheet_cells.h"
 
 namespace cloakroom::tables {
 namespace {
@@ -17,47 +20,76 @@ constexpr size_t kCsvColumnsMax = 16'384;  // as in Excel
 // Without the byte order mark, Excel does not take the file for UTF-8.
 constexpr std::string_view kCsvStart = "\xEF\xBB\xBF";
 
-/// Appends a line of CSV. An apostrophe keeps a spreadsheet from taking a cell for a formula.
-void AppendSheetLine(std::string& out, std::span<const std::string_view> cells) {
-  for (const std::string_view& cell : cells) {
-    if (&cell != cells.data()) out += ',';
-    int64_t number = 0;
-    const bool may_compute =
-        Trimmed(cell).find_first_of("=+-@") == 0 || cell.find_first_of("\t\r") == 0;
-    if (may_compute && !ParseInteger(cell, number))
-      AppendCsvCell(out, fmt::format("'{}", cell));
-    else
-      AppendCsvCell(out, cell);
-  }
-  out += '\n';
+/// Whether an import reads `text` back without knowing that the file is an export.
+bool IsOrdinary(std::string_view text, bool is_id = false) {
+  return text != "NULL" && text.find_first_of("\r\n\x1A") == text.npos &&
+         EscapeCell(text, is_id) == text;
 }
 
-/// The names of all fields that users have, in order.
-Result<std::vector<std::string>> NamesOfFields(const Target& target, Meter& meter) {
+/// The columns of a CSV export. Only a table that needs it gets kExportColumn.
+struct Sheet {
+  std::vector<std::string> fields;  // of users, sorted
+  bool is_marked = false;
+
+  [[nodiscard]] std::string Header(std::span<const std::string_view> first) const {
+    std::string line = fmt::format("{}{}", kCsvStart, fmt::join(first, ","));
+    for (const std::string& field : fields)
+      AppendCsvCell(line += ',', EscapeCell(ColumnOfField(field)));
+    if (is_marked) AppendCsvCell(line += ',', kExportColumn);
+    return line + '\n';
+  }
+
+  /// The first `ids` cells are ids.
+  Result<void> AppendLine(std::string& out, std::span<const std::optional<std::string_view>> cells,
+                          size_t ids) const {
+    for (size_t i = 0; i < cells.size(); ++i) {
+      if (i > 0) out += ',';
+      const std::optional<std::string_view>& cell = cells[i];
+      if (!cell) continue;
+      if (!is_marked && !IsOrdinary(*cell, i < ids))
+        return Fail(Code::kUnavailable,
+                    "a value that needs escaping is new since the export began; run it again");
+      AppendCsvCell(out, is_marked ? EscapeCell(*cell, i < ids) : *cell);
+    }
+    out += is_marked ? ",\n" : "\n";
+    return {};
+  }
+};
+
+Result<Sheet> SheetOfUsers(const Target& target, Meter& meter) {
   meter.Begin("finding the columns");
+  Sheet sheet;
   std::set<std::string, std::less<>> names;
-  TRY_VOID(ScanUsers(target, true, [&](auto /*id*/, std::span<const Field> fields) -> Result<void> {
-    meter.Count();
-    for (const Field& field : fields)
-      if (!names.contains(field.first)) names.emplace(field.first);
-    if (names.size() < kCsvColumnsMax) return {};
-    return Fail(Code::kOutOfRange, "there are more than {} columns; export without --csv",
-                kCsvColumnsMax);
-  }));
-  return std::vector<std::string>(names.begin(), names.end());
+  TRY_VOID(ScanUsers(
+      target, true, [&](std::string_view id, std::span<const Field> fields) -> Result<void> {
+        meter.Count();
+        sheet.is_marked = sheet.is_marked || !IsOrdinary(id, /*is_id=*/true);
+        for (const auto& [name, value] : fields) {
+          if (!names.contains(name)) names.emplace(name);
+          sheet.is_marked = sheet.is_marked || !IsOrdinary(value);
+        }
+        if (names.size() < kCsvColumnsMax) return {};
+        return Fail(Code::kOutOfRange, "there are more than {} columns; export without --csv",
+                    kCsvColumnsMax);
+      }));
+  sheet.fields.assign(names.begin(), names.end());
+  for (const std::string& name : names) {
+    const Result<Columns> read = ReadColumns({"id", name}, {});
+    sheet.is_marked |= !read || read->names.back() != name || ColumnOfField(name) != name ||
+                       !IsOrdinary(name) || name.find_first_of("@\"") != name.npos;
+  }
+  return sheet;
 }
 
 Result<uint64_t> ExportUsers(const Target& target, bool as_csv, OutputFile& file, Meter& meter) {
-  std::vector<std::string> names;
-  std::vector<std::string_view> cells = {"id"};
-  std::string line;
+  Sheet sheet;
   if (as_csv) {
-    TRY(names, NamesOfFields(target, meter));
-    for (const std::string& name : names)
-      cells.push_back(name == "id" ? "field:id" : std::string_view(name));
-    AppendSheetLine(line = kCsvStart, cells);
-    TRY_VOID(file.Write(line));
+    TRY(sheet, SheetOfUsers(target, meter));
+    TRY_VOID(file.Write(sheet.Header(std::array{std::string_view("id")})));
   }
+  const std::vector<std::string>& names = sheet.fields;
+  std::vector<std::optional<std::string_view>> cells;
+  std::string line;
   meter.Begin("exporting");
   uint64_t count = 0;
   TRY_VOID(ScanUsers(
@@ -69,7 +101,7 @@ Result<uint64_t> ExportUsers(const Target& target, bool as_csv, OutputFile& file
           AppendJsonUser(line, id, fields);
           return file.Write(line);
         }
-        std::ranges::fill(cells, "");
+        cells.assign(names.size() + 1, std::nullopt);
         cells[0] = id;
         for (const auto& [name, value] : fields) {
           const auto column = std::lower_bound(names.begin(), names.end(), name);
@@ -78,7 +110,7 @@ Result<uint64_t> ExportUsers(const Target& target, bool as_csv, OutputFile& file
                         "the field {} is new since the export began; run it again", Quoted(name));
           cells[static_cast<size_t>(column - names.begin()) + 1] = value;
         }
-        AppendSheetLine(line, cells);
+        TRY_VOID(sheet.AppendLine(line, cells, 1));
         return file.Write(line);
       }));
   return count;
@@ -90,9 +122,16 @@ Result<uint64_t> ExportFriends(const Target& target, const ExportOptions& option
   const std::array<std::string_view, 4> names = {is_one ? "small_id" : "user_id",
                                                  is_one ? "big_id" : "friend_id", "state", "since"};
   std::string line;
+  Sheet sheet;
   if (options.as_csv) {
-    AppendSheetLine(line = kCsvStart, names);
-    TRY_VOID(file.Write(line));
+    meter.Begin("finding the columns");
+    TRY_VOID(ScanFriendRows(target, [&](const ListedRow& row) -> Result<void> {
+      meter.Count();
+      sheet.is_marked |=
+          !IsOrdinary(row.user, /*is_id=*/true) || !IsOrdinary(row.other, /*is_id=*/true);
+      return {};
+    }));
+    TRY_VOID(file.Write(sheet.Header(names)));
   }
   meter.Begin("exporting");
   uint64_t count = 0;
@@ -101,12 +140,13 @@ Result<uint64_t> ExportFriends(const Target& target, const ExportOptions& option
     meter.Count();
     count += row.IsAtHome() ? 1 : 0;
     const std::string since = IsoTime(row.since);
-    const std::array<std::string_view, 4> cells = {row.user, row.other, NameOf(row.state), since};
+    const std::array<std::optional<std::string_view>, 4> cells = {row.user, row.other,
+                                                                  NameOf(row.state), since};
     std::array<Field, 4> fields;
-    for (size_t i = 0; i < fields.size(); ++i) fields[i] = {names[i], cells[i]};
+    for (size_t i = 0; i < fields.size(); ++i) fields[i] = {names[i], cells[i].value_or("")};
     line.clear();
     if (options.as_csv)
-      AppendSheetLine(line, cells);
+      TRY_VOID(sheet.AppendLine(line, cells, 2));
     else
       AppendJsonLine(line, fields);
     return file.Write(line);

@@ -10,6 +10,8 @@
 #include <utility>
 
 #include "client/cli/table/dates.h"
+#include "client/cli/table/friend_columns.h"
+#include "client/cli/table/json_lines.h"
 #include "client/cli/table/records.h"
 #include "client/cli/table/values.h"
 
@@ -64,6 +66,20 @@ std::vector<std::string> NamesIn(const Record& record) {
   return names;
 }
 
+bool IsExportHeader(const Record& record) {
+  return std::ranges::count(record.cells, kExportColumn, &Cell::text) > 0;
+}
+
+Result<Columns> ReadExportHeader(Record header, const FileOptions& options) {
+  if (!options.columns.empty()) return ReadColumns(options.columns, options);
+  UnescapeCells(Apostrophes::kOurs, header);
+  std::vector<std::string> names;
+  names.reserve(header.cells.size());
+  for (const Cell& cell : header.cells)
+    names.push_back(cell.text == kExportColumn ? "" : cell.text);
+  return ReadColumns(std::move(names), options, Writer::kExport);
+}
+
 /// A table of several columns whose rows fit is better than any other, and known names are better
 /// than unknown ones.
 void Rank(Reading& reading, size_t width, std::span<const Record> rows) {
@@ -81,8 +97,13 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
   const std::span<const Record> rows = std::span(sample.records).subspan(at + 1);
   const bool is_stated = options.header_line != 0;
   if (is_stated && header.line != options.header_line) return std::nullopt;
-  Reading reading{&sample, &header, ReadColumns(NamesIn(header), options), {}};
-  if (!is_stated) {
+  const bool is_export = IsExportHeader(header);
+  Reading reading{
+      &sample,
+      &header,
+      is_export ? ReadExportHeader(header, options) : ReadColumns(NamesIn(header), options),
+      {}};
+  if (!is_stated && (!is_export || at > 0)) {
     if (!reading.columns && reading.columns.error().code == Code::kNotFound) return std::nullopt;
     const auto is_value = [](const Cell& cell) { return cell.text.find('@') != cell.text.npos; };
     if (LooksLikeId(header.cells[0].text) || std::ranges::any_of(header.cells, is_value))
@@ -102,6 +123,7 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
   }
   if (!options.columns.empty()) reading.columns = ReadColumns(options.columns, options);
   Rank(reading, header.Width(), rows);
+  if (is_export && at == 0) reading.rank = {true, true, SIZE_MAX, 0};
   return reading;
 }
 
@@ -125,11 +147,33 @@ std::vector<std::string> NamesByValues(const Record& row) {
   return names;
 }
 
+/// The columns of `firebase auth:export`, named as in its JSON, if `row` looks like its CSV.
+std::vector<std::string> NamesOfFirebase(const Record& row) {
+  constexpr size_t kColumnsMin = 23;
+  constexpr size_t kColumnsMax = 29;  // with the comma that ends a line
+  if (row.cells.size() < kColumnsMin || row.Width() > kColumnsMax ||
+      !IsAmong(Folded(row.cells[2].text), " true false "))
+    return {};
+  const std::string_view email = Trimmed(row.cells[1].text);
+  if (!email.empty() && email.find('@') == email.npos) return {};
+  std::vector<std::string> names = {"localId", "email",       "emailVerified", "passwordHash",
+                                    "salt",    "displayName", "photoUrl"};
+  for (const char* const provider : {"google", "facebook", "twitter", "github"})
+    for (const char* const part : {"rawId", "email", "displayName", "photoUrl"})
+      names.push_back(fmt::format("{}.{}", provider, part));
+  names.insert(names.end(),
+               {"createdAt", "lastSignedInAt", "phoneNumber", "disabled", "customAttributes"});
+  names.resize(std::min(names.size(), row.cells.size()));
+  return names;
+}
+
 std::optional<Reading> WithoutHeader(const Sample& sample, const FileOptions& options) {
   std::vector<std::string> names = options.columns;
   if (names.empty() && options.kind == Kind::kFriends && !sample.records.empty() &&
       LooksLikeId(sample.records[0].cells[0].text))
     names = NamesByValues(*std::ranges::max_element(sample.records, {}, &Record::Width));
+  if (names.empty() && options.kind == Kind::kUsers && !sample.records.empty())
+    names = NamesOfFirebase(sample.records[0]);
   if (names.empty()) return std::nullopt;
   Reading reading{&sample, nullptr, ReadColumns(names, options), {}};
   Rank(reading, names.size(), sample.records);
@@ -143,7 +187,8 @@ std::optional<Reading> BestReading(const std::vector<Sample>& samples, const Fil
   };
   for (const Sample& sample : samples) {
     if (options.header_line == 0) consider(WithoutHeader(sample, options));
-    for (size_t at = 0; at < sample.records.size(); ++at) consider(WithHeader(sample, at, options));
+    for (size_t at = 0; at < sample.records.size() && !options.has_no_header; ++at)
+      consider(WithHeader(sample, at, options));
   }
   return best;
 }
@@ -165,7 +210,8 @@ void ReadHead(std::string_view head, bool is_all, Layout& layout, std::string& s
   layout.has_only_cr =
       head.substr(end, 1) == "\r" && !layout.has_crlf && head.substr(end, 3) != "\r\\\n";
   const std::string_view text = Trimmed(head);
-  layout.is_json = text.starts_with('{') || text.starts_with("[{") ||
+  layout.is_json = text.starts_with('{') ||
+                   (text.starts_with('[') && Trimmed(text.substr(1)).find_first_of("{]") == 0) ||
                    text.starts_with(fmt::format("{} line ", kReasonColumn));
   if (text.empty() && is_all) {  // as the export of an empty table is
     layout.is_json = true;
@@ -186,10 +232,100 @@ tl::unexpected<Error> NoHeader(const std::vector<Sample>& samples, const FileOpt
   const bool of_users = options.kind == Kind::kUsers;
   return Fail(
       Code::kInvalid,
-      "line {}, column 1: found no header with {}, here or below. Name the columns, such as "
+      "line {}, column 1: no header here or below has {}. Say {}, or name all columns, such as "
       "--columns {}; add --header-line N if these names replace a header",
       records.front().line, of_users ? "a column `id`" : "two columns of ids",
+      of_users ? "--map COLUMN=id" : "--map COLUMN=a --map COLUMN=b",
       of_users ? "id,email,name" : "a,b,since");
+}
+
+/// Whether the first record looks more like names than like the rows below it.
+bool MayBeHeader(const std::vector<Record>& records, const Columns& columns) {
+  const auto is_value = [](const Cell& cell) {
+    return LooksLikeId(cell.text) || cell.text.find('@') != cell.text.npos;
+  };
+  const std::vector<Cell>& cells = records.front().cells;
+  if (std::ranges::any_of(cells, is_value)) return false;
+  for (size_t i = 0; i < std::min(cells.size(), columns.names.size()); ++i) {
+    const std::string name = Squeezed(cells[i].text);
+    if (name.size() < 2) continue;
+    if (name == Squeezed(columns.names[i]) ||
+        (i == columns.id && name.ends_with("id") && NamesUser(cells[i].text)))
+      return true;
+    if ((i == columns.id || columns.names[i] == "email") && name != "null" && records.size() > 1 &&
+        i < records[1].cells.size() && is_value(records[1].cells[i]))
+      return true;
+  }
+  return false;
+}
+
+/// Auth0 puts an apostrophe before every string, and its ids begin with a provider: 'auth0|5f7c.
+bool HasAuth0Ids(const Reading& reading, const Columns& columns) {
+  const std::span<const Record> rows(reading.header + 1, &reading.sample->records.back() + 1);
+  for (size_t i = 0; i < columns.sources.size() && !rows.empty(); ++i) {
+    if (i != columns.id && columns.sources[i] != "user_id") continue;
+    const auto has_id = [i](const Record& row) {
+      return i < row.cells.size() && row.cells[i].text.starts_with('\'') &&
+             row.cells[i].text.find('|') != std::string::npos;
+    };
+    if (2 * std::ranges::count_if(rows, has_id) >= std::ssize(rows)) return true;
+  }
+  return false;
+}
+
+void UseHeader(const Reading& reading, const FileOptions& options, Layout& layout) {
+  const Record& header = *reading.header;
+  layout.header_line = header.line;
+  layout.first_line = header.line + 1;
+  layout.dialect.padded = IsPadded(header);
+  layout.has_quoted_header = std::ranges::any_of(header.cells, [](const Cell& cell) {
+    return cell.form == Cell::Form::kQuoted || cell.text.starts_with('"');
+  });
+  if (&header != &reading.sample->records.front() || !layout.columns.is_sure ||
+      !options.columns.empty())
+    layout.notes.push_back(fmt::format("line {} is taken for the header", header.line));
+  if (IsExportHeader(header)) {
+    layout.apostrophes = Apostrophes::kOurs;
+  } else if (options.kind == Kind::kUsers && HasAuth0Ids(reading, layout.columns)) {
+    layout.apostrophes = Apostrophes::kAuth0;
+    layout.notes.emplace_back("it is an Auth0 export, so the ' before each text is removed");
+  }
+  layout.is_plain_csv =
+      layout.apostrophes != Apostrophes::kNone || layout.columns.names.front() == kReasonColumn;
+}
+
+Result<void> UseNoHeader(const std::vector<Record>& records, const FileOptions& options,
+                         Layout& layout) {
+  if (records.empty()) return {};
+  const uint64_t line = records.front().line;
+  if (!options.has_no_header && !options.columns.empty() && MayBeHeader(records, layout.columns))
+    return Fail(Code::kInvalid,
+                "line {0} may be a header; say --header-line {0} if it is, or --header-line 0 if "
+                "it is a row",
+                line);
+  layout.notes.push_back(fmt::format("there is no header; line {} is the first row", line));
+  if (options.columns.empty() && options.kind == Kind::kUsers) {
+    layout.notes.emplace_back("it is read as a Firebase export; --columns names other columns");
+    layout.is_plain_csv = true;
+    layout.dialect.padded = records.front().cells[2].text.starts_with(' ');
+  }
+  return {};
+}
+
+/// Options for CSV that would change the rows are errors. The others get a note.
+Result<void> CheckOptionsForJson(const FileOptions& options, Layout& layout) {
+  if (!options.columns.empty())
+    return Fail(Code::kInvalid, "--columns does not apply to JSON; use --map SOURCE=FIELD");
+  if (!options.null_word.value_or("").empty())
+    return Fail(Code::kInvalid, "--null does not apply to JSON, which has its own null");
+  const auto note = [&layout](bool is_given, const char* name) {
+    if (is_given) layout.notes.push_back(fmt::format("{} has no effect on JSON", name));
+  };
+  note(options.header_line != 0 || options.has_no_header, "--header-line");
+  note(options.separator.has_value(), "--separator");
+  note(options.quotes.has_value(), "--quotes");
+  note(options.escapes.has_value(), "--escapes");
+  return {};
 }
 
 }  // namespace
@@ -204,6 +340,8 @@ Result<Layout> FindHeader(TextFile& file, const FileOptions& options) {
   ReadHead(head, !has_more, layout, separators);
   if (layout.is_json) {
     layout.dialect = {.quotes = false, .cr_ends_line = layout.has_only_cr, .whole_lines = true};
+    FindJsonRows(head, layout.dialect);
+    if (!Trimmed(head).empty()) TRY_VOID(CheckOptionsForJson(options, layout));
     return layout;
   }
   if (options.separator) separators = *options.separator;
@@ -229,21 +367,10 @@ Result<Layout> FindHeader(TextFile& file, const FileOptions& options) {
         best->columns.error().message);
   layout.dialect = best->sample->dialect;
   layout.columns = *std::move(best->columns);
-  if (header != nullptr) {
-    layout.header_line = header->line;
-    layout.first_line = header->line + 1;
-    layout.dialect.padded = IsPadded(*header);
-    layout.has_quoted_header = std::ranges::any_of(header->cells, [](const Cell& cell) {
-      return cell.form == Cell::Form::kQuoted || cell.text.starts_with('"');
-    });
-    if (header != &best->sample->records.front() || !layout.columns.is_sure)
-      layout.notes.push_back(fmt::format("line {} is taken for the header", header->line));
-  } else if (options.columns.empty()) {
-    layout.notes.push_back(fmt::format("there is no header; the columns are taken for {}",
-                                       fmt::join(layout.columns.names, ",")));
-  }
-  for (const size_t column : layout.columns.unused)
-    layout.notes.push_back(layout.columns.Describe(column) + " is left out");
+  if (header != nullptr)
+    UseHeader(*best, options, layout);
+  else
+    TRY_VOID(UseNoHeader(best->sample->records, options, layout));
   return layout;
 }
 

@@ -6,6 +6,7 @@
 
 #include "client/cli/table/columns.h"
 #include "client/cli/table/options.h"
+#include "client/cli/table/sheet_cells.h"
 #include "client/cli/table/splitter.h"
 #include "client/cli/table/text_file.h"
 
@@ -13,11 +14,14 @@ namespace cloakroom::tables {
 
 /// Where and how a file has its rows.
 struct Layout {
-  bool is_json = false;  // then each line names its own columns
+  bool is_json = false;  // then each row names its own columns
   Dialect dialect;
   Columns columns;
-  uint64_t header_line = 0;  // 0: there is no header
-  uint64_t first_line = 1;   // rows begin here or later
+  Apostrophes apostrophes = Apostrophes::kNone;
+  bool is_plain_csv = false;  // its writer is known, so its rows need not show the dialect
+  std::string model;          // of a Django dump; objects of other models are skipped
+  uint64_t header_line = 0;   // 0: there is no header
+  uint64_t first_line = 1;    // rows begin here or later
   bool has_quoted_header = false;
   bool has_crlf = false;
   bool has_only_cr = false;

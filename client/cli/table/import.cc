@@ -3,22 +3,14 @@
 #include <filesystem>
 #include <system_error>
 #include <utility>
-#include <vector>
 
 #include "client/cli/table/commands.h"
-#include "client/cli/table/key_groups.h"
+#include "client/cli/table/duplicates.h"
 #include "client/cli/table/refused_rows.h"
 #include "client/cli/table/row_jobs.h"
-#include "store/base/hash.h"
 
 namespace cloakroom::tables {
 namespace {
-
-uint64_t HashOfFields(const Row& row) {
-  uint64_t hash = 0;
-  for (const auto& [name, value] : row.fields) hash += HashBytes(value, HashBytes(name, 0));
-  return hash;
-}
 
 std::string NameOfSource(const ImportOptions& options) {
   return options.path == "-" ? "stdin" : options.path;
@@ -43,13 +35,16 @@ class Importer {
         file_(file),
         meter_(meter),
         jobs_(options.file.kind, target.ns, options.updates, file.layout()),
-        refused_(NameOfSource(options), PathOfRefused(options), file.layout(), meter) {}
+        refused_(NameOfSource(options), PathOfRefused(options), file.layout(), meter),
+        duplicates_(options.only_checks) {}
 
   Result<Outcome> Run() {
     if (const Result<void> checked = CheckRows(); !checked)
       return InSource(options_, checked.error());
-    for (const std::string& note : file_.layout().notes)
-      meter_.Say(fmt::format("{}: note: {}", NameOfSource(options_), note));
+    if (!file_.mapping().empty()) Say("columns", file_.mapping());
+    for (const std::string& note : file_.layout().notes) Say("note", note);
+    TRY(const std::string repeated, duplicates_.Compare());
+    if (!repeated.empty()) Say("note", repeated);
     if (!options_.only_checks) TRY_VOID(RaiseSequence(target_, largest_id_));
     if (const Result<void> written = WriteRows(); !written) {
       std::string_view why = written.error().message;
@@ -64,24 +59,19 @@ class Importer {
  private:
   using What = Verdict::What;
 
+  void Say(std::string_view label, std::string_view text) const {
+    meter_.Say(fmt::format("{}: {}: {}", NameOfSource(options_), label, text));
+  }
+
   Result<void> CheckRows() {
     meter_.Begin("checking");
-    KeyGroups ids;
-    TRY_VOID(file_.Check([&](const Row& row) -> Result<void> {
+    return file_.Check([&](const Row& row) -> Result<void> {
       meter_.Count();
       ++rows_;
       if (!row.fault.empty()) return {};
       largest_id_ = std::max({largest_id_, SequenceValueOf(row.id), SequenceValueOf(row.other)});
-      return options_.updates ? ids.Add(row.id, row.line, HashOfFields(row)) : Result<void>();
-    }));
-    // Without updates, the server refuses the later row of an id.
-    return ids.ForEach([this](std::span<const KeyGroups::Item> group) -> Result<void> {
-      for (const KeyGroups::Item& item : group) {
-        if (item.hash == group.front().hash) continue;
-        if (item.line >= repeats_id_.size()) repeats_id_.resize(item.line + 1);
-        repeats_id_[item.line] = true;
-      }
-      return {};
+      // In a plain import, the server refuses the duplicates.
+      return options_.updates || options_.only_checks ? duplicates_.Add(row) : Result<void>();
     });
   }
 
@@ -91,12 +81,9 @@ class Importer {
                       [this](Job& job, const redisReply& reply) { return TakeReply(job, reply); });
     TRY_VOID(file_.Read([&](const Row& row) -> Result<void> {
       if (!row.fault.empty()) return Refuse(row.text, row.fault);
-      if (row.line < repeats_id_.size() && repeats_id_[row.line])
-        return Refuse(
-            row.text,
-            fmt::format("line {}, {}: an earlier line has other fields for the id {}", row.line,
-                        file_.layout().columns.Describe(file_.layout().columns.id),
-                        Quoted(row.id)));
+      if (const std::string fault = duplicates_.FaultOf(row, file_.layout().columns);
+          !fault.empty())
+        return Refuse(row.text, fault);
       if (!options_.only_checks) return pipeline.Add(std::max(row.id, row.other), jobs_.Begin(row));
       meter_.Count();
       return {};
@@ -142,9 +129,9 @@ class Importer {
   Meter& meter_;
   RowJobs jobs_;
   RefusedRows refused_;
+  Duplicates duplicates_;
   uint64_t rows_ = 0;
   int64_t largest_id_ = 0;
-  std::vector<bool> repeats_id_;      // by line
   std::array<uint64_t, 5> counts_{};  // by Verdict::What
 };
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <tuple>
 
 #include "store/base/function_ref.h"
 #include "store/base/number.h"
@@ -69,6 +70,61 @@ bool IsExportedUser(const Json& object) {
          (fields.is_array() && std::all_of(fields.begin(), fields.end(), is_pair));
 }
 
+/// The value at a path such as `identities.0.provider`, or a null.
+const Json& ValueAt(const Json& value, std::string_view path) {
+  static const Json kNull;
+  const std::string key(path.substr(0, path.find('.')));
+  const Json* member = &kNull;
+  if (value.contains(key)) member = &value[key];
+  if (int64_t at = 0;
+      value.is_array() && ParseInteger(key, at) && static_cast<size_t>(at) < value.size())
+    member = &value[static_cast<size_t>(at)];
+  return key.size() == path.size() || member->is_null()
+             ? *member
+             : ValueAt(*member, path.substr(key.size() + 1));
+}
+
+/// Adds columns for the ids and emails that Clerk's API and Auth0's export of password hashes nest.
+void AddNestedColumns(const Json& user, JsonRow& row) {
+  const auto add = [&](const char* name, const Json& value, const char* prefix) {
+    if (!value.is_string() || std::ranges::count(row.names, name) > 0) return;
+    row.names.emplace_back(name);
+    row.cells.push_back({prefix + value.get<std::string>(), Cell::Form::kExact});
+  };
+  for (const Json& address : ValueAt(user, "email_addresses"))
+    if (const Json& id = ValueAt(address, "id"); id.is_string() && !user.contains("email") &&
+                                                 id == ValueAt(user, "primary_email_address_id"))
+      add("primary_email_address", ValueAt(address, "email_address"), "");
+  const Json& key = ValueAt(user, "_id.$oid");
+  if (!key.is_string() || user.contains("id") || !user.contains("connection")) return;
+  add("id", ValueAt(user, "alt_id"), "auth0|");
+  add("id", key, "auth0|");
+  for (const Json& identifier : ValueAt(user, "identifiers"))
+    if (ValueAt(identifier, "type") == "email") add("email", ValueAt(identifier, "value"), "");
+}
+
+/// The member that holds the rows, if `head` begins like {"total": 2, "users": [...]}. An object
+/// with unknown members is a row itself.
+std::string MemberWithRows(std::string_view head) {
+  constexpr std::string_view kLists = " users friends friendships data results rows items records ";
+  constexpr std::string_view kPaging =
+      " start limit length total totalcount count page next previous nextpagetoken kind meta ";
+  std::string key;
+  std::vector<std::string> lists;
+  bool is_row = false;
+  const auto look = [&](int depth, Json::parse_event_t event, Json& value) {
+    if (depth == 1 && event == Json::parse_event_t::key) {
+      key = value.get<std::string>();
+      is_row |= !IsAmong(Squeezed(key), kLists) && !IsAmong(Squeezed(key), kPaging);
+    }
+    if (depth == 1 && event == Json::parse_event_t::array_start && IsAmong(Squeezed(key), kLists))
+      lists.push_back(key);
+    return true;
+  };
+  std::ignore = Json::parse(head, look, /*allow_exceptions=*/false);
+  return is_row || lists.size() != 1 ? "" : lists.front();
+}
+
 void AppendJsonString(std::string& out, std::string_view text) {
   const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
   if (std::ranges::all_of(text, is_plain))
@@ -95,8 +151,21 @@ void AppendJsonFields(std::string& out, std::span<const Field> fields, bool as_p
 
 }  // namespace
 
-Result<JsonRow> ParseJsonLine(std::string_view line) {
-  // `sqlite3 -json` writes an array, with one element on each line.
+void FindJsonRows(std::string_view head, Dialect& dialect) {
+  head = Trimmed(head);
+  if (head.starts_with('[')) dialect.json_depth = 1;
+  if (!head.starts_with('{')) return;
+  dialect.json_member = MemberWithRows(head);
+  const size_t end = std::min(head.find_first_of("\r\n"), head.size());
+  if (!dialect.json_member.empty())
+    dialect.json_depth = 2;
+  else if (!Trimmed(head.substr(0, end)).ends_with('}') &&
+           Trimmed(head.substr(end)).starts_with('"'))
+    dialect.json_depth = 0;  // indented objects, as jq prints them
+}
+
+Result<JsonRow> ParseJsonLine(std::string_view line, std::span<const Mapping> map) {
+  // The line may have been copied from an array.
   line = Trimmed(line);
   if (line.starts_with("[{")) line.remove_prefix(1);
   if (line.ends_with("},") || line.ends_with("}]")) line.remove_suffix(1);
@@ -111,16 +180,30 @@ Result<JsonRow> ParseJsonLine(std::string_view line) {
       Json::parse(WithOtherNumbers(line, as_index), nullptr, /*allow_exceptions=*/false);
   if (!object.is_object()) return Fail(Code::kInvalid, "it is not one JSON object");
   JsonRow row;
-  row.is_exported = IsExportedUser(object);
-  if (row.is_exported) {
-    row.names.emplace_back("id");
-    row.cells.push_back(CellOf(object["id"], numbers));
+  const auto add = [&](std::string name, const Json& value) {
+    row.names.push_back(std::move(name));
+    row.cells.push_back(CellOf(value, numbers));
+  };
+  if (IsExportedUser(object)) {
+    row.writer = Writer::kExport;
+    add("id", object["id"]);
+  } else if (ValueAt(object, "model").is_string() && ValueAt(object, "fields").is_object() &&
+             object.size() == 2 + object.count("pk")) {
+    row.writer = Writer::kDjango;
+    row.model = object["model"].get<std::string>();
+    if (object.contains("pk")) add("pk", object["pk"]);
   }
-  const Json& fields = row.is_exported ? object["fields"] : object;
+  const Json& fields = row.writer == Writer::kUnknown ? object : object["fields"];
   for (auto each = fields.begin(); each != fields.end(); ++each) {
-    row.names.push_back(fields.is_object() ? each.key() : CellOf(each->front(), numbers).text);
-    row.cells.push_back(CellOf(fields.is_object() ? *each : each->back(), numbers));
+    std::string name = fields.is_object() ? each.key() : CellOf(each->front(), numbers).text;
+    add(row.writer == Writer::kExport ? ColumnOfField(name) : std::move(name),
+        fields.is_object() ? *each : each->back());
   }
+  if (row.writer == Writer::kUnknown) AddNestedColumns(object, row);
+  for (const auto& [source, field] : map)
+    if (const Json& nested = ValueAt(fields, source);
+        !nested.is_null() && field != "-" && !fields.contains(source))
+      add(source, nested);
   return row;
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/cli/table/columns.h"
 #include "client/cli/table/splitter.h"
 #include "store/base/result.h"
 
@@ -18,16 +19,23 @@ using Field = std::pair<std::string_view, std::string_view>;
 ///   {"id": 7, "email": "ana@example.org"}                      flat
 ///   {"id": "7", "fields": {"email": "ana@example.org"}}        as an export writes it
 ///   {"id": "7", "fields": [[{"base64": "/w=="}, "a value"]]}   with a name that is not UTF-8
+///   {"model": "auth.user", "pk": 7, "fields": {...}}           as Django writes it
 ///
 /// {"base64": ...} may stand for any string.
 struct JsonRow {
   std::vector<std::string> names;
   std::vector<Cell> cells;
-  bool is_exported = false;  // then the id comes first, and the other names are exact
+  Writer writer = Writer::kUnknown;
+  std::string model;  // of Django
 };
 
+/// Sets where the rows are in a JSON file that begins with `head`.
+void FindJsonRows(std::string_view head, Dialect& dialect);
+
+/// Sources in `map` such as `profile.email` become columns too.
 ///   errors  kInvalid  the line is not a JSON object
-[[nodiscard]] Result<JsonRow> ParseJsonLine(std::string_view line);
+[[nodiscard]] Result<JsonRow> ParseJsonLine(std::string_view line,
+                                            std::span<const Mapping> map = {});
 
 /// Appends a user as a line that ParseJsonLine reads back byte for byte.
 void AppendJsonUser(std::string& out, std::string_view id, std::span<const Field> fields);

@@ -10,7 +10,7 @@
 namespace cloakroom::tables {
 namespace {
 
-using ItemHead = std::array<uint64_t, 3>;  // size of the key, line, hash
+using ItemHead = std::array<uint64_t, 4>;  // size of the key, line, hash, row
 
 tl::unexpected<Error> TemporaryFileFails() {
   return Fail(Code::kIo, "cannot use a file in TMPDIR: {}", std::strerror(errno));
@@ -20,7 +20,7 @@ Result<std::vector<KeyGroups::Item>> ReadItems(std::FILE* file) {
   if (std::fseek(file, 0, SEEK_SET) != 0) return TemporaryFileFails();
   std::vector<KeyGroups::Item> items;
   for (ItemHead head{}; std::fread(head.data(), sizeof head, 1, file) == 1;) {
-    items.push_back({std::string(head[0], '\0'), head[1], head[2]});
+    items.push_back({std::string(head[0], '\0'), head[1], head[2], head[3]});
     if (std::fread(items.back().key.data(), 1, head[0], file) != head[0])
       return TemporaryFileFails();
   }
@@ -30,14 +30,14 @@ Result<std::vector<KeyGroups::Item>> ReadItems(std::FILE* file) {
 
 }  // namespace
 
-Result<void> KeyGroups::Add(std::string_view key, uint64_t line, uint64_t hash) {
+Result<void> KeyGroups::Add(std::string_view key, uint64_t line, uint64_t hash, uint64_t row) {
   // With the seed of Pipeline, all keys of one file would use the same connection.
   constexpr uint64_t kSeed = 1;
   FilePtr& file = files_[HashBytes(key, kSeed) % files_.size()];
   if (file == nullptr) {
     TRY(file, TemporaryFile());
   }
-  const ItemHead head = {key.size(), line, hash};
+  const ItemHead head = {key.size(), line, hash, row};
   if (std::fwrite(head.data(), sizeof head, 1, file.get()) != 1 ||
       std::fwrite(key.data(), 1, key.size(), file.get()) != key.size())
     return TemporaryFileFails();

@@ -19,10 +19,12 @@ class KeyGroups {
     std::string key;
     uint64_t line = 0;
     uint64_t hash = 0;  // of whatever the caller wants to compare
+    uint64_t row = 0;   // tells apart the rows of one line
   };
 
   ///   errors  kIo  TMPDIR is full, or cannot be written
-  [[nodiscard]] Result<void> Add(std::string_view key, uint64_t line = 0, uint64_t hash = 0);
+  [[nodiscard]] Result<void> Add(std::string_view key, uint64_t line = 0, uint64_t hash = 0,
+                                 uint64_t row = 0);
   /// Calls `take` once for each key, with its items in the order in which they were added.
   [[nodiscard]] Result<void> ForEach(FunctionRef<Result<void>(std::span<const Item> group)> take);
 

@@ -20,6 +20,12 @@ struct TimeOptions {
   bool is_local = false;  // a time without an offset is in the zone of the process, not in UTC
 };
 
+/// --map SOURCE=FIELD. The field "-" leaves the column out.
+struct Mapping {
+  std::string source;
+  std::string field;
+};
+
 /// What the user says of a file. The rest is found out.
 struct FileOptions {
   Kind kind = Kind::kUsers;
@@ -28,10 +34,13 @@ struct FileOptions {
   std::optional<bool> quotes{};
   std::optional<bool> escapes{};
   std::optional<std::string> null_word{};
-  uint64_t header_line = 0;            // 0: not said
+  uint64_t header_line = 0;  // 0: not said
+  bool has_no_header = false;
   std::vector<std::string> columns{};  // replace the header, or stand for it
-  bool keeps_case = false;             // of the names of fields
-  bool any_ids = false;                // also those that look damaged
+  std::vector<Mapping> map{};
+  std::string model{};      // which objects of a Django dump are the rows
+  bool keeps_case = false;  // of the names of fields
+  bool any_ids = false;     // also those that look damaged
   TimeOptions times{};
 };
 

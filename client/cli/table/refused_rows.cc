@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "store/base/utf8.h"
@@ -47,15 +48,26 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
   // The new reason replaces that of an earlier import.
   const std::vector<std::string>& names = layout_.columns.names;
   const size_t first = names.front() == kReasonColumn ? 1 : 0;
+  const bool is_export = layout_.apostrophes == Apostrophes::kOurs;
   std::string out;
   if (count_ == 1) {
     out = kReasonColumn;
-    for (size_t i = first; i < names.size(); ++i) AppendCsvCell(out += ',', names[i]);
+    const Columns& columns = layout_.columns;
+    for (size_t i = first; i < names.size(); ++i) {
+      std::string name = columns.sources[i].empty() ? "" : columns.FieldOf(i);
+      // The names a and b would claim a direction that the file does not show.
+      if (!columns.shows_sender && (i == columns.id || i == columns.other)) name = names[i];
+      if (is_export && std::ranges::binary_search(columns.fields, i))
+        name = EscapeCell(ColumnOfField(name));
+      AppendCsvCell(out += ',', name);
+    }
+    if (is_export) AppendCsvCell(out += ',', kExportColumn);
     out += '\n';
   }
   AppendCsvCell(out, printable);
   Record record;
   (void)splitter_.Split(text, /*is_all=*/true, record);
+  if (!is_export) UnescapeCells(layout_.apostrophes, record);
   for (size_t i = first; i < record.cells.size(); ++i)
     AppendCsvCell(out += ',', record.cells[i].text);
   return file_.Write(out += '\n');

@@ -19,6 +19,10 @@ struct Dialect {
   bool cr_ends_line = true;    // also without a line feed
   bool whole_lines = false;    // a line is one cell
   std::string null_word = {};  // stands for no value, as \N does
+  /// For JSON that is not one object a line: how many brackets enclose a row. At 2, the rows are in
+  /// the member `json_member` of an object.
+  std::optional<size_t> json_depth = {};
+  std::string json_member = {};
 };
 
 struct Cell {
@@ -28,7 +32,7 @@ struct Cell {
     kBadlyQuoted,  // begins with a quote that does not enclose it, and is taken as it stands
     kUnclosed,     // the same, because the text ends before a closing quote
     kNull,         // `text` is empty
-    kExact,        // a string of JSON, which no spreadsheet has touched
+    kExact,        // a JSON string or an escaped cell, which no spreadsheet has changed
   };
   std::string text;
   Form form = Form::kPlain;

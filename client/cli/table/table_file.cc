@@ -1,9 +1,6 @@
 #include "client/cli/table/table_file.h"
 
-#include <absl/strings/ascii.h>
-
 #include <algorithm>
-#include <numeric>
 #include <utility>
 
 #include "client/cli/table/dialect.h"
@@ -35,33 +32,70 @@ Result<TableFile> TableFile::Open(TextFile text, FileOptions options) {
 }
 
 Result<void> TableFile::Check(Take take) {
-  if (!layout_.is_json) LookForUniqueFields();
-  TRY_VOID(Read(take));
-  for (const auto& [meant, column] : nearly_unique_)
-    layout_.notes.push_back(
-        fmt::format("{} is not a unique field; to make it one, name it {}", column, meant));
-  if (has_fields_ && !has_unique_field_ && nearly_unique_.empty())
-    layout_.notes.emplace_back(
-        "no column is a unique field, by which USER.FIND finds a user; those are named email, "
-        "username or unique:...");
-  if (words_ > 0 && words_ < numbers_ && !options_.any_ids)
-    layout_.notes.push_back(first_word_ + " is taken for an id, though most ids are numbers");
+  NoteColumns();
+  TRY_VOID(Read([&](const Row& row) {
+    if (row.fault.empty()) NoteValues(row);
+    return take(row);
+  }));
+  for (size_t i = 0; i < options_.map.size() && !sources_.empty(); ++i)
+    if (!used_mappings_.contains(i))
+      return Fail(Code::kInvalid, "{}: there is no such column among {}",
+                  MapOption(options_.map[i].source, options_.map[i].field), mapping_);
+  if (has_rows_) AddNotes();
   return options_.times.order == DateOrder::kUnknown ? SettleDateOrder() : Result<void>();
 }
 
-void TableFile::LookForUniqueFields() {
-  for (const size_t column : layout_.columns.fields) {
-    const std::string& name = layout_.columns.names[column];
-    std::string meant = Folded(name);
-    std::erase_if(meant, [](char c) { return !absl::ascii_isalnum(c); });
-    if (meant == "mail" || meant == "emailaddress") meant = "email";
-    const bool is_known = meant == "email" || meant == "username";
-    has_fields_ = true;
-    if (name.starts_with("unique:") || (is_known && name == meant))
-      has_unique_field_ = true;
-    else if (is_known)
-      nearly_unique_.try_emplace(meant, layout_.columns.Describe(column));
+void TableFile::NoteColumns() {
+  constexpr size_t kShownColumnsMax = 200;
+  const Columns& columns = layout_.columns;
+  used_mappings_.insert(columns.used_mappings.begin(), columns.used_mappings.end());
+  for (size_t i = 0; i < columns.names.size() && sources_.size() < kShownColumnsMax; ++i) {
+    const std::string& source = columns.sources[i];
+    if (source.empty() || source == kReasonColumn || !sources_.insert(source).second) continue;
+    const std::string field = columns.FieldOf(i);
+    if (!mapping_.empty()) mapping_ += ", ";
+    AppendPrintable(mapping_, source + (field == "-" ? " is left out" : " -> " + field));
+    if (sources_.size() == kShownColumnsMax) mapping_ += ", ...";
+    std::string meant = Squeezed(field);
+    if (meant.ends_with("mail") || meant.ends_with("mailaddress")) meant = "email";
+    if (meant == "login" || meant == "userlogin") meant = "username";
+    if (IsAmong(meant, " email username ") && field != meant && !field.starts_with("unique:"))
+      nearly_unique_.try_emplace(
+          meant, fmt::format("{} is not a unique field; to make it one, name it {} with {}",
+                             columns.Describe(i), meant, MapOption(source, meant)));
   }
+}
+
+void TableFile::NoteValues(const Row& row) {
+  has_rows_ = true;
+  has_since_ |= row.since.has_value();
+  for (const auto& [name, value] : row.fields) {
+    has_email_ = has_email_ || (name == "email" && !Trimmed(value).empty());
+    has_username_ = has_username_ || (name == "username" && !Trimmed(value).empty());
+    if (value.starts_with('\'') && value.find_first_of("=+-@") == 1 && first_apostrophe_.empty())
+      first_apostrophe_ = fmt::format(
+          "line {}: the apostrophe that begins {} is kept, as the file has no column {}", row.line,
+          Quoted(name), kExportColumn);
+  }
+}
+
+void TableFile::AddNotes() {
+  const auto note = [this](bool applies, std::string_view text) {
+    if (applies) layout_.notes.emplace_back(text);
+  };
+  for (const auto& [meant, text] : nearly_unique_)
+    note(meant == "email" ? !has_email_ : !has_username_, text);
+  note(options_.kind == Kind::kUsers && !has_email_ && !has_username_,
+       "no column is a unique field with emails or usernames, so nobody can be found by them; name "
+       "one with --map COLUMN=email or --map COLUMN=username");
+  note(!first_apostrophe_.empty() && !layout_.is_json && !layout_.is_plain_csv, first_apostrophe_);
+  note(words_ > 0 && words_ < numbers_ && !options_.any_ids,
+       first_word_ + " is taken for an id, though most ids are numbers");
+  const TimeOptions& times = options_.times;
+  note(
+      options_.kind == Kind::kFriends && !has_since_ &&
+          (times.order != DateOrder::kUnknown || times.unit != TimeUnit::kBySize || times.is_local),
+      "no row has a time, so --dates, --time-unit and --zone have no effect");
 }
 
 Result<void> TableFile::SettleDateOrder() {
@@ -94,14 +128,20 @@ Result<void> TableFile::Read(Take take) {
   Row row;
   return ForEachRecord(
       text_, layout_.dialect, layout_.first_line, [&](Record& record) -> Result<bool> {
-        if (layout_.is_json ? record.text.starts_with(kReasonColumn) : RepeatsHeader(record))
-          return true;
+        const Result<bool> is_row = layout_.is_json ? ReadJsonCells(record) : ReadCells(record);
+        if (is_row && !*is_row) return true;
         row.line = record.line;
+        ++row.number;
         row.text = record.text;
         row.fault.clear();
-        Result<void> read = layout_.is_json ? ReadJsonRow(record, row) : CheckCells(record);
-        if (read && !layout_.is_json) read = ReadRow(record, row);
-        if (!read) row.fault = fmt::format("line {}{}", row.line, read.error().message);
+        const Result<void> read =
+            is_row ? ReadRow(record, row) : tl::make_unexpected(is_row.error());
+        if (!read)
+          row.fault =
+              fmt::format("line {}{}{}", row.line,
+                          layout_.dialect.json_depth ? fmt::format(", row {}", row.number) : "",
+                          read.error().message);
+        if (is_ambiguous_) return Fail(Code::kInvalid, "{}", row.fault);
         TRY_VOID(take(row));
         return true;
       });
@@ -109,7 +149,7 @@ Result<void> TableFile::Read(Take take) {
 
 /// Files that were joined have their header more than once.
 bool TableFile::RepeatsHeader(const Record& record) const {
-  const std::vector<std::string>& names = layout_.columns.names;
+  const std::vector<std::string>& names = layout_.columns.sources;
   const size_t id = layout_.columns.id;
   if (layout_.header_line == 0 || record.cells.size() < names.size() ||
       Trimmed(record.cells[id].text).size() != names[id].size())
@@ -124,7 +164,7 @@ tl::unexpected<Error> TableFile::Fault(size_t column, std::string_view what) con
 }
 
 Result<void> TableFile::CheckCells(const Record& record) const {
-  const std::vector<std::string>& names = layout_.columns.names;
+  const std::vector<std::string>& names = layout_.columns.sources;
   for (size_t i = 0; i < record.cells.size(); ++i)
     if (record.cells[i].form == Cell::Form::kUnclosed)
       return Fault(
@@ -143,25 +183,39 @@ Result<void> TableFile::CheckCells(const Record& record) const {
   return {};
 }
 
-Result<void> TableFile::ReadJsonRow(Record& record, Row& row) {
-  Result<JsonRow> json = ParseJsonLine(record.text);
+Result<bool> TableFile::ReadCells(Record& record) {
+  if (RepeatsHeader(record)) return false;
+  TRY_VOID(CheckCells(record));
+  UnescapeCells(layout_.apostrophes, record);
+  return true;
+}
+
+Result<bool> TableFile::ReadJsonCells(Record& record) {
+  if (record.text.starts_with(kReasonColumn)) return false;
+  Result<JsonRow> json = ParseJsonLine(record.text, options_.map);
   if (!json) return Fail(Code::kInvalid, ": {}", json.error().message);
-  Columns& columns = layout_.columns;
-  if (json->is_exported && options_.kind == Kind::kUsers) {
-    json_names_.clear();
-    columns.names = std::move(json->names);
-    columns.id = 0;
-    columns.fields.resize(columns.names.size() - 1);
-    std::iota(columns.fields.begin(), columns.fields.end(), 1);
-  } else if (json_names_.empty() || json->names != json_names_) {
-    Result<Columns> read = ReadColumns(json->names, options_);
-    if (!read) return Fail(Code::kInvalid, ": {}", read.error().message);
-    columns = *std::move(read);
+  if (json->model.empty() != layout_.model.empty())
+    return Fail(Code::kInvalid, ": the file mixes Django's objects with others");
+  if (json->model != layout_.model) return false;
+  if (json_names_.empty() || json->names != json_names_ || json->writer != json_writer_) {
+    Result<Columns> read = ReadColumns(json->names, options_, json->writer);
+    if (!read) {
+      is_ambiguous_ = read.error().code == Code::kInvalid;
+      return Fail(Code::kInvalid, ": {}", read.error().message);
+    }
+    // A row that lacks its id must not take another column for it.
+    if (!json_names_.empty() && read->is_id_inferred != layout_.columns.is_id_inferred) {
+      is_ambiguous_ = !read->is_id_inferred;
+      return Fail(Code::kInvalid, ": its id would be {}, but earlier rows have {}; --map decides",
+                  Quoted(read->sources[read->id]), Quoted(json_names_[layout_.columns.id]));
+    }
+    layout_.columns = *std::move(read);
     json_names_ = std::move(json->names);
-    LookForUniqueFields();
+    json_writer_ = json->writer;
+    NoteColumns();
   }
   record.cells = std::move(json->cells);
-  return ReadRow(record, row);
+  return true;
 }
 
 Result<void> TableFile::ReadRow(const Record& record, Row& row) {
@@ -186,6 +240,10 @@ Result<std::string_view> TableFile::ReadId(const Record& record, size_t column) 
   const bool is_exact = cell.form == Cell::Form::kExact;
   const std::string_view id = is_exact ? cell.text : Trimmed(cell.text);
   if (id.empty()) return Fault(column, "there is no id");
+  if (layout_.is_json && !is_exact && (id.starts_with('{') || id.starts_with('[')) &&
+      !options_.any_ids)
+    return Fault(column,
+                 "an object or array is no id; --map takes paths such as user.id or user.0");
   if (is_exact || options_.any_ids) return id;
   if (const std::string_view doubt = DoubtOfId(id, numbers_ >= words_); !doubt.empty())
     return Fault(column,
@@ -208,6 +266,13 @@ Result<void> TableFile::ReadPair(const Record& record, Row& row) {
   if (!state)
     return Fault(columns.state,
                  Quoted(word) + " is not a state, must be friends, sent or received");
+  if (*state == State::kSent && !columns.shows_sender && Folded(word) != "sent") {
+    is_ambiguous_ = true;
+    return Fault(columns.state,
+                 fmt::format("who has sent this request? Name the sender with {} or {}",
+                             MapOption(columns.sources[columns.id], "a"),
+                             MapOption(columns.sources[columns.other], "a")));
+  }
   row.state = *state;
   row.since.reset();
   const std::string_view written = KnownValue(record, columns.since);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +20,7 @@ namespace cloakroom::tables {
 /// A user or a friendship from a file.
 struct Row {
   uint64_t line = 0;
+  uint64_t number = 0;    // from 1; a line of JSON can have many rows
   std::string_view text;  // as in the file
   /// Why the row is refused, beginning with its line. If there is a fault, the rest is not set.
   std::string fault;
@@ -42,17 +44,22 @@ class TableFile {
   [[nodiscard]] static Result<TableFile> Open(TextFile text, FileOptions options);
 
   /// The first pass. It decides the order of day and month, so its rows may have a wrong `since`.
-  ///   errors  kInvalid  the dates do not show that order
+  ///   errors  kInvalid  the dates do not show that order, a mapping is ambiguous, or --map names
+  ///   no column
   [[nodiscard]] Result<void> Check(Take take);
   /// A later pass. A row is valid during its call of `take`.
   [[nodiscard]] Result<void> Read(Take take);
 
   [[nodiscard]] const Layout& layout() const { return layout_; }
+  /// "ID -> id, E-Mail -> email", for the columns that Check has met.
+  [[nodiscard]] const std::string& mapping() const { return mapping_; }
 
  private:
   TableFile(TextFile text, FileOptions options, Layout layout);
   // The errors of these are the faults of rows, and begin with a column or a colon.
-  [[nodiscard]] Result<void> ReadJsonRow(Record& record, Row& row);
+  // ReadCells and ReadJsonCells return whether the record is a row.
+  [[nodiscard]] Result<bool> ReadCells(Record& record);
+  [[nodiscard]] Result<bool> ReadJsonCells(Record& record);
   [[nodiscard]] Result<void> CheckCells(const Record& record) const;
   [[nodiscard]] Result<void> ReadRow(const Record& record, Row& row);
   [[nodiscard]] Result<void> ReadPair(const Record& record, Row& row);
@@ -60,16 +67,26 @@ class TableFile {
   [[nodiscard]] tl::unexpected<Error> Fault(size_t column, std::string_view what) const;
   [[nodiscard]] bool RepeatsHeader(const Record& record) const;
   [[nodiscard]] Result<void> SettleDateOrder();
-  void LookForUniqueFields();
+  void NoteColumns();
+  void NoteValues(const Row& row);
+  void AddNotes();
 
   TextFile text_;
   FileOptions options_;
   Layout layout_;
   std::vector<std::string> json_names_;  // from which `layout_.columns` were made
-  // What the names of columns show. Those of an export are exact, and do not count.
-  bool has_fields_ = false;
-  bool has_unique_field_ = false;
-  std::map<std::string, std::string> nearly_unique_;  // "email" -> "column 2 (e-mail)"
+  Writer json_writer_ = Writer::kUnknown;
+  bool is_ambiguous_ = false;  // the last fault concerns the whole file
+  // What the first pass has met.
+  std::set<std::string> sources_;
+  std::string mapping_;
+  std::set<size_t> used_mappings_;
+  std::map<std::string, std::string> nearly_unique_;  // "email" -> a note on the column `e-mail`
+  std::string first_apostrophe_;                      // a note
+  bool has_rows_ = false;
+  bool has_email_ = false;
+  bool has_username_ = false;
+  bool has_since_ = false;
   // What this pass has met.
   std::array<std::string, 5> first_dates_;  // place and text, by OrderShown
   uint64_t numbers_ = 0;                    // among the ids

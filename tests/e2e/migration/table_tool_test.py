@@ -83,7 +83,8 @@ class TableCase(unittest.TestCase):
         self.client.call("USER.CREATE", "web", "1.2E+15", "FIELDS", 0)
         self.client.call("FRIEND.ADD", "web", odd, 1, "ASK", "SINCE", 5)
         self.load("friends", "a,b\n" + "".join(f"1,{i}\n" for i in range(2, 2500)))
-        for kind, words in (("users", ()), ("friends", ()), ("friends", ("--rows", "2"))):
+        for kind, words in (("users", ()), ("friends", ()), ("friends", ("--rows", "2")),
+                            ("users", ("--csv",)), ("friends", ("--csv",))):
             rows = self.exported(kind, *words)
             self.assertEqual(len(rows), len(set(rows)))
             self.table("import", kind, "copy", "out")
@@ -186,7 +187,8 @@ class OneServer(TableCase):
         for text, note in (("id,name\n1,a\n", "no column is a unique field"),
                            ("id,E-Mail,username\n1,a,b\n", r"\(e-mail\) .* name it email"),
                            ('{"id":1,"User Name":"a"}', r"\(user name\) .* name it username"),
-                           ("id,Email\n1,a\n", "^1 row can be read")):
+                           ("id,Email\n1,a\n",
+                            "^in.csv: columns: id -> id, Email -> email\n1 row can be read")):
             self.assertRegex(self.load("users", text, "--dry-run"), note)
 
     def test_an_error_of_the_server_keeps_one_full_stop(self) -> None:
@@ -234,7 +236,53 @@ class OneServer(TableCase):
         self.table("export", "users", "web", "out", "--csv")
         text = (self.folder / "out").read_text(encoding="utf-8-sig")
         self.assertEqual(list(csv.reader(io.StringIO(text))),
-                         [["id", "'=a", "b", "c"], ["'@1", "'=1+1", "-5", "x;=2"]])
+                         [["id", "'=a", "b", "c", "#cloakroom"],
+                          ["'@1", "'=1+1", "-5", "x;'=2", ""]])
+
+    def test_csv_comes_back_unchanged_and_stays_text(self) -> None:
+        texts = [b"\xff", b"\0", "", " ", "'", "''=", "-", "-5", "+1", 'a;"=1', "a\n@b", "a;'b",
+                 "a\t-b", "\r", "id", "ID", "field:id", "#refused", "#cloakroom", "NULL", "\\N",
+                 "a\\", "1.0", "base64:QQ== ", "firstName", "primary_email_address", '"q"', "a@b"]
+        for i, text in enumerate(texts):
+            for j, (user, name, value) in enumerate(((text or 1, "f", "v"), (1, text or "f", "v"),
+                                                     (1, "f", text))):
+                with self.subTest(user=user, name=name, value=value):
+                    ns = f"{i}.{j}"
+                    self.client.call("USER.CREATE", ns, user, "FIELDS", 1, name, value)
+                    sheet = "\n".join(self.exported("users", "--csv", ns=ns))
+                    self.assertNotRegex(sheet, r'[;\t\n][ "]*[-+=@]')
+                    self.table("import", "users", ns + "copy", "out")
+                    self.assertEqual(self.client.call("USER.GET", ns + "copy", user)[5],
+                                     self.client.call("USER.GET", ns, user)[5])
+
+    def test_an_ordinary_table_is_exported_without_a_mark(self) -> None:
+        self.load("users", users_csv(1))
+        self.table("export", "users", "web", "out", "--csv")
+        self.assertEqual((self.folder / "out").read_text(encoding="utf-8-sig"), users_csv(1))
+
+    def test_refused_rows_keep_their_mapping(self) -> None:
+        self.load("users", "id,email\n1,taken\n")
+        words = ("--map", "m=email", "--map", "x=-")
+        for text in ("id,m,x,t,#cloakroom\np|2,taken,x,'+1,\n",
+                     "user_id,m,x,t\n'p|2,'taken,'x,'+1\n",
+                     json.dumps([{"id": "p|2", "m": "taken", "x": 0, "t": "+1"}], indent=2)):
+            self.load("users", text, *words, code=1)
+            refused = (self.folder / "in.csv.refused").read_text(encoding="utf-8")
+            self.load("users", refused.replace("taken", "free"), *words)
+            self.assertEqual(self.user("p|2"), {"email": "free", "t": "+1"})
+            self.client.call("USER.DELETE", "web", "p|2")
+
+    def test_a_dry_run_finds_the_duplicates_that_the_server_refuses(self) -> None:
+        users = json.dumps([{"id": user, "email": email} for user, email in
+                            ((1, "Straße"), (2, "STRASSE"), (1, "b"), (3, "b"), (3, "b"))])
+        for words in (("--dry-run",), ()):
+            self.assertIn("refused 2 rows", self.load("users", users, *words, code=1))
+            self.assertIn("refused 1 row", self.load(
+                "friends", "a,b,state\n1,2,sent\n2,1,received\n2,1,sent\n", *words, code=1))
+
+    def test_an_option_without_effect_is_named(self) -> None:
+        for words in (("--zone", "UTC"), ("--quotes", "no"), ("--refused", "x", "--dry-run")):
+            self.assertIn(f"{words[0]} has no effect", self.load("users", '{"id":1}', *words))
 
     @unittest.skipUnless(shutil.which("sqlite3"), "needs sqlite3")
     def test_files_of_sqlite_give_the_same_rows(self) -> None:

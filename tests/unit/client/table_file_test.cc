@@ -145,6 +145,71 @@ TEST(TableFileTest, NamesOfColumnsSayWhoHasAsked) {
   EXPECT_THAT(PairsOf("ana,bo\ncy,di\n"), HasSubstr("--columns"));
 }
 
+TEST(TableFileTest, TheNumberOfARowIsNeverAUser) {
+  for (const char* const header : {"id,friendUserId,userId", "id,friend_id,initiator",
+                                   "pk,receiverid,senderid", "friendship_id,userBId,userAId"})
+    EXPECT_EQ(PairsOf(header + ",status\n9,2,1,pending\n"s), "<1 2 sent>") << header;
+  for (const char* const header :
+       {"id,who,friend_id", "id,user_email,friend_id", "id,x_id,y_id", "id,low_id,high_id"})
+    EXPECT_THAT(PairsOf(header + ",status\n9,2,1,pending\n"s), HasSubstr("--map")) << header;
+  EXPECT_EQ(PairsOf("id,friend_id\n1,2\n"), "<1 2 friends>");
+  EXPECT_THAT(PairsOf(R"([{"id":8,"friend":2},{"id":9,"user":1,"friend":2}])"),
+              StartsWith("line 1, row 2: its id"));
+}
+
+TEST(TableFileTest, OnlyHarmlessColumnsAreDroppedUnasked) {
+  EXPECT_EQ(PairsOf("a,b,note,created_at,updated_at\n1,2,x,,\n"), "<1 2 friends>");
+  for (const std::string name : {"accepted", "action_user_id", "deletedAt", "seit"})
+    for (const std::string& file :
+         {fmt::format("a,b,{}\n1,2,0\n", name), fmt::format(R"([{{"a":1,"b":2,"{}":0}}])", name)}) {
+      EXPECT_THAT(PairsOf(file), testing::EndsWith("--map " + name + "=-"));
+      EXPECT_EQ(RowsOf(file, {.kind = Kind::kFriends, .map = {{name, "-"}}}), "<1 2 friends>");
+    }
+}
+
+TEST(TableFileTest, MappingsApplyToEveryFormat) {
+  for (const char* const file :
+       {"Nr;Mail\n1;a\n", R"({"nr":1,"mail":"a"})", R"([{"nr":1,"mail":"a"}])"})
+    EXPECT_EQ(RowsOf(file, {.map = {{"nr", "id"}, {"mail", "email"}}}), "<1 email=a>") << file;
+  EXPECT_EQ(RowsOf(R"({"id":1,"fields":{"m":"a"}})", {.map = {{"m", "email"}}}), "<1 email=a>");
+  EXPECT_EQ(RowsOf(R"({"id":1,"p":[{"m":"a"}]})", {.map = {{"p.0.m", "email"}, {"p", "-"}}}),
+            "<1 email=a>");
+  EXPECT_THAT(RowsOf("id\n1\n", {.map = {{"m", "email"}}}),
+              StartsWith("--map m=email: there is no"));
+  EXPECT_THAT(RowsOf(R"({"id":1})", {.columns = {"id"}}), StartsWith("--columns does not"));
+  EXPECT_THAT(RowsOf("nr,post\nx,a@b\n", {.columns = {"id", "email"}}),
+              StartsWith("line 1 may be a header"));
+  EXPECT_EQ(RowsOf("id\n", {.has_no_header = true, .columns = {"id"}}), "<id>");
+}
+
+TEST(TableFileTest, ExportsOfOtherServicesGiveIdAndEmail) {
+  for (const char* const file :
+       {"[\n {\n  \"id\": \"p|1\",\n  \"email\": \"a@b\"\n }\n]",
+        "{\n \"user_id\": \"p|1\",\n \"email\": \"a@b\"\n}", "user_id,email\n\"'p|1\",\"'a@b\"\n",
+        "id,primary_email_address\np|1,a@b\n",
+        R"({"meta":{"a":[1]},"users":[{"localId":"p|1","email":"a@b"}],"total":1})",
+        R"([{"model":"auth.group","pk":1,"fields":{"name":"]\"}"}},
+            {"model":"auth.user","pk":"p|1","fields":{"email":"a@b"}}])"})
+    EXPECT_EQ(RowsOf(file), "<p|1 email=a@b>") << file;
+  EXPECT_EQ(RowsOf("x,a@b,true" + std::string(21, ',') + "5,,,,,\n"),
+            "<x email=a@b emailverified=true createdat=5>");
+  EXPECT_THAT(RowsOf(R"({"_id":{"$oid":"5d"},"connection":"db"})"), StartsWith("<auth0|5d "));
+  EXPECT_THAT(RowsOf(R"({"data":[{"id":"u","primary_email_address_id":"2","email_addresses":
+      [{"id":"1","email_address":"old"},{"id":"2","email_address":"a@b"}]}]})"),
+              HasSubstr(" email=a@b>"));
+  const std::string two = R"([{"model":"a.user","pk":1,"fields":{}},
+                              {"model":"b.user","pk":2,"fields":{}}])";
+  EXPECT_THAT(RowsOf(two), HasSubstr("--model"));
+  EXPECT_EQ(RowsOf(two, {.model = "b.User"}), "<2>");
+  EXPECT_EQ(RowsOf(R"({"data":[{"id":2}],"id":1})"), R"(<1 data=[{"id":2}]>)");
+  EXPECT_THAT(RowsOf(R"([{"id":1},)"), StartsWith("line 1: the JSON is not closed"));
+}
+
+TEST(TableFileTest, OnlyMarkedExportsAreUnescaped) {
+  EXPECT_EQ(RowsOf("\xEF\xBB\xBFid,Tel\n1,'+1\n"), "<1 tel='+1>");
+  EXPECT_EQ(RowsOf("id;Tel;#cloakroom\r\n1;'+1;\r\n"), "<1 Tel=+1>");
+}
+
 TEST(TableFileTest, SpellingsOfOneTimeAgree) {
   for (const char* const text :
        {"1735650300", "1735650300000", "1735650300.0", "2024-12-31T13:05:00Z", "20241231130500",
