@@ -7,6 +7,7 @@ import subprocess
 import tempfile
 import time
 import unittest
+from collections.abc import Iterator
 
 import servers
 from apps import NAMESPACE, PYTHON, App, Browser, description
@@ -17,19 +18,25 @@ RELEASE = "c870e252"  # 0.2.0
 APPLICATIONS = ("django", "express", "flask", "laravel", "php", "rack", "rails")  # that it has
 
 
+@contextlib.contextmanager
+def checkout(*paths: str) -> Iterator[pathlib.Path]:
+    """A temporary folder with these paths of the release."""
+    archive = subprocess.run(["git", "archive", RELEASE, *paths], cwd=servers.ROOT,
+                             capture_output=True)
+    if archive.returncode:
+        raise unittest.SkipTest(f"git does not have {RELEASE}; try git fetch --unshallow")
+    with tempfile.TemporaryDirectory() as root:
+        subprocess.run(["tar", "-x", "-C", root], input=archive.stdout, check=True)
+        yield pathlib.Path(root)
+
+
 class Released(unittest.TestCase):
     folder: pathlib.Path
 
     @classmethod
     def setUpClass(cls) -> None:
         path = cls.folder.relative_to(servers.ROOT)
-        archive = subprocess.run(
-            ["git", "archive", RELEASE, "tests/stores", description(cls.folder)["package"]],
-            cwd=servers.ROOT, capture_output=True)
-        if archive.returncode:
-            raise unittest.SkipTest(f"git does not have {RELEASE}; try git fetch --unshallow")
-        root = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        subprocess.run(["tar", "-x", "-C", root], input=archive.stdout, check=True)
+        root = cls.enterClassContext(checkout("tests/stores", description(cls.folder)["package"]))
         (root / path / "node_modules").symlink_to(cls.folder / "node_modules")
         about = root / path / "app.json"
         about.write_text(about.read_text().replace("/usr/bin/python3", PYTHON))

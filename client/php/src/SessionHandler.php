@@ -49,6 +49,7 @@ final class SessionHandler extends HandlerBase implements
      * @param bool $chooseIds false where a framework sets the cookie from session_id()
      * @param int $buffer how many bytes of output are held back while the session is open
      * @param string|null $firewall the Symfony firewall or context whose user owns the session
+     * @param bool $splitBags false while Symfony workers with version 0.2.0 serve the same sessions
      */
     public function __construct(
         \Redis|\Predis\Client $redis,
@@ -60,9 +61,10 @@ final class SessionHandler extends HandlerBase implements
         private readonly bool $chooseIds = true,
         private readonly int $buffer = 1 << 20,
         ?string $firewall = null,
+        private readonly bool $splitBags = true,
     ) {
         parent::__construct();
-        $decodeOld = static fn (string $text): array => Bags::split(Format::decode($text));
+        $decodeOld = $splitBags ? static fn (string $text) => Bags::split(Format::decode($text)) : Format::decode(...);
         $old = new Connection(static fn () => $takeover->redis ?? $redis);
         $this->site = new Site(
             new Connection(static fn () => $redis),
@@ -275,8 +277,8 @@ final class SessionHandler extends HandlerBase implements
 
     private function newVisit(?string $origin): Visit
     {
-        $bySymfony = $this->request->bySymfony;
-        return new Visit(new Session($this->site, $origin), $this->chooseIds && !$bySymfony, $bySymfony);
+        [$session, $bySymfony] = [new Session($this->site, $origin), $this->request->bySymfony];
+        return new Visit($session, $this->chooseIds && !$bySymfony, $bySymfony, $this->splitBags);
     }
 
     /** An error that the page cannot catch, or does not, gives the status 500. */

@@ -1,5 +1,7 @@
 """Symfony's firewalls, and the stored form of its bags, at the application of tests/stores."""
 
+import http.client
+import itertools
 import json
 import re
 import time
@@ -7,6 +9,7 @@ import typing
 import unittest
 
 from pages import DAY, NAMESPACE, ROOT, App, Browser, Place, named
+from released import checkout
 
 
 def serialized(fields: dict[bytes, bytes]) -> bytes:
@@ -177,3 +180,51 @@ class Symfony(unittest.TestCase):
 
 class SymfonyWorker(Symfony):
     worker = True
+
+
+class Deployment(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        place = cls.enterClassContext(Place())
+
+        def start(root: object, **variables: str) -> App:
+            variables["AUTOLOAD"] = f"{root}/client/php/autoload.php"
+            return cls.enterClassContext(
+                App(ROOT / "tests/stores/symfony", place.port, "cloakroom", installed=variables))
+
+        cls.old = start(cls.enterClassContext(checkout("client/php")), UPGRADE_STEP="0")
+        cls.between, cls.new = start(ROOT, UPGRADE_STEP="1"), start(ROOT)
+
+    def test_the_workers_of_a_rolling_deploy_take_turns(self) -> None:
+        for pair in ((self.old, self.between), (self.between, self.new)):
+            for order in itertools.product(pair, repeat=2):
+                browser, turns = Browser(self.old), itertools.cycle(order)
+                for path, query, seen in (
+                        ("/set", {"key": "cart", "value": "3"}, (None, "3")),
+                        ("/login", {"user": "ana"}, ("ana", "3")),
+                        ("/unset", {"key": "cart"}, ("ana", None)), ("/renew", {}, ("ana", None)),
+                        ("/leave", {}, (None, None)), ("/login", {"user": "bob"}, ("bob", None)),
+                        ("/logout", {}, (None, None)), ("/login", {"user": "cy"}, ("cy", None))):
+                    browser.app = next(turns)
+                    browser.get(path, **query)
+                    self.assertEqual([browser.copy(each).sees("cart") for each in pair],
+                                     [seen] * 2, path)
+
+    def test_version_0_2_0_refuses_a_converted_session_and_leaves_it_intact(self) -> None:
+        for first in (self.old, self.new):
+            browser = Browser(first)
+            browser.get("/login", user="ana")
+            browser.copy(self.new).get("/set", key="cart", value="3")
+            browser.app = self.old
+            self.assertEqual(browser.status("/me"), 500)
+            self.assertEqual(browser.copy(self.new).sees("cart"), ("ana", "3"))
+
+    def test_the_cookie_has_safe_defaults(self) -> None:
+        for headers in ({"X-Forwarded-Proto": "https"}, {"Forwarded": "for=_a;proto=https"}, {}):
+            connection = http.client.HTTPConnection("127.0.0.1", self.new.port)
+            self.addCleanup(connection.close)
+            connection.request("GET", "/login?user=ana", headers=headers)
+            line, = (each for each in connection.getresponse().headers.get_all("Set-Cookie")
+                     if each.startswith("sid="))
+            self.assertEqual(line.lower().partition("path=/; ")[2],
+                             "secure; " * bool(headers) + "httponly; samesite=lax")

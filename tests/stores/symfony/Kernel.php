@@ -46,7 +46,11 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
             $takeover = new Definition(Takeover::class, [(int) getenv('SWITCHED_AT'), $mode === 'keep', 'sf_s']);
             $services->set($handler = SessionHandler::class)
                 ->args([$redis, getenv('STORE_NAMESPACE'), '$takeover' => $mode === 'cloakroom' ? null : $takeover]);
-            $services->set(SecurityListener::class)->arg('$secret', '%kernel.secret%');
+            match (getenv('UPGRADE_STEP')) {
+                '0' => $services->get($handler)->arg('$chooseIds', false),
+                '1' => $services->get($handler)->arg('$chooseIds', false)->arg('$splitBags', false),
+                false => $services->set(SecurityListener::class)->arg('$secret', '%kernel.secret%'),
+            };
         }
         $container->extension('framework', [
             'secret' => 'only for tests',

@@ -4,12 +4,16 @@ declare(strict_types=1);
 
 namespace Cloakroom\Internal;
 
+use Cloakroom\Symfony\Bags;
+
 /** @internal The contents of a session on the server: the application's fields, and the store's own. */
 final class Record
 {
     private const LIFETIME = '_cloakroom_lifetime';
     /** The digest of the id, which ties a reply to its command. */
     private const DIGEST = '_cloakroom_id';
+    /** Version 0.2.0 would take split bags for a logout. It throws on this value, before it can write anything. */
+    private const FORMAT_GUARD = ['_cloakroom_format' => 'O:7:"Closure":0:{}'];
 
     /**
      * @param array<string> $fields
@@ -35,7 +39,7 @@ final class Record
         $all = $codec->decrypted(Connection::map(array_slice($reply, 2)));
         $grace = new Grace($all);
         return new self(
-            array_diff_key($all, array_flip([self::LIFETIME, self::DIGEST]), $grace->fields),
+            array_diff_key($all, array_flip([self::LIFETIME, self::DIGEST]), self::FORMAT_GUARD, $grace->fields),
             (int) ($all[self::LIFETIME] ?? 0) ?: null,
             $all[self::DIGEST] ?? '',
             $grace,
@@ -67,6 +71,6 @@ final class Record
     private function all(): array
     {
         return array_filter([self::DIGEST => $this->digest, self::LIFETIME => (string) $this->lifetime])
-            + $this->grace->fields + $this->fields;
+            + $this->grace->fields + $this->fields + (Bags::areSplit($this->fields) ? self::FORMAT_GUARD : []);
     }
 }

@@ -43,6 +43,7 @@ final class Visit
         public readonly Session $session,
         public readonly bool $chooseIds,
         private readonly bool $bySymfony,
+        private bool $splitBags,
     ) {
         $this->cookie = new Cookie();
     }
@@ -72,7 +73,8 @@ final class Visit
             $this->hasOldKey = false;
         }
         $this->stored = $this->session->data();
-        if (isset($this->stored[Bags::ATTRIBUTES])) {
+        $this->splitBags = $this->splitBags || Bags::areSplit($this->stored);
+        if ($this->splitBags && isset($this->stored[Bags::ATTRIBUTES])) {
             $this->stored = Bags::upgrade($this->session, $this->stored);
         }
         // Symfony's migrate() applies a lifetime by starting the session again.
@@ -214,6 +216,9 @@ final class Visit
     private function fields(): array
     {
         $fields = Bags::split($_SESSION ?? [], $this->stored);
+        if (!$this->splitBags) {
+            return Bags::join($fields);
+        }
         $revoked = $this->revoked ? array_intersect_assoc(Tokens::logins($fields), $this->revoked) : [];
         return $revoked ? Bags::split(array_diff_key($fields, $revoked)) : $fields;
     }

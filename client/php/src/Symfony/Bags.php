@@ -44,6 +44,12 @@ final class Bags
         return $data && $new ? $data + [self::METADATA => $isRecent && $old['c'] === $new['c'] ? $old : $new] : $data;
     }
 
+    /** @param array<mixed> $fields */
+    public static function areSplit(array $fields): bool
+    {
+        return (bool) preg_grep('~^(' . implode('|', self::SPLIT) . ')/~', array_keys($fields));
+    }
+
     /**
      * @param array<mixed> $fields may hold whole bags, as version 0.2.0 stores them
      * @return array<mixed> in the form of `$_SESSION`

@@ -5,6 +5,8 @@ declare(strict_types=1);
 namespace Cloakroom\Symfony;
 
 use Cloakroom\Native\Request;
+use Symfony\Bundle\FrameworkBundle\FrameworkBundle;
+use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
 use Symfony\Component\HttpFoundation\Session\Storage\Proxy\SessionHandlerProxy;
 
 // phpcs:disable PSR1.Classes.ClassDeclaration.MultipleClasses
@@ -20,6 +22,10 @@ if (class_exists(SessionHandlerProxy::class)) {
         public function __construct()
         {
             parent::__construct($this);
+            $isInUse = class_exists(FrameworkBundle::class, false) || class_exists(NativeSessionStorage::class, false);
+            if ($isInUse && session_status() === PHP_SESSION_NONE && !headers_sent()) {
+                self::setCookieDefaults();
+            }
         }
 
         public function getId(): string
@@ -49,6 +55,17 @@ if (class_exists(SessionHandlerProxy::class)) {
         }
 
         abstract protected function request(): Request;
+
+        /** Symfony applies the application's options afterwards. */
+        private static function setCookieDefaults(): void
+        {
+            // These headers need no trusted proxy: a forged one only restricts the sender's own cookie.
+            $isHttps = !in_array(strtolower($_SERVER['HTTPS'] ?? ''), ['', 'off'], true)
+                || preg_match('/^https\b/i', $_SERVER['HTTP_X_FORWARDED_PROTO'] ?? '')
+                || preg_match('/^[^,]*\bproto="?https\b/i', $_SERVER['HTTP_FORWARDED'] ?? '');
+            $defaults = ['httponly' => true, 'samesite' => 'Lax', 'secure' => $isHttps];
+            session_set_cookie_params(array_filter(session_get_cookie_params()) + $defaults);
+        }
     }
 } else {
     /** @internal The handler's base class where Symfony is not installed. */
