@@ -65,8 +65,8 @@ export interface SessionsOptions extends WatchOptions {
   client: Client;
   namespace: string;
   /**
-   * Seconds that an unused session and its cookie last. Default: 14 days.
-   * With null, the namespace's policy decides, and the cookie lasts until the browser closes.
+   * Seconds that an unused session and its cookie last. Without it, the namespace's policy decides
+   * for the session, and the cookie lasts 14 days, or with null until the browser closes.
    */
   maxAge?: number | null;
   /** How long a user's old id works after `renew`, for requests under way. Default: 10000. */

@@ -62,10 +62,14 @@ test("a login gets none of another user's data or lifetime", async (t) => {
 
 test('without maxAge the policy sets the lifetime', async (t) => {
   const { ana } = await start(t);
-  await ana.login('ana', { maxAge: null });
-  assert.deepEqual(await ana.commit(), { value: ana.id, maxAge: undefined });
-  const [{ seen, deadline }] = await ana.devices();
-  assert.equal(Math.round((deadline - seen) / 1000), 1800);
+  const [usual, remembered] = [[undefined, 14 * DAY, 1800], [DAY, DAY, DAY]];
+  for (const [maxAge, cookieAge, idle] of
+    [usual, remembered, usual, remembered, [null, undefined, 1800]]) {
+    await ana.login('ana', { maxAge });
+    assert.deepEqual(await ana.commit(), { value: ana.id, maxAge: cookieAge });
+    const [{ seen, deadline }] = await ana.devices();
+    assert.equal(Math.round((deadline - seen) / 1000), idle);
+  }
 });
 
 test('an old cookie gains no rights', async (t) => {

@@ -9,20 +9,23 @@ const { CloakroomError, option, record, text } = require('../link');
 /** @import { Data } from '../core/fields' */
 /** @import * as core from '../core/session' */
 /** @import { Sessions } from '../core/sessions' */
-/** @typedef {{maxAge: number, sentAt: number}} Lifetime seconds, and unix milliseconds */
+/** @typedef {{maxAge?: number, sentAt: number}} Lifetime seconds, and unix milliseconds */
 
 // The hidden key for the Lifetime of the cookie, if it has one.
 const LIFETIME = '.lifetime';
+// Without a chosen maxAge, this is the cookie's, and the policy decides how long the session lasts.
+const DEFAULT_COOKIE_AGE = 14 * 86400;
 
 /** @param {Data} data @returns {number | undefined} */
 const maxAgeOf = (data) => data[LIFETIME]?.maxAge;
 
 /** @param {number | null} [maxAge] @returns {Lifetime | undefined} */
-const startingNow = (maxAge) => (maxAge ? { maxAge, sentAt: Date.now() } : undefined);
+const startingNow = (maxAge) => (maxAge === null ? undefined : { maxAge, sentAt: Date.now() });
 
-/** @param {number | null} maxAge */
+/** @param {number | null} [maxAge] */
 function checkMaxAge(maxAge) {
-  if (maxAge === null || (Number.isSafeInteger(maxAge) && maxAge > 0)) return maxAge;
+  if (maxAge === undefined || maxAge === null) return maxAge;
+  if (Number.isSafeInteger(maxAge) && maxAge > 0) return maxAge;
   throw new TypeError(`maxAge must be a positive whole number of seconds, got ${maxAge}`);
 }
 
@@ -42,7 +45,7 @@ class Session {
   data = {};
 
   /** @param {Sessions} sessions @param {core.Session} stored
-   * @param {api.OpenOptions & {cookie: string, maxAge: number | null}} options */
+   * @param {api.OpenOptions & {cookie: string, maxAge?: number | null}} options */
   constructor(sessions, stored, options) {
     this.#sessions = sessions;
     this.#core = stored;
@@ -97,7 +100,7 @@ class Session {
       if (!canSetCookie) throw noCookie('a login');
       if (this.#core.user && this.#core.user !== user) this.#show({});
       // A second login would keep the idle time that the first one has set.
-      const idle = maxAge === null && this.user === user && this.#lifetime
+      const idle = !maxAge && this.user === user && this.#lifetime?.maxAge
         ? record(await this.#sessions.inNamespace('POLICY')).idle : undefined;
       const staged = this.#stage(meta);
       staged.data[LIFETIME] = startingNow(checkMaxAge(maxAge));
@@ -220,6 +223,10 @@ class Session {
     return this.#core.data[LIFETIME];
   }
 
+  get #cookieAge() {
+    return this.#lifetime && (this.#lifetime.maxAge ?? DEFAULT_COOKIE_AGE);
+  }
+
   #hasChanges() {
     return this.#core.changedKeys(this.data).some((key) => key !== LIFETIME);
   }
@@ -247,7 +254,7 @@ class Session {
 
   /** Whether half of the cookie's lifetime has passed. */
   #isCookieAging() {
-    const { maxAge = Infinity, sentAt = 0 } = this.#lifetime ?? {};
+    const [maxAge = Infinity, sentAt = 0] = [this.#cookieAge, this.#lifetime?.sentAt];
     return !this.#core.isStale && Date.now() - sentAt > maxAge * 1000 / 2;
   }
 
@@ -263,7 +270,7 @@ class Session {
 
   #issueCookie() {
     this.#value = this.#core.cookie;
-    this.#newCookie = { value: this.#value, maxAge: this.#value ? this.#lifetime?.maxAge : 0 };
+    this.#newCookie = { value: this.#value, maxAge: this.#value ? this.#cookieAge : 0 };
     this.#options.onCookie?.(this.#newCookie);
   }
 }

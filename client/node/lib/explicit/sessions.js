@@ -10,7 +10,6 @@ const { Session, checkMaxAge, maxAgeOf } = require('./session');
 
 // Cookies are not signed, so a browser can send anything. Other values are treated as unknown ids.
 const COOKIE_VALUE = /^[\w.~-]{22,256}$/;
-const DEFAULT_MAX_AGE = 14 * 86400;
 
 class Sessions {
   #core;
@@ -18,7 +17,7 @@ class Sessions {
   #watcher;
 
   /** @param {api.SessionsOptions} options */
-  constructor({ maxAge = DEFAULT_MAX_AGE, ...options }) {
+  constructor({ maxAge, ...options }) {
     this.#core = new core.Sessions({ ...options, lifetime: maxAgeOf });
     this.#maxAge = checkMaxAge(maxAge);
     this.#watcher = new Watcher(this.#core, options);
