@@ -9,6 +9,7 @@ import { serve } from '@hono/node-server';
 import plugin from 'cloakroom-session/fastify';
 import { cloakroom } from 'cloakroom-session/hono';
 import { Hono } from 'hono';
+import { WebSocket, WebSocketServer } from 'ws';
 import { connect } from './server.js';
 
 const host = '127.0.0.1';
@@ -130,7 +131,32 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     assert.equal((await visit(me)).body, 'ana {"n":1}');
   });
 
+  test(`${name}: a watched stream ends with its login`, async (t) => {
+    const visit = await start(t, listen);
+    const { body } = await visit(async (session, context) => {
+      const stream = new PassThrough();
+      await session.login(0);
+      await (context.var ?? context.server).sessions.watch(session, (reason) => stream.end(reason));
+      stream.write('open, ');
+      return new Response(Readable.toWeb(stream));
+    }, { onHeaders: () => visit((session) => session.logout().then(() => me(session))) });
+    assert.equal(body, 'open, ended');
+  });
+
   if (listen === hono) continue;
+
+  test(`${name}: a WebSocket closes with its login`, async (t) => {
+    const visit = await start(t, listen);
+    const { headers } = await visit(login);
+    const { body } = await visit(async (session, { server: { server, sessions } }) => {
+      const cookie = /=([^;]+)/.exec(headers['set-cookie'])[1];
+      const browser = new WebSocket(`ws://${host}:${server.address().port}`);
+      const [socket] = await once(new WebSocketServer({ server }), 'connection');
+      await sessions.closeWith(socket, await sessions.open(cookie));
+      return (await Promise.all([once(browser, 'close'), session.endAll()]))[0].join();
+    });
+    assert.equal(body, '4401,ended');
+  });
 
   test(`${name}: a hijacked reply carries the cookie`, async (t) => {
     const visit = await start(t, listen);

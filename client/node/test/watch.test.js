@@ -27,7 +27,7 @@ const subscribers = (send, count) => until(async () => (
   Number((await send('PUBSUB', 'NUMSUB', '__sessions__:shop'))[1]) === count));
 
 function watching(client, more) {
-  const options = { client, namespace: 'shop', checkEvery: RARELY, ...more };
+  const options = { client, namespace: 'shop', checkEvery: RARELY, maxOutage: Infinity, ...more };
   const sessions = new Sessions(options);
   const watcher = new Watcher(sessions, options);
   async function open(user) {
@@ -105,6 +105,15 @@ test('an opening outlasts a failover, but not an outage', async (t) => {
   assert.equal(await (await watching(client).open('ana')).watch.touch(), true);
   proxy.spoil('SESSION.GET', swallow);
   assert.equal(await (await watching(client, { maxOutage: 1 }).open('bob')).reason, 'unavailable');
+});
+
+test('a server of version 0.2.0 causes a warning, and no logout', async (t) => {
+  const [proxy, warnings] = [new FaultProxy(), []];
+  const client = await connect(t, undefined, { proxy });
+  const { open } = watching(client, { warn: (text) => warnings.push(text) });
+  proxy.spoil('SESSION.GET', refuse("ERR unknown option 'MARK'"));
+  assert.equal(await (await open('ana')).reason, 'unavailable');
+  assert.match(warnings.join(), /refuses/);
 });
 
 test('a callback that throws does not keep other sockets open', async (t) => {

@@ -22,6 +22,7 @@ const { Subscription } = require('./subscription');
 
 const PAIRS_MAX = 1000;
 const TICK_MS = 250;
+const PROBES_PER_OUTAGE = 60;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 const OPEN_RETRY_MS = 3000; // well within the grace of a renewed token
 
@@ -50,6 +51,8 @@ class Watcher {
   /** @type {Map<Entry, number>} since when each has waited for an answer, the oldest first */
   #unanswered = new Map();
   #isSweeping = false;
+  /** @type {{entry?: Entry, misses: number}} */
+  #lastProbe = { misses: 0 };
   /** @type {NodeJS.Timeout[]} empty while nothing is watched */
   #timers = [];
   /** @type {Set<string>} */
@@ -154,7 +157,9 @@ class Watcher {
   #start() {
     if (this.#timers.length) return;
     const isIdle = () => !this.#byHandle.size && !this.#unanswered.size;
+    const probeMs = Math.max(this.#options.maxOutage / PROBES_PER_OUTAGE, TICK_MS);
     this.#timers = [
+      setInterval(() => this.#probe(), Math.min(probeMs, TIMER_MS_MAX)),
       setInterval(() => this.#tick(), TICK_MS),
       setInterval(() => (isIdle() ? this.#stop() : this.#checkAll()), this.#options.checkEvery),
     ].map((timer) => timer.unref());
@@ -173,6 +178,18 @@ class Watcher {
       this.#end(entry, 'unavailable');
     }
     this.#subscription.maintain();
+    this.#sweep();
+  }
+
+  /** Checks one session, so that a frozen store is noticed before the next periodic check. */
+  #probe() {
+    if (this.#lastProbe.entry && this.#unanswered.has(this.#lastProbe.entry)) {
+      if (++this.#lastProbe.misses === 1) this.#scheduleAll();
+      return;
+    }
+    const [[entry] = []] = this.#byHandle.values();
+    this.#lastProbe = { entry, misses: 0 };
+    if (entry) this.#schedule(entry);
     this.#sweep();
   }
 

@@ -48,6 +48,15 @@ module Cloakroom
 
       def sweep = synchronize { enqueue(:sweep, @by_handle.values.flat_map(&:to_a)) }
 
+      # Queues one watch, so that a frozen store is noticed before the next periodic check.
+      def probe
+        synchronize do
+          @misses = @unanswered.key?(@probed) ? @misses + 1 : 0
+          sweep if @misses == 1
+          enqueue(:sweep, [@probed]) if @misses.zero? && (@probed = @by_handle.each_value.first&.first)
+        end
+      end
+
       # Waits for the next batch of a queue.
       def take(name)
         synchronize do

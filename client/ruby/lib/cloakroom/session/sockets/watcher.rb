@@ -9,10 +9,11 @@ module Cloakroom
     # Periodic checks make up for lost messages. Threads and connections start with a process's first watch.
     class Watcher
       PAUSE = 0.25
+      PROBES_PER_OUTAGE = 60
       # Seconds of silence after which the subscription is renewed, because its connection may be dead.
       SILENCE = 60
       TRANSIENT = %w[TRYAGAIN UNCERTAIN PARTIAL CLUSTERDOWN LOADING].freeze
-      private_constant :PAUSE, :SILENCE, :TRANSIENT
+      private_constant :PAUSE, :PROBES_PER_OUTAGE, :SILENCE, :TRANSIENT
 
       def initialize(client, check_every: 10, max_outage: 30)
         @client = client
@@ -60,6 +61,7 @@ module Cloakroom
         forever { listen(subscriber) }
         %i[prompt sweep].zip(checkers) { |queue, redis| forever { work(queue, Connection.new(redis)) } }
         forever(@check_every) { @list.sweep }
+        forever([@max_outage / PROBES_PER_OUTAGE, PAUSE].max) { @list.probe } if @max_outage.finite?
         forever(PAUSE) { @list.overdue(@max_outage).each { |watch| finish(watch, "unavailable") } }
         @pid = Process.pid
       end
