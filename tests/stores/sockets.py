@@ -64,10 +64,11 @@ class SocketCase(unittest.TestCase):
     def assert_closed(self, sockets: list[WebSocket], reason: str = "ended") -> None:
         self.assertEqual({each.close_reason() for each in sockets}, {reason})
 
-    def await_checks(self) -> None:
+    def await_checks(self, app: App | None = None) -> None:
+        last = (app or self.polling).tap.last
         for _ in range(3):
-            self.polling.tap.last.pop(b"SESSION.CHECK", None)
-            wait_for(lambda: b"SESSION.CHECK" in self.polling.tap.last)
+            last.pop(b"SESSION.CHECK", None)
+            wait_for(lambda: b"SESSION.CHECK" in last)
 
     def assert_open(self, sockets: list[WebSocket]) -> None:
         """Another user's logout first proves that both processes have handled earlier messages."""
@@ -170,8 +171,10 @@ class Sockets(SocketCase):
         self.assert_open(sockets)
 
     def test_a_store_that_does_not_answer_closes_them_without_a_logout(self) -> None:
-        with self.start(100, max_outage_ms=1500) as app:
+        with self.start(HOUR_MS, max_outage_ms=1500) as app:
             browser, sockets = self.login(self.name, app)
+            sockets += self.login(self.name, app)[1]
+            self.await_checks(app)
             with app.tap.stalled():
                 began = time.monotonic()
                 self.assert_closed(sockets, "unavailable")

@@ -1,4 +1,4 @@
-"""Finds out when watched sessions end. Messages say when to ask; only SESSION.CHECK decides."""
+"""Finds out when watched sessions end. Messages say when to ask; only an answer decides."""
 
 import asyncio
 import contextlib
@@ -13,6 +13,7 @@ from typing import Any, Literal
 import redis
 import redis.asyncio
 
+from ._replies import VALID_UNTIL, named
 from ._store import log
 from ._wire import Awaiting, Word, is_asyncio, without_blocking
 
@@ -22,6 +23,8 @@ _PAIRS_MAX = 1000  # of one SESSION.CHECK
 _UNKNOWN = 0  # the mark of a session whose shard has not answered
 _GATHER_S = 0.005  # checks that become due within this time share a command
 _RETRY_S = 0.5
+_PROBES_PER_OUTAGE = 60
+_DEVICES_MAX = 10_000  # of one SESSION.LIST
 _REPLY_S = 10  # a node holds a command for up to 5 s while a shard has no primary
 
 
@@ -31,6 +34,7 @@ class Watched:
     handle: bytes
     mark: int  # changes with each password check
     on_end: Callable[[Reason], object]
+    valid_until: float | None  # the end by Django's count, which reads do not move
     batch: object = None  # the latest that has checked it, and the only one that may retry
     outage: asyncio.TimerHandle | None = None  # runs while a check is unanswered
 
@@ -78,6 +82,8 @@ class Checker:
         self._warned: set[str] = set()
         self.running = True
         self._spawn(self._poll())
+        self._spawn(self._probe())
+        self._spawn(self._expire())
         self._spawn(self._stay_subscribed())
 
     def add(self, watched: Watched) -> None:
@@ -121,6 +127,38 @@ class Checker:
             self.running = False
             for task in self._tasks:
                 task.cancel()
+
+    async def _probe(self) -> None:
+        """Checks one session, so that a frozen store is noticed before the next periodic check."""
+        probed: Watched | None = None
+        misses = 0
+        while self.running:
+            await asyncio.sleep(max(self._max_outage / _PROBES_PER_OUTAGE, _RETRY_S / 2))
+            misses = misses + 1 if probed and probed.outage else 0
+            if misses == 1:
+                self._check_soon(self._all())
+            elif not misses and (probed := next(iter(self._all()), None)):
+                self._check_soon([probed])
+
+    async def _expire(self) -> None:
+        while self.running:
+            await asyncio.sleep(self._check_every)
+            now = time.time()
+            for each in [each for each in self._all() if (each.valid_until or now) < now]:
+                try:
+                    await asyncio.wait_for(self._end_unless_prolonged(each, now), _REPLY_S)
+                except Exception as error:
+                    self._warn_once("SESSION.LIST", error)
+
+    async def _end_unless_prolonged(self, watched: Watched, now: float) -> None:
+        _, devices = await self._room.send("SESSION.LIST", self._room.namespace, watched.user,
+                                           "COUNT", _DEVICES_MAX)
+        for device in map(named, devices):
+            if device["handle"] == watched.handle:
+                noted = float(named(device["meta"]).get(VALID_UNTIL, 0))
+                watched.valid_until = max(watched.valid_until or 0, noted)
+                if watched.valid_until < now:
+                    self._end(watched, "ended")
 
     def _check_soon(self, watched: Iterable[Watched]) -> None:
         was_idle = not self._due

@@ -12,11 +12,11 @@ from typing import Any
 
 from ._errors import (CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
                       VersionConflict)
-from ._replies import named, text
+from ._replies import VALID_UNTIL, named, text
 from ._store import Data, Fields, Store, Switch, log, may_have_run, new_token, send
 from ._wire import Plan, Word, option, paired
 
-Lifetime = int | datetime  # seconds, or a fixed end
+Lifetime = int | datetime | None  # seconds, a fixed end, or what the policy says
 
 LONGEST_S = 315_360_000  # the server takes no longer lifetime
 SLACK_S = 120  # by which deadlines may differ because of clocks and the policy's quantum
@@ -24,9 +24,6 @@ SLACK_S = 120  # by which deadlines may differ because of clocks and the policy'
 # log out. It notes the old token in this field, and so no further request gets in with it.
 REPLACED = "_replaced_tokens"
 GRACE_MS = 60_000
-# Where reads do not prolong a session, this field has its end in unix seconds, and the version of
-# the write that set it. A write by somebody who does not know the field makes it void.
-VALID_UNTIL = "_valid_until"
 EXPIRES = "_cookie_expires"  # in unix seconds, as last sent; the application does not see it
 # If it is unknown whether a token was replaced, the cookie has the old and the new one.
 EITHER = "~"
@@ -37,12 +34,18 @@ def _digest(token: str) -> bytes:
 
 
 def _end(lifetime: Lifetime) -> float:
+    if lifetime is None:
+        return math.inf
     return lifetime.timestamp() if isinstance(lifetime, datetime) else time.time() + lifetime
 
 
 def _seconds(lifetime: Lifetime) -> int:
     left = lifetime.timestamp() - time.time() if isinstance(lifetime, datetime) else lifetime
-    return min(max(math.ceil(left), 1), LONGEST_S)
+    return LONGEST_S if left is None else min(max(math.ceil(left), 1), LONGEST_S)
+
+
+def _limits(lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
+    return [] if lifetime is None else ["IDLE", _seconds(lifetime), *option("ABS", absolute)]
 
 
 class RequestSession:
@@ -70,6 +73,7 @@ class RequestSession:
         self.user = ""
         self.overtaken = False  # whether another request has renewed the token
         self.unconfirmed: str | None = None  # a new token that the server may or may not have
+        self.valid_until: float | None = None  # as in the field VALID_UNTIL
         self._stale: str | None = None  # the cookie's token, if it was replaced before `open`
         self._reserved: dict[str, str] = {}  # the next token, by its user
         self._version = 0
@@ -90,6 +94,9 @@ class RequestSession:
 
     def stored(self) -> Data:
         return self.store.data(self._fields, self.user)
+
+    def seconds(self) -> int:
+        return _seconds(self._lifetime)
 
     def has_changed(self, data: Data) -> bool:
         return bool(self.store.changes(self._fields, self.store.fields(data)))
@@ -132,8 +139,13 @@ class RequestSession:
     def login(self, user: str, data: Data) -> Plan[None]:
         """Replaces the token, without a grace. A refusal, such as SessionLimit, changes nothing."""
         if self.token is not None and self.user in ("", user):
+            terms = self._terms(user, data)
+            if self.user and self._lifetime and self._lifetime_of(data) is None:
+                # A second login would keep the idle time that the first one has set.
+                policy = yield from send("SESSION.POLICY", self.store.namespace)
+                terms += _limits(named(policy)["idle"])
             with contextlib.suppress(NoSession):  # the password was right all the same
-                yield from self._rotate(user, data, {}, "USER", user, *self._terms(user, data))
+                yield from self._rotate(user, data, {}, "USER", user, *terms)
                 return (yield from self._fit())
         yield from self._create(user, data)
 
@@ -147,14 +159,14 @@ class RequestSession:
                 auth_at = (yield from self._read("NODATA"))["auth_at"] + 1
                 yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "XX",
                                 "AUTHAT", auth_at)
-            yield from self._set(data, *paired("META", self.meta))
+            yield from self._set(data, **self.meta)
             if not self.overtaken:
                 return (yield from self._fit())
         yield from self.login(self.user, data)
 
     def renew(self, data: Data) -> Plan[None]:
         """Commits under a new token. Raises NoSession if the user's login has ended meanwhile."""
-        user, idle = self.store.user_of(data), _seconds(self._lifetime_of(data))
+        user, idle = self.store.user_of(data), _limits(self._lifetime_of(data))
         if self.names_new_user(data):
             return (yield from self.login(user, data))
         if self.token is None or user != self._named:
@@ -162,7 +174,7 @@ class RequestSession:
         replaced, lifetime = [*self._replaced[-7:], _digest(self.token)], self._lifetime
         notes, grace = ({REPLACED: b" ".join(replaced)}, GRACE_MS) if self.user else ({}, 0)
         try:
-            yield from self._rotate(self.user, data, notes, "GRACE", grace, "IDLE", idle)
+            yield from self._rotate(self.user, data, notes, "GRACE", grace, *idle)
         except NoSession:
             if self.user:  # this succeeds only if another request has renewed the token first
                 return (yield from self._set(data))
@@ -183,9 +195,9 @@ class RequestSession:
             self.detach()
         elif self.token and self.user:
             self._forget_old(self.token)
-            words = option("IDLE", _seconds(self._lifetime_of(keep))) + self._changes(keep, {})
+            words = _limits(self._lifetime_of(keep), LONGEST_S) + self._changes(keep, {})
             try:
-                version = yield from self._on("SET", "LOGOUT", "ABS", LONGEST_S, *words)
+                version = yield from self._on("SET", "LOGOUT", *words)
             except VersionConflict as logged_out:  # by another request, or by a first attempt
                 version = yield from self._on("SET", "IFVER", logged_out.version, *words)
             except NoSession:  # only DESTROY reaches a session from a token without a grace
@@ -211,7 +223,7 @@ class RequestSession:
     def _fit(self) -> Plan[None]:
         """Moves the absolute end to that of a fixed lifetime, or far enough for the cookie."""
         end = min(_end(self._lifetime), time.time() + LONGEST_S - SLACK_S)
-        if end <= time.time():
+        if self._lifetime is None or end <= time.time():
             return
         known = yield from self._read("NODATA")
         if isinstance(self._lifetime, datetime) or known["abs"] / 1000 < end:
@@ -240,16 +252,19 @@ class RequestSession:
                 yield from self.store.on("SET", token, "IFVER", version, "ABS", 1)
             return None
         fields.pop(VALID_UNTIL, None)
+        self.valid_until = None if self._reads_prolong else end
         self.token, self.user, self._version = token, user, version
         self._fields, self._replaced = fields, replaced
         self._named, self._lifetime = self.store.user_of(data), lifetime
         return data
 
-    def _set(self, data: Data, *words: Word) -> Plan[None]:
+    def _set(self, data: Data, /, **meta: str) -> Plan[None]:
         assert self.token is not None
-        changes = [*words, *self._changes(data, {})]
+        if self.user and not self._reads_prolong:
+            meta[VALID_UNTIL] = f"{_end(self._lifetime_of(data)):.3f}"
+        changes = [*paired("META", meta), *self._changes(data, {})]
         expected, lifetime = self._version + bool(changes), self._lifetime
-        version = yield from self._write("SET", "IDLE", _seconds(self._lifetime_of(data)), *changes)
+        version = yield from self._write("SET", *_limits(self._lifetime_of(data)), *changes)
         yield from self._wrote(self.token, self.user, data, version)
         if self.user and not self.unconfirmed and version != expected:
             fields = named((yield from self._read("FIELDS", 1, REPLACED))["fields"])
@@ -303,6 +318,7 @@ class RequestSession:
         self.token, self.user, self._version = token, user, version
         self._fields = self.store.fields(data)
         self._named, self._lifetime = self.store.user_of(data), self._lifetime_of(data)
+        self.valid_until = None if self._reads_prolong else _end(self._lifetime)
         if version != expected and (note := self._valid_until(data, version + 1)):
             with contextlib.suppress(VersionConflict):  # the last writer corrects it
                 self._version = yield from self._on("SET", "IFVER", version,
@@ -321,7 +337,7 @@ class RequestSession:
         """Lifetimes and meta at the beginning. Only a login has the policy's absolute end."""
         idle = _seconds(lifetime := self._lifetime_of(data))
         end = idle if isinstance(lifetime, datetime) else None if user else LONGEST_S
-        return ["IDLE", idle, *option("ABS", end), *paired("META", self.meta),
+        return [*_limits(lifetime, end), *paired("META", self.meta),
                 *option("AUTHAT", (auth_at or self.auth_at) if user else None)]
 
     def _on(self, command: str, *words: Word, resend: bool = True) -> Plan[Any]:

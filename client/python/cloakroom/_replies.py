@@ -7,6 +7,11 @@ from typing import Any, Callable, Generic, Literal, TypeVar, cast
 T = TypeVar("T")
 FriendState = Literal["none", "sent", "received", "friends"]
 
+# Where reads do not prolong a session, this field has its end in unix seconds, and the version of
+# the write that set it. A write by somebody who does not know the field makes it void.
+# A user's meta has the end too, because a socket has no token with which to read a field.
+VALID_UNTIL = "_valid_until"
+
 
 @dataclass(frozen=True)
 class Page(Generic[T]):
@@ -86,16 +91,20 @@ def page(reply: Any, read: Callable[[Any], T]) -> Page[T]:
     return Page([read(item) for item in items], None if cursor == b"0" else text(cursor))
 
 
+def _meta(of: dict[str, Any]) -> dict[str, str]:
+    return {key: value for key, value in texts(of["meta"]).items() if key != VALID_UNTIL}
+
+
 def device(reply: Any) -> Device:
     of = named(reply)
-    return Device(text(of["handle"]), bool(of["current"]), texts(of["meta"]),
+    return Device(text(of["handle"]), bool(of["current"]), _meta(of),
                   moment(of["created"]), moment(of["seen"]), moment(of["deadline"]))
 
 
 def ended(reply: Any) -> Ended:
     of = named(reply)
     return Ended(text(of["reason"]), text(of["by"]) or None, text(of["user"]), text(of["handle"]),
-                 texts(of["meta"]), moment(of["created"]), moment(of["seen"]), moment(of["ended"]))
+                 _meta(of), moment(of["created"]), moment(of["seen"]), moment(of["ended"]))
 
 
 def user(reply: Any) -> User:

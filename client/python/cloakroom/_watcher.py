@@ -7,6 +7,7 @@ import inspect
 import math
 import os
 import threading
+import time
 from collections.abc import Callable
 
 from ._checker import Checker, Reason, Watched, check_command
@@ -22,12 +23,15 @@ _callbacks: set["asyncio.Future[object]"] = set()  # the loop keeps only weak re
 class _Watch(Sender):
     reason: Reason | None = None  # why the watch has ended
     _active: tuple[Checker, Watched] | None = None
+    _lifetime_s = 0
 
     @call
     def touch(self) -> Plan[None]:
         """Counts as a use of the session, which an open socket alone does not."""
         if active := self._active:
             yield from send(*check_command(self.namespace, [active[1]], "TOUCH"))
+            if active[1].valid_until:
+                active[1].valid_until = time.time() + self._lifetime_s
 
     def stop(self) -> None:
         """Ends the watch without the callback. Any thread can call it, any number of times."""
@@ -81,9 +85,10 @@ class _Watcher:
         if text(found.get("user", b"")) != user:
             return watch._end(on_end, "ended")
         watched = Watched(found["user"], found["handle"], found["mark"],
-                          lambda reason: watch._end(on_end, reason) if watch._active else None)
+                          lambda reason: watch._end(on_end, reason) if watch._active else None,
+                          core.valid_until)
         checker = self._checker(room)
-        watch._active = checker, watched
+        watch._active, watch._lifetime_s = (checker, watched), core.seconds()
         checker.add(watched)
 
     def _checker(self, room: Awaiting) -> Checker:

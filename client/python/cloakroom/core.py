@@ -8,6 +8,7 @@ import json
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from types import EllipsisType
 from typing import Any
 
 from ._calls import AsyncCloakroom, Cloakroom
@@ -18,6 +19,8 @@ from ._store import Data, Fields, Store
 from ._wire import Awaits, Client, Plan, Sender, T, call, is_asyncio
 
 __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
+
+MaxAge = int | None | EllipsisType
 
 _TWO_WEEKS = 14 * 86400
 _MAX_AGE = "_cookie_max_age"  # a field of sessions whose login has chosen the cookie's lifetime
@@ -52,11 +55,12 @@ class _Sessions:
     cloakroom: Sender
     _calls: type[Sender]
 
-    def __init__(self, client: Client, namespace: str, *, max_age: int | None = _TWO_WEEKS,
+    def __init__(self, client: Client, namespace: str, *, max_age: MaxAge = ...,
                  serializer: Any = json) -> None:
         """
-        max_age     seconds that a cookie and its session last without use. With None, the cookie
-                    lasts until the browser closes, and the session two weeks
+        max_age     seconds that a cookie and its session last without use. By default the policy
+                    decides for the session, and the cookie lasts two weeks, or with None until
+                    the browser closes
         serializer  has `dumps` and `loads` for each value
         """
         def dumps(value: Any) -> bytes:
@@ -66,11 +70,12 @@ class _Sessions:
         if self._calls is Cloakroom and is_asyncio(client):
             raise TypeError("Sessions needs a blocking client; use AsyncSessions")
         self.cloakroom = self._calls(client, namespace)
-        self._max_age = _checked(max_age)
+        self._idle = None if isinstance(max_age, EllipsisType) else _checked(max_age)
+        self._max_age = _TWO_WEEKS if max_age is ... else self._idle
         self._store = _Store(namespace, _USER, dumps, serializer.loads)
 
-    def _lifetime(self, data: Data) -> int:
-        return data.get(_MAX_AGE) or self._max_age or _TWO_WEEKS
+    def _lifetime(self, data: Data) -> int | None:
+        return data.get(_MAX_AGE) or self._idle
 
 
 class _Session(DeviceCalls):
@@ -141,10 +146,14 @@ class _Session(DeviceCalls):
 
     @call
     def commit(self) -> Plan[Cookie | None]:
-        """Saves, unless the session has ended meanwhile, and returns the cookie to set, if any.
+        """Saves as `save` does, and returns the cookie to set, if any.
         Afterwards, a call that needs another cookie raises CookieNotSendable."""
-        with contextlib.suppress(NoSession):
+        try:
             yield from self._save()
+        except NoSession:
+            if self._core.has_changed(self.data | self._notes):  # not merely a prolongation
+                self._show(self._core.stored())
+                raise
         self._core.can_send_cookie = False
         return self.cookie
 
@@ -162,7 +171,7 @@ class _Session(DeviceCalls):
         if core.token is None:
             if self.data or create:
                 yield from self._write(core.commit, "", dated)
-        elif (age > 1 + self._sessions._lifetime(dated) // 100
+        elif (age > 1 + (self._sessions._lifetime(dated) or _TWO_WEEKS) // 100
               and core.can_send_cookie and not core.unconfirmed):
             yield from self._write(core.commit, core.user, dated)
             self._prolonged = True

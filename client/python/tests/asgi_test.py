@@ -22,7 +22,7 @@ class AsgiTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         self.jar = http.cookies.SimpleCookie("session=unknown")
         await self.visit(lambda session: session.login("ana"))
 
-    async def visit(self, action, scheme="http", **options):
+    async def visit(self, action, scheme="http", proxy=(), **options):
         async def view(request):
             return await result(action(request.session)) or JSONResponse(request.session)
 
@@ -35,7 +35,7 @@ class AsgiTest(StoreCase, unittest.IsolatedAsyncioTestCase):
                            **options)
         headers = [(b"cookie", b'odd="\xff; x'), (b"cookie", f"session={self.cookie}".encode())]
         await app({"type": "http", "method": "GET", "path": "/", "scheme": scheme,
-                   "headers": headers}, asyncio.Future, send)
+                   "headers": [*headers, *proxy]}, asyncio.Future, send)
 
     @property
     def cookie(self):
@@ -49,6 +49,8 @@ class AsgiTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         usual = "Path=/; HttpOnly; SameSite=Lax; Max-Age=1209600"
         for options, attributes in (
                 ({}, usual), ({"scheme": "https"}, f"{usual}; Secure"),
+                ({"proxy": [(b"x-forwarded-proto", b"https")]}, f"{usual}; Secure"),
+                ({"proxy": [(b"forwarded", b"for=_a;proto=https")]}, f"{usual}; Secure"),
                 ({"scheme": "https", "https_only": False}, usual),
                 ({"max_age": None, "same_site": "none", "path": "/a", "domain": "b.example"},
                  "Path=/a; Domain=b.example; HttpOnly; SameSite=None; Secure")):

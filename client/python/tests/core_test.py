@@ -66,7 +66,26 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         self.room.logout(self.cookie)
         self.session.data["cart"] = 2
         self.assertRaises(NoSession, self.session.save)
-        self.assertIsNone(self.session.commit())
+        self.assertRaises(NoSession, self.session.commit)
+        with later(20):
+            self.assertIsNone(self.session.commit())
+
+    def test_without_max_age_the_policy_sets_the_lifetime(self):
+        self.policy("idle", 900, "abs", 7200)
+        for options, cookie_age in (({}, 14 * 86400), ({"max_age": None}, None)):
+            sessions = Sessions(self.client, self._testMethodName, **options)
+            session = sessions.open(None)
+            for max_age in (None, 5000, None):
+                session.login("bob", max_age=max_age)
+                session.data["age"] = max_age
+                session.save()
+                session.renew()
+                device, = session.devices()
+                self.assertEqual(round((device.deadline - device.seen).total_seconds()),
+                                 max_age or 900)
+            for each in [sessions.open(session.id) for _ in range(2)]:
+                each.logout(keep_data=True)
+            self.assertEqual(session.commit().max_age, cookie_age)
 
     def test_a_cookie_is_prolonged_unless_it_was_replaced(self):
         with later(20):

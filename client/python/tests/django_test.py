@@ -1,11 +1,13 @@
 """What is special about Django. The cases that all stores share are in tests/stores."""
 
 import pickle
+import queue
 import time
 import unittest
 from datetime import timedelta
 
 import django
+from clients import later
 from django.contrib import auth
 from django.contrib.sessions.backends import cache
 from django.contrib.sessions.backends.base import CreateError, UpdateError
@@ -15,7 +17,7 @@ from django.test import RequestFactory, override_settings
 from django.utils import timezone
 from django_site import DjangoCase, request_with, saved, stored
 
-from cloakroom import SessionLimit
+from cloakroom import SessionLimit, Watcher
 from cloakroom.django import SessionMiddleware, SessionStore, cloakroom
 
 
@@ -43,6 +45,24 @@ class DjangoTest(DjangoCase):
         self.assertIsNone(session.session_key)
         with self.assertRaises(UpdateError):
             late.save()
+
+    @override_settings(SESSION_COOKIE_AGE=1000)
+    def test_a_watch_ends_when_the_session_has_not_been_saved_for_its_age(self):
+        watcher, ended = Watcher(check_every=0.02), queue.Queue()
+        sessions = [SessionStore(saved(**{auth.SESSION_KEY: "1"}).session_key) for _ in range(3)]
+        watches = [watcher.watch(each, lambda reason, n=n: ended.put((n, reason)))
+                   for n, each in enumerate(sessions)]
+        self.policy("on-reuse", "revoke")
+        with later(800):
+            sessions[0].cycle_key()
+            sessions[0].save()
+            watches[1].touch()
+            self.assertTrue(stored(sessions[2].session_key))
+        self.assertEqual([each.meta for each in sessions[0].devices()], [{}] * 3)
+        for seconds, numbers in ((1200, [2]), (2000, [0, 1])):
+            with later(seconds):
+                self.assertEqual({ended.get(timeout=30) for _ in numbers},
+                                 {(n, "ended") for n in numbers})
 
     def test_a_made_up_cookie_never_becomes_a_key(self):
         for cookie in ("a" * 8, "a" * 32, "a" * 4000, "é \0 {x} \udcff" * 4):

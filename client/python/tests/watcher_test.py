@@ -35,7 +35,7 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         """Each logout waits for the previous callback, so first checks cannot find them all."""
         self.addAsyncCleanup(close, client)
         sessions, reasons = AsyncSessions(client, "shop"), asyncio.Queue()
-        watcher = AsyncWatcher(check_every=3600)
+        watcher = AsyncWatcher(check_every=3600, max_outage=36000)
         tokens = [await sessions.cloakroom.login(f"\udcff{n}") for n in range(4)]
         with self.assertNoLogs("cloakroom"):
             for token in tokens:

@@ -15,7 +15,7 @@ client = {"asyncio": redis.asyncio, "blocking": redis}[env("STORE_CLIENT")].from
     f"redis://127.0.0.1:{env('STORE_PORT')}", socket_timeout=int(env("STORE_TIMEOUT_MS")) / 1000)
 app = FastAPI()
 app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
-                   namespace=env("STORE_NAMESPACE"))
+                   namespace=env("STORE_NAMESPACE"), max_age=14 * 86400)
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,
                    check_every=int(env("CHECK_EVERY_MS", 10_000)) / 1000,
                    max_outage=int(env("MAX_OUTAGE_MS", 30_000)) / 1000)

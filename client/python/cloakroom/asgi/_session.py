@@ -1,12 +1,15 @@
 """Opens the session of an ASGI request, commits it, and sets its cookie."""
 
+import contextlib
 import json
+import re
 from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
 from .._devices import device_meta
+from .._errors import NoSession
 from .._wire import Client, Plan, T
-from ..core import _TWO_WEEKS, AsyncSession, AsyncSessions, Cookie
+from ..core import AsyncSession, AsyncSessions, Cookie, MaxAge
 from ._sockets import App, Message, Receive, Scope, Send, watch_session
 
 
@@ -18,6 +21,13 @@ def _cookie(scope: Scope, name: str) -> str | None:
     """Of several cookies with this name the last counts, as in Starlette and Django."""
     pairs = (each.partition("=") for each in _header(scope, b"cookie").split(";"))
     return {key.strip(): value.strip().strip('"') for key, _, value in pairs}.get(name)
+
+
+def _is_https(scope: Scope) -> bool:
+    """These headers need no trusted proxy: a forged one only restricts the sender's own cookie."""
+    return bool(scope.get("scheme") == "https"
+                or re.match(r"(?i)https\b", _header(scope, b"x-forwarded-proto"))
+                or re.match(r'(?i)[^,]*\bproto="?https\b', _header(scope, b"forwarded")))
 
 
 def _device(scope: Scope) -> Mapping[str, str]:
@@ -54,6 +64,13 @@ class Session(AsyncSession, dict[str, Any]):
         self._show({})
         self._cleared = True
 
+    async def _finish(self) -> Cookie | None:
+        """The middleware's commit, which drops the changes to a session that has ended."""
+        with contextlib.suppress(NoSession):
+            await self.commit()
+        self._core.can_send_cookie = False
+        return self.cookie
+
     async def _run(self, plan: Plan[T]) -> T:
         def after_clearing() -> Plan[T]:
             if self._cleared:
@@ -71,7 +88,7 @@ class SessionMiddleware:
     """
 
     def __init__(self, app: App, client: Client, namespace: str, *, session_cookie: str = "session",
-                 max_age: int | None = _TWO_WEEKS, path: str = "/", domain: str | None = None,
+                 max_age: MaxAge = ..., path: str = "/", domain: str | None = None,
                  same_site: Literal["lax", "strict", "none"] = "lax",
                  https_only: bool | None = None, serializer: Any = json,
                  meta: Callable[[Scope], Mapping[str, str]] = _device) -> None:
@@ -98,7 +115,7 @@ class SessionMiddleware:
             nonlocal before_headers
             if message["type"] == "http.response.start":
                 headers = list(message.get("headers", ()))
-                if cookie := await session.commit():
+                if cookie := await session._finish():
                     headers.append(self._set_cookie(scope, cookie))
                 if cookie or session.accessed:
                     headers.append((b"vary", b"Cookie"))
@@ -118,12 +135,12 @@ class SessionMiddleware:
             raise
         finally:
             session._core.can_send_cookie = False
-        await session.commit()  # the changes of a stream, a background task or a WebSocket
+        await session._finish()  # the changes of a stream, a background task or a WebSocket
 
     def _set_cookie(self, scope: Scope, cookie: Cookie) -> tuple[bytes, bytes]:
         parts = [f"{self._name}={cookie.value}", *self._flags]
         if cookie.max_age is not None:
             parts.append(f"Max-Age={cookie.max_age}")
-        if scope.get("scheme") == "https" if self._https_only is None else self._https_only:
+        if _is_https(scope) if self._https_only is None else self._https_only:
             parts.append("Secure")
         return b"set-cookie", "; ".join(parts).encode("latin-1")
