@@ -15,7 +15,7 @@ from django.db import connections, router
 from django.utils import timezone
 
 from .._calls import Cloakroom
-from .._core import VALID_UNTIL
+from .._replies import VALID_UNTIL
 from .._store import MARK, Data
 from .._wire import P, T
 

@@ -60,10 +60,14 @@ module Cloakroom
         subscriber, *checkers = Array.new(3) { @client.connection.new_redis }
         forever { listen(subscriber) }
         %i[prompt sweep].zip(checkers) { |queue, redis| forever { work(queue, Connection.new(redis)) } }
+        start_timers
+        @pid = Process.pid
+      end
+
+      def start_timers
         forever(@check_every) { @list.sweep }
         forever([@max_outage / PROBES_PER_OUTAGE, PAUSE].max) { @list.probe } if @max_outage.finite?
         forever(PAUSE) { @list.overdue(@max_outage).each { |watch| finish(watch, "unavailable") } }
-        @pid = Process.pid
       end
 
       def forever(interval = nil)
