@@ -28,6 +28,7 @@ void HttpConnection::Close() {
 
 std::span<char> HttpConnection::ReadSpace() {
   if (state_ == State::kLingering) return input_;
+  if (input_bytes_ == input_.size()) input_.resize(std::max(kHttpHeadBytesMax, 2 * input_bytes_));
   return std::span(input_).subspan(input_bytes_);
 }
 
@@ -46,7 +47,7 @@ void HttpConnection::Written() {
 
 void HttpConnection::AnswerRequests() {
   while (state_ == State::kReading && input_bytes_ > 0) {
-    const HttpInput input = ReadHttpRequest({input_.data(), input_bytes_});
+    const HttpInput input = ReadHttpRequest({input_.data(), input_bytes_}, env_.limits);
     if (input.status == HttpInput::Status::kIncomplete) return;
     const bool wrong = input.status == HttpInput::Status::kWrong;
     const size_t rest = wrong ? 0 : input_bytes_ - input.size_bytes;

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -36,6 +35,7 @@ class HttpConnection final : private StreamEvents {
   struct Env {
     Clock& clock;
     Scheduler& scheduler;
+    HttpLimits limits{};
   };
   /// `ended` is called once, when the stream has been closed. It must not destroy the connection.
   HttpConnection(const Env& env, StreamPtr stream, const HandleHttp& answer,
@@ -81,7 +81,7 @@ class HttpConnection final : private StreamEvents {
   bool unread_ = false;  // the peer may have sent more than was read
   int64_t since_us_ = 0;
   size_t input_bytes_ = 0;
-  std::array<char, kHttpHeadBytesMax + 1> input_;
+  std::string input_;  // grows until a request is complete or over the limits
 };
 
 }  // namespace cloakroom

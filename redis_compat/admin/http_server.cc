@@ -46,7 +46,7 @@ void HttpServer::Accept(StreamPtr stream) {
     RemoveClosed();
   }
   connections_.push_back(
-      std::make_unique<HttpConnection>(HttpConnection::Env{env_.clock, env_.scheduler},
+      std::make_unique<HttpConnection>(HttpConnection::Env{env_.clock, env_.scheduler, env_.limits},
                                        std::move(stream), answer_, [this] { removal_->Start(0); }));
 }
 

@@ -21,6 +21,7 @@ class HttpServer {
     Clock& clock;
     Scheduler& scheduler;
     Network& network;
+    HttpLimits limits{};
   };
   /// `answer` is called between turns. Clients wait while it works.
   HttpServer(const Env& env, size_t connections_max, AnswerHttp answer);
