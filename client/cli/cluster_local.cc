@@ -47,7 +47,7 @@ constexpr int kCalmLooks = 4;
 sigset_t AwaitedSignals() {
   sigset_t signals;
   sigemptyset(&signals);
-  for (const int each : {SIGINT, SIGTERM, SIGHUP, SIGCHLD}) sigaddset(&signals, each);
+  for (const int each : {SIGINT, SIGTERM, SIGHUP, SIGCHLD, SIGUSR1}) sigaddset(&signals, each);
   return signals;
 }
 
@@ -218,6 +218,8 @@ class Children {
     _exit(1);
   }
 
+  /// Starts the servers that do not run. They report to `ready_socket`, unless it is empty.
+  void StartMissing(const std::string& ready_socket);
   /// Waits for a signal. Returns whether the user wants to end.
   [[nodiscard]] bool TakeSignal();
   /// Where the server at `port` keeps its data.
@@ -236,23 +238,29 @@ class Children {
   bool failed_ = false;  // a child has ended with an error
 };
 
-bool Children::StartServers() {
-  const ReadySocket ready;
+void Children::StartMissing(const std::string& ready_socket) {
   const std::string program = ServerProgram();
   const std::string replicas = std::to_string(options_.replicas);
   for (int i = 0; i < options_.nodes; ++i) {
+    if (std::ranges::count(children_, options_.port + i, &Child::port) > 0) continue;
     const std::string port = std::to_string(options_.port + i);
     const std::string directory = DirectoryOf(options_.port + i);
     std::error_code error;
     fs::create_directories(directory, error);
     Start(options_.port + i, [&] {
-      setenv("NOTIFY_SOCKET", ready.name().c_str(), 1);
+      setenv("NOTIFY_SOCKET", ready_socket.c_str(), 1);
       execlp(program.c_str(), "cloakroom-server", "--port", port.c_str(), "--dir",
-             directory.c_str(), "--logfile", kLogName, "--supervised", "systemd",
-             "--cluster-enabled", "yes", "--cluster-replicas", replicas.c_str(), nullptr);
+             directory.c_str(), "--logfile", kLogName, "--supervised",
+             ready_socket.empty() ? "no" : "systemd", "--cluster-enabled", "yes",
+             "--cluster-replicas", replicas.c_str(), nullptr);
       fmt::print(stderr, "cannot run {}: {}\n", program, std::strerror(errno));
     });
   }
+}
+
+bool Children::StartServers() {
+  const ReadySocket ready;
+  StartMissing(ready.name());
   std::array<pollfd, 2> files = {{{ready.file(), POLLIN, 0}, {signal_file_, POLLIN, 0}}};
   for (int serving = 0; serving < options_.nodes;) {
     if (poll(files.data(), files.size(), -1) < 0) return false;
@@ -286,8 +294,13 @@ void Children::Watch() {
 bool Children::TakeSignal() {
   signalfd_siginfo taken{};
   if (read(signal_file_, &taken, sizeof taken) != sizeof taken) return errno != EINTR;
-  if (taken.ssi_signo != SIGCHLD) return true;
+  if (taken.ssi_signo != SIGCHLD && taken.ssi_signo != SIGUSR1) return true;
   Reap();
+  if (taken.ssi_signo == SIGUSR1) {
+    const size_t running = children_.size();
+    StartMissing("");
+    fmt::print(stderr, "nodes restarted: {}\n", children_.size() - running);
+  }
   return false;
 }
 
@@ -318,6 +331,7 @@ void PrintWhere(const LocalClusterOptions& options) {
   for (int i = 0; i < options.nodes; ++i) fmt::print("  {}:{}\n", kLocalHost, options.port + i);
   fmt::print("Clients that know Redis Cluster connect to port {}. The data is in {}\n",
              options.port + kAwareClientsDistance, options.directory);
+  fmt::print("To restart nodes that have ended: kill -USR1 {}\n", getpid());
   const std::string tool = fmt::format("  {} -p {}", program_invocation_name, options.port);
   fmt::print("\nTry next, in another terminal:\n{}",
              TextTable({{tool + " SESSION.CREATE web ana", "# log a user in"},

@@ -27,14 +27,15 @@ The shop     {site}/
   ana@example.org  {SITE_PASSWORD}  (also ben@, chloe@, dev@, ...)
 
 The console  {console}/
-  support          {SUPPORT_PASSWORD}  (finds users, and ends their sessions)
-  admin            {STORE_PASSWORD}  (sees everything)
+  admin            {STORE_PASSWORD}  (lists and edits users, and sees plots and nodes)
+  support          {SUPPORT_PASSWORD}  (only finds users, and ends their sessions)
 
 The nodes    {nodes}
   REDISCLI_AUTH={STORE_PASSWORD} {cli} -p {port} cluster status
 
 Log in with two browsers, and log one out from the other.
 Then watch the cluster in the console, and end a primary: kill -9 {primary}
+Restart the nodes that you have killed: kill -USR1 {cluster}
 Ctrl-C ends the demo, and deletes its data."""
 
 
@@ -92,6 +93,7 @@ def run(programs: Programs, options: argparse.Namespace) -> None:
     nodes = [f"{HOST}:{port}" for port in ports]
     programs.start("the cluster", nodes[-1], CLI, "cluster", "local", "--shards", NODES // 2,
                    "--replicas", 1, "--port", ports[0])
+    [cluster] = programs.names
     facts = [redis.Redis(HOST, port).info() for port in ports]
     primary = next(each["process_id"] for each in facts if each["role"] == "master")
 
@@ -99,9 +101,11 @@ def run(programs: Programs, options: argparse.Namespace) -> None:
                  for name in ("STORE", "SHOP", "SUPPORT", "SITE")}
     redis.Redis(HOST, ports[0]).execute_command("ACL", "SETUSER", "default",
                                                 f">{passwords['STORE_PASSWORD']}")
+    environment = {**passwords, "PYTHONPATH": str(ROOT / "client/python")}
     subprocess.run([sys.executable, "-B", SHOP / "seed.py", *nodes], check=True,
-                   env={**os.environ, **passwords, "PYTHONPATH": str(ROOT / "client/python")},
-                   start_new_session=True)
+                   env=os.environ | environment, start_new_session=True)
+    programs.start("the traffic", "running", sys.executable, "-B", SHOP / "traffic.py", *nodes,
+                   **environment)
     site = programs.start("the site", URL, sys.executable, "-B", SHOP / "site.py",
                           "--port", options.site_port if is_free(options.site_port) else 0, *nodes,
                           STORE_USER="shop", STORE_PASSWORD=passwords["SHOP_PASSWORD"])
@@ -111,7 +115,8 @@ def run(programs: Programs, options: argparse.Namespace) -> None:
                              "console", "--listen", listen,
                              REDISCLI_AUTH=passwords["SUPPORT_PASSWORD"])
     print(WELCOME.format(site=site, console=console, nodes=" ".join(nodes), port=ports[-1],
-                         cli=os.path.relpath(CLI), primary=primary, **passwords), flush=True)
+                         cli=os.path.relpath(CLI), primary=primary, cluster=cluster,
+                         **passwords), flush=True)
     programs.watch()
 
 

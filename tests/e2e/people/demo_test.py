@@ -116,6 +116,17 @@ class DemoTest(unittest.TestCase):
                 return replica.execute_command("SESSION.STATS") and replica.role()[0] == b"master"
         desk.until(is_whole, "failover")
 
+    def restart_nodes(self, desk):
+        """The printed command brings the nodes back, and the made-up people still log in."""
+        def logins():
+            with contextlib.suppress(redis.RedisError):
+                stats = [node.execute_command("SESSION.STATS", "shop") for node in self.nodes][0]
+                return stats[stats.index(b"logins") + 1]
+            return 0
+        os.kill(int(re.search(r"kill -USR1 (\d+)", self.told)[1]), signal.SIGUSR1)
+        before = desk.until(logins, "answer of all nodes")
+        desk.until(lambda: logins() > before, "traffic")
+
     def end_devices(self, desk, phone):
         desk.follow("Account")
         first, second = desk.texts("#devices li")
@@ -188,12 +199,13 @@ class DemoTest(unittest.TestCase):
         self.change_password(desk, phone)
         self.delete_account(desk, phone)
         self.assertEqual(desk.errors() + phone.errors(), [])
+        self.restart_nodes(desk)
 
         with open(f"/proc/{self.demo.pid}/task/{self.demo.pid}/children") as file:
             children = file.read().split()
         self.demo.send_signal(signal.SIGINT)
         self.assertEqual(self.demo.wait(), 0)
-        self.assertEqual([os.path.exists(f"/proc/{child}") for child in children], [False] * 3)
+        self.assertEqual([os.path.exists(f"/proc/{child}") for child in children], [False] * 4)
         self.assertEqual(os.listdir(self.folder), [])
 
 
