@@ -1,21 +1,25 @@
 // Whatever a browser sends, the console's readers do not crash, and yield no command that sets a
-// policy.
+// policy or takes two lines of the audit log.
 
 #include <cstdint>
 
+#include "client/cli/console/audit_log.h"
 #include "client/cli/console/requests.h"
 #include "store/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   namespace console = cloakroom::console;
-  const auto input = cloakroom::ReadHttpRequest({reinterpret_cast<const char*>(data), size});
+  const auto input = cloakroom::ReadHttpRequest({reinterpret_cast<const char*>(data), size},
+                                                console::kRequestLimits);
   const cloakroom::HttpRequest& request = input.request;
   const console::Reach reach{.hosts = {"console"}, .behind_proxy = true, .exposed = true};
   CHECK(!console::HasOwnHost(request, reach) || !request.Field("host").empty());
   CHECK(console::ClientAddress(request, reach).size() <= 64);
   static_cast<void>(console::IsCrossSite(request));
   static_cast<void>(console::AccountOf(request));
-  for (const console::Words& words : console::CommandsOf(request).value_or(console::Commands()))
+  for (const console::Words& words : console::CommandsOf(request).value_or(console::Commands())) {
     CHECK(!words.empty() && (words[0] != "SESSION.POLICY" || words.size() == 2));
+    CHECK(console::AuditLine(words.back(), "", words, nullptr).find('\n') == std::string::npos);
+  }
   return 0;
 }

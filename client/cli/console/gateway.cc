@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "client/cli/console/audit_log.h"
 #include "client/cli/console/pages.h"
 #include "client/cli/words/agent_words.h"
 
@@ -157,15 +158,31 @@ void Gateway::PassOn(const HttpRequest& request, const std::string& ticket,
                      const RespondHttp& respond) {
   const Logins::Login* const login = logins_.Use(ticket, Now());
   if (login == nullptr) return respond(Response(401, "Your login has ended."));
+  if (request.has_body)
+    return respond(Response(413, "The request is too large, or has no Content-Length."));
   const Result<Commands> commands = CommandsOf(request);
   if (!commands) return respond(Response(400, commands.error().message));
-  const auto done = [this, ticket, respond](const Nodes::Answers& answers) {
+  const auto done = [this, ticket, respond, account = login->account.user,
+                     address = ClientAddress(request, reach_),
+                     sent = *commands](const Nodes::Answers& answers) {
+    Audit(account, address, sent, answers);
     if (answers) return respond(Response(200, JsonOf(*answers), "application/json"));
     if (answers.error().code == Code::kVerbatim) logins_.Remove(ticket);
     respond(Failure(answers.error()));
   };
   if (request.path == "/api/any") return env_.nodes.AskAny(login->account, *commands, done);
   env_.nodes.AskEach(login->account, *commands, Nodes::kStragglerMs, done);
+}
+
+void Gateway::Audit(std::string_view account, std::string_view address, const Commands& commands,
+                    const Nodes::Answers& answers) const {
+  for (size_t i = 0; i < commands.size(); ++i) {
+    const Words& words = commands[i];
+    // Pages test a right with the empty namespace, which the store refuses.
+    if (!IsWrite(words) || words.size() < 2 || words[1].empty()) continue;
+    env_.audit(
+        AuditLine(account, address, words, answers ? answers->front().replies[i].get() : nullptr));
+  }
 }
 
 void Gateway::KeepUp() {

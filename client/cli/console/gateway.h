@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,6 +20,7 @@ class Gateway {
     Scheduler& scheduler;
     Random& random;
     Nodes& nodes;
+    std::function<void(std::string_view line)> audit;
   };
   /// `own` is used only to list the nodes.
   Gateway(const Env& env, Reach reach, Account own);
@@ -31,6 +33,8 @@ class Gateway {
   void AdmitIfProtected(NodeLinks& node, const Account& account, const RespondHttp& respond);
   void Admit(const Account& account, const RespondHttp& respond);
   void PassOn(const HttpRequest& request, const std::string& ticket, const RespondHttp& respond);
+  void Audit(std::string_view account, std::string_view address, const Commands& commands,
+             const Nodes::Answers& answers) const;
   void KeepUp();
 
   Env env_;

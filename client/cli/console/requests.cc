@@ -20,12 +20,14 @@ Words WordsOf(const std::string& text) {
   return words;
 }
 
-/// None of these commands shows a token, and only SESSION.REVOKE changes anything.
-bool IsOfPages(const Words& words) {
+/// None of these commands shows a token.
+bool IsReadOfPages(const Words& words) {
   constexpr std::string_view kNames[] = {
-      "FRIEND.LIST",    "INFO",          "SESSION.ENDED", "SESSION.LIST", "SESSION.NAMESPACES",
-      "SESSION.REVOKE", "SESSION.STATS", "USER.FIND",     "USER.GET",     "USER.ID"};
+      "FRIEND.LIST",        "INFO",         "SESSION.ENDED", "SESSION.LIST",
+      "SESSION.NAMESPACES", "SESSION.SCAN", "SESSION.STATS", "USER.COUNT",
+      "USER.FIND",          "USER.GET",     "USER.ID",       "USER.SCAN"};
   if (words[0] == "SESSION.POLICY") return words.size() == 2;
+  if (words[0] == "CLUSTER" && words.size() == 3) return words[1] == "KEYSLOT";
   if (words[0] == "CLUSTER")
     return words.size() == 2 && (words[1] == "STATUS" || words[1] == "SHARDS");
   return std::ranges::count(kNames, words[0]) > 0;
@@ -78,11 +80,17 @@ std::optional<Account> AccountOf(const HttpRequest& request) {
   return Account{words[0], words[1]};
 }
 
+bool IsWrite(const Words& words) {
+  constexpr std::string_view kNames[] = {"FRIEND.CLEAR", "SESSION.REVOKE", "USER.DELETE",
+                                         "USER.SET"};
+  return std::ranges::count(kNames, words[0]) > 0;
+}
+
 Result<Commands> CommandsOf(const HttpRequest& request) {
   Commands commands;
-  for (const auto text : absl::StrSplit(request.query, ',')) {
+  for (const auto text : absl::StrSplit(request.body.empty() ? request.query : request.body, ',')) {
     const Words& words = commands.emplace_back(WordsOf(std::string(text)));
-    if (words.empty() || !IsOfPages(words))
+    if (words.empty() || !(IsWrite(words) ? request.path == "/api/any" : IsReadOfPages(words)))
       return Fail(Code::kInvalid, "Command {} is none that the console passes on.",
                   commands.size());
   }

@@ -10,6 +10,10 @@
 
 namespace cloakroom::console {
 
+/// The head has room for the cookies of single sign-on, and the body for all fields of a user.
+inline constexpr HttpLimits kRequestLimits{.head_bytes_max = size_t{64} << 10,
+                                           .body_bytes_max = size_t{512} << 10};
+
 /// How browsers reach the console.
 struct Reach {
   std::vector<std::string> hosts;  // the names that it has besides loopback, as HostOf gives them
@@ -29,8 +33,10 @@ struct Reach {
 
 /// The account of "Authorization: Account WORDS". Words are in base64, with dots between them.
 [[nodiscard]] std::optional<Account> AccountOf(const HttpRequest& request);
-/// The commands of a query, which has commas between them.
-///   errors  kInvalid  one is malformed, or none that the pages use
+/// Whether this is one of the commands with which the pages change data.
+[[nodiscard]] bool IsWrite(const Words& words);
+/// The commands of the body, or else of the query. Commas separate them.
+///   errors  kInvalid  one is malformed, none that the pages use, or a write for each node
 [[nodiscard]] Result<Commands> CommandsOf(const HttpRequest& request);
 
 }  // namespace cloakroom::console

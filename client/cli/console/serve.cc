@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "client/cli/console/gateway.h"
+#include "client/cli/words/time_words.h"
 #include "redis_compat/admin/http_server.h"
 #include "store/base/host_name.h"
 #include "store/tls/tls_network.h"
@@ -90,8 +91,12 @@ Result<void> Serve(const Endpoint& endpoint, const Options& options, ReadStatus 
   });
   Nodes nodes(loop, clock, endpoint, std::move(read));
   const Account own{endpoint.user.empty() ? "default" : endpoint.user, endpoint.password};
-  Gateway gateway({clock, loop, random, nodes}, reach, own);
-  HttpServer server({clock, loop, network}, kConnectionsMax,
+  const auto audit = [&clock](std::string_view line) {
+    static_cast<void>(
+        std::fputs(fmt::format("{} {}\n", DateInWords(clock.WallMs()), line).c_str(), stderr));
+  };
+  Gateway gateway({clock, loop, random, nodes, audit}, reach, own);
+  HttpServer server({clock, loop, network, kRequestLimits}, kConnectionsMax,
                     [&](const HttpRequest& request, const RespondHttp& respond) {
                       gateway.Handle(request, respond);
                     });

@@ -7,6 +7,7 @@ import pathlib
 import re
 import signal
 import subprocess
+import tempfile
 import unittest
 
 from selenium.webdriver.common.keys import Keys
@@ -54,9 +55,10 @@ def command_line(port, *options, to_nodes=()):
 
 class Console:
     def __init__(self, case, port, *options, tls=None, to_nodes=(), under=()):
+        self.log = pathlib.Path(case.enterContext(tempfile.TemporaryDirectory()), "log")
         process = case.enterContext(subprocess.Popen(
             [*under, *command_line(port, "--listen", "127.0.0.1:0", *options, to_nodes=to_nodes)],
-            stdout=subprocess.PIPE))
+            stdout=subprocess.PIPE, stderr=case.enterContext(self.log.open("w"))))
         case.addCleanup(lambda: case.assertEqual(process.wait(), 0))
         case.addCleanup(process.terminate)
         self.url = process.stdout.readline().split()[-1].decode()
@@ -65,8 +67,8 @@ class Console:
                      else http.client.HTTPConnection(address))
         case.addCleanup(self.link.close)
 
-    def send(self, path, method="POST", **fields):
-        self.link.request(method, path, headers={
+    def send(self, path, method="POST", body=None, **fields):
+        self.link.request(method, path, body, headers={
             name.replace("_", "-"): value for name, value in fields.items()})
         response = self.link.getresponse()
         response.text = response.read().decode()
@@ -77,7 +79,7 @@ class Console:
                          **fields)
 
     def ask(self, ticket, line, **fields):
-        return self.send("/api/any?" + packed(*line.split()), authorization=ticket, **fields)
+        return self.send("/api/any", body=packed(*line.split(" ")), authorization=ticket, **fields)
 
 
 def single_server(case):
@@ -141,6 +143,30 @@ class Guards(TlsCase):
         self.assertEqual(statuses[:2], [401, 200])
         self.assertIn(429, statuses)
         self.assertEqual(console.log_in("admin", x_forwarded_for="192.0.2.2").status, 200)
+
+    def test_large_cookies_and_fields_are_accepted(self):
+        console = Console(self, self.port)
+        ticket, line = console.log_in("admin").text, "USER.SET shop 1 FIELDS 1 bio "
+        self.assertEqual(console.ask(ticket, line + "x" * 65000, cookie="c" * 65000).text, "[[2]]")
+        for cookie in ("c" * 65536, "c" * 200_000, "c\r\n " + "c" * 70_000):
+            self.assertEqual(console.ask(ticket, "INFO", cookie=cookie).status, 400)
+        self.assertEqual(console.ask(ticket, line + "x" * 400_000).status, 413)
+
+    def test_writes_are_logged_without_values_or_tokens(self):
+        console = Console(self, self.port)
+        admin, support = (console.log_in(each).text for each in ("admin", "support"))
+        for line in ["USER.GET shop 1", "USER.DELETE  ", 'FRIEND.CLEAR shop a"\nb',
+                     "USER.SET shop 1 IFVER 1 DEL 1 email fields 2 pw DEL city Rome",
+                     f"SESSION.REVOKE shop 1 ALL EXCEPT {self.tokens[0].decode()}"]:
+            console.ask(admin, line)
+        console.ask(support, "USER.DELETE shop 1")
+        self.assertEqual(console.send("/api/each", body=packed("USER.DELETE", "shop", "1"),
+                                      authorization=admin).status, 400)
+        self.assertEqual(re.findall(r'"(\w+)" from "127.0.0.1": (.*)', console.log.read_text()), [
+            ("admin", r'FRIEND.CLEAR "shop" "a\"\nb" -> 0'),
+            ("admin", 'USER.SET "shop" "1" IFVER 1 DEL 1 "email" FIELDS 2 "pw" "city" -> 2'),
+            ("admin", 'SESSION.REVOKE "shop" "1" ALL EXCEPT ? -> 1'),
+            ("support", 'USER.DELETE "shop" "1" -> NOPERM')])
 
     def test_https(self):
         console = Console(self, self.port, "--https-cert", self.ca.server.cert,
@@ -270,17 +296,83 @@ class Pages(ShardsCase):
         self.assertIsNone(call("SESSION.GET", safari))
         self.assertEqual(page.errors(), [])
 
+    def test_users_are_listed_in_full_pages_and_found_by_a_part(self):
+        port, call = single_server(self)
+        populate(call)
+        for user in range(4, 121):
+            call("USER.CREATE", "shop", user, "FIELDS", 2, "email", f"u{user}@example.org",
+                 "name", {4: "Diana Straße", 5: "a*\u202eb"}.get(user, f"Guest {user}"))
+        for user in ("kim", "kim", "lee"):
+            call("SESSION.CREATE", "wiki", user, "META", 1, "agent", FIREFOX)
+        call("SESSION.ANON", "wiki")
+        page, ids = self.open(port), []
+        self.log_in("admin")
+        page.sees("120 users")
+        self.check_looks("users")
+        for shown in ("1 to 50", "51 to 100", "101 to 120"):
+            page.sees(shown)
+            ids += page.texts("td:first-child")
+            page.click("Next")
+        self.assertCountEqual(map(int, ids), range(1, 121))
+        page.click(ids[-1])
+        page.sees("Version 1")
+        page.back()
+        page.sees("101 to 120")
+        for text, shown, ids in [("STRASS", "of 1 result", ["4"]), ("?", "No user", []),
+                                 ("ana", "of 2 results", ["1", "4"]), ("*", r"a*\u202eb", ["5"])]:
+            self.find(text, shown)
+            self.assertEqual(page.texts("td:first-child"), ids)
+        page.click("← All users")
+        page.click("wiki")
+        page.until(lambda: page.texts("td:first-child") == ["kim", "lee"], "users with sessions")
+        page.shoot("console-logged-in")
+        self.assertEqual(page.errors(), [])
+
+    def test_a_user_is_edited_and_erased(self):
+        port, call = single_server(self)
+        token = populate(call)[0]
+        call("USER.SET", "shop", 1, "FIELDS", 3, "bio", b"a\r\n\xff", "apiKey", "k-1", "zip", 1)
+        call("FRIEND.ADD", "shop", "8\u202e", 1, "ASK")
+        call("FRIEND.ADD", "shop", 1, 9, "ASK")
+        page = self.open(port)
+        self.log_in("admin")
+        self.find("1", r"Requests received User 8\u202e Requests sent User 9")
+        self.assertNotRegex(page.page_source, "argon2|k-1|\u202e")
+        self.check_looks("user")
+        page.click("Show")
+        page.sees("$argon2id$abc")
+        page.click("Edit")
+        page.fill(**{"field-username": "bruno\n"})
+        page.sees("user 2 has this username")
+        self.check_looks("edit")
+        call("USER.SET", "shop", 1, "FIELDS", 1, "zip", 2)
+        page.fill(**{"field-username": "Anna\n"})
+        page.sees("changed in the meantime")
+        for label in ("Cancel", "Edit", "Remove", "Add field"):
+            page.click(label)
+        page.fill(**{"field-username": "Anna", "new-name": "city", "new-value": "Rome\n"})
+        page.sees("Anna", "h2")
+        self.assertEqual(call("USER.GET", "shop", 1)[5], [
+            b"apiKey", b"k-1", b"bio", b"a\r\n\xff", b"city", b"Rome", b"email", b"ana@example.org",
+            b"pw", b"$argon2id$abc", b"username", b"Anna"])
+        page.click("Erase user")
+        page.click("Yes, erase")
+        page.sees("User 1 is erased", ".good")
+        self.assertIsNone(call("SESSION.GET", token))
+        self.find("1", "No user")
+        self.assertEqual(page.errors(), [])
+
     def test_text_stays_text_and_fewer_rights_see_less(self):
         port, call = single_server(self)
         populate(call)
-        call("USER.CREATE", "shop", b"\xff/", "FIELDS", 2, "username", MARKUP, MARKUP, "x" * 900)
+        call("USER.CREATE", "shop", b"\xff/", "FIELDS", 2, "username", MARKUP, MARKUP, "x." * 450)
         for _ in range(101):
             call("SESSION.CREATE", "shop", b"\xff/", "META", 2, "agent", MARKUP, "ip", MARKUP)
         call("ACL", "SETUSER", "reader", "on", ">pw", "+session.list", "ns:shop")
         call("ACL", "SETUSER", "dashboard", "on", ">pw", "+info", "+session.stats", "ns:*")
         page = self.open(port)
         self.log_in("admin")
-        self.find(MARKUP, "x" * 900)
+        self.find(MARKUP, "x." * 450)
         page.click("Show more")
         page.until(lambda: page.texts(".device") == [MARKUP] * 101, "second page")
         self.assertEqual(page.texts("main img") + page.errors(), [])
@@ -313,6 +405,10 @@ class Pages(ShardsCase):
         shards = nodes[0].status()["shards"]
         page = self.open(nodes[0].port)
         self.log_in("admin")
+        page.sees("1 to 3 of 3 users")
+        page.click("Bruno")
+        page.sees(f"slot {call('CLUSTER', 'KEYSLOT', 2)}", ".person")
+        self.assertRegex(page.text(".person"), "Shard [012],")
         page.click("Applications")
         page.sees("2 of 900")
         for user in range(10, 22):

@@ -28,8 +28,12 @@ function showLogin() {
 // Commands that tell a right, and do nothing: no namespace has the empty name.
 const TRIALS = {
   revoke: [['SESSION.REVOKE', '', '', 'ALL']],
+  scan: [['USER.SCAN', '']],
+  edit: [['USER.SET', '', '']],
+  erase: [['USER.DELETE', '', '']],
   Support: [['SESSION.LIST', '', ''], ['SESSION.ENDED', '', ''], ['USER.GET', '', ''],
-    ['USER.ID', '', '', ''], ['FRIEND.LIST', '', ''], ['SESSION.REVOKE', '', '', 'ALL']],
+    ['USER.ID', '', '', ''], ['FRIEND.LIST', '', ''], ['SESSION.REVOKE', '', '', 'ALL'],
+    ['USER.SCAN', ''], ['SESSION.SCAN', '']],
   Applications: [['SESSION.STATS', '']],
   Cluster: [['INFO', 'cluster'], ['CLUSTER', 'SHARDS']],
 };
@@ -50,7 +54,7 @@ async function showConsole() {
   const denied = new Set();
   /** @type {Record<string, (words: string[]) => Element>} */
   const pages = {
-    Support: words => supportPage(words, !denied.has('revoke')),
+    Support: words => supportPage(words, right => !denied.has(right)),
     Applications: applicationsPage,
     Cluster: clusterPage,
   };

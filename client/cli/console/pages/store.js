@@ -2,7 +2,7 @@
 
 /** @typedef {Record<string, any>} Fields */
 
-const QUERY_BYTES_MAX = 3000;
+const BATCH_COMMANDS = 100;
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Of a text that is no UTF-8, bytes above 127 become lone surrogates. @param {string} base64 */
@@ -23,9 +23,9 @@ export function encode(text) {
     : String.fromCharCode(...new TextEncoder().encode(each))));
 }
 
-/** @param {string} path @param {string} authorization */
-async function post(path, authorization = sessionStorage.ticket) {
-  const response = await fetch(`api/${path}`, { method: 'POST', headers: { authorization } })
+/** @param {string} path @param {string} body @param {string} authorization */
+async function post(path, body = '', authorization = sessionStorage.ticket) {
+  const response = await fetch(`api/${path}`, { method: 'POST', headers: { authorization }, body })
     .catch(() => { throw new Error('The console does not answer.'); });
   const text = await response.text();
   if (response.status === 401 && path !== 'login') leave('Your login has ended.');
@@ -42,7 +42,7 @@ function leave(farewell) {
 
 /** @param {string} account @param {string} password */
 export async function logIn(account, password) {
-  const ticket = await post('login', `Account ${encode(account)}.${encode(password)}`);
+  const ticket = await post('login', '', `Account ${encode(account)}.${encode(password)}`);
   sessionStorage.clear();
   Object.assign(sessionStorage, { ticket, account });
 }
@@ -55,26 +55,22 @@ export async function logOut() {
 /** @param {string[]} words */
 const packed = words => words.map(encode).join('.');
 
-/** @param {string} path @returns {Promise<any[][]>} */
-async function replies(path) {
-  return JSON.parse(await post(path), (_, value) => {
+/** @param {string} path @param {string[][]} commands @returns {Promise<any[][]>} */
+async function replies(path, commands) {
+  return JSON.parse(await post(path, commands.map(packed).join()), (_, value) => {
     if (typeof value === 'string') return decode(value);
     return value?.error ? new Error(value.error) : value;
   });
 }
 
 /** The replies of each node that answers. An error reply is an Error. @param {string[][]} all */
-export const askEach = all => replies(`each?${all.map(packed)}`);
+export const askEach = all => replies('each', all);
 
 /** The replies of any node. An error reply is an Error. @param {string[][]} commands */
 export async function ask(commands) {
-  const [rest, all] = [commands.map(packed), /** @type {any[]} */ ([])];
-  while (rest.length > 0) {
-    let query = rest.shift() ?? '';
-    while (rest.length > 0 && (query + rest[0]).length < QUERY_BYTES_MAX) {
-      query += `,${rest.shift()}`;
-    }
-    all.push(...(await replies(`any?${query}`))[0]);
+  const all = [];
+  for (let i = 0; i < commands.length; i += BATCH_COMMANDS) {
+    all.push(...(await replies('any', commands.slice(i, i + BATCH_COMMANDS)))[0]);
   }
   return all;
 }
@@ -91,6 +87,9 @@ export function allowed(reply) {
 
 /** @param {...string} words */
 export const read = async (...words) => allowed((await ask([words]))[0]);
+
+/** The reply, or an Error for any kind of failure. @param {...string} words */
+export const attempt = (...words) => ask([words]).then(([reply]) => reply, error => error);
 
 /** @param {any[]} flat names and values in turn @returns {Fields} */
 export const named = flat =>

@@ -1,131 +1,18 @@
-// Finds a user, shows devices, ended sessions, friends and fields, and ends sessions.
+// The first page: the search form, and the list or the user that a search leads to.
 
-import { allowed, ask, decode, encode, isDenied, named, namespaces, read } from './store.js';
-import { card, confirmThen, count, facts, failure, field, form, h, make, moment, table }
-  from './view.js';
+import { addressOf } from './names.js';
+import { allowed, ask, attempt, decode, isDenied, named, namespaces } from './store.js';
+import { userPage } from './user.js';
+import { loggedIn, tableUsers, userList } from './user_list.js';
+import { card, count, failure, field, form, h, later, make } from './view.js';
 
-/** @typedef {import('./store.js').Fields} Fields */
-/** @typedef {{ns: string, id: string}} User */
-
-/** @type {Record<string, string>} */
-const REASONS = {
-  logout: 'Logged out', revoked: 'Revoked', cap: 'Too many devices', idle: 'Idle for too long',
-  reuse: 'An old token was reused', absolute: 'Reached its lifetime',
-};
-
-/** @param {...string} words the namespace, the text, and "id" if it is known to be one */
-const addressOf = (...words) => `#support.${words.map(encode).join('.')}`;
-
-/** @param {Fields} session */
-const deviceName = session => named(session.meta)['agent in words'] || 'Unknown device';
-
-/** @param {Fields} session */
-function deviceCells(session) {
-  const { agent = '', ip = '–' } = named(session.meta);
-  return [h('span', make('bdi.device', { title: agent }, deviceName(session)),
-    h('small', h('code', session.handle))), h('bdi', ip), moment(session.created)];
-}
-
-/** A place that is filled when its content has come. @param {Promise<Node | undefined>} content */
-function later(content) {
-  const place = h('div', h('p.empty', 'Loading…'));
-  content.catch(failure).then(node => place.replaceChildren(...node ? [node] : []));
-  return place;
-}
+/** @typedef {import('./user.js').Rights} Rights */
 
 /**
- * A list that a command gives in pages. Undefined: the account may not read it.
- * @param {string[]} command @param {(items: any[]) => Promise<Node>} draw
+ * The ids that the whole `text` leads to, each with how.
+ * @param {string} ns @param {string} text @param {Rights} may
  */
-async function paged(command, draw) {
-  const place = make('div', { tabindex: -1 });
-  /** @param {string} from @param {any[]} items */
-  async function load(from, items) {
-    const page = await read(...command, 'CURSOR', from);
-    if (!page) return undefined;
-    const all = [...items, ...page[1]];
-    place.replaceChildren(await draw(all));
-    const click = () => load(page[0], all)
-      .then(() => place.focus({ preventScroll: true }), error => place.append(failure(error)));
-    if (page[0] !== '0') place.append(h('div.buttons', make('button', { click }, 'Show more')));
-    return place;
-  }
-  return load('0', []);
-}
-
-/** @param {User} user @param {((...which: string[]) => void) | false} revoke */
-async function devices({ ns, id }, revoke) {
-  /** @param {string} label @param {string} question @param {string} of @param {string[]} which */
-  const button = (label, question, of, which) => revoke && make('button.danger', {
-    'aria-label': `${label}: ${of}`,
-    click: () => confirmThen(question, h('span', 'User ', h('bdi', id), ' will be logged out of ',
-      h('bdi', ns), ' on ', h('bdi', of), '.'), 'Yes, log out', () => revoke(...which)),
-  }, label);
-  const list = await paged(['SESSION.LIST', ns, id], async sessions => sessions.length === 0
-    ? h('p.empty', 'Not logged in anywhere.')
-    : table(['Device', 'Address', 'Logged in', 'Last used', 'Ends', ''],
-      sessions.map(named).map(each => [
-        ...deviceCells(each), moment(each.seen), moment(each.deadline),
-        button('End', 'End this session?', deviceName(each), ['HANDLE', '1', each.handle])]))
-  ).catch(failure);
-  return card('Devices', button('End all sessions', 'End all sessions?', 'all devices', ['ALL']),
-    list ?? h('p.empty', 'This account may not list them.'));
-}
-
-/** @param {User} user */
-async function ended({ ns, id }) {
-  /** @type {any[][] | undefined} */
-  const sessions = await read('SESSION.ENDED', ns, id);
-  return sessions && card('Ended sessions', null, sessions.length === 0
-    ? h('p.empty', 'None is remembered. The policy’s “history” says for how long they are.')
-    : table(['Device', 'Address', 'Logged in', 'Ended', 'Why'], sessions.map(named).map(each => [
-      ...deviceCells(each), moment(each.ended),
-      h('span.badge', REASONS[each.reason] ?? each.reason, each.by && ` by ${each.by}`)])));
-}
-
-/** @param {User} user @param {boolean} withNames */
-async function friends({ ns, id }, withNames) {
-  const list = await paged(['FRIEND.LIST', ns, id], async pairs => {
-    if (pairs.length === 0) return h('p.empty', 'None.');
-    const rows = await ask((withNames ? pairs : [])
-      .map(([other]) => ['USER.GET', ns, other, 'FIELDS', '2', 'name', 'username']));
-    return h('ul.chips', ...pairs.map(([other, since], i) => h('li', make('a', {
-      href: addressOf(ns, other, 'id'), title: `Since ${new Date(since).toLocaleString()}`,
-    }, h('bdi', (Array.isArray(rows[i]) && named(rows[i]).fields[1]) || `User ${other}`)))));
-  });
-  return list && card('Friends', null, list);
-}
-
-/** @param {User} user @param {string} foundBy @param {boolean} mayRevoke */
-async function profile(user, foundBy, mayRevoke) {
-  const row = await read('USER.GET', user.ns, user.id);
-  const fields = row && named(named(row).fields);
-  const [notice, sessions] = [make('div', { role: 'status', tabindex: -1 }), h('div.stack')];
-  const show = () =>
-    sessions.replaceChildren(later(devices(user, mayRevoke && revoke)), later(ended(user)));
-  /** @param {...string} which */
-  async function revoke(...which) {
-    notice.replaceChildren(h('p.notice', 'Ending…'));
-    notice.focus();
-    const [reply] = await ask([['SESSION.REVOKE', user.ns, user.id, ...which]])
-      .catch(error => [error]);
-    notice.replaceChildren(reply instanceof Error
-      ? failure(reply, 'Failed: the user may still be logged in. Try again. ')
-      : h('p.notice.good', `Ended ${count(reply, 'session')}.`));
-    if (!(reply instanceof Error)) show();
-  }
-  show();
-  const name = fields?.name || fields?.username;
-  return h('div.stack',
-    h('div.person', h('h2', h('bdi', name || `User ${user.id}`)),
-      name && h('span.badge', `User ${user.id}`), h('span.badge', user.ns),
-      foundBy && h('span.badge', foundBy)),
-    notice, sessions, later(friends(user, row !== undefined)),
-    fields && card('Fields', null, facts(Object.entries(fields))));
-}
-
-/** The ids that `text` leads to, each with how. @param {string} ns @param {string} text */
-async function find(ns, text) {
+async function find(ns, text, may) {
   const kinds = ['id', 'email', 'username'];
   let ids = await ask(kinds.map(kind => ['USER.ID', ns, kind, text]));
   if (ids.some(isDenied)) {
@@ -135,29 +22,66 @@ async function find(ns, text) {
   }
   // An application may keep its users elsewhere, and only their sessions or friends here.
   const traces = typeof ids[0] === 'string' ? [] : await ask([['SESSION.ENDED', ns, text],
-    ['SESSION.LIST', ns, text, 'COUNT', '1'], ['FRIEND.LIST', ns, text, 'COUNT', '1']]);
+    ['SESSION.LIST', ns, text, 'COUNT', '1'], ...['friends', 'received', 'sent']
+      .map(state => ['FRIEND.LIST', ns, text, 'STATE', state, 'COUNT', '1'])]);
   if (traces.some((each, i) => (i === 0 ? each : each[1])?.length > 0)) ids[0] = text;
   const found = new Map(ids.flatMap((id, i) => typeof id === 'string' ? [[id, kinds[i]]] : []));
   if (found.size > 0) return found;
   const replies = [...ids, ...traces];
   replies.forEach(allowed);
   if (!replies.every(isDenied)) return found;
-  if (replies.every(each => each.message.includes(' to run '))) return found.set(text, 'id');
+  if (replies.every(each => each.message.includes(' to run '))) {
+    return may('scan') ? found : found.set(text, 'id');
+  }
   throw new Error('This account has no right to this namespace.');
 }
 
-/** @param {string[]} words @param {boolean} mayRevoke */
-async function result([ns, text, exact], mayRevoke) {
-  const found = exact ? [[text, 'id']] : [...await find(ns, text)];
-  if (found.length === 0) {
-    return h('p.card.empty', 'No user “', h('bdi', text), '” was found in ', h('bdi', ns), '.');
-  }
-  if (found.length > 1) {
-    return card('Several users match', null, h('ul.chips', ...found.map(([id, kind]) =>
-      h('li', make('a', { href: addressOf(ns, id, 'id') }, `User ${id}, by ${kind}`)))));
+/**
+ * @param {string} ns @param {string} text @param {Map<string, string>} found as `find` returns it
+ * @param {Rights} may
+ */
+async function exactResult(ns, text, found, may) {
+  if (found.size > 1) {
+    return card('Several users match', null, h('ul.chips', ...[...found].map(([id, kind]) =>
+      h('li', make('a', { href: addressOf(ns, id, 'id') }, 'User ', h('bdi', id),
+        `, by ${kind}`)))));
   }
   const [[id, kind]] = found;
-  return profile({ ns, id }, kind === 'id' ? '' : text, mayRevoke);
+  return userPage({ ns, id }, kind === 'id' ? '' : text, may);
+}
+
+/** @param {string} ns @param {string} text */
+const nobody = (ns, text) => h('p.card.empty', 'No user ',
+  text && h('span', '“', h('bdi', text), '” '), 'was found in ', h('bdi', ns), '.');
+
+/** Who is logged in, for want of a table to list. @param {string} ns @param {string} text */
+const withoutTable = async (ns, text) => userList(await loggedIn(ns, text), size => {
+  if (size === 0 || (text && !size)) return Promise.resolve(nobody(ns, text));
+  return size ? undefined : Promise.resolve(h('p.empty',
+    'This account may not list who is logged in here. Find a user by id, email or username.'));
+});
+
+/** @param {string[]} words @param {Rights} may */
+async function result([ns, text = '', kind], may) {
+  if (!ns) return h('p.empty', 'Name a namespace to see its users.');
+  if (kind === 'id') return userPage({ ns, id: text }, '', may);
+  const found = text && !kind ? await find(ns, text, may) : new Map();
+  // A whole id or email needs no scan. A username is often a part of other names.
+  if (found.size > 0 && ![...found.values()].includes('username')) {
+    return h('div.stack', may('scan') && make('a', { href: addressOf(ns, text, 'part') },
+      'List all users whose email or name contains “', h('bdi', text), '”'),
+    await exactResult(ns, text, found, may));
+  }
+  const total = await attempt('USER.COUNT', ns);
+  if (total === 0) return withoutTable(ns, text);
+  return userList(await tableUsers(ns, text, total, [...found.keys()]), size => {
+    if (size !== undefined && size > found.size) return undefined;
+    if (found.size > 0) return exactResult(ns, text, found, may);
+    if (size === 0 && total > 0) return Promise.resolve(nobody(ns, text));
+    return withoutTable(ns, text).then(list => h('div.stack', total > 0 && h('p.notice',
+      `The table has ${count(total, 'user')}. This account may not list them, and finds them `
+      + 'by a whole id, email or username.'), list));
+  });
 }
 
 /** @param {string[]} words @param {string[]} names the namespaces to offer */
@@ -171,23 +95,24 @@ function searchForm(words, names) {
   const [ns = names[0] ?? '', text = ''] = words;
   return form('form.card.search', submit,
     field('Namespace', { name: 'ns', value: ns, list: 'names', required: '', maxlength: '255' }),
-    field('User', { name: 'user', value: text, placeholder: 'Id, email or username', required: '',
+    field('User', { name: 'user', value: text, placeholder: 'Id, or part of an email or name',
       maxlength: '1024', autocomplete: 'off' }),
     h('button.solid', 'Find'),
     make('datalist', { id: 'names' }, ...names.map(value => make('option', { value }))),
+    text && h('ul.chips', h('li', make('a', { href: addressOf(ns) }, '← All users'))),
     names.length > 1 && !text && h('ul.chips', ...names.slice(0, 30).map(name =>
       h('li', make('a', { href: addressOf(name) }, name)))));
 }
 
-/** @param {string[]} encoded the words of `addressOf` @param {boolean} mayRevoke */
-export function supportPage(encoded, mayRevoke) {
+/** @param {string[]} encoded the words of `addressOf` @param {Rights} may */
+export function supportPage(encoded, may) {
   let words = /** @type {string[]} */ ([]);
   try {
     words = encoded.map(decode);
   } catch {
     return failure(null, 'This link is damaged.');
   }
-  return h('div.stack', later(namespaces().catch(() => []).then(all => searchForm(words, all))),
-    words[1] ? later(result(words, mayRevoke))
-      : h('p.empty', 'Find a user to see devices, ended sessions and friends.'));
+  const names = namespaces().catch(() => []);
+  return h('div.stack', later(names.then(all => searchForm(words, all))),
+    later(words[0] ? result(words, may) : names.then(([first]) => result([first], may))));
 }

@@ -4,9 +4,14 @@
 
 const SVG_TAGS = ['svg', 'circle', 'path', 'text', 'title'];
 
-/** Shows bytes that are no UTF-8 as \xHH. @param {string} text */
-const legible = text =>
-  text.replace(/\p{Surrogate}/gu, each => `\\x${(each.charCodeAt(0) & 255).toString(16)}`);
+/**
+ * Shows bytes that are no UTF-8 as \xHH, and characters that can reorder other text as \uHHHH.
+ * @param {string} text
+ */
+const legible = text => text
+  .replace(/\p{Surrogate}/gu, each => `\\x${(each.charCodeAt(0) & 255).toString(16)}`)
+  .replace(/(?![\t\n\r])[\p{Bidi_Control}\p{Cc}\p{Zp}]/gu,
+    each => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
 /**
  * @param {string} kind a tag, and classes behind dots
@@ -20,7 +25,7 @@ export function make(kind, attributes, ...children) {
   element.classList.add(...classes.filter(Boolean));
   for (const [name, value] of Object.entries(attributes)) {
     if (typeof value === 'function') element.addEventListener(name, value);
-    else element.setAttribute(name, String(value));
+    else element.setAttribute(name, name === 'value' ? String(value) : legible(String(value)));
   }
   for (const child of children) {
     if (child) element.append(typeof child === 'string' ? legible(child) : child);
@@ -58,6 +63,16 @@ export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 /** @param {unknown} error @param {string} lead */
 export const failure = (error, lead = '') =>
   make('p.notice.bad', { role: 'alert' }, lead, error instanceof Error && error.message);
+
+/** A place that is filled when its content has come. @param {Promise<Child>} content */
+export function later(content) {
+  const place = h('div', h('p.empty', 'Loading…'));
+  content.catch(failure).then(node => place.replaceChildren(...node ? [node] : []));
+  return place;
+}
+
+/** @param {string} label @param {() => unknown} click */
+export const action = (label, click) => make('button', { type: 'button', click }, label);
 
 /**
  * An element that is drawn anew while it is on the page. After an error, the last picture fades.

@@ -1,0 +1,54 @@
+#include "client/cli/console/audit_log.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
+#include <absl/strings/numbers.h>
+#include <fmt/format.h>
+
+#include "client/cli/words/text_layout.h"
+
+namespace cloakroom::console {
+namespace {
+
+std::string InQuotes(std::string_view text) {
+  return '"' + PrintableText(absl::Utf8SafeCHexEscape(std::string(text))) + '"';
+}
+
+/// Each write has a namespace, a user and options. An unknown word may be a secret, and becomes
+/// "?".
+std::string Redacted(const Words& words) {
+  std::string text = words[0];
+  size_t at = 1;
+  while (at < words.size() && at < 3) text += ' ' + InQuotes(words[at++]);
+  while (at < words.size()) {
+    const std::string option = absl::AsciiStrToUpper(words[at++]);
+    const bool is_list = option == "FIELDS" || option == "DEL" || option == "HANDLE";
+    uint64_t number = 0;
+    if ((is_list || option == "IFVER") && at < words.size() &&
+        absl::SimpleAtoi(words[at++], &number)) {
+      text += fmt::format(" {} {}", option, number);
+      for (; is_list && number > 0 && at < words.size(); --number, at += option == "FIELDS" ? 2 : 1)
+        text += ' ' + InQuotes(words[at]);
+    } else {
+      text += option == "ALL" || option == "EXCEPT" ? ' ' + option : " ?";
+    }
+  }
+  return text;
+}
+
+std::string Outcome(const redisReply* reply) {
+  if (reply == nullptr) return "unknown";
+  if (reply->type == REDIS_REPLY_INTEGER) return std::to_string(reply->integer);
+  const std::string_view text = TextIn(*reply);
+  return PrintableText(text.substr(0, text.find(' ')));  // the rest of an error may quote a value
+}
+
+}  // namespace
+
+std::string AuditLine(std::string_view account, std::string_view address, const Words& command,
+                      const redisReply* reply) {
+  return fmt::format("{} from {}: {} -> {}", InQuotes(account), InQuotes(address),
+                     Redacted(command), Outcome(reply));
+}
+
+}  // namespace cloakroom::console

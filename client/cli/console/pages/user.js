@@ -1,0 +1,166 @@
+// A user's page: shows devices, ended sessions and friends, ends sessions, and erases the user.
+
+import { fieldsCard } from './fields.js';
+import { ONLY_NAMES, addressOf, deviceName, fieldsOf, userName } from './names.js';
+import { ask, attempt, isDenied, named, read } from './store.js';
+import { card, confirmThen, count, failure, h, later, make, moment, table } from './view.js';
+
+/** @typedef {import('./store.js').Fields} Fields */
+/** @typedef {{ns: string, id: string}} User */
+/** @typedef {(right: 'revoke' | 'edit' | 'erase' | 'scan') => boolean} Rights */
+
+/** @type {Record<string, string>} */
+const REASONS = {
+  logout: 'Logged out', revoked: 'Revoked', cap: 'Too many devices', idle: 'Idle for too long',
+  reuse: 'An old token was reused', absolute: 'Reached its lifetime',
+};
+
+/** @param {Fields} session */
+function deviceCells(session) {
+  const { agent = '', ip = '–' } = named(session.meta);
+  return [h('span', make('bdi.device', { title: agent }, deviceName(session)),
+    h('small', h('code', session.handle))), h('bdi', ip), moment(session.created)];
+}
+
+/**
+ * A list that a command gives in pages. Undefined: the account may not read it.
+ * @param {string[]} command @param {(items: any[]) => Promise<Node>} draw
+ */
+async function paged(command, draw) {
+  const place = make('div', { tabindex: -1 });
+  /** @param {string} from @param {any[]} items */
+  async function load(from, items) {
+    const page = await read(...command, 'CURSOR', from);
+    if (!page) return undefined;
+    const all = [...items, ...page[1]];
+    place.replaceChildren(await draw(all));
+    const click = () => load(page[0], all)
+      .then(() => place.focus({ preventScroll: true }), error => place.append(failure(error)));
+    if (page[0] !== '0') place.append(h('div.buttons', make('button', { click }, 'Show more')));
+    return place;
+  }
+  return load('0', []);
+}
+
+/** @param {User} user @param {((...which: string[]) => void) | false} revoke */
+async function devices({ ns, id }, revoke) {
+  /** @param {string} label @param {string} question @param {string} of @param {string[]} which */
+  const button = (label, question, of, which) => revoke && make('button.danger', {
+    'aria-label': `${label}: ${of}`,
+    click: () => confirmThen(question, h('span', 'User ', h('bdi', id), ' will be logged out of ',
+      h('bdi', ns), ' on ', h('bdi', of), '.'), 'Yes, log out', () => revoke(...which)),
+  }, label);
+  const list = await paged(['SESSION.LIST', ns, id], async sessions => sessions.length === 0
+    ? h('p.empty', 'Not logged in anywhere.')
+    : table(['Device', 'Address', 'Logged in', 'Last used', 'Ends', ''],
+      sessions.map(named).map(each => [
+        ...deviceCells(each), moment(each.seen), moment(each.deadline),
+        button('End', 'End this session?', deviceName(each), ['HANDLE', '1', each.handle])]))
+  ).catch(failure);
+  return card('Devices', button('End all sessions', 'End all sessions?', 'all devices', ['ALL']),
+    list ?? h('p.empty', 'This account may not list them.'));
+}
+
+/** @param {User} user */
+async function ended({ ns, id }) {
+  /** @type {any[][] | undefined} */
+  const sessions = await read('SESSION.ENDED', ns, id);
+  return sessions && card('Ended sessions', null, sessions.length === 0
+    ? h('p.empty', 'None is remembered. The policy’s “history” says for how long they are.')
+    : table(['Device', 'Address', 'Logged in', 'Ended', 'Why'], sessions.map(named).map(each => [
+      ...deviceCells(each), moment(each.ended),
+      h('span.badge', REASONS[each.reason] ?? each.reason, each.by && ` by ${each.by}`)])));
+}
+
+/** @param {User} user @param {boolean} withNames */
+async function friends({ ns, id }, withNames) {
+  /** @param {any[][]} pairs */
+  async function draw(pairs) {
+    if (pairs.length === 0) return h('small', 'None.');
+    const rows = await ask((withNames ? pairs : [])
+      .map(([other]) => ['USER.GET', ns, other, ...ONLY_NAMES]));
+    return h('ul.chips', ...pairs.map(([other, since], i) => h('li', make('a', {
+      href: addressOf(ns, other, 'id'), title: `Since ${new Date(since).toLocaleString()}`,
+    }, h('bdi', userName(fieldsOf(rows[i])) || `User ${other}`)))));
+  }
+  const [list, received, sent] = await Promise.all(['friends', 'received', 'sent']
+    .map(state => paged(['FRIEND.LIST', ns, id, 'STATE', state], draw)));
+  return list && h('div.columns', card('Friends', null, list),
+    card('Requests received', null, received), card('Requests sent', null, sent));
+}
+
+/** Where the user is stored. Empty: the account cannot tell. @param {User} user */
+async function placeOf({ id }) {
+  const status = await attempt('CLUSTER', 'STATUS');
+  if (status instanceof Error) return status.message.startsWith('ERR') ? 'Single server' : '';
+  const [slot, shards] = await ask([['CLUSTER', 'KEYSLOT', id], ['CLUSTER', 'SHARDS']]);
+  if (slot instanceof Error || !Array.isArray(shards)) return '';
+  /** @param {number[]} ranges */
+  const hasSlot = ranges =>
+    ranges.some((first, i) => i % 2 === 0 && first <= slot && slot <= ranges[i + 1]);
+  const owner = named(shards.map(named).find(each => hasSlot(each.slots))?.nodes[0] ?? []);
+  const node = JSON.parse(status).nodes.find((/** @type {Fields} */ each) => each.id === owner.id);
+  return node ? `Shard ${node.shard}, slot ${slot}` : '';
+}
+
+/** Returns a notice of the result. Each step can be repeated. @param {User} user */
+async function erase({ ns, id }) {
+  const deleted = await attempt('USER.DELETE', ns, id);
+  if (deleted instanceof Error) throw deleted;
+  let left;
+  do left = await attempt('FRIEND.CLEAR', ns, id); while (left > 0);
+  if (left instanceof Error && !isDenied(left)) throw left;
+  return h(`p.notice.${left ? 'warn' : 'good'}`, 'User ', h('bdi', id), ' is erased. ',
+    isDenied(left) && 'Friendships and requests remain: this account may not remove them.');
+}
+
+/** @param {User} user @param {string} foundBy @param {Rights} may */
+export async function userPage(user, foundBy, may) {
+  const row = await read('USER.GET', user.ns, user.id);
+  const [notice, sessions] = [make('div', { role: 'status', tabindex: -1 }), h('div.stack')];
+  const [title, place, content] = [h('div.badges'), h('div'), h('div.stack')];
+  const showSessions = () =>
+    sessions.replaceChildren(later(devices(user, may('revoke') && revoke)), later(ended(user)));
+  /** @param {unknown} current the user's row */
+  function showTitle(current) {
+    const name = userName(fieldsOf(current));
+    title.replaceChildren(h('h2', h('bdi', name || `User ${user.id}`)),
+      ...[name && `User ${user.id}`, user.ns, !current && foundBy,
+        current === null && 'Not in the user table'].filter(Boolean)
+        .map(text => h('span.badge', text)), place);
+  }
+  /** @param {string} text */
+  function begin(text) {
+    notice.replaceChildren(h('p.notice', text));
+    notice.focus();
+  }
+  /** @param {...string} which */
+  async function revoke(...which) {
+    begin('Ending…');
+    const reply = await attempt('SESSION.REVOKE', user.ns, user.id, ...which);
+    notice.replaceChildren(reply instanceof Error
+      ? failure(reply, 'Failed: the user may still be logged in. Try again. ')
+      : h('p.notice.good', `Ended ${count(reply, 'session')}.`));
+    if (!(reply instanceof Error)) showSessions();
+  }
+  const confirmErase = () => confirmThen('Erase this user?', h('span', 'User ', h('bdi', user.id),
+    ' of ', h('bdi', user.ns), ' loses all fields, sessions, history and friendships. ',
+    'This cannot be undone.'), 'Yes, erase', async () => {
+    begin('Erasing…');
+    try {
+      notice.replaceChildren(await erase(user));
+      content.remove();
+    } catch (error) {
+      notice.replaceChildren(failure(error, 'Failed: data of the user may remain. Try again. '));
+    }
+  });
+  showTitle(row);
+  showSessions();
+  placeOf(user).then(text => text && place.append(h('span.badge', text)), () => {});
+  content.append(
+    h('div.person', title,
+      may('erase') && make('button.danger', { click: confirmErase }, 'Erase user')),
+    h('div', row && fieldsCard(user, row, may('edit'), showTitle)),
+    sessions, later(friends(user, row !== undefined)));
+  return h('div.stack', notice, content);
+}
