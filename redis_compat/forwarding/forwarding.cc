@@ -189,6 +189,9 @@ bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, A
   if (command == nullptr || client.in_multi) return false;
   const CommandSpec& spec = *command->spec;
   if ((spec.flags & kNeverMoved) != 0 || (!is_here() && UsesSessions(spec))) return true;
+  if ((spec.flags & kHasCursor) != 0 && IsOfNamespaces(spec))
+    for (size_t i = 2; i < words.size(); ++i)
+      if (words.Is(i, "ALL")) return true;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
   if ((spec.flags & (kAsksAllShards | kOfUserAnywhere)) == 0 && !is_keyless) return false;
   if ((spec.flags & kPubsub) == 0 && !IsOfNamespaces(spec)) return false;

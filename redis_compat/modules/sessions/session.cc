@@ -164,7 +164,7 @@ constexpr CommandSpec kSession[] = {
                ReplyMerge::kNewestSessions),
     Dangerous(SessionRow("session.scan", -2, kReadonly | kHasCursor, kNoKeys,
                          "Lists the sessions of a namespace, some at each call",
-                         "ns [CURSOR cursor] [COUNT count]", SessionScan)),
+                         "ns [CURSOR cursor] [COUNT count] [ALL]", SessionScan)),
     SessionRow("session.revoke", -4, kEnd | kUserSessions | kOfUserAnywhere, kSecond,
                "Ends a user's sessions, all or by handle, and counts them",
                "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token]", SessionRevoke,

@@ -143,10 +143,11 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.SCAN ns [CURSOR c] [COUNT n] -> cursor, sessions.
+/// SESSION.SCAN ns [CURSOR c] [COUNT n] [ALL] -> cursor, sessions.
 Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptAll));
+  const bool is_of_one_shard = ctx.client.cluster_aware && !options.has(kOptAll);
   int64_t cursor = 0;
   if (!ParseInteger(options.cursor, cursor) || cursor < 0)
     return Fail(Code::kInvalid, "invalid CURSOR, must be 0 or what the call before answered");
@@ -159,7 +160,7 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   std::vector<Listed> found;
   auto next = static_cast<uint64_t>(cursor);
   if (ns == nullptr) {
-    next = ctx.client.cluster_aware ? 0 : space.AfterOwnRun(next);
+    next = is_of_one_shard ? 0 : space.AfterOwnRun(next);
   } else {
     // A namespace may have few of all sessions, so a call looks at a limited number of them.
     constexpr size_t kPlacesPerResult = 10;
@@ -172,8 +173,8 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
     uint64_t before = 0;
     do {
       before = next;
-      next = ctx.client.cluster_aware ? space.Scan(next, ctx.now, take)
-                                      : space.ScanOwnRun(next, ctx.now, take);
+      next =
+          is_of_one_shard ? space.Scan(next, ctx.now, take) : space.ScanOwnRun(next, ctx.now, take);
       // In a shard, a step that ends a slot may have read a whole segment, and not one bucket.
       const bool ends_slot = !space.OwnsAll() && (next ^ before) >> Table::kSlotOfCursorShift != 0;
       places -= std::min(places, ends_slot ? kPlacesPerSegment : 1);

@@ -218,6 +218,15 @@ class WaysToNodes(TlsCase):
             console = Console(self, port, to_nodes=self.ca.cli_options())
             rows = console.send("/api/any?" + query, authorization=console.log_in("admin").text)
             self.assertEqual(rows.text.count(packed("$argon2id$abc")), 3, rows.text)
+        for user in range(40):
+            client.call("SESSION.CREATE", "wiki", user)
+        ticket, cursor, sessions = console.log_in("admin").text, None, []
+        while cursor != "0":
+            line = f"SESSION.SCAN wiki ALL CURSOR {cursor or 0}"
+            [[[cursor, step]]] = json.loads(console.ask(ticket, line).text)
+            cursor = base64.b64decode(cursor).decode()
+            sessions += step
+        self.assertEqual(len(sessions), 40)
 
     def test_a_name_outlives_its_first_address(self):
         port, hosts = servers.free_port(), self.folder / "hosts"
@@ -301,7 +310,7 @@ class Pages(ShardsCase):
         populate(call)
         for user in range(4, 121):
             call("USER.CREATE", "shop", user, "FIELDS", 2, "email", f"u{user}@example.org",
-                 "name", {4: "Diana Straße", 5: "a*\u202eb"}.get(user, f"Guest {user}"))
+                 "fullName", {4: "Diana Straße", 5: "a*\u202eb"}.get(user, f"Guest {user}"))
         for user in ("kim", "kim", "lee"):
             call("SESSION.CREATE", "wiki", user, "META", 1, "agent", FIREFOX)
         call("SESSION.ANON", "wiki")
