@@ -4,18 +4,27 @@ import { encode, named } from './store.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 
-/** The fields that lists show and searches match. USER.SCAN can match eight. */
-export const NAME_FIELDS = ['email', 'username', 'name', 'displayName', 'first_name', 'last_name',
-  'given_name', 'family_name'];
+/** Such as first_name, firstName and firstname. @param {...string} kinds */
+const spellings = (...kinds) =>
+  ['_name', 'Name', 'name'].flatMap(ending => kinds.map(kind => kind + ending));
+const WHOLE = ['name', 'Name', ...spellings('display', 'full')];
+const FIRST = spellings('first', 'given');
+const LAST = [...spellings('last', 'family'), 'surname'];
+
+/** The fields that lists show and searches match, the most common first. */
+export const NAME_FIELDS = [...new Set(['email', 'username', 'name', 'first_name', 'last_name',
+  'displayName', 'display_name', 'full_name', ...WHOLE, ...FIRST, ...LAST, 'nickname'])];
 export const ONLY_NAMES = ['FIELDS', String(NAME_FIELDS.length), ...NAME_FIELDS];
 
 /** @param {unknown} row a user, as the store returns it, or any other reply */
 export const fieldsOf = row => named(Array.isArray(row) ? named(row).fields : []);
 
 /** @param {Fields} fields @returns {string} */
-export const fullName = fields => fields.name || fields.displayName
-  || [fields.first_name || fields.given_name, fields.last_name || fields.family_name]
-    .filter(Boolean).join(' ');
+export function fullName(fields) {
+  const [whole, ...parts] = [WHOLE, FIRST, LAST]
+    .map(names => names.map(name => fields[name]).find(Boolean));
+  return whole || parts.filter(Boolean).join(' ') || fields.nickname || '';
+}
 
 /** @param {Fields} fields @returns {string | undefined} */
 export const userName = fields => fullName(fields) || fields.username || fields.email;

@@ -21,14 +21,15 @@ async function find(ns, text, may) {
     ids = rows.map(row => Array.isArray(row) ? named(row).id : row);
   }
   // An application may keep its users elsewhere, and only their sessions or friends here.
-  const traces = typeof ids[0] === 'string' ? [] : await ask([['SESSION.ENDED', ns, text],
-    ['SESSION.LIST', ns, text, 'COUNT', '1'], ...['friends', 'received', 'sent']
-      .map(state => ['FRIEND.LIST', ns, text, 'STATE', state, 'COUNT', '1'])]);
+  const lists = [['SESSION.ENDED', ns, text], ['SESSION.LIST', ns, text, 'COUNT', '1'],
+    ...['friends', 'received', 'sent'].map(state => ['FRIEND.LIST', ns, text, 'STATE', state])];
+  const traces = typeof ids[0] === 'string' ? []
+    : await Promise.all(lists.map(command => attempt(...command)));
   if (traces.some((each, i) => (i === 0 ? each : each[1])?.length > 0)) ids[0] = text;
   const found = new Map(ids.flatMap((id, i) => typeof id === 'string' ? [[id, kinds[i]]] : []));
   if (found.size > 0) return found;
   const replies = [...ids, ...traces];
-  replies.forEach(allowed);
+  [...ids, ...traces.slice(0, 2)].forEach(allowed);  // a search outlives the shard of friendships
   if (!replies.every(isDenied)) return found;
   if (replies.every(each => each.message.includes(' to run '))) {
     return may('scan') ? found : found.set(text, 'id');

@@ -20,6 +20,26 @@ import { action, card, count, failure, h, later, make, number, table, update } f
 const PAGE_ROWS = 50;
 const STEP_MIN = 200;
 const STEP_MAX = 10_000;
+const MATCHES_MAX = 8;
+
+/**
+ * USER.SCAN cannot match all spellings of names, so those in a sample of the users go first.
+ * @param {string} ns @param {string} text
+ */
+async function matchOptions(ns, text) {
+  const sample = [];
+  let [cursor, stepsLeft] = ['0', 30];
+  do {
+    const page = await attempt('USER.SCAN', ns, 'CURSOR', cursor, 'COUNT', '500', ...ONLY_NAMES);
+    if (page instanceof Error) break;
+    cursor = page[0];
+    sample.push(...page[1]);
+  } while (cursor !== '0' && sample.length === 0 && --stepsLeft > 0);
+  const used = sample.flatMap(user => Object.keys(fieldsOf(user)));
+  const names = [...new Set(['email', 'username', ...used, ...NAME_FIELDS])].slice(0, MATCHES_MAX);
+  const pattern = `*${text.normalize('NFKC').replace(/[*?[\\]/g, '\\$&')}*`;
+  return [...names.flatMap(name => ['MATCH', name, pattern]), 'NOCASE', 'WITHSCANNED'];
+}
 
 /**
  * The users of the table that have `text` in an email or name, after those of `ids`.
@@ -32,9 +52,7 @@ export async function tableUsers(ns, text, total, ids) {
     const fields = fieldsOf(user);
     return [id, fields.email, fields.username, fullName(fields)];
   }
-  const pattern = `*${text.normalize('NFKC').replace(/[*?[\\]/g, '\\$&')}*`;
-  const match = text
-    ? [...NAME_FIELDS.flatMap(name => ['MATCH', name, pattern]), 'NOCASE', 'WITHSCANNED'] : [];
+  const match = text ? await matchOptions(ns, text) : [];
   const known = await ask(ids.map(id => ['USER.GET', ns, id, ...ONLY_NAMES]));
   return {
     ns, title: 'Users', heads: ['Id', 'Email', 'Username', 'Name'], unit: 'user',
@@ -59,7 +77,7 @@ export async function loggedIn(ns, text) {
     known: [], total: Array.isArray(stats) ? named(stats).live : NaN, isSearch: text !== '',
     async step(...options) {
       /** @type {[string, any[][]] | undefined} */
-      const page = await read('SESSION.SCAN', ns, ...options);
+      const page = await read('SESSION.SCAN', ns, 'ALL', ...options);
       return page && [page[0], page[1].map(named)
         .filter(({ user }) => user && user.toLowerCase().includes(text.toLowerCase()))
         .map(each => [each.user, deviceName(each), named(each.meta).ip]), page[1].length];
