@@ -71,7 +71,8 @@ Result<void> ApplyServiceNames(const std::vector<bool>& is_mapped, Writer writer
       ids.push_back(i);
   }
   if (ids.empty() || IndexOfName(names, "id") != Columns::kNone) return {};
-  if (ids.size() > 1 || !IsAmong(Folded(names[ids[0]]), " user_id localid pk "))
+  if (ids.size() > 1 ||
+      !IsAmong(Folded(names[ids[0]]), writer == Writer::kDjango ? " pk " : " user_id localid "))
     return Fail(ids.size() > 1 ? Code::kInvalid : Code::kNotFound,
                 "which column is the id? Say it, such as with {}",
                 MapOption(columns.sources[ids[0]], "id"));
@@ -167,8 +168,10 @@ Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& o
     const std::string& name = columns.names[i];
     if (!name.empty() && name != "-" && name != kReasonColumn) named.push_back(i);
   }
-  if (options.kind == Kind::kFriends) {
-    TRY_VOID(AssignFriendColumns(named, columns));
+  Result<void> assigned;  // reported after duplicate names, which may be its cause
+  if (!of_users) {
+    assigned = AssignFriendColumns(named, columns);
+    if (!assigned && assigned.error().code == Code::kNotFound) TRY_VOID(assigned);
   } else {
     for (const size_t i : named)
       if (columns.names[i] == "id")
@@ -188,6 +191,7 @@ Result<Columns> ReadColumns(std::vector<std::string> names, const FileOptions& o
                   columns.Describe(i), first->second + 1,
                   MapOption(columns.sources[is_mapped[i] ? first->second : i], "-"));
   }
+  TRY_VOID(assigned);
   for (std::string& name : columns.names)
     if (is_exact && name.starts_with(kFieldPrefix)) name.erase(0, kFieldPrefix.size());
   return columns;

@@ -40,8 +40,9 @@ struct Sheet {
   }
 
   /// The first `ids` cells are ids.
-  Result<void> AppendLine(std::string& out, std::span<const std::optional<std::string_view>> cells,
-                          size_t ids) const {
+  Result<void> WriteLine(OutputFile& file, std::span<const std::optional<std::string_view>> cells,
+                         size_t ids) const {
+    std::string out;
     for (size_t i = 0; i < cells.size(); ++i) {
       if (i > 0) out += ',';
       const std::optional<std::string_view>& cell = cells[i];
@@ -52,7 +53,7 @@ struct Sheet {
       AppendCsvCell(out, is_marked ? EscapeCell(*cell, i < ids) : *cell);
     }
     out += is_marked ? ",\n" : "\n";
-    return {};
+    return file.Write(out);
   }
 };
 
@@ -110,8 +111,7 @@ Result<uint64_t> ExportUsers(const Target& target, bool as_csv, OutputFile& file
                         "the field {} is new since the export began; run it again", Quoted(name));
           cells[static_cast<size_t>(column - names.begin()) + 1] = value;
         }
-        TRY_VOID(sheet.AppendLine(line, cells, 1));
-        return file.Write(line);
+        return sheet.WriteLine(file, cells, 1);
       }));
   return count;
 }
@@ -142,13 +142,11 @@ Result<uint64_t> ExportFriends(const Target& target, const ExportOptions& option
     const std::string since = IsoTime(row.since);
     const std::array<std::optional<std::string_view>, 4> cells = {row.user, row.other,
                                                                   NameOf(row.state), since};
+    if (options.as_csv) return sheet.WriteLine(file, cells, 2);
     std::array<Field, 4> fields;
     for (size_t i = 0; i < fields.size(); ++i) fields[i] = {names[i], cells[i].value_or("")};
     line.clear();
-    if (options.as_csv)
-      TRY_VOID(sheet.AppendLine(line, cells, 2));
-    else
-      AppendJsonLine(line, fields);
+    AppendJsonLine(line, fields);
     return file.Write(line);
   }));
   return count;

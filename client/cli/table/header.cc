@@ -91,6 +91,20 @@ void Rank(Reading& reading, size_t width, std::span<const Record> rows) {
                   fitting, width};
 }
 
+tl::unexpected<Error> HeaderOrRow(uint64_t line) {
+  return Fail(
+      Code::kInvalid,
+      "line {0} may be a header; say --header-line {0} if it is, or --header-line 0 if it is a row",
+      line);
+}
+
+/// Whether two records begin alike but for a number, as `user1,user2` and `user7,user9` do.
+bool AreNumberedAlike(const Record& a, const Record& b) {
+  const std::string& text = a.cells[0].text;
+  const size_t digit = text.find_first_of("0123456789");
+  return digit != text.npos && b.cells[0].text.starts_with(text.substr(0, digit));
+}
+
 /// The reading in which the record `at` is the header, if it can be one.
 std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOptions& options) {
   const Record& header = sample.records[at];
@@ -122,6 +136,8 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
     }
   }
   if (!options.columns.empty()) reading.columns = ReadColumns(options.columns, options);
+  if (!options.columns.empty() && !is_stated && !rows.empty() && AreNumberedAlike(header, rows[0]))
+    reading.columns = HeaderOrRow(header.line);
   Rank(reading, header.Width(), rows);
   if (is_export && at == 0) reading.rank = {true, true, SIZE_MAX, 0};
   return reading;
@@ -299,10 +315,7 @@ Result<void> UseNoHeader(const std::vector<Record>& records, const FileOptions& 
   if (records.empty()) return {};
   const uint64_t line = records.front().line;
   if (!options.has_no_header && !options.columns.empty() && MayBeHeader(records, layout.columns))
-    return Fail(Code::kInvalid,
-                "line {0} may be a header; say --header-line {0} if it is, or --header-line 0 if "
-                "it is a row",
-                line);
+    return HeaderOrRow(line);
   layout.notes.push_back(fmt::format("there is no header; line {} is the first row", line));
   if (options.columns.empty() && options.kind == Kind::kUsers) {
     layout.notes.emplace_back("it is read as a Firebase export; --columns names other columns");

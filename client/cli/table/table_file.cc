@@ -54,7 +54,8 @@ void TableFile::NoteColumns() {
     if (source.empty() || source == kReasonColumn || !sources_.insert(source).second) continue;
     const std::string field = columns.FieldOf(i);
     if (!mapping_.empty()) mapping_ += ", ";
-    AppendPrintable(mapping_, source + (field == "-" ? " is left out" : " -> " + field));
+    AppendPrintable(mapping_, source);
+    AppendPrintable(mapping_, field == "-" ? " is left out" : " -> " + field);
     if (sources_.size() == kShownColumnsMax) mapping_ += ", ...";
     std::string meant = Squeezed(field);
     if (meant.ends_with("mail") || meant.ends_with("mailaddress")) meant = "email";

@@ -179,6 +179,11 @@ TEST(TableFileTest, MappingsApplyToEveryFormat) {
   EXPECT_THAT(RowsOf(R"({"id":1})", {.columns = {"id"}}), StartsWith("--columns does not"));
   EXPECT_THAT(RowsOf("nr,post\nx,a@b\n", {.columns = {"id", "email"}}),
               StartsWith("line 1 may be a header"));
+  EXPECT_THAT(RowsOf("user1,user2\nuser7,user9\n", {.kind = Kind::kFriends, .columns = {"a", "b"}}),
+              HasSubstr("line 1 may be a header"));
+  EXPECT_EQ(RowsOf("ana,pk\nbo,de\n", {.columns = {"id", "c"}}), "<ana c=pk><bo c=de>");
+  EXPECT_THAT(RowsOf("a,b,state,s\n", {.kind = Kind::kFriends, .map = {{"s", "state"}}}),
+              HasSubstr("--map state=-"));
   EXPECT_EQ(RowsOf("id\n", {.has_no_header = true, .columns = {"id"}}), "<id>");
 }
 
