@@ -165,7 +165,8 @@ MAY_INCLUDE = {
                         "redis_compat/modules/all_modules.h", "store/uv/uv_clock.h"],
     "client/cli/words": [],
     "client/cli/table": ["client", "redis_compat/resp", "redis_compat/migrate/command_text.h",
-                         "store/rows/unique_value.h", "store/uv/uv_clock.h"],
+                         "store/rows/folding.h", "store/rows/unique_value.h",
+                         "store/uv/uv_clock.h"],
 }
 # The one place where uv and the server meet.
 ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat/command_line.cc",

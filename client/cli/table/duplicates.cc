@@ -6,9 +6,25 @@
 
 #include "client/cli/table/requests.h"
 #include "store/base/hash.h"
+#include "store/rows/folding.h"
 #include "store/rows/unique_value.h"
 
 namespace cloakroom::tables {
+namespace {
+
+/// One key for each unique value of a row. Fails for a value that the server would refuse.
+Result<std::vector<std::string>> UniqueKeysOf(const Row& row) {
+  std::vector<std::string> keys;
+  for (const auto& [name, value] : row.fields) {
+    if (!IsUniqueField(name)) continue;
+    TRY(const std::optional<RowKey> key, IndexKey("-", name, value));
+    TRY_VOID(CheckPortable(name, value));
+    if (key) keys.push_back(Request({name, key->bytes}));
+  }
+  return keys;
+}
+
+}  // namespace
 
 Result<void> Duplicates::Add(const Row& row) {
   is_refused_.resize(row.number + 1);
@@ -20,13 +36,14 @@ Result<void> Duplicates::Add(const Row& row) {
     return ids_.Add(Request({std::min(row.id, row.other), std::max(row.id, row.other)}), row.line,
                     hash, row.number);
   }
-  for (const auto& [name, value] : row.fields) {
-    hash += HashBytes(value, HashBytes(name, 0));
-    if (!checks_values_ || !IsUniqueField(name)) continue;
-    if (const auto key = IndexKey("-", name, value).value_or(std::nullopt))
-      TRY_VOID(
-          values_.Add(Request({name, key->bytes}), row.line, HashBytes(row.id, 0), row.number));
+  if (checks_values_) {
+    const auto keys = UniqueKeysOf(row);
+    is_refused_[row.number] = !keys;
+    if (!keys) return {};
+    for (const std::string& key : *keys)
+      TRY_VOID(values_.Add(key, row.line, HashBytes(row.id, 0), row.number));
   }
+  for (const auto& [name, value] : row.fields) hash += HashBytes(value, HashBytes(name, 0));
   return ids_.Add(row.id, row.line, hash, row.number);
 }
 
@@ -65,6 +82,8 @@ void Duplicates::Refuse(uint64_t row, Conflict conflict) {
 
 std::string Duplicates::FaultOf(const Row& row, const Columns& columns) const {
   if (row.number >= is_refused_.size() || !is_refused_[row.number]) return "";
+  if (const auto keys = UniqueKeysOf(row); !keys)
+    return fmt::format("line {}: {}", row.line, keys.error().message);
   std::string earlier = "an earlier line";
   if (const auto found = conflicts_.find(row.number); found != conflicts_.end()) {
     earlier += fmt::format(" (line {})", found->second.earlier_line);

@@ -274,9 +274,10 @@ class OneServer(TableCase):
 
     def test_a_dry_run_finds_the_duplicates_that_the_server_refuses(self) -> None:
         users = json.dumps([{"id": user, "email": email} for user, email in
-                            ((1, "Straße"), (2, "STRASSE"), (1, "b"), (3, "b"), (3, "b"))])
+                            ((1, "Straße"), (2, "STRASSE"), (1, "b"), (3, "b"), (3, "b"),
+                             (4, "x" * 1025), (5, "\u0378"))])
         for words in (("--dry-run",), ()):
-            self.assertIn("refused 2 rows", self.load("users", users, *words, code=1))
+            self.assertIn("refused 4 rows", self.load("users", users, *words, code=1))
             self.assertIn("refused 1 row", self.load(
                 "friends", "a,b,state\n1,2,sent\n2,1,received\n2,1,sent\n", *words, code=1))
 
