@@ -123,8 +123,17 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
     all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
   const std::string transits =
       TransitsRequest(*control_.cluster->topology(), *command.spec, words, delay_ms);
+  const bool lists_namespaces =
+      command.spec->merge == ReplyMerge::kSortedUnion && IsOfNamespaces(*command.spec);
   std::string bytes;
   for (const ShardId shard : router_.shards()) {
+    // A dedicated shard adds the namespaces of its friendships, but its outage causes no error.
+    if (lists_namespaces && !router_.HasSlots(shard) && !SeemsDead(shard)) {
+      bytes.clear();
+      AppendCommand(bytes, words.words());
+      route.To(shard).Forward(
+          bytes, {.repeatable = true, .part = static_cast<uint32_t>(all.ExpectOptional()) + 1});
+    }
     // A shard without slots may have been drained, so that its nodes can be stopped.
     if (!router_.HasSlots(shard) && (of_data || !IsThere(shard))) continue;
     // Messages and checks are many, and must not each wait for a shard that is dead.

@@ -118,7 +118,9 @@ std::string Gathering::PolicyDifference() const {
 std::vector<const Gathering::Part*> Gathering::Answers() const {
   std::vector<const Part*> answers;
   for (const Part& part : parts_)
-    if (part.role == Part::kAnswer && !part.dropped) answers.push_back(&part);
+    if (!part.dropped && (part.role == Part::kAnswer ||
+                          (part.role == Part::kOptional && !part.reply.starts_with('-'))))
+      answers.push_back(&part);
   return answers;
 }
 

@@ -36,6 +36,8 @@ class Gathering {
   /// Adds the reply to CLUSTER TRANSITS, which is no part of the client's reply either.
   [[nodiscard]] size_t ExpectTransits() { return ExpectAs(Part::kTransits); }
   [[nodiscard]] size_t ExpectIgnored() { return ExpectAs(Part::kIgnored); }
+  /// Adds a reply that is left out if it is an error.
+  [[nodiscard]] size_t ExpectOptional() { return ExpectAs(Part::kOptional); }
   int64_t began_us = 0;
   /// For kByKeys: if only some parts fail, the keys that they leave undecided get the value 0.
   bool allows_partial = false;
@@ -90,7 +92,7 @@ class Gathering {
     uint32_t shard = 0;
     std::vector<size_t> keys;
     std::string reply;
-    enum Role : uint8_t { kAnswer, kOwners, kTransits, kIgnored } role = kAnswer;
+    enum Role : uint8_t { kAnswer, kOptional, kOwners, kTransits, kIgnored } role = kAnswer;
     bool dropped = false;
     bool restarted = false;
   };

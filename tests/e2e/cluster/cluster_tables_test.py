@@ -159,6 +159,9 @@ class ThreeShardsTest(TablesCase):
         for client in self.clients:
             self.tables.check(client)
             self.assertTrue(0 < figures(client)["users"] < 60)
+            found = pages(client, "USER.SCAN", "web", "MATCH", "email", "?7@EX*",
+                          "MATCH", "name", "cursor")
+            self.assertEqual({int(user[1]) for user in found}, {17, 27, 37, 47, 57})
         self.assertEqual((self.total("users"), self.total("friend_lists")), (60, 180))
 
     def check_races_for_a_value(self, client: Connection) -> None:
@@ -276,6 +279,9 @@ class ThreeShardsTest(TablesCase):
         self.assertEqual(int(node.info("table_friend_lists")), self.total("friend_lists"))
         self.assertNotIn(node.client_port, [each[2][1] for each in node.call("CLUSTER", "SLOTS")])
         self.tables.check(self.clients[2])
+        client.call("FRIEND.ADD", "only-friends", 1, 2)
+        wait_for(lambda: all(b"only-friends" in each.call("SESSION.NAMESPACES")
+                             for each in self.clients))
         self.check_backup()
         with self.load("back"):
             self.dedicate(shard, "none")

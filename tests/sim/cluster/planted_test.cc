@@ -38,6 +38,7 @@ std::string_view FaultFor(Bug bug) {
       return "doom";
     case Bug::kLosesLoginAtHandOver:
     case Bug::kClaimSurvivesMove:
+    case Bug::kCountsForeignRows:
     case Bug::kRepeatsTransactionPart:
     case Bug::kInvalidationOvertakes:
       return ClusterOptions::kNoFault;
@@ -158,6 +159,7 @@ INSTANTIATE_TEST_SUITE_P(Rows, WorkloadPlantedTest,
                                          std::pair(Bug::kTakesOldAnswer, "TakesOldAnswer"),
                                          std::pair(Bug::kFreesWhileClaiming, "FreesWhileClaiming"),
                                          std::pair(Bug::kClaimSurvivesMove, "ClaimSurvivesMove"),
+                                         std::pair(Bug::kCountsForeignRows, "CountsForeignRows"),
                                          std::pair(Bug::kAskerFrees, "AskerFrees")),
                          kName);
 

@@ -264,6 +264,28 @@ class RowSite {
   std::map<std::string, User> users_;
 };
 
+/// Counts a namespace that only this client writes, so that the right answer is known.
+void CountUsers(World& world) {
+  RespClient client(world);
+  int64_t least = 0;
+  int64_t most = 0;
+  for (size_t id = 0; world.storms(); world.SleepUpTo(id < 20 ? 5 : 100)) {
+    const std::string name = std::to_string(++id);
+    const RespValue made = client.Use({"USER.CREATE", "counted", name, "FIELDS", "0"});
+    least += made.ok() ? 1 : 0;
+    most += made.ok() || IsInDoubt(made) ? 1 : 0;
+    if (made.ok() && world.Chance(20)) {
+      --least;
+      most -= client.Use({"USER.DELETE", "counted", name}).ok() ? 1 : 0;
+    }
+    const RespValue count = client.Ask({"USER.COUNT", "counted"});
+    if (!count.ok()) continue;
+    world.Count("counts of users");
+    if (count.number() < least || count.number() > most)
+      world.Problem("USER.COUNT answers {}, not {} to {}", count.text, least, most);
+  }
+}
+
 void DedicateShards(World& world) {
   RespClient client(world);
   client.patience_ms = 1500;
@@ -281,6 +303,7 @@ void DedicateShards(World& world) {
 void UseRows(World& world) {
   const auto ids = std::make_shared<std::set<int64_t>>();
   for (size_t i = 0; i < 4; ++i) world.Spawn([&world, i, ids] { RowSite(world, i, ids).Run(); });
+  world.Spawn([&world] { CountUsers(world); });
   world.Spawn([&world] { DisturbRowMessages(world); });
   if (world.Chance(60)) world.Spawn([&world] { DedicateShards(world); });
 }

@@ -45,8 +45,8 @@ constexpr const char* kExpected[] = {
     "large values", "blocking pops", "histories",
     // Rows.
     "ids", "friendships", "changes of users", "TAKEN", "deleted users", "scans of users",
-    "dedication", "dedication undone", "row messages lost", "row messages doubled",
-    "row messages late",
+    "counts of users", "dedication", "dedication undone", "row messages lost",
+    "row messages doubled", "row messages late",
     // Values that go to other shards.
     "renames", "renames that fail", "deleted targets", "swaps", "moved members",
     // Transactions and scripts.
