@@ -104,7 +104,10 @@ export class Users {
     options?: { ifVersion?: number }): Promise<number>;
   /** Also ends the user's sessions. Tells whether there was such a user. */
   delete(id: Id): Promise<boolean>;
-  scan(options?: { count?: number; fields?: string[] }): AsyncGenerator<User>;
+  count(): Promise<number>;
+  /** `match` has a glob for each field, of which any must match. */
+  scan(options?: { count?: number; fields?: string[]; match?: Record<string, string> }):
+    AsyncGenerator<User>;
   repair(id: Id): Promise<void>;
 }
 

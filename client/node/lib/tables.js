@@ -70,7 +70,8 @@ class Table {
 
   /** @param {string} name @param {...Word} words */
   call(name, ...words) {
-    return this.#send(words[0], [`${this.#family}.${name}`, this.#namespace, ...words]);
+    return this.#send(words[0] ?? this.#namespace,
+      [`${this.#family}.${name}`, this.#namespace, ...words]);
   }
 
   /** @param {...Word} options */
@@ -117,9 +118,15 @@ class Users {
     return Number(await this.#table.call('DELETE', id)) === 1;
   }
 
+  /** @type {api.Users['count']} */
+  async count() {
+    return Number(await this.#table.call('COUNT'));
+  }
+
   /** @type {api.Users['scan']} */
-  async* scan({ count, fields } = {}) {
-    const users = this.#table.scan(...option('COUNT', count), ...counted('FIELDS', fields));
+  async* scan({ count, fields, match = {} } = {}) {
+    const users = this.#table.scan(...option('COUNT', count), ...counted('FIELDS', fields),
+      ...Object.entries(match).flatMap((clause) => ['MATCH', ...clause]));
     for await (const user of users) yield userOf(user);
   }
 

@@ -43,6 +43,8 @@ for (const kind of Object.keys(CLIENTS)) {
     const scanned = await all(users.scan({ count: 3, fields: ['a'] }));
     assert.equal(new Set(scanned.map((user) => user.id)).size, 50);
     for (const user of scanned) assert.deepEqual(user.fields, { a: user.id });
+    assert.equal(await users.count(), 50);
+    assert.equal((await all(users.scan({ match: { a: '4?' } }))).length, 10);
   });
 
   test(`friendships with ${kind}`, async (t) => {

@@ -140,9 +140,17 @@ class _Users(Sender):
         return bool((yield ["USER.DELETE", self.namespace, id]))
 
     @call
+    def count_users(self) -> Plan[int]:
+        return int((yield ["USER.COUNT", self.namespace]))
+
+    @call
     def scan_users(self, *, cursor: str | None = None, count: int | None = None,
-                   fields: Collection[str] | None = None) -> Plan[Page[User]]:
-        reply = yield ["USER.SCAN", self.namespace, *_paging(cursor, count), *_only(fields)]
+                   fields: Collection[str] | None = None,
+                   match: Mapping[str, str] | None = None) -> Plan[Page[User]]:
+        """`match` has a glob for each field, of which any must match."""
+        clauses = [word for clause in (match or {}).items() for word in ("MATCH", *clause)]
+        reply = yield ["USER.SCAN", self.namespace, *_paging(cursor, count), *clauses,
+                       *_only(fields)]
         return read.page(reply, read.user)
 
     @call

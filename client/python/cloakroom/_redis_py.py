@@ -9,7 +9,8 @@ import redis.asyncio
 
 LOST = redis.ConnectionError, redis.TimeoutError
 READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
-         "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK"}
+         "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK",
+         "USER.COUNT"}
 
 
 class Resent(Exception):

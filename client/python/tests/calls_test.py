@@ -64,6 +64,9 @@ class Calls:
             self.call("create_user", number, {})
         self.assertEqual({each.id for each in self.pages("scan_users", count=3)},
                          set(map(str, range(1, 30))))
+        self.assertEqual(self.call("count_users"), 29)
+        self.assertEqual({each.id for each in self.pages("scan_users", match={"id": "?7"})},
+                         {"17", "27"})
         self.assertEqual([self.call("delete_user", 1), self.call("delete_user", 1)], [True, False])
         self.assertIsNone(self.call("get_user", 1))
         self.assertIsNone(self.call("find_user", "email", "straße@example.org"))

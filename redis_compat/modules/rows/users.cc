@@ -328,8 +328,8 @@ constexpr CommandSpec UserDeleteCommand() {
 
 constexpr CommandSpec UserCountCommand() {
   CommandSpec spec =
-      RowCommand("user.count", 2, kReadonly | kFast | kAsksAllShards | kNeverMoved, "user", 0,
-                 nullptr, "Counts the users of a namespace", "ns", UserCount);
+      RowCommand("user.count", 2, kReadonly | kFast | kAsksAllShards | kNeverMoved | kShowsKey,
+                 "user", 0, nullptr, "Counts the users of a namespace", "ns", UserCount);
   spec.since = "0.3.0";
   return spec;
 }
