@@ -68,7 +68,7 @@ async function result([ns, text = '', kind], may) {
   if (kind === 'id') return userPage({ ns, id: text }, '', may);
   const found = text && !kind ? await find(ns, text, may) : new Map();
   // A whole id or email needs no scan. A username is often a part of other names.
-  if (found.size > 0 && ![...found.values()].includes('username')) {
+  if (found.size > 0 && !(may('scan') && [...found.values()].includes('username'))) {
     return h('div.stack', may('scan') && make('a', { href: addressOf(ns, text, 'part') },
       'List all users whose email or name contains “', h('bdi', text), '”'),
     await exactResult(ns, text, found, may));
