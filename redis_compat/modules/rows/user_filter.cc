@@ -2,7 +2,8 @@
 
 #include <absl/strings/ascii.h>
 #include <algorithm>
-#include <boost/locale/encoding_utf.hpp>
+#include <boost/locale/utf.hpp>
+
 #include "redis_compat/command/args.h"
 #include "store/base/utf8.h"
 #include "store/rows/folding.h"
@@ -13,8 +14,12 @@ namespace {
 constexpr size_t kMatchClausesMax = 8;
 constexpr size_t kMatchPatternBytesMax = 1024;
 
+/// Precondition: `text` is valid UTF-8.
 std::u32string CodePointsOf(std::string_view text) {
-  return boost::locale::conv::utf_to_utf<char32_t>(text.data(), text.data() + text.size());
+  std::u32string code_points;
+  for (const char* next = text.begin(); next != text.end();)
+    code_points += boost::locale::utf::utf_traits<char>::decode(next, text.end());
+  return code_points;
 }
 
 /// Folds the text between the operators of a glob. A character that folds to an operator, such as
