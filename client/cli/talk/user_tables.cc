@@ -80,9 +80,9 @@ Result<std::string> ListUserRows(Conversation& server, const UsersRequest& reque
   for (auto& [id, cells] : users) rows.push_back(std::move(cells));
   const Result<ReplyTree> total = server.Ask({"USER.COUNT", request.ns});
   const int64_t all = std::max<int64_t>(total ? total->Number() : 0, std::ssize(users));
-  return fmt::format("{}{}{} user{} in {}.\n", users.empty() ? "" : TextTable(rows),
+  return fmt::format("{}{}{} user{} {}in {}.\n", users.empty() ? "" : TextTable(rows),
                      all > std::ssize(users) ? fmt::format("{} of ", users.size()) : "", all,
-                     all == 1 ? "" : "s", PrintableText(request.ns));
+                     all == 1 ? "" : "s", total ? "" : "listed ", PrintableText(request.ns));
 }
 
 Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& request) {

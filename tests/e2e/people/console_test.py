@@ -311,6 +311,8 @@ class Pages(ShardsCase):
         for user in range(4, 121):
             call("USER.CREATE", "shop", user, "FIELDS", 2, "email", f"u{user}@example.org",
                  "fullName", {4: "Diana Straße", 5: "a*\u202eb"}.get(user, f"Guest {user}"))
+        for user, name in ((6, "Éva"), (7, "Rui")):
+            call("USER.SET", "shop", user, "FIELDS", 2, "first_name", name, "last_name", "da Silva")
         for user in ("kim", "kim", "lee"):
             call("SESSION.CREATE", "wiki", user, "META", 1, "agent", FIREFOX)
         call("SESSION.ANON", "wiki")
@@ -328,6 +330,7 @@ class Pages(ShardsCase):
         page.back()
         page.sees("101 to 120")
         for text, shown, ids in [("STRASS", "of 1 result", ["4"]), ("?", "No user", []),
+                                 ("éva da sil", "Guest 6", ["6"]),
                                  ("ana", "of 2 results", ["1", "4"]), ("*", r"a*\u202eb", ["5"])]:
             self.find(text, shown)
             self.assertEqual(page.texts("td:first-child"), ids)
@@ -415,6 +418,9 @@ class Pages(ShardsCase):
         page = self.open(nodes[0].port)
         self.log_in("admin")
         page.sees("1 to 3 of 3 users")
+        for user, field in enumerate(("firstName", "surname", "nickname"), 1):
+            call("USER.SET", "shop", user, "FIELDS", 1, field, "Kim")
+        self.find("kim", "of 3 results")
         page.click("Bruno")
         page.sees(f"slot {call('CLUSTER', 'KEYSLOT', 2)}", ".person")
         self.assertRegex(page.text(".person"), "Shard [012],")

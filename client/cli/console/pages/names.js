@@ -6,10 +6,10 @@ import { encode, named } from './store.js';
 
 /** Such as first_name, firstName and firstname. @param {...string} kinds */
 const spellings = (...kinds) =>
-  ['_name', 'Name', 'name'].flatMap(ending => kinds.map(kind => kind + ending));
+  ['_name', 'Name', 'name', ' name'].flatMap(ending => kinds.map(kind => kind + ending));
 const WHOLE = ['name', 'Name', ...spellings('display', 'full')];
 const FIRST = spellings('first', 'given');
-const LAST = [...spellings('last', 'family'), 'surname'];
+export const LAST = [...spellings('last', 'family'), 'surname'];
 
 /** The fields that lists show and searches match, the most common first. */
 export const NAME_FIELDS = [...new Set(['email', 'username', 'name', 'first_name', 'last_name',
@@ -19,12 +19,20 @@ export const ONLY_NAMES = ['FIELDS', String(NAME_FIELDS.length), ...NAME_FIELDS]
 /** @param {unknown} row a user, as the store returns it, or any other reply */
 export const fieldsOf = row => named(Array.isArray(row) ? named(row).fields : []);
 
+/** Joins one value of each kind. @param {Fields} fields @param {...string[]} kinds */
+const joined = (fields, ...kinds) =>
+  kinds.flatMap(names => names.map(name => fields[name]).find(Boolean) ?? []).join(' ');
+
 /** @param {Fields} fields @returns {string} */
-export function fullName(fields) {
-  const [whole, ...parts] = [WHOLE, FIRST, LAST]
-    .map(names => names.map(name => fields[name]).find(Boolean));
-  return whole || parts.filter(Boolean).join(' ') || fields.nickname || '';
-}
+export const fullName = fields =>
+  joined(fields, WHOLE) || joined(fields, FIRST, LAST) || fields.nickname || '';
+
+/** @param {string} text */
+const folded = text => text.normalize('NFKC').toLowerCase().toUpperCase();
+
+/** Whether a field, or first and last name, have it. @param {Fields} fields @param {string} text */
+export const hasText = (fields, text) => [...Object.values(fields), joined(fields, FIRST, LAST)]
+  .some(value => folded(value).includes(folded(text)));
 
 /** @param {Fields} fields @returns {string | undefined} */
 export const userName = fields => fullName(fields) || fields.username || fields.email;

@@ -1,7 +1,9 @@
 // Lists users in full pages. A step of a scan returns any number of them, so a page may take many.
 
-import { NAME_FIELDS, ONLY_NAMES, addressOf, deviceName, fieldsOf, fullName } from './names.js';
-import { ask, attempt, named, read } from './store.js';
+import {
+  LAST, NAME_FIELDS, ONLY_NAMES, addressOf, deviceName, fieldsOf, fullName, hasText,
+} from './names.js';
+import { allowed, ask, attempt, named, read } from './store.js';
 import { action, card, count, failure, h, later, make, number, table, update } from './view.js';
 
 /**
@@ -21,24 +23,39 @@ const PAGE_ROWS = 50;
 const STEP_MIN = 200;
 const STEP_MAX = 10_000;
 const MATCHES_MAX = 8;
+const SAMPLE_USERS = 1000;
+
+/**
+ * Reads a step without `options` if a node is too old for them.
+ * @param {string[]} command @param {string[]} options
+ */
+async function scan(command, options) {
+  const reply = await attempt(...command, ...options);
+  return reply.message?.startsWith('ERR') ? read(...command) : allowed(reply);
+}
 
 /**
  * USER.SCAN cannot match all spellings of names, so those in a sample of the users go first.
+ * If even these are too many, there are no options, and the page matches by itself.
  * @param {string} ns @param {string} text
  */
 async function matchOptions(ns, text) {
   const sample = [];
-  let [cursor, stepsLeft] = ['0', 30];
+  let [cursor, stepsLeft] = ['0', 100];
   do {
     const page = await attempt('USER.SCAN', ns, 'CURSOR', cursor, 'COUNT', '500', ...ONLY_NAMES);
     if (page instanceof Error) break;
     cursor = page[0];
     sample.push(...page[1]);
-  } while (cursor !== '0' && sample.length === 0 && --stepsLeft > 0);
-  const used = sample.flatMap(user => Object.keys(fieldsOf(user)));
-  const names = [...new Set(['email', 'username', ...used, ...NAME_FIELDS])].slice(0, MATCHES_MAX);
-  const pattern = `*${text.normalize('NFKC').replace(/[*?[\\]/g, '\\$&')}*`;
-  return [...names.flatMap(name => ['MATCH', name, pattern]), 'NOCASE', 'WITHSCANNED'];
+  } while (cursor !== '0' && sample.length < SAMPLE_USERS && --stepsLeft > 0);
+  const used = ['email', 'username', ...sample.flatMap(user => Object.keys(fieldsOf(user)))];
+  if (new Set(used).size > MATCHES_MAX) return [];
+  const names = [...new Set([...used, ...NAME_FIELDS])].slice(0, MATCHES_MAX);
+  const whole = text.normalize('NFKC').replace(/[*?[\\]/g, '\\$&');
+  // Of "Ana Silva", a last name has only the last word. `hasText` checks the rest.
+  const last = whole.split(' ').pop() || whole;
+  return [...names.flatMap(name => ['MATCH', name, `*${LAST.includes(name) ? last : whole}*`]),
+    'NOCASE', 'WITHSCANNED'];
 }
 
 /**
@@ -59,9 +76,11 @@ export async function tableUsers(ns, text, total, ids) {
     known: ids.map((id, i) => row(id, known[i])), total: Number(total), isSearch: text !== '',
     async step(...options) {
       /** @type {[string, any[][], number?] | undefined} */
-      const page = await read('USER.SCAN', ns, ...options, ...match, ...ONLY_NAMES);
-      return page
-        && [page[0], page[1].map(user => row(named(user).id, user)), page[2] ?? page[1].length];
+      const page = await scan(['USER.SCAN', ns, ...options, ...ONLY_NAMES], match);
+      if (!page) return undefined;
+      const isMatched = page[2] !== undefined && !/\s/.test(text);
+      const users = page[1].filter(user => isMatched || hasText(fieldsOf(user), text));
+      return [page[0], users.map(user => row(named(user).id, user)), page[2] ?? page[1].length];
     },
   };
 }
@@ -77,7 +96,7 @@ export async function loggedIn(ns, text) {
     known: [], total: Array.isArray(stats) ? named(stats).live : NaN, isSearch: text !== '',
     async step(...options) {
       /** @type {[string, any[][]] | undefined} */
-      const page = await read('SESSION.SCAN', ns, 'ALL', ...options);
+      const page = await scan(['SESSION.SCAN', ns, ...options], ['ALL']);
       return page && [page[0], page[1].map(named)
         .filter(({ user }) => user && user.toLowerCase().includes(text.toLowerCase()))
         .map(each => [each.user, deviceName(each), named(each.meta).ip]), page[1].length];
