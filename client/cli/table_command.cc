@@ -30,7 +30,7 @@ struct TableArguments {
   int patience_s = 60;
   size_t connections = 0;
   tables::ImportOptions in;
-  std::string separator, quotes, escapes, dates, time_unit, zone;
+  std::string separator, quotes, escapes, old_export, dates, time_unit, zone;
   std::vector<std::string> map;
   tables::ExportOptions out;
   bool is_confirmed = false;
@@ -75,6 +75,8 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
       ->check(CLI::NonNegativeNumber);
   add("--encoding", file.encoding, "As iconv names it, such as ISO-8859-2")->type_name("NAME");
   add("--separator", a.separator, "One character, or `tab`")->type_name("CHAR");
+  add("--old-export", a.old_export, "Whether it is a CSV export of version 0.2.0")
+      ->check(CLI::IsMember({"yes", "no"}));
   add("--quotes", a.quotes, "Whether quotes enclose cells")->check(CLI::IsMember({"yes", "no"}));
   add("--escapes", a.escapes, "Whether backslashes escape")->check(CLI::IsMember({"yes", "no"}));
   command
@@ -126,6 +128,7 @@ Result<void> ReadFileWords(TableArguments& a, tables::Kind kind) {
   TRY_VOID(ReadMappings(a.map, file));
   if (a.in.updates && kind == tables::Kind::kFriends)
     return Fail(Code::kInvalid, "--update is only for users");
+  if (!a.old_export.empty()) file.is_old_export = a.old_export == "yes";
   if (a.separator == "tab" || a.separator == "\\t") a.separator = "\t";
   if (a.separator.size() > 1 || a.separator.find_first_of("\"\\\r\n") == 0)
     return Fail(

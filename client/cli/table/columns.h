@@ -25,6 +25,7 @@ struct Columns {
   size_t other = kNone;               // the second user of a pair
   size_t state = kNone;
   size_t since = kNone;
+  std::vector<size_t> unknown;  // of a pair; left out if their values are harmless
   bool is_id_inferred = false;  // `id` was chosen for lack of a better column
   bool shows_sender = true;     // the names say who has sent a pending request
   bool is_sure = true;          // false: these names might also be a row of friends

@@ -20,12 +20,25 @@ constexpr std::string_view kSinceNames =
     " since created createdat createdon friendssince sincems date time timestamp ";
 constexpr std::string_view kRowKeyNames =
     " id pk uuid no nr row rowid rownum rownumber index friendshipid relationid relationshipid"
-    " requestid friendrequestid edgeid connectionid ";
+    " requestid friendrequestid edgeid connectionid linkid friendshipno seq serial ";
 constexpr std::string_view kChangeTimeNames =
     " updated updatedat updatedon modified modifiedat lastmodified ";
 constexpr std::string_view kRemarkWords =
     " note notes comment comments remark remarks memo message greeting description name nickname"
-    " alias email color colour score weight rank ";
+    " alias email color colour score weight rank count closeness strength close favorite favourite"
+    " starred v version ";
+// Words and beginnings of words that suggest a direction, state or date, in a name or a value.
+constexpr std::string_view kMeaningWords =
+    " is by in out dir way ab ba on off ok yes no true false ja nein oui non si new old open offen"
+    " end ended ex ban banned both sent kind type typ tipo art role phase stage etat when year ";
+constexpr std::string_view kMeaningStems[] = {
+    "accept",   "acept",  "activ",    "approv",    "archiv",   "ask",      "await",
+    "backward", "block",  "cancel",   "confirm",   "date",     "declin",   "delet",
+    "denied",   "direc",  "estado",   "expir",     "flag",     "foe",      "follow",
+    "forward",  "friend", "ignor",    "inactiv",   "inbound",  "incoming", "initiat",
+    "invit",    "mutual", "outbound", "outgoing",  "pend",     "receiv",   "recipro",
+    "refus",    "reject", "relation", "remov",     "request",  "revers",   "revok",
+    "richtung", "since",  "stat",     "unconfirm", "unfriend", "wait",     "zustand"};
 
 bool IsUserWord(std::string_view word) {
   return IsAmong(word, kFirstUserWords) || IsAmong(word, kSecondUserWords) ||
@@ -84,7 +97,18 @@ bool CanBeDropped(std::string_view name, bool has_since) {
   if (IsRowKey(name) || (has_since && IsAmong(Squeezed(name), kChangeTimeNames))) return true;
   const std::vector<std::string> words = WordsOfName(name);
   return !words.empty() && IsAmong(words.back(), kRemarkWords) &&
-         std::all_of(words.begin(), words.end() - 1, IsUserWord);
+         std::all_of(words.begin(), words.end() - 1, [](std::string_view word) {
+           return IsUserWord(word) || IsAmong(word, " is mutual ") || IsAmong(word, kRemarkWords);
+         });
+}
+
+bool SuggestsMeaning(std::string_view text) {
+  const std::vector<std::string> words = WordsOfName(text);
+  return words.empty() || std::ranges::any_of(words, [](std::string_view word) {
+           return IsUserWord(word) || IsAmong(word, kMeaningWords) ||
+                  std::ranges::any_of(kMeaningStems,
+                                      [word](auto stem) { return word.starts_with(stem); });
+         });
 }
 
 Result<void> AssignUsers(const std::vector<size_t>& left, Columns& columns) {
@@ -154,13 +178,33 @@ Result<void> AssignFriendColumns(std::vector<size_t> left, Columns& columns) {
     return i == columns.id || i == columns.other ||
            CanBeDropped(Spelling(columns, i), columns.since != Columns::kNone);
   });
-  if (left.empty()) return {};
-  std::string advice;
-  for (const size_t i : left) advice += " " + MapOption(columns.sources[i], "-");
-  return Fail(Code::kInvalid,
-              "{} may change the direction, state or date of a row. Map it to a, b, state or "
-              "since, or leave it out with{}",
-              columns.Describe(left.front()), advice);
+  columns.unknown = std::move(left);
+  // In `x_id,who,friend_id`, the unknown column may be the real user.
+  const auto is_user = [&](size_t i) {
+    return std::ranges::all_of(WordsOfName(Spelling(columns, i)), IsUserWord);
+  };
+  for (const size_t i : columns.unknown)
+    if (!is_user(columns.id) || !is_user(columns.other) || SuggestsMeaning(Spelling(columns, i)))
+      return Fail(Code::kInvalid, "{} {}", columns.Describe(i), UnknownColumnAdvice(columns));
+  return {};
+}
+
+bool MayChangeFriendship(std::string_view value) {
+  constexpr int kYearDigits = 4;
+  if (value.empty() || value.starts_with("0.")) return false;
+  if (std::ranges::none_of(value.substr(1), absl::ascii_isalpha) ||
+      std::ranges::count_if(value, absl::ascii_isdigit) >= kYearDigits)
+    return true;
+  const bool is_prose = std::ranges::count(value, ' ') > 1 && !value.starts_with('{');
+  return !is_prose && SuggestsMeaning(value);
+}
+
+std::string UnknownColumnAdvice(const Columns& columns) {
+  std::string advice =
+      "may change the direction, state or date of a row. Map it to a, b, state or since, or leave "
+      "it out with";
+  for (const size_t i : columns.unknown) advice += " " + MapOption(columns.sources[i], "-");
+  return advice;
 }
 
 }  // namespace cloakroom::tables

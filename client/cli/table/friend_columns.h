@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -16,5 +17,9 @@ namespace cloakroom::tables {
 ///   errors  kNotFound  the names do not look like a header
 ///           kInvalid   the users are ambiguous, or a remaining column may change what a row means
 [[nodiscard]] Result<void> AssignFriendColumns(std::vector<size_t> left, Columns& columns);
+/// Whether a value in an unknown column looks like a flag, code, date, state or direction.
+[[nodiscard]] bool MayChangeFriendship(std::string_view value);
+/// The end of a message about such a column or value. It names the options that decide.
+[[nodiscard]] std::string UnknownColumnAdvice(const Columns& columns);
 
 }  // namespace cloakroom::tables

@@ -111,7 +111,7 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
   const std::span<const Record> rows = std::span(sample.records).subspan(at + 1);
   const bool is_stated = options.header_line != 0;
   if (is_stated && header.line != options.header_line) return std::nullopt;
-  const bool is_export = IsExportHeader(header);
+  const bool is_export = IsExportHeader(header) || (at == 0 && options.is_old_export == true);
   Reading reading{
       &sample,
       &header,
@@ -302,6 +302,8 @@ void UseHeader(const Reading& reading, const FileOptions& options, Layout& layou
     layout.notes.push_back(fmt::format("line {} is taken for the header", header.line));
   if (IsExportHeader(header)) {
     layout.apostrophes = Apostrophes::kOurs;
+  } else if (options.is_old_export == true) {
+    layout.apostrophes = Apostrophes::kOldExport;
   } else if (options.kind == Kind::kUsers && HasAuth0Ids(reading, layout.columns)) {
     layout.apostrophes = Apostrophes::kAuth0;
     layout.notes.emplace_back("it is an Auth0 export, so the ' before each text is removed");
@@ -325,12 +327,7 @@ Result<void> UseNoHeader(const std::vector<Record>& records, const FileOptions& 
   return {};
 }
 
-/// Options for CSV that would change the rows are errors. The others get a note.
-Result<void> CheckOptionsForJson(const FileOptions& options, Layout& layout) {
-  if (!options.columns.empty())
-    return Fail(Code::kInvalid, "--columns does not apply to JSON; use --map SOURCE=FIELD");
-  if (!options.null_word.value_or("").empty())
-    return Fail(Code::kInvalid, "--null does not apply to JSON, which has its own null");
+void NoteOptionsForCsv(const FileOptions& options, Layout& layout) {
   const auto note = [&layout](bool is_given, const char* name) {
     if (is_given) layout.notes.push_back(fmt::format("{} has no effect on JSON", name));
   };
@@ -338,7 +335,9 @@ Result<void> CheckOptionsForJson(const FileOptions& options, Layout& layout) {
   note(options.separator.has_value(), "--separator");
   note(options.quotes.has_value(), "--quotes");
   note(options.escapes.has_value(), "--escapes");
-  return {};
+  note(options.null_word.has_value(), "--null");
+  note(options.is_old_export.has_value(), "--old-export");
+  note(!options.columns.empty(), "unlike --map, --columns");
 }
 
 }  // namespace
@@ -354,7 +353,7 @@ Result<Layout> FindHeader(TextFile& file, const FileOptions& options) {
   if (layout.is_json) {
     layout.dialect = {.quotes = false, .cr_ends_line = layout.has_only_cr, .whole_lines = true};
     FindJsonRows(head, layout.dialect);
-    if (!Trimmed(head).empty()) TRY_VOID(CheckOptionsForJson(options, layout));
+    if (!Trimmed(head).empty()) NoteOptionsForCsv(options, layout);
     return layout;
   }
   if (options.separator) separators = *options.separator;

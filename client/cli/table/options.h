@@ -33,6 +33,7 @@ struct FileOptions {
   std::optional<char> separator{};
   std::optional<bool> quotes{};
   std::optional<bool> escapes{};
+  std::optional<bool> is_old_export{};  // CSV that version 0.2.0 has written
   std::optional<std::string> null_word{};
   uint64_t header_line = 0;  // 0: not said
   bool has_no_header = false;

@@ -48,6 +48,11 @@ std::string EscapeCell(std::string_view text, bool is_id) {
   return std::string(kBinaryCell) + absl::Base64Escape({text.data(), text.size()});
 }
 
+bool IsEscapedFormula(std::string_view text) {
+  return text.starts_with('\'') &&
+         (Trimmed(text.substr(1)).find_first_of("=+-@") == 0 || text.find_first_of("\t\r") == 1);
+}
+
 void UnescapeCells(Apostrophes apostrophes, Record& record) {
   if (apostrophes == Apostrophes::kNone) return;
   for (Cell& cell : record.cells) {
@@ -55,7 +60,7 @@ void UnescapeCells(Apostrophes apostrophes, Record& record) {
     if (apostrophes == Apostrophes::kOurs) {
       cell.text = UnescapeCell(cell.text);
       if (is_escaped) cell.form = Cell::Form::kExact;
-    } else if (is_escaped) {
+    } else if (apostrophes == Apostrophes::kAuth0 ? is_escaped : IsEscapedFormula(cell.text)) {
       cell.text.erase(0, 1);
     }
   }

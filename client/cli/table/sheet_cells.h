@@ -13,7 +13,7 @@ namespace cloakroom::tables {
 inline constexpr std::string_view kExportColumn = "#cloakroom";
 
 /// Whose apostrophes protect the cells of a file from spreadsheets.
-enum class Apostrophes : uint8_t { kNone, kOurs, kAuth0 };
+enum class Apostrophes : uint8_t { kNone, kOurs, kOldExport, kAuth0 };
 
 /// Escapes text reversibly, so that no part of it is a formula, even if a spreadsheet splits the
 /// line at semicolons or tabs.
@@ -22,6 +22,8 @@ enum class Apostrophes : uint8_t { kNone, kOurs, kAuth0 };
 ///
 ///   is_id  also escapes what an import would trim or take for a damaged id
 [[nodiscard]] std::string EscapeCell(std::string_view text, bool is_id = false);
+/// Whether `text` begins with an apostrophe where version 0.2.0 would have added one.
+[[nodiscard]] bool IsEscapedFormula(std::string_view text);
 /// Restores the text of each cell.
 void UnescapeCells(Apostrophes apostrophes, Record& record);
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/cli/table/dialect.h"
+#include "client/cli/table/friend_columns.h"
 #include "client/cli/table/records.h"
 #include "store/base/utf8.h"
 
@@ -45,6 +46,16 @@ Result<void> TableFile::Check(Take take) {
   return options_.times.order == DateOrder::kUnknown ? SettleDateOrder() : Result<void>();
 }
 
+bool TableFile::MayMisreadOldExport() const {
+  const Columns& columns = layout_.columns;
+  if (options_.is_old_export.has_value() || !text_.has_byte_order_mark() ||
+      layout_.header_line != 1 || layout_.is_plain_csv || layout_.has_crlf ||
+      layout_.dialect.separator != ',' || columns.sources.front() != "id" ||
+      !std::is_sorted(columns.sources.begin() + 1, columns.sources.end()))
+    return false;
+  return !first_apostrophe_.empty() || (options_.map.empty() && columns.sources != columns.names);
+}
+
 void TableFile::NoteColumns() {
   constexpr size_t kShownColumnsMax = 200;
   const Columns& columns = layout_.columns;
@@ -73,10 +84,11 @@ void TableFile::NoteValues(const Row& row) {
   for (const auto& [name, value] : row.fields) {
     has_email_ = has_email_ || (name == "email" && !Trimmed(value).empty());
     has_username_ = has_username_ || (name == "username" && !Trimmed(value).empty());
-    if (value.starts_with('\'') && value.find_first_of("=+-@") == 1 && first_apostrophe_.empty())
+    if (IsEscapedFormula(value) && first_apostrophe_.empty())
       first_apostrophe_ = fmt::format(
-          "line {}: the apostrophe that begins {} is kept, as the file has no column {}", row.line,
-          Quoted(name), kExportColumn);
+          "line {}: the apostrophe that begins {} is kept; for an export of version 0.2.0, say "
+          "--old-export yes",
+          row.line, Quoted(name));
   }
 }
 
@@ -262,6 +274,11 @@ Result<void> TableFile::ReadPair(const Record& record, Row& row) {
   const Columns& columns = layout_.columns;
   TRY(row.other, ReadId(record, columns.other));
   if (row.other == row.id) return Fault(columns.other, "the two users must differ");
+  for (const size_t column : columns.unknown) {
+    const std::string_view value = KnownValue(record, column);
+    is_ambiguous_ = value == row.id || value == row.other || MayChangeFriendship(value);
+    if (is_ambiguous_) return Fault(column, Quoted(value) + " " + UnknownColumnAdvice(columns));
+  }
   const std::string_view word = KnownValue(record, columns.state);
   const std::optional<State> state = ParseState(word);
   if (!state)

@@ -53,6 +53,9 @@ class TableFile {
   [[nodiscard]] const Layout& layout() const { return layout_; }
   /// "ID -> id, E-Mail -> email", for the columns that Check has met.
   [[nodiscard]] const std::string& mapping() const { return mapping_; }
+  /// After Check: whether the file has the form of a CSV export of version 0.2.0, which is not
+  /// marked, and would give other rows if it were read as one.
+  [[nodiscard]] bool MayMisreadOldExport() const;
 
  private:
   TableFile(TextFile text, FileOptions options, Layout layout);

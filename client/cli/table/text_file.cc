@@ -156,8 +156,10 @@ Result<bool> TextFile::Read(std::string& out) {
   const size_t before = out.size();
   TRY(const bool has_more, ReadBytes(converter_ == nullptr ? out : unconverted_));
   if (converter_ != nullptr) Convert(!has_more, out);
-  while (is_first && std::string_view(out).substr(before).starts_with(kUtf8Mark))
+  while (is_first && std::string_view(out).substr(before).starts_with(kUtf8Mark)) {
     out.erase(before, kUtf8Mark.size());
+    has_byte_order_mark_ = true;
+  }
   return has_more;
 }
 

@@ -47,6 +47,8 @@ class TextFile {
   void Watch(std::function<void(double share)> watcher) { watcher_ = std::move(watcher); }
   [[nodiscard]] const std::string& encoding() const { return encoding_; }
   [[nodiscard]] const Marks& marks() const { return marks_; }
+  /// Known after the first Read.
+  [[nodiscard]] bool has_byte_order_mark() const { return has_byte_order_mark_; }
 
  private:
   struct CloseConverter {
@@ -64,6 +66,7 @@ class TextFile {
   std::unique_ptr<void, CloseConverter> converter_;  // nullptr: the file is in UTF-8
   std::string unconverted_;
   Marks marks_;
+  bool has_byte_order_mark_ = false;
   std::function<void(double)> watcher_;
 };
 

@@ -260,6 +260,16 @@ class OneServer(TableCase):
         self.table("export", "users", "web", "out", "--csv")
         self.assertEqual((self.folder / "out").read_text(encoding="utf-8-sig"), users_csv(1))
 
+    def test_an_old_export_changes_no_user_unasked(self) -> None:
+        text = "\ufeffid,lastName,tel\n1,'t Hart,'+1\n"
+        self.load("users", text, "--old-export", "yes")
+        self.assertIn("--old-export", self.load("users", text, "--update", code=1))
+        self.assertEqual(self.user(1), {"lastName": "'t Hart", "tel": "+1"})
+        self.load("users", text, "--update", "--old-export", "no")
+        for other in (text[1:], text.replace("\n", "\r\n")):
+            self.load("users", other, "--update")
+        self.assertEqual(self.user(1), {"lastName": "'t Hart", "lastname": "'t Hart", "tel": "'+1"})
+
     def test_refused_rows_keep_their_mapping(self) -> None:
         self.load("users", "id,email\n1,taken\n")
         words = ("--map", "m=email", "--map", "x=-")
@@ -282,7 +292,8 @@ class OneServer(TableCase):
                 "friends", "a,b,state\n1,2,sent\n2,1,received\n2,1,sent\n", *words, code=1))
 
     def test_an_option_without_effect_is_named(self) -> None:
-        for words in (("--zone", "UTC"), ("--quotes", "no"), ("--refused", "x", "--dry-run")):
+        for words in (("--zone", "UTC"), ("--quotes", "no"), ("--refused", "x", "--dry-run"),
+                      ("--columns", "id"), ("--null", "NULL")):
             self.assertIn(f"{words[0]} has no effect", self.load("users", '{"id":1}', *words))
 
     @unittest.skipUnless(shutil.which("sqlite3"), "needs sqlite3")

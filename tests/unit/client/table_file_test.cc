@@ -167,6 +167,17 @@ TEST(TableFileTest, OnlyHarmlessColumnsAreDroppedUnasked) {
     }
 }
 
+TEST(TableFileTest, AnUnknownColumnIsJudgedByAllItsValues) {
+  const std::string head = "user_id,friend_id,is_close,extra\nana,bo,1,\nana,cy,0,";
+  for (const char* const value : {"", "NULL", "school", "met in Rome", "0.75"})
+    EXPECT_EQ(PairsOf(head + value), "<ana bo friends><ana cy friends>") << value;
+  for (const char* const value : {"cy", "f", "-1", "False", "BLOCKED", "in", "<-", "3 May 2020"})
+    EXPECT_THAT(PairsOf(head + value), testing::EndsWith("--map extra=-")) << value;
+  for (const char* const file : {"x_id,who,friend_id\n1,ana,bo\n", "seq,friend_id,state\n1,2,\n",
+                                 "a,b,accepted_at\n1,2,\n", "a,b,type\n1,2,enemy\n"})
+    EXPECT_THAT(PairsOf(file), HasSubstr("--map")) << file;
+}
+
 TEST(TableFileTest, MappingsApplyToEveryFormat) {
   for (const char* const file :
        {"Nr;Mail\n1;a\n", R"({"nr":1,"mail":"a"})", R"([{"nr":1,"mail":"a"}])"})
@@ -176,7 +187,7 @@ TEST(TableFileTest, MappingsApplyToEveryFormat) {
             "<1 email=a>");
   EXPECT_THAT(RowsOf("id\n1\n", {.map = {{"m", "email"}}}),
               StartsWith("--map m=email: there is no"));
-  EXPECT_THAT(RowsOf(R"({"id":1})", {.columns = {"id"}}), StartsWith("--columns does not"));
+  EXPECT_EQ(RowsOf(R"({"id":1})", {.columns = {"id"}}), "<1>");
   EXPECT_THAT(RowsOf("nr,post\nx,a@b\n", {.columns = {"id", "email"}}),
               StartsWith("line 1 may be a header"));
   EXPECT_THAT(RowsOf("user1,user2\nuser7,user9\n", {.kind = Kind::kFriends, .columns = {"a", "b"}}),
