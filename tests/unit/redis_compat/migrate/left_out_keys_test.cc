@@ -84,11 +84,11 @@ TEST_F(LeftOutKeysTest, AStringReplacesAKeyThatIsLeftOut) {
 }
 
 TEST_F(LeftOutKeysTest, NoPartOfAStringComesBack) {
-  const std::string k = LeftOutString("k"), h = LeftOutString("h");
+  const std::string k = LeftOutString("k"), hll = LeftOutString("h");
   for (const std::string& commands :
-       {k + "APPEND k x", k + "PFADD k a", k + "PFMERGE k o", h + "PFMERGE k h",
-        k + "SETRANGE k 3 x", k + "SETBIT k 3 1", h + "RENAME h k ; APPEND k x",
-        h + "SET k v ; BITOP OR k k h ; APPEND k x",
+       {k + "APPEND k x", k + "PFADD k a", k + "PFMERGE k o", hll + "PFMERGE k h",
+        k + "SETRANGE k 3 x", k + "SETBIT k 3 1", hll + "RENAME h k ; APPEND k x",
+        hll + "SET k v ; BITOP OR k k h ; APPEND k x",
         "SELECT 1 ; " + k + "MOVE k 0 ; SELECT 0 ; APPEND k x",
         "SELECT 1 ; " + k + "SWAPDB 0 1 ; SELECT 0 ; APPEND k x"})
     EXPECT_EQ(After(commands), "none") << commands;
