@@ -265,7 +265,8 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
       answer.kind = NodeMessageKind::kQuiet;
       for (ShardEntry& entry : answer.shards) {
         entry.span_ms = leases_.QuietMs(entry.id);
-        entry.yes = HearsPrimary(entry.id);
+        // After a stall of its own, this node cannot tell how old the primary's last message is.
+        entry.yes = HearsPrimary(entry.id) && !liveness_.HasStalled(DetourFinder::kHeardMs);
       }
       return Answer(from, address, answer);
     }
