@@ -35,6 +35,7 @@ constexpr std::string_view kRound[] = {
     "session.list web ana CURRENT {0}",
     "session.rotate {0} TO {0}x MAX 1000 EVICT",
     "session.revoke web ana HANDLE 1 AAAAAAAAAAAAAAAA EXCEPT {0}x",
+    "session.check web USERS 1 ana AAAAAAAAAAAAAAAA",
     "session.destroy {0}x",
     "session.why {0}x",
     "session.scan web",

@@ -109,6 +109,7 @@ class FourAccountsTest(AccountsCase):
                    for name in self.admin.call("ACL", "CAT", category)}
         of_shop -= set(self.admin.call("ACL", "CAT", "dangerous"))
         of_shop |= {b"cluster|slots", b"cluster|shards", b"cluster|nodes", b"cluster|info"}
+        of_shop.add(b"unsubscribe")  # SUBSCRIBE stays refused, except for its session channel
         for name in names:
             if name in open_to_all or name.startswith("session."):
                 continue
@@ -117,7 +118,8 @@ class FourAccountsTest(AccountsCase):
             if any(other.startswith(name + "|") for other in names):
                 continue
             for user in ("shop", "support", "dashboard"):
-                if user == "support" and name in ("user.id", "friend.list", "cluster|status"):
+                if user == "support" and name in ("user.id", "user.count", "friend.list",
+                                                  "cluster|status"):
                     continue
                 if user == "shop" and name.encode() in of_shop:
                     continue

@@ -130,6 +130,7 @@ class PipeTest(CliCase):
         for page in pages:
             tool = [CLI] if "ring" in page else self.tool
             text = subprocess.check_output([*tool, *page, "--help"], text=True)
+            text = text.replace("--map SOURCE=FIELD", "--map")  # users do type this "="
             self.assertNotRegex(text, r"\b(TEXT|U?INT|FLOAT|REQUIRED|POSITIVE|SUBCOMMAND)\b|[{}]"
                                       r"|Needs:|Excludes:|Positionals|\w=\w| in \[")
             commands = text.partition("of its own:\n")[2].partition("\n\n")[0]
