@@ -152,13 +152,15 @@ void Clients::Housekeep() {
   RefuseOverLimit();
 }
 
-// A tenth of the clients at a time.
+// Visits a tenth of the clients, from newer to older. In the other direction, a steady stream of
+// new connections would keep a round from ending.
 void Clients::VisitSome() {
   const TimeMs now = dispatcher_.shard().steady();
   size_t visits = std::min(connections_.size(), std::max(connections_.size() / 10, kVisitsMin));
-  auto at = connections_.upper_bound(visited_id_);
-  for (; visits > 0; --visits, ++at) {
-    if (at == connections_.end()) at = connections_.begin();
+  auto at = connections_.lower_bound(visited_id_);
+  for (; visits > 0; --visits) {
+    if (at == connections_.begin()) at = connections_.end();
+    --at;
     visited_id_ = at->first;
     Visit(*at->second, now);
   }

@@ -164,6 +164,19 @@ TEST_F(ServerTest, AnIdleClientIsClosedAfterItsTimeout) {
   EXPECT_FALSE(busy->closed);
 }
 
+// PHP connects for each page. Such connections must not keep older ones from being checked.
+TEST_F(ServerTest, AnIdleClientTimesOutWhileNewClientsKeepComing) {
+  Start({{"timeout", "2"}});
+  const SimPeerPtr idle = Connect();
+  for (int tick = 0; tick < 50; ++tick) {
+    std::vector<SimPeerPtr> pages(10);
+    for (SimPeerPtr& page : pages) page = Connect();
+    network.Pass(100);
+    for (const SimPeerPtr& page : pages) Ask(page, "QUIT\r\n");
+  }
+  EXPECT_TRUE(idle->closed);
+}
+
 TEST_F(ServerTest, TheHardOutputLimitEndsAClientWithoutAReply) {
   Start({{"client-output-buffer-limit", "normal 100000 0 0"}});
   const SimPeerPtr peer = Connect();
