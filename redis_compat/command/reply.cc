@@ -15,31 +15,33 @@ namespace {
 
 constexpr size_t kHeaderBytesMax = 24;  // a type byte, 20 digits, CRLF
 
-// Bulk strings up to this size are written in one piece.
-constexpr size_t kShortBulkBytes = 99;
-constexpr size_t kShortBulkBytesMax = kShortBulkBytes + 9;
+// Strings up to this size go through the buffer: another copy is cheaper than another append.
+constexpr size_t kShortBulkBytes = 256;
+constexpr size_t kBulkFrameBytes = 8;  // the header of a short bulk string, and CRLF
 
-/// The header of a short bulk string by its size: "$17" and CRLF. One store writes all eight bytes.
-/// With another first byte it is a small integer, or the header of a small array.
-constexpr std::array<uint64_t, kShortBulkBytes + 1> kBulkHeads = [] {
-  std::array<uint64_t, kShortBulkBytes + 1> heads{};
-  for (size_t size = 0; size < heads.size(); ++size) {
-    const uint64_t digits = size < 10 ? '0' + size : ('0' + size / 10) | ('0' + size % 10) << 8;
-    heads[size] = '$' | digits << 8 | uint64_t{'\r' | '\n' << 8} << (size < 10 ? 16 : 24);
+/// Headers by their number: "$17" and CRLF, with the header's length in the last byte. One store
+/// writes all eight bytes. With another first byte it is an integer, or the header of an array.
+constexpr std::array<uint64_t, 1000> kShortHeads = [] {
+  std::array<uint64_t, 1000> heads{};
+  for (size_t n = 0; n < heads.size(); ++n) {
+    const uint64_t digits = n < 10 ? 1 : n < 100 ? 2 : 3;
+    uint64_t text = '\r' | '\n' << 8;
+    for (size_t i = 0, rest = n; i < digits; ++i, rest /= 10) text = text << 8 | ('0' + rest % 10);
+    heads[n] = '$' | text << 8 | (digits + 3) << 56;
   }
   return heads;
 }();
 
-/// Writes `type`, `n` and CRLF to `out`, which needs room for eight bytes. `n` is at most
-/// kShortBulkBytes. Returns the end.
+/// Writes `type`, `n` and CRLF to `out`, which needs room for eight bytes. `n` is an index of
+/// kShortHeads. Returns the end.
 char* PutShortHead(char* out, char type, size_t n) {
-  StoreInt(out, kBulkHeads[n]);
+  StoreInt(out, kShortHeads[n]);
   *out = type;
-  return out + (n < 10 ? 4 : 5);
+  return out + (kShortHeads[n] >> 56);
 }
 
-/// Writes a bulk string of at most kShortBulkBytes to `out`, which needs room for two more bytes.
-/// Returns the end.
+/// Writes a bulk string of at most kShortBulkBytes to `out`, which needs room for kBulkFrameBytes
+/// more. Returns the end.
 inline char* PutShortBulk(char* out, std::string_view bytes) {
   out = PutBytes(PutShortHead(out, '$', bytes.size()), bytes);
   StoreInt(out, static_cast<uint16_t>('\r' | '\n' << 8));
@@ -49,8 +51,7 @@ inline char* PutShortBulk(char* out, std::string_view bytes) {
 }  // namespace
 
 void Reply::Put(std::string_view bytes) {
-  // Up to a few hundred bytes, another copy is cheaper than another append.
-  if (bytes.size() > kTextBytes / 2) {
+  if (bytes.size() > kShortBulkBytes) {
     Flush();
     const std::string_view kept =
         bytes.substr(0, is_cut() ? 0 : std::min(bytes_max_ - out_.size(), bytes.size()) + 1);
@@ -73,7 +74,7 @@ void Reply::Reserve(size_t bytes_max) {
 
 void Reply::Header(char type, int64_t n) {
   char* end = Room(kHeaderBytesMax);
-  if (static_cast<uint64_t>(n) <= kShortBulkBytes) return Wrote(PutShortHead(end, type, n));
+  if (static_cast<uint64_t>(n) < kShortHeads.size()) return Wrote(PutShortHead(end, type, n));
   *end++ = type;
   end = PutInteger(end, n);
   *end++ = '\r';
@@ -100,7 +101,7 @@ Result<void> Reply::Integer(int64_t value) {
 
 Result<void> Reply::Bulk(std::string_view bytes) {
   if (bytes.size() <= kShortBulkBytes) [[likely]] {
-    Wrote(PutShortBulk(Room(kShortBulkBytesMax), bytes));
+    Wrote(PutShortBulk(Room(bytes.size() + kBulkFrameBytes), bytes));
     return {};
   }
   Header('$', static_cast<int64_t>(bytes.size()));
@@ -115,9 +116,10 @@ Result<void> Reply::BulkInteger(int64_t value) {
   return Bulk({text, static_cast<size_t>(end - text)});
 }
 
-Result<void> Reply::Pair(std::string_view name, std::string_view value) {
+[[gnu::flatten]] Result<void> Reply::Pair(std::string_view name, std::string_view value) {
   if (name.size() <= kShortBulkBytes && value.size() <= kShortBulkBytes) [[likely]] {
-    Wrote(PutShortBulk(PutShortBulk(Room(2 * kShortBulkBytesMax), name), value));
+    char* const at = Room(name.size() + value.size() + 2 * kBulkFrameBytes);
+    Wrote(PutShortBulk(PutShortBulk(at, name), value));
     return {};
   }
   TRY_VOID(Bulk(name));

@@ -1,9 +1,11 @@
 #include "store/sessions/session_value.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/base/prefetch.h"
 #include "store/sessions/session_counts.h"
 #include "store/sessions/session_text.h"
 #include "store/sessions/spent_token.h"
@@ -13,6 +15,10 @@ namespace cloakroom {
 namespace {
 
 constexpr uint64_t kU40Mask = (uint64_t{1} << 40) - 1;
+
+// A lookup prefetches only the start of an entry. After a long value, a walk prefetches further.
+constexpr size_t kLongValueBytes = 256;
+constexpr size_t kPrefetchAheadBytes = 2048;
 
 /// Reads what SessionDraft::Encode has written, from front to back. It checks nothing again.
 class Cursor {
@@ -92,8 +98,16 @@ void WalkFields(const SessionView& session, const FieldNames& names, SessionText
     cursor.value += StoredText(cursor.value).bytes().size();
   }
   const bool versions = (session.flags & SessionView::kVersions) != 0;
-  for (uint32_t left = session.field_count; left > 0; --left)
-    visit(NextItem(cursor, names, versions, buffer));
+  const char* prefetched = cursor.value;
+  for (uint32_t left = session.field_count; left > 0; --left) {
+    const SessionItem item = NextItem(cursor, names, versions, buffer);
+    if (item.stored_value.size() > kLongValueBytes && left > 1) {
+      prefetched = std::max(prefetched, cursor.value);
+      for (; prefetched < cursor.value + kPrefetchAheadBytes; prefetched += 64)
+        Prefetch(prefetched);
+    }
+    visit(item);
+  }
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "redis_compat/command/reply.h"
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <cmath>
@@ -52,6 +53,20 @@ TEST(ReplyTest, APairIsTwoBulkStrings) {
             static_cast<void>(reply.Bulk(std::string(name, 'n')));
             static_cast<void>(reply.Bulk(std::string(value, 'v')));
           }));
+}
+
+// Sizes decide how a header is made, whether a value is buffered, and when the buffer is full.
+TEST(ReplyTest, PairsAndIntegersOfEverySizeFollowOneAnother) {
+  std::string out;
+  std::string expected;
+  Reply reply(out, 2);
+  for (int size = 0; size <= 1100; ++size) {
+    const std::string text(size, 'v');
+    static_cast<void>(reply.Pair(text, text));
+    static_cast<void>(reply.Integer(size));
+    expected += fmt::format("${0}\r\n{1}\r\n${0}\r\n{1}\r\n:{0}\r\n", size, text);
+  }
+  EXPECT_TRUE(reply.out() == expected);
 }
 
 // The size of an inner array is known before that of the outer one. Each must get into its own
