@@ -112,10 +112,12 @@ class UvListener final : public Listener {
   // Peers that are not accepted now make the next poll return at once.
   void Incoming() {
     for (int taken = 0; taken < batch_ && fd_ >= 0; ++taken) {
-      const int peer = accept4(fd_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+      SocketAddress address{};
+      socklen_t size = sizeof address;
+      const int peer = accept4(fd_, &address.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
       if (peer >= 0) {
         is_short_ = false;
-        accepted_(UvStream::Adopt(loop_.raw(), peer, !path_.empty()));
+        accepted_(UvStream::Adopt(loop_.raw(), peer, address));
       } else if (IsShortage(errno)) {
         return Pause(errno);
       } else if (errno == EAGAIN) {
@@ -167,6 +169,7 @@ Result<int> BindTcp(const ListenAddress& address) {
                      bind(made.fd(), reinterpret_cast<const sockaddr*>(&where),
                           v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in)) == 0;
   if (!bound) return SystemError(errno);
+  UvStream::SetInheritedOptions(made.fd());
   return made.Release();
 }
 

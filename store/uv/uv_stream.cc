@@ -1,6 +1,7 @@
 #include "store/uv/uv_stream.h"
 
 #include <arpa/inet.h>
+#include <fmt/compile.h>
 #include <fmt/format.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -16,15 +17,12 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kWriteBytesMax = size_t{1} << 30;  // for one system call
+constexpr int kInheritedKeepAliveS = 300;           // the default of tcp-keepalive
 
-bool IsLoopback(const sockaddr* address) {
-  if (address->sa_family == AF_INET) {
-    const auto* v4 = reinterpret_cast<const sockaddr_in*>(address);
-    return (ntohl(v4->sin_addr.s_addr) >> 24) == 127;
-  }
-  const auto* v6 = reinterpret_cast<const sockaddr_in6*>(address);
-  if (IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr)) return true;
-  return IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr) && v6->sin6_addr.s6_addr[12] == 127;
+bool IsLoopback(const SocketAddress& address) {
+  if (address.any.sa_family == AF_INET) return (ntohl(address.v4.sin_addr.s_addr) >> 24) == 127;
+  const in6_addr& host = address.v6.sin6_addr;
+  return IN6_IS_ADDR_LOOPBACK(&host) || (IN6_IS_ADDR_V4MAPPED(&host) && host.s6_addr[12] == 127);
 }
 
 std::string PipePath(const uv_pipe_t* pipe, int (*name_of)(const uv_pipe_t*, char*, size_t*)) {
@@ -34,32 +32,52 @@ std::string PipePath(const uv_pipe_t* pipe, int (*name_of)(const uv_pipe_t*, cha
   return {path.data(), size};
 }
 
+/// Returns "host:port", "[host]:port" for IPv6, or an empty string if the address is not known.
+std::string FormatAddress(const SocketAddress& address) {
+  if (address.any.sa_family == AF_UNSPEC) return {};
+  if (address.any.sa_family == AF_INET) {  // uv_ip4_name would call the much slower snprintf
+    const uint32_t ip = ntohl(address.v4.sin_addr.s_addr);
+    return fmt::format(FMT_COMPILE("{}.{}.{}.{}:{}"), ip >> 24, (ip >> 16) & 255, (ip >> 8) & 255,
+                       ip & 255, ntohs(address.v4.sin_port));
+  }
+  std::array<char, INET6_ADDRSTRLEN> host{};
+  uv_ip6_name(&address.v6, host.data(), host.size());
+  return fmt::format("[{}]:{}", host.data(), ntohs(address.v6.sin6_port));
+}
+
+void SetSocketOption(int fd, int level, int option, int value) {
+  setsockopt(fd, level, option, &value, sizeof value);
+}
+
+void SetSocketKeepAlive(int fd, int seconds) {
+  SetSocketOption(fd, SOL_SOCKET, SO_KEEPALIVE, seconds > 0 ? 1 : 0);
+  if (seconds <= 0) return;
+  // The first probe is sent after `seconds`, then two more. A dead peer is found in twice that
+  // time.
+  SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, seconds);
+  SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, std::max(seconds / 3, 1));
+  SetSocketOption(fd, IPPROTO_TCP, TCP_KEEPCNT, 3);
+}
+
 }  // namespace
 
-std::string FormatAddress(const sockaddr* address, bool* loopback) {
-  std::array<char, INET6_ADDRSTRLEN> host{};
-  if (loopback != nullptr) *loopback = IsLoopback(address);
-  if (address->sa_family == AF_INET) {
-    const auto* v4 = reinterpret_cast<const sockaddr_in*>(address);
-    uv_ip4_name(v4, host.data(), host.size());
-    return fmt::format("{}:{}", host.data(), ntohs(v4->sin_port));
-  }
-  const auto* v6 = reinterpret_cast<const sockaddr_in6*>(address);
-  uv_ip6_name(v6, host.data(), host.size());
-  return fmt::format("[{}]:{}", host.data(), ntohs(v6->sin6_port));
+void UvStream::SetInheritedOptions(int fd) {
+  // A reply must not wait for the acknowledgement of the reply before it.
+  SetSocketOption(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+  SetSocketKeepAlive(fd, kInheritedKeepAliveS);
 }
 
 // None of these calls can fail with a new socket: they only set flags and store its number.
-StreamPtr UvStream::Adopt(uv_loop_t* loop, int fd, bool unix_socket) {
+StreamPtr UvStream::Adopt(uv_loop_t* loop, int fd, const SocketAddress& peer) {
   auto* stream = new UvStream;
-  if (unix_socket) {
+  if (peer.any.sa_family == AF_UNIX) {
     CHECK(uv_pipe_init(loop, &stream->handle_.pipe, 0) == 0);
     CHECK(uv_pipe_open(&stream->handle_.pipe, fd) == 0);
   } else {
     CHECK(uv_tcp_init(loop, &stream->handle_.tcp) == 0);
     CHECK(uv_tcp_open(&stream->handle_.tcp, fd) == 0);
-    // A reply must not wait for the acknowledgement of the reply before it.
-    uv_tcp_nodelay(&stream->handle_.tcp, 1);
+    stream->peer_ = peer;
+    stream->keep_alive_s_ = kInheritedKeepAliveS;
   }
   stream->handle()->data = stream;
   return StreamPtr(stream);
@@ -87,13 +105,13 @@ Stream::Info UvStream::info() const {
     info.peer = info.local;  // the client's end has no name
     return info;
   }
-  sockaddr_storage address{};
-  auto* generic = reinterpret_cast<sockaddr*>(&address);
-  int size = sizeof address;
-  if (uv_tcp_getpeername(&handle_.tcp, generic, &size) == 0)
-    info.peer = FormatAddress(generic, &info.loopback);
-  size = sizeof address;
-  if (uv_tcp_getsockname(&handle_.tcp, generic, &size) == 0) info.local = FormatAddress(generic);
+  socklen_t size = sizeof peer_;
+  if (peer_.any.sa_family == AF_UNSPEC) getpeername(info.fd, &peer_.any, &size);
+  size = sizeof local_;
+  if (local_.any.sa_family == AF_UNSPEC) getsockname(info.fd, &local_.any, &size);
+  info.peer = FormatAddress(peer_);
+  info.local = FormatAddress(local_);
+  info.loopback = IsLoopback(peer_);
   return info;
 }
 
@@ -177,16 +195,7 @@ size_t UvStream::Unwritten() const {
 void UvStream::SetKeepAlive(int seconds) {
   int fd = -1;
   if (is_pipe() || uv_fileno(reinterpret_cast<uv_handle_t*>(handle()), &fd) != 0) return;
-  const auto set = [fd](int level, int option, int value) {
-    setsockopt(fd, level, option, &value, sizeof value);
-  };
-  set(SOL_SOCKET, SO_KEEPALIVE, seconds > 0 ? 1 : 0);
-  if (seconds <= 0) return;
-  // The first probe is sent after `seconds`, then two more. A dead peer is found in twice that
-  // time.
-  set(IPPROTO_TCP, TCP_KEEPIDLE, seconds);
-  set(IPPROTO_TCP, TCP_KEEPINTVL, std::max(seconds / 3, 1));
-  set(IPPROTO_TCP, TCP_KEEPCNT, 3);
+  if (std::exchange(keep_alive_s_, seconds) != seconds) SetSocketKeepAlive(fd, seconds);
 }
 
 void UvStream::Close() {

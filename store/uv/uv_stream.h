@@ -9,12 +9,22 @@
 
 namespace cloakroom {
 
+/// An IP address with its port. For a unix socket, only the family is valid.
+union SocketAddress {
+  sockaddr_in6 v6;
+  sockaddr_in v4;
+  sockaddr any;
+};
+
 /// One TCP connection or unix socket on libuv's loop. After Close it deletes itself when libuv has
 /// released its handle.
 class UvStream final : public Stream {
  public:
-  /// The connection of socket `fd`, which was just accepted.
-  static StreamPtr Adopt(uv_loop_t* loop, int fd, bool unix_socket);
+  /// Sets the options that connections inherit from the TCP listener `fd`. That saves five system
+  /// calls for each of them. Call it before listen.
+  static void SetInheritedOptions(int fd);
+  /// The connection of socket `fd`, which was just accepted from `peer`.
+  static StreamPtr Adopt(uv_loop_t* loop, int fd, const SocketAddress& peer);
   /// Begins to connect to `address`. `connected` is called on the loop with libuv's status. If the
   /// stream is closed before, that is UV_ECANCELED. If this returns an error, nothing has begun.
   static Result<StreamPtr> Connect(uv_loop_t* loop, const sockaddr* address, uv_connect_t* request,
@@ -53,15 +63,15 @@ class UvStream final : public Stream {
     uv_tcp_t tcp;
     uv_pipe_t pipe;
   } handle_{};
+  // Cached by info(). AF_UNSPEC: not known yet.
+  mutable SocketAddress peer_{};
+  mutable SocketAddress local_{};
+  int keep_alive_s_ = 0;
   StreamEvents* events_ = nullptr;
   std::unique_ptr<WriteRequest> write_;  // the present Write
   uint32_t window_ = 0;                  // see PollCoalescer
   bool ended_ = false;                   // by the peer
   bool broken_ = false;                  // Broken() was called
 };
-
-/// A socket address as "host:port", or "[host]:port" for IPv6. `loopback`, if not nullptr, gets
-/// whether it is an address of this machine.
-[[nodiscard]] std::string FormatAddress(const sockaddr* address, bool* loopback = nullptr);
 
 }  // namespace cloakroom

@@ -3,6 +3,7 @@
 #include "store/uv/uv_network.h"
 
 #include <gtest/gtest.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -74,6 +75,37 @@ TEST(UvNetworkTest, AnInvalidHostIsReportedByTheCallback) {
   }
   const ConnectingPtr given_up =
       network.Connect({"", 6379}, [](const Result<StreamPtr>&) { FAIL() << "it was closed"; });
+}
+
+// Most options are not set on the connection itself, but inherited from its listener.
+TEST(UvNetworkTest, AnAcceptedConnectionHasItsOptionsAndAddresses) {
+  UvLoop loop;
+  UvNetwork network(loop);
+  StreamPtr accepted;
+  StreamPtr client;
+  const Result<ListenerPtr> listener = network.Listen(
+      AddressAt("127.0.0.1", 0), [&](StreamPtr stream) { accepted = std::move(stream); });
+  ASSERT_TRUE(listener.has_value());
+  const uint16_t port = (*listener)->port();
+  const ConnectingPtr connecting = network.Connect(
+      {"127.0.0.1", port}, [&](Result<StreamPtr> made) { client = std::move(made).value(); });
+  while (accepted == nullptr || client == nullptr) loop.RunOnce();
+  EXPECT_EQ(accepted->info().local, "127.0.0.1:" + std::to_string(port));
+  EXPECT_EQ(accepted->info().local, client->info().peer);
+  EXPECT_EQ(accepted->info().peer, client->info().local);
+  EXPECT_TRUE(accepted->info().loopback);
+
+  const auto option = [&](int level, int name) {
+    int value = -1;
+    socklen_t size = sizeof value;
+    getsockopt(accepted->info().fd, level, name, &value, &size);
+    return value;
+  };
+  EXPECT_EQ(option(IPPROTO_TCP, TCP_NODELAY), 1);
+  for (const int seconds : {300, 0, 60, 300}) {
+    accepted->SetKeepAlive(seconds);
+    EXPECT_EQ(option(SOL_SOCKET, SO_KEEPALIVE) * option(IPPROTO_TCP, TCP_KEEPIDLE), seconds);
+  }
 }
 
 // A unix socket gets the asked permissions, and goes when it is closed.
