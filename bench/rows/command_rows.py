@@ -1,6 +1,8 @@
 """Rows of single commands under the load of redis-benchmark."""
 
 import functools
+import random
+import string
 
 from peers import LOG, OURS, Peer, Running, load, servers  # type: ignore[attr-defined]
 from context import Context
@@ -15,12 +17,17 @@ KEY = "sess:" + "f" * 20 + RANDOM
 VALUE = "v" * 150
 FIELDS = " ".join(f"{name} {'v' * 26}" for name in ("name", "lang", "role", "cart", "csrf"))
 GET, SET = ("GET", KEY), ("SET", KEY, VALUE)
+BRIEF, GETEX = ("SESSION.GET", KEY, "BRIEF"), ("GETEX", KEY, "EX", 1800)
+# Sessions of real size: their fields, their bytes, and how many there are.
+SIZES = {"2kb": (20, 2000, 20_000), "20kb": (40, 20_000, 5000)}
+WORKERS = 20
+CONNECTING = (4, WORKERS)
 CPU = {"cpu_us": "CPU, us"}
 
 
-def fill(context: Context, server: Running, command: str) -> None:
+def fill(context: Context, server: Running, command: str, keys: int = KEYS) -> None:
     pipe(server.port, (command.replace(RANDOM, f"{number:012}")
-                       for number in range(context.count(KEYS))))
+                       for number in range(context.count(keys))))
 
 
 def with_strings(context: Context, *durability: str) -> dict[str, Running]:
@@ -37,14 +44,20 @@ def requests_of(context: Context, pipeline: int) -> int:
 
 
 def hit_cpu_us(context: Context, server: Running, words: tuple, pipeline: int) -> float:
-    """cpu_us() of a read. Misses would be cheaper, so they are an error: their replies are short.
+    return checked_cpu_us(server, words, requests_of(context, pipeline), context.count(KEYS),
+                          pipeline=pipeline)
+
+
+def checked_cpu_us(server: Running, words: tuple, requests: int, keys: int, *options: str | int,
+                   **shape: int) -> float:
+    """The time of a read. Misses would be cheaper, so they are an error: their replies are short.
     """
     server.control.send(*(str(word).replace(RANDOM, "0" * 12) for word in words))
     hit_bytes = max(len(server.control.read_raw()), len(VALUE))
     server.call("CONFIG", "RESETSTAT")
-    used_us = cpu_us(context, server, words, pipeline)
-    mean = int(server.info("stats")["total_net_output_bytes"]) / requests_of(context, pipeline)
-    if mean < hit_bytes:
+    used_us = benchmark(server, requests, "-r", keys, *options, *words, **shape).cpu_us
+    mean = int(server.info("stats")["total_net_output_bytes"]) / requests
+    if mean < hit_bytes - 1:  # the version of a session may have a digit less
         raise RuntimeError(f"{server.peer.name}: {words[0]} misses: replies have {mean:.1f} bytes, "
                            f"and a hit has {hit_bytes}")
     return used_us
@@ -69,16 +82,60 @@ def run_set_log(context: Context) -> tuple[dict, dict]:
         for name, server in running.items()}), {}
 
 
-def run_session_get(context: Context) -> tuple[dict, dict]:
-    running = context.filled(lambda server: fill(
+def with_sessions(context: Context) -> dict[str, Running]:
+    return context.filled(lambda server: fill(
         context, server, f"SESSION.PUT web {KEY} {RANDOM} IDLE 1800 FIELDS 5 {FIELDS}"
         if server.peer.has_sessions else f"SET {KEY} {VALUE} EX 1800"))
-    ours = {"full": ("SESSION.GET", KEY), "brief": ("SESSION.GET", KEY, "BRIEF")}
+
+
+def run_session_get(context: Context) -> tuple[dict, dict]:
+    ours = {"full": ("SESSION.GET", KEY), "brief": BRIEF}
     return in_turns(context, TURNS, {
         name: {metric: functools.partial(hit_cpu_us, context, server, words if name == OURS
-                                         else ("GETEX", KEY, "EX", 1800), PIPELINE)
+                                         else GETEX, PIPELINE)
                for metric, words in ours.items()}
-        for name, server in running.items()}), {}
+        for name, server in with_sessions(context).items()}), {}
+
+
+def run_session_size(count: int, size: int, sessions: int, context: Context) -> tuple[dict, dict]:
+    draw = random.Random(1)
+    text = "".join(draw.choices(string.ascii_lowercase + " ,.", k=size))
+    # Values differ in length. With their names they have `size` bytes.
+    end = size - count * len("field_00")
+    cuts = [0, *sorted(draw.sample(range(1, end), count - 1)), end]
+    values = [text[first:last] for first, last in zip(cuts, cuts[1:])]
+    fields = " ".join(f'field_{number:02} "{value}"' for number, value in enumerate(values))
+    name, value = f"field_{count // 2:02}", values[count // 2]
+    keys, requests = context.count(sessions), WORKERS * context.count(250, 2)
+
+    def prepare(server: Running) -> None:
+        # A session that was changed stores field versions, which makes it slower to read.
+        fill(context, server,
+             f"SESSION.PUT web {KEY} {RANDOM} IDLE 1800 FIELDS {count} {fields}\r\n"
+             f'SESSION.SET {KEY} FIELDS 1 {name} "{value}"' if server.peer.has_sessions
+             else f'SET {KEY} "{text}" EX 1800', sessions)
+
+    def read(server: Running) -> float:
+        return checked_cpu_us(server, BRIEF if server.peer.has_sessions else GETEX, requests, keys,
+                              clients=WORKERS)
+
+    def write(server: Running) -> float:
+        words = (("SESSION.SET", KEY, "FIELDS", "1", name, value) if server.peer.has_sessions
+                 else ("SET", KEY, text, "EX", "1800"))
+        return benchmark(server, requests, "-r", keys, *words, clients=WORKERS).cpu_us
+
+    return in_turns(context, TURNS, {
+        side: {"read": functools.partial(read, server), "write": functools.partial(write, server)}
+        for side, server in context.filled(prepare).items()}), {}
+
+
+def run_session_connect(context: Context) -> tuple[dict, dict]:
+    return in_turns(context, TURNS, {
+        name: {f"cpu_us_{clients}": functools.partial(
+            checked_cpu_us, server, BRIEF if name == OURS else GETEX,
+            WORKERS * context.count(75, 2), context.count(KEYS), "-k", 0, clients=clients)
+            for clients in CONNECTING}
+        for name, server in with_sessions(context).items()}), {}
 
 
 def run_pipelined(words: tuple, context: Context) -> tuple[dict, dict]:
@@ -110,6 +167,15 @@ ROWS = [
     Row("session-get", f"SESSION.GET of five fields, against GETEX; {MANY}", run_session_get,
         {"full": "the full reply: CPU, us", "brief": "BRIEF: CPU, us"},
         [Goal("full", "ratio", 0.85), Goal("brief", "ratio", 0.6)]),
+    *(Row(f"session-{name}", f"sessions of {count} text fields in {size // 1000} kB, against "
+          f"strings of that size; {WORKERS} clients",
+          functools.partial(run_session_size, count, size, sessions),
+          {"read": "SESSION.GET BRIEF against GETEX: CPU, us",
+           "write": "SESSION.SET of one field against SET: CPU, us"}, [Goal("read", "ratio", 0.95)])
+      for name, (count, size, sessions) in SIZES.items()),
+    Row("session-connect", "a new connection for each SESSION.GET BRIEF or GETEX",
+        run_session_connect, {f"cpu_us_{n}": f"{n} clients: CPU, us" for n in CONNECTING},
+        [Goal(f"cpu_us_{n}", "ratio", 0.95) for n in CONNECTING]),
     *(Row(f"{words[0].lower()}-p16", f"{words[0]}; {MANY}", functools.partial(run_pipelined, words),
           CPU, [Goal("cpu_us", "ratio", 0.6)]) for words in (GET, SET)),
     Row("get-p1", f"GET; {CLIENTS} clients, one command at a time", run_get,
