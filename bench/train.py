@@ -7,7 +7,7 @@ import contextlib
 import subprocess
 
 import servers
-from clusters import ClusterCase, Node, is_whole
+from clusters import Node, ShardsCase, is_level, is_whole
 from on_disk import info, wait_for
 
 NUMBER = "__rand_int__"  # redis-benchmark fills in 12 digits
@@ -43,20 +43,54 @@ LOAD = {
     f"SESSION.LIST web {NUMBER}": 1,
     f"SESSION.DESTROY {TOKEN}": 1,
 }
+SESSION_LOAD = {command: weight for command, weight in LOAD.items()
+                if command.startswith(("SESSION.GET", "SESSION.SET"))}
 KEYS = 5000
 
 
-def train(port: int) -> None:
-    numbers = (f"{number:012}" for number in range(KEYS))
-    sessions = "".join(f"SESSION.PUT web {TOKEN} {NUMBER} {FIELDS}\n".replace(NUMBER, number)
-                       for number in numbers)
+def text_fields(count: int, size: int) -> str:
+    """Fields of several lengths with about `size` bytes in all. Only lower-case text is packed."""
+    texts = ("tea,milk;bread/", "Tea,Milk;Bread/")
+    return f"FIELDS {count} " + " ".join(
+        f"field_{i} {(texts[i % 2] * size)[:size // count * (1 + i % 7) // 4]}"
+        for i in range(count))
+
+
+def benchmark(port: int, options: str, command: str) -> None:
+    subprocess.run(["redis-benchmark", "-q", "-p", str(port), *options.split(), *command.split()],
+                   check=True, stdout=subprocess.DEVNULL)
+
+
+def train(port: int, load: dict[str, int], fields: str = FIELDS, share: float = 1) -> None:
+    """Stores sessions with `fields`, and runs `load`. `share` scales the keys and the requests."""
+    keys = int(KEYS * share)
+    sessions = "".join(
+        f"SESSION.PUT web {TOKEN} {NUMBER} {fields}\n".replace(NUMBER, f"{number:012}")
+        for number in range(keys))
     subprocess.run(["redis-cli", "-p", str(port), "--pipe"], input=sessions, text=True, check=True,
                    stdout=subprocess.DEVNULL)
-    for command, weight in LOAD.items():
+    for command, weight in load.items():
         for clients, pipeline, requests in ((2, 1, 1000), (20, 16, 4000)):
-            options = f"-q -p {port} -r {KEYS} -c {clients} -P {pipeline} -n {weight * requests}"
-            subprocess.run(["redis-benchmark", *options.split(), *command.split()], check=True,
-                           stdout=subprocess.DEVNULL)
+            count = int(weight * requests * share)
+            benchmark(port, f"-r {keys} -c {clients} -P {pipeline} -n {count}", command)
+
+
+def train_cluster() -> None:
+    """Trains replication, a move of slots, and forwarding by replicas and between shards."""
+    nodes = [Node() for _ in range(4)]
+    first = nodes[0]
+    try:
+        first.start("--cluster-replicas", "1")
+        first.call("CLUSTER", "CREATE")
+        ShardsCase.add(first, nodes[1:2])
+        wait_for(lambda: is_whole(first, 2))
+        train(nodes[1].port, SESSION_LOAD)
+        ShardsCase.add(first, nodes[2:])
+        wait_for(lambda: is_level(first, 2))
+        train(first.port, LOAD)  # comes last, because a destroyed id cannot be used again
+    finally:
+        for node in reversed(nodes):
+            ShardsCase.end(node)
 
 
 def main() -> None:
@@ -64,17 +98,11 @@ def main() -> None:
         with (servers.cloakroom("--appendonly", log) as server,
               contextlib.closing(server.connect()) as client):
             wait_for(lambda: info(client, "loading") == "0")
-            train(server.port)
-    primary, replica = Node(), Node()
-    try:
-        primary.start()
-        primary.call("CLUSTER", "CREATE")
-        replica.start("--cluster-join", f"{primary.host}:{primary.link_port}")
-        wait_for(lambda: is_whole(primary, 2))
-        train(replica.port)  # which forwards
-    finally:
-        for node in (replica, primary):
-            ClusterCase.end(node)
+            train(server.port, SESSION_LOAD, text_fields(40, 20_000), share=0.1)
+            train(server.port, SESSION_LOAD, text_fields(20, 2000), share=0.3)
+            benchmark(server.port, "-r 1000 -c 20 -k 0 -n 5000", f"SESSION.GET {TOKEN} BRIEF")
+            train(server.port, LOAD)
+    train_cluster()
 
 
 if __name__ == "__main__":

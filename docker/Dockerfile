@@ -5,11 +5,14 @@
 FROM debian:bookworm-slim AS build
 WORKDIR /src
 COPY dev ./
-RUN ./dev deps build && apt-get install -y -qq --no-install-recommends ca-certificates
+RUN ./dev deps build && apt-get install -y -qq --no-install-recommends ca-certificates \
+  python3 redis-tools
 COPY . ./
 ARG CLOAKROOM_COMMIT
-RUN ./dev build release cloakroom-server cloakroom-cli
-RUN docker/collect.sh /image build/release/cloakroom-server build/release/cloakroom-cli \
+# "release" leaves out the profile-guided optimization, which compiles twice and runs servers.
+ARG PRESET=tuned
+RUN ./dev build $PRESET cloakroom-server cloakroom-cli
+RUN docker/collect.sh /image build/$PRESET/cloakroom-server build/$PRESET/cloakroom-cli \
   && mkdir /data
 
 FROM scratch
