@@ -236,6 +236,7 @@ void ReplyWriter::FlushIdle() {
 }
 
 void ReplyWriter::EndTurn() {
+  if (before_sending_ && !flushing_.empty()) before_sending_();
   answers_ = !may_answer_ || may_answer_();
   const size_t count = flushing_.size();
   for (size_t i = 0; i < count; ++i) {

@@ -108,6 +108,8 @@ class ReplyWriter {
   void FlushIdle();
   /// Flushes all connections. Those whose output is held are flushed again in the next turn.
   void EndTurn();
+  /// Has EndTurn call `hook` before it sends any reply.
+  void SetBeforeSending(std::function<void()> hook) { before_sending_ = std::move(hook); }
   /// Called when the stream of a connection has sent all that it was given.
   void Drained(Connection& connection);
   /// Forgets a connection that is about to be destroyed.
@@ -137,6 +139,7 @@ class ReplyWriter {
   ConnectionQueues& queues_;
   ClientMemory& client_memory_;
   ConnectionCounters& counters_;
+  std::function<void()> before_sending_;
   std::function<bool()> may_answer_;  // empty: always
   bool answers_ = true;               // what it has said last
   bool in_turn_ = false;

@@ -195,6 +195,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
   dispatcher_.pubsub().set_may_receive(MayListChannel);
   if (persistence_ != nullptr) WirePersistence();
   if (cluster_ != nullptr) WireCluster();
+  turn_.replies().SetBeforeSending([this] { role_.SendRecords(); });
   env_.scheduler.SetTurn([this] { return RunTurn(); });
   housekeeping_timer_->Start(kHousekeepingMs);
 }
@@ -389,9 +390,13 @@ bool ServerImpl::RunTurn() {
   if (forwarding_ != nullptr) forwarding_->BeginTurn();
   // A primary that hands over has answered for a moment longer than it has executed.
   if (cluster_ != nullptr && !forwarding_->is_here()) turn_.replies().CloseUnanswered();
-  if (shard_.following()) role_.NoteLag();
   KeyEvents& events = dispatcher_.executor().key_events();
   events.UpdateSessionChannels();
+  if (shard_.following()) {
+    const bool has_requests = !turn_.queues().Empty(Connection::Queue::kFresh);
+    if (has_requests && replication_ != nullptr && !pauses) replication_->ApplyArrived();
+    role_.NoteLag();
+  }
   bool more = turn_.Run();
   if (pauses) [[unlikely]]
     return false;  // the cluster or the snapshot asks for the next turn

@@ -111,6 +111,12 @@ void ServerReplication::OnPublished(std::string_view channel, std::string_view p
   replication_->feeds().SendPublished({channel, payload, sharded});
 }
 
+void ServerReplication::SendRecords() {
+  if (replication_ == nullptr || shard_.following() || dispatcher_.busy()) return;
+  if (shard_.durability().promised() == AckLevel::kMemory && !slides_.Defers())
+    replication_->feeds().SendRecords();
+}
+
 bool ServerReplication::Step() {
   const bool more = replication_ != nullptr && !slides_.Defers() && StepReplication();
   return copy_out_.Step() || more;

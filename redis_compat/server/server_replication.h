@@ -50,6 +50,8 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   /// dispatcher refuses reads as replica-max-lag and replica-serve-stale-data say. Called before
   /// each turn.
   void NoteLag();
+  /// Sends a turn's records to the replicas, ahead of replies that do not wait for the log.
+  void SendRecords();
   /// Receives from the primary, and sends to the replicas and the copy. Called after each turn.
   ///   returns  whether there is more to do at once
   [[nodiscard]] bool Step();

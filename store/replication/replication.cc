@@ -163,6 +163,15 @@ bool Replication::Step() {
   return feeds_.Step(kSliceUs) || more;
 }
 
+void Replication::ApplyArrived() {
+  constexpr size_t kBacklogBytes = size_t{64} << 10;
+  if (link_ == nullptr || !link_->online() || delay_.promoting()) return;
+  const size_t bytes = link_->session()->waiting_bytes();
+  if (bytes == 0 || bytes >= kBacklogBytes) return;
+  shard_.BeginTurn();
+  Receive();
+}
+
 /// Takes what the primary has sent, and applies what is due. True: there is more.
 bool Replication::Receive() {
   // The start of a link writes files with blocking calls, which would freeze the whole node.

@@ -113,6 +113,9 @@ class Replication final : public ReplicaTarget {
   /// Applies received records and sends new ones, for a slice of time. Called in each turn.
   ///   returns  whether there is more to do at once
   bool Step();
+  /// Applies the records that have just arrived, so that the commands of this turn see them. A
+  /// backlog is left to Step.
+  void ApplyArrived();
   /// Called some ten times a second.
   void Housekeep();
   /// Ends all connections. No event follows.

@@ -159,6 +159,13 @@ bool ReplicationFeeds::Step(int64_t slice_us) {
   return more;
 }
 
+void ReplicationFeeds::SendRecords() {
+  for (const auto& feed : feeds_)
+    if (feed->greeted && feed->feed.state() == PrimaryFeed::State::kRecords &&
+        feed->feed.sent() < shard_.newest().sequence)
+      static_cast<void>(StepFeed(*feed, 0));
+}
+
 /// Keeps records in memory that replicas have not been sent yet, and that no log on disk has. The
 /// backlog is not enough, because one turn may write more than it holds. client-output-buffer-limit
 /// limits that memory. Replicas can wait for the log's next write, except in-sync replicas of a

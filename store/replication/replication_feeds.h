@@ -73,6 +73,8 @@ class ReplicationFeeds final : public FeedSource {
   void Drop(uint64_t client_id, std::string_view reason);
   /// Sends images and records for about `slice_us`. True: more can be sent at once.
   bool Step(int64_t slice_us);
+  /// Makes one write to each replica that lacks records. Images and all else are left to Step.
+  void SendRecords();
   void Housekeep();
   /// From now on the log must be on disk before a replica gets an image. The replica gives its own
   /// state up for the image, and that may be the only other copy of the newest records.
