@@ -26,13 +26,14 @@ class Times:
 
 
 def benchmark(server: Running, requests: int, *words: str | int, clients: int = CLIENTS,
-              pipeline: int = 1) -> Times:
-    """Runs redis-benchmark for about so many requests. `words` are options and a command."""
+              pipeline: int = 1, others: typing.Sequence[Running] = ()) -> Times:
+    """Runs redis-benchmark for about so many requests. `words` are options and a command. The CPU
+    time includes that of `others`."""
     def run(*more: str | int) -> tuple[float, dict[str, str]]:
         command = [*PINNED, "redis-benchmark", "--csv", "-p", server.port, "-c", clients, *more]
-        before = cpu_s([server])
+        before = cpu_s([server, *others])
         done = subprocess.run(list(map(str, command)), capture_output=True, text=True, check=False)
-        used_s = cpu_s([server]) - before
+        used_s = cpu_s([server, *others]) - before
         if done.returncode != 0:
             raise RuntimeError(f"redis-benchmark {more}: {done.stderr}")
         return used_s, next(csv.DictReader(done.stdout.splitlines()))

@@ -1,17 +1,44 @@
-"""The row of a cluster that grows: how long that takes, and what clients notice."""
+"""Rows of several shards: what forwarding between them costs, how long growing takes, and what
+clients notice of that."""
 
+import functools
 import time
 
 from peers import LOG, OURS, Peer  # type: ignore[attr-defined]  # see tls_rows.py
 import aware_load
+from command_rows import FIELDS, KEY
 from context import Context
 from redis_cluster import RedisCluster
+from redis_tools import CLIENTS, RANDOM, benchmark, pipe
 from row import Goal, Row
 from shard_sites import Shards
-from turns import Figures
+from turns import Figures, in_turns
 
 KEYS = 300_000
 RATE = 10_000
+SESSIONS = 100_000
+
+
+def run_reads(context: Context) -> tuple[dict, dict]:
+    """Two of three reads are forwarded. Like the nodes, the single server may use any core."""
+    site = Shards(3)
+    context.stack.callback(site.stop)
+    entry, *others = map(site.server, range(3))
+    single = context.stack.enter_context(context.peer(OURS).start(*LOG, core=None))
+    count = context.count(SESSIONS)
+    put = f"SESSION.PUT web {KEY} {RANDOM} IDLE 1800 FIELDS 5 {FIELDS}"
+    for server in (entry, single):
+        pipe(server.port, (put.replace(RANDOM, f"{number:012}") for number in range(count)), 8)
+
+    def turn(clients: int) -> Figures:
+        reads = (context.count(10_000, 1000), "-r", count, "SESSION.GET", KEY, "BRIEF")
+        single_us = benchmark(single, *reads, clients=clients).cpu_us
+        shards_us = benchmark(entry, *reads, clients=clients, others=others).cpu_us
+        return {f"times_{clients}": shards_us / single_us, f"single_us_{clients}": single_us,
+                f"shards_us_{clients}": shards_us}
+
+    return in_turns(context, 9, {OURS: {str(clients): functools.partial(turn, clients)
+                                        for clients in (4, CLIENTS)}}), {}
 
 
 def run_join(context: Context) -> tuple[dict, dict]:
@@ -45,4 +72,8 @@ ROWS = [
         {"took_s": "until the shards are level, s", "busy_us": "p99 latency meanwhile, us",
          "times": "times the usual", "errors": "errors"},
         [Goal("errors", "own", 0), Goal("times", "own", 3)]),
+    Row("shards-reads", "SESSION.GET BRIEF through one primary of three shards, one command at a "
+        "time: CPU of all nodes, times that of a single server", run_reads,
+        {"times_4": "4 clients", f"times_{CLIENTS}": f"{CLIENTS} clients"},
+        [Goal("times_4", "own", 2.3), Goal(f"times_{CLIENTS}", "own", 1.5)]),
 ]

@@ -21,6 +21,10 @@ class Timer {
   /// that is possible, so that an idle process wakes less often.
   virtual void StartRound(TimeMs period_ms) { Start(period_ms); }
 
+  /// Like Start(0), but a loop that has input ready may process that first, for a fraction of a
+  /// millisecond. It never waits for input. This lets the output of several turns share one write.
+  virtual void StartAfterInput() { Start(0); }
+
   virtual void Stop() = 0;
 };
 

@@ -22,6 +22,7 @@ class PollCoalescer {
 
   /// The longest pause in microseconds. 0: no pauses.
   void set_pause_us(uint32_t pause_us) { pause_us_ = pause_us; }
+  [[nodiscard]] bool enabled() const { return pause_us_ != 0; }
 
   /// Bytes have arrived from a peer. `window` belongs to the peer, and is 0 at first.
   void Received(uint32_t& window) {
@@ -32,7 +33,7 @@ class PollCoalescer {
   }
 
   /// Whether AfterTurn must be called. If not, an idle turn need not read the clock.
-  [[nodiscard]] bool NeedsAfterTurn() const { return pause_us_ != 0 && received_ != 0; }
+  [[nodiscard]] bool NeedsAfterTurn() const { return enabled() && received_ != 0; }
 
   /// Returns how many microseconds to pause before the next poll, mostly 0. Call it when the
   /// requests of a poll are answered and nothing more can be done at once. O(1).

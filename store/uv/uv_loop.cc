@@ -1,6 +1,7 @@
 #include "store/uv/uv_loop.h"
 
 #include <jemalloc/jemalloc.h>
+#include <poll.h>
 #include <sys/prctl.h>
 #include <time.h>
 
@@ -30,6 +31,8 @@ struct Owned {
   }
 };
 
+constexpr uint64_t kYieldMaxNs = 300'000;  // see Timer::StartAfterInput
+
 /// libuv's timers may run a timer without a delay again in the same iteration. So one that starts
 /// itself anew would keep the loop from polling. An idle handle runs once in each iteration.
 class UvTimer final : public Timer {
@@ -38,6 +41,7 @@ class UvTimer final : public Timer {
       : loop_(loop),
         delayed_(new Owned<uv_timer_t>(std::move(fire))),
         next_(new Owned<uv_idle_t>([this] {
+          if (YieldsToInput()) return;
           Stop();
           delayed_->fire();
         })) {
@@ -60,15 +64,26 @@ class UvTimer final : public Timer {
   void StartRound(TimeMs period_ms) override {
     Start(period_ms - static_cast<TimeMs>(uv_now(loop_)) % period_ms);
   }
+  void StartAfterInput() override {
+    Start(0);
+    yields_until_ns_ = uv_hrtime() + kYieldMaxNs;
+  }
   void Stop() override {
+    yields_until_ns_ = 0;
     uv_timer_stop(&delayed_->handle);
     uv_idle_stop(&next_->handle);
   }
 
  private:
+  [[nodiscard]] bool YieldsToInput() const {
+    return yields_until_ns_ != 0 && uv_hrtime() < yields_until_ns_ &&
+           UvLoop::Of(loop_).MayBatchInput();
+  }
+
   uv_loop_t* loop_;
   Owned<uv_timer_t>* delayed_;
   Owned<uv_idle_t>* next_;  // for a delay of 0
+  uint64_t yields_until_ns_ = 0;
 };
 
 constexpr uint64_t kLendEachNs = 300'000;
@@ -191,6 +206,13 @@ void UvLoop::Turn() {
     const uint32_t pause_us = coalescer_.AfterTurn(now_us);
     if (pause_us != 0 && !more) SleepNs(long{pause_us} * 1000);
   }
+}
+
+bool UvLoop::MayBatchInput() const {
+  if (!coalescer_.enabled() || uv_is_active(reinterpret_cast<const uv_handle_t*>(&awake_)) != 0)
+    return false;
+  pollfd events{.fd = uv_backend_fd(&loop_), .events = POLLIN, .revents = 0};
+  return poll(&events, 1, 0) > 0;
 }
 
 void UvLoop::LendCore() {

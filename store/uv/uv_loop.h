@@ -63,6 +63,9 @@ class UvLoop final : public Scheduler {
   void RunOnce();
   void Stop();
 
+  /// Whether input is ready, and the next turn has no other work, which could make it long. Always
+  /// false after SetPollPause(0).
+  [[nodiscard]] bool MayBatchInput() const;
   /// Streams report to it what they have received.
   [[nodiscard]] PollCoalescer& coalescer() { return coalescer_; }
   /// The UvLoop that owns `loop`.

@@ -33,10 +33,11 @@ class SimPeer {
   size_t window_bytes = SIZE_MAX;  // how many bytes the server may send before Take
   bool ended = false;
   bool broken = false;
-  bool closed = false;    // whether the server has closed the connection
-  uint64_t writes = 0;    // how often the server has written
-  uint64_t reads = 0;     // how often the server has read
-  int keep_alive_s = -1;  // set by the server
+  bool closed = false;                 // whether the server has closed the connection
+  uint64_t writes = 0;                 // how often the server has written
+  uint64_t reads = 0;                  // how often the server has read
+  int keep_alive_s = -1;               // set by the server
+  std::function<void()> before_write;  // if set, it is called whenever the server writes
 };
 using SimPeerPtr = std::shared_ptr<SimPeer>;
 
@@ -103,6 +104,8 @@ class SimNetwork final : public Network, public Scheduler {
   /// Addresses at which Listen fails, because the machine does not have them, or they are in use.
   std::vector<std::string> absent_hosts;
   std::vector<std::string> used_hosts;
+  /// How long Timer::StartAfterInput delays, as if input kept arriving.
+  TimeMs input_lasts_ms = 0;
 
   [[nodiscard]] size_t streams() const { return streams_.size(); }
 
@@ -201,6 +204,7 @@ class SimNetwork final : public Network, public Scheduler {
     void StartReading() override { reading_ = true; }
     void StopReading() override { reading_ = false; }
     [[nodiscard]] size_t TryWrite(std::string_view bytes) override {
+      if (peer_->before_write) peer_->before_write();
       ++peer_->writes;
       if (!pending_.empty() || peer_->broken) return 0;
       return Put(bytes);
@@ -280,6 +284,7 @@ class SimNetwork final : public Network, public Scheduler {
       if (delay_ms == 0) network_.fires_next_ = true;
       due_us = network_.clock_.MonotonicUs() + delay_ms * 1000;
     }
+    void StartAfterInput() override { Start(network_.input_lasts_ms); }
     void Stop() override { due_us = -1; }
 
     std::function<void()> fire;

@@ -6,6 +6,7 @@ namespace {
 // What the channels have written and the stream has not taken. With more waiting, they wait.
 constexpr size_t kGatheredBytesMax = size_t{1} << 20;
 constexpr size_t kGatheredBytesKept = size_t{256} << 10;  // memory kept for the next turns
+constexpr size_t kBatchBytes = 1400;  // about one packet: a larger batch saves little more
 
 }  // namespace
 
@@ -17,8 +18,19 @@ void ChannelCarrier::Break() {
 void ChannelCarrier::Put(ChannelFrameKind kind, uint32_t number, std::string_view payload) {
   used_ = used_ || kind == ChannelFrameKind::kData;
   if (broken()) return;
-  if (out_.empty()) timer_->Start(0);
+  const bool is_first = out_.empty();
   AppendChannelFrame(out_, kind, number, payload);
+  // Requests travel on the channels that this side has opened, which have even numbers. Replies are
+  // never held back, because the primary has checked its lease for this turn only.
+  const bool may_wait = kind == ChannelFrameKind::kData && number % 2 == 0 &&
+                        out_.size() < kBatchBytes && later_.empty();
+  if (is_first && may_wait) {
+    batching_ = true;
+    timer_->StartAfterInput();
+  } else if (is_first || (batching_ && !may_wait)) {
+    batching_ = false;
+    timer_->Start(0);
+  }
 }
 
 void ChannelCarrier::Flush() {

@@ -18,8 +18,8 @@ namespace cloakroom {
 /// numbers of the channels that wait for a call from the loop.
 class ChannelCarrier {
  public:
-  /// `resume` is called right after a turn in which a frame was put or Later was called. It must
-  /// call TakeLater, and then Flush.
+  /// `resume` is called right after a turn in which a frame was put or Later was called. A few
+  /// small requests may wait for further input first. It must call TakeLater, and then Flush.
   ChannelCarrier(Scheduler& scheduler, StreamPtr stream, std::function<void()> resume)
       : stream_(std::move(stream)), timer_(scheduler.MakeTimer(std::move(resume))) {}
 
@@ -49,11 +49,12 @@ class ChannelCarrier {
 
  private:
   StreamPtr stream_;
-  std::unique_ptr<Timer> timer_;  // fires right after the turn in which it is started
+  std::unique_ptr<Timer> timer_;  // calls `resume`
   std::string out_;               // frames that are yet to be written
   std::vector<uint32_t> later_;
   std::vector<uint32_t> blocked_;
   bool used_ = false;
+  bool batching_ = false;  // whether all frames in out_ may wait for further input
 };
 
 }  // namespace cloakroom

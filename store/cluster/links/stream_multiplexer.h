@@ -55,8 +55,8 @@ class StreamMultiplexer final : private StreamEvents {
   /// Sends `label` ahead of all later frames, unless it is the one that was sent last.
   void SetLabel(const LinkLabel& label);
 
-  /// Writes at once what the channels have written. Without this call it leaves right after the
-  /// present turn.
+  /// Writes at once what the channels have written. Without this call it leaves after the
+  /// present turn, or with the requests of the next few turns: see Timer::StartAfterInput.
   void Flush() { carrier_.Flush(); }
 
   /// Whether a channel has written anything since the last call.

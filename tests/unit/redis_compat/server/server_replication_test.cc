@@ -25,6 +25,18 @@ class ServerReplicationTest : public ServerTest {
     EXPECT_EQ(Ask(redis, ""), "*1\r\n$4\r\nPING\r\n");
     return redis;
   }
+
+  /// Connects an empty replica, which gets a full sync.
+  SimPeerPtr ConnectReplica() {
+    SimPeerPtr replica = Connect();
+    EXPECT_EQ(Ask(replica, "REPLICATE 2\r\n"), "+OK\r\n");
+    std::string hello;
+    AppendHello(
+        hello,
+        {.node = std::string(40, 'a'), .lineage = Lineage::Of(HistoryId{}, 1), .empty = true});
+    Ask(replica, hello);
+    return replica;
+  }
 };
 
 // No flush is held back of what a Redis sends. The copy must not begin anew because of that error.
@@ -50,16 +62,37 @@ TEST_F(ServerReplicationTest, TellsTheRedisWhereItServes) {
 
 TEST_F(ServerReplicationTest, ResetStatCountsSyncsFromZero) {
   Start();
-  const SimPeerPtr replica = Connect();
-  EXPECT_EQ(Ask(replica, "REPLICATE 2\r\n"), "+OK\r\n");
-  std::string hello;
-  AppendHello(
-      hello, {.node = std::string(40, 'a'), .lineage = Lineage::Of(HistoryId{}, 1), .empty = true});
-  Ask(replica, hello);
+  const SimPeerPtr replica = ConnectReplica();
   const SimPeerPtr peer = Connect();
   EXPECT_NE(Ask(peer, "INFO stats\r\n").find("\nsync_full:1\r"), std::string::npos);
   EXPECT_EQ(Ask(peer, "CONFIG RESETSTAT\r\n"), "+OK\r\n");
   EXPECT_NE(Ask(peer, "INFO stats\r\n").find("\nsync_full:0\r"), std::string::npos);
+}
+
+TEST_F(ServerReplicationTest, ARecordIsSentToReplicasBeforeItsReply) {
+  Start();
+  const SimPeerPtr replica = ConnectReplica();
+  const SimPeerPtr client = Connect();
+  std::string replicated;
+  client->before_write = [&] { replicated = replica->Take(); };
+  EXPECT_EQ(Ask(client, "SET colour green\r\n"), "+OK\r\n");
+  EXPECT_NE(replicated.find("green"), std::string::npos);
+}
+
+TEST_F(ServerReplicationTest, AReadSeesTheRecordsThatArriveInTheSamePoll) {
+  Start({{"replicaof", "10.0.0.1 7000"}});
+  const SimPeerPtr primary = network.LetConnect();
+  Ask(primary, "+OK\r\n");
+  const uint64_t last = shard.newest().sequence;
+  std::string bytes;
+  AppendWelcome(bytes, MessageKind::kContinue,
+                {kProtocolVersion, std::string(40, 'a'), replication->lineage(), last, last});
+  Ask(primary, std::exchange(bytes, {}));
+  WriteBatch batch;
+  batch.PutString(0, shard.keys().Ref("colour"), "green", kNoDeadline);
+  AppendRecord(bytes, {.sequence = last + 1, .epoch = 1, .time_ms = shard.now()}, batch.bytes());
+  primary->Send(bytes);
+  EXPECT_EQ(Ask(Connect(), "GET colour\r\n"), "$5\r\ngreen\r\n");
 }
 
 }  // namespace

@@ -85,6 +85,52 @@ TEST(UvLoopTest, ATimerWithoutDelayFiresOnceInAnIteration) {
   }
 }
 
+// Signals are the input here.
+class StartAfterInputTest : public testing::Test {
+ protected:
+  StartAfterInputTest() {
+    loop.SetPollPause(20);
+    loop.OnSignal(SIGUSR1, [] {});
+    loop.RunOnce();
+  }
+
+  /// The iteration in which the timer fires, if the first `inputs` iterations have input.
+  int FiresIn(int inputs) {
+    bool fired = false;
+    const std::unique_ptr<Timer> timer = loop.MakeTimer([&] { fired = true; });
+    timer->StartAfterInput();
+    int iterations = 0;
+    while (!fired) {
+      if (iterations++ < inputs) std::raise(SIGUSR1);
+      loop.RunOnce();
+    }
+    return iterations;
+  }
+
+  UvLoop loop;
+};
+
+TEST_F(StartAfterInputTest, DoesNotWaitForInput) { EXPECT_EQ(FiresIn(0), 1); }
+
+TEST_F(StartAfterInputTest, YieldsToInputThatIsReady) {
+  // If this process is descheduled, the time limit may pass first.
+  for (int attempt = 0; attempt < 1000; ++attempt)
+    if (FiresIn(1) == 2) return;
+  FAIL();
+}
+
+TEST_F(StartAfterInputTest, IsNotStarvedByInput) { EXPECT_LT(FiresIn(100'000), 100'000); }
+
+TEST_F(StartAfterInputTest, DoesNotYieldToOtherWork) {
+  loop.RequestTurn();
+  EXPECT_EQ(FiresIn(5), 1);
+}
+
+TEST_F(StartAfterInputTest, DoesNotYieldWithoutPollPauses) {
+  loop.SetPollPause(0);
+  EXPECT_EQ(FiresIn(5), 1);
+}
+
 TEST(UvLoopTest, TimersOfOnePeriodFireTogether) {
   constexpr TimeMs kPeriodMs = 50;
   UvLoop loop;

@@ -55,6 +55,27 @@ TEST_F(StreamMultiplexerTest, BothSidesOpenChannels) {
   EXPECT_EQ(first->received, "answer");
 }
 
+TEST_F(StreamMultiplexerTest, OnlySmallRequestsWaitForFurtherInput) {
+  pair.network.input_lasts_ms = 1;
+  const auto channel = client.Open();
+  pair.Run();
+  const auto send = [&](ChannelEnd& from, std::string_view bytes) {
+    EXPECT_EQ(from.stream->TryWrite(bytes), bytes.size());
+    pair.Run();
+  };
+  send(*channel, "a");
+  send(*channel, "b");
+  EXPECT_EQ(Newest().received, "");
+  pair.clock.Advance(1);
+  pair.Run();
+  EXPECT_EQ(Newest().received, "ab");
+  send(Newest(), "reply");
+  EXPECT_EQ(channel->received, "reply");
+  send(*channel, "c");
+  send(*channel, std::string(2000, 'd'));
+  EXPECT_THAT(Newest().received, SizeIs(2003));
+}
+
 TEST_F(StreamMultiplexerTest, AChannelHasThePeerOfItsCarrier) {
   const LinkChannelPtr channel = client.multiplexer->Open("");
   EXPECT_EQ(channel->info().peer, "10.0.0.2:7000");
