@@ -17,6 +17,8 @@ namespace {
 
 constexpr size_t kDumpHeadBytes = 4096;
 constexpr size_t kDumpReadBytes = size_t{1} << 20;
+// Writes go on during a sync, until kSyncEach bytes are not synced.
+constexpr uint64_t kDumpSyncBytes = kSyncEach / 4;
 
 /// Hands the auxiliary fields of a dump file to a function, and passes over its keys.
 class AuxSink final : public RdbSink {
@@ -97,7 +99,6 @@ DumpSaver::DumpSaver(Disk& disk, std::string path, std::function<void()> wake)
                if (alive.expired()) return;
                if (!file) return End(tl::unexpected(file.error()));
                file_ = *std::move(file);
-               ready_ = true;
                wake_();
              });
 }
@@ -108,19 +109,36 @@ DumpSaver::~DumpSaver() {
   disk_.Remove(unfinished_, [](const Result<void>& /*gone*/) {});
 }
 
+bool DumpSaver::ready() const {
+  return file_ != nullptr && !writing_ && !ended_ && size_bytes_ - synced_bytes_ < kSyncEach;
+}
+
 void DumpSaver::Write(std::string bytes, bool last) {
-  CHECK(ready_);
-  ready_ = false;
+  CHECK(ready());
+  writing_ = true;
+  ended_ = last;
   const uint64_t offset = std::exchange(size_bytes_, size_bytes_ + bytes.size());
-  const bool syncs = last || size_bytes_ - synced_bytes_ >= kSyncEach;
-  if (syncs) synced_bytes_ = size_bytes_;
-  file_->Write(offset, std::move(bytes), syncs ? DiskFile::Then::kSync : DiskFile::Then::kNothing,
-               [this, last](Result<void> written, const std::string& /*bytes*/) {
+  file_->Write(offset, std::move(bytes), DiskFile::Then::kNothing,
+               [this](Result<void> written, const std::string& /*bytes*/) {
                  if (!written) return End(std::move(written));
-                 if (last) return PutInPlace();
-                 ready_ = true;
+                 writing_ = false;
+                 SyncIfDue();
                  wake_();
                });
+}
+
+void DumpSaver::SyncIfDue() {
+  if (writing_ || syncing_ || (!ended_ && size_bytes_ - synced_bytes_ < kDumpSyncBytes)) return;
+  syncing_ = true;
+  file_->Sync([this, end = size_bytes_, last = ended_](Result<void> synced) {
+    if (!synced) return End(std::move(synced));
+    if (last) return PutInPlace();
+    syncing_ = false;
+    // The next writes reuse these pages, which is faster than getting new ones.
+    file_->Forget(std::exchange(synced_bytes_, end), end);
+    SyncIfDue();
+    wake_();
+  });
 }
 
 void DumpSaver::PutInPlace() {

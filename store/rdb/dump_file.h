@@ -38,7 +38,7 @@ class DumpSaver {
   DumpSaver(const DumpSaver&) = delete;
   DumpSaver& operator=(const DumpSaver&) = delete;
 
-  [[nodiscard]] bool ready() const { return ready_; }
+  [[nodiscard]] bool ready() const;
   /// Appends `bytes`. `last`: they end the file.
   ///   precondition  ready()
   void Write(std::string bytes, bool last);
@@ -47,6 +47,7 @@ class DumpSaver {
   [[nodiscard]] uint64_t size_bytes() const { return size_bytes_; }
 
  private:
+  void SyncIfDue();
   void PutInPlace();
   [[nodiscard]] Result<void> SetForeignAside();
   void End(Result<void> result);
@@ -58,7 +59,10 @@ class DumpSaver {
   DiskFilePtr file_;
   uint64_t size_bytes_ = 0;
   uint64_t synced_bytes_ = 0;
-  bool ready_ = false;
+  // After a failure, `writing_` or `syncing_` stays set, so the file is never put in place.
+  bool writing_ = false;
+  bool syncing_ = false;
+  bool ended_ = false;  // the last write has begun
   std::optional<Result<void>> result_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -7,6 +7,7 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
+#include "store/base/put.h"
 #include "store/base/version.h"
 #include "store/rdb/crc64.h"
 #include "store/rdb/rdb_encode.h"
@@ -16,6 +17,29 @@
 
 namespace cloakroom {
 namespace {
+
+// Keys and columns of sessions up to this size are written as they are, after one byte of length.
+// They are mostly random, so trying to compress them costs much and saves little.
+constexpr size_t kPlainBytesMax = 63;
+
+void AppendWord(std::string& out, std::string_view word) {
+  if (word.size() > kPlainBytesMax) return AppendRdbString(out, word);
+  out += static_cast<char>(word.size());
+  out += word;
+}
+
+void AppendColumn(std::string& out, std::string_view name, std::string_view value) {
+  if (std::max(name.size(), value.size()) > kPlainBytesMax) {
+    AppendWord(out, name);
+    return AppendWord(out, value);
+  }
+  char bytes[2 * (1 + kPlainBytesMax)];
+  char* at = bytes;
+  *at = static_cast<char>(name.size());
+  at = PutBytes(at + 1, name);
+  *at = static_cast<char>(value.size());
+  out += std::string_view(bytes, PutBytes(at + 1, value));
+}
 
 void AppendOpcode(std::string& out, RdbOpcode opcode) { out += static_cast<char>(opcode); }
 
@@ -151,8 +175,7 @@ void DumpScan::OnSession(const CapturedSession& session) {
   part_.clear();
   ForEachColumn(session.view, ns, options_.ahead_ms,
                 [&](std::string_view name, std::string_view value) {
-                  AppendRdbString(part_, name);
-                  AppendRdbString(part_, value);
+                  AppendColumn(part_, name, value);
                   ++count;
                 });
   std::string& out = BeginWhole(0, kRdbHash, key, session.deadline);
@@ -192,7 +215,7 @@ void DumpScan::AppendHead(std::string& out, uint8_t type, std::string_view key,
     AppendInt(out, RdbDeadline(deadline, options_.ahead_ms));
   }
   out += static_cast<char>(type);
-  AppendRdbString(out, key);
+  AppendWord(out, key);
 }
 
 std::string& DumpScan::BeginWhole(uint32_t db, uint8_t type, std::string_view key,

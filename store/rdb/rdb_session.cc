@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "store/base/format.h"
+#include "store/base/put.h"
 
 namespace cloakroom {
 
@@ -16,11 +17,14 @@ std::string RdbSessionKey(const SessionKey& key) {
 void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs ahead_ms,
                    FunctionRef<void(std::string_view name, std::string_view value)> visit) {
   const auto number = [&](std::string_view column, int64_t value) {
-    visit(column, fmt::format("{}", value));
+    char text[kIntegerTextMax];
+    visit(column, {text, PutInteger(text, value)});
   };
   visit("@ns", ns.name);
   visit("@user", session.user);
-  visit("@handle", HandleText(session.handle()));
+  char handle[kHandleChars];
+  PutHandleText(handle, session.handle());
+  visit("@handle", {handle, sizeof handle});
   number("@version", session.version);
   number("@created", ToWall(session.created, ahead_ms));
   number("@seen", ToWall(session.seen, ahead_ms));

@@ -13,7 +13,7 @@ TEST(Crc64Test, KnownAnswers) {
   EXPECT_EQ(Crc64(0, ""), 0U);
 }
 
-// Bytes come in pieces of any size; eight are taken at a time, and the rest one by one.
+// Bytes come in pieces of any size; sixteen are taken at a time, and the rest one by one.
 TEST(Crc64Test, PiecesGiveTheSameAsTheWhole) {
   std::string bytes;
   for (int i = 0; i < 100; ++i) bytes.push_back(static_cast<char>(i * 37));

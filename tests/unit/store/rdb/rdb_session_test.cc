@@ -47,6 +47,20 @@ TEST_F(RdbSessionTest, ItsKeyHasTheHashOfItsToken) {
   EXPECT_EQ(RdbSessionKey(KeyOfToken("abc")), "session:ba7816bf8f01cfea414140de5dae2223");
 }
 
+// One byte holds a length of up to 63.
+TEST_F(RdbSessionTest, ShortAndLongColumnsAreReadBack) {
+  const std::string a(63, 'a');
+  const std::string b(63, 'b');
+  const std::string c(64, 'c');
+  const std::string d(64, 'd');
+  SessionRequest request = Request("ana");
+  const Words fields = {a, b, c, "7", "long", d, "empty", ""};
+  request.fields = fields;
+  Create(request);
+  const std::vector<std::string> words = Written();
+  for (size_t i = 0; i < fields.size(); i += 2) EXPECT_EQ(Column(words, fields[i]), fields[i + 1]);
+}
+
 TEST_F(RdbSessionTest, IsAHashOfFieldsAndColumns) {
   SessionRequest request = Request("ana");
   const Words meta = {"ip", "10.0.0.1"};
