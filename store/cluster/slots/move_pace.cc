@@ -9,8 +9,6 @@ namespace {
 // A node has clients if it takes so many requests a second. Monitoring does not count then.
 constexpr int64_t kRequestsMin = 500;
 constexpr int64_t kCountUs = 100'000;
-constexpr double kShare = 0.05;   // of its time that it then gives to moves
-constexpr double kSavedUs = 100;  // time that was not used is kept up to that
 constexpr double kSavedS = 0.05;  // bandwidth that was not used is kept for so long
 constexpr size_t kSmallBytes = size_t{8} << 10;
 constexpr size_t kLargeBytes = size_t{64} << 10;
@@ -30,28 +28,21 @@ void MovePace::Served(size_t requests, int64_t now_us) {
   counted_us_ = now_us;
 }
 
-bool MovePace::MayWork() {
+bool MovePace::MaySend() {
+  if (bandwidth_ == 0) return true;
   const int64_t now_us = clock_.MonotonicUs();
   const auto passed_us = static_cast<double>(now_us - std::exchange(refilled_us_, now_us));
   const auto bandwidth = static_cast<double>(bandwidth_);
   bytes_ = std::min(bytes_ + bandwidth * passed_us / 1e6, bandwidth * kSavedS);
-  const auto haste = static_cast<double>(1 << haste_);
-  time_us_ = has_clients_ ? std::min(time_us_ + passed_us * kShare * haste, kSavedUs * haste) : 0;
-  return time_us_ >= 0;
-}
-
-void MovePace::Worked(int64_t duration_us) {
-  // A process that has stood still meanwhile has not worked for so long.
-  constexpr int64_t kStepUsMax = 2000;
-  if (has_clients_) time_us_ -= static_cast<double>(std::min(duration_us, kStepUsMax));
+  return bytes_ >= 0;
 }
 
 void MovePace::Sent(size_t size_bytes) {
   if (bandwidth_ != 0) bytes_ -= static_cast<double>(size_bytes);
 }
 
-size_t MovePace::message_bytes() const {
-  return (has_clients_ && haste_ == 0) || (bandwidth_ != 0 && bandwidth_ < 100 * kLargeBytes)
+size_t MovePace::MessageBytes(bool hurries) const {
+  return (has_clients_ && !hurries) || (bandwidth_ != 0 && bandwidth_ < 100 * kLargeBytes)
              ? kSmallBytes
              : kLargeBytes;
 }

@@ -9,17 +9,14 @@ namespace {
 
 class MovePaceTest : public testing::Test {
  protected:
-  /// For a second, works 100 us at a time and sends `bytes` then, as often as the pace allows.
+  /// For a second, sends `bytes` as often as the pace allows.
   void RunSecond(size_t requests_a_ms, size_t bytes) {
-    worked_us = 0;
     sent_bytes = 0;
     for (int ms = 0; ms < 1000; ++ms) {
       clock.Advance(1);
       pace.Served(requests_a_ms, clock.MonotonicUs());
-      for (int steps = 0; steps < 10 && pace.MayWork() && pace.MaySend(); ++steps) {
-        pace.Worked(100);
+      for (int steps = 0; steps < 10 && pace.MaySend(); ++steps) {
         pace.Sent(bytes);
-        worked_us += 100;
         sent_bytes += static_cast<double>(bytes);
       }
     }
@@ -27,19 +24,17 @@ class MovePaceTest : public testing::Test {
 
   ManualClock clock;
   MovePace pace{clock};
-  double worked_us = 0;
   double sent_bytes = 0;
 };
 
-TEST_F(MovePaceTest, ClientsGetMostOfTheTime) {
-  RunSecond(0, 1);
-  EXPECT_EQ(worked_us, 1e6);
-  RunSecond(10, 1);  // the pace notices them
+TEST_F(MovePaceTest, ClientsMakeMessagesSmallerButNotRarer) {
+  const size_t large = pace.MessageBytes(false);
   RunSecond(10, 1);
-  EXPECT_NEAR(worked_us, 50'000, 1000);
+  EXPECT_EQ(sent_bytes, 10'000);
+  EXPECT_LT(pace.MessageBytes(false), large);
+  EXPECT_EQ(pace.MessageBytes(true), large);
   RunSecond(0, 1);
-  RunSecond(0, 1);
-  EXPECT_EQ(worked_us, 1e6);
+  EXPECT_EQ(pace.MessageBytes(false), large);
 }
 
 // Each message is larger than what one step may send.
