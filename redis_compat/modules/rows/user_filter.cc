@@ -18,7 +18,7 @@ constexpr size_t kMatchPatternBytesMax = 1024;
 std::u32string CodePointsOf(std::string_view text) {
   std::u32string code_points;
   for (const char* next = text.begin(); next != text.end();)
-    code_points += boost::locale::utf::utf_traits<char>::decode(next, text.end());
+    code_points.push_back(boost::locale::utf::utf_traits<char>::decode(next, text.end()));
   return code_points;
 }
 
