@@ -146,12 +146,12 @@ def options_of_the_server() -> dict[str, str | None]:
 
 
 def rows_of(text: str) -> Iterator[tuple[list[str], str]]:
-    """Of each row of a table with a column `default`: the names in its first cell, the default."""
+    """Of each row of a table with a column `Default`: the names in its first cell, the default."""
     column = -1
     for line in text.splitlines():
         cells = [cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
-        if "default" in cells:
-            column = cells.index("default")
+        if "default" in (headers := [cell.lower() for cell in cells]):
+            column = headers.index("default")
         elif not cells:
             column = -1
         elif column >= 0 and cells[0].startswith("`"):
