@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Runs the examples of README.md and docs/*.md (examples.py says what they are), and compares two
-pages with what the server says of itself. `docs_test.py --write-commands` writes the lists of
-commands in docs/redis-compatibility.md anew."""
+"""Runs the examples of README.md and docs/*.md (examples.py says what they are), and compares the
+reference pages with what the server reports. `docs_test.py --write-commands` regenerates
+docs/commands.md and the lists of commands in docs/redis-compatibility.md."""
 
 import collections
 import contextlib
@@ -10,10 +10,10 @@ import re
 import subprocess
 import sys
 import tempfile
-import textwrap
 import unittest
 from collections.abc import Iterator
 
+import command_pages
 import examples
 import servers
 
@@ -23,7 +23,6 @@ import rules  # noqa: E402
 
 DOCS = servers.ROOT / "docs"
 ARCHITECTURE = DOCS / "architecture.md"
-COMPATIBILITY = DOCS / "redis-compatibility.md"
 CONFIGURATION = DOCS / "configuration.md"
 SESSIONS = DOCS / "sessions.md"
 
@@ -72,62 +71,6 @@ $ cloakroom-server --port 6380 &
 > GET wrong...
 ```
 """
-
-
-Commands = dict[str, dict[str, list[str]]]  # {group: {command: its subcommands}}
-
-
-def known_commands(server: servers.Server) -> Commands:
-    with contextlib.closing(server.connect()) as client:
-        names = sorted(name.decode() for name in client.call("COMMAND", "LIST"))
-        docs = client.call("COMMAND", "DOCS")
-    facts = {name.decode(): dict(zip(about[::2], about[1::2]))
-             for name, about in zip(docs[::2], docs[1::2])}
-    groups: Commands = {}
-    for name in names:
-        command, _, subcommand = name.upper().partition("|")
-        of_group = groups.setdefault(facts[command.lower()][b"group"].decode(), {})
-        of_group.setdefault(command, []).extend([subcommand] if subcommand else [])
-    return groups
-
-
-def missing_commands(ours: Commands, theirs: Commands) -> Commands:
-    have = {name for commands in ours.values() for name in commands}
-    missing: Commands = {}
-    for group, commands in theirs.items():
-        for name in commands:
-            if name not in have:
-                missing.setdefault(group, {})[name] = []
-    return missing
-
-
-def list_commands(groups: Commands) -> str:
-    text = ""
-    for group, commands in sorted(groups.items()):
-        words = [f"`{name}`" + (f" ({', '.join(below)})" if below else "")
-                 for name, below in sorted(commands.items())]
-        text += textwrap.fill(f"- **{group}**: {', '.join(words)}", 118, subsequent_indent="  ",
-                              break_long_words=False, break_on_hyphens=False) + "\n"
-    return text
-
-
-def compatibility_page() -> str:
-    """docs/redis-compatibility.md with the lists of commands as they have to be."""
-    text = COMPATIBILITY.read_text(encoding="utf-8")
-    with servers.cloakroom() as server:
-        ours = known_commands(server)
-    lists = {"commands": ours}
-    with servers.redis() as server:
-        with contextlib.closing(server.connect()) as client:
-            is_redis_7_0 = "redis_version:7.0." in client.call("INFO", "server").decode()
-        if is_redis_7_0:
-            lists["missing commands"] = missing_commands(ours, known_commands(server))
-    for name, groups in lists.items():
-        before, mark, rest = text.partition(f"<!-- {name} -->\n")
-        _, end, after = rest.partition("<!-- end -->\n")
-        assert mark and end, f"{COMPATIBILITY} needs a pair of marks for the {name}"
-        text = before + mark + list_commands(groups) + end + after
-    return text
 
 
 def options_of_the_server() -> dict[str, str | None]:
@@ -239,9 +182,15 @@ class Docs(unittest.TestCase):
         planted = [number for number, line in enumerate(PLANTED.splitlines(), 1) if "wrong" in line]
         self.assertEqual(found, planted, wrong)
 
-    def test_the_list_of_commands_is_that_of_the_server(self) -> None:
-        self.assertEqual(COMPATIBILITY.read_text(encoding="utf-8"), compatibility_page(),
-                         "docs_test.py --write-commands writes it anew")
+    def test_the_pages_of_commands_match_the_server(self) -> None:
+        for page, text in command_pages.generate().items():
+            with self.subTest(page.name):
+                self.assertEqual(page.read_text(encoding="utf-8"), text,
+                                 "docs_test.py --write-commands regenerates it")
+
+    def test_every_command_that_redis_lacks_is_in_the_reference(self) -> None:
+        self.assertEqual(command_pages.unlisted_commands(), set(),
+                         "add it to SECTIONS or AFTER_REDIS_7_0 in command_pages.py")
 
     def test_every_option_has_one_row_with_its_default(self) -> None:
         options = options_of_the_server()
@@ -265,6 +214,7 @@ class Docs(unittest.TestCase):
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["--write-commands"]:
-        COMPATIBILITY.write_text(compatibility_page(), encoding="utf-8")
+        for path, content in command_pages.generate().items():
+            path.write_text(content, encoding="utf-8")
     else:
         unittest.main()
