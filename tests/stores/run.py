@@ -25,9 +25,9 @@ def documented(library: str, number: int) -> str:
     """The cell of the table in which the page compares the libraries."""
     rows = [[cell.strip() for cell in line.split("|")[1:-1]]
             for line in PAGE.read_text("utf-8").splitlines() if line.startswith("|")]
-    head = next(at for at, row in enumerate(rows) if row[:2] == ["", "case"])
+    head = next(at for at, row in enumerate(rows) if row[0] == "Case")
     row = dict(zip(rows[head], rows[head + 1 + number], strict=True))
-    assert row[""] == str(number), row
+    assert row["Case"].startswith(f"{number}. "), row
     return row[library]
 
 

@@ -1,5 +1,5 @@
-"""A site without a framework, whose sessions follow "A store of your own" in docs/clients.md. In
-the mode `plain` it has a session as JSON in a key, so that there is something to take over."""
+"""A site without a framework, whose sessions follow "Writing a session store" in docs/clients.md.
+In the mode `plain` it has a session as JSON in a key, so that there is something to take over."""
 
 import contextlib
 import http.server
