@@ -105,10 +105,10 @@ CART, LOGIN = [["set", "a", 1]], [["login", "ana", {}]]
 DIFFERENCES = [
     Difference("A login always replaces the id", [CART, [["id"], ["assignUser", "ana"]]],
                login_replaces_id),
-    Difference("A new id leaves with the headers", [CART, [["flushHeaders"], *LOGIN]], no_cookie),
+    Difference("A new id is sent with the headers", [CART, [["flushHeaders"], *LOGIN]], no_cookie),
     Difference("An ended session stays ended", [LOGIN, [["storeDestroy"], *CART, ["save"]]],
                ended_stays_ended),
-    Difference("A renewal has a grace", [LOGIN, [["renew"], ["oldId"]]], only("oldId")),
+    Difference("A renewal has a grace period", [LOGIN, [["renew"], ["oldId"]]], only("oldId")),
     Difference("A logout leaves no empty session", [LOGIN, [["regenerate"]], [["data"], ["id"]]],
                logout_leaves_nothing),
     Difference("The cookie's lifetime is data", [CART, [["maxAge", 1]], [["cookie"]]],
