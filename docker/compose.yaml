@@ -1,11 +1,11 @@
-# What `./dev demo` runs: three shards, the example site with made-up people, and the console.
+# What `./dev demo` runs: three shards, the example site with sample users, and the console.
 #
 #   for name in STORE SHOP SUPPORT SITE; do export ${name}_PASSWORD=$(openssl rand -hex 12); done
 #   docker compose -f docker/compose.yaml up --build --detach
 #   echo "the shop, http://localhost:8080: ana@example.org $SITE_PASSWORD"
 #   echo "the console, http://localhost:8081: support $SUPPORT_PASSWORD, admin $STORE_PASSWORD"
 #
-# If a container dies, the others go on. To add a node, copy the lines of `store-6` and its volume, name
+# If a container dies, the others keep serving. To add a node, copy the lines of `store-6` and its volume, name
 # it under `cluster`, and run the `up` above again. Two more nodes make a fourth shard.
 
 x-confined: &confined
@@ -68,16 +68,16 @@ services:
               "--cluster-join", "store-1:16379", "store-2:16379"]
     volumes: ["store-6:/data", "secret:/secret:ro"]
 
-  cluster:  # founds the cluster when there is none, has each node call itself a master, and ends
+  cluster:  # creates the cluster if needed, makes every node report the master role, and exits
     <<: *store
     restart: "no"
-    networks: [default]  # it is no `store` for clients
+    networks: [default]  # without the `store` alias that clients use
     depends_on: [store-1]
     healthcheck: {disable: true}
     entrypoint: ["cloakroom-cli", "cluster", "apply", "--role", "master"]
     command: &nodes ["store-1", "store-2", "store-3", "store-4", "store-5", "store-6"]
 
-  secret:  # makes the secret of the cluster when there is none, and ends
+  secret:  # generates the cluster secret if needed, and exits
     <<: *confined
     restart: "no"
     image: debian:bookworm-slim
@@ -96,7 +96,7 @@ services:
         chown 10001 next  # the user of the stores
         mv next cluster
 
-  seed:  # makes the accounts and the people, and ends
+  seed:  # creates the accounts and sample users, and exits
     <<: *confined
     restart: "no"
     image: cloakroom-site
@@ -132,7 +132,7 @@ services:
     entrypoint: ["cloakroom-cli", "-h", "store", "--user", "support", "console"]
     command: ["--listen", "0.0.0.0:8081", "--behind-proxy"]
     environment:
-      REDISCLI_AUTH: ${SUPPORT_PASSWORD}  # to learn the other nodes
+      REDISCLI_AUTH: ${SUPPORT_PASSWORD}  # to discover the other nodes
     ports: ["127.0.0.1:8081:8081"]
     depends_on:
       seed: {condition: service_completed_successfully}

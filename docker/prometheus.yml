@@ -1,4 +1,4 @@
-# For Prometheus: where the servers of compose.yaml are. Put alerts.yml beside it, and let Prometheus
+# Scrape configuration for the servers of compose.yaml. Put alerts.yml beside it, and let Prometheus
 # join the network of compose.yaml. Elsewhere, replace the targets.
 global:
   scrape_interval: 15s

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: cloakroom
-description: A cluster of Cloakroom, an in-memory session store that speaks Redis's protocol
+description: A highly available cluster of Cloakroom, a Redis-compatible in-memory session store
 type: application
 version: 0.3.0
 appVersion: 0.3.0

@@ -1,13 +1,13 @@
 # docs/kubernetes.md explains these values.
 
 shards: 2  # the largest tested cluster has 256 pods
-replicas: 1  # of each shard, besides its primary. There are shards * (1 + replicas) pods, at least 3
-maxmemory: 1gb  # of each pod, in mb or gb
+replicas: 1  # per shard, besides the primary. There are shards * (1 + replicas) pods, at least 3
+maxmemory: 1gb  # per pod, in mb or gb
 
-# Further options of the server, such as `maxmemory-policy: allkeys-lru`.
+# Additional server options, such as `maxmemory-policy: allkeys-lru`.
 config: {}
 
-# The rules of CLUSTER SET.
+# Cluster-wide settings, applied with CLUSTER SET.
 clients:
   role: master  # or "true"
   multi: refuse  # or split
@@ -19,17 +19,17 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# A Secret with the keys `password` and `cluster`. Empty: the chart draws one.
-# Argo CD and `helm template` need this, and with TLS tls.existingSecret, from the second sync on.
+# A Secret with the keys `password` and `cluster`. Empty: the chart generates one.
+# With Argo CD or `helm template`, set this (and tls.existingSecret, for TLS) by the second sync.
 existingSecret: ""
 
 tls:
   enabled: false
-  existingSecret: ""  # with tls.crt, tls.key and ca.crt. Empty: the chart draws one
-  authClients: false  # clients need a certificate of that authority
+  existingSecret: ""  # with tls.crt, tls.key and ca.crt. Empty: the chart generates one
+  authClients: false  # require client certificates signed by that CA
 
 persistence:
-  enabled: true  # false: a pod that is replaced starts empty, and copies the data of its shard
+  enabled: true  # false: a replaced pod starts empty and does a full resync
   size: 10Gi
   storageClass: ""
 
@@ -43,7 +43,7 @@ backup:
   storageClass: ""
 
 zones:
-  enabled: false  # spread over topology.kubernetes.io/zone; otherwise over the machines
+  enabled: false  # spread across topology.kubernetes.io/zone instead of machines
 
 disruptionBudget:
   enabled: true
@@ -52,13 +52,13 @@ disruptionBudget:
 monitoring:
   podMonitor: false
   rules: false
-  labels: {}  # by which your Prometheus selects both
+  labels: {}  # the labels that your Prometheus selects on
 
-drainSeconds: 5  # a pod that is to stop serves this long, until the Service has dropped it
+drainSeconds: 5  # how long a terminating pod keeps serving, so that the Service removes it first
 clusterDomain: cluster.local
 fullnameOverride: ""
 
-# What is set here replaces a request of one CPU, and a request and limit of 1.5 * maxmemory.
+# Overrides the defaults: a request of one CPU, and a memory request and limit of 1.5 * maxmemory.
 resources: {}
 nodeSelector: {}
 tolerations: []

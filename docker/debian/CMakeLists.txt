@@ -57,12 +57,12 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 
 set(CPACK_DEBIAN_SERVER_PACKAGE_NAME cloakroom)
 set(CPACK_DEBIAN_SERVER_PACKAGE_SECTION database)
-set(CPACK_DEBIAN_SERVER_DESCRIPTION "in-memory session store that speaks Redis's protocol
+set(CPACK_DEBIAN_SERVER_DESCRIPTION "Redis-compatible in-memory session store
 Cloakroom stores the sessions of web applications. Redis clients and the
 session stores of web frameworks work with it unchanged. Its own commands
 create, rotate and revoke sessions, with idle and absolute timeouts.
 
-This package has the server, which runs as a service, and cloakroom-cli.")
+This package contains the server, which runs as a service, and cloakroom-cli.")
 set(CPACK_DEBIAN_SERVER_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS adduser)
 set(CPACK_DEBIAN_SERVER_PACKAGE_RECOMMENDS logrotate)
@@ -73,7 +73,7 @@ set(CPACK_DEBIAN_SERVER_PACKAGE_CONTROL_EXTRA
 set(CPACK_DEBIAN_CLIENT_PACKAGE_NAME cloakroom-client-dev)
 set(CPACK_DEBIAN_CLIENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_CLIENT_DESCRIPTION "C++ client library for Cloakroom's sessions
-Typed calls of the commands that create, read, rotate and revoke sessions on
+A typed API to create, read, rotate and revoke sessions on
 a Cloakroom server. It needs C++20. CMake finds it as Cloakroom, and
 pkg-config as cloakroom-client.")
 set(CPACK_DEBIAN_CLIENT_PACKAGE_DEPENDS

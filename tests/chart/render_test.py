@@ -23,7 +23,7 @@ REFUSED = {
     "clients.multi=yes": "multi", "persistence.size=10": "size", "tls.enable=true": "enable",
     "tls.authClients=true": "need tls.enabled", "existingSecret=My_Secret": "existingSecret",
     "tls.enabled=true,tls.authClients=true": "needs tls.existingSecret",
-    "config.port=7000": "config.port: the chart decides", "podLabels.app=x": "podLabels.app",
+    "config.port=7000": "config.port: the chart manages", "podLabels.app=x": "podLabels.app",
     "fullnameOverride=a.b": "set fullnameOverride", "fullnameOverride=" + "a" * 49: "at most 48",
     "resources.limits.memory=1Gi": "above maxmemory", "maxmemory=16gb": "cannot hold",
     "resources.requests.memory=1000000000": "above maxmemory",
@@ -66,7 +66,7 @@ class Render(unittest.TestCase):
         for values, why in REFUSED.items():
             with self.subTest(values):
                 self.assertIn(why, self.render("--set", values, code=1))
-        self.assertIn("does not tell a pod its zone",
+        self.assertIn("does not expose zones to pods",
                       self.render("--set=zones.enabled=true", "--kube-version=1.33.0", code=1))
 
     def test_unused_and_unusual_values_are_no_contradiction(self) -> None:

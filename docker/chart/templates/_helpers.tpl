@@ -64,7 +64,7 @@ securityContext:
   runAsUser: 10001
   runAsGroup: 10001
   fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch  # a node takes files with a new owner for a copy
+  fsGroupChangePolicy: OnRootMismatch  # after a change of owner, a node assumes its files were copied
   seccompProfile: {type: RuntimeDefault}
 {{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
 {{- if $value }}

@@ -1,24 +1,24 @@
 {{- /* What values.schema.json cannot say, or not clearly. */ -}}
 {{- $name := include "cloakroom.name" . }}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]{0,46}[a-z0-9])?$" $name) }}
-{{- fail (printf "the name %q must begin with a letter, and have at most 48 small letters, digits and hyphens: set fullnameOverride" $name) }}
+{{- fail (printf "the name %q must start with a letter and have at most 48 lowercase letters, digits and hyphens: set fullnameOverride" $name) }}
 {{- end }}
 {{- range $option, $_ := .Values.config }}
 {{- if regexMatch "^(port|bind|dir|daemonize|requirepass|maxmemory|replicaof|slaveof|admin-.*|tls-(port|auth-clients|(cert|key|ca-cert)-file)|cluster-(enabled|join|port|client-port|secret-file|announce-.*|zone|witness|replicas|shards))$" $option }}
-{{- fail (printf "config.%s: the chart decides this option; values.yaml lists what can be set" $option) }}
+{{- fail (printf "config.%s: the chart manages this option; values.yaml lists what can be set" $option) }}
 {{- end }}
 {{- end }}
 {{- if and (not .Values.tls.enabled) (or .Values.tls.existingSecret .Values.tls.authClients) }}
 {{- fail "tls.existingSecret and tls.authClients need tls.enabled" }}
 {{- end }}
 {{- if and .Values.tls.authClients (not .Values.tls.existingSecret) }}
-{{- fail "tls.authClients needs tls.existingSecret: the authority that the chart draws cannot sign for clients" }}
+{{- fail "tls.authClients needs tls.existingSecret: the generated CA cannot sign client certificates" }}
 {{- end }}
 {{- if and .Values.zones.enabled (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
-{{- fail (printf "zones.enabled: Kubernetes %s does not tell a pod its zone; 1.35 does" .Capabilities.KubeVersion.Version) }}
+{{- fail (printf "zones.enabled: Kubernetes %s does not expose zones to pods; upgrade to 1.35 or disable zones" .Capabilities.KubeVersion.Version) }}
 {{- end }}
 {{- if hasKey .Values.podLabels "app" }}
-{{- fail "podLabels.app: the chart selects its pods by this label" }}
+{{- fail "podLabels.app: this label is reserved for the chart's selectors; use another name" }}
 {{- end }}
 {{- if and .Values.zones.enabled (hasKey (.Values.nodeSelector | default dict) "topology.kubernetes.io/zone") }}
 {{- fail "zones.enabled contradicts a nodeSelector that allows only one zone" }}
@@ -41,7 +41,7 @@
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- /* The claims of a running cluster may have been expanded since it was installed. */ -}}
 {{- if and .Values.persistence.enabled (not $running) (include "cloakroom.less" (list .Values.persistence.size .Values.maxmemory)) }}
-{{- fail (printf "persistence.size %s cannot hold maxmemory %s" .Values.persistence.size .Values.maxmemory) }}
+{{- fail (printf "persistence.size %s cannot hold maxmemory %s; use a larger volume" .Values.persistence.size .Values.maxmemory) }}
 {{- end }}
 {{- if and (.Values.backup).existingClaim (.Values.backup).storageClass }}
 {{- fail "backup.existingClaim contradicts backup.storageClass, which is for a new claim" }}

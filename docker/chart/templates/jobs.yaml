@@ -1,7 +1,7 @@
 {{- $name := include "cloakroom.name" . -}}
 {{- $apply := include "cloakroom.job" (dict "root" . "verb" "apply") -}}
-# Founds the cluster, and gives it its size and rules. It is no hook, because `helm install --wait`
-# runs those only when the pods are ready, which they are only in a cluster.
+# Creates the cluster and applies its size and settings. This cannot be a hook: `helm install --wait`
+# runs hooks once the pods are ready, and the pods become ready only in a cluster.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -9,7 +9,7 @@ metadata:
 spec:
   {{- $apply | nindent 2 }}
 ---
-# Has helm wait for the cluster. With --wait, it also forgets the nodes that the rollout has replaced.
+# Makes helm wait for the cluster. With --wait, it also forgets the nodes that the rollout has replaced.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -4,7 +4,7 @@ kind: Service
 metadata: {name: {{ $name }}}
 spec:
   clusterIP: None  # it only names the pods
-  publishNotReadyAddresses: true  # they are ready only when they have found each other
+  publishNotReadyAddresses: true  # pods must discover each other to become ready
   selector: {app: {{ $name }}}
   ports: [{name: redis, port: 6379}, {name: aware, port: 7379}, {name: nodes, port: 16379}]
 ---
@@ -13,4 +13,4 @@ kind: Service
 metadata: {name: {{ $name }}-clients}
 spec:
   selector: {app: {{ $name }}}
-  ports: [{name: redis, port: 6379}, {name: aware, port: 7379}]  # 7379: if they know Redis Cluster
+  ports: [{name: redis, port: 6379}, {name: aware, port: 7379}]  # 7379: for cluster-aware clients

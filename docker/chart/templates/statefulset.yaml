@@ -40,7 +40,7 @@ spec:
         {{- if .Values.zones.enabled }}
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
-          whenUnsatisfiable: DoNotSchedule  # a volume keeps its pod in the first zone for good
+          whenUnsatisfiable: DoNotSchedule  # a volume keeps its pod in the first zone permanently
           labelSelector: {matchLabels: {app: {{ $name }}}}
         {{- end }}
         - maxSkew: 1
@@ -72,7 +72,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            - name: ZONE  # copies and votes spread over these
+            - name: ZONE  # replicas and voters are spread across zones
               {{- if .Values.zones.enabled }}
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
               {{- else }}
@@ -83,12 +83,12 @@ spec:
             - {name: aware, containerPort: 7379}
             - {name: nodes, containerPort: 16379}
             - {name: admin, containerPort: 9121}
-          startupProbe:  # not whether it is ready: a restart does not help a node that waits for others
+          startupProbe:  # checks liveness, not readiness: a restart does not help a node that waits for others
             {{ $alive }}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
-          readinessProbe:  # a rollout stops the next node only when this one is in step
+          readinessProbe:  # a rollout stops the next node only when this one is in sync
             {{ $ready }}
             periodSeconds: 2
             timeoutSeconds: 5
