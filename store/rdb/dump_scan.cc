@@ -178,7 +178,8 @@ void DumpScan::OnSession(const CapturedSession& session) {
                   AppendColumn(part_, name, value);
                   ++count;
                 });
-  std::string& out = BeginWhole(0, kRdbHash, key, session.deadline);
+  std::string& out = BeginWhole(0, kRdbHash, session.deadline);
+  AppendWord(out, key);
   AppendRdbLength(out, count);
   out += part_;
 }
@@ -208,21 +209,18 @@ bool DumpScan::IsTaken(uint32_t db, std::string_view key) {
 
 // Keys
 
-void DumpScan::AppendHead(std::string& out, uint8_t type, std::string_view key,
-                          TimeMs deadline) const {
+void DumpScan::AppendHead(std::string& out, uint8_t type, TimeMs deadline) const {
   if (deadline != kNoDeadline) {
     AppendOpcode(out, RdbOpcode::kDeadlineMs);
     AppendInt(out, RdbDeadline(deadline, options_.ahead_ms));
   }
   out += static_cast<char>(type);
-  AppendWord(out, key);
 }
 
-std::string& DumpScan::BeginWhole(uint32_t db, uint8_t type, std::string_view key,
-                                  TimeMs deadline) {
+std::string& DumpScan::BeginWhole(uint32_t db, uint8_t type, TimeMs deadline) {
   std::string& out = Whole().Tail();
   if (std::exchange(selected_, db) != db) AppendSelect(out, db);
-  AppendHead(out, type, key, deadline);
+  AppendHead(out, type, deadline);
   return out;
 }
 
@@ -231,8 +229,9 @@ void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
   if (IsRowDb(db) || IsTaken(db, entry.key())) return;
   largest_ = std::max<size_t>(largest_, entry.value_size());
   const uint8_t type = RdbTypeOf(entry, time_, options_.dialect);
-  AppendRdbValue(BeginWhole(db, type, entry.key(), entry.deadline()), entry,
-                 {.now = time_, .ahead_ms = options_.ahead_ms}, options_.dialect);
+  std::string& out = BeginWhole(db, type, entry.deadline());
+  AppendRdbString(out, entry.key());
+  AppendRdbValue(out, entry, {.now = time_, .ahead_ms = options_.ahead_ms}, options_.dialect);
 }
 
 void DumpScan::OnLarge(const LargeEntry& entry) {
@@ -244,12 +243,14 @@ void DumpScan::OnLarge(const LargeEntry& entry) {
   AppendSelect(head, entry.db);
   if (entry.type == ValueType::kString) {
     largest_ = std::max<size_t>(largest_, entry.size);
-    AppendHead(head, kRdbString, entry.key, entry.deadline);
+    AppendHead(head, kRdbString, entry.deadline);
+    AppendRdbString(head, entry.key);
     AppendRdbLength(head, entry.size);
   } else {
     const RdbElements& elements =
         large.elements.emplace(entry.type, timed_, time_, options_.ahead_ms);
-    AppendHead(head, elements.type(), entry.key, entry.deadline);
+    AppendHead(head, elements.type(), entry.deadline);
+    AppendRdbString(head, entry.key);
     elements.AppendCount(head, entry.size);
   }
   large_bytes_ += large.bytes.size();

@@ -92,9 +92,9 @@ class DumpScan final : private CaptureSink {
 
   /// Where whole keys go.
   [[nodiscard]] BytePieces& Whole() { return open_ ? held_ : out_; }
-  [[nodiscard]] std::string& BeginWhole(uint32_t db, uint8_t type, std::string_view key,
-                                        TimeMs deadline);
-  void AppendHead(std::string& out, uint8_t type, std::string_view key, TimeMs deadline) const;
+  [[nodiscard]] std::string& BeginWhole(uint32_t db, uint8_t type, TimeMs deadline);
+  /// Appends what precedes the name of a key.
+  void AppendHead(std::string& out, uint8_t type, TimeMs deadline) const;
   void AddPart(uint64_t number, uint64_t units, std::string_view part);
   void AddImage();
   [[nodiscard]] bool IsTaken(uint32_t db, std::string_view key);
