@@ -58,7 +58,9 @@ std::vector<RespValue> Episode::SendAll(RespClient& via, const std::vector<Words
   for (size_t i = 0; i < replies.size(); ++i) {
     const RespValue& reply = replies[i];
     if (reply.ok() || IsVerdict(reply) || IsRefusal(reply, form)) continue;
-    via.CheckError(commands[i], reply);
+    // A namespace may become scattered after a transaction was split. One part is then refused.
+    if (form != Form::kMulti || !reply.IsPartialFor("CROSSSLOT session."))
+      via.CheckError(commands[i], reply);
     if (commands[i][0] != "SESSION.GET") is_in_doubt = true;
   }
   return replies;

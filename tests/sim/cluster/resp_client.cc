@@ -32,7 +32,7 @@ bool IsExcused(const RespValue& reply, const World& world) {
   if (reply.text.find("NOREPLICAS") != std::string::npos || reply.Says("TRYAGAIN")) return true;
   if (reply.kind == Kind::kLost) return true;  // the node may have been stopped
   if (weather == World::Weather::kCalm) return false;
-  if (reply.Says("UNCERTAIN") || reply.Says("LOADING")) return true;
+  if (reply.SaysAny({"UNCERTAIN", "LOADING"}) || reply.IsPartialFor("UNCERTAIN")) return true;
   return weather == World::Weather::kFaults &&
          (reply.Says("CLUSTERDOWN") || reply.Says("PARTIAL") || reply.Says("MISCONF") ||
           reply.Says("MOVED"));

@@ -30,6 +30,10 @@ struct RespValue {
   /// 0 if it is none.
   [[nodiscard]] int64_t number() const;
   [[nodiscard]] bool SaysAny(std::initializer_list<std::string_view> words) const;
+  /// Whether this is a PARTIAL error that quotes the error `code` of a shard.
+  [[nodiscard]] bool IsPartialFor(std::string_view code) const {
+    return Says("PARTIAL") && text.find(code) != std::string::npos;
+  }
   /// An element, or a null if there is none.
   [[nodiscard]] const RespValue& At(size_t index) const;
   /// The value of `name` in an array of pairs, or a null.
