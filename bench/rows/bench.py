@@ -57,6 +57,9 @@ def parse_arguments(arguments):
     parser.add_argument("--peer", action="append", default=[], metavar="NAME=BINARY",
                         help="a server to compare with, started with redis-server's options; it "
                              "replaces one of the same name, such as redis or valkey")
+    parser.add_argument("--baseline", metavar="BINARY",
+                        help="another cloakroom-server, such as the last release, to measure in "
+                             "every row; the ratios to it are printed, but not written to the page")
     parser.add_argument("--runs", type=int, default=RUNS, help=f"runs of each row (default {RUNS})")
     parser.add_argument("--scale", type=float, default=1.0,
                         help="share of the entries and requests, for a quick look (default 1)")
@@ -81,7 +84,11 @@ def parse_arguments(arguments):
         parser.error(f"--scale {options.scale:g}: above 0 and up to 1")
     options.rows = [known[name] for name in dict.fromkeys(options.rows)] or ROWS
     options.peers = all_peers(parser, options.peer)
-    compared = [peer.version() for peer in options.peers[1:]]
+    if options.baseline is not None:
+        options.baseline = program(parser, "--baseline", options.baseline)
+        # It goes last: the order is reversed in every other round, so both builds are at an end.
+        options.peers.append(peers.Peer(peers.BASELINE, options.baseline))
+    compared = [peer.version() for peer in options.peers if not peer.is_cloakroom]
     print(f"compares with: {'; '.join(compared)}", file=sys.stderr)
     unfit = unfit_for_report(options.scale, compared)
     if options.out is None:
@@ -112,6 +119,14 @@ def unfit_for_report(scale, compared):
     return ""
 
 
+def program(parser, option, binary):
+    """The absolute path of `binary`: servers start in directories of their own."""
+    path = shutil.which(binary)  # None for a directory too
+    if path is None:
+        parser.error(f"{option}: cannot run '{binary}'")
+    return os.path.abspath(path)
+
+
 def all_peers(parser, more):
     """Ours, then those of --peer. Unless one is called redis, that is the installed one."""
     binaries = {peers.OURS: peers.servers.BUILD / "cloakroom-server",
@@ -120,13 +135,9 @@ def all_peers(parser, more):
         name, equals, binary = text.partition("=")
         if not equals or not re.fullmatch(r"[a-z][a-z0-9.-]*", name):
             parser.error(f"--peer {text}: must be NAME=BINARY, the name in small letters")
-        if name == peers.OURS:
+        if name in peers.BUILDS:
             parser.error(f"--peer {text}: the name is taken")
-        path = shutil.which(binary)  # None for a folder too
-        if path is None:
-            parser.error(f"--peer {text}: cannot run '{binary}'")
-        # Servers start in folders of their own, so the path must hold from there.
-        binaries[name] = os.path.abspath(path)
+        binaries[name] = program(parser, f"--peer {text}", binary)
     if binaries["redis"] is None:
         parser.error("redis-server is not installed")
     found = [peers.Peer(name, binary) for name, binary in binaries.items()]
@@ -160,7 +171,7 @@ def compiler():
 
 
 def versions(options):
-    return {**{peer.name: peer.version() for peer in options.peers[1:]},
+    return {**{peer.name: peer.version() for peer in options.peers if not peer.is_cloakroom},
             "kernel": platform.release(), "processor": processor(),
             "compiler": compiler(),
             "pinning": "one core: not pinned" if peers.SERVER_CORE is None
@@ -169,9 +180,21 @@ def versions(options):
 
 def print_row(row, measured, seconds):
     print(f"\n{row.name}: {row.title} ({seconds:.0f} s)")
-    table = row.table(measured) if row.table else (
-        f"{results.details_table(row, measured)}\n{page.HEAD}{page.figure_lines(row, measured)}")
-    print("\n" + table, flush=True)
+    table = row.table(measured) if row.table else page.HEAD + page.figure_lines(row, measured)
+    print(f"\n{results.details_table(row, measured)}\n{table}", flush=True)
+
+
+def measure(row, context):
+    """Runs a row. If it fails with a baseline, which may lack a feature, runs it again without."""
+    try:
+        with context.stack:
+            return row.run(context)
+    except Exception as error:
+        others = [peer for peer in context.peers if peer.name != peers.BASELINE]
+        if others == context.peers:
+            raise
+        print(f"{row.name}: retrying without the baseline after {error!r}", file=sys.stderr)
+    return measure(row, context.only(others))
 
 
 def main(arguments):
@@ -181,14 +204,16 @@ def main(arguments):
     if peers.SERVER_CORE is None:
         print("one core, or no taskset: nothing is pinned", file=sys.stderr)
     context = Context(options.peers, options.runs, options.scale, options.quiet)
-    conditions = {"runs": options.runs, "scale": options.scale,
+    conditions = {"runs": options.runs, "scale": options.scale, "baseline": options.baseline,
                   "commit": results.commit_of(peers.ROOT), "versions": versions(options)}
-    failed = []
+    failed, no_baseline = [], []
     for row in options.rows:
         context.say(row.name)
         began = time.monotonic()
         try:
-            measured, curves = row.run(context)
+            measured, curves = measure(row, context)
+            if options.baseline and peers.BASELINE not in measured:
+                no_baseline.append(row.name)
             stored = results.save(options.raw, row, measured, curves,
                                   {**conditions, "tools": row.tools()})
             print_row(row, measured, time.monotonic() - began)
@@ -196,8 +221,8 @@ def main(arguments):
         except Exception:  # the other rows are still worth measuring
             print(f"{row.name}: failed: {traceback.format_exc()}", file=sys.stderr)
             failed.append(row.name)
-        finally:
-            context.stack.close()
+    if no_baseline:
+        print(f"measured without the baseline: {' '.join(no_baseline)}", file=sys.stderr)
     if failed:
         print(f"failed, and not written: {' '.join(failed)}", file=sys.stderr)
     return 1 if failed else 0

@@ -9,7 +9,7 @@ import threading
 import time
 import typing
 
-from peers import OURS, Peer, load  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import Peer, load  # type: ignore[attr-defined]  # see tls_rows.py
 from clusters import Node
 from context import Context
 from on_disk import wait_for
@@ -18,7 +18,7 @@ from resp import Connection, ReplyError, send_all
 from row import Goal, Row
 from shard_sites import Shards
 from sites import Cluster, SentinelSite, Site, cpu_s
-from turns import Figures, Stopwatch, in_turns, median_of
+from turns import Figures, Probe, Probes, Stopwatch, builds_in_turns, in_turns, median_of
 
 WRITERS = 4
 # The fastest settings that do not take a busy machine for a dead one.
@@ -73,10 +73,9 @@ class Writer(threading.Thread):
 
 
 def site_of(stack: contextlib.ExitStack, peer: Peer, *settings: str) -> Site:
-    site: Cluster | SentinelSite = (Cluster() if peer.name == OURS
-                                    else SentinelSite(peer.binary, *settings))
-    stack.callback(site.stop)
-    return site
+    if peer.is_cloakroom:
+        return Cluster(stack, peer)
+    return SentinelSite(stack, peer.binary, *settings)
 
 
 def run_failover(event: typing.Callable[[Site], None], context: Context) -> tuple[dict, dict]:
@@ -104,25 +103,24 @@ def run_failover(event: typing.Callable[[Site], None], context: Context) -> tupl
     return context.each(measure), {}
 
 
-def run_forwarded(context: Context) -> tuple[dict, dict]:
-    """Only ours forwards."""
-    site = Cluster()
-    context.stack.callback(site.stop)
+def forwarding(context: Context, peer: Peer) -> Probes:
+    site = Cluster(context.stack, peer)
     primary = site.primary()
     keys = ("--keys", context.count(100_000))
     load(site.nodes[primary].server, *keys, "--preload-only")
 
-    def used_s(node: int, pipeline: int, requests: int) -> float:
+    def used_us(node: int, pipeline: int, requests: int) -> float:
         before = site.cpu_s()
-        load(site.nodes[node].server, *keys, "--pipeline", pipeline, "--requests",
-             context.count(requests))
-        return site.cpu_s() - before
+        load(site.nodes[node].server, *keys, "--pipeline", pipeline, "--requests", requests)
+        return (site.cpu_s() - before) / requests * 1e6
 
-    def times(*how: int) -> float:
-        return used_s((primary + 1) % 3, *how) / used_s(primary, *how)
+    def turn(name: str, *how: int) -> Figures:
+        forwarded_us, direct_us = used_us((primary + 1) % 3, *how), used_us(primary, *how)
+        return {name: forwarded_us / direct_us, f"{name}_forwarded_us": forwarded_us,
+                f"{name}_direct_us": direct_us}
 
-    return in_turns(context, 3, {OURS: {"single": lambda: times(1, 20_000),
-                                        "pipelined": lambda: times(PIPELINE, 150_000)}}), {}
+    return {"single": lambda: turn("single", 1, context.count(20_000)),
+            "pipelined": lambda: turn("pipelined", PIPELINE, context.count(150_000))}
 
 
 def run_logout(context: Context) -> tuple[dict, dict]:
@@ -131,7 +129,7 @@ def run_logout(context: Context) -> tuple[dict, dict]:
 
     def logout_us(peer: Peer, client: Connection, replicas: int) -> float:
         user, watch = f"u{next(numbers)}", Stopwatch()
-        if peer.has_sessions:
+        if peer.is_cloakroom:
             token = client.call("SESSION.CREATE", "web", user, "FIELDS", 1, "cart", "x" * 100)[1]
             client.call("SESSION.SET", token, "FIELDS", 1, "cart", "y")
             logout: list[tuple] = [("SESSION.DESTROY", token)]
@@ -153,10 +151,9 @@ def run_logout(context: Context) -> tuple[dict, dict]:
     return in_turns(context, 19, sides), {}
 
 
-def run_replica_reads(context: Context) -> tuple[dict, dict]:
+def replica_reads(context: Context, peer: Peer) -> Probes:
     """The reads arrive at a fixed rate, which sets how many a session gets in a quantum."""
-    site = Cluster()
-    context.stack.callback(site.stop)
+    site = Cluster(context.stack, peer)
     primary, replica = site.nodes[site.primary()], site.nodes[site.primary() - 1]
     assert primary.server is not None and replica.server is not None
     measured, frozen = [primary.server], replica.server.process
@@ -193,14 +190,12 @@ def run_replica_reads(context: Context) -> tuple[dict, dict]:
             frozen.send_signal(signal.SIGCONT)
         return watch.us / 1e3
 
-    return in_turns(context, 3, {OURS: {
-        "reads": reads, "frozen_ms": lambda: max(frozen_ms() for _ in range(3))}}), {}
+    return {"reads": reads, "frozen_ms": lambda: max(frozen_ms() for _ in range(3))}
 
 
-def run_sockets(context: Context) -> tuple[dict, dict]:
+def socket_checks(context: Context, peer: Peer, shards: int) -> Probe:
     """Each socket has a user of its own, and all checks go through one node."""
-    site = Shards(1)
-    context.stack.callback(site.stop)
+    site = Shards(context.stack, peer, shards)
     client = context.stack.enter_context(contextlib.closing(site.nodes[0].connect()))
     count = context.count(SOCKETS, 10)
     checks = []
@@ -217,10 +212,11 @@ def run_sockets(context: Context) -> tuple[dict, dict]:
             raise RuntimeError("a live session was not found")
         return (cpu_s(running) - before) / CHECK_EVERY_S * 100
 
-    measured = in_turns(context, 5, {OURS: {"one": percent}})
-    site.grow(3)
-    measured[OURS].update(in_turns(context, 5, {OURS: {"three": percent}})[OURS])
-    return measured, {}
+    return percent
+
+
+def sockets(context: Context, peer: Peer) -> Probes:
+    return {"one": socket_checks(context, peer, 1), "three": socket_checks(context, peer, 3)}
 
 
 ROWS = [
@@ -235,18 +231,19 @@ ROWS = [
         functools.partial(run_failover, lambda site: site.hand_over()),
         {**WAITS, "errors": "errors"}, [Goal("wait_ms", "own", 50), Goal("errors", "own", 0)]),
     Row("cluster-forward", f"GET through a node that is not the primary; {CLIENTS} clients: CPU of "
-        "all nodes, times that of a GET at the primary", run_forwarded,
+        "all nodes, times that of a GET at the primary", builds_in_turns(3, forwarding),
         {"single": "one at a time", "pipelined": f"pipeline {PIPELINE}"},
         [Goal("single", "own", 2.5), Goal("pipelined", "own", 2.5)]),
     Row("cluster-reads", f"{READS_A_SECOND:,} SESSION.GET a second at a replica with replica-reads "
         f"yes; {CLIENTS} clients, {READS_A_QUANTUM} reads of a session in a quantum of "
         f"{QUANTUM_MS:,} ms",
-        run_replica_reads,
+        builds_in_turns(1, replica_reads),
         {"forwarded": "reads that the replica forwards, %",
          "cpu": "CPU of the primary, times that for the same reads at the primary",
          "frozen_ms": "SESSION.SET while the replica is frozen, ms"},
         [Goal("forwarded", "own", 10), Goal("cpu", "own", 0.1), Goal("frozen_ms", "own", 250)]),
     Row("cluster-sockets", f"SESSION.CHECK of {SOCKETS:,} sockets every {CHECK_EVERY_S} s: CPU of "
-        "all nodes, % of a core", run_sockets, {"one": "one shard", "three": "three shards"},
+        "all nodes, % of a core", builds_in_turns(5, sockets),
+        {"one": "one shard", "three": "three shards"},
         [Goal("one", "own", 0.5), Goal("three", "own", 0.5)]),
 ]

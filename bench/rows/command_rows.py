@@ -4,7 +4,7 @@ import functools
 import random
 import string
 
-from peers import LOG, OURS, Peer, Running, load, servers  # type: ignore[attr-defined]
+from peers import LOG, Peer, Running, load, servers  # type: ignore[attr-defined]
 from context import Context
 from figures import ratios
 from redis_tools import CLIENTS, PIPELINE, RANDOM, benchmark, pipe
@@ -85,14 +85,14 @@ def run_set_log(context: Context) -> tuple[dict, dict]:
 def with_sessions(context: Context) -> dict[str, Running]:
     return context.filled(lambda server: fill(
         context, server, f"SESSION.PUT web {KEY} {RANDOM} IDLE 1800 FIELDS 5 {FIELDS}"
-        if server.peer.has_sessions else f"SET {KEY} {VALUE} EX 1800"))
+        if server.peer.is_cloakroom else f"SET {KEY} {VALUE} EX 1800"))
 
 
 def run_session_get(context: Context) -> tuple[dict, dict]:
     ours = {"full": ("SESSION.GET", KEY), "brief": BRIEF}
     return in_turns(context, TURNS, {
-        name: {metric: functools.partial(hit_cpu_us, context, server, words if name == OURS
-                                         else GETEX, PIPELINE)
+        name: {metric: functools.partial(hit_cpu_us, context, server,
+                                         words if server.peer.is_cloakroom else GETEX, PIPELINE)
                for metric, words in ours.items()}
         for name, server in with_sessions(context).items()}), {}
 
@@ -112,15 +112,15 @@ def run_session_size(count: int, size: int, sessions: int, context: Context) -> 
         # A session that was changed stores field versions, which makes it slower to read.
         fill(context, server,
              f"SESSION.PUT web {KEY} {RANDOM} IDLE 1800 FIELDS {count} {fields}\r\n"
-             f'SESSION.SET {KEY} FIELDS 1 {name} "{value}"' if server.peer.has_sessions
+             f'SESSION.SET {KEY} FIELDS 1 {name} "{value}"' if server.peer.is_cloakroom
              else f'SET {KEY} "{text}" EX 1800', sessions)
 
     def read(server: Running) -> float:
-        return checked_cpu_us(server, BRIEF if server.peer.has_sessions else GETEX, requests, keys,
+        return checked_cpu_us(server, BRIEF if server.peer.is_cloakroom else GETEX, requests, keys,
                               clients=WORKERS)
 
     def write(server: Running) -> float:
-        words = (("SESSION.SET", KEY, "FIELDS", "1", name, value) if server.peer.has_sessions
+        words = (("SESSION.SET", KEY, "FIELDS", "1", name, value) if server.peer.is_cloakroom
                  else ("SET", KEY, text, "EX", "1800"))
         return benchmark(server, requests, "-r", keys, *words, clients=WORKERS).cpu_us
 
@@ -132,7 +132,7 @@ def run_session_size(count: int, size: int, sessions: int, context: Context) -> 
 def run_session_connect(context: Context) -> tuple[dict, dict]:
     return in_turns(context, TURNS, {
         name: {f"cpu_us_{clients}": functools.partial(
-            checked_cpu_us, server, BRIEF if name == OURS else GETEX,
+            checked_cpu_us, server, BRIEF if server.peer.is_cloakroom else GETEX,
             WORKERS * context.count(75, 2), context.count(KEYS), "-k", 0, clients=clients)
             for clients in CONNECTING}
         for name, server in with_sessions(context).items()}), {}
@@ -152,8 +152,9 @@ def run_get(context: Context) -> tuple[dict, dict]:
         sides["+OK"] = {"cpu_us": functools.partial(cpu_us, context, floor, GET, 1)}
         measured = in_turns(context, TURNS, sides)
     floor_us = measured.pop("+OK")["cpu_us"]
-    measured[OURS] |= {"floor_us": floor_us,
-                       "floor_times": ratios(measured[OURS]["cpu_us"], floor_us)}
+    for peer in context.builds:
+        its = measured[peer.name]
+        its |= {"floor_us": floor_us, "floor_times": ratios(its["cpu_us"], floor_us)}
     return measured, {}
 
 

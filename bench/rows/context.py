@@ -4,18 +4,21 @@ import contextlib
 import sys
 import time
 
+STARTED_S = time.monotonic()
+
 
 class Context:
     def __init__(self, peers, runs, scale, quiet=False):
         self.peers = peers
+        self.builds = [peer for peer in peers if peer.is_cloakroom]
         self.runs = runs
         self.scale = scale
         self._quiet = quiet
         self.stack = contextlib.ExitStack()  # what ends with the row
-        self._began = time.monotonic()
 
-    def peer(self, name):
-        return next(peer for peer in self.peers if peer.name == name)
+    def only(self, peers):
+        """A context for some of the peers."""
+        return Context(peers, self.runs, self.scale, self._quiet)
 
     def count(self, full, least=100):
         """`full`, as --scale divides it."""
@@ -27,7 +30,7 @@ class Context:
 
     def say(self, words):
         if not self._quiet:
-            print(f"{time.monotonic() - self._began:7.0f} s  {words}", file=sys.stderr, flush=True)
+            print(f"{time.monotonic() - STARTED_S:7.0f} s  {words}", file=sys.stderr, flush=True)
 
     def filled(self, fill=lambda _: None, durability=()):
         """The peers' servers, by name, started with `durability` and each filled by fill(server).

@@ -22,7 +22,7 @@ DISTURBANCE_GOALS = [Goal("p99.9_times", "own", 2.0), Goal("rss_times", "own", 1
 
 def sessions_of(context, server):
     kind = (("session-mix", "--tokens", os.path.join(server.folder, "tokens"))
-            if server.peer.has_sessions else ("plain-mix",))
+            if server.peer.is_cloakroom else ("plain-mix",))
     return ("--workload", *kind, "--keys", context.count(SESSIONS), "--expire", 86400)
 
 

@@ -5,7 +5,7 @@ import random
 import sqlite3
 import typing
 
-from peers import OURS, Peer, Running  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import Peer, Running  # type: ignore[attr-defined]  # see tls_rows.py
 import one_row_or_two
 from context import Context
 from made_up_tables import FIRST_SINCE_MS, NS, friendships
@@ -21,7 +21,7 @@ SHAPES = {"50,000 users with 20 friends": (50_000, 20),
 
 def befriend(server: Running, rows: typing.Iterable[tuple[int | str, int, int]]) -> None:
     """Peers get a sorted set for each user."""
-    pipe(server.port, (f"FRIEND.ADD {NS} {user} {other} SINCE {since}" if server.peer.name == OURS
+    pipe(server.port, (f"FRIEND.ADD {NS} {user} {other} SINCE {since}" if server.peer.is_cloakroom
                        else f"ZADD f:{user} {since} {other}\r\nZADD f:{other} {since} {user}"
                        for user, other, since in rows))
 
@@ -35,7 +35,7 @@ def run_list(context: Context) -> tuple[dict, dict]:
     running = context.filled(lambda server: befriend(server, rows))
     return in_turns(context, 5, {
         name: {"cpu_us": functools.partial(pipelined_cpu_us, server, requests, lists,
-                                           *(ours if name == OURS else plain))}
+                                           *(ours if server.peer.is_cloakroom else plain))}
         for name, server in running.items()}), {}
 
 
@@ -62,7 +62,7 @@ ROWS = [
         [Goal(name, "ratio", 0.95) for name in SHAPES]),
     Row("friendships", f"one client, {one_row_or_two.USERS:,} users with "
         f"{one_row_or_two.FRIENDS} friends each, in tables of one row and of two",
-        one_row_or_two.run, one_row_or_two.COLUMNS,
+        one_row_or_two.run, one_row_or_two.METRICS,
         table=one_row_or_two.table,
         tools=lambda: {"sqlite": sqlite3.sqlite_version, "pinning": "none"}),
 ]

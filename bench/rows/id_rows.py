@@ -2,7 +2,7 @@
 
 import functools
 
-from peers import LOG, OURS, Running  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import LOG, Running  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
 from redis_tools import CLIENTS, benchmark
 from row import Goal, Row
@@ -25,7 +25,7 @@ def run_ids(context: Context) -> tuple[dict, dict]:
     running = context.filled(durability=(*LOG, "--appendfsync", "always"))
     return in_turns(context, TURNS, {
         name: {metric: functools.partial(wall_us, server, words) for metric, words in
-               (OUR_COMMANDS if name == OURS else PLAIN_COMMANDS).items()}
+               (OUR_COMMANDS if server.peer.is_cloakroom else PLAIN_COMMANDS).items()}
         for name, server in running.items()}), {}
 
 

@@ -45,7 +45,7 @@ ROWS = [
             lambda _: ("--workload", "set", "--value-size", 176)),
     rss_row("rss-sessions", "1M sessions of 6 fields, two a user: `SESSION.*` against a hash each "
             "and a set for each user",
-            lambda peer: ("--workload", "session-create" if peer.has_sessions else "plain-create")),
+            lambda peer: ("--workload", "session-create" if peer.is_cloakroom else "plain-create")),
     Row("fragmentation", "10 times, a random half of 1M values gets new sizes of 100 to 400 B",
         run_fragmentation, {"rss_over_live": "RSS, times the bytes of keys and values"},
         [Goal("rss_over_live", "own", 1.25)]),

@@ -8,6 +8,7 @@ import random
 import statistics
 import tempfile
 
+from peers import OURS  # type: ignore[attr-defined]  # see tls_rows.py
 from turns import Measured, Probe, in_turns
 import figures
 from context import Context
@@ -25,6 +26,12 @@ SITES = {"1 shard": 1, "3 shards": 3}
 COLUMNS = {"list": "list, us", "check": "check, us", "add": "add, us",
            "rows": "rows that a list reads", "shards": "shards that it asks",
            "bytes": "bytes a friendship"}
+# The lines of the table. A figure is called "LINE; COLUMN".
+LINES = [*(f"{site}; {name}" for site in SITES for name in FORMS),
+         *(f"SQLite; {name}" for name in LAYOUTS)]
+METRICS = {f"{line}; {metric}": f"{line}; {label}" for line in LINES
+           for metric, label in COLUMNS.items()
+           if not (line.startswith("SQLite") and metric in ("rows", "shards"))}
 
 AnyForm = TwoRows | OneRow | SqliteForm
 
@@ -90,27 +97,28 @@ class Trial:
 def run(context: Context) -> tuple[dict, dict]:
     users = context.count(USERS)
     rows = list(friendships(users, FRIENDS))
-    trials: list[Trial] = []
+    trials: dict[Trial, str] = {}  # with the build among whose figures each is listed
+    measured: Measured[str] = {peer.name: {} for peer in context.builds}
     with contextlib.ExitStack() as stack:
-        for site, count in SITES.items():
-            shards = Shards(count)
-            stack.callback(shards.stop)
+        for (site, count), peer in itertools.product(SITES.items(), context.builds):
+            shards = Shards(stack, peer, count)
             cluster = Cluster(shards, stack)
-            trials += [Trial(f"{site} | {name}", form(cluster, users), users, rows)
-                       for name, form in FORMS.items()]
+            trials |= {Trial(f"{site}; {name}", form(cluster, users), users, rows): peer.name
+                       for name, form in FORMS.items()}
             for node in shards.nodes:  # FRIEND.ADD waits for the disk in any case
                 node.call("CONFIG", "SET", "appendfsync", "always")
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="cloakroom-bench-"))
         for number, (name, layout) in enumerate(LAYOUTS.items()):
             form = SqliteForm(layout, f"{folder}/{number}.db")
             stack.callback(form.database.close)
-            trials.append(Trial(f"SQLite | {name}", form, users, rows))
-        measured = in_turns(context, TURNS, {trial.name: trial.probes(context.count(REPEATS, 4))
-                                             for trial in trials})
-        for trial in trials:
+            trials[Trial(f"SQLite; {name}", form, users, rows)] = OURS
+        times = in_turns(context, TURNS, {trial: trial.probes(context.count(REPEATS, 4))
+                                          for trial in trials})
+        for trial, build in trials.items():
             for user in trial.added[:2]:
                 trial.list(user)
-            measured[trial.name] |= {metric: [value] for metric, value in trial.counts.items()}
+            its = times[trial] | {metric: [value] for metric, value in trial.counts.items()}
+            measured[build] |= {f"{trial.name}; {metric}": its[metric] for metric in its}
     return measured, {}
 
 
@@ -119,10 +127,11 @@ def cell(metric: str, values: list[float]) -> str:
         values)
 
 
-def table(measured: Measured) -> str:
+def table(measured: Measured[str]) -> str:
     lines = [f"where | form | {' | '.join(COLUMNS.values())}"]
-    lines += [" | ".join([name, *(cell(metric, its.get(metric, [])) for metric in COLUMNS)])
-              for name, its in measured.items()]
+    for line in LINES:
+        cells = [cell(metric, measured[OURS].get(f"{line}; {metric}", [])) for metric in COLUMNS]
+        lines.append(" | ".join([*line.split("; "), *cells]))
     plans = ["form in SQLite | query of a list | its plan"]
     plans += [f"{name} | `{query}` | `{plan}`" for name, layout in LAYOUTS.items()
               for query, plan in layout.plans().items()]

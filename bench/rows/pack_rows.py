@@ -52,7 +52,7 @@ def measure(peer: Peer, count: int, writes: pathlib.Path,
         empty = server.rss()
         send(server, writes)
         found = dict.fromkeys(("plain_bytes", "bytes"), (server.settled_rss() - empty) / count)
-        if peer.has_sessions:
+        if peer.is_cloakroom:
             plain_us = read_us()
             found |= {"pack_us": pack(server, count),
                       "bytes": (server.settled_rss() - empty) / count}
@@ -91,7 +91,7 @@ def run_sessions(context: Context) -> typing.Any:
                                    len(words) // 2, *words)))
                 theirs.write(encode(("HSET", key, *words)) + encode(("EXPIRE", key, 3600)))
         return context.once(
-            lambda peer: measure(peer, count, sessions if peer.has_sessions else hashes)), {}
+            lambda peer: measure(peer, count, sessions if peer.is_cloakroom else hashes)), {}
 
 
 ROWS = [

@@ -19,6 +19,8 @@ import resp  # noqa: E402
 import servers  # noqa: E402  (tests/e2e knows how to start and stop a server)
 
 OURS = "cloakroom"
+BASELINE = "baseline"  # another build of Cloakroom
+BUILDS = (OURS, BASELINE)
 NOTHING_KEPT = ("--save", "", "--appendonly", "no")
 # The log as it is by default, synced each second. Images are begun by hand, if at all, so that both
 # sides take them at the same moment of a run.
@@ -42,7 +44,7 @@ class Peer:
     def __init__(self, name, binary):
         self.name = name
         self.binary = str(binary)
-        self.has_sessions = name == OURS
+        self.is_cloakroom = name in BUILDS
 
     def start(self, *durability, folder=None, core=SERVER_CORE, background=False):
         """A server with these options in the place of NOTHING_KEPT; fresh, or in `folder`, which

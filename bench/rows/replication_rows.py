@@ -8,7 +8,7 @@ import time
 
 from durability_rows import (DISTURBANCE, DISTURBANCE_GOALS, POLL_SECONDS, UNDER_LOAD, disturbance,
                              fill_sessions)
-from peers import LOAD_CORE, NOTHING_KEPT, OURS, Load, load
+from peers import LOAD_CORE, NOTHING_KEPT, Load, load
 from redis_tools import CLIENTS, PIPELINE
 from row import Goal, Row
 from throughput_rows import KEYS, cpu_us
@@ -20,7 +20,7 @@ REDIS_ONLY = ("--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0")
 
 
 def options_of(peer):
-    return NOTHING_KEPT + (() if peer.name == OURS else REDIS_ONLY)
+    return NOTHING_KEPT + (() if peer.is_cloakroom else REDIS_ONLY)
 
 
 def follow(replica, primary, watch=lambda: None):

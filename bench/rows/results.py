@@ -5,7 +5,7 @@ import subprocess
 
 import curves
 import figures
-from peers import OURS
+from peers import BASELINE, BUILDS, OURS
 
 # What a run of rows writes itself: rows measured one after another need no commit in between.
 OWN_FILES = (":!docs/*.md", ":!docs/plots")
@@ -44,26 +44,35 @@ def unfit_tree(root):
 
 def save(folder, row, measured, latency_curves, conditions):
     """Writes ROW.json and ROW.svg, and returns what the former holds. `conditions` are the commit,
-    versions, tools, runs and scale."""
+    versions, baseline, tools, runs and scale."""
     folder.mkdir(parents=True, exist_ok=True)
-    stored = {"row": row.name, **conditions, "measured": measured, "curves": latency_curves}
+    stored = {"row": row.name, **conditions, "measured": measured,
+              "baseline_ratios": baseline_ratios(measured), "curves": latency_curves}
     (folder / f"{row.name}.json").write_text(json.dumps(stored) + "\n", "utf-8")
     draw(folder, stored)
     return stored
 
 
 def draw(folder, stored):
-    """Writes ROW.svg, if the row has latencies."""
-    if stored["curves"]:
+    """Writes ROW.svg, if the row has latencies. A curve is named "SERVER" or "SERVER, WHEN"."""
+    shown = {name: points for name, points in stored["curves"].items()
+             if name.partition(",")[0] != BASELINE}
+    if shown:
         folder.mkdir(exist_ok=True)
         (folder / f"{stored['row']}.svg").write_text(
-            curves.draw(stored["row"] + ": latency by percentile", stored["curves"]), "utf-8")
+            curves.draw(stored["row"] + ": latency by percentile", shown), "utf-8")
+
+
+def baseline_ratios(measured):
+    """For each metric, our value over the baseline's in each run; empty without a baseline."""
+    return {metric: figures.ratios(measured[OURS][metric], values)
+            for metric, values in measured.get(BASELINE, {}).items()}
 
 
 def best_peer(measured, metric):
     """(name, values) of the other server with the lowest median; ("", []) where none has it."""
     others = [(name, its[metric]) for name, its in measured.items()
-              if name != OURS and its.get(metric)]
+              if name not in BUILDS and its.get(metric)]
     return min(others, key=lambda each: figures.spread(each[1])[0], default=("", []))
 
 
@@ -84,6 +93,8 @@ def verdict(goal, measured):
 
 def details_table(row, measured):
     """Every figure of every server, also those that the page leaves out."""
+    if BASELINE in measured:
+        measured = {**measured, f"{OURS} / {BASELINE}": baseline_ratios(measured)}
     lines = ["| | " + " | ".join(measured) + " |", "|---|" + "---|" * len(measured)]
     for metric in measured[OURS]:
         cells = [figures.spread_text(its.get(metric, [])) for its in measured.values()]

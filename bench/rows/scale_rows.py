@@ -1,12 +1,13 @@
 """The row of a cluster with many nodes: what it costs to form, and what it sends when idle."""
 
 import collections
+import contextlib
 import pathlib
 import re
 import subprocess
 import time
 
-from peers import OURS  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import OURS, Peer  # type: ignore[attr-defined]  # see tls_rows.py
 import figures
 from context import Context
 from row import Goal, Row
@@ -33,9 +34,9 @@ def sent_packets() -> collections.Counter[int]:
     return sent
 
 
-def measure(context: Context, nodes: int) -> dict[str, float]:
-    site = Shards(1, 1)
-    try:
+def measure(context: Context, peer: Peer, nodes: int) -> dict[str, float]:
+    with contextlib.ExitStack() as stack:
+        site = Shards(stack, peer, 1, 1)
         site.grow(nodes // 2)
         pids = {node.port: site.server(at).process.pid for at, node in enumerate(site.nodes)}
         cpu = sum(map(cpu_ms, pids.values()))
@@ -46,8 +47,6 @@ def measure(context: Context, nodes: int) -> dict[str, float]:
         before, begin_s = sent_packets(), time.monotonic()
         time.sleep(context.seconds(8))
         sent, span_s = sent_packets() - before, time.monotonic() - begin_s
-    finally:
-        site.stop()
 
     def busiest(votes: bool) -> float:
         return max(sent[pids[node["port"]]] for node in status["nodes"]
@@ -60,14 +59,12 @@ def measure(context: Context, nodes: int) -> dict[str, float]:
 
 
 def run_many(context: Context) -> tuple[dict, dict]:
-    measured = collections.defaultdict(list)
-    for _ in range(context.runs):
-        few, many = measure(context, FEW), measure(context, context.count(MANY, 10))
-        measured["times"].append(many["cpu_ms"] / few["cpu_ms"])
-        for name in FIGURES:
-            measured[f"few_{name}"].append(few[name])
-            measured[name].append(many[name])
-    return {OURS: dict(measured)}, {}
+    def both(peer: Peer) -> dict[str, float]:
+        few, many = measure(context, peer, FEW), measure(context, peer, context.count(MANY, 10))
+        return {"times": many["cpu_ms"] / few["cpu_ms"], **many,
+                **{f"few_{name}": value for name, value in few.items()}}
+
+    return context.only(context.builds).each(both), {}
 
 
 def table(measured: dict) -> str:

@@ -1,10 +1,11 @@
 """Rows of several shards: what forwarding between them costs, how long growing takes, and what
 clients notice of that."""
 
+import contextlib
 import functools
 import time
 
-from peers import LOG, OURS, Peer  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import LOG, Peer  # type: ignore[attr-defined]  # see tls_rows.py
 import aware_load
 from command_rows import FIELDS, KEY
 from context import Context
@@ -12,19 +13,18 @@ from redis_cluster import RedisCluster
 from redis_tools import CLIENTS, RANDOM, benchmark, pipe
 from row import Goal, Row
 from shard_sites import Shards
-from turns import Figures, in_turns
+from turns import Figures, Probes, builds_in_turns
 
 KEYS = 300_000
 RATE = 10_000
 SESSIONS = 100_000
 
 
-def run_reads(context: Context) -> tuple[dict, dict]:
+def session_reads(context: Context, peer: Peer) -> Probes:
     """Two of three reads are forwarded. Like the nodes, the single server may use any core."""
-    site = Shards(3)
-    context.stack.callback(site.stop)
+    site = Shards(context.stack, peer, 3)
     entry, *others = map(site.server, range(3))
-    single = context.stack.enter_context(context.peer(OURS).start(*LOG, core=None))
+    single = context.stack.enter_context(peer.start(*LOG, core=None))
     count = context.count(SESSIONS)
     put = f"SESSION.PUT web {KEY} {RANDOM} IDLE 1800 FIELDS 5 {FIELDS}"
     for server in (entry, single):
@@ -37,17 +37,20 @@ def run_reads(context: Context) -> tuple[dict, dict]:
         return {f"times_{clients}": shards_us / single_us, f"single_us_{clients}": single_us,
                 f"shards_us_{clients}": shards_us}
 
-    return in_turns(context, 9, {OURS: {str(clients): functools.partial(turn, clients)
-                                        for clients in (4, CLIENTS)}}), {}
+    return {str(clients): functools.partial(turn, clients) for clients in (4, CLIENTS)}
 
 
 def run_join(context: Context) -> tuple[dict, dict]:
     keys, rate = context.count(KEYS), context.count(RATE, 1000)
 
     def measure(peer: Peer) -> Figures:
-        site: Shards | RedisCluster = (Shards(3, 1) if peer.name == OURS
-                                       else RedisCluster(peer.binary, 3, 1, LOG))
-        try:
+        with contextlib.ExitStack() as stack:
+            site: Shards | RedisCluster
+            if peer.is_cloakroom:
+                site = Shards(stack, peer, 3, 1)
+            else:
+                site = RedisCluster(peer.binary, 3, 1, LOG)
+                stack.callback(site.stop)
             aware_load.fill(site.aware_port(), keys)
             site.prepare()
             calm = aware_load.AwareLoad(site.aware_port(), keys, rate)
@@ -58,8 +61,6 @@ def run_join(context: Context) -> tuple[dict, dict]:
             site.level()
             took_s = time.monotonic() - begin_s
             errors, busy_us = busy.finish()
-        finally:
-            site.stop()
         return {"errors": errors, "times": busy_us / calm_us, "calm_us": calm_us,
                 "busy_us": busy_us, "took_s": took_s}
 
@@ -73,7 +74,7 @@ ROWS = [
          "times": "times the usual", "errors": "errors"},
         [Goal("errors", "own", 0), Goal("times", "own", 3)]),
     Row("shards-reads", "SESSION.GET BRIEF through one primary of three shards, one command at a "
-        "time: CPU of all nodes, times that of a single server", run_reads,
+        "time: CPU of all nodes, times that of a single server", builds_in_turns(9, session_reads),
         {"times_4": "4 clients", f"times_{CLIENTS}": f"{CLIENTS} clients"},
         [Goal("times_4", "own", 2.3), Goal(f"times_{CLIENTS}", "own", 1.5)]),
 ]

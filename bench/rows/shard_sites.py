@@ -1,18 +1,24 @@
 """A cluster of several shards."""
 
-import shutil
+import contextlib
 import time
 
-import peers
+from peers import Peer  # type: ignore[attr-defined]  # see tls_rows.py
 import servers
 from clusters import Node, is_level
 from on_disk import wait_for
+from sites import start_node
+
+BALANCE_TIMEOUT_S = 60
 
 
 class Shards:
-    """Shards of ours."""
+    """Shards of a Cloakroom build. Their nodes are killed when `stack` closes."""
 
-    def __init__(self, count: int, replicas: int = 0) -> None:
+    def __init__(self, stack: contextlib.ExitStack, peer: Peer, count: int,
+                 replicas: int = 0) -> None:
+        self.stack = stack
+        self.peer = peer
         self.replicas = replicas
         self.nodes: list[Node] = []
         self.grow(count)
@@ -20,7 +26,11 @@ class Shards:
     def grow(self, count: int) -> None:
         """Adds nodes until there are `count` shards, and waits until each has its share."""
         self.start_nodes(count)
+        end_s = time.monotonic() + BALANCE_TIMEOUT_S
         while not is_level(self.nodes[0], count):
+            if time.monotonic() > end_s:
+                raise RuntimeError(f"{self.peer.name}: {count} shards are not balanced after "
+                                   f"{BALANCE_TIMEOUT_S} s")
             time.sleep(0.05)  # the node that is asked is measured
 
     def prepare(self) -> None:
@@ -36,10 +46,9 @@ class Shards:
 
     def start_nodes(self, count: int) -> None:
         while len(self.nodes) < count * (1 + self.replicas):
-            node = Node()
             joins = (["--cluster-join", f"127.0.0.1:{self.nodes[0].link_port}"] if self.nodes
                      else ["--cluster-replicas", str(self.replicas)])
-            node.start(*joins, *peers.LOG)
+            node = start_node(self.stack, self.peer, *joins)
             if not self.nodes:
                 node.call("CLUSTER", "CREATE")
             self.nodes.append(node)
@@ -51,8 +60,3 @@ class Shards:
 
     def aware_port(self) -> int:
         return int(self.nodes[0].client_port)
-
-    def stop(self) -> None:
-        for node in self.nodes:
-            node.kill()
-            shutil.rmtree(node.folder, ignore_errors=True)

@@ -1,5 +1,6 @@
 """Three servers of which one may die: a cluster of ours, and redis-servers with their Sentinels."""
 
+import contextlib
 import pathlib
 import shutil
 import tempfile
@@ -7,6 +8,7 @@ import typing
 
 import peers
 import servers
+from peers import Peer  # type: ignore[attr-defined]  # see tls_rows.py
 from clusters import Node, is_whole, primary_of
 from on_disk import wait_for
 from resp import Connection, ReplyError
@@ -26,8 +28,6 @@ class Site(typing.Protocol):
     def hand_over(self) -> None:
         """Has another server become the primary, as planned."""
 
-    def stop(self) -> None: ...
-
 
 def cpu_s(running: list[servers.Server]) -> float:
     total_ns = 0
@@ -38,16 +38,24 @@ def cpu_s(running: list[servers.Server]) -> float:
     return total_ns / 1e9
 
 
+def start_node(stack: contextlib.ExitStack, peer: Peer, *arguments: str) -> Node:
+    """Starts a cluster node of a Cloakroom build. It is killed when `stack` closes."""
+    node = Node()
+    node.binary = peer.binary
+    stack.callback(shutil.rmtree, node.folder, ignore_errors=True)
+    node.start(*arguments, *peers.LOG)
+    stack.callback(node.kill)
+    return node
+
+
 class Cluster:
     """Three nodes of ours. Any of them takes writes."""
 
-    def __init__(self) -> None:
-        self.nodes = [Node() for _ in range(3)]
-        first = self.nodes[0]
-        first.start(*peers.LOG)
+    def __init__(self, stack: contextlib.ExitStack, peer: Peer) -> None:
+        first = start_node(stack, peer)
         first.call("CLUSTER", "CREATE")
-        for node in self.nodes[1:]:
-            node.start("--cluster-join", f"127.0.0.1:{first.link_port}", *peers.LOG)
+        joins = ("--cluster-join", f"127.0.0.1:{first.link_port}")
+        self.nodes = [first, *(start_node(stack, peer, *joins) for _ in range(2))]
         wait_for(lambda: is_whole(first, 3))
 
     def connect(self) -> Connection:
@@ -71,23 +79,18 @@ class Cluster:
     def cpu_s(self) -> float:
         return cpu_s([node.server for node in self.nodes if node.server is not None])
 
-    def stop(self) -> None:
-        for node in self.nodes:
-            if node.server is not None:
-                node.server.stop()
-            shutil.rmtree(node.folder, ignore_errors=True)
-
 
 class SentinelSite:
     """A redis-server with two replicas and three Sentinels. A client asks a Sentinel where to
     write."""
     NAME = "site"
 
-    def __init__(self, binary: str, *settings: str) -> None:
+    def __init__(self, stack: contextlib.ExitStack, binary: str, *settings: str) -> None:
         self.binary = binary
         self.folders = [tempfile.mkdtemp(prefix="cloakroom-bench-") for _ in range(6)]
         self.ports = [servers.free_port() for _ in range(6)]
         self.running: list[servers.Server] = []
+        stack.callback(self.stop)
         for number in range(3):
             follows = ("--replicaof", "127.0.0.1", str(self.ports[0])) if number else ()
             self.running.append(self.start(number, *follows))

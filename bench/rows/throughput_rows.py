@@ -26,7 +26,7 @@ def run_login(context):
     curves = {}
 
     def flows(server):
-        return ("--workload", "login-flow" if server.peer.has_sessions else "plain-login-flow",
+        return ("--workload", "login-flow" if server.peer.is_cloakroom else "plain-login-flow",
                 "--keys", context.count(KEYS), "--expire", 86400, "--clients", CLIENTS)
 
     def batched(server):

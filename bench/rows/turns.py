@@ -5,14 +5,15 @@ import statistics
 import time
 import typing
 
-import peers  # noqa: F401  (makes the modules of tests/e2e known)
+from peers import Peer  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
 from resp import Connection, ReplyError, encode
 
 Figures = dict[str, float]
 Probe = typing.Callable[[], float]
-Measured = dict[str, dict[str, list[float]]]  # side -> metric -> the value of each run
-Sides = typing.Mapping[str, typing.Mapping[str, typing.Callable[[], float | Figures]]]
+Side = typing.TypeVar("Side")
+Measured = dict[Side, dict[str, list[float]]]  # side -> metric -> the value of each run
+Probes = typing.Mapping[str, typing.Callable[[], float | Figures]]
 
 
 def middle_mean(values: list[float]) -> float:
@@ -21,14 +22,14 @@ def middle_mean(values: list[float]) -> float:
     return statistics.fmean(sorted(values)[quarter:len(values) - quarter])
 
 
-def in_turns(context: Context, turns: int, sides: Sides) -> Measured:
+def in_turns(context: Context, turns: int, sides: typing.Mapping[Side, Probes]) -> Measured[Side]:
     """Calls each probe `turns` times a run, those of one name right after one another. A probe
     returns the metric of its name, or several metrics. A run's value is their middle_mean()."""
     names = dict.fromkeys(name for probes in sides.values() for name in probes)
-    measured: Measured = {side: {} for side in sides}
+    measured: Measured[Side] = {side: {} for side in sides}
     for run in range(context.runs):
         for name in names:
-            values: dict[str, list[Figures]] = {side: [] for side in sides if name in sides[side]}
+            values: dict[Side, list[Figures]] = {side: [] for side in sides if name in sides[side]}
             for turn in range(context.count(turns, 1)):
                 for side in reversed(values) if (run + turn) % 2 else values:
                     found = sides[side][name]()
@@ -39,6 +40,13 @@ def in_turns(context: Context, turns: int, sides: Sides) -> Measured:
                         middle_mean([each[metric] for each in its]))
         context.say(f"run {run + 1} of {context.runs}")
     return measured
+
+
+def builds_in_turns(turns: int, prepare: typing.Callable[[Context, Peer], Probes]
+                    ) -> typing.Callable[[Context], tuple[dict, dict]]:
+    """The `run` of a row that only Cloakroom supports. `prepare` starts the servers of a build."""
+    return lambda context: (in_turns(context, turns, {peer.name: prepare(context, peer)
+                                                      for peer in context.builds}), {})
 
 
 def median_of(count: int, probe: Probe) -> Probe:

@@ -6,8 +6,9 @@ import itertools
 import random
 import typing
 
-from peers import LOG, OURS  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import LOG  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
+from figures import ratios
 from holdings import named
 from made_up_tables import NS, user_of
 from redis_tools import pipe
@@ -68,21 +69,26 @@ class Site:
                 for name, (count, action) in actions.items()}
 
 
-def measure(context: Context) -> list[dict[str, list[float]]]:
-    """The figures of one server, and those of three shards."""
-    count = context.count(USERS)
-    with contextlib.ExitStack() as stack:
-        alone = stack.enter_context(context.peer(OURS).start(*LOG, core=None))
-        shards = Shards(3)
-        stack.callback(shards.stop)
-        sites = {}
-        for side, server in (("one", alone), ("three", shards.server(0))):
+def run(context: Context) -> tuple[dict, dict]:
+    count, stack = context.count(USERS), context.stack
+    sites = {}
+    for peer in context.builds:
+        for shards, server in ((1, stack.enter_context(peer.start(*LOG, core=None))),
+                               (3, Shards(stack, peer, 3).server(0))):
             # A claim of a unique value in another shard holds up its connection.
             pipe(server.port, (" ".join(map(str, creation(user, 2))) for user in range(count)),
                  context.count(100, 1))
-            sites[side] = Site(stack.enter_context(contextlib.closing(server.connect())), count)
-        # First, while both tables have `count` users.
-        scans = in_turns(context, 1, {side: {"scan": site.watch.probe(site.scan)}
-                                      for side, site in sites.items()})
-        rest = in_turns(context, TURNS, {side: site.probes() for side, site in sites.items()})
-    return [rest[side] | scans[side] for side in sites]
+            client = stack.enter_context(contextlib.closing(server.connect()))
+            sites[peer.name, shards] = Site(client, count)
+    # First, while all tables have `count` users.
+    scans = in_turns(context, 1, {side: {"scan": site.watch.probe(site.scan)}
+                                  for side, site in sites.items()})
+    rest = in_turns(context, TURNS, {side: site.probes() for side, site in sites.items()})
+
+    def figures_of(build: str) -> dict[str, list[float]]:
+        one, three = (rest[build, shards] | scans[build, shards] for shards in (1, 3))
+        return {metric: values for name in one for metric, values in (
+            (name, one[name]), (f"{name}_times", ratios(three[name], one[name])),
+            (f"{name}_shards_us", three[name]))}
+
+    return {peer.name: figures_of(peer.name) for peer in context.builds}, {}

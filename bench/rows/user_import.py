@@ -10,7 +10,7 @@ import tempfile
 import time
 import typing
 
-from peers import LOG, OURS, Peer  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import LOG, Peer  # type: ignore[attr-defined]  # see tls_rows.py
 import postgres
 import servers
 from context import Context
@@ -56,7 +56,8 @@ def run(context: Context) -> tuple[dict, dict]:
             out.flush()
             os.fsync(out)  # or it would delay the syncs that are measured
         sides: dict[str, dict] = {
-            OURS: {"seconds": functools.partial(import_s, context.peer(OURS), file, count)}}
+            peer.name: {"seconds": functools.partial(import_s, peer, file, count)}
+            for peer in context.builds}
         if programs := postgres.programs():
             psql = stack.enter_context(postgres.started(programs))
             sides[postgres.NAME] = {"seconds": functools.partial(copy_s, psql, file, count)}

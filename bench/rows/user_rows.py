@@ -1,26 +1,17 @@
 """Rows of USER.*: what one client waits, and the import."""
 
-from peers import OURS  # type: ignore[attr-defined]  # see tls_rows.py
 import postgres
 import user_costs
 import user_import
-from context import Context
-from figures import ratios
 from row import Goal, Row
 
 COSTS = {"get": "USER.GET", "find": "USER.FIND by email",
          "scan": "USER.SCAN of all for an email", "create_0": "USER.CREATE without unique fields",
          "create_2": "USER.CREATE with two", "login": "USER.FIND, then SESSION.CREATE"}
 
-
-def run_costs(context: Context) -> tuple[dict, dict]:
-    one, three = user_costs.measure(context)
-    return {OURS: one | {f"{name}_times": ratios(three[name], one[name]) for name in one}}, {}
-
-
 ROWS = [
     Row("users", f"the median latency of one client; {user_costs.USERS:,} users of four fields. "
-        "USER.CREATE waits for the disk", run_costs,
+        "USER.CREATE waits for the disk", user_costs.run,
         {metric: label for name, title in COSTS.items() for metric, label in (
             (name, f"{title}, us"), (f"{name}_times", "with three shards, times that"))},
         [Goal("login_times", "own", 2.5)]),

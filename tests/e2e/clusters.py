@@ -16,6 +16,7 @@ class Node:
     """One node: its folder and ports outlast its processes."""
     host = "127.0.0.1"
     under: tuple[str, ...] = ()  # the command that runs the server
+    binary: str | None = None  # another cloakroom-server than the one under test
 
     def __init__(self) -> None:
         self.folder = tempfile.mkdtemp(prefix="cloakroom-cluster-")
@@ -34,7 +35,7 @@ class Node:
                 self.server = servers.cloakroom(
                     "--cluster-enabled", "yes", "--cluster-port", self.link_port,
                     "--cluster-client-port", self.client_port, *arguments, folder=self.folder,
-                    port=self.port, under=self.under, host=self.host)
+                    port=self.port, under=self.under, host=self.host, binary=self.binary)
                 return
             except RuntimeError as error:
                 if "already in use" not in str(error) or attempt == 9:

@@ -103,12 +103,12 @@ class Server:
             shutil.rmtree(self.folder, ignore_errors=True)
 
 
-def cloakroom(*arguments, folder=None, port=None, under=(), host="127.0.0.1"):
+def cloakroom(*arguments, folder=None, port=None, under=(), host="127.0.0.1", binary=None):
     """Our server with the given `--option value` arguments, run by the command `under`."""
     own = folder is None
     folder = folder or tempfile.mkdtemp(prefix="cloakroom-test-")
     port = port or free_port()
-    command = [*under, *EMULATOR, str(BUILD / "cloakroom-server"), "--port", str(port),
+    command = [*under, *EMULATOR, binary or str(BUILD / "cloakroom-server"), "--port", str(port),
                *map(str, arguments)]
     return Server(command, port, folder, own, host)
 

@@ -363,6 +363,11 @@ class Page(unittest.TestCase):
         self.assertIn("| 7.00 | 5.00 other | **1.40** | ratio ≤ 0.85, **missed** |", text)
         self.assertIn("| 7.00 | 10.0 redis | 0.700 | ratio ≤ 0.6, **missed** |", text)
 
+    def test_a_faster_baseline_shows_only_in_the_raw_results(self):
+        self.assertEqual(self.write("get-p16"), self.write("get-p16", baseline={"cpu_us": [2]}))
+        stored = json.loads((self.folder / "raw" / "get-p16.json").read_text("utf-8"))
+        self.assertEqual(stored["baseline_ratios"], {"cpu_us": [3.5]})
+
     def test_what_a_row_had_from_its_last_run_goes(self):
         self.assertRegex(self.write("get-p16", kernel="old", other={"cpu_us": [8]}),
                          "(?s)8.00 other.*kernel: old")
@@ -438,6 +443,26 @@ class Orchestrator(unittest.TestCase):
             for expected in ("| **get-p16** |", "| **rss-sessions** |", "redis: Redis server",
                              f"Setup 1: commit {stored['commit']}; 1 run at scale 0.001"):
                 self.assertIn(expected, text)
+
+    def test_a_baseline_is_compared_in_each_kind_of_row_that_it_supports(self):
+        rows = ("session-get", "login-flow", "cluster-forward", "users", "friendships")
+        with tempfile.TemporaryDirectory() as folder:
+            report, older = pathlib.Path(folder, "figures.md"), pathlib.Path(folder, "older")
+            older.write_text(f'#!/bin/sh\nexec "{servers.BUILD}/cloakroom-server" "$@" '
+                             "--user default on nopass '~*' +@all -session.check\n", "utf-8")
+            older.chmod(0o700)
+            done = self.run_bench("cluster-sockets", *rows, "--runs", 1, "--scale", 0.0001,
+                                  "--out", report, "--baseline", older)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertIn("measured without the baseline: cluster-sockets\n", done.stderr)
+            self.assertEqual(done.stdout.count("| cloakroom / baseline |"), len(rows))
+            for row in rows:
+                stored = json.loads((report.parent / f"{row}.json").read_text("utf-8"))
+                self.assertCountEqual(stored["baseline_ratios"], [
+                    metric for metric in stored["measured"]["cloakroom"] if "SQLite" not in metric])
+            self.assertIn("**cluster-sockets**", report.read_text("utf-8"))
+            for published in (report, report.parent / "login-flow.svg"):
+                self.assertNotIn("baseline", published.read_text("utf-8"))
 
     def test_reads_that_miss_are_not_measured(self):
         context = Context([peers.Peer(peers.OURS, servers.BUILD / "cloakroom-server")], 1, 0.001)
@@ -533,6 +558,8 @@ class Orchestrator(unittest.TestCase):
                                  (("--out", LOAD / "README.md"), "no table of figures"),
                                  (("--peer", "x"), "NAME=BINARY"),
                                  (("--peer", "cloakroom=/bin/true"), "taken"),
+                                 (("--peer", "baseline=/bin/true"), "taken"),
+                                 (("--baseline", "/nowhere"), "cannot run"),
                                  (("--peer", "other=/nowhere"), "cannot run"),
                                  (("--peer", "other=/tmp"), "cannot run")]:
             done = self.run_bench(*arguments)
