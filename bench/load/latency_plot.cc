@@ -105,7 +105,7 @@ std::string LatencyPlot(const std::string& title, const LatencyHistogram& latenc
       "<rect width=\"100%\" height=\"100%\" fill=\"white\"/>\n",
       kWidth, kHeight);
   Text(out, kWidth / 2, kTop / 2 + 4, "middle", Escaped(title));
-  Text(out, kWidth / 2, kHeight - 12, "middle", "share of all requests that took at most so long");
+  Text(out, kWidth / 2, kHeight - 12, "middle", "percentile");
   Grid(out, axes);
   out += "<polyline fill=\"none\" stroke=\"#1f77b4\" stroke-width=\"2\" points=\"";
   double share = 0;

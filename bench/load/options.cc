@@ -48,23 +48,23 @@ CLI::Validator OneOf(const std::vector<std::string>& names) {
 }
 
 void AddTargetOptions(CLI::App& app, Options& options) {
-  app.add_option("--host", options.endpoint.host, "Where the server is")->capture_default_str();
-  app.add_option("--port", options.endpoint.port, "Its port")
+  app.add_option("--host", options.endpoint.host, "Server host")->capture_default_str();
+  app.add_option("--port", options.endpoint.port, "Server port")
       ->check(Between(1, 65535))
       ->capture_default_str();
-  app.add_option("--unix", options.endpoint.unix_path, "Its unix socket, instead of host and port");
-  app.add_option("--auth", options.endpoint.auth, "Password, or 'user password'");
-  auto* const tls = app.add_flag("--tls", options.tls, "Speak TLS");
+  app.add_option("--unix", options.endpoint.unix_path, "Unix socket, instead of host and port");
+  app.add_option("--auth", options.endpoint.auth, "Password, or 'account password'");
+  auto* const tls = app.add_flag("--tls", options.tls, "Use TLS");
   app.add_option("--cacert", options.tls_paths.authority,
-                 "Authorities to trust (default: those of the system)")
+                 "CA certificates to trust (default: those of the system)")
       ->needs(tls);
   auto* const key = app.add_option("--key", options.tls_paths.key, "Private key of --cert");
-  app.add_option("--cert", options.tls_paths.certificate, "Certificate of the clients")
+  app.add_option("--cert", options.tls_paths.certificate, "Client certificate")
       ->needs(tls)
       ->needs(key);
   key->needs("--cert");
   app.add_option("--group", options.endpoint.tls_habits.group,
-                 "Group of the key exchange, such as X25519 (default: as the system prefers)")
+                 "Key exchange group, such as X25519 (default: as the system prefers)")
       ->needs(tls);
   auto* const reconnect =
       app.add_flag("--reconnect", options.reconnect,
@@ -74,7 +74,7 @@ void AddTargetOptions(CLI::App& app, Options& options) {
       ->needs(tls)
       ->needs(reconnect);
   app.add_option("--server-pid", options.server,
-                 "Process id of the server: reports its processor time and memory")
+                 "Process id of the server: reports its CPU time and memory")
       ->check(Between(1, 1 << 30));
 }
 
@@ -85,13 +85,12 @@ void AddLoadOptions(CLI::App& app, Options& options, std::string& sending) {
   app.add_option("--clients", options.clients, "Connections")
       ->check(Between(1, kClientsMax))
       ->capture_default_str();
-  app.add_option("--pipeline", options.pipeline, "Requests under way at once on each connection")
+  app.add_option("--pipeline", options.pipeline, "Requests in flight on each connection")
       ->check(Between(1, kPipelineMax))
       ->capture_default_str();
-  app.add_option(
-         "--send", sending,
-         "batch: the next requests when all of the last were answered; window: each as soon "
-         "as one was answered, so that the pipeline stays full")
+  app.add_option("--send", sending,
+                 "batch: send the next requests when all replies have arrived; window: send one "
+                 "for each reply, so that the pipeline stays full")
       ->check(OneOf({"batch", "window"}))
       ->capture_default_str();
   app.add_option(
@@ -103,16 +102,16 @@ void AddLoadOptions(CLI::App& app, Options& options, std::string& sending) {
                "Each command waits for the reply to the one before, also within a transaction, as "
                "blocking clients without pipelines do");
   app.add_option("--duration", options.duration_seconds,
-                 "How many seconds to measure; no request begins later")
+                 "How many seconds to measure; no request starts later")
       ->check(Positive(kSecondsMax));
   app.add_option("--rate", options.rate,
-                 "Open loop: so many requests begin each second, whatever the server does, and "
-                 "latencies count from when they were due; those that were due within --duration "
-                 "and found no free connection count with the time they had waited at its end")
+                 "Open loop: start this many requests per second, however fast the server is. "
+                 "Latency counts from the scheduled start. A request that is still unsent at the "
+                 "end of --duration counts with the time it has waited")
       ->check(Positive(1e7));
   app.add_option("--timeout", options.timeout_seconds,
-                 "How many seconds to wait for a server that does not answer: to connect, for "
-                 "replies after the --duration, and without one for any reply at all")
+                 "Seconds to wait for a connection, for outstanding replies after --duration, or "
+                 "for any reply if there is no --duration")
       ->check(Positive(kSecondsMax))
       ->capture_default_str();
   app.add_option("--warmup", options.warmup, "Requests to send before measuring")
@@ -120,7 +119,7 @@ void AddLoadOptions(CLI::App& app, Options& options, std::string& sending) {
   app.add_flag("--preload", options.preload,
                "First fill every key exactly once; session-get and session-mix do it by themselves "
                "unless they are given --tokens");
-  app.add_flag("--preload-only", options.preload_only, "Fill every key exactly once, then end");
+  app.add_flag("--preload-only", options.preload_only, "Fill every key exactly once, then exit");
   app.add_option("--tokens", options.token_file,
                  "File for the tokens of session-get and session-mix: written by a preload, read "
                  "without one");
@@ -128,14 +127,14 @@ void AddLoadOptions(CLI::App& app, Options& options, std::string& sending) {
 
 void AddDataOptions(CLI::App& app, Options& options, std::string& distribution) {
   WorkloadOptions& load = options.load;
-  app.add_option("--keys", load.keys, "Keys, or sessions")
+  app.add_option("--keys", load.keys, "Number of keys or sessions")
       ->check(Between(1, kKeysMax))
       ->capture_default_str();
   app.add_option("--distribution", distribution,
                  "How keys are picked: sequence takes each in turn, half each of a random half")
       ->check(OneOf({"uniform", "zipf", "sequence", "half"}))
       ->capture_default_str();
-  app.add_option("--zipf-exponent", load.zipf_exponent, "How uneven zipf is")
+  app.add_option("--zipf-exponent", load.zipf_exponent, "Skew of the zipf distribution")
       ->check(Positive(10))
       ->capture_default_str();
   app.add_option("--first-key", load.first_key,
@@ -162,12 +161,12 @@ void AddDataOptions(CLI::App& app, Options& options, std::string& distribution) 
       ->check(Between(1, kKeysMax))
       ->capture_default_str();
   app.add_option("--expire", load.expire_seconds,
-                 "Seconds that keys and sessions live (default: keys for ever, sessions 1800)")
+                 "TTL in seconds (default: none for keys, 1800 for sessions)")
       ->check(Between(1, 315'360'000));
   app.add_option("--expire-at", load.expire_at_ms,
-                 "One deadline for all keys, in unix milliseconds; strings only")
+                 "One expiry time for all keys, in Unix milliseconds; strings only")
       ->check(Between(1, kCountMax * 100));
-  app.add_option("--seed", load.seed, "Seed of all that is random")
+  app.add_option("--seed", load.seed, "Random seed")
       ->check(Between(0, UINT64_MAX))
       ->capture_default_str();
 }
@@ -178,7 +177,8 @@ void AddOutputOptions(CLI::App& app, Options& options) {
   app.add_option("--svg", options.svg_file,
                  "Plot latency by percentile to this file; - is standard output");
   app.add_flag("--quiet", options.quiet, "No table and no progress, only errors");
-  app.add_flag("--progress", options.progress, "A progress line each second, also to no terminal");
+  app.add_flag("--progress", options.progress,
+               "Print progress every second, even without a terminal");
 }
 
 /// Whether the workload uses sessions that were there before, by the tokens that they got.
@@ -224,7 +224,7 @@ Result<void> CheckMeaning(const Options& options) {
 ParsedOptions ParseOptions(int argc, const char* const* argv) {
   ParsedOptions parsed;
   Options& options = parsed.options;
-  CLI::App app("Puts load on a server that speaks RESP, and measures its throughput and latency",
+  CLI::App app("Generates load for a RESP server, and measures its throughput and latency",
                "cloakroom-bench");
   std::string distribution = "uniform";
   std::string sending = "batch";

@@ -51,7 +51,7 @@ def parse_arguments(arguments):
     parser = argparse.ArgumentParser(
         prog="./dev bench",
         description=__doc__,
-        epilog="`./dev bench list` lists the rows, `./dev bench micro` runs the micro benches. "
+        epilog="`./dev bench list` lists the rows, `./dev bench micro` runs the microbenchmarks. "
                "Rows that are not measured keep their figures.")
     parser.add_argument("rows", nargs="*", metavar="ROW", help="rows to measure (default: all)")
     parser.add_argument("--peer", action="append", default=[], metavar="NAME=BINARY",
@@ -62,7 +62,7 @@ def parse_arguments(arguments):
                              "every row; the ratios to it are printed, but not written to the page")
     parser.add_argument("--runs", type=int, default=RUNS, help=f"runs of each row (default {RUNS})")
     parser.add_argument("--scale", type=float, default=1.0,
-                        help="share of the entries and requests, for a quick look (default 1)")
+                        help="fraction of the entries and requests, for a quick look (default 1)")
     parser.add_argument("--out", type=pathlib.Path,
                         help="the page for the figures, with the raw results beside it (default: "
                              "docs/performance.md, or build/bench/figures.md for a quick look, "
@@ -115,7 +115,7 @@ def unfit_for_report(scale, compared):
             return (f"docs/performance.md compares with {product} {least[0]}.{least[1]} or later: "
                     f"install micromamba, or pass --peer {product.lower()}=BINARY")
     if wrong := results.unfit_tree(peers.ROOT):
-        return f"{wrong}: nobody could tell later what docs/performance.md says was measured"
+        return f"{wrong}: docs/performance.md only takes figures from an unchanged commit of main"
     return ""
 
 
@@ -134,7 +134,7 @@ def all_peers(parser, more):
     for text in more:
         name, equals, binary = text.partition("=")
         if not equals or not re.fullmatch(r"[a-z][a-z0-9.-]*", name):
-            parser.error(f"--peer {text}: must be NAME=BINARY, the name in small letters")
+            parser.error(f"--peer {text}: must be NAME=BINARY, the name in lower case")
         if name in peers.BUILDS:
             parser.error(f"--peer {text}: the name is taken")
         binaries[name] = program(parser, f"--peer {text}", binary)

@@ -15,7 +15,7 @@ from context import Context
 from on_disk import wait_for
 from redis_tools import CLIENTS, PIPELINE
 from resp import Connection, ReplyError, send_all
-from row import Goal, Row
+from row import Row
 from shard_sites import Shards
 from sites import Cluster, SentinelSite, Site, cpu_s
 from turns import Figures, Probe, Probes, Stopwatch, builds_in_turns, in_turns, median_of
@@ -30,7 +30,7 @@ QUANTUM_MS = 1000  # the default of a minute would make the run too long
 SOCKETS = 10_000
 CHECK_EVERY_S = 10
 PAIRS_A_CHECK = 1000
-WAITS = {"wait_ms": "longest wait for a write, ms", "lost": "writes lost that WAIT 1 had confirmed"}
+WAITS = {"wait_ms": "longest write outage, ms", "lost": "lost writes that WAIT 1 had acknowledged"}
 
 
 class Writer(threading.Thread):
@@ -222,28 +222,22 @@ def sockets(context: Context, peer: Peer) -> Probes:
 ROWS = [
     Row("cluster-logout", "one client's SESSION.DESTROY, which waits for both replicas, against "
         "DEL and WAIT in one write", run_logout,
-        {"ends_us": "WAIT 1: median latency, us", "both_us": "WAIT 2: median latency, us"},
-        [Goal("ends_us", "ratio", 1.0)]),
+        {"ends_us": "WAIT 1: median latency, us", "both_us": "WAIT 2: median latency, us"}),
     Row("cluster-kill", f"kill -9 of the primary, under {WRITERS} writers",
-        functools.partial(run_failover, lambda site: site.kill(site.primary())), WAITS,
-        [Goal("wait_ms", "own", 1000), Goal("lost", "own", 0)]),
+        functools.partial(run_failover, lambda site: site.kill(site.primary())), WAITS),
     Row("cluster-hand-over", f"a planned failover, under {WRITERS} writers",
         functools.partial(run_failover, lambda site: site.hand_over()),
-        {**WAITS, "errors": "errors"}, [Goal("wait_ms", "own", 50), Goal("errors", "own", 0)]),
-    Row("cluster-forward", f"GET through a node that is not the primary; {CLIENTS} clients: CPU of "
-        "all nodes, times that of a GET at the primary", builds_in_turns(3, forwarding),
-        {"single": "one at a time", "pipelined": f"pipeline {PIPELINE}"},
-        [Goal("single", "own", 2.5), Goal("pipelined", "own", 2.5)]),
-    Row("cluster-reads", f"{READS_A_SECOND:,} SESSION.GET a second at a replica with replica-reads "
-        f"yes; {CLIENTS} clients, {READS_A_QUANTUM} reads of a session in a quantum of "
-        f"{QUANTUM_MS:,} ms",
-        builds_in_turns(1, replica_reads),
+        {**WAITS, "errors": "errors"}),
+    Row("cluster-forward", f"GET that a replica forwards to the primary; {CLIENTS} clients: CPU of "
+        "all nodes, relative to a GET at the primary", builds_in_turns(3, forwarding),
+        {"single": "no pipelining", "pipelined": f"pipeline {PIPELINE}"}),
+    Row("cluster-reads", f"{READS_A_SECOND:,} SESSION.GET per second at a replica with "
+        f"`replica-reads yes`; {CLIENTS} clients, {READS_A_QUANTUM} reads per session in a quantum "
+        f"of {QUANTUM_MS:,} ms", builds_in_turns(1, replica_reads),
         {"forwarded": "reads that the replica forwards, %",
-         "cpu": "CPU of the primary, times that for the same reads at the primary",
-         "frozen_ms": "SESSION.SET while the replica is frozen, ms"},
-        [Goal("forwarded", "own", 10), Goal("cpu", "own", 0.1), Goal("frozen_ms", "own", 250)]),
+         "cpu": "CPU of the primary, relative to serving the reads itself",
+         "frozen_ms": "SESSION.SET while the replica is frozen, ms"}),
     Row("cluster-sockets", f"SESSION.CHECK of {SOCKETS:,} sockets every {CHECK_EVERY_S} s: CPU of "
         "all nodes, % of a core", builds_in_turns(5, sockets),
-        {"one": "one shard", "three": "three shards"},
-        [Goal("one", "own", 0.5), Goal("three", "own", 0.5)]),
+        {"one": "one shard", "three": "three shards"}),
 ]

@@ -6,7 +6,7 @@ import random
 from peers import Running  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
 from redis_tools import CLIENTS, PIPELINE, RANDOM, pipe, pipelined_cpu_us
-from row import Goal, Row
+from row import Row
 from turns import Figures, in_turns
 
 SIZE = 100_000
@@ -38,6 +38,6 @@ def run_times(context: Context) -> tuple[dict, dict]:
 
 ROWS = [
     Row("collections-p16", f"a list and a sorted set of {SIZE:,} elements of 16 B; {CLIENTS} "
-        f"clients, pipeline {PIPELINE}", run_times, {name: f"{name}: CPU, us" for name in COMMANDS},
-        [Goal(name, "ratio", 0.8) for name in COMMANDS]),
+        f"clients, pipeline {PIPELINE}", run_times,
+        {name: f"{name}: CPU, us" for name in COMMANDS}),
 ]

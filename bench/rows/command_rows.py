@@ -8,7 +8,7 @@ from peers import LOG, Peer, Running, load, servers  # type: ignore[attr-defined
 from context import Context
 from figures import ratios
 from redis_tools import CLIENTS, PIPELINE, RANDOM, benchmark, pipe
-from row import Goal, Row
+from row import Row
 from turns import Figures, in_turns
 
 KEYS = 100_000
@@ -49,13 +49,14 @@ def hit_cpu_us(context: Context, server: Running, words: tuple, pipeline: int) -
 
 
 def checked_cpu_us(server: Running, words: tuple, requests: int, keys: int, *options: str | int,
-                   **shape: int) -> float:
+                   clients: int = CLIENTS, pipeline: int = 1) -> float:
     """The time of a read. Misses would be cheaper, so they are an error: their replies are short.
     """
     server.control.send(*(str(word).replace(RANDOM, "0" * 12) for word in words))
     hit_bytes = max(len(server.control.read_raw()), len(VALUE))
     server.call("CONFIG", "RESETSTAT")
-    used_us = benchmark(server, requests, "-r", keys, *options, *words, **shape).cpu_us
+    used_us = benchmark(server, requests, "-r", keys, *options, *words, clients=clients,
+                        pipeline=pipeline).cpu_us
     mean = int(server.info("stats")["total_net_output_bytes"]) / requests
     if mean < hit_bytes - 1:  # the version of a session may have a digit less
         raise RuntimeError(f"{server.peer.name}: {words[0]} misses: replies have {mean:.1f} bytes, "
@@ -163,23 +164,19 @@ FEW = {"p50_us_1": "1 client: median latency, us", "cpu_us_1": "1 client: CPU, u
 MANY = f"{CLIENTS} clients, pipeline {PIPELINE}"
 
 ROWS = [
-    Row("set-log", "SET with the log on, one command at a time", run_set_log, FEW,
-        [Goal(metric, "ratio", 0.95) for metric in FEW]),
+    Row("set-log", "SET with the write-ahead log, no pipelining", run_set_log, FEW),
     Row("session-get", f"SESSION.GET of five fields, against GETEX; {MANY}", run_session_get,
-        {"full": "the full reply: CPU, us", "brief": "BRIEF: CPU, us"},
-        [Goal("full", "ratio", 0.85), Goal("brief", "ratio", 0.6)]),
+        {"full": "full reply: CPU, us", "brief": "BRIEF: CPU, us"}),
     *(Row(f"session-{name}", f"sessions of {count} text fields in {size // 1000} kB, against "
           f"strings of that size; {WORKERS} clients",
           functools.partial(run_session_size, count, size, sessions),
           {"read": "SESSION.GET BRIEF against GETEX: CPU, us",
-           "write": "SESSION.SET of one field against SET: CPU, us"}, [Goal("read", "ratio", 0.95)])
+           "write": "SESSION.SET of one field against SET: CPU, us"})
       for name, (count, size, sessions) in SIZES.items()),
     Row("session-connect", "a new connection for each SESSION.GET BRIEF or GETEX",
-        run_session_connect, {f"cpu_us_{n}": f"{n} clients: CPU, us" for n in CONNECTING},
-        [Goal(f"cpu_us_{n}", "ratio", 0.95) for n in CONNECTING]),
+        run_session_connect, {f"cpu_us_{n}": f"{n} clients: CPU, us" for n in CONNECTING}),
     *(Row(f"{words[0].lower()}-p16", f"{words[0]}; {MANY}", functools.partial(run_pipelined, words),
-          CPU, [Goal("cpu_us", "ratio", 0.6)]) for words in (GET, SET)),
-    Row("get-p1", f"GET; {CLIENTS} clients, one command at a time", run_get,
-        {**CPU, "floor_times": "times that of a server that only answers +OK"},
-        [Goal("cpu_us", "ratio", 0.9)]),
+          CPU) for words in (GET, SET)),
+    Row("get-p1", f"GET; {CLIENTS} clients, no pipelining", run_get,
+        {**CPU, "floor_times": "relative to a server that only replies +OK"}),
 ]

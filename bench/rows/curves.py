@@ -49,8 +49,7 @@ def draw(title, curves):
            f'viewBox="0 0 {WIDTH} {HEIGHT}" font-family="sans-serif" font-size="12">',
            '<rect width="100%" height="100%" fill="white"/>',
            text(WIDTH / 2, TOP / 2 + 4, "middle", title),
-           text(WIDTH / 2, HEIGHT - 12, "middle",
-                "share of all requests that took at most so long")]
+           text(WIDTH / 2, HEIGHT - 12, "middle", "percentile")]
     for count in range(nines + 1):
         at = x(1 - 10 ** -count)
         out += [line(at, TOP, at, HEIGHT - BOTTOM),

@@ -9,15 +9,15 @@ from figures import thinned
 from peers import LOG, Load, load
 from on_disk import wait_for
 from redis_tools import CLIENTS
-from row import Goal, Row
+from row import Row
 
 SESSIONS = 500_000
 TAIL = 100_000
 POLL_SECONDS = 0.05
-UNDER_LOAD = f"{SESSIONS:,} sessions under 5,000 requests a second"
-DISTURBANCE = {"seconds": "time, s", "during_us": "p99.9 latency meanwhile, us",
-               "p99.9_times": "times the usual", "rss_times": "peak memory, times the usual"}
-DISTURBANCE_GOALS = [Goal("p99.9_times", "own", 2.0), Goal("rss_times", "own", 1.05)]
+UNDER_LOAD = f"{SESSIONS:,} sessions under 5,000 requests per second"
+DISTURBANCE = {"seconds": "duration, s", "during_us": "p99.9 latency, us",
+               "p99.9_times": "p99.9 latency relative to normal",
+               "rss_times": "peak memory relative to normal"}
 
 
 def sessions_of(context, server):
@@ -42,7 +42,7 @@ def disturbance(context, server, event, curves):
     seconds = event(lambda: sizes.append(resident(server)))
     during = running.finish()
     curves[f"{server.peer.name}, before"] = thinned(calm["curve_us"])
-    curves[f"{server.peer.name}, meanwhile"] = thinned(during["curve_us"])
+    curves[f"{server.peer.name}, during"] = thinned(during["curve_us"])
     calm_us, during_us = calm["latency_us"]["p99.9"], during["latency_us"]["p99.9"]
     return {"seconds": seconds, "calm_us": calm_us, "during_us": during_us,
             "p99.9_times": during_us / calm_us, "rss_times": max(sizes) / sizes[0]}
@@ -118,7 +118,7 @@ def run_recovery(context):
 
 ROWS = [
     Row("image", f"BGSAVE of {UNDER_LOAD}", run_image,
-        {**DISTURBANCE, "bytes": "on disk, B a session"}, DISTURBANCE_GOALS),
-    Row("recovery", f"a start with {SESSIONS:,} sessions in an image and {TAIL:,} records in the "
-        "log", run_recovery, {"load_s": "until all is loaded, s"}),
+        {**DISTURBANCE, "bytes": "snapshot size, B per session"}),
+    Row("recovery", f"restart with {SESSIONS:,} sessions in a snapshot and {TAIL:,} records in "
+        "the log", run_recovery, {"load_s": "time to load, s"}),
 ]

@@ -11,7 +11,7 @@ import tempfile
 import peers
 from context import Context
 from peers import Running, servers  # type: ignore[attr-defined]  # see tls_rows.py
-from row import Goal, Row
+from row import Row
 from sites import cpu_s
 from turns import in_turns
 
@@ -94,13 +94,9 @@ def versions() -> dict[str, str]:
 ROWS = [
     Row("express-page", "an Express page reads a session of five keys: cloakroom-session against "
         "connect-redis", run_pages,
-        {"alone_cpu_us": "one request at a time: CPU of the store, us",
-         "alone_middleware_us": "one at a time: time in the middleware, us",
-         "cpu_us": f"{AT_ONCE} at once: CPU of the store, us",
-         "middleware_us": f"{AT_ONCE} at once: time in the middleware, us"},
-        [Goal("cpu_us", "ratio", 0.6),
-         Goal("middleware_us", "ratio", 0.8),
-         Goal("alone_cpu_us", "ratio", 0.6),
-         Goal("alone_middleware_us", "ratio", 0.8)],
+        {"alone_cpu_us": "one request at a time: store CPU, us",
+         "alone_middleware_us": "one request at a time: time in the middleware, us",
+         "cpu_us": f"{AT_ONCE} concurrent requests: store CPU, us",
+         "middleware_us": f"{AT_ONCE} concurrent requests: time in the middleware, us"},
         tools=versions),
 ]

@@ -147,5 +147,5 @@ class OneRowWithIndex(OneRow):
 
 
 FORMS: dict[str, type[TwoRows | OneRow]] = {
-    "two rows: `FRIEND.*`": TwoRows, "one row, full pass": OneRow,
+    "two rows: `FRIEND.*`": TwoRows, "one row, full scan": OneRow,
     "one row, second index": OneRowWithIndex}

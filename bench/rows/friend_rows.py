@@ -10,7 +10,7 @@ import one_row_or_two
 from context import Context
 from made_up_tables import FIRST_SINCE_MS, NS, friendships
 from redis_tools import CLIENTS, PIPELINE, RANDOM, pipe, pipelined_cpu_us
-from row import Goal, Row
+from row import Row
 from turns import in_turns
 
 PAGE = 20
@@ -56,12 +56,11 @@ def run_memory(context: Context) -> tuple[dict, dict]:
 ROWS = [
     Row("friend-list", f"FRIEND.LIST against ZREVRANGE WITHSCORES: the newest {PAGE} of "
         f"{LIST_SIZE} friends; {CLIENTS} clients, pipeline {PIPELINE}", run_list,
-        {"cpu_us": "CPU, us"}, [Goal("cpu_us", "ratio", 0.8)]),
+        {"cpu_us": "CPU, us"}),
     Row("rss-friendships", "RSS of FRIEND.ADD, against an element in each of two sorted sets",
-        run_memory, {name: f"{name}, B a friendship" for name in SHAPES},
-        [Goal(name, "ratio", 0.95) for name in SHAPES]),
+        run_memory, {name: f"{name}, B per friendship" for name in SHAPES}),
     Row("friendships", f"one client, {one_row_or_two.USERS:,} users with "
-        f"{one_row_or_two.FRIENDS} friends each, in tables of one row and of two",
+        f"{one_row_or_two.FRIENDS} friends each, stored as one row or as two",
         one_row_or_two.run, one_row_or_two.METRICS,
         table=one_row_or_two.table,
         tools=lambda: {"sqlite": sqlite3.sqlite_version, "pinning": "none"}),

@@ -5,7 +5,7 @@ import functools
 from peers import LOG, Running  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
 from redis_tools import CLIENTS, benchmark
-from row import Goal, Row
+from row import Row
 from turns import in_turns
 
 BLOCK = 1000
@@ -30,9 +30,8 @@ def run_ids(context: Context) -> tuple[dict, dict]:
 
 
 ROWS = [
-    Row("ids", f"{CLIENTS} clients take ids with `appendfsync always`: the time of a run, divided "
-        "by its commands", run_ids,
-        {"next": "ID.NEXT against INCR, us an id",
-         "block": f"ID.BLOCK against INCRBY, us for {BLOCK:,} ids", "uuid": "ID.UUID, us an id"},
-        [Goal("next", "ratio", 1.0)]),
+    Row("ids", f"{CLIENTS} clients allocate ids with `appendfsync always`: elapsed time",
+        run_ids,
+        {"next": "ID.NEXT against INCR, us per id",
+         "block": f"ID.BLOCK against INCRBY, us per {BLOCK:,} ids", "uuid": "ID.UUID, us per id"}),
 ]

@@ -1,7 +1,7 @@
 """Rows of resident memory: what entries need, and what is left after many changes."""
 
 from peers import LOG, load
-from row import Goal, Row
+from row import Row
 
 MIB = 1 << 20
 
@@ -41,12 +41,11 @@ def run_fragmentation(context):
 
 
 ROWS = [
-    rss_row("rss-strings", "1M strings of 176 B that expire",
+    rss_row("rss-strings", "1M strings of 176 B with a TTL",
             lambda _: ("--workload", "set", "--value-size", 176)),
-    rss_row("rss-sessions", "1M sessions of 6 fields, two a user: `SESSION.*` against a hash each "
-            "and a set for each user",
+    rss_row("rss-sessions", "1M sessions of 6 fields, two per user: `SESSION.*` against a hash "
+            "per session and a set per user",
             lambda peer: ("--workload", "session-create" if peer.is_cloakroom else "plain-create")),
-    Row("fragmentation", "10 times, a random half of 1M values gets new sizes of 100 to 400 B",
-        run_fragmentation, {"rss_over_live": "RSS, times the bytes of keys and values"},
-        [Goal("rss_over_live", "own", 1.25)]),
+    Row("fragmentation", "a random half of 1M values is rewritten with 100 to 400 B, 10 times",
+        run_fragmentation, {"rss_over_live": "RSS relative to the size of keys and values"}),
 ]

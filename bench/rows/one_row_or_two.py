@@ -23,9 +23,9 @@ TURNS = 7
 TURN_US = 10_000  # a turn repeats its action until it has waited that long, or REPEATS times
 REPEATS = 50
 SITES = {"1 shard": 1, "3 shards": 3}
-COLUMNS = {"list": "list, us", "check": "check, us", "add": "add, us",
-           "rows": "rows that a list reads", "shards": "shards that it asks",
-           "bytes": "bytes a friendship"}
+COLUMNS = {"list": "List, us", "check": "Check, us", "add": "Add, us",
+           "rows": "Rows read per list", "shards": "Shards queried per list",
+           "bytes": "Bytes per friendship"}
 # The lines of the table. A figure is called "LINE; COLUMN".
 LINES = [*(f"{site}; {name}" for site in SITES for name in FORMS),
          *(f"SQLite; {name}" for name in LAYOUTS)]
@@ -128,11 +128,11 @@ def cell(metric: str, values: list[float]) -> str:
 
 
 def table(measured: Measured[str]) -> str:
-    lines = [f"where | form | {' | '.join(COLUMNS.values())}"]
+    lines = [f"Store | Layout | {' | '.join(COLUMNS.values())}"]
     for line in LINES:
         cells = [cell(metric, measured[OURS].get(f"{line}; {metric}", [])) for metric in COLUMNS]
         lines.append(" | ".join([*line.split("; "), *cells]))
-    plans = ["form in SQLite | query of a list | its plan"]
+    plans = ["Layout in SQLite | List query | Query plan"]
     plans += [f"{name} | `{query}` | `{plan}`" for name, layout in LAYOUTS.items()
               for query, plan in layout.plans().items()]
     return "\n".join(f"| {head} |\n|{'---|' * len(head.split('|'))}\n"

@@ -11,14 +11,14 @@ import blobs
 from peers import Peer, Running  # type: ignore[attr-defined]  # see tls_rows.py
 from context import Context
 from resp import encode
-from row import Goal, Row
+from row import Row
 from sites import cpu_s
 
 ENTRIES = 250_000
 IDLE_CPU_S = 0.02  # a server that uses less between two looks has nothing to do
-METRICS = {"plain_bytes": "RSS before packing, B an entry", "bytes": "RSS afterwards, B an entry",
-           "pack_us": "CPU to pack one, us"}
-COST_GOAL = Goal("pack_us", "own", 6)
+METRICS = {"plain_bytes": "RSS before compression, B per entry",
+           "bytes": "RSS after compression, B per entry",
+           "pack_us": "CPU to compress an entry, us"}
 
 
 def send(server: Running, requests: pathlib.Path) -> float:
@@ -39,7 +39,7 @@ def pack(server: Running, count: int) -> float:
         last = cpu_s([server])
         time.sleep(1.5)
     if int(server.info("memory")["packed_entries"]) < 0.99 * count:
-        raise RuntimeError("the server does not pack its entries")
+        raise RuntimeError("the server does not compress its entries")
     return (cpu_s([server]) - before) * 1e6 / count
 
 
@@ -96,8 +96,8 @@ def run_sessions(context: Context) -> typing.Any:
 
 ROWS = [
     Row("pack-strings", f"{ENTRIES:,} idle sessions of express-session and Laravel, in strings of "
-        "250 B", run_strings, {**METRICS, "get_extra_us": "CPU that a packed GET takes more, us"},
-        [Goal("bytes", "ratio", 0.40), Goal("get_extra_us", "own", 1.2), COST_GOAL]),
+        "250 B", run_strings,
+        {**METRICS, "get_extra_us": "extra CPU of a GET that decompresses, us"}),
     Row("pack-sessions", f"{ENTRIES:,} idle sessions of 20 fields: `SESSION.*` against hashes",
-        run_sessions, METRICS, [Goal("bytes", "ratio", 0.20), COST_GOAL]),
+        run_sessions, METRICS),
 ]

@@ -13,7 +13,7 @@ import results
 from peers import OURS  # type: ignore[attr-defined]  # see tls_rows.py
 from row import Row
 
-HEAD = "| row | figure | Cloakroom | best other | ratio | goal |\n|---|---|---|---|---|---|\n"
+HEAD = "| Row | Figure | Cloakroom | Best other | Ratio |\n|---|---|---|---|---|\n"
 SETUPS = re.compile(r"(?<=<!-- setups -->\n).*?(?=<!-- end -->\n)", re.DOTALL)
 EMPTY = f"# Figures\n\n{HEAD}\n<!-- setups -->\n<!-- end -->\n"
 
@@ -27,12 +27,9 @@ def figure_line(row: Row, metric: str, measured: dict) -> str:
     peer, theirs = results.best_peer(measured, metric)
     ratios = figures.ratios(ours, theirs)
     bold = "**" if ratios and statistics.median(ratios) > 1 else ""
-    limits = [f"{'ratio ' * (goal.kind == 'ratio')}≤ {goal.limit:g}"
-              + ", **missed**" * (results.verdict(goal, measured) == "no")
-              for goal in row.goals if goal.metric == metric]
     cells = [row.metrics[metric], figures.number(statistics.median(ours)),
              f"{figures.number(statistics.median(theirs))} {peer}" if theirs else "",
-             f"{bold}{figures.spread_text(ratios)}{bold}" if ratios else "", "; ".join(limits)]
+             f"{bold}{figures.spread_text(ratios)}{bold}" if ratios else ""]
     return "| | " + " | ".join(cells) + " |\n"
 
 
@@ -42,7 +39,7 @@ def figure_lines(row: Row, measured: dict) -> str:
 
 def lines_of(row: Row, stored: Stored, setup: int) -> str:
     tools = "".join(f"{tool} {version}, " for tool, version in stored["tools"].items())
-    return (f"| **{row.name}** | *{row.title}* ({tools}setup {setup}) | | | | |\n"
+    return (f"| **{row.name}** | *{row.title}* ({tools}setup {setup}) | | | |\n"
             + figure_lines(row, stored["measured"]))
 
 

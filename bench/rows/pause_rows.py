@@ -57,8 +57,8 @@ def run_pauses(context):
 
 
 ROWS = [
-    Row("pauses", "the longest wait for a PING that is sent each millisecond", run_pauses,
-        {"idle": "the idle server, ms", "growth": f"while it grows to {KEYS:,} keys, ms",
-         "flush": "at FLUSHALL of these, ms",
+    Row("pauses", "maximum latency of a PING that is sent every millisecond", run_pauses,
+        {"idle": "idle server, ms", "growth": f"while growing to {KEYS:,} keys, ms",
+         "flush": "during FLUSHALL of those keys, ms",
          "expiry": f"while {EXPIRING:,} keys expire at once, ms"}),
 ]

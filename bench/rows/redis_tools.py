@@ -9,6 +9,7 @@ import typing
 
 # This import makes the modules of tests/e2e known. mypy takes it for the peers.py of that folder.
 from peers import LOAD_CORE, Running  # type: ignore[attr-defined]
+from servers import Server
 from sites import cpu_s
 
 CLIENTS = 50
@@ -25,8 +26,8 @@ class Times:
     p50_us: float  # in steps of 8
 
 
-def benchmark(server: Running, requests: int, *words: str | int, clients: int = CLIENTS,
-              pipeline: int = 1, others: typing.Sequence[Running] = ()) -> Times:
+def benchmark(server: Server, requests: int, *words: str | int, clients: int = CLIENTS,
+              pipeline: int = 1, others: typing.Sequence[Server] = ()) -> Times:
     """Runs redis-benchmark for about so many requests. `words` are options and a command. The CPU
     time includes that of `others`."""
     def run(*more: str | int) -> tuple[float, dict[str, str]]:

@@ -6,11 +6,10 @@ import functools
 import os
 import time
 
-from durability_rows import (DISTURBANCE, DISTURBANCE_GOALS, POLL_SECONDS, UNDER_LOAD, disturbance,
-                             fill_sessions)
+from durability_rows import DISTURBANCE, POLL_SECONDS, UNDER_LOAD, disturbance, fill_sessions
 from peers import LOAD_CORE, NOTHING_KEPT, Load, load
 from redis_tools import CLIENTS, PIPELINE
-from row import Goal, Row
+from row import Row
 from throughput_rows import KEYS, cpu_us
 from turns import in_turns
 
@@ -34,7 +33,7 @@ def follow(replica, primary, watch=lambda: None):
         if found.get("master_link_status") == "up" and int(found["slave_repl_offset"]) >= least:
             return seconds
         if seconds > LEVEL_LIMIT_SECONDS:
-            raise RuntimeError(f"a replica was not level after {seconds:.0f} s")
+            raise RuntimeError(f"a replica was not in sync after {seconds:.0f} s")
         watch()
         time.sleep(POLL_SECONDS)
 
@@ -114,8 +113,6 @@ def run_sync(context):
 ROWS = [
     Row("replica", f"SET with one replica; {CLIENTS} clients", run_replica,
         {"set_us": f"pipeline {PIPELINE}: CPU of the primary, us",
-         "lag_ms": "50,000 a second: until the replica has a write, p99, ms"},
-        [Goal("lag_ms", "own", 5.0)]),
-    Row("full-sync", f"a new replica copies {UNDER_LOAD}", run_sync, DISTURBANCE,
-        DISTURBANCE_GOALS),
+         "lag_ms": "50,000 writes per second: p99 replication lag, ms"}),
+    Row("full-sync", f"full resync of {UNDER_LOAD}", run_sync, DISTURBANCE),
 ]

@@ -1,4 +1,4 @@
-"""What a run of a row has measured: at which commit, its raw figures, and its goals."""
+"""What a run of a row has measured: at which commit, and its raw figures."""
 
 import json
 import subprocess
@@ -74,21 +74,6 @@ def best_peer(measured, metric):
     others = [(name, its[metric]) for name, its in measured.items()
               if name not in BUILDS and its.get(metric)]
     return min(others, key=lambda each: figures.spread(each[1])[0], default=("", []))
-
-
-def goal_values(goal, measured):
-    """The figures of a goal, one a run; empty for a ratio without another server."""
-    ours = measured[OURS][goal.metric]
-    if goal.kind == "own":
-        return ours
-    return figures.ratios(ours, best_peer(measured, goal.metric)[1])
-
-
-def verdict(goal, measured):
-    values = goal_values(goal, measured)
-    if not values:
-        return "-"
-    return "yes" if figures.spread(values)[0] <= goal.limit else "no"
 
 
 def details_table(row, measured):

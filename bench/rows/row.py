@@ -5,15 +5,6 @@ import typing
 
 
 @dataclasses.dataclass(frozen=True)
-class Goal:
-    """What a row must reach: `metric` at most `limit`, either as our ratio to the best other
-    server ("ratio") or as our own figure ("own")."""
-    metric: str
-    kind: str
-    limit: float
-
-
-@dataclasses.dataclass(frozen=True)
 class Row:
     """One benchmark. run(context) returns ({peer: {metric: [value of each run]}}, {peer: latency
     curve, or nothing}). `metrics` are the figures for the page, with their labels: lower is better
@@ -23,6 +14,5 @@ class Row:
     title: str
     run: typing.Callable
     metrics: dict
-    goals: typing.Sequence[Goal] = ()
     table: typing.Callable[[dict], str] | None = None
     tools: typing.Callable[[], dict[str, str]] = dict

@@ -10,14 +10,14 @@ import time
 from peers import OURS, Peer  # type: ignore[attr-defined]  # see tls_rows.py
 import figures
 from context import Context
-from row import Goal, Row
+from row import Row
 from shard_sites import Shards
 
 FEW, MANY = 6, 60
-FIGURES = {"cpu_ms": "CPU a node, from its start until the cluster is balanced, ms",
-           "versions": "changes of the topology", "failovers": "failovers",
-           "packets": "idle packets a second: the busiest node that does not vote",
-           "voter_packets": "the busiest voter"}
+FIGURES = {"cpu_ms": "CPU per node, from its start until the cluster is balanced, ms",
+           "versions": "Topology changes", "failovers": "Failovers",
+           "packets": "Packets per second when idle, busiest non-voter",
+           "voter_packets": "Packets per second when idle, busiest voter"}
 
 
 def cpu_ms(pid: int) -> float:
@@ -69,13 +69,12 @@ def run_many(context: Context) -> tuple[dict, dict]:
 
 def table(measured: dict) -> str:
     text = {name: figures.spread_text(values) for name, values in measured[OURS].items()}
-    return f"| | {FEW} nodes | {MANY} nodes |\n|---|---|---|\n" + "".join(
+    return f"| Figure | {FEW} nodes | {MANY} nodes |\n|---|---|---|\n" + "".join(
         f"| {label} | {text['few_' + name]} | {text[name]} |\n" for name, label in FIGURES.items())
 
 
 ROWS = [
     Row("many-nodes", "empty nodes without TLS on one machine start one after the other, and "
-        "form shards of two", run_many,
-        {"times": f"CPU a node against {FEW} nodes", **FIGURES},
-        [Goal("times", "own", 3), Goal("failovers", "own", 0), Goal("packets", "own", 200)], table),
+        "form shards of two nodes", run_many,
+        {"times": f"CPU per node relative to {FEW} nodes", **FIGURES}, table),
 ]

@@ -10,7 +10,7 @@ from throughput_rows import TURNS, cpu_us
 from turns import in_turns
 
 # The workload, the pipeline, and the requests of a turn.
-CASES = {"release a lock, one at a time": ("unlock", 1, 8000),
+CASES = {"release a lock, no pipelining": ("unlock", 1, 8000),
          f"release a lock, pipeline {PIPELINE}": ("unlock", PIPELINE, 24_000),
          f"count against a rate limit, pipeline {PIPELINE}": ("rate-limit", PIPELINE, 24_000)}
 

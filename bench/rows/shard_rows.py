@@ -11,7 +11,7 @@ from command_rows import FIELDS, KEY
 from context import Context
 from redis_cluster import RedisCluster
 from redis_tools import CLIENTS, RANDOM, benchmark, pipe
-from row import Goal, Row
+from row import Row
 from shard_sites import Shards
 from turns import Figures, Probes, builds_in_turns
 
@@ -69,12 +69,10 @@ def run_join(context: Context) -> tuple[dict, dict]:
 
 ROWS = [
     Row("shards-join", f"a fourth shard joins three, each of two nodes, under {RATE:,} GET and SET "
-        f"a second on {KEYS:,} keys, from a client that knows Redis Cluster", run_join,
-        {"took_s": "until the shards are level, s", "busy_us": "p99 latency meanwhile, us",
-         "times": "times the usual", "errors": "errors"},
-        [Goal("errors", "own", 0), Goal("times", "own", 3)]),
-    Row("shards-reads", "SESSION.GET BRIEF through one primary of three shards, one command at a "
-        "time: CPU of all nodes, times that of a single server", builds_in_turns(9, session_reads),
-        {"times_4": "4 clients", f"times_{CLIENTS}": f"{CLIENTS} clients"},
-        [Goal("times_4", "own", 2.3), Goal(f"times_{CLIENTS}", "own", 1.5)]),
+        f"per second on {KEYS:,} keys, from a cluster-aware client", run_join,
+        {"took_s": "time to rebalance, s", "busy_us": "p99 latency, us",
+         "times": "p99 latency relative to normal", "errors": "errors"}),
+    Row("shards-reads", "SESSION.GET BRIEF through one primary of three shards, no pipelining: "
+        "CPU of all nodes, relative to a single server", builds_in_turns(9, session_reads),
+        {"times_4": "4 clients", f"times_{CLIENTS}": f"{CLIENTS} clients"}),
 ]

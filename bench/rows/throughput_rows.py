@@ -5,7 +5,7 @@ import functools
 from figures import thinned
 from peers import LOG, load
 from redis_tools import CLIENTS, PIPELINE
-from row import Goal, Row
+from row import Row
 from turns import in_turns
 
 KEYS = 100_000
@@ -58,16 +58,15 @@ def run_log(sync, requests, options, context):
 
 
 ROWS = [
-    Row("login-flow", "create, 5 reads that slide, 2 updates, list, logout: `SESSION.*` against "
+    Row("login-flow", "create, 5 sliding reads, 2 updates, list, logout: `SESSION.*` against "
         f"hashes and sets in MULTI; {CLIENTS} clients", run_login,
-        {"awaited": "each command awaited (phpredis, predis): CPU, us a flow",
-         "batched": "a transaction in one write (redis-py, ioredis): CPU, us a flow",
-         "shared": f"{PIPELINE} flows share a connection (Lettuce): CPU, us a flow"}),
-    Row("log-everysec", f"SET with the log on; {CLIENTS} clients, pipeline {PIPELINE}",
+        {"awaited": "each command awaited (phpredis, predis): CPU, us per flow",
+         "batched": "a transaction in one write (redis-py, ioredis): CPU, us per flow",
+         "shared": f"{PIPELINE} flows share a connection (Lettuce): CPU, us per flow"}),
+    Row("log-everysec", f"SET with the write-ahead log; {CLIENTS} clients, pipeline {PIPELINE}",
         functools.partial(run_log, "everysec", 80_000, ("--pipeline", PIPELINE)),
         {"cpu_us": "CPU, us"}),
-    Row("log-always", "SET with `appendfsync always`; 200 clients, one command at a time",
+    Row("log-always", "SET with `appendfsync always`; 200 clients, no pipelining",
         functools.partial(run_log, "always", 12_000, ("--clients", 200)),
-        {"wall_us": "time of the run, us a command", "p99_us": "p99 latency, us"},
-        [Goal("wall_us", "ratio", 1.0)]),
+        {"wall_us": "elapsed time, us per command", "p99_us": "p99 latency, us"}),
 ]

@@ -17,10 +17,10 @@ TURNS = 3
 RECONNECT = ("--clients", 8, "--reconnect", "--group", "X25519")
 # The requests of a turn, and their options.
 COMMANDS: dict[str, tuple] = {
-    f"GET, {CLIENTS} clients, one at a time": (6000,),
+    f"GET, {CLIENTS} clients, no pipelining": (6000,),
     f"GET, pipeline {PIPELINE}": (40_000, "--pipeline", PIPELINE)}
 CONNECTIONS: dict[str, tuple] = {"a new connection with one GET": (80, *RECONNECT),
-                                 "one that resumes a session": (160, *RECONNECT, "--resume")}
+                                 "with TLS session resumption": (160, *RECONNECT, "--resume")}
 
 
 def run_tls(mutual: bool, cases: dict[str, tuple], context: Context) -> tuple[dict, dict]:
@@ -46,4 +46,4 @@ ROWS = [Row(name, title, functools.partial(run_tls, mutual, cases),
             {case: f"{case}: CPU, us" for case in cases})
         for name, title, mutual, cases in (
             ("tls", "clients without certificates", False, COMMANDS | CONNECTIONS),
-            ("tls-mutual", "clients with certificates", True, CONNECTIONS))]
+            ("tls-mutual", "mutual TLS: clients with certificates", True, CONNECTIONS))]

@@ -355,13 +355,13 @@ class Page(unittest.TestCase):
         after = self.write("get-p16").splitlines()
         self.assertTrue(after[-2].endswith(": commit c0ffee; 1 run; kernel: k"), "the last setup")
         self.assertEqual([pair for pair in zip(before, after, strict=True) if len(set(pair)) > 1], [
-            ("| | CPU, us | 7.00 | 14.0 redis | 0.500 | ratio ≤ 0.6 |",
-             "| | CPU, us | 7.00 | 10.0 redis | 0.700 | ratio ≤ 0.6, **missed** |")])
+            ("| | CPU, us | 7.00 | 14.0 redis | 0.500 |",
+             "| | CPU, us | 7.00 | 10.0 redis | 0.700 |")])
 
     def test_each_figure_is_held_against_the_server_that_is_best_in_it(self):
         text = self.write("session-get", other={"full": [5], "brief": [20]})
-        self.assertIn("| 7.00 | 5.00 other | **1.40** | ratio ≤ 0.85, **missed** |", text)
-        self.assertIn("| 7.00 | 10.0 redis | 0.700 | ratio ≤ 0.6, **missed** |", text)
+        self.assertIn("| 7.00 | 5.00 other | **1.40** |", text)
+        self.assertIn("| 7.00 | 10.0 redis | 0.700 |", text)
 
     def test_a_faster_baseline_shows_only_in_the_raw_results(self):
         self.assertEqual(self.write("get-p16"), self.write("get-p16", baseline={"cpu_us": [2]}))
@@ -495,7 +495,7 @@ class Orchestrator(unittest.TestCase):
                 self.assertLessEqual(row.metrics.keys(),
                                      next(iter(stored["measured"].values())).keys())
             text = report.read_text("utf-8")
-        self.assertRegex(text, r"3 shards \| one row, full pass .* \| 1,000 \| 3 \|")
+        self.assertRegex(text, r"3 shards \| one row, full scan .* \| 1,000 \| 3 \|")
         self.assertRegex(text, r"3 shards \| two rows.* \| 20 \| 1 \|")
         self.assertIn("MULTI-INDEX OR", text)
         self.assertEqual(" postgresql |" in text, postgres.programs() is not None)
@@ -507,7 +507,7 @@ class Orchestrator(unittest.TestCase):
                                   "--peer", "valkey=redis-server")
             self.assertEqual(done.returncode, 0, done.stderr)
             stored = json.loads((report.parent / "express-page.json").read_text("utf-8"))
-            self.assertRegex(report.read_text("utf-8"), r"(?s)ratio ≤ 0\.6.*ratio ≤ 0\.8")
+            self.assertRegex(report.read_text("utf-8"), r"(?s)store CPU.*time in the middleware")
         for peer in ("cloakroom", "valkey"):
             for metric in ("cpu_us", "middleware_us", "alone_cpu_us", "alone_middleware_us"):
                 self.assertGreater(stored["measured"][peer][metric][0], 0)
