@@ -9,6 +9,10 @@ namespace {
 // A node has clients if it takes so many requests a second. Monitoring does not count then.
 constexpr int64_t kRequestsMin = 500;
 constexpr int64_t kCountUs = 100'000;
+// The share of its time that a node with clients gives to moves. Idle time is no measure here,
+// because a move also loads the logs and replicas of both shards.
+constexpr double kShare = 0.15;
+constexpr double kSavedUs = 300;  // unused time is kept up to this: the share of two timer ticks
 constexpr double kSavedS = 0.05;  // bandwidth that was not used is kept for so long
 constexpr size_t kSmallBytes = size_t{8} << 10;
 constexpr size_t kLargeBytes = size_t{64} << 10;
@@ -28,21 +32,28 @@ void MovePace::Served(size_t requests, int64_t now_us) {
   counted_us_ = now_us;
 }
 
-bool MovePace::MaySend() {
-  if (bandwidth_ == 0) return true;
+bool MovePace::MayWork() {
   const int64_t now_us = clock_.MonotonicUs();
   const auto passed_us = static_cast<double>(now_us - std::exchange(refilled_us_, now_us));
   const auto bandwidth = static_cast<double>(bandwidth_);
   bytes_ = std::min(bytes_ + bandwidth * passed_us / 1e6, bandwidth * kSavedS);
-  return bytes_ >= 0;
+  const auto haste = static_cast<double>(1 << haste_);
+  time_us_ = has_clients_ ? std::min(time_us_ + passed_us * kShare * haste, kSavedUs * haste) : 0;
+  return time_us_ >= 0;
+}
+
+void MovePace::Worked(int64_t duration_us) {
+  // A process that has stood still meanwhile has not worked for so long.
+  constexpr int64_t kStepUsMax = 2000;
+  if (has_clients_) time_us_ -= static_cast<double>(std::min(duration_us, kStepUsMax));
 }
 
 void MovePace::Sent(size_t size_bytes) {
   if (bandwidth_ != 0) bytes_ -= static_cast<double>(size_bytes);
 }
 
-size_t MovePace::MessageBytes(bool hurries) const {
-  return (has_clients_ && !hurries) || (bandwidth_ != 0 && bandwidth_ < 100 * kLargeBytes)
+size_t MovePace::message_bytes() const {
+  return (has_clients_ && haste_ == 0) || (bandwidth_ != 0 && bandwidth_ < 100 * kLargeBytes)
              ? kSmallBytes
              : kLargeBytes;
 }

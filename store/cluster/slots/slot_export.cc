@@ -99,7 +99,7 @@ bool SlotExport::SendNext(MovePace& pace) {
     if (sender_.walked() && sender_.waiting() <= gathered && last_ > 0) return false;
     batch_.Clear();
     filled_ = shard_.now();
-    sender_.Fill(filled_, pace.MessageBytes(haste_ > 0), batch_);
+    sender_.Fill(filled_, pace.message_bytes(), batch_);
     unsent_ = batch_.bytes();
   }
   SendPiece();

@@ -40,6 +40,8 @@ class SlotExport {
   bool Step(int64_t slice_us, FunctionRef<bool()> may_hold, MovePace& pace);
   void Answered(const SlotsAnswer& answer);
 
+  /// From 0 to 4. It rises while the changes of clients keep the attempt from ending.
+  [[nodiscard]] int haste() const { return haste_; }
   /// Whether clients must not use the slots now.
   [[nodiscard]] bool holds() const { return holds_; }
   /// Whether the other shard has everything, and neither failover nor power loss can undo that.
@@ -91,7 +93,7 @@ class SlotExport {
   int64_t heard_us_ = 0;              // when the other shard made progress last
   int64_t held_us_ = 0;               // when the hold began; then, when the next one may begin
   std::optional<int64_t> behind_us_;  // since when changes are what keeps it from ending
-  int haste_ = 0;  // 0 to 4; rises while the changes of clients keep the attempt from ending
+  int haste_ = 0;
   bool holds_ = false;
   bool is_complete_ = false;  // all changes from before the present hold are sent
   bool committed_ = false;

@@ -110,7 +110,7 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
     import.answers = true;  // it has come before
 }
 
-bool SlotImports::Step(int64_t until_us, bool has_replicas) {
+bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
   bool more = false;
   for (auto& [shard, import] : imports_) {
     if (!import.queue.empty())
@@ -120,7 +120,7 @@ bool SlotImports::Step(int64_t until_us, bool has_replicas) {
                        sweeper_.IsClean(import.slots) && !WaitsForAnother(shard);
     bool is_first = true;  // each sender gets on, however short the slice is
     while (ready && !import.queue.empty() &&
-           (import.hurries || is_first || clock_.MonotonicUs() < until_us)) {
+           (import.hurries || (until_us && (is_first || clock_.MonotonicUs() < *until_us)))) {
       is_first = false;
       if (import.state != SlotsAnswer::State::kAnew && !Apply(import, import.queue.front())) break;
       import.queue.pop_front();

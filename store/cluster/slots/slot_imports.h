@@ -38,11 +38,11 @@ class SlotImports final : public ChangeObserver {
   /// Takes a message.
   void Take(NodeId from, const SlotsMessage& message);
   /// Applies what has come, and answers.
-  ///   until_us  no further message is applied after that time of the monotonic clock.
-  ///             Messages that hurry are always applied
+  ///   until_us  no further message is applied after that time of the monotonic clock. No value:
+  ///             none at all. Messages that hurry are always applied
   ///   has_replicas  whether the shard has the replicas that it should have
   ///   returns  whether there is more to do at once
-  bool Step(int64_t until_us, bool has_replicas);
+  bool Step(std::optional<int64_t> until_us, bool has_replicas);
   [[nodiscard]] bool empty() const { return imports_.empty(); }
   /// The slots that are arriving.
   [[nodiscard]] const SlotSet& slots() const { return slots_; }

@@ -195,17 +195,20 @@ void SlotMoves::OnMessage(const NodeMessage& message) {
 bool SlotMoves::Step(int64_t slice_us) {
   if (!any_under_way() || member_.led_epoch() == 0 || member_.topology() == nullptr) return false;
   if (has_transfer_ && reports_.IsDue()) Report();
+  pace_.SetHaste(export_ ? export_->haste() : 0);
+  const bool has_time = pace_.MayWork();
   const int64_t began_us = clock_.MonotonicUs();
   const int64_t until_us = began_us + slice_us;
-  const bool receives = imports_.Step(until_us, HasReplicas());
+  bool more = imports_.Step(has_time ? std::optional(until_us) : std::nullopt, HasReplicas());
+  if (!has_time && held_.none()) return false;  // if slots are held, clients wait for the move
   if (!export_) BeginExport();
   const bool sends = export_ && StepExport(slice_us);
   if (sends) sent_us_ = began_us;
   // Without clients nobody is troubled by what is left, and the slots arrive sooner if it waits.
   const bool may_wait = !pace_.has_clients() && imports_.empty() && began_us - sent_us_ < kFlowsUs;
-  const bool sweeps = held_.none() && !may_wait && Sweep(until_us);
-  // A node with clients has turns enough for a sweep that no import waits for.
-  return receives || sends || (sweeps && (!pace_.has_clients() || !imports_.empty()));
+  if ((held_.none() && !may_wait && Sweep(until_us)) || sends) more = true;
+  if (has_time) pace_.Worked(clock_.MonotonicUs() - began_us);
+  return more && (pace_.MayWork() || held_.any());
 }
 
 /// Returns whether there is more to sweep.

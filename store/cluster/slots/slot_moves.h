@@ -37,7 +37,7 @@ class SlotMoves {
     options_ = options;
     pace_.SetBandwidth(options.bytes_per_second);
   }
-  /// Counts requests of clients. While there are many, messages and transfers are smaller.
+  /// Counts requests of clients. While there are many, moves leave most of the time to them.
   void Served(size_t requests, int64_t now_us) { pace_.Served(requests, now_us); }
   /// `is_busy` tells whether something is under way in these slots that must end before they move.
   void SetBusy(std::function<bool(const SlotSet& slots)> is_busy) { is_busy_ = std::move(is_busy); }
