@@ -157,6 +157,8 @@ def replica_reads(context: Context, peer: Peer) -> Probes:
     primary, replica = site.nodes[site.primary()], site.nodes[site.primary() - 1]
     assert primary.server is not None and replica.server is not None
     measured, frozen = [primary.server], replica.server.process
+    if not replica.info("session_reads_local"):
+        raise RuntimeError(f"{peer.name}: INFO has no session_reads_local")
     replica.call("CONFIG", "SET", "replica-reads", "yes")
     client = context.stack.enter_context(contextlib.closing(primary.connect()))
     client.call("SESSION.POLICY", "bench", "SET", "quantum-ms", QUANTUM_MS)
