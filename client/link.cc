@@ -121,7 +121,7 @@ Result<Link> Link::ConnectTcp(const Endpoint& endpoint, std::string_view last_pe
 /// Sets up a new connection. `target` is nullptr for a unix socket.
 Result<Link> Link::Adopt(redisContext* context, const Endpoint& endpoint,
                          const DialTarget* target) {
-  if (context == nullptr) return Fail(Code::kUnavailable, "no memory");
+  if (context == nullptr) return Fail(Code::kUnavailable, "out of memory");
   Link link(context);
   if (context->err != 0) return Fail(Code::kUnavailable, "{}", context->errstr);
   link.endpoint_ = std::make_unique<Endpoint>(endpoint);
@@ -245,7 +245,8 @@ Result<void> Link::Transmit(std::string_view bytes, bool receives) {
   if (lost_) return tl::unexpected(*lost_);
   while (!bytes.empty()) {
     pollfd file{.fd = socket(), .events = POLLIN | POLLOUT, .revents = 0};
-    if (receives && poll(&file, 1, timeout_ms_) == 0) return Lose("the server does not read");
+    if (receives && poll(&file, 1, timeout_ms_) == 0)
+      return Lose("the server is not reading requests");
     if (file.revents == POLLIN) {
       TRY_VOID(Receive());
     } else if (tls_ != nullptr) {
@@ -274,7 +275,7 @@ Result<ReplyPtr> Link::Next() {
     if (reply != nullptr) return ReplyPtr(static_cast<redisReply*>(reply));
     TRY_VOID(Receive());
   }
-  return Lose(context_->reader->errstr, "the port is not one for clients");
+  return Lose(context_->reader->errstr, "the port is not a client port");
 }
 
 Result<void> Link::Receive() {

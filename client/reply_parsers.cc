@@ -46,7 +46,7 @@ Result<void> ReadInteger(const redisReply& reply, T& out) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (reply.type != REDIS_REPLY_INTEGER &&
       (error != std::errc{} || end != text.data() + text.size()))
-    return Fail(Code::kVerbatim, "the server's reply has no integer where one should be");
+    return Fail(Code::kVerbatim, "expected an integer in the server's reply");
   out = static_cast<T>(value);
   return {};
 }
@@ -59,14 +59,14 @@ Result<void> ReadFlag(const redisReply& reply, bool& out) { return ReadInteger(r
 
 Result<void> ReadText(const redisReply& reply, std::string& out) {
   if (reply.type == REDIS_REPLY_ARRAY || reply.type == REDIS_REPLY_INTEGER)
-    return Fail(Code::kVerbatim, "the server's reply has no text where one should be");
+    return Fail(Code::kVerbatim, "expected a string in the server's reply");
   out = StringOf(reply);
   return {};
 }
 
 Result<void> EachPair(const redisReply& reply, NameAndValue visit) {
   if (reply.type != REDIS_REPLY_ARRAY || reply.elements % 2 != 0)
-    return Fail(Code::kVerbatim, "the server's reply is no array of names and values");
+    return Fail(Code::kVerbatim, "expected an array of names and values in the server's reply");
   for (size_t i = 0; i < reply.elements; i += 2)
     TRY_VOID(visit(StringOf(*reply.element[i]), *reply.element[i + 1]));
   return {};

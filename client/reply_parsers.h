@@ -46,7 +46,7 @@ Result<void> ReadNullable(const redisReply& reply, std::optional<T>& out) {
 template <typename T, Parser<T> kParse>
 Result<void> ReadArray(const redisReply& reply, std::vector<T>& out) {
   if (reply.type != REDIS_REPLY_ARRAY)
-    return Fail(Code::kVerbatim, "the server's reply has no array where one should be");
+    return Fail(Code::kVerbatim, "expected an array in the server's reply");
   for (size_t i = 0; i < reply.elements; ++i)
     TRY_VOID(kParse(*reply.element[i], out.emplace_back()));
   return {};
@@ -56,7 +56,7 @@ template <typename First, typename Second>
 Result<void> ReadTwo(const redisReply& reply, Parser<First> parse_first, First& first,
                      Parser<Second> parse_second, Second& second) {
   if (reply.type != REDIS_REPLY_ARRAY || reply.elements != 2)
-    return Fail(Code::kVerbatim, "the server's reply has no pair where one should be");
+    return Fail(Code::kVerbatim, "expected a pair in the server's reply");
   TRY_VOID(parse_first(*reply.element[0], first));
   return parse_second(*reply.element[1], second);
 }

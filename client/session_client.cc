@@ -107,7 +107,7 @@ Result<void> ReadMinted(const redisReply& reply, MintedSession& out) {
 Result<void> ReadBrief(const redisReply& reply, BriefSession& out) {
   TRY_VOID(ReadNamedValues(reply, out.fields));  // the first pair is the user and the version
   if (out.fields.empty())
-    return Fail(Code::kVerbatim, "the server's reply is no user, version and fields");
+    return Fail(Code::kVerbatim, "expected a user, version and fields in the server's reply");
   out.fields.erase(out.fields.begin());
   TRY_VOID(ReadText(*reply.element[0], out.user));
   return ReadVersion(*reply.element[1], out.version);

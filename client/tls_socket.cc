@@ -22,7 +22,7 @@ std::string TakeError() {
   if (ERR_GET_LIB(first) == ERR_LIB_SSL && ERR_GET_REASON(first) == SSL_R_WRONG_VERSION_NUMBER)
     return "the server does not speak TLS at this port";
   const char* const words = ERR_reason_error_string(first);
-  return words != nullptr ? words : "no reason is known";
+  return words != nullptr ? words : "unknown error";
 }
 
 tl::unexpected<Error> Unusable(std::string_view what, const std::string& path) {
@@ -63,10 +63,10 @@ Result<SettingsPtr> SettingsOf(const TlsOptions& options) {
   // A reply shows by itself whether it is whole.
   SSL_CTX_set_options(settings, SSL_OP_IGNORE_UNEXPECTED_EOF);
   if (!options.ca_file.empty() && SSL_CTX_load_verify_file(settings, options.ca_file.c_str()) != 1)
-    return Unusable("the authority", options.ca_file);
+    return Unusable("the CA certificate", options.ca_file);
   if (!options.ca_folder.empty() &&
       SSL_CTX_load_verify_dir(settings, options.ca_folder.c_str()) != 1)
-    return Unusable("the folder of authorities", options.ca_folder);
+    return Unusable("the CA directory", options.ca_folder);
   if (options.ca_file.empty() && options.ca_folder.empty())
     SSL_CTX_set_default_verify_paths(settings);
   if (options.check != TlsOptions::Check::kNothing)
@@ -110,13 +110,13 @@ Result<std::unique_ptr<TlsSocket>> TlsSocket::Open(int fd, const std::string& ho
   if (!IsNumeric(name)) SSL_set_tlsext_host_name(connection, name.c_str());
   if (options.check == TlsOptions::Check::kAuthorityAndName &&
       (name.empty() || SSL_set1_host(connection, name.c_str()) != 1))
-    return Fail(Code::kInvalid, "'{}' is no name of a server", name);
+    return Fail(Code::kInvalid, "'{}' is not a valid server name", name);
   const int result = Uninterrupted(connection, [&] { return SSL_connect(connection); });
   if (result == 1) return self;
   const Error error = self->Failed(result).value();
   const long verdict = SSL_get_verify_result(connection);
   if (verdict == X509_V_OK || options.check == TlsOptions::Check::kNothing)
-    return Fail(Code::kUnavailable, "no TLS handshake: {}", error.message);
+    return Fail(Code::kUnavailable, "TLS handshake failed: {}", error.message);
   return Fail(Code::kUnavailable, "the server's certificate is refused: {}",
               X509_verify_cert_error_string(verdict));
 }

@@ -108,7 +108,7 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
 
 Result<void> CheckDataRequest(const DataRequest& request) {
   const auto both = [](const char* one, const char* other) {
-    return Fail(Code::kInvalid, "{} and {} exclude each other", one, other);
+    return Fail(Code::kInvalid, "{} and {} cannot be used together", one, other);
   };
   const bool until = request.until.sequence || request.until.time_ms;
   const std::pair<const char*, bool> asked[] = {
@@ -128,7 +128,7 @@ Result<void> CheckDataRequest(const DataRequest& request) {
     first = name;
   }
   if (request.merge_backups.empty() != request.merge_into.empty())
-    return Fail(Code::kInvalid, "--merge-backup and --into need each other");
+    return Fail(Code::kInvalid, "--merge-backup and --into must be used together");
   if (request.restore_revoked && request.restore.empty() && request.recover_from.empty())
     return Fail(Code::kInvalid, "--restore-revoked needs --restore or --recover-from");
   if (request.recover_partly && request.recover_from.empty())

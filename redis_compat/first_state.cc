@@ -37,7 +37,7 @@ Result<LastChange> FindLastChange(const std::vector<std::string>& paths) {
   for (const std::string& path : paths) {
     struct stat status {};
     if (stat(path.c_str(), &status) != 0)
-      return Fail(Code::kIo, "cannot look at {}: {}", path, std::strerror(errno));
+      return Fail(Code::kIo, "cannot stat {}: {}", path, std::strerror(errno));
     last.seconds = std::max<int64_t>(last.seconds, status.st_mtim.tv_sec);
     last.size_bytes += static_cast<uint64_t>(status.st_size);
   }
@@ -51,12 +51,14 @@ Result<LastChange> FindLastChange(const std::vector<std::string>& paths) {
 Result<std::string_view> PreferDump(Disk& disk, const std::string& dump, const AofFiles& files,
                                     bool wants_log) {
   TRY(const LastChange last, FindLastChange(files.parts));
-  if (last.size_bytes == 0) return "that is empty";
+  if (last.size_bytes == 0) return "the append-only file is empty";
   TRY(const DumpHead head, ReadDumpHead(disk, dump));
-  if (head.saved_s > last.seconds) return "that has not changed since the dump was saved";
+  if (head.saved_s > last.seconds)
+    return "the append-only file has not changed since the RDB file was saved";
   TRY(const LastChange copied, FindLastChange({dump}));
   const bool at_once = last.seconds - copied.seconds <= kCopiedWithinS;
-  return !wants_log && at_once ? "appendonly is no, and both files are of one time" : "";
+  return !wants_log && at_once ? "appendonly is no, and both files have the same modification time"
+                               : "";
 }
 
 /// Chooses between a dump file and an append-only file, both of which exist.
@@ -66,12 +68,12 @@ Result<void> ChooseNewer(Disk& disk, const std::string& dump, const AofFiles& fi
   if (reason.empty()) {
     first.commands = files.path;
     Log(LogLevel::kNotice,
-        "{} is taken, and {} is not: the append-only file has changed since that was saved. If "
-        "these are copies that have lost their times, --import-rdb may name the other",
+        "Loading {} instead of {}: the append-only file is newer. If copying the files changed "
+        "their modification times, select the RDB file with --import-rdb",
         files.path, dump);
   } else {
     first.dump = dump;
-    Log(LogLevel::kNotice, "{} is taken, and {} is not: {}", dump, files.path, reason);
+    Log(LogLevel::kNotice, "Loading {} instead of {}: {}", dump, files.path, reason);
   }
   return {};
 }
@@ -89,7 +91,7 @@ Result<void> ChooseLeftFiles(Disk& disk, const std::string& dump, bool has_dump,
                              FirstState& first) {
   if (!log)
     return Fail(log.error().code,
-                "{}. Nothing was changed. Name what to begin with, by --import-aof or "
+                "{}. Nothing was changed. Select the file to load with --import-aof or "
                 "--import-rdb, or move the append-only file away",
                 log.error().message);
   first.found = true;
@@ -105,7 +107,7 @@ Result<std::string> FindBackup(Disk& disk, const std::string& path) {
   if (path.empty() || !disk.ListNow(path)) return path;
   TRY(const ImageList found, ListImages(disk, path));
   if (!found.images.empty()) return found.images.front().path;
-  return Fail(Code::kInvalid, "--restore: there is no image in the directory {}", path);
+  return Fail(Code::kInvalid, "--restore: there is no snapshot in the directory {}", path);
 }
 
 /// Has a dump file with an image restored as a backup, which brings its sessions back. Has any
@@ -118,7 +120,7 @@ Result<void> ReadDumpAsItIs(Disk& disk, const std::string& directory, FirstState
   first.backup.clear();
   first.dump = path;
   if (!head->has_image) return {};
-  Log(LogLevel::kNotice, "Restoring {}, a dump file with sessions", path);
+  Log(LogLevel::kNotice, "Restoring {}, an RDB file with sessions", path);
   first.dump.clear();
   first.backup = directory + "/image-of-dump.tmp";
   first.backup_is_copy = true;
@@ -136,7 +138,7 @@ Result<FirstState> ChooseFiles(Disk& disk, const Settings& settings, const DataR
     named = true;
     if (!empty)
       return Fail(Code::kInvalid,
-                  "{}: the data directory holds an image or a log already. Nothing was changed; "
+                  "{}: the data directory holds a snapshot or a log already. Nothing was changed; "
                   "move them away, or name an empty directory with --dir",
                   name);
   }
@@ -153,8 +155,8 @@ Result<FirstState> ChooseFiles(Disk& disk, const Settings& settings, const DataR
   if (has_dump && !kept.save_rules.empty())
     if (const Result<DumpHead> head = ReadDumpHead(disk, dump); head && !head->is_own)
       Log(LogLevel::kWarning,
-          "{} is not this server's, and stays as it is until the first BGSAVE. A job that only "
-          "copies it saves no later change",
+          "{} was not written by this server, and stays unchanged until the first BGSAVE. A backup "
+          "job that only copies it misses later changes",
           dump);
   Result<std::optional<AofFiles>> log =
       FindAof(disk, {kept.directory, kept.log_name, settings.redis_log});
@@ -163,10 +165,10 @@ Result<FirstState> ChooseFiles(Disk& disk, const Settings& settings, const DataR
     TRY_VOID(ChooseLeftFiles(disk, dump, has_dump, std::move(log), kept.log, first));
     return first;
   }
-  const std::string_view reason = named ? "another file was named"
+  const std::string_view reason = named ? "another file was specified"
                                   : empty
                                       ? "a full sync has replaced that state since"
-                                      : "the directory holds an image or a log, which are newer";
+                                      : "the directory holds a snapshot or a log, which are newer";
   if (has_dump && first.dump.empty()) Log(LogLevel::kNotice, "{} is ignored: {}", dump, reason);
   if (log && *log && first.commands.empty())
     Log(LogLevel::kNotice, "{} is ignored: {}", (*log)->path, reason);
@@ -180,7 +182,7 @@ Result<FirstState> RecoverFirstState(Disk& disk, const Settings& settings,
   TRY(const std::optional<Vote> vote, VoteFile::Peek(disk, kept.directory));
   if (!empty || (vote && vote->cluster != kNoCluster))
     return Fail(Code::kInvalid,
-                "--recover-from: the data directory holds an image, a log or a topology already. "
+                "--recover-from: the data directory holds a snapshot, a log or a topology already. "
                 "Nothing was changed; name an empty directory with --dir, or start without "
                 "--recover-from if the recovery is done");
   FirstState first;
@@ -204,8 +206,8 @@ Result<void> CheckSlotsStayed(Disk& disk, const Settings& settings, const Recove
   if (!read && read.error().code == Code::kOutOfRange && until.time_ms &&
       now.ShardWith(vote->node) != nullptr)
     return Fail(Code::kOutOfRange,
-                "{}. If other nodes of its shard have gone back, this node's data would undo that: "
-                "start it with an empty --dir, and run `cluster forget {}`",
+                "{}. If other nodes of its shard were rolled back, this node's data would undo "
+                "that: start it with an empty --dir, and run `cluster forget {}`",
                 read.error().message, NodeIdText(vote->node));
   TRY(const StateEnd end, std::move(read));
   const Result<TopologyDocumentPtr> then = DecodeTopology(std::string(keys.origin()));
@@ -216,9 +218,9 @@ Result<void> CheckSlotsStayed(Disk& disk, const Settings& settings, const Recove
            : SlotsOwnedBy(now, ShardOfEpoch(end.newest.epoch)).all())
     return {};
   return Fail(Code::kInvalid,
-              "--recover-until: slots have moved between shards since then, so going back here "
-              "would lose their data. Nothing was changed. Start one node with an empty --dir, "
-              "--recover-until TIME, and --recover-from with the directories of all nodes");
+              "--recover-until: slots have moved between shards since then, so rolling back this "
+              "node would lose their data. Nothing was changed. Start one node with an empty "
+              "--dir, --recover-until TIME, and --recover-from with the directories of all nodes");
 }
 
 }  // namespace

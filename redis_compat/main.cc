@@ -152,7 +152,7 @@ class DirectoryLock {
       return {};
     }
     return Fail(Code::kUnavailable,
-                "another cloakroom-server uses this data directory ({} is locked): name another "
+                "another cloakroom-server uses this data directory ({} is locked): choose another "
                 "one with --dir",
                 AbsolutePath(path_));
   }
@@ -285,8 +285,8 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   server->OnReady([&] {
     if (server->control().cluster != nullptr && !invocation.data.recover_from.empty()) {
       const Result<JobId> founded = server->control().cluster->requests().Create();
-      LogLine(LogLevel::kWarning, founded ? "--recover-from founds a new cluster with this node"
-                                          : "No cluster was founded: " + founded.error().message);
+      LogLine(LogLevel::kWarning, founded ? "--recover-from creates a new cluster with this node"
+                                          : "No cluster was created: " + founded.error().message);
     }
     Log(LogLevel::kNotice, "Ready to accept connections on {}", Where(server->settings()));
     supervisor.Ready();

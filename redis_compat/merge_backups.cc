@@ -75,7 +75,8 @@ Result<std::vector<MergeSource>> ExamineAll(Disk& disk, const Settings& settings
                                             const RecoverUntil& until, SpareFiles& spare) {
   for (const std::string& path : paths)
     if (IsInUse(path))
-      return Fail(Code::kUnavailable, "{} is the dir of a server that runs: stop it first", path);
+      return Fail(Code::kUnavailable, "{} is the data directory of a running server: stop it first",
+                  path);
   std::vector<MergeSource> sources;
   SourceSettings reading = SourceSettingsOf(settings);
   reading.until = until;
@@ -95,9 +96,10 @@ Result<void> BeginWithMerged(Disk& disk, const Settings& settings,
   for (const std::string& line : report.warnings) LogLine(LogLevel::kWarning, line);
   for (const std::string& line : report.missing) LogLine(LogLevel::kWarning, line);
   if (!may_lack && !report.missing.empty())
-    return Fail(Code::kInvalid,
-                "Nothing was recovered, because data is missing. Add a directory or a backup of "
-                "each shard that is named above, or go on without by --recover-partly yes");
+    return Fail(
+        Code::kInvalid,
+        "Nothing was recovered, because data is missing. Add a directory or a backup of each shard "
+        "that is named above, or continue without them with --recover-partly yes");
   const std::string merged = settings.persistence.directory + "/image-of-shards.tmp";
   TRY(const MergedImage image,
       MergeStates(disk, plan, settings.databases, merged, settings.persistence.id_margin));

@@ -77,7 +77,7 @@ std::string PlainHelp(const CLI::App* app, const std::string& name, CLI::AppForm
     commands += HelpEntry(command->get_name(), about.substr(0, about.find('\n')));
   }
   if (!commands.empty()) usage += " COMMAND ...";
-  add_list("Commands, each with a --help of its own", commands);
+  add_list("Commands, each with its own --help", commands);
   std::string arguments;
   for (const CLI::Option* const option : app->get_options()) {
     if (!option->get_positional()) continue;

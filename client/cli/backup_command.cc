@@ -88,30 +88,35 @@ int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& w
   std::string path;
   uint32_t keep = 0;
   bool is_quick = false;
-  CLI::App app("Keeps backups of a server or a whole cluster in a directory of this machine.",
+  CLI::App app("Manages backups of a server or a whole cluster in a local directory.",
                "cloakroom-cli [OPTIONS] backup");
-  app.set_help_flag("--help", "Print this and exit");
+  app.set_help_flag("--help", "Print this help and exit");
   app.require_subcommand(1);
   CLI::App* const create = app.add_subcommand("create", "Fetch a consistent backup");
-  create->add_option("DIR", path, "Gets one new folder")->required();
-  create->add_option("--keep", keep, "Then delete all but so many intact backups")
+  create->add_option("DIR", path, "Where to create the backup, as a new subdirectory")->required();
+  create->add_option("--keep", keep, "Afterwards, keep only this many intact backups")
       ->check(CLI::Range(1, 1'000'000));
-  CLI::App* const list = app.add_subcommand("list", "Show the age, counts and damage of backups");
-  list->add_option("DIR", path, "The directory of the backups")->required();
+  CLI::App* const list =
+      app.add_subcommand("list", "List backups with their age, contents and integrity");
+  list->add_option("DIR", path, "The backup directory")->required();
   list->add_flag("--quick", is_quick, "Check the sizes of files, but not their checksums");
   CLI::App* const verify = app.add_subcommand("verify", "Exit with 1 if a backup is damaged");
-  verify->add_option("PATH", path, "A backup, or a directory for its newest")->required();
+  verify->add_option("PATH", path, "A backup, or a directory of backups to use the newest")
+      ->required();
   RestoreArguments restoring;
-  CLI::App* const restore = app.add_subcommand("restore", "Fill an empty server or cluster");
-  CLI::Option* const paths = restore->add_option(
-      "PATH", restoring.paths, "A backup, a directory for its newest, or image files");
-  restore->add_flag("--no-sessions", restoring.no_sessions,
-                    "Leave sessions out; otherwise those that have ended since come back");
+  CLI::App* const restore =
+      app.add_subcommand("restore", "Restore a backup into an empty server or cluster");
+  CLI::Option* const paths =
+      restore->add_option("PATH", restoring.paths,
+                          "A backup, a directory of backups to use the newest, or snapshot files");
+  restore->add_flag(
+      "--no-sessions", restoring.no_sessions,
+      "Skip sessions; otherwise sessions that ended after the backup become valid again");
   restore
       ->add_option("--id-margin", restoring.id_margin,
                    "How many ids each sequence skips (default: 1000000)")
       ->check(CLI::Range(int64_t{0}, (int64_t{1} << 53) - 1));
-  restore->add_flag("--abort", restoring.abort, "End an unfinished restore, and delete its data")
+  restore->add_flag("--abort", restoring.abort, "Abort an unfinished restore and delete its data")
       ->excludes(paths);
   if (const auto code = ParseArguments(app, words)) return *code;
   Result<void> done;

@@ -68,10 +68,10 @@ Result<std::vector<Endpoint>> EndpointsOf(const Endpoint& known, const WantedClu
       node.host = split->host;
       node.port = split->port;
     } else if (!HostNameFault(name).empty() || name.find(':') != name.npos) {
-      return Fail(Code::kInvalid, "\"{}\" is no address of the form HOST or HOST:PORT", name);
+      return Fail(Code::kInvalid, "\"{}\" is not an address of the form HOST or HOST:PORT", name);
     }
     if (std::ranges::count(endpoints, AddressOf(node), AddressOf) > 0)
-      return Fail(Code::kInvalid, "{} is named twice", name);
+      return Fail(Code::kInvalid, "{} is listed twice", name);
     endpoints.push_back(std::move(node));
   }
   return endpoints;
@@ -90,7 +90,7 @@ Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
       continue;
     }
     if (std::ranges::count(survey.ids, report->self) > 0)
-      return Fail(Code::kInvalid, "{} is named twice", AddressOf(node));
+      return Fail(Code::kInvalid, "{} is listed twice", AddressOf(node));
     survey.ids.push_back(report->self);
     if (report->cluster.empty() || report->Find(report->self) == nullptr) {
       const std::string why = report->warnings.empty() ? "" : report->warnings.front();
@@ -115,7 +115,7 @@ Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
     return survey.report.Find(id) != nullptr;
   };
   if (survey.trouble.empty() && !std::ranges::all_of(survey.ids, is_listed))
-    survey.trouble = "a node is still to join";
+    survey.trouble = "a node has not joined yet";
   return survey;
 }
 
@@ -213,17 +213,20 @@ std::string WhyNotSettled(const Survey& survey, const WantedCluster& wanted) {
   const bool has_size = survey.further.empty();
   if (has_size && report.shards.size() != ShardsOf(wanted))
     return WithState(
-        fmt::format("there are {} shards in place of {}", report.shards.size(), ShardsOf(wanted)),
+        fmt::format("there are {} shards instead of {}", report.shards.size(), ShardsOf(wanted)),
         report);
   for (const ClusterReport::Shard& shard : report.shards) {
     const auto copies = std::ranges::count_if(report.nodes, [&shard](const auto& node) {
       return node.shard == shard.id && node.in_step;
     });
-    if (shard.leaves) return WithState(fmt::format("shard {} is to end", shard.id), report);
+    if (shard.leaves) return WithState(fmt::format("shard {} is being removed", shard.id), report);
     if (shard.primary.empty() || (has_size && std::cmp_less_equal(copies, wanted.replicas)))
-      return WithState(fmt::format("shard {} lacks a primary or a copy in step", shard.id), report);
+      return WithState(fmt::format("shard {} lacks a primary or an in-sync replica", shard.id),
+                       report);
   }
-  return report.slots_to_move > 0 && !report.moves_stopped ? WithState("slots move", report) : "";
+  return report.slots_to_move > 0 && !report.moves_stopped
+             ? WithState("slots are migrating", report)
+             : "";
 }
 
 }  // namespace
@@ -259,7 +262,7 @@ Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wa
     if (survey.IsWithin(nodes.size())) return std::string();
     if (!survey.trouble.empty()) return Fail(Code::kUnavailable, "{}", survey.trouble);
     if (survey.report.moves_stopped && survey.report.shards.size() > shards)
-      return Fail(Code::kUnavailable, "slots do not move until cluster rebalance is called");
+      return Fail(Code::kUnavailable, "slot migration is stopped: run cluster rebalance");
     TRY_VOID(SetNumber(survey.member, "SHARDS", shards));
     TRY_VOID(SetNumber(survey.member, "REPLICAS", wanted.replicas));
     return std::string();
@@ -270,14 +273,15 @@ Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wa
     if (!survey.trouble.empty()) return Fail(Code::kUnavailable, "{}", survey.trouble);
     if (std::cmp_greater(std::ranges::count(report.shards, false, &ClusterReport::Shard::leaves),
                          shards))
-      return Fail(Code::kUnavailable, "somebody has allowed more than {} shards meanwhile", shards);
-    if (report.shards.size() > shards) return WithState("shards hand over their slots", report);
+      return Fail(Code::kUnavailable, "another client has raised the shard limit above {}", shards);
+    if (report.shards.size() > shards)
+      return WithState("slots are migrating to the remaining shards", report);
     // Nodes without data go first, so that they get no copy of those that follow.
     const ClusterReport::Node& next =
         *std::ranges::min_element(survey.further, {}, &ClusterReport::Node::in_step);
     TRY_VOID(AskPatiently(survey.member, {"CLUSTER", "FORGET", next.id}));
     fmt::print(stderr, "{} is no longer in the cluster\n", NameOf(next));
-    return survey.further.size() == 1 ? "" : "further nodes are to be removed";
+    return survey.further.size() == 1 ? "" : "more nodes have to be removed";
   };
   TRY_VOID(RunStages(nodes, {limit, remove}));
   return fmt::format("the cluster has no nodes besides these {}\n", nodes.size());

@@ -1,6 +1,7 @@
 #include "client/cli/cluster_command.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -47,15 +48,16 @@ struct ClusterArguments {
 tl::unexpected<Error> NotInCluster(const Endpoint& endpoint, const ClusterReport& report) {
   return Fail(Code::kUnavailable, "the node at {}:{} belongs to no cluster: {}", endpoint.host,
               endpoint.port,
-              report.warnings.empty() ? "found one with cluster create" : report.warnings.front());
+              report.warnings.empty() ? "create one with cluster create" : report.warnings.front());
 }
 
 Result<std::string> Create(const Endpoint& endpoint) {
   TRY(Link link, Link::Open(endpoint));
   TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "CREATE"}));
   TRY(const ClusterReport report, AskReport(link));
-  return fmt::format("founded cluster {} with this node; cluster add adds others\n",
-                     report.cluster);
+  // Scripts may match the line that a pipe gets.
+  return fmt::format("{} cluster {} with this node; cluster add adds others\n",
+                     isatty(STDOUT_FILENO) != 0 ? "created" : "founded", report.cluster);
 }
 
 Result<std::string> Status(const Endpoint& endpoint, bool json) {
@@ -89,7 +91,8 @@ std::vector<std::string> TakeLocatedName(std::vector<std::string> words, std::st
 /// Tells the new node where the cluster is.
 Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
   const std::optional<HostAndPort> split = SplitHostPort(address);
-  if (!split) return Fail(Code::kInvalid, "\"{}\" is no address of the form HOST:PORT", address);
+  if (!split)
+    return Fail(Code::kInvalid, "\"{}\" is not an address of the form HOST:PORT", address);
   TRY(Link member, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(member));
   const ClusterReport::Node* const self = report.Find(report.self);
@@ -105,9 +108,9 @@ Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
     const std::string& why = joined.error().message;
     const bool is_no_node = why.find("cluster support disabled") != std::string::npos;
     return Fail(joined.error().code, "{}: {}", address,
-                is_no_node ? "this server is no node of a cluster: set cluster-enabled yes, and "
-                             "restart it"
-                           : why);
+                is_no_node
+                    ? "this server is not a cluster node: set cluster-enabled yes, and restart it"
+                    : why);
   }
   TRY_VOID(AwaitMoves(endpoint));
   return fmt::format("{} has joined the cluster\n", address);
@@ -121,18 +124,19 @@ Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bo
   TRY(const ClusterReport::Node node, NodeNamed(report, name));
   if (node.id == report.self)
     return Fail(Code::kUnavailable,
-                "{} is the node that answers, and it cannot remove itself: connect to another one "
-                "with -h and -p",
+                "{} is the node you are connected to, and it cannot remove itself: connect to "
+                "another one with -h and -p",
                 NameOf(node));
   // Without a value it may have joined a moment ago, or have been dead for long.
   const bool is_heard = node.silent_ms && *node.silent_ms <= kDeadAfterMs;
   if (is_dead && is_heard)
-    return Fail(Code::kUnavailable, "{} is alive: use cluster remove, which moves its tasks first",
+    return Fail(Code::kUnavailable, "{} is alive: use cluster remove, which moves its roles first",
                 NameOf(node));
   if (!is_dead && node.silent_ms && !is_heard)
-    return Fail(Code::kUnavailable,
-                "{} is silent: start it again, or use cluster forget if it is gone for good",
-                NameOf(node));
+    return Fail(
+        Code::kUnavailable,
+        "{} is unreachable: start it again, or use cluster forget if it is permanently lost",
+        NameOf(node));
   TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "FORGET", node.id}));
   TRY_VOID(AwaitMoves(endpoint));
   return fmt::format("{} is no longer in the cluster\n", NameOf(node));
@@ -150,7 +154,8 @@ Result<ClusterReport::Node> BestReplica(const ClusterReport& report) {
       best = &node;
   }
   if (best == nullptr)
-    return Fail(Code::kUnavailable, "no replica has all data, so none can take over");
+    return Fail(Code::kUnavailable,
+                "no replica is in sync, so none can take over: see cluster status");
   return *best;
 }
 
@@ -184,8 +189,7 @@ Result<std::string> Recover(const Endpoint& endpoint) {
     } else if (std::pair(its_self->newest_epoch, its_self->newest) >
                std::pair(self->newest_epoch, self->newest)) {
       return Fail(Code::kUnavailable,
-                  "{} has newer data than {}: recover that one, or stop it if its data is not to "
-                  "be kept",
+                  "{} has newer data than {}: recover that one, or stop it to discard its data",
                   NameOf(node), NameOf(*self));
     }
   }
@@ -214,27 +218,30 @@ CLI::App* AddShardCommand(CLI::App& app, const char* name, const char* help, std
 void AddClientRules(CLI::App& command, ClusterRules& rules) {
   command
       .add_option("--role", rules.role,
-                  "master: each node calls itself one in INFO and HELLO; true: only primaries do")
+                  "The role that nodes report in INFO and HELLO. master: every node reports "
+                  "master; true: only primaries do")
       ->check(CLI::IsMember({"master", "true"}, CLI::ignore_case));
   command
       .add_option("--multi", rules.multi,
-                  "split: each shard runs its part of a MULTI over several slots; or refuse")
+                  "How to handle a MULTI that spans slots. split: each shard runs its part; "
+                  "refuse: reject it")
       ->check(CLI::IsMember({"split", "refuse"}, CLI::ignore_case));
   command
       .add_option("--events", rules.events,
-                  "own: cluster-client-port has the key events of the node's shard; or all")
+                  "Which keyspace events cluster-client-port delivers: those of the node's own "
+                  "shard, or all")
       ->check(CLI::IsMember({"own", "all"}, CLI::ignore_case));
 }
 
 CLI::App* AddSetCommand(CLI::App& app, ClusterRules& rules) {
-  CLI::App* const set = app.add_subcommand("set", "Change the rules for all shards");
-  set->add_option("--replicas", rules.replicas, "How many replicas each shard has");
+  CLI::App* const set = app.add_subcommand("set", "Change cluster-wide settings");
+  set->add_option("--replicas", rules.replicas, "Number of replicas per shard");
   set->add_option("--shards", rules.shards,
-                  "How many shards there are at most; 0: as many as there are nodes for");
+                  "Maximum number of shards; 0: as many as the nodes allow");
   set->add_option("--failover-timeout", rules.failover_timeout,
-                  "Milliseconds of silence after which a primary is replaced: 500 to 60000");
+                  "Milliseconds until an unreachable primary is replaced: 500 to 60000");
   set->add_option("--placement", rules.placement,
-                  "ring: future moves follow the consistent-hash ring; ranges: adjacent slots move")
+                  "ring: rebalancing follows the consistent-hash ring; ranges: adjacent slots move")
       ->check(CLI::IsMember({"ring", "ranges"}, CLI::ignore_case));
   AddClientRules(*set, rules);
   return set;
@@ -242,7 +249,7 @@ CLI::App* AddSetCommand(CLI::App& app, ClusterRules& rules) {
 
 CLI::App* AddQueryCommand(CLI::App& app, const char* name, const char* help, bool& json) {
   CLI::App* const command = app.add_subcommand(name, help);
-  command->add_flag("--json", json, "Print them as JSON");
+  command->add_flag("--json", json, "Print JSON");
   return command;
 }
 
@@ -251,33 +258,34 @@ CLI::App* AddWantedCommand(CLI::App& app, const char* name, const char* help,
                            WantedCluster& wanted) {
   constexpr int kReplicasMax = 10;
   CLI::App* const command = app.add_subcommand(name, help);
-  command->add_option("ADDRESS", wanted.nodes, "Where clients reach each node")
+  command->add_option("ADDRESS", wanted.nodes, "The client address of each node")
       ->option_text("HOST[:PORT]")
       ->required();
-  command->add_option("--replicas", wanted.replicas, "How many replicas each shard has")
+  command->add_option("--replicas", wanted.replicas, "Number of replicas per shard")
       ->check(CLI::Range(0, kReplicasMax))
       ->capture_default_str();
   return command;
 }
 
 CLI::App* AddLocalCommand(CLI::App& app, LocalClusterOptions& options) {
-  CLI::App* const local =
-      app.add_subcommand("local", "Run a cluster on this machine for trying out, until Ctrl-C");
-  local->add_option("--nodes", options.nodes, "How many nodes")
+  CLI::App* const local = app.add_subcommand("local", "Run a local test cluster until Ctrl-C");
+  local->add_option("--nodes", options.nodes, "Number of nodes")
       ->check(CLI::Range(1, kLocalNodesMax))
       ->capture_default_str();
-  local->add_option("--shards", options.shards, "How many shards, in place of --nodes")
+  local->add_option("--shards", options.shards, "Number of shards, instead of --nodes")
       ->check(CLI::Range(1, kLocalNodesMax));
-  local->add_option("--replicas", options.replicas, "How many replicas each shard has")
+  local->add_option("--replicas", options.replicas, "Number of replicas per shard")
       ->check(CLI::Range(0, kLocalNodesMax - 1))
       ->capture_default_str();
-  local->add_option("--port", options.port, "Port of the first node; the next ones follow")
+  local
+      ->add_option("--port", options.port,
+                   "Port of the first node; the others use the following ports")
       ->check(CLI::Range(1, kLocalPortMax))
       ->capture_default_str();
   local
       ->add_option("--dir", options.directory,
-                   "Where they keep their data; default: a directory that is deleted at the end")
-      ->type_name("FOLDER");
+                   "Data directory; default: a temporary directory that is deleted on exit")
+      ->type_name("DIR");
   return local;
 }
 
@@ -285,7 +293,7 @@ CLI::App* AddPlanCommand(CLI::App& app, ClusterArguments& arguments) {
   constexpr int kAddedShardsMax = 1000;
   CLI::App* const command =
       AddQueryCommand(app, "plan", "Print the slots that new shards would take", arguments.json);
-  command->add_option("--add", arguments.added_shards, "How many shards join")
+  command->add_option("--add", arguments.added_shards, "Number of shards to add")
       ->check(CLI::Range(0, kAddedShardsMax))
       ->required();
   return command;
@@ -317,50 +325,50 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
   endpoint.timeout = kAnswerTime;
   ClusterArguments arguments;
   CLI::App app(
-      "Found, show and change the cluster of the node that -h and -p name.\n"
-      "NODE is an address as status prints it, an id, or the beginning of an id.",
+      "Creates, inspects and changes the cluster of the node given by -h and -p.\n"
+      "NODE is an address as printed by status, a node id, or a prefix of an id.",
       "cloakroom-cli [OPTIONS] cluster");
-  app.set_help_flag("--help", "Print this and exit");
+  app.set_help_flag("--help", "Print this help and exit");
   app.require_subcommand(1);
   CLI::App* const create =
-      app.add_subcommand("create", "Found a cluster with this node as its only one");
+      app.add_subcommand("create", "Create a cluster with this node as its first member");
   CLI::App* const status =
       AddQueryCommand(app, "status", "Print nodes, shards and warnings", arguments.json);
   CLI::App* const locate = AddQueryCommand(
       app, "locate", "Print the slot, ring point, shard and nodes of a name", arguments.json);
   locate->add_option("NAME", "A key, session token or user")->required();
   CLI::App* const plan = AddPlanCommand(app, arguments);
-  CLI::App* const add = app.add_subcommand("add", "Have an empty node join the cluster");
-  add->add_option("ADDRESS", arguments.node, "Where clients reach the new node")
+  CLI::App* const add = app.add_subcommand("add", "Add an empty node to the cluster");
+  add->add_option("ADDRESS", arguments.node, "The client address of the new node")
       ->option_text("HOST:PORT")
       ->required();
   CLI::App* const remove =
-      app.add_subcommand("remove", "Remove a node that is alive; others take over its tasks first");
+      app.add_subcommand("remove", "Remove a running node, after others have taken over its roles");
   remove->add_option("NODE", arguments.node, "The node")->required();
-  CLI::App* const forget = app.add_subcommand("forget", "Remove a node that is gone for good");
+  CLI::App* const forget = app.add_subcommand("forget", "Remove a node that is permanently lost");
   forget->add_option("NODE", arguments.node, "The node")->required();
-  CLI::App* const failover = app.add_subcommand("failover", "Make a replica the primary");
-  failover->add_option("NODE", arguments.node, "The replica; default: one that has all data");
+  CLI::App* const failover =
+      app.add_subcommand("failover", "Promote a replica to primary (planned failover)");
+  failover->add_option("NODE", arguments.node, "The replica; default: any in-sync replica");
   CLI::App* const recover = app.add_subcommand(
-      "recover", "Found a new cluster with this node and its data, after most nodes were lost");
-  CLI::App* const drain =
-      AddShardCommand(app, "drain", "Give the slots of a shard to the others", arguments.shard);
+      "recover", "Create a new cluster from this node's data after quorum is permanently lost");
+  CLI::App* const drain = AddShardCommand(
+      app, "drain", "Migrate all slots of a shard to the other shards", arguments.shard);
   CLI::App* const abandon = AddShardCommand(
-      app, "abandon", "Give up a shard whose nodes are all gone for good", arguments.shard);
+      app, "abandon", "Discard a shard whose nodes are all permanently lost", arguments.shard);
   CLI::App* const dedicate = AddShardCommand(
-      app, "dedicate", "Give a shard to friendships alone, or undo that", arguments.shard);
-  dedicate->add_option("TABLE", arguments.table, "friends: only these; none: as any other shard")
+      app, "dedicate", "Dedicate a shard to friendships, or undo that", arguments.shard);
+  dedicate->add_option("TABLE", arguments.table, "friends: only friendships; none: any data")
       ->required()
       ->check(CLI::IsMember({"friends", "none"}, CLI::ignore_case));
   CLI::App* const reweigh =
-      AddShardCommand(app, "reweigh", "Give a shard more or fewer slots than its memory would get",
-                      arguments.shard);
-  reweigh->add_option("WEIGHT", arguments.weight, "1: as much as its memory gets; 0: no slots")
+      AddShardCommand(app, "reweigh", "Change a shard's share of the slots", arguments.shard);
+  reweigh->add_option("WEIGHT", arguments.weight, "1: in proportion to its memory; 0: no slots")
       ->required()
       ->check(CLI::Range(0.0, 1000.0));
   CLI::App* const rebalance =
-      app.add_subcommand("rebalance", "Move slots until each shard has its share");
-  rebalance->add_flag("--stop", arguments.stops, "Stop all moves instead");
+      app.add_subcommand("rebalance", "Migrate slots until the shards are balanced");
+  rebalance->add_flag("--stop", arguments.stops, "Stop slot migration instead");
   CLI::App* const backup = app.add_subcommand(
       "backup", "Save a backup of each shard; cloakroom-server --recover-from restores them");
   backup
@@ -370,7 +378,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
       ->required();
   CLI::App* const set = AddSetCommand(app, arguments.rules);
   CLI::App* const apply = AddWantedCommand(
-      app, "apply", "Found or grow the cluster of these nodes, and wait for it", arguments.wanted);
+      app, "apply", "Create or grow a cluster of these nodes, and wait for it", arguments.wanted);
   AddClientRules(*apply, arguments.wanted.rules);
   CLI::App* const shrink = AddWantedCommand(
       app, "shrink", "Move all data to these nodes, and remove the others", arguments.wanted);

@@ -27,7 +27,7 @@ Result<std::string> NameWithDate(Link& link, const std::string& name) {
   int64_t seconds = 0;
   const redisReply* const first = time->elements > 0 ? time->element[0] : nullptr;
   if (first == nullptr || first->str == nullptr || !ParseInteger(first->str, seconds))
-    return Fail(Code::kUnavailable, "a name with the date needs the command TIME: {}",
+    return Fail(Code::kUnavailable, "a file name with a date needs the TIME command: {}",
                 time->str == nullptr ? "its reply has no time" : time->str);
   return name.substr(0, file) + pattern.At(seconds * 1000);
 }
@@ -41,7 +41,7 @@ Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
     TRY(const ClusterReport report, AskReport(link));
     calm = report.slots_to_move > 0 ? 0 : calm + 1;
     if (report.moves_stopped)
-      return Fail(Code::kUnavailable, "slots do not move until cluster rebalance is called");
+      return Fail(Code::kUnavailable, "slot migration is stopped: run cluster rebalance");
     if (calm <= 1) progress.Show(report);
     poll(nullptr, 0, Progress::kLookEachMs);
   }
@@ -92,7 +92,7 @@ Result<std::string> Rebalance(const Endpoint& endpoint, bool stops) {
 /// Has no slot move from now on.
 Result<void> StopMoves(const Endpoint& endpoint, Link& link) {
   TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", "NO"}));
-  for (Progress progress("the slots that are under way");;) {
+  for (Progress progress("running slot migrations");;) {
     TRY(const ClusterReport report, AskReport(link));
     const bool any = std::any_of(report.shards.begin(), report.shards.end(),
                                  [](const ClusterReport::Shard& shard) { return shard.moves; });
@@ -137,7 +137,8 @@ Result<std::string> BackUpInTurn(const Endpoint& endpoint, Link& link, const std
   if (had_moves) TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", "YES"}));
   if (done) return text;
   return Fail(done.error().code, "{}{}{}", done.error().message,
-              text.empty() ? "" : ". These files were saved, and are no whole backup:\n", text);
+              text.empty() ? "" : ". These files were saved, but are not a complete backup:\n",
+              text);
 }
 
 /// Saves the shards that can be saved after a consistent backup has failed with `cause`. That is
@@ -178,9 +179,9 @@ Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules
       {"placement", rules.placement}, {"replicas", rules.replicas},
       {"shards", rules.shards}};
   if (std::ranges::all_of(words, [](const auto& each) { return each.second.empty(); }))
-    return Fail(
-        Code::kInvalid,
-        "name --replicas, --shards, --role, --multi, --events, --placement or --failover-timeout");
+    return Fail(Code::kInvalid,
+                "specify --replicas, --shards, --role, --multi, --events, --placement or "
+                "--failover-timeout");
   TRY(Link link, Link::Open(endpoint));
   std::string text;
   for (const auto& [word, value] : words) {

@@ -144,7 +144,7 @@ bool ClusterReport::SeparatesFriends() const {
 Result<ClusterReport> ReadClusterReport(std::string_view text) {
   const json object = json::parse(text, nullptr, false);
   if (!object.is_object())
-    return Fail(Code::kUnavailable, "CLUSTER STATUS has answered no JSON object");
+    return Fail(Code::kUnavailable, "CLUSTER STATUS did not return a JSON object");
   ClusterReport report;
   report.cluster = Text(object, "cluster");
   report.version = Number(object, "version");
@@ -299,9 +299,8 @@ Result<ClusterReport::Shard> ShardNamed(const ClusterReport& report, std::string
   }
   for (const ClusterReport::Shard& shard : report.shards)
     if (id && shard.id == *id) return shard;
-  return Fail(
-      Code::kInvalid,
-      "no shard is called \"{}\", and no node with a copy of one; cluster status lists them", name);
+  return Fail(Code::kInvalid,
+              "no shard or member of a shard is called \"{}\"; cluster status lists them", name);
 }
 
 }  // namespace cloakroom

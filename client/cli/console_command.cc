@@ -32,18 +32,20 @@ int RunConsoleCommand(const Endpoint& endpoint, const std::vector<std::string>& 
   console::Options options;
   CLI::App app("Shows users, applications and the cluster in a browser.",
                "cloakroom-cli [OPTIONS] console");
-  app.set_help_flag("--help", "Print this and exit");
-  app.add_option("--listen", options.listen, "HOST:PORT; port 0 takes a free one")
+  app.set_help_flag("--help", "Print this help and exit");
+  app.add_option("--listen", options.listen, "HOST:PORT; port 0 picks a free port")
       ->type_name("ADDRESS")
       ->capture_default_str();
   CLI::Option* const cert =
       app.add_option("--https-cert", options.cert_file, "Serve HTTPS with this PEM file")
           ->type_name("FILE");
-  cert->needs(app.add_option("--https-key", options.key_file, "The key of that certificate")
-                  ->type_name("FILE")
-                  ->needs(cert));
-  app.add_flag("--behind-proxy", options.behind_proxy, "Only a proxy with TLS reaches the port");
-  app.add_option("--allow-host", options.hosts, "A name by which browsers call the console")
+  cert->needs(
+      app.add_option("--https-key", options.key_file, "The private key of the HTTPS certificate")
+          ->type_name("FILE")
+          ->needs(cert));
+  app.add_flag("--behind-proxy", options.behind_proxy,
+               "Allow plain HTTP, because only a TLS proxy can reach the port");
+  app.add_option("--allow-host", options.hosts, "A host name that browsers may use for the console")
       ->type_name("NAME");
   if (const auto code = ParseArguments(app, words)) return *code;
   const Result<void> served = console::Serve(

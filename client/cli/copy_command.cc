@@ -16,8 +16,9 @@ namespace {
 constexpr int kCopyFailed = 1, kCopyMisused = 2;
 
 constexpr const char* kHelp =
-    "Has the server copy all keys and sessions into a Redis or Valkey, as that server reaches it,\n"
-    "and keep them there as they are here, until it is stopped. rediss:// asks for TLS.";
+    "Makes the server copy all keys and sessions to a Redis or Valkey, and keep them\n"
+    "in sync until stopped. The server must be able to reach the address.\n"
+    "Use rediss:// for TLS.";
 
 struct CopyArguments {
   std::string url;
@@ -58,21 +59,23 @@ bool Run(Conversation& link, const CopyArguments& arguments) {
 int RunCopyCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
   CopyArguments arguments;
   CLI::App app(kHelp, "cloakroom-cli [OPTIONS] copy-out");
-  app.set_help_flag("--help", "Print this and exit");
-  auto* const url =
-      app.add_option("URL", arguments.url, "Where to: redis://[[user:]password@]host[:port][/db]");
-  app.add_flag("--replace", arguments.replace, "Delete what the Redis holds")->needs(url);
-  app.add_flag("--wait", arguments.wait, "Return when it has everything, and follows")->needs(url);
+  app.set_help_flag("--help", "Print this help and exit");
+  auto* const url = app.add_option("URL", arguments.url,
+                                   "The target: redis://[[user:]password@]host[:port][/db]");
+  app.add_flag("--replace", arguments.replace, "Delete the target's existing data")->needs(url);
+  app.add_flag("--wait", arguments.wait, "Wait until the target is in sync")->needs(url);
   auto* const status =
-      app.add_flag("--status", arguments.status, "Print how far it is")->excludes(url);
+      app.add_flag("--status", arguments.status, "Print the progress")->excludes(url);
   auto* const stop =
-      app.add_flag("--stop", arguments.stop, "End it, once all that has changed has arrived")
+      app.add_flag("--stop", arguments.stop, "Stop once all pending changes have been copied")
           ->excludes(url)
           ->excludes(status);
-  app.add_flag("--now", arguments.now, "End it at once")->needs(stop);
+  app.add_flag("--now", arguments.now, "Stop immediately")->needs(stop);
   if (const auto code = ParseArguments(app, words)) return *code;
   if (arguments.url.empty() && !arguments.status && !arguments.stop) {
-    fmt::print(stderr, "cloakroom-cli: copy out to where? See cloakroom-cli copy-out --help\n");
+    fmt::print(
+        stderr,
+        "cloakroom-cli: copy-out needs a target address. See cloakroom-cli copy-out --help\n");
     return kCopyMisused;
   }
   Conversation link(endpoint, /*wants_resp3=*/false);

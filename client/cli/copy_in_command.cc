@@ -27,13 +27,12 @@ constexpr std::chrono::seconds kSourceTimeout(10);
 constexpr std::chrono::seconds kTargetTimeout(20);  // a node waits 5 s for a new primary
 
 constexpr const char* kCopyInHelp =
-    "Copies all keys of a Redis Cluster, or of one Redis or Valkey, into the server or cluster "
-    "that\n"
-    "OPTIONS name, and keeps them up to date. The address is that of any node; rediss:// asks for\n"
-    "TLS, and CLOAKROOM_SOURCE_AUTH may contain the password.\n"
-    "To switch, stop the writes to the source. Then type finish, or send SIGUSR1: the command "
-    "ends\n"
-    "with 0 when everything has arrived. After any other end, the same command continues.";
+    "Copies all keys from a Redis, Valkey or Redis Cluster into the server or cluster\n"
+    "given by OPTIONS, and keeps them in sync. Give the address of any source node.\n"
+    "Use rediss:// for TLS. CLOAKROOM_SOURCE_AUTH may contain the password.\n"
+    "To switch over, stop writes to the source, then type finish or send SIGUSR1.\n"
+    "The command exits with 0 once everything is copied. If it is interrupted, run it\n"
+    "again to resume.";
 
 Progress* logged_to = nullptr;
 
@@ -66,7 +65,9 @@ Result<Endpoint> SourceOf(const std::string& address, TlsOptions tls) {
   const Result<RedisUrl> url = ParseRedisUrl(
       address.find_first_of("/@") == std::string::npos ? "redis://" + address : address);
   if (!url) return Fail(Code::kInvalid, "the address of the source: {}", url.error().message);
-  if (url->db != 0) return Fail(Code::kInvalid, "copy-in copies all databases: name none");
+  if (url->db != 0)
+    return Fail(Code::kInvalid,
+                "copy-in copies all databases: remove the database number from the address");
   Endpoint source{.host = url->address.host,
                   .port = url->address.port,
                   .user = url->user,
@@ -132,24 +133,29 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& w
   bool finish = false;
   TlsOptions tls;
   CLI::App app(kCopyInHelp, "cloakroom-cli [OPTIONS] copy-in");
-  app.set_help_flag("--help", "Print this and exit");
-  app.add_option("URL", address, "Where from: redis://[[user:]password@]host[:port]")->required();
-  app.add_flag("--finish", finish, "End as soon as all has arrived and the source gets no writes");
-  app.add_flag("--replace", options.replace, "Overwrite keys that the target has from elsewhere");
-  app.add_option("--import-other-types", other_types, "What becomes of streams and module data")
+  app.set_help_flag("--help", "Print this help and exit");
+  app.add_option("URL", address, "The source: redis://[[user:]password@]host[:port]")->required();
+  app.add_flag("--finish", finish,
+               "Exit once everything is copied and the source receives no writes");
+  app.add_flag("--replace", options.replace, "Overwrite keys that already exist in the target");
+  app.add_option("--import-other-types", other_types, "How to handle streams and module data")
       ->check(CLI::IsMember({"refuse", "skip"}))
       ->capture_default_str();
-  app.add_option("--patience", patience_s, "Seconds for which a server may fail")
+  app.add_option("--retry-timeout,--patience", patience_s,
+                 "Seconds to keep retrying while a server is unavailable")
       ->type_name("SECONDS")
       ->check(CLI::Range(0, 86400))
       ->capture_default_str();
-  app.add_option("--source-user", user, "The user at the source, if the address names none")
+  app.add_option("--source-user", user, "The account on the source, if the address has none")
       ->type_name("NAME");
-  app.add_option("--source-cacert", tls.ca_file, "Authorities to trust; default: the system's")
+  app.add_option("--source-cacert", tls.ca_file, "CA certificates to trust; default: the system's")
       ->type_name("FILE");
-  auto* const cert = app.add_option("--source-cert", tls.cert_file, "The certificate to show there")
-                         ->type_name("FILE");
-  app.add_option("--source-key", tls.key_file, "Its private key")->type_name("FILE")->needs(cert);
+  auto* const cert =
+      app.add_option("--source-cert", tls.cert_file, "The client certificate for the source")
+          ->type_name("FILE");
+  app.add_option("--source-key", tls.key_file, "The private key of the client certificate")
+      ->type_name("FILE")
+      ->needs(cert);
   UsePlainHelp(app);
   try {
     std::vector<std::string> rest(words.rbegin(), words.rend() - 1);  // CLI11 takes them so

@@ -48,7 +48,7 @@ int RunDoctorCommand(Endpoint endpoint, const std::vector<std::string>& words, b
       "Prints each finding with its remedy, and changes nothing.",
       "cloakroom-cli [OPTIONS] doctor");
   app.footer("Exits with 1 if there are findings. What it fails to check is a finding too.");
-  app.set_help_flag("--help", "Print this and exit");
+  app.set_help_flag("--help", "Print this help and exit");
   app.add_flag("--json", as_json, "Print one JSON object");
   if (const auto code = ParseArguments(app, words)) return *code;
   endpoint.timeout = Endpoint().timeout;

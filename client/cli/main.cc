@@ -37,22 +37,22 @@ constexpr const char* kToolHelp =
     R"(Sends a command to a Cloakroom or Redis server, and prints the reply. Without a
 command it opens a prompt, or runs the lines of standard input.
 
-Commands of the tool itself, each with a --help of its own:
+Commands of the tool itself, each with its own --help:
   sessions              List or end the sessions of a user
   users                 List, search, show or erase users
   console               Show users, applications and the cluster in a browser
-  cluster               Found, show and change a cluster
+  cluster               Create, inspect and change a cluster
   backup                Create, list, verify and restore backups
-  doctor                Check whether a server or cluster is fit for production
+  doctor                Check whether a server or cluster is ready for production
   table                 Import and export users and friendships
-  copy-in               Take over the keys of a Redis or a Redis Cluster
+  copy-in               Import the keys of a Redis or a Redis Cluster
   copy-out              Keep a copy of all data in a Redis
   ring                  Simulate and draw how keys are placed on shards
 
-Questions:
-  help [COMMAND]        What a command of the server does
-  -p ADMIN-PORT ready   Whether the server serves clients; needs no password
-  -p ADMIN-PORT alive   Whether its process works)";
+Help and health checks:
+  help [COMMAND]        Describe a server command
+  -p ADMIN-PORT ready   Check that the server serves clients; needs no password
+  -p ADMIN-PORT alive   Check that the server process responds)";
 
 int Misused(std::string_view message) {
   fmt::print(stderr, "cloakroom-cli: {}\n", message);
@@ -82,16 +82,16 @@ struct TlsArguments {
   std::vector<CLI::Option*> details;
 
   void AddTo(CLI::App& app) {
-    app.add_flag("--tls", on, "Speak TLS; the options below need this, or rediss://")->group("TLS");
+    app.add_flag("--tls", on, "Use TLS; the options below need this, or rediss://")->group("TLS");
     const auto add = [&app](const char* name, const char* value, std::string& to,
                             const char* help) {
       return app.add_option(name, to, help)->type_name(value)->group("TLS");
     };
     details = {
-        add("--cacert", "FILE", options.ca_file, "Authorities to trust; default: the system's"),
-        add("--cacertdir", "FOLDER", options.ca_folder, "A folder of authorities"),
-        add("--cert", "FILE", options.cert_file, "The certificate of this client"),
-        add("--key", "FILE", options.key_file, "Its private key"),
+        add("--cacert", "FILE", options.ca_file, "CA certificates to trust; default: the system's"),
+        add("--cacertdir", "DIR", options.ca_folder, "A directory of CA certificates"),
+        add("--cert", "FILE", options.cert_file, "The client certificate"),
+        add("--key", "FILE", options.key_file, "The private key of the client certificate"),
         add("--sni", "NAME", options.server_name,
             "The name that the server's certificate must have"),
         app.add_flag("--insecure", insecure, "Do not check the server's certificate")
@@ -148,7 +148,7 @@ std::optional<int> RunOwnCommand(Conversation& server, const std::vector<std::st
 int RunWords(const ShellOptions& options, const std::vector<std::string>& words) {
   if (words.empty() || QueriesCluster(words)) return RunShell(options, words);
   const std::string& name = words.front();
-  if (name.starts_with('-')) return Misused("there is no option " + name);
+  if (name.starts_with('-')) return Misused("unknown option " + name);
   if (name == "doctor")
     return RunDoctorCommand(options.endpoint, words, options.form == ReplyForm::kJson);
   int (*part)(const Endpoint&, const std::vector<std::string>&) = nullptr;
@@ -181,8 +181,8 @@ int RunCommand(int argc, char** argv) {
   std::string url;
 
   CLI::App app(kToolHelp, "cloakroom-cli [OPTIONS] [COMMAND [ARGUMENT ...]]");
-  app.footer("Exits with 0, with 1 after an error or without a reply, 2 if an option is wrong.");
-  app.set_help_flag("--help", "Print this and exit");
+  app.footer("Exit status: 0 on success, 1 on an error or no reply, 2 on invalid usage.");
+  app.set_help_flag("--help", "Print this help and exit");
   app.set_version_flag(
       "--version", fmt::format("cloakroom-cli {} commit={}", kCloakroomVersion, kCloakroomCommit),
       "Print the version and exit");
@@ -190,24 +190,24 @@ int RunCommand(int argc, char** argv) {
   app.add_option("-h,--host", endpoint.host, "The server's address")
       ->type_name("HOST")
       ->capture_default_str();
-  auto* port = app.add_option("-p,--port", endpoint.port, "Its port");
+  auto* port = app.add_option("-p,--port", endpoint.port, "The server's port");
   port->check(CLI::Range(1, 65535))->capture_default_str();
-  app.add_option("-s,--socket", endpoint.socket, "A unix socket, in place of address and port")
+  app.add_option("-s,--socket", endpoint.socket, "A unix socket, instead of address and port")
       ->type_name("PATH");
   app.add_option("-u,--url", url,
                  "redis://[[user:]password@]host[:port][/db], or rediss:// for TLS")
       ->type_name("URL")
       ->excludes("--socket");
-  app.add_option("--user", endpoint.user, "The user to authenticate as")->type_name("NAME");
+  app.add_option("--user", endpoint.user, "The account to authenticate as")->type_name("NAME");
   app.add_option("-a,--pass", endpoint.password, "The password; or REDISCLI_AUTH")
       ->type_name("PASSWORD");
   app.add_option("-n", endpoint.database, "The database")
       ->check(CLI::Range(0, 65535))
       ->capture_default_str();
-  app.add_flag("--raw,!--no-raw", raw, "Bytes as they are, or quoted as on a terminal");
-  app.add_flag("--json", as_json, "Each reply as a line of JSON")->excludes("--raw");
-  app.add_flag("-2", as_resp2, "Speak RESP2, where maps are flat lists");
-  app.add_flag("-3", as_resp3, "Speak RESP3, as on a terminal and with --json")->excludes("-2");
+  app.add_flag("--raw,!--no-raw", raw, "Print raw bytes, or quote them as on a terminal");
+  app.add_flag("--json", as_json, "Print each reply as a line of JSON")->excludes("--raw");
+  app.add_flag("-2", as_resp2, "Use RESP2, where maps are flat lists");
+  app.add_flag("-3", as_resp3, "Use RESP3, as on a terminal and with --json")->excludes("-2");
   TlsArguments tls;
   tls.AddTo(app);
   UsePlainHelp(app);

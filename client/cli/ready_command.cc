@@ -41,7 +41,7 @@ int RunReadyCommand(const Endpoint& endpoint, std::string_view word) {
   const size_t body = answer.find("\r\n\r\n");
   if (!answer.starts_with("HTTP/1.1 ") || body == answer.npos) {
     fmt::print(
-        stderr, "cloakroom-cli: {} is no admin-port{}\n", endpoint.Address(),
+        stderr, "cloakroom-cli: {} is not an admin-port{}\n", endpoint.Address(),
         answer.empty() && !endpoint.tls && endpoint.socket.empty() ? ", or needs --tls" : "");
     return 1;
   }

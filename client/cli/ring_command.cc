@@ -27,15 +27,15 @@ constexpr int64_t kKeysMax = 10'000'000'000;
 constexpr int64_t kShardsMax = kSlotCount;
 
 constexpr const char* kSimulateHelp =
-    "Count the keys that change shard when shards join or leave, under each way to shard.\n"
-    "  moved    keys whose shard is another one after the change\n"
-    "  optimum  the least number of keys that must move from level shares to level shares: for\n"
+    "Count the keys that change shard when shards join or leave, for each sharding scheme.\n"
+    "  moved    keys whose shard differs after the change\n"
+    "  optimum  the fewest keys that must move to keep the shards balanced: for\n"
     "           shards that join, their part of the new total weight times the keys; for shards\n"
     "           that leave, their part of the old one\n"
     "  largest  the fullest shard's keys over its fair share by weight, before and after;\n"
     "           1.00 is fair\n"
     "Shards are numbered from 0. Those that leave are the last ones; those that join get new\n"
-    "numbers. Keys that are drawn spread by chance, so even a level plan shows small differences.";
+    "numbers. Random keys spread unevenly, so even a balanced plan shows small differences.";
 
 struct RingArguments {
   int64_t shards = 10;
@@ -182,7 +182,7 @@ Result<void> Write(const std::string& text, const std::string& name) {
 }
 
 void AddSharedOptions(CLI::App& app, RingArguments& arguments) {
-  app.add_option("--shards", arguments.shards, "How many shards there are")
+  app.add_option("--shards", arguments.shards, "Number of shards")
       ->check(CLI::Range(int64_t{1}, kShardsMax))
       ->capture_default_str();
   app.add_option("--vnodes", arguments.vnodes, "Virtual nodes of a shard of weight 1")
@@ -197,36 +197,36 @@ void AddSharedOptions(CLI::App& app, RingArguments& arguments) {
 
 int RunRingCommand(int argc, const char* const* argv) {
   RingArguments arguments;
-  CLI::App app("Shards on a ring: measure and draw how keys are placed", "cloakroom-cli ring");
+  CLI::App app("Simulate and draw how keys are placed on shards", "cloakroom-cli ring");
   app.require_subcommand(1);
 
   CLI::App* simulate = app.add_subcommand("simulate", kSimulateHelp);
   AddSharedOptions(*simulate, arguments);
   auto* add = simulate->add_option("--add", arguments.add,
-                                   "How many shards join; 1 if nothing else is asked for");
+                                   "Number of shards to add; 1 if no other change is given");
   add->check(CLI::Range(int64_t{0}, kShardsMax));
-  auto* remove = simulate->add_option("--remove", arguments.remove, "How many shards leave");
+  auto* remove = simulate->add_option("--remove", arguments.remove, "Number of shards to remove");
   remove->check(CLI::Range(int64_t{0}, kShardsMax));
   std::vector<std::string> names;
   for (const Strategy strategy : kStrategies) names.emplace_back(StrategyName(strategy));
   simulate
-      ->add_option("--strategy", arguments.strategy, "One way to shard; default: a table of all")
+      ->add_option("--strategy", arguments.strategy, "The sharding scheme; default: compare all")
       ->check(CLI::IsMember(names));
-  auto* keys = simulate
-                   ->add_option("--keys", arguments.keys,
-                                "A file with one key a line, - for standard input; "
-                                "default: draw keys")
-                   ->type_name("FILE");
-  simulate->add_option("--count", arguments.count, "How many keys to draw")
+  auto* keys =
+      simulate
+          ->add_option("--keys", arguments.keys,
+                       "A file with one key per line, - for standard input; default: random keys")
+          ->type_name("FILE");
+  simulate->add_option("--count", arguments.count, "Number of random keys")
       ->check(CLI::Range(int64_t{1}, kKeysMax))
       ->capture_default_str()
       ->excludes(keys);
-  simulate->add_option("--seed", arguments.seed, "Which keys to draw")
+  simulate->add_option("--seed", arguments.seed, "Seed for the random keys")
       ->capture_default_str()
       ->excludes(keys);
 
   CLI::App* draw =
-      app.add_subcommand("draw", "Draw the ring as an SVG, an arc in its owner's colour");
+      app.add_subcommand("draw", "Draw the ring as an SVG, each arc in its owner's colour");
   AddSharedOptions(*draw, arguments);
   draw->add_option("-o,--output", arguments.output, "The file to write; default: standard output")
       ->type_name("FILE");

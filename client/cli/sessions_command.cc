@@ -14,12 +14,12 @@ int RunSessionsCommand(Conversation& server, const std::vector<std::string>& wor
   SessionsRequest request;
   request.json = json;
   CLI::App app("Shows and ends the sessions of a user.", "cloakroom-cli [OPTIONS] sessions");
-  app.set_help_flag("--help", "Print this and exit");
+  app.set_help_flag("--help", "Print this help and exit");
   app.require_subcommand(0, 1);
   const auto add = [&](const char* name, const char* help) {
     CLI::App* const command = app.add_subcommand(name, help);
     command->add_option("NS", request.ns, "The namespace of the application")->required();
-    command->add_option("USER", request.user, "The user, as the login has named it")->required();
+    command->add_option("USER", request.user, "The user, as given at login")->required();
     command->add_flag("--json", request.json, "Print JSON, with times in unix milliseconds");
     return command;
   };
@@ -33,7 +33,8 @@ int RunSessionsCommand(Conversation& server, const std::vector<std::string>& wor
           ->take_all();
   if (const auto code = ParseArguments(app, words)) return *code;
   if (app.get_subcommands().empty()) {
-    fmt::print(stderr, "cloakroom-cli sessions: list, ended or revoke? See sessions --help\n");
+    fmt::print(stderr,
+               "cloakroom-cli sessions: expected list, ended or revoke. See sessions --help\n");
     return 2;
   }
   request.handles = handles->results();

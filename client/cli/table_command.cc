@@ -38,13 +38,17 @@ struct TableArguments {
 
 CLI::App* AddTableCommand(CLI::App& app, const char* name, const char* help, TableArguments& a) {
   CLI::App* const command = app.add_subcommand(name, help);
-  command->add_option("TABLE", a.kind, "Which table")
+  command->add_option("TABLE", a.kind, "The table")
       ->required()
       ->check(CLI::IsMember({"users", "friends"}));
-  command->add_option("NS", a.target.ns, "Its namespace")->required();
-  command->add_option("--connections", a.connections, "For writes; default: by the shards")
+  command->add_option("NS", a.target.ns, "The namespace")->required();
+  command
+      ->add_option("--connections", a.connections,
+                   "Number of connections for writes; default: depends on the number of shards")
       ->check(CLI::Range(1, 512));
-  command->add_option("--patience", a.patience_s, "Seconds to try again while a server is away")
+  command
+      ->add_option("--retry-timeout,--patience", a.patience_s,
+                   "Seconds to keep retrying while a server is unavailable")
       ->type_name("SECONDS")
       ->check(CLI::Range(0, 86'400))
       ->capture_default_str();
@@ -53,45 +57,53 @@ CLI::App* AddTableCommand(CLI::App& app, const char* name, const char* help, Tab
 
 void AddImportOptions(CLI::App& command, TableArguments& a) {
   tables::FileOptions& file = a.in.file;
-  command.add_option("FILE", a.in.path, "CSV, a dump with tabs, or JSON; -: standard input")
+  command.add_option("FILE", a.in.path, "CSV, tab-separated text, or JSON; -: standard input")
       ->required();
-  command.add_flag("--update", a.in.updates, "Also change users who exist");
-  command.add_flag("--dry-run", a.in.only_checks, "Only check the file, also for duplicates");
-  command.add_option("--refused", a.in.refused_path, "For refused rows; default: FILE.refused")
+  command.add_flag("--update", a.in.updates, "Also update existing users");
+  command.add_flag("--dry-run", a.in.only_checks,
+                   "Only validate the file, including a check for duplicates");
+  command
+      .add_option("--refused", a.in.refused_path,
+                  "The file for rejected rows; default: FILE.refused")
       ->type_name("FILE");
   const auto add = [&command](const char* name, auto& value, const char* help) {
-    return command.add_option(name, value, help)->group("What the file may not show");
+    return command.add_option(name, value, help)->group("File format (detected where possible)");
   };
   add("--map", a.map,
       "Import a column as a field; friends have a, b, state, since; - leaves it out")
       ->type_name("SOURCE=FIELD")
       ->allow_extra_args(false);
-  add("--model", file.model, "Which model of a Django dump, such as auth.user")->type_name("NAME");
+  add("--model", file.model, "The model to import from a Django dump, such as auth.user")
+      ->type_name("NAME");
   add("--columns", file.columns, "Names of the columns, such as id,email,-,name; - leaves one out")
       ->type_name("NAMES")
       ->delimiter(',')
       ->allow_extra_args(false);
   add("--header-line", file.header_line, "The line of the header; 0: there is none")
       ->check(CLI::NonNegativeNumber);
-  add("--encoding", file.encoding, "As iconv names it, such as ISO-8859-2")->type_name("NAME");
-  add("--separator", a.separator, "One character, or `tab`")->type_name("CHAR");
+  add("--encoding", file.encoding, "The character encoding, by its iconv name, such as ISO-8859-2")
+      ->type_name("NAME");
+  add("--separator", a.separator, "The column separator: one character, or `tab`")
+      ->type_name("CHAR");
   add("--old-export", a.old_export, "Whether it is a CSV export of version 0.2.0")
       ->check(CLI::IsMember({"yes", "no"}));
   add("--quotes", a.quotes, "Whether quotes enclose cells")->check(CLI::IsMember({"yes", "no"}));
-  add("--escapes", a.escapes, "Whether backslashes escape")->check(CLI::IsMember({"yes", "no"}));
+  add("--escapes", a.escapes, "Whether backslashes are escape characters")
+      ->check(CLI::IsMember({"yes", "no"}));
   command
       .add_option_function<std::string>(
           "--null", [&file](const std::string& word) { file.null_word = word; },
-          "The word for no value, besides \\N; '': none")
-      ->group("What the file may not show");
+          "The text that marks a missing value, besides \\N; '': none")
+      ->group("File format (detected where possible)");
   add("--dates", a.dates, "What 01/02/2024 means")
       ->check(CLI::IsMember({"day-first", "month-first"}));
-  add("--time-unit", a.time_unit, "What a number in `since` counts; days: as in a spreadsheet")
+  add("--time-unit", a.time_unit, "The unit of numbers in `since`; days: as in a spreadsheet")
       ->check(CLI::IsMember({"s", "ms", "days"}));
-  add("--zone", a.zone, "Of times without an offset, such as Europe/Berlin; default: UTC")
+  add("--zone", a.zone,
+      "The time zone of times without an offset, such as Europe/Berlin; default: UTC")
       ->type_name("NAME");
-  command.add_flag("--any-ids", file.any_ids, "Take ids such as 1.2E+15 as they are");
-  command.add_flag("--keep-case", file.keeps_case, "Do not put the names of fields in lower case");
+  command.add_flag("--any-ids", file.any_ids, "Accept ids such as 1.2E+15 as they are");
+  command.add_flag("--keep-case", file.keeps_case, "Do not convert field names to lower case");
 }
 
 Result<void> ReadMappings(const std::vector<std::string>& words, tables::FileOptions& file) {
@@ -118,7 +130,7 @@ void NoteUnusedOptions(const CLI::App& command, const TableArguments& a) {
   };
   if (a.kind == "users") note({"--dates", "--time-unit", "--zone", "--rows"}, "on users");
   if (a.kind == "friends") note({"--keep-case"}, "on friends");
-  if (a.in.only_checks) note({"--refused", "--connections", "--patience"}, "with --dry-run");
+  if (a.in.only_checks) note({"--refused", "--connections", "--retry-timeout"}, "with --dry-run");
 }
 
 /// Sets the options that the user gives as words.
@@ -206,18 +218,19 @@ int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& wo
   a.target.endpoint = endpoint;
   CLI::App app("Works on all users or friendships of a namespace, on one server or in a cluster.",
                "cloakroom-cli [OPTIONS] table");
-  app.set_help_flag("--help", "Print this and exit");
+  app.set_help_flag("--help", "Print this help and exit");
   app.require_subcommand(1);
-  AddImportOptions(*AddTableCommand(app, "import", "Read a file; can be run again", a), a);
-  CLI::App* const out = AddTableCommand(app, "export", "Write JSON lines, or CSV", a);
-  out->add_option("FILE", a.out.path, "Default: standard output");
-  out->add_flag("--csv", a.out.as_csv, "For spreadsheets; text that may be a formula gets a '");
-  out->add_option("--rows", a.out.rows, "Rows for each friendship")
+  AddImportOptions(*AddTableCommand(app, "import", "Import a file; safe to run again", a), a);
+  CLI::App* const out = AddTableCommand(app, "export", "Export as JSON lines or CSV", a);
+  out->add_option("FILE", a.out.path, "The output file; default: standard output");
+  out->add_flag("--csv", a.out.as_csv,
+                "Write CSV for spreadsheets; text that may be a formula is prefixed with '");
+  out->add_option("--rows", a.out.rows, "Number of rows per friendship")
       ->check(CLI::Range(1, 2))
       ->capture_default_str();
-  AddTableCommand(app, "check", "After lost data: repair the table, and raise its sequence", a);
+  AddTableCommand(app, "check", "Repair the table and advance its id sequence after data loss", a);
   AddTableCommand(app, "drop", "Delete all rows", a)
-      ->add_flag("-y,--yes", a.is_confirmed, "Do not ask");
+      ->add_flag("-y,--yes", a.is_confirmed, "Do not ask for confirmation");
   if (const auto code = ParseArguments(app, words)) return *code;
   const tables::Kind kind = a.kind == "users" ? tables::Kind::kUsers : tables::Kind::kFriends;
   Result<void> read = ReadFileWords(a, kind);

@@ -27,18 +27,19 @@ int RunUsersCommand(Conversation& server, const std::vector<std::string>& words,
   request.json = json;
   bool is_confirmed = isatty(STDIN_FILENO) == 0;
   CLI::App app("Lists, shows and erases users.", "cloakroom-cli [OPTIONS] users");
-  app.set_help_flag("--help", "Print this and exit");
+  app.set_help_flag("--help", "Print this help and exit");
   app.require_subcommand(0, 1);
   CLI::App* const list =
       app.add_subcommand("list", "Print the users of a namespace, or search them");
   CLI::App* const show = app.add_subcommand("show", "Print the fields of a user");
   CLI::App* const erase =
-      app.add_subcommand("erase", "Remove a user's row, sessions, history and friendships");
+      app.add_subcommand("erase", "Remove a user's record, sessions, history and friendships");
   for (CLI::App* const command : {list, show, erase}) {
     command->add_option("NS", request.ns, "The namespace of the application")->required();
     command->add_flag("--json", request.json, "Print JSON");
   }
-  list->add_option("--search", request.search, "Only users with this text in a column, in any case")
+  list->add_option("--search", request.search,
+                   "Only users with this text in a column, ignoring case")
       ->type_name("TEXT");
   list->add_option("--fields", request.fields, "The columns; default: email,username,name")
       ->type_name("NAME,...")
@@ -49,10 +50,10 @@ int RunUsersCommand(Conversation& server, const std::vector<std::string>& words,
   show->add_option("USER", request.id, "The id, email or username")->required();
   show->add_flag("--reveal", request.reveals, "Also print fields that look like secrets");
   erase->add_option("ID", request.id, "The user's id")->required();
-  erase->add_flag("--yes", is_confirmed, "Do not ask on a terminal");
+  erase->add_flag("--yes", is_confirmed, "Do not ask for confirmation");
   if (const auto code = ParseArguments(app, words)) return *code;
   if (app.get_subcommands().empty()) {
-    fmt::print(stderr, "cloakroom-cli users: list, show or erase? See users --help\n");
+    fmt::print(stderr, "cloakroom-cli users: expected list, show or erase. See users --help\n");
     return 2;
   }
   Result<std::string> text = Fail(Code::kInvalid, "nothing was erased");

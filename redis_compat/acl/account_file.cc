@@ -53,10 +53,10 @@ Result<void> ReadCheckedLine(std::string_view line, const RuleContext& context, 
     return {};
   std::string_view word = line.substr(0, first->at);
   word.remove_prefix(word.find_last_of(" \t") + 1);
-  const std::string before = word.empty()                      ? "a blank"
+  const std::string before = word.empty()                      ? "a space"
                              : word.find_first_of("><#!") == 0 ? "a password"
                                                                : fmt::format("'{}'", word);
-  return Fail(Code::kInvalid, "There is {} in column {}, behind {}. Replace it with a blank",
+  return Fail(Code::kInvalid, "There is {} in column {}, after {}. Replace it with a space",
               first->name, first->at + 1, first->at == 0 ? "nothing" : before);
 }
 

@@ -84,7 +84,7 @@ Result<void> Selector::Apply(std::string_view rule, const Registry& registry) {
   } else if (rule[0] == '+' || rule[0] == '-') {
     return ChangeCommand(rule.substr(1), rule[0] == '+', registry);
   } else if (is("resetdbs") || EqualsIgnoreCase(rule.substr(0, 3), "db=")) {
-    return Fail(Code::kUnavailable, "Rights by database are not supported");
+    return Fail(Code::kUnavailable, "Per-database permissions are not supported");
   } else if (!is("alldbs")) {  // Valkey 9.1 writes it into its files
     return RuleSyntaxError();
   }

@@ -181,7 +181,7 @@ std::string DescribeRefusal(const Error& error, std::string_view refused, std::s
   if (error.message == "Syntax error" && !ResemblesRule(refused)) {
     // It may be the rest of a password with a blank, or a password without its >.
     if (at != words.begin() && is_secret(at[-1]))
-      return fmt::format("Error in {}, the word behind the password: {}", place, error.message);
+      return fmt::format("Error in {}, the word after the password: {}", place, error.message);
     if (stray == StrayWords::kHidden) return fmt::format("Error in {}: {}", place, error.message);
   }
   if (is_secret(refused) || refused.find_first_of("><") != refused.npos)
@@ -215,7 +215,7 @@ Result<void> CheckUserName(std::string_view name) {
   if (!IsOneWord(name))
     return Fail(Code::kInvalid, "Usernames can't contain spaces or null characters");
   if (name.empty() || name.size() > kUserNameBytesMax)
-    return Fail(Code::kInvalid, "the name of a user has {} bytes, must be 1 to {}", name.size(),
+    return Fail(Code::kInvalid, "the account name has {} bytes, must be 1 to {}", name.size(),
                 kUserNameBytesMax);
   return {};
 }

@@ -14,9 +14,9 @@ HttpResponse AdminPages::Answer(const HttpRequest& request) {
   const bool metrics = request.path == "/metrics";
   const bool ready = request.path == "/readyz";
   if (!metrics && !ready && request.path != "/healthz")
-    return {.status = 404, .body = "There are /metrics, /healthz and /readyz\n"};
+    return {.status = 404, .body = "Not found. Try /metrics, /healthz or /readyz\n"};
   if (request.method != "GET" && request.method != "HEAD")
-    return {.status = 405, .allow = "GET, HEAD", .body = "Only GET and HEAD\n"};
+    return {.status = 405, .allow = "GET, HEAD", .body = "Only GET and HEAD are allowed\n"};
   if (metrics) return {.content_type = kMetricsType, .body = Metrics()};
   if (!ready) return {.body = "ok\n"};
   const std::string why_not = WhyNotReady(server_, dispatcher_);

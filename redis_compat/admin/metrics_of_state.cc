@@ -24,9 +24,9 @@ constexpr size_t kNamespacesMax = 100;
 
 void AddSessionCounters(const std::vector<SessionSpace::CountedNamespace>& listed,
                         MetricsText& text) {
-  text.Begin(kCounter, "sessions_created_total", "Sessions that began.");
+  text.Begin(kCounter, "sessions_created_total", "Sessions created.");
   for (const auto& [ns, counts] : listed) text.Add(ns->counters.created, {{"namespace", ns->name}});
-  text.Begin(kCounter, "sessions_ended_total", "Sessions that ended, and why.");
+  text.Begin(kCounter, "sessions_ended_total", "Sessions ended, by reason.");
   for (const auto& [ns, counts] : listed) {
     const SessionCounters& counters = ns->counters;
     text.Add(counters.destroyed, {{"namespace", ns->name}, {"reason", "destroyed"}});
@@ -88,15 +88,15 @@ void AddMemoryMetrics(const MetricsSource& source, MetricsText& text) {
 
   Shard& shard = source.dispatcher.shard();
   const IdleCompressor::Figures packing = shard.keys().compressor().figures();
-  text.Gauge("packed_entries", "Keys and sessions whose values are packed.", packing.entries);
-  text.Gauge("packed_bytes", "Memory of their values.", packing.stored_bytes);
-  text.Gauge("packed_saved_bytes", "How much more they take unpacked.", packing.saved_bytes());
-  text.Gauge("pack_dictionaries", "Dictionaries for packing.", packing.dictionaries);
-  text.Gauge("pack_overhead_bytes", "Memory of dictionaries and buffers for packing.",
+  text.Gauge("packed_entries", "Keys and sessions whose values are compressed.", packing.entries);
+  text.Gauge("packed_bytes", "Memory used by compressed values.", packing.stored_bytes);
+  text.Gauge("packed_saved_bytes", "Memory saved by compression.", packing.saved_bytes());
+  text.Gauge("pack_dictionaries", "Compression dictionaries.", packing.dictionaries);
+  text.Gauge("pack_overhead_bytes", "Memory of dictionaries and buffers for compression.",
              packing.overhead_bytes);
-  text.Counter("pack_seconds_total", "Time that the sweep has spent on packing.",
+  text.Counter("pack_seconds_total", "Time spent on background compression.",
                static_cast<double>(shard.compressing_us()) / 1e6);
-  text.Counter("pack_unpacks_total", "Times that a packed value was unpacked.", packing.expanded);
+  text.Counter("pack_unpacks_total", "Times that a value was decompressed.", packing.expanded);
 }
 
 void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
@@ -106,13 +106,13 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
   std::sort(databases.begin(), databases.end());
   text.Begin(kGauge, "keys", "Keys of a database.");
   for (const uint32_t db : databases) text.Add(keys.OwnSize(db), {{"db", fmt::to_string(db)}});
-  text.Begin(kGauge, "expiring_keys", "Keys of a database that have a deadline.");
+  text.Begin(kGauge, "expiring_keys", "Keys of a database that have a TTL.");
   for (const uint32_t db : databases)
     text.Add(keys.SizeWithDeadline(db), {{"db", fmt::to_string(db)}});
   text.Counter(
       "keys_expired_total", "Keys that expired.",
       keys.counters().expired_keys - source.dispatcher.meter().counters().expired_keys_before);
-  text.Counter("keys_evicted_total", "Keys and sessions that were deleted to free memory.",
+  text.Counter("keys_evicted_total", "Keys and sessions that were evicted to free memory.",
                source.dispatcher.shard().evictor().counters().evicted_keys);
   const LookupCounters& lookups = source.dispatcher.executor().lookups();
   text.Begin(kCounter, "key_lookups_total", "Lookups of keys by commands that read.");
@@ -147,18 +147,20 @@ void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
              status.disk_state == DiskState::kFull ? 1 : 0);
   text.Gauge("disk_wait_seconds", "Age of the oldest unfinished write or sync.",
              SecondsOfMs(status.disk_wait_ms));
-  text.Gauge("log_enabled", "Whether there is a log on disk.", status.log ? 1 : 0);
+  text.Gauge("log_enabled", "Whether the write-ahead log is enabled.", status.log ? 1 : 0);
   text.Gauge("log_ok", "0 while the log cannot be written, and writes are refused.",
              status.log_refuses ? 0 : 1);
   text.Gauge("log_size_bytes", "Size of the log on disk.", status.log_bytes);
-  text.Gauge("log_pending_bytes", "What is not on disk yet of the log.", status.log_pending_bytes);
-  text.Gauge("last_image_ok", "0 if the last image has failed.", status.last_save_good ? 1 : 0);
+  text.Gauge("log_pending_bytes", "Bytes of the log that are not on disk yet.",
+             status.log_pending_bytes);
+  text.Gauge("last_image_ok", "0 if the last snapshot has failed.", status.last_save_good ? 1 : 0);
   text.Gauge("last_image_time_seconds",
-             "Unix time of the newest good image, or of the start if there is none since.",
+             "Unix time of the newest good snapshot, or of the start if there is none since.",
              SecondsOfMs(status.last_save_ms));
-  text.Gauge("image_in_progress", "Whether an image is being saved.", status.saving ? 1 : 0);
-  text.Gauge("image_size_bytes", "Size of the newest image.", status.image_bytes);
-  text.Gauge("changes_since_image", "Changes since the newest image.", status.changes_since_save);
+  text.Gauge("image_in_progress", "Whether a snapshot is being saved.", status.saving ? 1 : 0);
+  text.Gauge("image_size_bytes", "Size of the newest snapshot.", status.image_bytes);
+  text.Gauge("changes_since_image", "Changes since the newest snapshot.",
+             status.changes_since_save);
   text.Gauge("last_backup_ok", "0 if the last backup has failed.", status.last_backup_good ? 1 : 0);
   text.Gauge("last_backup_time_seconds", "Unix time of the last complete backup; 0: never.",
              SecondsOfMs(LastBackupMs(status, source.server.cluster)));
@@ -167,7 +169,8 @@ void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
 void AddReplicationMetrics(const MetricsSource& source, MetricsText& text) {
   const ReplicationStatus status = source.server.replication.status();
   const bool is_replica = status.is_replica && !HasNoCopy(source.server.cluster);
-  text.Gauge("is_replica", "1: a replica. 0: a primary, or a node of a cluster without a copy.",
+  text.Gauge("is_replica",
+             "1: a replica. 0: a primary, or a cluster node that belongs to no shard.",
              is_replica ? 1 : 0);
   text.Gauge("newest_record", "Number of the newest record.", status.newest);
   if (is_replica) {
@@ -178,14 +181,15 @@ void AddReplicationMetrics(const MetricsSource& source, MetricsText& text) {
                  SecondsOfMs(status.lag_ms));
   }
   AddReplicas(status, text);
-  text.Gauge("failover_in_progress", "Whether this primary is handing its role over.",
+  text.Gauge("failover_in_progress", "Whether a planned failover from this primary is in progress.",
              status.failover == FailoverState::kNone ? 0 : 1);
-  text.Counter("full_syncs_total", "Images that were sent to replicas.", status.full_syncs);
+  text.Counter("full_syncs_total", "Snapshots that were sent to replicas.", status.full_syncs);
   bool diverged = false;
   source.server.process.ForEachFact([&diverged](std::string_view name, const std::string& value) {
     if (name == "diverged_kept_in") diverged = !value.empty();
   });
-  text.Gauge("diverged_data_kept", "1 if changes were replaced by a primary's, and saved.",
+  text.Gauge("diverged_data_kept",
+             "1 if diverged changes were saved and replaced by the primary's data.",
              diverged ? 1 : 0);
 }
 

@@ -31,7 +31,7 @@ void CollectCalled(const Command& command, std::vector<const Command*>& called) 
 
 /// Errors by their first word. Scripts can make up any number of words, which count as "other".
 void AddErrors(const CommandMeter::Counters& counters, MetricsText& text) {
-  text.Begin(kCounter, "errors_total", "Error replies by their first word.");
+  text.Begin(kCounter, "errors_total", "Error replies by error code.");
   uint64_t others = counters.error_replies;
   for (const std::string_view word : OwnErrorWords()) {
     const auto counted = counters.errors.find(word);
@@ -50,7 +50,7 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
   text.Add(1, {{"version", kCloakroomVersion}, {"redis_version", kRedisVersion}});
   text.Gauge("start_time_seconds", "Unix time at which the process has started.",
              SecondsOfMs(source.started_wall_ms));
-  text.Gauge("ready", "Whether clients are served, as /readyz says.", source.ready ? 1 : 0);
+  text.Gauge("ready", "Whether clients are served, as reported by /readyz.", source.ready ? 1 : 0);
   rusage all{};
   ::getrusage(RUSAGE_SELF, &all);
   text.Counter("cpu_seconds_total", "Processor time of all threads.", CpuSeconds(all));
@@ -58,10 +58,10 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
                "Processor time of the thread that executes all commands.",
                CpuSeconds(MainThreadUsage()));
   text.Histogram("loop_turn_duration_seconds",
-                 "How long turns of the event loop last. Clients wait meanwhile.",
+                 "Duration of event-loop iterations, during which clients wait.",
                  LoopMetrics::kTurnBoundsUs, loop.turns_by_bound, loop.turn_sum_us);
   text.Begin(kGauge, "tls_certificate_expiry_timestamp_seconds",
-             "Unix time at which an own certificate ends.");
+             "Unix time at which a certificate of this server expires.");
   source.server.process.ForEachFact([&text](std::string_view name, const std::string& value) {
     for (const std::string_view role : {"server", "client"})
       if (int64_t seconds = 0;
@@ -74,8 +74,8 @@ void AddClientMetrics(const MetricsSource& source, MetricsText& text) {
   const ServerMetrics& metrics = source.server.process.metrics();
   text.Gauge("connected_clients", "Connected clients, without replicas.",
              metrics.connected_clients);
-  text.Gauge("blocked_clients", "Clients whose command waits.", metrics.blocked_clients);
-  text.Gauge("max_clients", "The most clients that can connect: maxclients.", metrics.max_clients);
+  text.Gauge("blocked_clients", "Clients blocked in a command.", metrics.blocked_clients);
+  text.Gauge("max_clients", "Maximum number of clients: maxclients.", metrics.max_clients);
   text.Counter("connections_accepted_total", "Connections of clients that were accepted.",
                metrics.connections_received);
   text.Counter("connections_rejected_total",
@@ -107,7 +107,7 @@ void AddCommandMetrics(const MetricsSource& source, MetricsText& text) {
       [](const CommandStats& stats) { return SecondsOfUs(static_cast<int64_t>(stats.usec)); });
   add("commands_failed_total", "Executed commands whose reply was an error.",
       [](const CommandStats& stats) { return stats.failed; });
-  add("commands_rejected_total", "Commands that were refused before they began.",
+  add("commands_rejected_total", "Commands rejected before execution.",
       [](const CommandStats& stats) { return stats.rejected; });
   AddErrors(source.dispatcher.meter().counters(), text);
 }

@@ -12,7 +12,7 @@ namespace {
 std::string WhyReplicaNotReady(const ReplicationStatus& status, Dispatcher& dispatcher) {
   const bool linked = status.link == ReplicationStatus::Link::kConnected;
   if (!linked && dispatcher.shard().blank())
-    return "this replica has no data yet: it waits for its primary";
+    return "this replica has no data yet: it is waiting for its primary";
   const RoleLimits::Lag& lag = dispatcher.gate().role_limits().lag;
   if (lag.cut_off)
     return "this replica has no link to its primary, and replica-serve-stale-data is no";

@@ -111,11 +111,11 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
     const std::string had = fmt::format("{} of {} replicas had it", count, hold.replicas);
     const std::string_view outcome = hold.undelivered.verb != nullptr
                                          ? hold.undelivered.outcome
-                                         : "The change was made and stays, but";
+                                         : "The change was applied and is not rolled back, but";
     AppendError(hold.error,
                 {Code::kVerbatim,
                  ceded    ? fmt::format("NOREPLICAS The change was made, but {} when this server "
-                                           "ceased to be the primary: it may be lost",
+                                           "stopped being the primary: it may be lost",
                                         had)
                  : leaves ? fmt::format("NOREPLICAS {} only {} when a failover began", outcome, had)
                           : fmt::format("NOREPLICAS {} only {} within {} ms (ack-timeout-ms)",
@@ -146,8 +146,9 @@ std::optional<std::string> AckWaiter::CheckDelivery(const ReplicaHold& hold) {
     return std::nullopt;
   }
   return fmt::format("-PARTIAL Another shard has not answered within 5 seconds: {}\r\n",
-                     delivery.asks_homes ? "some rows may be left, so repeat the command"
-                                         : "the change is made, and will reach it by itself");
+                     delivery.asks_homes
+                         ? "some rows may be left, so repeat the command"
+                         : "the change was applied, and will reach that shard automatically");
 }
 
 /// Whether a record can be made for a token that no client will get.

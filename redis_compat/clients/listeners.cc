@@ -80,7 +80,7 @@ Result<void> Listeners::ListenAt(const Settings& settings, uint16_t port, TlsMod
     // The files of Redis 6.0 and older have "127.0.0.1 ::1" also on machines without IPv6.
     const bool spare = settings.bind.size() > 1 && (host == "::1" || host == "::");
     if (!absent || !spare) return tl::unexpected(std::move(error));
-    Log(LogLevel::kWarning, "{}: going on without IPv6", error.message);
+    Log(LogLevel::kWarning, "{}: continuing without IPv6", error.message);
   }
   return {};
 }

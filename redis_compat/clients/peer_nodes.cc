@@ -53,7 +53,7 @@ size_t PeerNodes::Kill(const ClientFilter& filter) {
 }
 
 void PeerNodes::End(const ClientState& peer) {
-  constexpr std::string_view kReason = "a client asked for its end";
+  constexpr std::string_view kReason = "a client asked to close it";
   if (peer.peer == ClientState::Peer::kReplica)
     replication_->feeds().Drop(peer.id, kReason);
   else

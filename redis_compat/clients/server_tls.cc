@@ -130,7 +130,7 @@ void ServerTls::Reload() {
   const Result<void> done = ReloadIfChanged();
   const std::string error = done ? "" : done.error().message;
   if (std::exchange(reload_error_, error) != error && !done)
-    Log(LogLevel::kWarning, "The certificates stay as they are: {}", error);
+    Log(LogLevel::kWarning, "Keeping the current certificates: {}", error);
 }
 
 /// Unchanged files keep their contexts, and so the sessions that clients may resume.
@@ -142,7 +142,7 @@ Result<void> ServerTls::ReloadIfChanged() {
   TRY_VOID(MakeContexts(files, loaded));
   TRY_VOID(CheckDates(loaded));
   loaded_ = loaded;
-  Log(LogLevel::kNotice, "The files of TLS have changed: new connections use them");
+  Log(LogLevel::kNotice, "The TLS files have changed: new connections use them");
   return {};
 }
 
@@ -172,7 +172,7 @@ void ServerTls::LogFailure(const std::string& peer, const std::string& reason) {
   const bool aloud = reason != kTlsPeerSaidNothing &&
                      (!failure_logged_us_ || now_us - *failure_logged_us_ >= kFailureQuietUs);
   if (aloud) failure_logged_us_ = now_us;
-  Log(aloud ? LogLevel::kWarning : LogLevel::kVerbose, "No TLS with {}: {}", peer, reason);
+  Log(aloud ? LogLevel::kWarning : LogLevel::kVerbose, "TLS failed with {}: {}", peer, reason);
 }
 
 void ServerTls::ForEachFact(

@@ -300,7 +300,8 @@ void Turn::Execute(const Item& item) {
   const Args words = Words(item);
   if (item.prepared.command == nullptr && IsHttp(words[0])) [[unlikely]] {
     Log(LogLevel::kWarning,
-        "Client {} speaks HTTP: perhaps a browser was made to attack this server. Closed.",
+        "Client {} sent HTTP, possibly a cross-protocol attack through a browser. Connection "
+        "closed.",
         connection.client.address);
     queues_.Close(connection);
     return;

@@ -46,12 +46,12 @@ std::string Admission::WhyOutside(const Topology* known, NodeId self) const {
            "again";
   if (known != nullptr) return "This node is joining the cluster, and waits for the voters";
   if (stays_out_)
-    return "This node has data of its own, so it does not follow cluster-join. If it is the first "
-           "node, `cluster create` founds the cluster with this data. To join a cluster, start it "
-           "with an empty directory";
+    return "This node has data of its own, so it ignores cluster-join. If it is the first node, "
+           "`cluster create` creates the cluster with this data. To join a cluster, start it with "
+           "an empty directory";
   if (!seeds_.empty()) return WhyNotTakenIn();
-  return "This node belongs to no cluster. `cluster create` founds one, and `cluster add` has it "
-         "join one";
+  return "This node belongs to no cluster. Create one with `cluster create`, or join one with "
+         "`cluster add`";
 }
 
 /// While a seed cannot be asked, it may have a cluster. Then nobody is advised to found a second.
@@ -69,8 +69,8 @@ std::string Admission::WhyNotTakenIn() const {
   if (is_about_secret) AppendFormat(text, ". {}", kSameSecret);
   if (!any_fails && clock_.MonotonicUs() - asks_since_us_ > kAnswerMs * 1000)
     text +=
-        ", and the nodes that it asks tell of none. If there has never been one, run `cluster "
-        "create` on one node";
+        ", but the nodes that it contacts belong to none. If there has never been one, run "
+        "`cluster create` on one node";
   return text;
 }
 

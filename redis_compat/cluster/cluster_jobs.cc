@@ -54,11 +54,11 @@ std::optional<Result<void>> ClusterJobs::Look(Entry& entry, const Topology* newe
   }
   if (!is_late) return std::nullopt;
   const std::string trouble = job.trouble();
-  return Fail(Code::kUnavailable,
-              "The cluster has not agreed within {} ms{}{}. It may still do so: look at CLUSTER "
-              "STATUS",
-              std::min(job.patience_ms, (now_us - entry.began_us) / 1000),
-              trouble.empty() ? "" : ": ", trouble);
+  return Fail(
+      Code::kUnavailable,
+      "The cluster has not agreed within {} ms{}{}. It may still do so: check CLUSTER STATUS",
+      std::min(job.patience_ms, (now_us - entry.began_us) / 1000), trouble.empty() ? "" : ": ",
+      trouble);
 }
 
 }  // namespace cloakroom

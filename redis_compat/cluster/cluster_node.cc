@@ -30,8 +30,9 @@ constexpr TimeMs kLeaveStepMs = 5;
 constexpr size_t kFailoverVotersMin = 3;
 constexpr TimeMs kStrangerMs = 10'000;  // how long a node of another cluster is remembered
 constexpr std::string_view kKeptOut =
-    "This process is kept out, because another one with its id is alive. One of them runs with a "
-    "copy of the other's directory. Stop this one, and start it with an empty directory";
+    "This process is rejected because another process with the same node id is running. One of "
+    "them runs with a copy of the other's directory. Stop this one, and start it with an empty "
+    "directory";
 
 std::vector<ListenAddress> ListenersFor(const Settings& settings) {
   std::vector<ListenAddress> addresses;
@@ -233,7 +234,7 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
     member_->Join(seeds_);
   } else if (!member_->has_cluster()) {
     Log(LogLevel::kNotice,
-        "This node belongs to no cluster yet. `cloakroom-cli cluster create` founds one");
+        "This node belongs to no cluster yet. Create one with `cloakroom-cli cluster create`");
   }
   return {};
 }
@@ -303,8 +304,8 @@ void ClusterNode::TopologyChanged() {
   scripts_.Learn(newest, self());
   LearnSlots();
   if (std::exchange(voters_, newest.voters.size()) != newest.voters.size()) {
-    Log(LogLevel::kNotice, "The cluster has {} nodes that vote{}", voters_,
-        voters_ < kFailoverVotersMin ? ". With fewer than 3, nothing fails over by itself" : "");
+    Log(LogLevel::kNotice, "The cluster has {} voters{}", voters_,
+        voters_ < kFailoverVotersMin ? ". With fewer than 3, there is no automatic failover" : "");
   }
   topology_is_new_ = true;
   env_.scheduler.RequestTurn();
@@ -518,10 +519,10 @@ std::vector<std::string> ClusterNode::Warnings() const {
     warnings.push_back(std::move(text));
   if (HasStranger()) warnings.push_back(stranger_);
   for (const auto& [node, at] : links_->namesakes().Seen())
-    warnings.push_back(fmt::format(
-        "A second process with the id of node {:016x} is kept out: it is at {}:{}, and runs with a "
-        "copy of that node's directory. Stop it",
-        node, at.host, at.port));
+    warnings.push_back(
+        fmt::format("A second process with the id of node {:016x} is rejected: it is at {}:{}, and "
+                    "runs with a copy of that node's directory. Stop it",
+                    node, at.host, at.port));
   if (member_->topology() == nullptr) return warnings;
   for (const TopologyShard& shard : topology()->shards)
     if (const std::optional<PeerAddress>& via = shard_links_->To(shard.id).detour())

@@ -105,8 +105,8 @@ std::string HealthWatch::WhyNoAnswers(const Facts& facts, const ClusterHealth& h
                   [](const ClusterHealth::Shard& shard) { return shard.is_served; }))
     answered_us_ = clock_.MonotonicUs();
   if (IsWithin(answered_us_, kFailoverMs)) return {};
-  if (health.has_quorum) return "this node reaches no primary";
-  return fmt::format("this node is cut off: it hears {} of {} voters", health.voters_heard,
+  if (health.has_quorum) return "this node cannot reach any primary";
+  return fmt::format("this node has no quorum: it reaches {} of {} voters", health.voters_heard,
                      facts.topology.voters.size());
 }
 
@@ -120,9 +120,9 @@ std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& 
   const TopologyShard* const own = topology.ShardWith(self.id);
   if (keeps_data && own != nullptr) {
     if (!IsInStep(facts, *own) || (!was_in_place_ && !facts.has_fresh_copy))
-      return fmt::format("this node's copy of shard {} is not in step", own->id);
+      return fmt::format("this node's replica of shard {} is not in sync", own->id);
   } else if (keeps_data && self.shard != kNoShard) {
-    return fmt::format("this node is to get a copy of shard {}", self.shard);
+    return fmt::format("this node is about to become a replica of shard {}", self.shard);
   }
   if (was_in_place_) return {};
 
@@ -132,17 +132,18 @@ std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& 
     const TopologyShard* const lacking = may_replace ? ShardWithSilentCopy(facts) : nullptr;
     if (lacking != nullptr || !unplaced_us_) unplaced_us_ = clock_.MonotonicUs();
     if (lacking != nullptr)
-      return fmt::format("this node may have to replace a silent copy of shard {}", lacking->id);
+      return fmt::format("this node may have to replace an unreachable replica of shard {}",
+                         lacking->id);
     if (IsWithin(unplaced_us_, kPlacedMs))
-      return "it is not decided yet whether this node gets a copy";
+      return "it is not decided yet whether this node becomes a replica";
   }
   // This node may have gone to another shard than that of its predecessor.
   if (const auto* const shard = keeps_data && may_replace ? ShardBehind(facts, health) : nullptr)
-    return fmt::format("this node is new, and shard {} lacks a copy in step", shard->id);
+    return fmt::format("this node is new, and shard {} lacks an in-sync replica", shard->id);
   const bool all_vote = std::all_of(topology.voters.begin(), topology.voters.end(),
                                     [&facts](NodeId voter) { return IsHeard(facts, voter); });
   if (may_replace && !all_vote && !HasNode(topology.voters, self.id))
-    return "this node may have to replace a silent voter";
+    return "this node may have to replace an unreachable voter";
   return {};
 }
 

@@ -82,11 +82,11 @@ Result<JobId> NodeRequests::Create() {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   if (is_witness_)
     return Fail(Code::kUnavailable,
-                "this node is a witness and keeps no data: found the cluster with another node");
+                "this node is a witness and keeps no data: create the cluster with another node");
   if (member_.is_delayed())
     return Fail(Code::kUnavailable,
-                "this node has replica-apply-delay and cannot be a primary: found the cluster with "
-                "another node");
+                "this node has replica-apply-delay and cannot be a primary: create the cluster "
+                "with another node");
   TRY_VOID(member_.Bootstrap());
   return Begin({.change = nullptr, .outcome = [this](const Topology* newest) {
                   // Another node may have joined and taken over by now.
@@ -100,7 +100,7 @@ Result<JobId> NodeRequests::Join(const PeerAddress& member) {
   if (member_.has_cluster())
     return Fail(Code::kUnavailable,
                 "this node belongs to a cluster already, or was removed from one. Start it with an "
-                "empty directory to have it join");
+                "empty directory to add it");
   TRY_VOID(CheckEmpty());
   member_.Join({member});
   admission_.Ask({member});
@@ -128,8 +128,8 @@ Result<void> NodeRequests::CheckVoters() const {
       known->voters.begin(), known->voters.end(), [this](NodeId voter) { return IsThere(voter); }));
   if (2 * there > known->voters.size() && member_.topology() != nullptr) return {};
   return Fail(Code::kUnavailable,
-              "only {} of {} voters can be heard, so nothing can change. Start the others. If they "
-              "are gone for good, use {}",
+              "only {} of {} voters are reachable, so there is no quorum. Start the others. If "
+              "they are permanently lost, use {}",
               there, known->voters.size(),
               known->shards.size() > 1 ? "cloakroom-server --recover-from" : "CLUSTER RECOVER");
 }
@@ -153,7 +153,7 @@ Result<JobId> NodeRequests::Remove(NodeId node) {
         return other.id != node && Serves(other) && IsThere(other.id);
       }))
     return Fail(Code::kUnavailable,
-                "no other node that stays and can be heard can keep the data: add one first");
+                "no other reachable node can take over the data: add one first");
   const auto change = [node](Topology& next) {
     for (TopologyNode& each : next.nodes)
       if (each.id == node && !each.leaves) return each.leaves = true;
@@ -179,10 +179,10 @@ std::string NodeRequests::TroubleOfRemoval(NodeId node) const {
     if (shard.primary == kNoNode && (moves_slots || &shard == newest.ShardWith(node)))
       return fmt::format("shard {} has no primary", shard.id);
   if (!moves_slots) return {};
-  if (!MayMoveSlots(newest)) return "slots do not move until `cluster rebalance` is called";
+  if (!MayMoveSlots(newest)) return "slot migration is stopped: run `cluster rebalance`";
   const ClusterControl::Moves all = node_.moves();
   if (all.full.empty()) return {};
-  return fmt::format("shard {} has no room for more slots, so the node keeps its copy",
+  return fmt::format("shard {} has no room for more slots, so the node keeps its data",
                      *all.full.begin());
 }
 
@@ -193,12 +193,12 @@ Result<void> NodeRequests::CheckAlive(const TopologyShard& shard) const {
   });
   if (has_copy || !HasSlots(*topology(), shard.id)) return {};
   return Fail(Code::kUnavailable,
-              "no node with all data of shard {} can be heard, so nobody can hand it over. Start "
-              "one again. If they are gone for good, {}",
+              "no in-sync node of shard {} is reachable, so its data cannot be migrated. Restart "
+              "one. If they are permanently lost, {}",
               shard.id,
               topology()->shards.size() == 1
                   ? "use `cluster recover`"
-                  : fmt::format("give up the data with `cluster abandon {}` first", shard.id));
+                  : fmt::format("discard the data with `cluster abandon {}` first", shard.id));
 }
 
 /// Begins a job that may have shards give all their slots away. Then it changes nothing unless the
@@ -217,10 +217,10 @@ Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots)
     // While moves are stopped, people may make several changes that fit only together.
     if (!MayMoveSlots(now) && !awaits_slots) break;
     if (!MayMoveSlots(now))
-      return Fail(Code::kUnavailable,
-                  "shard {} would have to hand over its slots, and none move until `cluster "
-                  "rebalance` is called",
-                  shard.id);
+      return Fail(
+          Code::kUnavailable,
+          "shard {} must migrate its slots, but slot migration is stopped: run `cluster rebalance`",
+          shard.id);
     TRY_VOID(CheckAlive(shard));
     if (job.check) continue;
     job.check = [this, after, since_us = clock_.MonotonicUs()] {
@@ -246,7 +246,7 @@ Result<void> NodeRequests::CheckLost() const {
                 "this node has just started: whether the cluster is lost will be known in {} ms",
                 kAwayMs - up_ms);
   if (links_.namesakes().is_second())
-    return Fail(Code::kUnavailable, "the cluster is not lost: it keeps this process out");
+    return Fail(Code::kUnavailable, "the cluster is not lost: it rejects this process");
   const Topology* const newest = member_.newest_heard();
   if (newest == nullptr || newest->Find(self()) == nullptr) return {};
   const TopologyShard* shard = newest->ShardWith(self());
@@ -259,8 +259,8 @@ Result<void> NodeRequests::CheckLost() const {
                   [&](const ShardReplica& copy) { return copy.in_step && is_there(copy.node); });
   if (!has_copy || !IsQuorum(voters, newest->voters)) return {};
   return Fail(Code::kUnavailable,
-              "the cluster is not lost: {} of {} voters and a copy with all data are there. If it "
-              "does not go on, stop the nodes that are not to be kept",
+              "the cluster is not lost: {} of {} voters and an in-sync node are reachable. If it "
+              "does not recover, stop the nodes that you want to discard",
               voters.size(), newest->voters.size());
 }
 
@@ -322,7 +322,7 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
   if (newest->shards.size() == 1) return Fail(Code::kUnavailable, "this is the only shard");
   for (const ShardReplica& copy : found->replicas)
     if (IsThere(copy.node))
-      return Fail(Code::kUnavailable, "node {} has the data of shard {}, and can be heard: {}",
+      return Fail(Code::kUnavailable, "node {} has the data of shard {}, and is reachable: {}",
                   NodeIdText(copy.node), shard,
                   CheckAlive(*found) ? "drain the shard instead"
                                      : "stop it first, since it lacks confirmed writes");
@@ -438,7 +438,8 @@ Result<JobId> NodeRequests::Exchange(std::vector<SettingChange> changes) {
 Result<JobId> NodeRequests::Recover() {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   if (!member_.has_cluster())
-    return Fail(Code::kUnavailable, "this node belongs to no cluster: CLUSTER CREATE founds one");
+    return Fail(Code::kUnavailable,
+                "this node belongs to no cluster: create one with CLUSTER CREATE");
   TRY_VOID(CheckLost());
   if (member_.newest_heard() != nullptr && member_.newest_heard()->shards.size() > 1)
     return Fail(
@@ -450,8 +451,9 @@ Result<JobId> NodeRequests::Recover() {
     return Fail(Code::kUnavailable,
                 "this node is a witness and has no data: recover a node with data");
   if (!copy_->is_whole())
-    return Fail(Code::kUnavailable,
-                "this node had begun to copy the data of its primary, and has only a part of it");
+    return Fail(
+        Code::kUnavailable,
+        "this node has incomplete data from an unfinished full resync: recover another node");
   TRY_VOID(member_.Recover(id_margin_));
   return Begin({.change = nullptr, .outcome = [this](const Topology* /*newest*/) {
                   return node_.serves() ? std::optional(Result<void>()) : std::nullopt;
@@ -461,7 +463,7 @@ Result<JobId> NodeRequests::Recover() {
 Result<JobId> NodeRequests::Failover(NodeId node) {
   TRY_VOID(CheckVoters());
   const TopologyShard* const shard = topology()->ShardWith(node == kNoNode ? self() : node);
-  if (shard == nullptr) return Fail(Code::kUnavailable, "the node has no copy of a shard");
+  if (shard == nullptr) return Fail(Code::kUnavailable, "the node is not a replica of any shard");
   const std::vector<NodeId> heirs =
       node == kNoNode ? HeirsOf(*topology(), *shard) : std::vector{node};
   const auto takes_over = [&](const ShardReplica& copy) {
@@ -471,9 +473,9 @@ Result<JobId> NodeRequests::Failover(NodeId node) {
       std::find_if(shard->replicas.begin(), shard->replicas.end(), takes_over);
   if (next_primary == shard->replicas.end())
     return Fail(Code::kUnavailable, "{}",
-                node == kNoNode          ? "there is no copy that has everything"
+                node == kNoNode          ? "there is no in-sync replica: see CLUSTER STATUS"
                 : node == shard->primary ? "this node is the primary already"
-                                         : "this node's copy does not have everything yet");
+                                         : "this replica is not in sync yet: try again later");
   const NodeId wanted = next_primary->node;
   const auto asked = std::make_shared<bool>(false);  // whether the topology names `wanted`
   const auto change = [wanted, asked, id = shard->id](Topology& next) {
@@ -493,7 +495,7 @@ Result<JobId> NodeRequests::Failover(NodeId node) {
     if (each.wanted == wanted) *asked = true;
     if (!*asked || each.wanted == wanted || each.primary == kNoNode) return std::nullopt;
     return Fail(Code::kUnavailable,
-                "the node had not everything in time, so another one is the primary");
+                "the node did not catch up in time, so another node is the primary");
   };
   return Begin({.change = change, .outcome = outcome});
 }

@@ -79,7 +79,7 @@ void PrimaryLink::TryDirect() {
   returning_ = links_.Open(address_, node_, LinkUse::kCommands, [this](Result<StreamPtr> stream) {
     const ConnectingPtr ended = std::move(returning_);
     if (!stream) return;
-    Log(LogLevel::kNotice, "The primary {}:{} is reached directly again", address_.host,
+    Log(LogLevel::kNotice, "The primary {}:{} is directly reachable again", address_.host,
         address_.port);
     Retire();
     events_.returned();

@@ -42,7 +42,7 @@ class JobTable {
   [[nodiscard]] std::optional<JobOutcome> OutcomeOf(JobId job) const;
   /// The outcome of a job that is too old to be known.
   [[nodiscard]] static JobOutcome Forgotten() {
-    return Fail(Code::kUnavailable, "This job was too long ago");
+    return Fail(Code::kUnavailable, "The job result has expired");
   }
 
  private:

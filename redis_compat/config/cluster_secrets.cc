@@ -28,8 +28,7 @@ Result<std::vector<std::string>> ParseClusterSecrets(std::string_view text) {
     if (std::any_of(secret.begin(), secret.end(), [](char c) { return c <= ' ' || c > '~'; }))
       return Fail(
           Code::kInvalid,
-          "has a blank or a special character in line {}: a secret has only letters, digits "
-          "and signs",
+          "has a space or a special character in line {}: use only letters, digits and punctuation",
           line);
     if (secret.size() < kSecretBytesMin)
       return Fail(Code::kInvalid,

@@ -107,13 +107,13 @@ Result<void> CheckClusterSettings(const Settings& settings) {
   if (cluster.secret_file.empty() && !reachable.empty())
     return Fail(Code::kInvalid,
                 "cluster-secret-file is missing: with bind {} other machines can reach this node, "
-                "and only a secret proves that they belong to the cluster. Make one with "
+                "and only a secret proves that they belong to the cluster. Generate one with "
                 "cloakroom-cli cluster secret",
                 reachable);
   if (cluster.secret_file.empty() && ClusterHasTls(settings))
     return Fail(Code::kInvalid,
-                "cluster-secret-file is missing: with {} the nodes must speak TLS with each other, "
-                "and its key comes from the secret. Make one with cloakroom-cli cluster secret",
+                "cluster-secret-file is missing: with {} the nodes must use TLS with each other, "
+                "and its key comes from the secret. Generate one with cloakroom-cli cluster secret",
                 settings.tls.cluster ? "tls-cluster yes" : "port 0 and a tls-port");
   const std::string host = ClusterHostOf(settings);
   if (host == "*" || host == "::*" || host == "0.0.0.0" || host == "::")

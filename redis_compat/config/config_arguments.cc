@@ -24,7 +24,7 @@ Result<std::string> ArgumentsToConfigText(std::span<const std::string> arguments
   for (size_t i = 0; i < arguments.size(); ++i) {
     const std::string& word = arguments[i];
     if (!value_seen || !word.starts_with("--")) {
-      if (text.empty()) return Fail(Code::kInvalid, "'{}' stands before any --option", word);
+      if (text.empty()) return Fail(Code::kInvalid, "'{}' appears before any --option", word);
       text += ' ';
       AppendQuoted(text, word);
       value_seen = true;

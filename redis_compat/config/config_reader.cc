@@ -20,8 +20,8 @@ constexpr int kIncludeDepthMax = 16;
 constexpr std::string_view kBadDirective = "Bad directive or wrong number of arguments";
 constexpr std::string_view kWrongCount = "wrong number of arguments";
 constexpr std::string_view kNoComment =
-    "A comment cannot stand behind a value. Give it a line of its own, or quote a value that "
-    "begins with #";
+    "A comment cannot follow a value. Give it a line of its own, or quote a value that begins with "
+    "#";
 
 bool IsOfName(char c) {
   return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '_' || c == '.';
@@ -67,7 +67,7 @@ std::string HintFor(std::string_view line) {
   if (rest.empty()) return fmt::format("'{}' needs a value. An empty one is written \"\"", meant);
   const std::string_view value = Trimmed(rest);
   if (value.size() == rest.size() || value.starts_with("= ") || value.starts_with(": "))
-    return fmt::format("Only plain blanks may stand between '{}' and its value", meant);
+    return fmt::format("Only plain spaces are allowed between '{}' and its value", meant);
   if (value.find('#') != value.npos && !IsSecretOption(name)) return std::string(kNoComment);
   if (value.find(" ;") != value.npos || value.find(" //") != value.npos)
     return "A comment begins with #, on a line of its own";
@@ -154,7 +154,7 @@ Result<void> ConfigReader::TakeLine(std::string_view text, int depth,
   }
   if (words.size() != 2) return Fail(Code::kInvalid, kWrongCount);
   if (depth == kIncludeDepthMax)
-    return Fail(Code::kInvalid, "include goes deeper than {} files", kIncludeDepthMax);
+    return Fail(Code::kInvalid, "includes are nested deeper than {} files", kIncludeDepthMax);
   TRY(included, read_include_({words[1], config_.settings().dir, line_.path}));
   return {};
 }
@@ -165,7 +165,7 @@ Result<void> ConfigReader::TakeOption(const Option& option, Words words) {
   if (substitute) {
     TRY_VOID(config_.Direct(std::vector{words[0], *substitute}));
     Note(line_, LogLevel::kWarning,
-         fmt::format("{} '{}' is taken as '{}'", words[0], words[1], *substitute));
+         fmt::format("{} '{}' is treated as '{}'", words[0], words[1], *substitute));
     return {};
   }
   Result<void> done = config_.Direct(words);
@@ -188,7 +188,8 @@ Result<void> ConfigReader::TakeUser(Words words) {
   // A line may overrule that of another file. Its rules wait for options that may follow.
   const auto earlier = user_lines_.find(words[1]);
   if (earlier != user_lines_.end() && earlier->second.part == part_)
-    return Fail(Code::kInvalid, "Duplicate user found. A user can only be defined once in a file");
+    return Fail(Code::kInvalid,
+                "Duplicate user found. An account can only be defined once in a file");
   user_lines_[words[1]] = {line_, {words.begin() + 2, words.end()}, part_};
   return {};
 }
@@ -234,14 +235,14 @@ Result<AclUser> ConfigReader::ReadUser(const std::string& name, const UserLine& 
   });
   if (!names_channels && !user.selectors.front().has_all_channels())
     Note(declared.line, LogLevel::kWarning,
-         "the default user may use no channel, as in Redis 7. Add &* to allow all");
+         "the default account has no channel permissions, as in Redis 7. Add &* to allow all");
   if (settings.required_password.empty()) return user;
   if (user.needs_no_password)
     Note(declared.line, LogLevel::kWarning,
-         "nopass has no effect: requirepass asks for a password");
+         "nopass has no effect: requirepass requires a password");
   else if (!user.passwords.Has(settings.required_password))
     Note(declared.line, LogLevel::kWarning,
-         "requirepass has no effect: this line gives the default user another password");
+         "requirepass has no effect: this line gives the default account another password");
   return user;
 }
 
@@ -249,9 +250,9 @@ Result<void> ConfigReader::ReadUsers() {
   AclUsers users;
   for (const auto& [name, declared] : user_lines_) {
     if (!config_.settings().acl_file.empty())
-      return tl::unexpected(
-          At(declared.line,
-             {Code::kInvalid, "Users are defined here and in aclfile. Use only one of the two"}));
+      return tl::unexpected(At(
+          declared.line,
+          {Code::kInvalid, "Accounts are defined here and in aclfile. Use only one of the two"}));
     Result<AclUser> user = ReadUser(name, declared);
     if (!user) return tl::unexpected(At(declared.line, user.error()));
     users.emplace(name, std::make_shared<const AclUser>(*std::move(user)));

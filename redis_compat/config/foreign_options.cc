@@ -16,7 +16,7 @@ struct ForeignGroup {
 constexpr ForeignGroup kForeignGroups[] = {
     {"connections with TLS are always accepted a few at a time",
      "max-new-tls-connections-per-cycle"},
-    {"the cluster works in its own way",
+    {"Cloakroom has its own cluster protocol",
      "auto-failover-on-shutdown availability-zone cluster-allow-pubsubshard-when-down "
      "cluster-allow-replica-migration cluster-announce-client-ipv4 "
      "cluster-announce-client-ipv6 cluster-announce-client-port "
@@ -29,11 +29,11 @@ constexpr ForeignGroup kForeignGroups[] = {
      "cluster-slot-migration-sync-buffer-drain-timeout "
      "cluster-slot-migration-write-pause-timeout cluster-slot-stats-enabled "
      "slot-migration-max-failover-repl-bytes"},
-    {"replication works in its own way",
+    {"Cloakroom has its own replication protocol",
      "dual-channel-replication-enabled import-mode lua-replicate-commands "
      "propagation-error-behavior repl-rdb-channel replica-full-sync-buffer-limit "
      "replica-ignore-disk-write-errors"},
-    {"the log and the images have their own formats",
+    {"the log and the snapshots have their own formats",
      "aof-disable-auto-gc aof-load-broken aof-load-broken-max-size "
      "aof-load-corrupt-tail-max-size loading-process-events-interval-bytes "
      "rdb-version-check"},
@@ -46,11 +46,11 @@ constexpr ForeignGroup kForeignGroups[] = {
     {"connections are plain TCP or unix sockets",
      "glueoutputbuf gopher-enabled mptcp rdma-bind rdma-completion-vector rdma-port "
      "rdma-rx-size repl-mptcp socket-mark-id"},
-    {"data is kept in memory in its own way",
+    {"Cloakroom has its own memory layout",
      "active-defrag-cycle-us hash-max-zipmap-entries hash-max-zipmap-value hash-seed "
      "lazyexpire-nested-arbitrary-keys set-max-listpack-entries set-max-listpack-value "
      "vm-enabled vm-max-memory vm-max-threads vm-page-size vm-pages vm-swap-file"},
-    {"there is no such type",
+    {"this data type or encoding is not supported",
      "array-slice-size array-sparse-kmax array-sparse-kmin list-max-ziplist-entries "
      "list-max-ziplist-value stream-idmp-duration stream-idmp-maxsize"},
     {"log lines have one format, and show no values",
@@ -63,7 +63,7 @@ constexpr ForeignGroup kForeignGroups[] = {
     {"commands and scripts answer as in Redis 7.0",
      "client-default-resp extended-redis-compatibility locale-collate "
      "lua-enable-deprecated-api lua-enable-insecure-api"},
-    {"it serves the tests of Redis",
+    {"it is only for Redis's own tests",
      "debug-context enable-debug-assert key-load-delay rdb-key-save-delay req-res-logfile "
      "use-exit-on-panic"},
 };

@@ -202,7 +202,7 @@ Result<OptionValue> ReadKeep(std::span<const std::string> words) {
 
 Result<OptionValue> ReadHost(const std::string& word) {
   if (const std::string_view fault = HostNameFault(word); !word.empty() && !fault.empty())
-    return Fail(Code::kInvalid, "that is no host: {}", fault);
+    return Fail(Code::kInvalid, "invalid host: {}", fault);
   OptionValue value;
   value.text = word;
   return value;
@@ -228,8 +228,8 @@ Result<OptionValue> ReadPeers(std::span<const std::string> words) {
   if (words.size() == 1 && words[0].empty()) return OptionValue();
   for (const std::string& word : words)
     if (!SplitHostPort(word))
-      return Fail(Code::kInvalid, "'{}' is no host:port, such as 10.0.0.1:16379 or [::1]:16379",
-                  word);
+      return Fail(Code::kInvalid,
+                  "'{}' is not a valid host:port, such as 10.0.0.1:16379 or [::1]:16379", word);
   return ReadWords(words);
 }
 

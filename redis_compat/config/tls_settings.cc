@@ -27,7 +27,7 @@ Result<void> CheckCopyOutTls(const Settings& settings, bool with_tls) {
   if (with_tls) return CheckPairs(settings.tls);
   if (!HasOnlyTls(settings)) return {};
   return Fail(Code::kInvalid,
-              "with port 0 and a tls-port nothing is spoken in the clear, so the address to copy "
+              "with port 0 and a tls-port all traffic must be encrypted, so the address to copy "
               "out to must begin with rediss://");
 }
 

@@ -45,7 +45,7 @@ Error MovedTo(const ClientState& client, uint32_t slot, const ClusterControl& cl
   const TopologyShard* const owner = topology == nullptr ? nullptr : topology->OwnerOf(slot);
   const TopologyNode* const primary = owner == nullptr ? nullptr : topology->Find(owner->primary);
   if (primary == nullptr || primary->id == cluster.self())
-    return Error{Code::kVerbatim, "CLUSTERDOWN The slot has no primary now"};
+    return Error{Code::kVerbatim, "CLUSTERDOWN The slot has no primary at the moment"};
   return Error{Code::kVerbatim, fmt::format("MOVED {} {}:{}", slot, primary->host,
                                             primary->ClientPort(client.has_tls))};
 }

@@ -108,8 +108,8 @@ bool ScriptRunner::LetOthersRun() {
   if (killed_ || now_us < pause_us_) return killed_;
   if (now_us >= slow_us_ && !std::exchange(told_, true))
     Log(LogLevel::kWarning,
-        "A script has run for {} ms: others are told that the server is busy until it ends. SCRIPT "
-        "KILL ends it if it has changed nothing",
+        "A script has run for {} ms: other clients get BUSY until it ends. SCRIPT KILL ends it if "
+        "it has changed nothing",
         (now_us - began_us_) / 1000);
   fiber_.Pause();
   pause_us_ = NextPause(parts_.clock.MonotonicUs());
@@ -288,7 +288,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
       !(caller_->cluster_aware && (spec.flags & kReadonly) != 0 && !IsOfNamespaces(spec))) {
     if (has_many)
       return Error{Code::kVerbatim,
-                   "CROSSSLOT This command asks several shards, so a script cannot call it"};
+                   "CROSSSLOT This command spans several shards, so a script cannot call it"};
     parts_.meter.forecast().NoteInScript(Obstacle::kScriptAsksAll);
   }
   // A script without keys, or one that hides its calls, has not been sent to the primary.
@@ -320,7 +320,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
                    "Script attempted to access keys that do not hash to the same slot"};
     // A script that names the key in KEYS has waited for it.
     if (has_plain_keys && LeavingValues::IsLocked(keys, args[at]))
-      return Error{Code::kVerbatim, "TRYAGAIN The key's value is on its way to another shard"};
+      return Error{Code::kVerbatim, "TRYAGAIN The key's value is migrating to another shard"};
   }
   return std::nullopt;
 }

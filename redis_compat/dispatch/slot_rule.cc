@@ -101,7 +101,7 @@ Obstacle QueueSlots::ObstacleFor(const Terms& terms) const {
 std::string QueueSlots::ErrorOf(Obstacle obstacle) const {
   if (misfit_ != nullptr && misfit_kind_ == KeyPlace::Kind::kAll)
     return "CROSSSLOT " + misfit_->full_name +
-           " asks several shards, so it cannot be part of a transaction";
+           " spans several shards, so it cannot be part of a transaction";
   std::string error(kCrossSlot);
   if (obstacle == Obstacle::kWatch) error += ". A transaction with WATCH is never split";
   if (obstacle == Obstacle::kTransaction)

@@ -30,7 +30,7 @@ bool HasSlot(SlotRouter::Route to) { return to.kind == Kind::kSlot || to.kind ==
 std::string_view LostJobError(const CommandSpec& spec) {
   if ((spec.flags & kSendsValue) != 0)
     return "UNCERTAIN The primary was lost: the command may or may not have been executed";
-  return "UNCERTAIN The primary was lost: the login may or may not have been made";
+  return "UNCERTAIN The primary was lost: the login may or may not have succeeded";
 }
 
 }  // namespace
@@ -168,8 +168,8 @@ Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Comm
   if (now_us - blind_us_ >= kPrimaryWaitMs * 1000)
     return Refuse(
         connection, &command,
-        std::string(primaries_.has_cluster() ? "CLUSTERDOWN No other node has told this one the "
-                                               "topology: the command was not executed"
+        std::string(primaries_.has_cluster() ? "CLUSTERDOWN This node has not received the "
+                                               "topology yet: the command was not executed"
                                              : Primaries::kNoClusterError));
   routes_.WakePausedSoon();
   return Verdict::kPaused;
@@ -436,7 +436,7 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   if (to.kind != Kind::kSplit) return TakeBoundSlots(client, {&to.slot, 1});
   // A node sends such a command whole only if it has not heard of the second shard yet.
   if (router_.HasAllSlots(router_.own()) && !AnyHeld()) return Verdict::kHere;
-  return Misroute("TRYAGAIN The cluster has just got another shard: the command was not executed");
+  return Misroute("TRYAGAIN A shard was just added to the cluster: the command was not executed");
 }
 
 /// Decides about a request of TakeBound that needs all of `slots`.

@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
 constexpr std::string_view kNoOp = "CLUSTER MYID\r\n";
-constexpr std::string_view kShardIsSilent = "-CLUSTERDOWN None of its nodes can be heard\r\n";
+constexpr std::string_view kShardIsSilent = "-CLUSTERDOWN The shard is unreachable\r\n";
 
 /// Whether the command is a SESSION.CHECK with the option PARTIAL, before or after its pairs.
 bool AllowsPartial(const CommandSpec& spec, Args words) {

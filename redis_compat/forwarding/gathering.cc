@@ -142,7 +142,8 @@ std::string Gathering::Reply() const {
   if (merge_ == ReplyMerge::kCardinality) return Cardinality();
   if (allows_partial && !std::ranges::all_of(answers, Fails)) return ArrayOf(InOrder());
   if (std::ranges::any_of(answers, Fails)) return Errors();
-  if (!agrees()) return "-PARTIAL The shards have not agreed in time who owns which slot\r\n";
+  if (!agrees())
+    return "-PARTIAL The shards did not agree on slot ownership in time: retry the command\r\n";
   const std::string& first = answers.front()->reply;
   if (merge_ == ReplyMerge::kByKeys) return ArrayOf(InOrder());
   if (merge_ == ReplyMerge::kEachSum || merge_ == ReplyMerge::kEachLeast) return Pairs();
@@ -183,7 +184,7 @@ std::string Gathering::Errors() const {
     for (const Part* const part : answers)
       if (!Fails(part)) return part->reply;
   return "-PARTIAL Some shards have answered, but shard " + std::to_string(failed.shard) +
-         " has said: " + failed.reply.substr(1);
+         " replied: " + failed.reply.substr(1);
 }
 
 std::string Gathering::Sum(bool least) const {

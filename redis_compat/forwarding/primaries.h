@@ -29,7 +29,7 @@ class Primaries {
   using Keeps = std::function<bool(uint64_t epoch, uint64_t sequence)>;
 
   static constexpr std::string_view kNoClusterError =
-      "CLUSTERDOWN This node belongs to no cluster yet: found one with cloakroom-cli cluster "
+      "CLUSTERDOWN This node belongs to no cluster yet: create one with cloakroom-cli cluster "
       "create, or add the node to one with cluster add";
 
   /// At first, another node is taken for the primary.

@@ -377,7 +377,7 @@ bool PrimaryChannel::TakeMark(std::string_view& bytes) {
 }
 
 void PrimaryChannel::EndStrange() {
-  Log(LogLevel::kWarning, "The primary has answered client {} with something strange. Closed.",
+  Log(LogLevel::kWarning, "The primary sent an unexpected reply for client {}. Connection closed.",
       connection_.client.address);
   EndClient();
 }

@@ -215,7 +215,7 @@ void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
   const std::vector<std::string_view> elements = EncodedElements(reply);
   if (elements.size() != sent.commands || reply.starts_with('-')) {
     if (!reply.starts_with('-'))
-      reply = "-UNCERTAIN The reply of a primary is no transaction's\r\n";
+      reply = "-UNCERTAIN A primary sent an unexpected reply to the transaction\r\n";
     // The client must hear of a part that may have been executed, rather than of one that was not.
     const bool is_uncertain = reply.starts_with("-UNCERTAIN");
     if (failure_.empty() || (is_uncertain && !any_uncertain_)) {
@@ -240,7 +240,7 @@ void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
 std::string SplitTransaction::Reply() const {
   if (!failure_.empty() && !any_executed_) return failure_;
   if (!failure_.empty())
-    return fmt::format("-PARTIAL Some shards have executed their part, but shard {} has said: {}",
+    return fmt::format("-PARTIAL Some shards have executed their part, but shard {} replied: {}",
                        failed_shard_, std::string_view(failure_).substr(1));
   std::string reply = fmt::format("*{}\r\n", steps_.size());
   for (const Step& step : steps_)

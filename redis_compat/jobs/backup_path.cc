@@ -32,7 +32,7 @@ bool HoldsData(const Settings& settings, const std::string& working_directory,
 Result<std::string> PrepareBackup(Disk& disk, const Settings& settings,
                                   const std::string& working_directory, std::string_view name) {
   if (settings.backup_dir.empty())
-    return Fail(Code::kUnavailable, "backup-dir is not set: there is no place for backups");
+    return Fail(Code::kUnavailable, "backup-dir is not set: set it to a directory for backups");
   const std::string directory = Normal(working_directory, settings.backup_dir);
   if (HoldsData(settings, working_directory, directory))
     return Fail(Code::kUnavailable,
@@ -40,8 +40,8 @@ Result<std::string> PrepareBackup(Disk& disk, const Settings& settings,
                 "of their own",
                 directory);
   const auto refused = [&](std::string_view why) {
-    return Fail(Code::kInvalid, "'{}' cannot be a backup in {}: {}", name.substr(0, kFileNameMax),
-                directory, why);
+    return Fail(Code::kInvalid, "'{}' is not a valid backup name in {}: {}",
+                name.substr(0, kFileNameMax), directory, why);
   };
   // INFO and the log show the name.
   if (std::any_of(name.begin(), name.end(), [](unsigned char byte) { return byte < ' '; }))
@@ -53,16 +53,17 @@ Result<std::string> PrepareBackup(Disk& disk, const Settings& settings,
     const std::string parent = Normal("", DirectoryOf(std::string(name)));
     if (parent != directory && parent != Normal("", settings.backup_dir) &&
         parent != Normal(settings.dir, settings.backup_dir))
-      return refused("it must be the name of a file there, alone or behind that path");
+      return refused("it must be a file name, or the path of a file in that directory");
     file.remove_prefix(slash + 1);
   }
   if (file.empty() || file.starts_with('.') || file.size() > kFileNameMax)
-    return refused("a name has 1 to 200 bytes, and no '.' at its beginning");
-  if (Persistence::IsOwnName(file)) return refused("the server itself uses such names");
+    return refused("a name must have 1 to 200 bytes, and must not start with '.'");
+  if (Persistence::IsOwnName(file))
+    return refused("the name is reserved for the server's own files");
   TRY_VOID(disk.MakeDirectoryNow(directory));  // the backup job syncs its parent
   std::string path = Normal(directory, std::string(file));
   const Result<DiskFilePtr> found = disk.OpenNow(path, Disk::Mode::kRead);
-  if (found) return refused("a file of this name is there already");
+  if (found) return refused("the file already exists");
   if (found.error().code != Code::kNotFound) return tl::unexpected(found.error());
   return path;
 }

@@ -91,7 +91,7 @@ void BackupRotation::RemoveNext() {
 
 void BackupRotation::End(Result<void> result) {
   if (!result) {
-    result = Fail(Code::kIo, "the backup {} is safe, but not all older ones are gone: {}",
+    result = Fail(Code::kIo, "the backup {} is safe, but not all older ones could be deleted: {}",
                   plan_.path, result.error().message);
     Log(LogLevel::kWarning, "{}", result.error().message);
   }

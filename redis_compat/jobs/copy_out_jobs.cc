@@ -37,23 +37,25 @@ void CopyOutJobs::ResumeIfKnown() {
   if (url.empty()) return;
   const Result<uint64_t> begun = BeginJob(url, {.replace = false, .resumes = true});
   if (begun) return;
-  Log(LogLevel::kWarning, "Nothing is copied out: {}", begun.error().message);
+  Log(LogLevel::kWarning, "Cannot copy out: {}", begun.error().message);
   config_.NoteCopyOut("");
 }
 
 Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   if (source_() == Source::kCloakroom)
-    return Fail(Code::kInvalid, "a replica copies nothing out: ask its primary");
+    return Fail(Code::kInvalid, "a replica cannot copy out: run COPYOUT on its primary");
   if (IsUnsettled(source_()))
     return Fail(Code::kInvalid,
-                "a replica copies nothing out unless it follows a Redis, and its link is up");
+                "a replica cannot copy out unless it follows a Redis, and its link is up");
   if (const CopyStatus now = status(); now.active())
-    return Fail(Code::kInvalid, "copying out to {} is under way; COPYOUT STOP ends it", now.target);
+    return Fail(Code::kInvalid, "copying out to {} is in progress; COPYOUT STOP ends it",
+                now.target);
   TRY(RedisUrl to, ParseRedisUrl(url));
   TRY_VOID(CheckCopyOutTls(config_.settings(), to.tls));
   Network* network = &env_.network;
   if (to.tls) {
-    if (env_.tls == nullptr) return Fail(Code::kUnavailable, "this server has no network for that");
+    if (env_.tls == nullptr)
+      return Fail(Code::kUnavailable, "this server cannot open outgoing connections");
     TRY(network, env_.tls->ForCopyOut());
   }
   CopierLink::Options options{
@@ -88,7 +90,7 @@ void CopyOutJobs::Stop(bool now) {
   if (std::exchange(resumes_, false)) config_.NoteCopyOut("");
   if (copier_ == nullptr) return;
   if (now)
-    copier_->Abort("as asked");
+    copier_->Abort("stopped on request");
   else
     copier_->Finish();
 }
@@ -100,7 +102,7 @@ bool CopyOutJobs::Step() {
     copier_->Abort("this server has become a replica");
   // Otherwise the copy would lose the keys that move to the other shard.
   if (has_all_ && source_() == Source::kOneShard)
-    copier_->Abort("the cluster has got a second shard, so this node will not have all data");
+    copier_->Abort("the cluster has gained a second shard, so this node will not have all data");
   if (shard_.loading()) return false;  // the copy stays as it is until the state is whole again
   return copier_->Turn(shard_.now(), shard_.wall_offset_ms());
 }

@@ -40,7 +40,8 @@ Result<void> DumpSaves::CheckName() const {
                           std::end(kStateFileNames) ||
                       Persistence::IsOwnName(name);
   if (!is_own) return {};
-  return Fail(Code::kInvalid, "dbfilename cannot be '{}': the server itself uses such names", name);
+  return Fail(Code::kInvalid,
+              "dbfilename cannot be '{}': the name is reserved for the server's own files", name);
 }
 
 Result<JobId> DumpSaves::Begin() {
@@ -120,7 +121,7 @@ bool DumpSaves::Step() {
     if (!begun && begun.error().code != Code::kSaving) End(begun);
   } else if (stage_ == Stage::kNone && std::exchange(scheduled_, false)) {
     if (const Result<bool> begun = Schedule(); !begun)
-      Log(LogLevel::kWarning, "The scheduled save did not begin: {}", begun.error().message);
+      Log(LogLevel::kWarning, "The scheduled save did not start: {}", begun.error().message);
   }
   return false;
 }
@@ -147,9 +148,9 @@ void DumpSaves::End(const Result<void>& result) {
   if (stage_ == Stage::kDump) {
     dump_failed_ = !result;
     if (result)
-      Log(LogLevel::kNotice, "Dump file {}: {} bytes", Path(), saver_->size_bytes());
+      Log(LogLevel::kNotice, "RDB file {}: {} bytes", Path(), saver_->size_bytes());
     else
-      Log(LogLevel::kWarning, "The dump file {} could not be saved: {}", Path(),
+      Log(LogLevel::kWarning, "The RDB file {} could not be saved: {}", Path(),
           result.error().message);
   }
   NoteImages();

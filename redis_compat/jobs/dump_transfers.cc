@@ -14,7 +14,7 @@ constexpr size_t kDumpUnsentBytes = size_t{64} << 10;  // with more, a client ge
 }  // namespace
 
 void DumpTransfers::Add(Connection& connection) {
-  Log(LogLevel::kNotice, "Client {} asks for a dump file", connection.client.address);
+  Log(LogLevel::kNotice, "Client {} requested an RDB file", connection.client.address);
   waiting_.push_back(&connection);
 }
 
@@ -47,7 +47,7 @@ bool DumpTransfers::Step() {
   if (connection.PendingBytes() > kDumpUnsentBytes) {
     // Images wait for the file, so a client must not hold it up for ever.
     if (shard_.steady() - took_ms_ <= TimeMs{settings_.replication_timeout_s} * 1000) return *more;
-    GiveUp(connection, "given up, for the client has read nothing for repl-timeout");
+    GiveUp(connection, "aborted because the client has read nothing for repl-timeout");
     return !idle();
   }
   took_ms_ = shard_.steady();
@@ -67,9 +67,9 @@ bool DumpTransfers::Step() {
 
 /// Once the file has begun, only the missing mark at its end can tell the client of the failure.
 void DumpTransfers::GiveUp(Connection& connection, std::string_view reason) {
-  Log(LogLevel::kWarning, "The dump file for client {} was {}", connection.client.address, reason);
+  Log(LogLevel::kWarning, "The RDB file for client {} was {}", connection.client.address, reason);
   if (mark_.empty()) {
-    turn_.replies().Push(connection, fmt::format("-ERR The dump file was {}\r\n", reason));
+    turn_.replies().Push(connection, fmt::format("-ERR The RDB file was {}\r\n", reason));
     turn_.replies().CloseAfterReply(connection);
   } else {
     turn_.queues().Close(connection);

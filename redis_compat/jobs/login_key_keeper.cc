@@ -20,13 +20,15 @@ void LoginKeyKeeper::EnsureKey() {
     const std::string& directory = persistence_->options().directory;
     const Result<void> kept = LoadOrStoreLoginKey(*env_.disk, directory, env_.random, key);
     if (!kept && served)
-      return Log(LogLevel::kWarning, "The key of logins is tried again with the next image: {}",
+      return Log(LogLevel::kWarning,
+                 "Saving the login key will be retried with the next snapshot: {}",
                  kept.error().message);
     const bool is_new = !kept && kept.error().code == Code::kNotFound;
     if (!kept && (was_state || !is_new))
       Log(LogLevel::kWarning,
-          "The key of logins: {}. There is a new one. Sessions stay as they are, but a ROTATE with "
-          "USER or REAUTH that was answered NOREPLICAS before this start cannot be repeated",
+          "Cannot load the login key: {}. A new one was generated. Sessions are unaffected, but a "
+          "ROTATE with USER or REAUTH that was answered NOREPLICAS before this start cannot be "
+          "repeated",
           kept.error().message);
     stored_ = true;
   } else if (key.empty()) {

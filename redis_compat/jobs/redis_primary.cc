@@ -11,7 +11,7 @@ namespace {
 ShardTarget::Options TargetOptions(Replication& replication, const Settings& settings) {
   ShardTarget::Options options{.refuse_unsupported = !settings.import_skips_other_types};
   options.save_state = [&replication] {
-    return replication.KeepState("it is a Redis with a history of its own");
+    return replication.KeepState("it is a Redis with a different replication history");
   };
   options.is_saving = [&replication] { return replication.diverged().busy(); };
   return options;

@@ -60,7 +60,7 @@ Result<AofFiles> ReadManifest(Disk& disk, const std::string& path) {
     files.parts.push_back(DirectoryOf(path) + "/" + name);
     const Result<DiskFilePtr> part = disk.OpenNow(files.parts.back(), Disk::Mode::kRead);
     if (!part && part.error().code == Code::kNotFound)
-      return Fail(Code::kNotFound, "{} names {}, which is not there", path, name);
+      return Fail(Code::kNotFound, "{} lists {}, which does not exist", path, name);
     if (!part) return tl::unexpected(part.error());
   }
   return files;
@@ -99,9 +99,8 @@ Result<std::optional<AofFiles>> FindAof(Disk& disk, const AofPlace& place) {
   TRY(const std::vector<std::string> parts, ListEnding(disk, directory, {".aof", ".base.rdb"}));
   if (parts.empty()) return std::nullopt;
   return Fail(Code::kInvalid,
-              "{} holds {}, a part of a Redis's append-only file, and no manifest, which would say "
-              "what belongs to it: name the one file that is to be read with --import-aof, or move "
-              "what is there away",
+              "{} contains {}, a part of a Redis append-only file, but no manifest: select the "
+              "file to read with --import-aof, or move the files away",
               directory, parts.front());
 }
 

@@ -18,8 +18,8 @@ constexpr uint64_t kFirstBytes = 6;   // enough to distinguish a dump from comma
 constexpr uint64_t kTailBytesMax = uint64_t{16} << 20;
 
 constexpr std::string_view kWhatToDo =
-    ". Nothing was changed. redis-check-aof tells more of it, and with --fix cuts the file there "
-    "(take a copy before); or begin with a dump file, by --import-rdb";
+    ". Nothing was changed. Run redis-check-aof for details, or with --fix to truncate the file "
+    "there (make a copy first). Or load an RDB file with --import-rdb";
 
 bool BeginsDump(std::string_view bytes) {
   return bytes.starts_with("REDIS") || bytes.starts_with("VALKEY");
@@ -140,13 +140,13 @@ Result<void> AofLoader::JudgeTail() {
   const uint64_t command = stream_->position();
   const std::string_view what = command == from ? "command" : "transaction";
   if (at_ + 1 < parts_.size())
-    return Fail(Code::kInvalid,
-                "offset {}: the {} that begins here does not end in this file, and only the last "
-                "one may be torn",
-                from, what);
+    return Fail(
+        Code::kInvalid,
+        "offset {}: the {} that starts here is incomplete, and only the last file may be truncated",
+        from, what);
   if (options_.refuse_torn_end)
     return Fail(Code::kInvalid,
-                "offset {}: the {} that begins here does not end; option aof-load-truncated yes "
+                "offset {}: the {} that starts here is incomplete; option aof-load-truncated yes "
                 "leaves it out",
                 from, what);
   std::string tail(std::min(part.size_bytes - command, kTailBytesMax), '\0');
@@ -155,7 +155,7 @@ Result<void> AofLoader::JudgeTail() {
     return Fail(Code::kInvalid, "offset {}: the command that begins here is damaged: others follow",
                 command);
   Log(LogLevel::kWarning,
-      "{} ends in the midst of a {}: the last {} of its {} bytes are left out, from offset {} on",
+      "{} ends in the middle of a {}: the last {} of its {} bytes are left out, from offset {} on",
       part.path, what, part.size_bytes - from, part.size_bytes, from);
   return {};
 }

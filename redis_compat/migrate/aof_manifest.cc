@@ -29,7 +29,7 @@ Result<Line> ParseLine(std::string_view text) {
     const std::string_view value = args[i + 1];
     if (args.Is(i, "FILE")) line.file = value;
     if (args.Is(i, "SEQ") && (!ParseInteger(value, line.number) || line.number <= 0))
-      return Fail(Code::kInvalid, "seq '{}' is no number above 0", value);
+      return Fail(Code::kInvalid, "seq '{}' is not a number above 0", value);
     if (!args.Is(i, "TYPE")) continue;
     if (value != "b" && value != "h" && value != "i")
       return Fail(Code::kInvalid, "type '{}', must be b, h or i", value);
@@ -39,7 +39,7 @@ Result<Line> ParseLine(std::string_view text) {
     return Fail(Code::kInvalid, "expected file, seq and type");
   if (line.file.find_first_of(std::string_view("/\0", 2)) != line.file.npos || line.file == "." ||
       line.file == "..")
-    return Fail(Code::kInvalid, "'{}' is no name of a file beside the manifest", line.file);
+    return Fail(Code::kInvalid, "'{}' is not a file name in the manifest's directory", line.file);
   return line;
 }
 
@@ -50,7 +50,7 @@ Result<std::vector<std::string>> ParseAofManifest(std::string_view text) {
   std::vector<std::pair<int64_t, std::string>> increments;
   for (size_t number = 1; !text.empty(); ++number) {
     const size_t end = text.find('\n');
-    if (end == text.npos) return Fail(Code::kInvalid, "line {}: it does not end", number);
+    if (end == text.npos) return Fail(Code::kInvalid, "line {}: the line is incomplete", number);
     const std::string_view one = text.substr(0, end);
     text.remove_prefix(end + 1);
     if (one.starts_with('#')) continue;

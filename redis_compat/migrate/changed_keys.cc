@@ -57,10 +57,10 @@ Result<void> ChangedKeys::Unsupported(uint32_t db, std::string_view key, std::st
   const std::string what = fmt::format("{} (db {}, {})", ShownKey(key), db, type);
   if (options_.refuse_unsupported)
     return Fail(Code::kInvalid,
-                "there is no type here for {}; option import-other-types skip leaves it out", what);
+                "unsupported data type for {}; option import-other-types skip leaves it out", what);
   if (named_.size() < kLoggedKeysMax && named_.insert(what).second)
     Log(LogLevel::kWarning, "Left out: {}{}", what,
-        named_.size() == kLoggedKeysMax ? ". Further keys are not named" : "");
+        named_.size() == kLoggedKeysMax ? ". Further keys are not listed" : "");
   return {};
 }
 
@@ -113,8 +113,8 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
       break;
     case kScript:
       return Fail(Code::kUnavailable,
-                  "command {} has a script instead of what that changes; CONFIG SET "
-                  "lua-replicate-commands yes there mends that",
+                  "command {} replicates a script instead of its effects; run CONFIG SET "
+                  "lua-replicate-commands yes on the source",
                   args[0]);
     case kUnknown:
       // It may be FLUSHALL under another name.

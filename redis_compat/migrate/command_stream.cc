@@ -193,7 +193,7 @@ Result<void> CommandStream::Select(Args args) {
   int64_t db = 0;
   if (args.size() != 2 || !ParseInteger(args[1], db) || db < 0 ||
       db > std::numeric_limits<int32_t>::max())
-    return Fail(Code::kInvalid, "SELECT of no database");
+    return Fail(Code::kInvalid, "SELECT with an invalid database");
   db_ = static_cast<uint32_t>(db);
   return {};
 }

@@ -165,7 +165,7 @@ Result<void> FollowerLink::TickIfDue(TimeMs now) {
   timer_->Start(kTickMs);
   if (stream_ != nullptr) {
     if (stream_->Unwritten() > 0 && follower_.output().size() > kRepliesMax)
-      return Fail(Code::kUnavailable, "the primary does not read what it is told");
+      return Fail(Code::kUnavailable, "the primary is not reading from the connection");
     return follower_.Tick(now);
   }
   if (connecting_ == nullptr) {
@@ -182,12 +182,12 @@ void FollowerLink::Lose(const Error& error) {
   Close();
   NotifyIfChanged();
   if (follower_.state() != RedisFollower::State::kStopped) {
-    Log(LogLevel::kWarning, "The primary {}:{} is not followed: {}; trying again",
+    Log(LogLevel::kWarning, "The primary {}:{} cannot be replicated: {}; trying again",
         options_.primary.host, options_.primary.port, error.message);
     timer_->Start(kRetryMs);
     return;
   }
-  Log(LogLevel::kWarning, "The primary {}:{} is followed no more: {}", options_.primary.host,
+  Log(LogLevel::kWarning, "The primary {}:{} is no longer replicated: {}", options_.primary.host,
       options_.primary.port, error.message);
   started_ = false;
   timer_->Stop();

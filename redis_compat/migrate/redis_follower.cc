@@ -125,7 +125,8 @@ Result<size_t> RedisFollower::FeedLine(std::string_view input, bool& starved) {
 }
 
 Result<void> RedisFollower::TakeAnswer(std::string_view line) {
-  if (expected_.empty()) return Fail(Code::kInvalid, "the primary says unasked: {}", line);
+  if (expected_.empty())
+    return Fail(Code::kInvalid, "the primary sent an unexpected reply: {}", line);
   const Answer answer = expected_.front();
   expected_.pop_front();
   const bool refused = line.starts_with('-');
@@ -145,8 +146,8 @@ Result<void> RedisFollower::TakeAnswer(std::string_view line) {
       // TIME may be forbidden to a user that may only replicate.
       if (line != "*2")
         Log(LogLevel::kWarning,
-            "The primary answers TIME with: {}. Its clock is taken to show what ours does: if it "
-            "does not, keys end too early or too late. Its user needs +time",
+            "The primary answers TIME with: {}. Assuming that its clock matches this server's; "
+            "otherwise keys expire too early or too late. Grant +time to the replication account",
             line);
       else
         expected_.insert(expected_.begin(),
@@ -217,7 +218,7 @@ Result<void> RedisFollower::TakeSyncAnswer(std::string_view line) {
     return TakePartialSync(id);
   }
   if (StartsWithAny(line, {"-NOMASTERLINK", "-LOADING"}))
-    return Fail(Code::kUnavailable, "the primary cannot be followed yet: {}",
+    return Fail(Code::kUnavailable, "the primary is not ready for replication: {}",
                 ShownAnswer(line.substr(1)));
   if (line.starts_with('-'))
     return Fail(Code::kUnavailable, "the primary refuses PSYNC: {}", ShownAnswer(line.substr(1)));
@@ -238,11 +239,12 @@ Result<void> RedisFollower::TakeFullSync(std::string_view words) {
 }
 
 Result<void> RedisFollower::TakePartialSync(std::string_view id) {
-  if (!asked_partial_) return Fail(Code::kInvalid, "the primary goes on where nothing was begun");
+  if (!asked_partial_)
+    return Fail(Code::kInvalid, "the primary offered a partial resync that was not requested");
   if (!id.empty() && id != id_) {
     if (id.size() != kIdBytes)
       return Fail(Code::kInvalid, "the primary answers PSYNC with: CONTINUE {}", id);
-    Log(LogLevel::kNotice, "The primary's history goes on as {}", id);
+    Log(LogLevel::kNotice, "The primary's replication id changed to {}", id);
     id_ = id;
   }
   stream_.Resume();
@@ -254,10 +256,10 @@ Result<void> RedisFollower::TakePartialSync(std::string_view id) {
 
 Result<void> RedisFollower::TakeFrame(std::string_view line) {
   if (line.starts_with('-'))
-    return Fail(Code::kUnavailable, "the primary gave the full sync up: {}",
+    return Fail(Code::kUnavailable, "the primary aborted the full sync: {}",
                 ShownAnswer(line.substr(1)));
   std::optional<DumpFrame> frame = DumpFrame::Parse(line);
-  if (!frame) return Fail(Code::kInvalid, "the primary begins a dump with: {}", line);
+  if (!frame) return Fail(Code::kInvalid, "the primary sent an invalid RDB preamble: {}", line);
   // The current state is deleted.
   id_.clear();
   target_.BeginFullSync();
@@ -295,7 +297,7 @@ void RedisFollower::CaughtUp(TimeMs now) {
 Result<void> RedisFollower::Tick(TimeMs now) {
   if (state_ == State::kDown || state_ == State::kStopped) return {};
   if (now - heard_ms_ > options_.timeout_ms)
-    return Fail(Code::kUnavailable, "the primary has said nothing for {} s",
+    return Fail(Code::kUnavailable, "the primary has sent nothing for {} s",
                 (now - heard_ms_) / 1000);
   if (state_ == State::kStream) {
     SendAck();

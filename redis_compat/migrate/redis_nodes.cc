@@ -31,7 +31,7 @@ Result<void> TakeSlotRange(std::string_view word, uint32_t node, std::vector<uin
   int64_t last = 0;
   if (ends.size() > 2 || !ParseInteger(ends.front(), first) || !ParseInteger(ends.back(), last) ||
       first > last || last >= kSlotCount)
-    return Fail(Code::kInvalid, "CLUSTER NODES names the slots '{}'", word);
+    return Fail(Code::kInvalid, "CLUSTER NODES returned the invalid slots '{}'", word);
   std::fill(owners.begin() + first, owners.begin() + last + 1, node);
   return {};
 }
@@ -40,7 +40,8 @@ Result<void> TakeSlotRange(std::string_view word, uint32_t node, std::vector<uin
 Result<void> TakeNodeLine(std::string_view line, std::string_view asked_host, RedisNodes& known) {
   const std::vector<std::string_view> words = SplitAt(line, ' ');
   if (words.size() < kFirstSlotWord)
-    return Fail(Code::kInvalid, "CLUSTER NODES has the line '{}'", line.substr(0, 100));
+    return Fail(Code::kInvalid, "CLUSTER NODES returned the invalid line '{}'",
+                line.substr(0, 100));
   const std::vector<std::string_view> flags = SplitAt(words[2], ',');
   const auto has = [&](std::string_view flag) { return std::ranges::count(flags, flag) > 0; };
   if (has("noaddr") || has("handshake")) return {};
@@ -64,7 +65,7 @@ Result<PeerAddress> ParseNodeAddress(std::string_view text, std::string_view ask
   int64_t port = 0;
   if (colon == text.npos || !ParseInteger(text.substr(colon + 1), port) || port < 0 ||
       port > std::numeric_limits<uint16_t>::max())
-    return Fail(Code::kInvalid, "'{}' is no address of a node", text.substr(0, 100));
+    return Fail(Code::kInvalid, "'{}' is not a valid node address", text.substr(0, 100));
   return PeerAddress{std::string(colon == 0 ? asked_host : text.substr(0, colon)),
                      static_cast<uint16_t>(port)};
 }

@@ -43,7 +43,7 @@ Result<void> ReadCredentials(std::string_view credentials, RedisUrl& url) {
   const auto password =
       Unescape(colon == std::string_view::npos ? credentials : credentials.substr(colon + 1));
   if (!user || !password)
-    return Fail(Code::kInvalid, "a % in user or password must stand before two hex digits");
+    return Fail(Code::kInvalid, "a % in user or password must be followed by two hex digits");
   if (password->empty()) return Fail(Code::kInvalid, "there is an @, but no password before it");
   url.user = *user;
   url.password = *password;
@@ -60,20 +60,20 @@ Result<void> ReadAddress(std::string_view address, RedisUrl& url) {
     url.address.host = address.substr(1, close - 1);
     colon = close + 1 == address.size() ? std::string_view::npos : close + 1;
     if (colon < address.size() && address[colon] != ':')
-      return Fail(Code::kInvalid, "more than a port stands behind the closing bracket");
+      return Fail(Code::kInvalid, "only a port may follow the closing bracket");
   } else {
     url.address.host = address.substr(0, colon);
   }
   url.address.port = kPort;
-  if (url.address.host.empty()) return Fail(Code::kInvalid, "no host is named");
+  if (url.address.host.empty()) return Fail(Code::kInvalid, "the host is missing");
   if (const std::string_view fault = HostNameFault(url.address.host); !fault.empty())
-    return Fail(Code::kInvalid, "what it names is no host: {}", fault);
+    return Fail(Code::kInvalid, "invalid host: {}", fault);
   if (colon == std::string_view::npos) return {};
   const auto port = ReadNumber(address.substr(colon + 1), std::numeric_limits<uint16_t>::max());
   if (!port || *port == 0)
     return Fail(
         Code::kInvalid,
-        "behind the last colon stands no port from 1 to {} (a password needs an @ behind it)",
+        "expected a port from 1 to {} after the last colon (a password must be followed by @)",
         std::numeric_limits<uint16_t>::max());
   url.address.port = static_cast<uint16_t>(*port);
   return {};
@@ -99,7 +99,7 @@ Result<RedisUrl> ParseRedisUrl(std::string_view text) {
   if (slash == std::string_view::npos || slash + 1 == text.size()) return url;
   constexpr uint32_t kDbMax = std::numeric_limits<int32_t>::max();
   const auto db = ReadNumber(text.substr(slash + 1), kDbMax);
-  if (!db) return Fail(Code::kInvalid, "behind the slash stands no number of a database");
+  if (!db) return Fail(Code::kInvalid, "expected a database number after the slash");
   url.db = *db;
   return url;
 }

@@ -34,11 +34,11 @@ tl::unexpected<Error> Refused(const StreamCommand& command, std::optional<std::s
 
 /// The error for EVAL, which a Redis below 7 sends if lua-replicate-commands is off.
 Result<void> RefuseScript(const StreamCommand& command) {
-  return Fail(Code::kUnavailable,
-              "command {} has a script instead of what that changes; from Redis 5 on, CONFIG SET "
-              "lua-replicate-commands yes there mends that (in an append-only file with the next "
-              "BGREWRITEAOF)",
-              command.args[0]);
+  return Fail(
+      Code::kUnavailable,
+      "command {} replicates a script instead of its effects; on Redis 5 or later, run CONFIG SET "
+      "lua-replicate-commands yes on the source (then BGREWRITEAOF for an append-only file)",
+      command.args[0]);
 }
 
 }  // namespace
@@ -177,19 +177,19 @@ Result<void> ShardTarget::Admit(const StreamCommand& command) const {
       return {};
     case kEmptiesSlots:
       if (EmptiedSlots(args)) return {};
-      return Refused(command, std::nullopt, "names its slots in a way that is not known here");
+      return Refused(command, std::nullopt, "lists its slots in an unknown format");
     case kScript:
       return RefuseScript(command);
     case kUnknown:
       return Refused(command, FirstKey(args),
-                     "is not known here, so it can neither be executed nor left out");
+                     "is unknown, so it can be neither executed nor skipped");
     default:
       break;
   }
   if (!options_.refuse_unsupported) return {};
   return Refused(command, WrittenKey(unsupported, args),
-                 "is for a type that there is not here (" + std::string(unsupported.type) +
-                     "); option import-other-types skip leaves such out");
+                 "is for an unsupported data type (" + std::string(unsupported.type) +
+                     "); option import-other-types skip leaves such commands out");
 }
 
 /// Executes `args`, which are `command` in the form that `found` takes.

@@ -75,13 +75,12 @@ Result<void> SyncPayload::Judge() const {
     text.append(text.empty() ? "" : "; ") += what;
   };
   if (report.other_keys > 0) add(DescribeOthers(report));
-  if (read.functions > 0) add(fmt::format("{} libraries of functions", read.functions));
-  if (read.module_data > 0) add(fmt::format("{} data of modules", read.module_data));
-  return Fail(
-      Code::kUnavailable,
-      "there is no type here for {}. Nothing was taken over; option import-other-types skip leaves "
-      "it out",
-      text);
+  if (read.functions > 0) add(fmt::format("{} function libraries", read.functions));
+  if (read.module_data > 0) add(fmt::format("{} module data entries", read.module_data));
+  return Fail(Code::kUnavailable,
+              "unsupported data type for {}. Nothing was imported; option import-other-types skip "
+              "leaves it out",
+              text);
 }
 
 Result<size_t> SyncPayload::Feed(std::string_view bytes) {
@@ -115,7 +114,7 @@ Result<void> SyncPayload::FeedReader(std::string_view bytes) {
     TRY_VOID(import_.Finish());
     const RdbReader::Counters& read = reader_.counters();
     if (!refuse_unsupported_ && read.functions + read.module_data > 0)
-      Log(LogLevel::kWarning, "Left out: {} libraries of functions and {} data of modules",
+      Log(LogLevel::kWarning, "Left out: {} function libraries and {} module data entries",
           read.functions, read.module_data);
     return Judge();
   }
@@ -126,7 +125,8 @@ Result<size_t> SyncPayload::FeedMark(std::string_view bytes) {
   const std::string_view wanted = std::string_view(frame_.mark).substr(mark_read_);
   const size_t size = std::min(bytes.size(), wanted.size());
   if (bytes.substr(0, size) != wanted.substr(0, size))
-    return Fail(Code::kInvalid, "the mark behind the dump, after {} bytes, is not as announced",
+    return Fail(Code::kInvalid,
+                "the end marker of the RDB file, after {} bytes, does not match the announced one",
                 read_);
   mark_read_ += size;
   done_ = mark_read_ == frame_.mark.size();

@@ -32,7 +32,7 @@ int MatchPattern(lua_State* lua) {
   size_t bytes = 0;
   if (lua_type(lua, 2) == LUA_TSTRING) lua_tolstring(lua, 2, &bytes);
   if (bytes > kPatternBytesMax)
-    return luaL_error(lua, "the pattern has %d bytes, at most %d are taken",
+    return luaL_error(lua, "the pattern has %d bytes, at most %d are allowed",
                       static_cast<int>(bytes), static_cast<int>(kPatternBytesMax));
   return CallOriginal(lua);
 }

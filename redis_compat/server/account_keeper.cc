@@ -39,9 +39,10 @@ Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingCh
     after = after + change.to.size() + (change.from ? 0 : change.name.size()) -
             (change.from ? change.from->size() : 0);
   if (after <= std::max(before, kUsersBytesMax)) return {};
-  return Fail(Code::kOutOfRange,
-              "the names and rules of all users would have {} bytes, and a cluster takes {}", after,
-              kUsersBytesMax);
+  return Fail(
+      Code::kOutOfRange,
+      "the names and rules of all accounts would have {} bytes, and the limit in a cluster is {}",
+      after, kUsersBytesMax);
 }
 
 /// Whether rules name a command or a category of rows. An older node would lock their user out.
@@ -92,8 +93,8 @@ Result<void> AccountKeeper::Start(ClusterControl* cluster) {
                         !config_.settings().required_password.empty();
     if (is_own && IsShared(name) && shared_.find(name)->second != user->Rules())
       Log(LogLevel::kWarning,
-          "The user {} is as the cluster has it, and not as this node's files say. ACL SETUSER, "
-          "ACL DELUSER and ACL LOAD change it in all nodes",
+          "The cluster's definition of the account {} overrides this node's files. Use ACL "
+          "SETUSER, ACL DELUSER or ACL LOAD to change it on all nodes",
           name);
   }
   return {};
@@ -107,12 +108,12 @@ Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& 
     return kNoJob;
   }
   if (self.in_exec)
-    return Fail(
-        Code::kInvalid,
-        "In a cluster, users cannot be changed inside a transaction, because all nodes must "
-        "agree first");
+    return Fail(Code::kInvalid,
+                "In a cluster, accounts cannot be changed inside a transaction, because all nodes "
+                "must agree first");
   const Topology& topology = *cluster_->topology();
-  if (!News(topology).empty()) return Fail(Code::kVersionConflict, "the users have just changed");
+  if (!News(topology).empty())
+    return Fail(Code::kVersionConflict, "the accounts were changed concurrently: try again");
   std::vector<SettingChange> settings;
   for (const auto& [name, user] : changes) {
     SettingChange& change = settings.emplace_back();
@@ -213,13 +214,13 @@ void AccountKeeper::Learn(const Rules& rules) {
   for (const auto& [name, text] : rules) {
     if (shared_.insert_or_assign(name, text).second && name == kDefaultUser)
       Log(LogLevel::kNotice,
-          "The user default is as the cluster has it, whatever requirepass says");
+          "The cluster's definition of the default account overrides requirepass");
     AclUserPtr& change = changes[name];
     if (text.empty() && name != kDefaultUser) continue;
     std::string refused;
     const Result<AclUser> user = UserOfRules(text, {dispatcher_.registry()}, refused);
     if (!user)
-      Log(LogLevel::kWarning, "The cluster's user {} may do nothing on this node: {}", name,
+      Log(LogLevel::kWarning, "The cluster's account {} has no permissions on this node: {}", name,
           DescribeRefusal(user.error(), refused, text, StrayWords::kNamed));
     change = std::make_shared<const AclUser>(user.value_or(AclUser()));
   }
@@ -244,8 +245,8 @@ void AccountKeeper::Offer(const Topology& topology) {
   if (fit)
     static_cast<void>(cluster_->requests().Exchange(std::move(settings)));
   else if (!std::exchange(has_warned_, true))
-    Log(LogLevel::kWarning, "{} users of this node's files stay its own: {}", settings.size(),
-        fit.error().message);
+    Log(LogLevel::kWarning, "{} accounts in this node's files remain local to it: {}",
+        settings.size(), fit.error().message);
 }
 
 Result<void> AccountKeeper::LoadShared() {
@@ -261,7 +262,7 @@ Result<void> AccountKeeper::LoadShared() {
     const std::string name(in.Sized());
     rules[name] = in.Sized();
   }
-  if (!in.ok()) return Fail(Code::kDamaged, "{} is not what was written", file.path);
+  if (!in.ok()) return Fail(Code::kDamaged, "{} is damaged", file.path);
   Learn(rules);
   return {};
 }
@@ -277,7 +278,7 @@ void AccountKeeper::StoreShared() {
     AppendSized(bytes, rules);
   }
   if (const Result<void> saved = SharedUsersFile(directory_).SaveNow(*disk_, bytes); !saved)
-    Log(LogLevel::kWarning, "The users of the cluster could not be kept for the next start: {}",
+    Log(LogLevel::kWarning, "The accounts of the cluster could not be saved for the next start: {}",
         saved.error().message);
 }
 

@@ -23,7 +23,7 @@ void GracefulShutdown::Begin(int64_t timeout_us) {
 void GracefulShutdown::Advance() {
   if (stage_ != Stage::kSendingReplies || AwaitsClients()) return;
   if (unsent_bytes_ > 0)
-    Log(LogLevel::kWarning, "{} bytes of replies were not taken by their clients", unsent_bytes_);
+    Log(LogLevel::kWarning, "{} bytes of replies were not read by their clients", unsent_bytes_);
   end_links_();
   stage_ = Stage::kEndingLog;
   EndLog();
@@ -43,7 +43,8 @@ void GracefulShutdown::EndLog() {
     return;
   }
   persistence_->Stop([this](const Result<void>& result) {
-    if (!result) Log(LogLevel::kWarning, "The log's end is not safe: {}", result.error().message);
+    if (!result)
+      Log(LogLevel::kWarning, "The end of the log may not be on disk: {}", result.error().message);
     if (stopped_) stopped_();
   });
 }

@@ -323,7 +323,7 @@ Result<void> ServerImpl::Start() {
            env_.clock.MonotonicUs() - began_us < kLoadFirstUs)
       TRY_VOID(persistence_->Load());
     if (persistence_->loading()) {
-      Log(LogLevel::kNotice, "Loading goes on; until it is done, clients are answered LOADING");
+      Log(LogLevel::kNotice, "Still loading; clients get LOADING until it is done");
       env_.scheduler.RequestTurn();
       return {};
     }
@@ -549,7 +549,7 @@ void ServerImpl::SaveAndStop() {
   }
   if (cluster_ != nullptr && cluster_->LeaveBeforeStop([this] { SaveAndStop(); })) return;
   if (const auto begun = process_.Shutdown(ShutdownSave::kAsConfigured, false); !begun)
-    Log(LogLevel::kWarning, "{}: going on", begun.error().message);
+    Log(LogLevel::kWarning, "{}: continuing", begun.error().message);
 }
 
 // In a cluster
@@ -592,7 +592,8 @@ void ServerImpl::AcceptForwarded(StreamPtr stream, std::string_view greeting) {
   meter_.Wake();
   std::optional<ClientGreeting> client = DecodeGreeting(greeting);
   if (!client) {
-    Log(LogLevel::kWarning, "Another node has forwarded a client in an unknown way. Closed.");
+    Log(LogLevel::kWarning,
+        "Another node has forwarded a client in an unknown format. Connection closed.");
     return;
   }
   if (!forwarding_->Admit(*client) || stop_.began()) {

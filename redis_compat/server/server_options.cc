@@ -47,8 +47,8 @@ Result<std::vector<std::string>> ReadNewSecrets(
   if (changed.cluster.secret_file.empty())
     return Fail(
         Code::kInvalid,
-        "CONFIG SET failed (possibly related to argument '{}') - a node cannot do without its "
-        "secret while it runs. Leave the option out of the configuration and restart it",
+        "CONFIG SET failed (possibly related to argument '{}') - the secret cannot be removed from "
+        "a running node. Leave the option out of the configuration and restart it",
         kSecretFile);
   Result<std::vector<std::string>> secrets = ReadClusterSecrets(changed.cluster.secret_file);
   if (secrets) return secrets;
@@ -74,8 +74,8 @@ Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::s
                              (!password.empty() || !config_.settings().required_password.empty());
   if (sets_password && parts_.users.IsShared(kDefaultUser))
     return Fail(Code::kInvalid,
-                "CONFIG SET failed (possibly related to argument 'requirepass') - the default user "
-                "is the same in all nodes of this cluster. Change it with ACL SETUSER");
+                "CONFIG SET failed (possibly related to argument 'requirepass') - the default "
+                "account is shared by all nodes of this cluster. Change it with ACL SETUSER");
   TRY(const std::vector<std::string> secrets, ReadNewSecrets(values, changed.settings()));
   std::optional<TlsChange> tls;
   if (const std::string_view name = FirstOfTls(values); !name.empty()) {
@@ -132,7 +132,7 @@ Result<JobId> ServerOptions::ShareEvents(const std::string& letters) {
   const Result<JobId> job = parts_.cluster->requests().SetEverywhere(kEventsOption, letters);
   if (!job)
     return Fail(Code::kUnavailable,
-                "CONFIG SET failed (possibly related to argument '{}') - it holds for the whole "
+                "CONFIG SET failed (possibly related to argument '{}') - it applies to the whole "
                 "cluster, and {}",
                 kEventsOption, job.error().message);
   if (!own_events_) own_events_ = EventsOf(config_);
@@ -163,17 +163,18 @@ bool ServerOptions::FollowCluster() {
   }
   if (!letters || letters == EventsOf(config_)) return false;
   if (!config_.Set({{std::string(kEventsOption), *letters}})) return false;  // of a newer build
-  Log(LogLevel::kNotice, "{} is \"{}\", as the cluster has it", kEventsOption, *letters);
+  Log(LogLevel::kNotice, "{} is \"{}\", as set for the whole cluster", kEventsOption, *letters);
   return true;
 }
 
 /// Does all of a change of TLS that can fail. The files are read again even if their names stay.
 Result<ServerOptions::TlsChange> ServerOptions::PrepareTls(const Settings& changed) {
   const Settings& now = settings();
-  if (env_.tls == nullptr) return Fail(Code::kUnavailable, "this server has no network for that");
+  if (env_.tls == nullptr)
+    return Fail(Code::kUnavailable, "this server cannot open outgoing connections");
   if (HasOnlyTls(changed) != HasOnlyTls(now))
     return Fail(Code::kInvalid,
-                "with port 0, tls-port decides whether anything is spoken in the clear. Only a "
+                "with port 0, tls-port decides whether unencrypted traffic is allowed. Only a "
                 "restart turns it on or off");
   TRY_VOID(CheckTlsSettings(changed));
   if (parts_.cluster != nullptr && (ClusterPortOf(changed) != ClusterPortOf(now) ||

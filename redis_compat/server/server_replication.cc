@@ -172,7 +172,7 @@ TimeMs ServerReplication::LagMs() const {
 /// Called when the primary has turned out to be a Redis, which does not know our protocol.
 void ServerReplication::FollowRedis() {
   const PeerAddress& primary = replication_->link()->primary();
-  Log(LogLevel::kNotice, "{}:{} is a Redis: it is followed by its own protocol", primary.host,
+  Log(LogLevel::kNotice, "{}:{} is a Redis: using the Redis replication protocol", primary.host,
       primary.port);
   if (const Result<void> begun = replication_->MakeOwnRecords(); !begun)
     return failed_(begun.error());
@@ -263,7 +263,7 @@ Result<void> ServerReplication::CheckStandsAlone(std::string_view command) const
 Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) {
   TRY_VOID(CheckStandsAlone("REPLICAOF"));
   if (standalone_ == nullptr)
-    return Fail(Code::kUnavailable, "this server has no network for that");
+    return Fail(Code::kUnavailable, "this server cannot open outgoing connections");
   // A promotion begins a history, which must follow the whole state.
   if (host.empty() && !is_loaded_) return Fail(Code::kLoading, "");
   redis_.reset();
@@ -279,7 +279,7 @@ Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) 
 Result<bool> ServerReplication::Promote(const PromotionPoint& point) {
   TRY_VOID(CheckStandsAlone("PROMOTE"));
   if (standalone_ == nullptr)
-    return Fail(Code::kUnavailable, "this server has no network for that");
+    return Fail(Code::kUnavailable, "this server cannot open outgoing connections");
   // What a Redis sends is never held back. So the promotion is refused, and the link must stay.
   if (!point.before_flush) redis_.reset();
   TRY(const bool done, standalone_->PromoteAt(point));

@@ -63,8 +63,8 @@ Result<DatedName> DatedName::ParseAny(std::string_view pattern) {
     } else if (conversion.size() == 2 && kDateUnits.find(conversion[1]) != kDateUnits.npos) {
       add(conversion[1]);
     } else {
-      return Fail(Code::kInvalid, "'{}' is nothing that a name with the date can have, only {}",
-                  conversion, kTaken);
+      return Fail(Code::kInvalid, "'{}' is not a supported date placeholder, use {}", conversion,
+                  kTaken);
     }
   }
   return name;
@@ -81,7 +81,7 @@ Result<DatedName> DatedName::Parse(std::string_view pattern) {
   for (const char unit : kDateUnits.substr(0, smallest))
     if (given.find(unit) == given.npos)
       return Fail(Code::kInvalid,
-                  "a name with %{} but no %{} does not tell which backup is the newest",
+                  "a name with %{} but no %{} does not show which backup is the newest",
                   kDateUnits[smallest], unit);
   return name;
 }

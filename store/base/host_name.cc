@@ -19,9 +19,10 @@ std::string_view HostNameFault(std::string_view host) {
   if (host.size() > kBytesMax) return "it is longer than 255 bytes";
   const bool plain =
       std::none_of(host.begin(), host.end(), [](unsigned char c) { return c <= ' ' || c == 0x7F; });
-  if (!plain) return "there is a blank or a control character in it";
+  if (!plain) return "it contains a space or a control character";
   if (!IsUtf8(host)) return "it is not UTF-8";
-  if (host.find_first_of("/@") != host.npos) return "it is a URL or a path, or has a user's name";
+  if (host.find_first_of("/@") != host.npos)
+    return "it is a URL or a path, or contains a user name";
   return {};
 }
 

@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-auto NotWellFormed() { return Fail(Code::kDamaged, "an item is not well formed"); }
+auto NotWellFormed() { return Fail(Code::kDamaged, "an item is malformed"); }
 
 }  // namespace
 
@@ -68,7 +68,7 @@ Result<void> ImageDecoder::Item(ItemKind kind) {
       return {};
     }
   }
-  return Fail(Code::kDamaged, "there is no such kind");
+  return Fail(Code::kDamaged, "unknown kind");
 }
 
 TimeMs ImageDecoder::Time() {

@@ -61,7 +61,7 @@ std::string EncodeImageHeader(const ImageHeader& header, uint32_t format) {
 
 Result<ImageHeader> DecodeImageHeader(std::string_view bytes) {
   if (bytes.size() < kImageHeaderBytes || !bytes.starts_with(kMagic))
-    return Fail(Code::kDamaged, "it does not begin as an image does");
+    return Fail(Code::kDamaged, "it is not a snapshot file");
   const auto version = LoadInt<uint32_t>(bytes.data() + kVersionAt);
   const auto size = LoadInt<uint32_t>(bytes.data() + kHeaderSizeAt);
   if (size < kImageHeaderBytes || size > kHeaderBytesMax || size > bytes.size())
@@ -74,7 +74,7 @@ Result<ImageHeader> DecodeImageHeader(std::string_view bytes) {
                 "a newer build wrote it, in format {}; this build reads formats up to {}", version,
                 kImageVersion);
   if (version == 0 || size != kImageHeaderBytes)
-    return Fail(Code::kDamaged, "its header is of no known form");
+    return Fail(Code::kDamaged, "its header has an unknown format");
   ImageHeader header;
   std::memcpy(header.history.data(), bytes.data() + kHistoryAt, header.history.size());
   header.sequence = LoadInt<uint64_t>(bytes.data() + kSequenceAt);
@@ -84,7 +84,7 @@ Result<ImageHeader> DecodeImageHeader(std::string_view bytes) {
   header.clock_skew_ms = TimeMs{LoadInt<int32_t>(bytes.data() + kClockSkewAt)} * 1000;
   if (header.time_ms < 0 || header.time_ms > kDeadlineMax || header.ahead_ms < -kDeadlineMax ||
       header.ahead_ms > kDeadlineMax)
-    return Fail(Code::kDamaged, "its header has a time that is none");
+    return Fail(Code::kDamaged, "its header has an invalid time");
   return header;
 }
 

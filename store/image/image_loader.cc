@@ -12,7 +12,7 @@ Result<bool> ReadBlock(ImageReader& reader, ImageDecoder& decoder) {
   const Result<void> read = items ? decoder.Decode(*items) : decoder.Finish();
   if (!read) return reader.Damaged(read.error().message, read.error().code);
   if (!items && reader.end().entries != decoder.entries())
-    return reader.Damaged("the end speaks of another number of entries");
+    return reader.Damaged("the entry count in the end block does not match");
   return items.has_value();
 }
 

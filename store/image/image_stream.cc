@@ -3,7 +3,7 @@
 namespace cloakroom {
 
 Result<bool> ImageStream::Feed(std::string_view bytes) {
-  if (done_) return Fail(Code::kDamaged, "bytes follow the end of the image");
+  if (done_) return Fail(Code::kDamaged, "unexpected bytes after the end of the snapshot");
   bytes_ += bytes.size();
   buffer_.erase(0, at_);
   at_ = 0;
@@ -17,7 +17,7 @@ Result<bool> ImageStream::Feed(std::string_view bytes) {
     if (!read || done_) break;
   }
   if (done_ && at_ != buffer_.size())
-    return Fail(Code::kDamaged, "bytes follow the end of the image");
+    return Fail(Code::kDamaged, "unexpected bytes after the end of the snapshot");
   return done_;
 }
 
@@ -48,7 +48,7 @@ Result<bool> ImageStream::ReadBlock() {
   }
   TRY_VOID(decoder_->Finish());
   if (blocks_->end().entries != decoder_->entries())
-    return Fail(Code::kDamaged, "the end speaks of another number of entries");
+    return Fail(Code::kDamaged, "the entry count in the end block does not match");
   loader_.reset();
   keys_.RelieveLoading(true);
   done_ = true;

@@ -19,8 +19,8 @@ Result<void> CheckOps(const RecordHeader& header, std::string_view ops) {
   }
   if (reader.ok()) return {};
   return Fail(Code::kDamaged,
-              "record {} of the log holds something that this build does not know; nothing was "
-              "changed",
+              "record {} of the log contains an operation that this build does not support; "
+              "nothing was changed",
               header.sequence);
 }
 
@@ -56,7 +56,7 @@ Result<void> Recovery::Open() {
   TRY(ImageList found, ListImages(*disk_, options_.directory));
   if (options_.read_only) found.unfinished.clear();
   for (const std::string& path : found.unfinished) {
-    Log(LogLevel::kNotice, "Removing {}, an image that was never finished", path);
+    Log(LogLevel::kNotice, "Removing {}, a snapshot that was never finished", path);
     TRY_VOID(disk_->RemoveNow(path));
   }
   images_ = std::move(found.images);
@@ -95,7 +95,7 @@ Result<void> Recovery::OpenImage() {
 Result<void> Recovery::SkipImage(const ImageFile& file, const Error& error) {
   if ((error.code != Code::kDamaged && error.code != Code::kIo) || !options_.backup.empty())
     return tl::unexpected(error);
-  Log(LogLevel::kWarning, "{}: passed over for the image before", error.message);
+  Log(LogLevel::kWarning, "{}: falling back to the previous snapshot", error.message);
   if (!damage_) damage_ = error;
   if (error.code == Code::kDamaged)
     damaged_.push_back(file.path);
@@ -137,8 +137,8 @@ Result<void> Recovery::OpenLog() {
   const bool is_before_images = from == 1 && !later_.empty();
   const auto too_early = [this] {
     return Fail(Code::kOutOfRange,
-                "nothing is kept of the time to go back to: the oldest image is {}. Nothing was "
-                "changed",
+                "the recovery target is older than all retained data: the oldest snapshot is {}. "
+                "Nothing was changed",
                 later_.back().path);
   };
   Result<WalRecovery> log = WalRecovery::Open(*disk_, options_.log_directory, from);
@@ -183,8 +183,7 @@ Result<bool> Recovery::StepLog(uint64_t bytes, const Target& target) {
   // Nobody wants to go back to an empty state.
   if (result_.went_back && result_.newest.sequence == 0)
     return Fail(Code::kOutOfRange,
-                "the time or record to go back to lies before all that is kept. Nothing "
-                "was changed");
+                "the recovery target is older than all retained data. Nothing was changed");
   if (!more) TRY_VOID(CheckEnd());
   return more;
 }
@@ -205,12 +204,12 @@ Result<void> Recovery::CheckEnd() {
   // If a sequence number was meant as a time, it must not bring back what should be undone.
   if (until.sequence && newest.sequence < *until.sequence)
     return Fail(Code::kOutOfRange,
-                "record {} is not there: the newest is {}, of unix time {} ms. Nothing was changed "
-                "(a time is given in milliseconds, or as a date)",
+                "record {} does not exist: the newest is {}, of unix time {} ms. Nothing was "
+                "changed (a time is given in milliseconds, or as a date)",
                 *until.sequence, newest.sequence, WallOf(newest));
   if (until.time_ms && newest.sequence == 0)
     return Fail(Code::kOutOfRange,
-                "{} holds no image and no log to go back in. Nothing was changed",
+                "{} holds no snapshot and no log to recover from. Nothing was changed",
                 options_.directory);
   if (until.time_ms && newest.time_ms < last_ms_ && later_.empty())
     Log(LogLevel::kWarning, "There is no record as late as {} ms, the newest is {}, of {} ms",
@@ -224,8 +223,8 @@ Result<void> Recovery::CheckHistory() const {
   const WalSegment& segment = reader.segments()[reader.location().segment];
   if (!image_history_ || segment.header.history == *image_history_) return {};
   return Fail(Code::kDamaged,
-              "{} does not belong to {}: it has another history. Nothing was changed; move the one "
-              "away that does not belong there",
+              "{} does not belong to {}: it has a different history. Nothing was changed; move the "
+              "foreign file away",
               segment.path, image_file_.path);
 }
 
@@ -254,14 +253,14 @@ Result<void> Recovery::SetImagesAside() {
     const uint64_t last = ParseImageName(path.substr(path.rfind('/') + 1)).value_or(0);
     if (last > result_.newest.sequence && !result_.went_back)
       Log(LogLevel::kWarning,
-          "It alone had records {} to {}: they are LOST, for no log was kept of them",
+          "Only that snapshot had records {} to {}: they are LOST, because no log contains them",
           result_.newest.sequence + 1, last);
     TRY_VOID(disk_->RenameNow(path, path + ".damaged"));
   }
   for (const ImageFile& file : later_) {
     result_.went_back = true;
-    Log(LogLevel::kNotice, "{} lies behind the point that was gone back to: renamed to {}.undone",
-        file.path, file.path);
+    Log(LogLevel::kNotice, "{} is newer than the recovery target: renamed to {}.undone", file.path,
+        file.path);
     TRY_VOID(disk_->RenameNow(file.path, file.path + ".undone"));
   }
   return disk_->SyncDirectoryNow(options_.directory);

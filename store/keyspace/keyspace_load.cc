@@ -39,9 +39,9 @@ Result<void> KeyspaceLoader::CheckNew(uint64_t db, std::string_view key, TimeMs 
     return Fail(Code::kUnavailable, "it has a database {}, but there are only {}", db,
                 keys_.databases());
   if (deadline != kNoDeadline && (deadline <= time_ || deadline > kDeadlineMax))
-    return Fail(Code::kDamaged, "a key has the deadline {}", deadline);
+    return Fail(Code::kDamaged, "a key has the invalid expiry time {}", deadline);
   if (keys_.FindStored(static_cast<uint32_t>(db), keys_.Ref(key)) != nullptr)
-    return Fail(Code::kDamaged, "a key comes twice");
+    return Fail(Code::kDamaged, "a key appears twice");
   return {};
 }
 
@@ -63,7 +63,7 @@ void KeyspaceLoader::Insert(const Stored& stored) {
 Result<void> KeyspaceLoader::Add(const Stored& entry) {
   TRY_VOID(CheckNew(entry.db, entry.key, entry.deadline));
   if (!IsWellFormed(entry.type, entry.encoding, entry.value))
-    return Fail(Code::kDamaged, "the value of a key is not well formed");
+    return Fail(Code::kDamaged, "the value of a key is malformed");
   Insert(entry);
   return {};
 }
@@ -75,7 +75,7 @@ Result<void> KeyspaceLoader::Begin(const LargeEntry& entry) {
   const bool is_collection = type != nullptr && entry.encoding == Encoding::kTable;
   const bool is_timed = IsTimedHash(entry.type, entry.encoding);
   if ((!is_string && !is_collection && !is_timed) || entry.size == 0 || entry.size > UINT32_MAX)
-    return Fail(Code::kDamaged, "a large value of {} makes no sense", entry.size);
+    return Fail(Code::kDamaged, "a large value of {} is invalid", entry.size);
   Large large;
   large.db = entry.db;
   large.key = entry.key;
@@ -90,7 +90,7 @@ Result<void> KeyspaceLoader::Begin(const LargeEntry& entry) {
 
 Result<KeyspaceLoader::Large*> KeyspaceLoader::Find(uint64_t number) {
   const auto it = large_.find(number);
-  if (it == large_.end()) return Fail(Code::kDamaged, "no large value {} is under way", number);
+  if (it == large_.end()) return Fail(Code::kDamaged, "no large value {} is in progress", number);
   return &it->second;
 }
 
@@ -108,11 +108,11 @@ Result<void> KeyspaceLoader::AddElement(uint64_t number, const Element& element,
       (element.deadline != kNoDeadline && large->type != ValueType::kHash))
     return Fail(Code::kDamaged, "an element does not fit into the value {}", number);
   if (!element.LiveAt(time_) || element.deadline > kDeadlineMax)
-    return Fail(Code::kDamaged, "a field has the deadline {}", element.deadline);
+    return Fail(Code::kDamaged, "a field has the invalid expiry time {}", element.deadline);
   ++large->elements;
   if (Collection* const collection = large->collection.get()) {
     if (!collection->Load(element))
-      return Fail(Code::kDamaged, "an element of the value {} comes twice", number);
+      return Fail(Code::kDamaged, "an element of the value {} appears twice", number);
   } else {
     AppendTimed(large->bytes, element);
   }

@@ -119,9 +119,9 @@ Result<void> ChooseDumps(std::span<const MergeSource> sources, MergePlan& plan) 
     for (const MergePart& part : parts)
       if (HaveMostlySameKeys(*part.source->dump, facts))
         return Fail(Code::kInvalid,
-                    "{} and {} have mostly the same keys, but do not tell which is the newer. If "
-                    "they are of one shard, as a primary and its replica are, name only one: both "
-                    "would bring deleted keys back",
+                    "{} and {} have mostly the same keys, but it is unknown which is newer. If "
+                    "they are from the same shard, as a primary and its replica are, name only "
+                    "one: both would bring deleted keys back",
                     part.source->path, source->path);
     parts.push_back({source, shard, Currency::kBackup, KeySlotsOf(~SlotSet())});
   }

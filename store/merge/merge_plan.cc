@@ -27,8 +27,8 @@ Result<const Topology*> NewestTopology(std::span<const MergeSource> sources) {
       const Topology& known = document->topology;
       if (newest != nullptr && known.cluster != newest->cluster)
         return Fail(Code::kInvalid,
-                    "the inputs are of different clusters: {} is of cluster {:016x}, and {} of "
-                    "cluster {:016x}",
+                    "the inputs are from different clusters: {} is from cluster {:016x}, and {} "
+                    "from cluster {:016x}",
                     knower->path, newest->cluster, source.path, known.cluster);
       if (newest != nullptr && std::pair(known.version, source.wall_ms()) <=
                                    std::pair(newest->version, knower->wall_ms()))

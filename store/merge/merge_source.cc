@@ -56,8 +56,8 @@ Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSour
   source.has_state = end.newest.sequence > 0;
   if (!source.has_state && !stored)
     return Fail(Code::kInvalid,
-                "it has no image, no log and no topology. Name the dir of a node, or the file of a "
-                "backup");
+                "it has no snapshot, no log and no topology. Name the dir of a node, or the file "
+                "of a backup");
   source.end = {.sequence = end.newest.sequence,
                 .epoch = end.newest.epoch,
                 .time_ms = end.newest.time_ms,
@@ -102,7 +102,7 @@ Result<MergeSource> ExamineSource(Disk& disk, const std::string& path,
   const Result<void> examined = Examine(disk, settings, source);
   if (examined && !source.is_directory &&
       source.wall_ms() > source.until.time_ms.value_or(INT64_MAX))
-    return Fail(Code::kOutOfRange, "{} was saved after the time to go back to: leave it out", path);
+    return Fail(Code::kOutOfRange, "{} was saved after the recovery target: leave it out", path);
   if (examined) return source;
   const Error& error = examined.error();
   if (error.message.find(path) != std::string::npos) return tl::unexpected(error);

@@ -93,7 +93,7 @@ Result<WallOffsets> WallOffsets::Decode(std::string_view& in) {
       reader.Fail();
     offsets.all_.push_back({since, ahead_ms});
   }
-  if (!reader.ok()) return Fail(Code::kDamaged, "offsets of the wall clock that are none");
+  if (!reader.ok()) return Fail(Code::kDamaged, "invalid wall clock offsets");
   in.remove_prefix(in.size() - reader.left());
   return offsets;
 }

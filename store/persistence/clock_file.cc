@@ -37,7 +37,7 @@ Result<StoreClock::State> DecodeClock(std::string_view contents) {
   kept.ahead_ms = in.Int<TimeMs>();
   if (!in.ok() || kept.ahead_ms < -kDeadlineMax || kept.ahead_ms > kDeadlineMax ||
       kept.boot_offset_us < -kDeadlineMax * 1000 || kept.boot_offset_us > kDeadlineMax * 1000)
-    return Fail(Code::kDamaged, "no line of store time");
+    return Fail(Code::kDamaged, "invalid store time line");
   contents.remove_prefix(contents.size() - in.left());
   TRY(kept.offsets, WallOffsets::Decode(contents));
   return kept;
@@ -51,8 +51,8 @@ Result<StoreClock::State> ClockFile::Load(Disk& disk, const std::string& directo
       contents ? DecodeClock(**contents) : tl::unexpected(contents.error());
   if (kept || kept.error().code != Code::kDamaged) return kept;
   Log(LogLevel::kWarning,
-      "{} is damaged: the wall clock tells how long the server was down, as if it had never been "
-      "set",
+      "{} is damaged: computing the downtime from the wall clock, assuming that it was never "
+      "adjusted",
       file.path);
   return StoreClock::State();
 }
@@ -75,7 +75,7 @@ void ClockFile::SaveIfChanged(const StoreClock& time) {
                           return;
                         }
                         not_before_us_ = clock_.MonotonicUs() + kClockRetryUs;
-                        Log(LogLevel::kWarning, "The offset of the wall clock is not kept: {}",
+                        Log(LogLevel::kWarning, "Cannot save the wall clock offset: {}",
                             saved.error().message);
                       });
 }

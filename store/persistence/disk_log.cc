@@ -86,7 +86,7 @@ bool DiskLog::Switch() {
   const Result<void> begun = Begin();
   if (begun) return true;
   not_before_us_ = clock_.MonotonicUs() + kBeginRetryUs;
-  Log(LogLevel::kWarning, "The log cannot begin, which is tried again: {}", begun.error().message);
+  Log(LogLevel::kWarning, "Cannot start the log, will retry: {}", begun.error().message);
   return false;
 }
 
@@ -104,7 +104,9 @@ Result<void> DiskLog::Begin() {
     return started;
   }
   shard_.durability().set_disk_incomplete(true);
-  Log(LogLevel::kNotice, "The log begins with record {}, and counts once an image leads up to it",
+  Log(LogLevel::kNotice,
+      "The log starts at record {}, and can be used for recovery once a snapshot reaches that "
+      "record",
       loose_from_);
   return {};
 }
@@ -116,7 +118,8 @@ void DiskLog::End() {
   loose_from_ = 0;
   ending_log_ = std::move(log_);
   ending_log_->Stop([this](const Result<void>& result) {
-    if (!result) Log(LogLevel::kWarning, "The log's end is not safe: {}", result.error().message);
+    if (!result)
+      Log(LogLevel::kWarning, "The end of the log may not be on disk: {}", result.error().message);
     has_ended_ = true;  // it must not be destroyed from here
     events_.changed();
     if (stopped_) std::exchange(stopped_, {})(result);
@@ -129,7 +132,7 @@ void DiskLog::NoteEnded() {
   shard_.ReleaseReplies();
   if (const Result<void> settled = SettleLooseLogs(); !settled)
     Log(LogLevel::kWarning, "{}", settled.error().message);
-  Log(LogLevel::kNotice, "The log has ended: what changes from now on is kept by images alone");
+  Log(LogLevel::kNotice, "The log is disabled: further changes are saved only by snapshots");
   events_.changed();
 }
 
@@ -213,7 +216,7 @@ void DiskLog::Join(const std::function<void()>& done) {
     loose_from_ = 0;
     shard_.durability().set_disk_incomplete(directory_.replacing());
     shard_.durability().set_promised(Promised());
-    Log(LogLevel::kNotice, "The log counts from now on");
+    Log(LogLevel::kNotice, "The log can be used for recovery from now on");
     events_.changed();
     done();
   });

@@ -46,7 +46,8 @@ void DumpJob::Release() {
 
 Result<bool> DumpJob::Step() {
   if (interrupted_ || (scan_ == nullptr && shard_.loading()))
-    return Fail(Code::kUnavailable, "given up, for the state is being replaced or saved at once");
+    return Fail(Code::kUnavailable,
+                "aborted because the data is being replaced or saved in the foreground");
   if (scan_ == nullptr) {
     if (shard_.has_interruptible_capture()) return false;
     if (persistence_ != nullptr && persistence_->captures()) return false;
@@ -55,8 +56,8 @@ Result<bool> DumpJob::Step() {
   if (scan_->scanned()) return false;
   if (const size_t waiting = scan_->WaitingBytes(); waiting > waiting_bytes_max_)
     return Fail(Code::kUnavailable,
-                "given up, for it leaves too slowly for what changes meanwhile: {} bytes wait in "
-                "memory, at most {} may",
+                "aborted because the transfer is too slow for the write rate: {} bytes are "
+                "buffered, and the limit is {}",
                 waiting, waiting_bytes_max_);
   if (scan_->pending_bytes() >= 2 * BytePieces::kPieceBytes) return false;
   scan_->Step(kDumpUnits);

@@ -98,7 +98,7 @@ void ImageJobs::BeginScheduled() {
   if (!scheduled_ || job_) return;
   scheduled_ = false;
   if (const auto job = BeginImage(); !job)
-    Log(LogLevel::kWarning, "The scheduled image did not begin: {}", job.error().message);
+    Log(LogLevel::kWarning, "The scheduled snapshot did not start: {}", job.error().message);
 }
 
 bool ImageJobs::Step() {
@@ -153,7 +153,7 @@ bool ImageJobs::Housekeep() {
 void ImageJobs::GiveUpIfStuck(Job& job) {
   if (!log_.Has(job.sequence) && clock_.MonotonicUs() - job.log_awaited_us >= kLogWaitUs) {
     const std::string& refusal = log_.get()->refusal();
-    return GiveUp(fmt::format("the log has not come to disk as far as the image within {} s{}{}",
+    return GiveUp(fmt::format("the log was not synced up to the snapshot within {} s{}{}",
                               kLogWaitUs / 1'000'000, refusal.empty() ? "" : ": ", refusal));
   }
   if (job.saver == nullptr) return;
@@ -163,13 +163,13 @@ void ImageJobs::GiveUpIfStuck(Job& job) {
       std::max<uint64_t>(options_.image_waiting_bytes, shard_.Measure().Used() / kMemoryShare);
   if (waiting <= most) return;
   GiveUp(fmt::format(
-      "the disk is too slow for what changes meanwhile: {} bytes wait in memory, at most {} may",
+      "the disk is too slow for the write rate: {} bytes are buffered, and the limit is {}",
       waiting, most));
 }
 
 void ImageJobs::GiveUp(std::string_view reason) {
   job_->image.given_up = true;
-  End(Fail(Code::kUnavailable, "given up, for {}", reason));
+  End(Fail(Code::kUnavailable, "aborted because {}", reason));
 }
 
 void ImageJobs::End(const Result<ImageInfo>& result) {
@@ -200,7 +200,7 @@ std::optional<Result<void>> ImageJobs::JobResult(uint64_t job) const {
   for (const Ended& ended : ended_)
     if (ended.id == job) return ended.result;
   if (job_ && job_->id == job) return std::nullopt;
-  return Fail(Code::kUnavailable, "the save ended so long ago that its result is forgotten");
+  return Fail(Code::kUnavailable, "the result of the save has expired");
 }
 
 void ImageJobs::DropAll(std::string_view reason) {
@@ -254,7 +254,7 @@ Result<void> ImageJobs::BeginFirst() {
   first_ = std::make_unique<ImageWriter>(
       disk_, shard_.keys(), HeaderNow(),
       ImageWriter::Options{.path = first_attempt_.path, .zstd_level = options_.zstd_level});
-  Log(LogLevel::kNotice, "Saving that as an image of its own before anything is changed");
+  Log(LogLevel::kNotice, "Saving the loaded data as a snapshot before accepting changes");
   return {};
 }
 

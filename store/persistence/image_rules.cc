@@ -27,11 +27,11 @@ void ImageRules::NoteEnd(const ImageAttempt& attempt, const Result<ImageInfo>& r
   ApplyToWrites();
   if (!result) {
     not_before_us_ = clock_.MonotonicUs() + kImageRetryUs;
-    Log(LogLevel::kWarning, "The image {} could not be saved: {}",
-        attempt.path.empty() ? "that was asked for" : attempt.path, result.error().message);
+    Log(LogLevel::kWarning, "The snapshot {} could not be saved: {}",
+        attempt.path.empty() ? "that was requested" : attempt.path, result.error().message);
     return;
   }
-  Log(LogLevel::kNotice, "Image {}: {} entries, {} bytes, in {:.3f} s", attempt.path,
+  Log(LogLevel::kNotice, "Snapshot {}: {} entries, {} bytes, in {:.3f} s", attempt.path,
       result->entries, result->bytes, Seconds(took_us));
   ++status_.saves;
   status_.last_save_ms = clock_.WallMs();

@@ -16,8 +16,7 @@ StateFile LoginKeyFile(const std::string& directory) {
 Result<void> Load(Disk& disk, const StateFile& file, std::string& key) {
   TRY(const std::optional<std::string> kept, file.Load(disk));
   if (!kept) return Fail(Code::kNotFound, "there is no {}", file.path);
-  if (kept->size() != kKeyBytes)
-    return Fail(Code::kDamaged, "{} is not what was written", file.path);
+  if (kept->size() != kKeyBytes) return Fail(Code::kDamaged, "{} is damaged", file.path);
   key = *kept;
   return {};
 }

@@ -106,7 +106,8 @@ Result<void> Persistence::EndLoading() {
   if (recovered.history && !state.needs_image) directory_.set_history(*recovered.history);
   if (recovered.log_is_short) {
     Log(LogLevel::kNotice,
-        "The log ends before the image, which was taken while none was kept: it begins anew");
+        "The log ends before the snapshot, which was taken with the log disabled: starting a new "
+        "log");
     TRY_VOID(directory_.RemoveSegments(0, UINT64_MAX));
     recovered.log.segments.clear();
   }
@@ -149,7 +150,7 @@ bool Persistence::CanRewind(uint64_t sequence) const {
 
 Result<bool> Persistence::Rewind(uint64_t sequence) {
   if (!std::exchange(rewinding_, true)) {
-    jobs_.DropAll("the newest records are given up");
+    jobs_.DropAll("the newest records are discarded");
     log_end_.reset();
     log_.Stop([this](Result<void> result) {
       log_end_ = std::move(result);
@@ -194,7 +195,7 @@ void Persistence::Housekeep() {
       directory_.replacing() || log_.is_loose() || log_.IsLong(rules_.image_bytes());
   if (!rules_.IsDue(is_needed)) return;
   if (const auto begun = BeginImage(); begun)
-    Log(LogLevel::kNotice, "{} changes and {} MB of log since the last image: saving",
+    Log(LogLevel::kNotice, "{} changes and {} MB of log since the last snapshot: saving",
         rules_.ChangesSince(), log_.GrownBytes() >> 20);
 }
 

@@ -49,7 +49,7 @@ Result<void> StateDirectory::FinishReplacing() {
   TRY(const bool is_half, IsHalfReplaced(disk_, path()));
   if (!is_half) return {};
   Log(LogLevel::kWarning,
-      "A full sync did not come to its end: what is left of the states before and after it goes");
+      "A full sync was interrupted: deleting the remains of the old and the new data");
   if (!InjectBug(Bug::kIgnoresSyncMark)) TRY_VOID(RemoveAll());
   TRY_VOID(CreateMarker(kSyncedMarker));
   return RemoveMarker(kReplacedMarker);

@@ -90,7 +90,7 @@ Result<std::optional<std::string>> StateFile::Load(Disk& disk) const {
   const size_t body = bytes.size() - std::min<size_t>(bytes.size(), sizeof(uint32_t));
   if (body < head || !bytes.starts_with(magic) ||
       Crc32c(std::string_view(bytes).substr(0, body)) != LoadInt<uint32_t>(bytes.data() + body))
-    return Fail(Code::kDamaged, "{} is not what was written", path);
+    return Fail(Code::kDamaged, "{} is damaged", path);
   if (LoadInt<uint32_t>(bytes.data() + magic.size()) != format)
     return Fail(Code::kUnavailable, "{} was written by a newer build", path);
   return bytes.substr(head, body - head);

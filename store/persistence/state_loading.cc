@@ -137,11 +137,12 @@ Result<void> StateLoading::EndKept() {
   const uint64_t all = recovered.entries + recovered.records;
   if (all > 0)
     Log(LogLevel::kNotice,
-        "Loaded {} entries of an image and {} records of the log in {:.3f} s: {:.0f} a second",
+        "Loaded {} entries from a snapshot and {} records from the log in {:.3f} s: {:.0f} per "
+        "second",
         recovered.entries, recovered.records, seconds,
         static_cast<double>(all) / std::max(seconds, 1e-6));
   if (recovered.went_back)
-    Log(LogLevel::kNotice, "Went back to record {} of {} ms", recovered.newest.sequence,
+    Log(LogLevel::kNotice, "Rolled back to record {} of {} ms", recovered.newest.sequence,
         recovered.newest.time_ms + kept_clock_.offsets.At(recovered.newest.time_ms));
   // The server that a backup was taken from may have continued. So this state begins a new history.
   loaded_.needs_image = loaded_.new_history || is_backup;
@@ -200,8 +201,8 @@ Result<bool> StateLoading::TryResumeTime() {
   }
   if (!std::exchange(waits_for_clock_, true))
     Log(LogLevel::kNotice,
-        "The machine has just started: what has ended meanwhile can be told once NTP has set the "
-        "clock, or a minute after the machine's start");
+        "The machine has just started: to decide what has expired, waiting until NTP has set the "
+        "clock, or until a minute after boot");
   return false;
 }
 
@@ -244,9 +245,9 @@ void StateLoading::HandleOldSessions() {
   const uint64_t live = sessions.CountsOf(nullptr, shard_.now()).live;
   if (!options_.first.ends_sessions) {
     Log(LogLevel::kWarning,
-        "This is a state of the past, with {} sessions: those that were ended since then, by a "
-        "logout or a revocation, LIVE AGAIN. SESSION.REVOKEALL ends those of an application; a "
-        "backup is restored without any by --restore-revoked yes",
+        "Restored an earlier state with {} sessions: those that were logged out or revoked since "
+        "then are LIVE AGAIN. End the sessions of a namespace with SESSION.REVOKEALL, or restore "
+        "the backup with --restore-revoked yes",
         live);
     return;
   }
@@ -254,7 +255,8 @@ void StateLoading::HandleOldSessions() {
   for (const auto& [ns, counts] : sessions.CountByName(shard_.now(), SIZE_MAX))
     if (counts.live > 0) RevokeNamespace(sessions, ns->name, shard_.now(), batch);
   shard_.Commit(batch);
-  Log(LogLevel::kNotice, "{} sessions of the backup were ended, as --restore-revoked says", live);
+  Log(LogLevel::kNotice, "{} sessions of the backup were ended, because of --restore-revoked",
+      live);
 }
 
 }  // namespace cloakroom

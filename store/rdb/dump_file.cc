@@ -169,7 +169,7 @@ Result<void> DumpSaver::SetForeignAside() {
   }
   TRY_VOID(disk_.RenameNow(path_, aside));
   Log(LogLevel::kWarning, "{} is {}: renamed to {}", path_,
-      head->is_dump ? "the dump file of a Redis" : "not a dump file of this server", aside);
+      head->is_dump ? "an RDB file written by Redis" : "not an RDB file of this server", aside);
   return disk_.SyncDirectoryNow(DirectoryOf(path_));
 }
 

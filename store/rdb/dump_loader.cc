@@ -47,10 +47,10 @@ Result<bool> DumpLoader::Read(uint64_t bytes) {
 /// instead.
 Result<void> DumpLoader::LeaveOut(std::string_view found, std::string_view what) const {
   if (!options_.skip_other_types)
-    return Fail(Code::kInvalid,
-                "the dump file holds {}. Nothing was imported; --import-other-types skip leaves "
-                "them out",
-                found);
+    return Fail(
+        Code::kInvalid,
+        "the RDB file holds {}. Nothing was imported; --import-other-types skip leaves them out",
+        found);
   Log(LogLevel::kWarning, "Left out: {}", what);
   return {};
 }
@@ -59,7 +59,7 @@ Result<void> DumpLoader::CheckKeys() const {
   const RdbImport::Report& report = import_.report();
   if (report.other_keys == 0) return {};
   const std::string others = DescribeOthers(report);
-  return LeaveOut(fmt::format("keys that there is no type for here: {}", others), others);
+  return LeaveOut(fmt::format("keys of unsupported types: {}", others), others);
 }
 
 /// Refuses or leaves out what belongs to no key.
@@ -67,9 +67,9 @@ Result<void> DumpLoader::CheckFunctions() const {
   const RdbReader::Counters& counters = reader_.counters();
   if (counters.functions == 0 && counters.module_data == 0) return {};
   const std::string what =
-      fmt::format("{} libraries of functions and {} pieces of data of modules (beside the keys)",
+      fmt::format("{} function libraries and {} module data entries (besides the keys)",
                   counters.functions, counters.module_data);
-  return LeaveOut(fmt::format("{}, which there is no use for here", what), what);
+  return LeaveOut(fmt::format("{}, which are not supported", what), what);
 }
 
 }  // namespace cloakroom

@@ -126,7 +126,7 @@ Result<void> ForEachInListpack(std::string_view packed, PackedVisit visit) {
       return Fail(Code::kInvalid, "byte {} of the listpack: expected {} bytes, {} are left", at,
                   entry_bytes, left.size());
     if (!SizeFollows(left, entry_bytes))
-      return Fail(Code::kInvalid, "byte {} of the listpack: expected the size {} behind the entry",
+      return Fail(Code::kInvalid, "byte {} of the listpack: expected the size {} after the entry",
                   at + entry_bytes, entry_bytes);
     const std::string_view entry = left.substr(0, entry_bytes);
     const bool go_on = shape->is_integer ? VisitInteger(visit, ReadListpackInteger(entry))

@@ -143,7 +143,7 @@ Result<void> RdbReader::Header(RdbCursor& cursor) {
   const int64_t lowest = valkey ? kValkeyRdbVersionMin : 1;
   const int64_t highest = valkey ? kValkeyRdbVersionMax : kRdbVersionMax;
   if (version < lowest || version > highest)
-    return Fail(Code::kUnavailable, "dump file of version {} of {}, must be {} to {}", version,
+    return Fail(Code::kUnavailable, "RDB file of version {} of {}, must be {} to {}", version,
                 valkey ? "Valkey" : "Redis", lowest, highest);
   version_ = static_cast<uint16_t>(version);
   dialect_ = valkey ? RdbDialect::kValkey : RdbDialect::kRedis;

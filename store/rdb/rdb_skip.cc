@@ -65,7 +65,7 @@ void RdbSkipper::Start(RdbLayout layout) {
       stage_ = Stage::kModuleId;
       return;
     default:
-      CHECK(!"a layout that can be passed over");
+      CHECK(!"a layout that can be skipped");
   }
 }
 

@@ -250,7 +250,7 @@ Result<void> RdbValueReader::PackedElement(std::string_view element) {
   held_ = 0;
   int64_t deadline = 0;
   if (!ParseInteger(element, deadline))
-    return Malformed("expected the deadline of a field as a number");
+    return Malformed("expected the expiry time of a field as a number");
   return EmitField(field_, value_, deadline == 0 ? kNoDeadline : StorableFieldDeadline(deadline));
 }
 

@@ -82,7 +82,7 @@ bool ApplyDelay::CanTake() {
   if (now_us < open_retry_us_) return false;
   const Result<void> opened = Open(false);
   if (opened) return true;
-  Log(LogLevel::kWarning, "Records cannot be held back, and are not taken: {}",
+  Log(LogLevel::kWarning, "Cannot store delayed records, so they are not accepted: {}",
       opened.error().message);
   open_retry_us_ = now_us + kOpenRetryUs;
   return false;
@@ -93,7 +93,7 @@ void ApplyDelay::Take(const RecordHeader& header, std::string_view ops) {
   records_->Append(header, ops);
   if (ops.empty() || !IsFlush(static_cast<OpKind>(ops.front()))) return;
   Log(LogLevel::kWarning,
-      "Record {} empties a database or an application; it is applied here in {} s. PROMOTE UNTIL "
+      "Record {} empties a database or a namespace; it is applied here in {} s. PROMOTE UNTIL "
       "FLUSH makes this a primary without it",
       header.sequence, delay_ms_ / 1000);
 }
@@ -111,11 +111,12 @@ bool ApplyDelay::Step(ReplicaLink& link, int64_t slice_us) {
   if (records_ == nullptr) return false;
   records_->EndTurn();
   if (const std::optional<Error>& failure = records_->failure()) {
-    Log(LogLevel::kWarning, "Records that were held back are lost here, the primary has them: {}",
+    Log(LogLevel::kWarning,
+        "Delayed records were lost on this replica, but the primary still has them: {}",
         failure->message);
     StopPromoting();
     Drop("they cannot be read");
-    link.Disconnect("it is asked again for what was held back");
+    link.Disconnect("requesting the delayed records again");
     return false;
   }
   const int64_t until_us = env_.clock.MonotonicUs() + slice_us;
@@ -156,8 +157,8 @@ Result<void> ApplyDelay::SetAside() {
     return moved;
   }
   diverged_.set_kept(to);
-  Log(LogLevel::kWarning,
-      "Records {} to {} were held back and are not applied: they are kept in {}", first, last, to);
+  Log(LogLevel::kWarning, "Records {} to {} were delayed and are not applied: they are kept in {}",
+      first, last, to);
   return {};
 }
 
@@ -167,8 +168,7 @@ void ApplyDelay::Drop(std::string_view reason) {
   const uint64_t last = records_->newest().sequence;
   records_.reset();
   if (first <= last)
-    Log(LogLevel::kWarning, "Records {} to {}, held back until now, are given up: {}", first, last,
-        reason);
+    Log(LogLevel::kWarning, "Delayed records {} to {} are discarded: {}", first, last, reason);
   if (const auto removed = DelayedRecords::Remove(*env_.disk, Directory()); !removed)
     Log(LogLevel::kWarning, "{}", removed.error().message);
 }
@@ -189,17 +189,19 @@ TimeMs ApplyDelay::SyncWaitMs() {
 Result<void> ApplyDelay::DelayFullSync(ReplicaLink& link) {
   if (const TimeMs left_ms = SyncWaitMs(); left_ms > 0) {
     link.Defer(left_ms);
-    return Fail(Code::kUnavailable,
-                "the primary can only send an image, which is taken in {} s: replica-apply-delay",
-                (left_ms + 999) / 1000);
+    return Fail(
+        Code::kUnavailable,
+        "the primary can only send a snapshot, which will be accepted in {} s: replica-apply-delay",
+        (left_ms + 999) / 1000);
   }
   // Once due records are applied, they are part of the old state, of which a copy is kept.
   if (!holds_records()) return {};
   const DelayedRecords::Record* const next = records_->Next();
   if (next != nullptr && !IsDue(*next)) return {};
   link.Defer(kDueMs);
-  return Fail(Code::kUnavailable,
-              "the primary can only send an image: what is held back and due is applied first");
+  return Fail(
+      Code::kUnavailable,
+      "the primary can only send a snapshot: delayed records that are due are applied first");
 }
 
 Result<void> ApplyDelay::EndFullSync() {
@@ -216,10 +218,10 @@ Result<void> ApplyDelay::BeginPromotion(Promotion promotion) {
   const RecordHeader applied = shard_.newest();
   if (point.sequence && (*point.sequence < applied.sequence || *point.sequence > newest().sequence))
     return Fail(Code::kOutOfRange,
-                "record {} cannot be the last: {} is applied, {} the newest here", *point.sequence,
-                applied.sequence, newest().sequence);
+                "cannot stop at record {}: {} is already applied, and {} is the newest here",
+                *point.sequence, applied.sequence, newest().sequence);
   if (point.time_ms && *point.time_ms < applied.time_ms)
-    return Fail(Code::kOutOfRange, "what is applied is of {} unix ms already",
+    return Fail(Code::kOutOfRange, "records up to unix time {} ms are already applied",
                 applied.time_ms + offsets.At(applied.time_ms));
   promotion_ = std::move(promotion);
   wake_();

@@ -44,7 +44,7 @@ void ClusterReplica::Rest() {
 /// Neither leads nor follows. The state stays as it is.
 void ClusterReplica::LeaveRole() {
   if (!rewinds_) rewind_to_.reset();
-  replication_.feeds().DropAll("this node does not lead the shard now");
+  replication_.feeds().DropAll("this node is not the shard's primary");
   replication_.Unfollow();
   // A part of an image is not a state that could be asked for.
   if (const Result<void> given_up = replication_.GiveUpSync(); !given_up)
@@ -59,7 +59,8 @@ void ClusterReplica::LeaveRole() {
 bool ClusterReplica::Lead(uint64_t epoch) {
   events_.appointed();
   if (const Result<void> begun = BeginHistory(epoch); !begun) {
-    Log(LogLevel::kWarning, "This node cannot lead the shard: {}", begun.error().message);
+    Log(LogLevel::kWarning, "This node cannot become the shard's primary: {}",
+        begun.error().message);
     return false;
   }
   LeaveRole();  // it makes no record before SetServing
@@ -70,7 +71,8 @@ bool ClusterReplica::Lead(uint64_t epoch) {
 Result<void> ClusterReplica::BeginHistory(uint64_t epoch) {
   TRY_VOID(replication_.GiveUpSync());
   if (IsOfAnotherShard(epoch)) {
-    Log(LogLevel::kNotice, "The data of shard {} is given up: this node leads shard {}",
+    Log(LogLevel::kNotice,
+        "The data of shard {} is discarded: this node is the primary of shard {}",
         ShardOfEpoch(shard_.newest().epoch), ShardOfEpoch(epoch));
     TRY_VOID(replication_.GiveUpState(FirstEpochOf(ShardOfEpoch(epoch)) - 1));
   }
@@ -176,7 +178,7 @@ Result<void> ClusterReplica::CheckPrimary(const Welcome& welcome) const {
   if (!replication_.syncing() && own.epoch == epoch && own.sequence > welcome.newest &&
       !InjectBug(Bug::kFeedsUnappointed))
     return Fail(Code::kUnavailable,
-                "it lacks record {} of its own epoch, so it has restarted since it was appointed",
+                "it lacks record {} of its own epoch, so it has restarted since it was elected",
                 own.sequence);
   return {};
 }
@@ -184,7 +186,7 @@ Result<void> ClusterReplica::CheckPrimary(const Welcome& welcome) const {
 Result<bool> ClusterReplica::PrepareFullSync(const Welcome& welcome) {
   TRY_VOID(RewindInstead(welcome));
   if (!MayGiveUpRecords())
-    return Fail(Code::kUnavailable, "it sends an image: this copy first notes that it begins anew");
+    return Fail(Code::kUnavailable, "the replica is preparing a full resync");
   return !IsOfAnotherShard(welcome.lineage.newest().epoch);
 }
 
@@ -211,7 +213,7 @@ Result<void> ClusterReplica::RewindInstead(const Welcome& welcome) {
   if (persistence == nullptr || !persistence->CanRewind(*common)) return {};
   TRY_VOID(replication_.KeepDiverged(welcome));
   rewind_to_ = common;
-  return Fail(Code::kUnavailable, "the records after {} are given up first", *common);
+  return Fail(Code::kUnavailable, "the records after {} are discarded first", *common);
 }
 
 /// Continues the return that RewindInstead has asked for.
@@ -224,7 +226,8 @@ void ClusterReplica::BeforeReceiving() {
   }
   const Result<bool> begun = replication_.persistence()->Rewind(last);
   if (begun) return;  // it is loading, or is about to
-  Log(LogLevel::kWarning, "This copy cannot return to record {}: {}", last, begun.error().message);
+  Log(LogLevel::kWarning, "This replica cannot roll back to record {}: {}", last,
+      begun.error().message);
   rewind_to_.reset();
   rewinds_ = false;
   events_.failed(begun.error());

@@ -44,7 +44,8 @@ Result<std::unique_ptr<DelayedRecords>> DelayedRecords::Open(const Env& env, std
     if (found)
       end = *std::move(found);
     else
-      Log(LogLevel::kWarning, "What was held back is lost here, the primary has it: {}",
+      Log(LogLevel::kWarning,
+          "Delayed records were lost on this replica, but the primary still has them: {}",
           found.error().message);
   }
   if (!end) {

@@ -24,7 +24,7 @@ void Failover::Begin(const FailoverRequest& request) {
   role_ = Role::kHandingOver;
   attempt_ = Attempt{.request = request, .until_us = INT64_MAX};
   if (request.timeout_ms > 0) attempt_->until_us = clock_.MonotonicUs() + request.timeout_ms * 1000;
-  Log(LogLevel::kNotice, "Failover: writes wait until a replica has everything");
+  Log(LogLevel::kNotice, "Failover: writes wait until a replica has caught up");
   node_.HoldWrites(true);
 }
 
@@ -94,8 +94,9 @@ void Failover::AwaitSync() {
       successor = address;
   });
   if (successor && node_.RepliesAreSettled()) return AskToTakeOver(*successor);
-  if (late) return End("no replica had everything in time");
-  if (!anybody && !request.forced) End("the replica is gone, or would not let this node in");
+  if (late) return End("no replica caught up in time");
+  if (!anybody && !request.forced)
+    End("the replica is disconnected, or would reject this node's credentials");
 }
 
 void Failover::AskToTakeOver(const PeerAddress& replica) {
@@ -146,15 +147,16 @@ void Failover::EndDoubt() {
   if (now_us < attempt_->retry_us) return;
   if (const Result<void> serves = node_.ServeAgain(); !serves) {
     attempt_->retry_us = now_us + kServeRetryUs;
-    return Log(LogLevel::kWarning,
-               "Failover: it has not taken over, but this node cannot go on: {}",
-               serves.error().message);
+    return Log(
+        LogLevel::kWarning,
+        "Failover: the replica has not taken over, but this node cannot resume as primary: {}",
+        serves.error().message);
   }
   End(link_->last_error());
 }
 
 void Failover::End(std::string_view reason) {
-  Log(LogLevel::kWarning, "Failover: nothing came of it, this node is the primary: {}", reason);
+  Log(LogLevel::kWarning, "Failover: aborted, this node remains the primary: {}", reason);
   SetRole(Role::kPrimary);
   node_.NoteNotAsked();
   node_.HoldWrites(false);

@@ -53,7 +53,8 @@ void KeptLineage::SaveIfLogBegan() {
   if (!is_loose_ || persistence_->log() == nullptr) return;
   is_loose_ = false;
   if (const Result<void> kept = Set(lineage_); !kept)
-    Log(LogLevel::kWarning, "After a start replicas will need an image: {}", kept.error().message);
+    Log(LogLevel::kWarning, "After a restart, replicas will need a full resync: {}",
+        kept.error().message);
 }
 
 Lineage KeptLineage::Cut() const {

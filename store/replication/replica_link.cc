@@ -100,7 +100,7 @@ bool ReplicaLink::Step(int64_t slice_us) {
   const bool has_room = !more || session_->waiting_bytes() <= kWaitingMax / 2;
   if (session_ != nullptr && !reading_ && !lost_ && has_room) ReadOn();
   if (online() && !gives_up_) {
-    if (!was_online) Log(LogLevel::kNotice, "In step with the primary's records");
+    if (!was_online) Log(LogLevel::kNotice, "In sync with the primary");
     if (target_.newest().sequence >= session_->primary_newest())
       caught_up_us_ = std::max(caught_up_us_, heard_us_ - session_->behind_ms() * 1000);
   }
@@ -170,7 +170,7 @@ void ReplicaLink::Housekeep() {
   const int64_t listened_us = std::max(heard_us_, reads_since_us_);
   const int64_t silent_ms = (env_.clock.MonotonicUs() - listened_us) / 1000;
   if (silent_ms > options_.timeout_ms)
-    Lose(fmt::format("nothing was heard for {} ms (repl-timeout)", silent_ms));
+    Lose(fmt::format("nothing was received for {} ms (repl-timeout)", silent_ms));
 }
 
 }  // namespace cloakroom

@@ -70,14 +70,14 @@ Result<void> Replication::GiveUpSync() {
   if (!syncing_) return {};
   // Its connection would load more of the image into this keyspace. If the disk fails below, the
   // link stays.
-  DropPrimary("the full sync was given up");
+  DropPrimary("the full sync was aborted");
   TRY_VOID(GiveUpState(shard_.newest().epoch));
-  Log(LogLevel::kWarning, "A full sync was given up: this node begins empty");
+  Log(LogLevel::kWarning, "A full sync was aborted: this node starts empty");
   return {};
 }
 
 Result<void> Replication::GiveUpState(uint64_t epoch) {
-  feeds_.DropAll("the state was given up");
+  feeds_.DropAll("the state was discarded");
   shard_.InterruptCapture();
   if (shard_.durability().has_journal()) TRY_VOID(persistence_->BeginReplacing());
   shard_.keys().Reset();
@@ -112,7 +112,7 @@ std::unique_ptr<ReplicaLink> Replication::MakeLink(const PeerAddress& peer) {
 }
 
 void Replication::Follow(const PeerAddress& primary) {
-  feeds_.DropAll("this node follows another one now");
+  feeds_.DropAll("this node has switched to another primary");
   delay_.StopPromoting();
   delay_.ResetSyncTimer();
   KeepBacklog();  // for replicas of this node, now or after a promotion
@@ -195,14 +195,14 @@ void Replication::Acknowledge() {
 /// continues as the primary.
 ///   errors  kLoading  there is no answer yet: the other node asks again
 Result<void> Replication::TakeOverFrom(const Hello& primary) {
-  if (syncing_) return Fail(Code::kLoading, "a full sync is under way here");
+  if (syncing_) return Fail(Code::kLoading, "a full sync is in progress here");
   const uint64_t last = shard_.newest().sequence;
   const std::optional<uint64_t> common = lineage().CommonWith(primary.lineage, last, primary.last);
   const bool forced = primary.take_over && primary.take_over->forced;
   const uint64_t needed = forced ? std::min(last, primary.last) : primary.last;
   // An empty state has no history in common with what this node has made of it since.
   if (needed > 0 && common.value_or(0) < needed)
-    return Fail(Code::kUnavailable, "the replica has record {} of this history, of {}",
+    return Fail(Code::kUnavailable, "the replica has record {} of this history, which ends at {}",
                 common.value_or(0), primary.last);
   if (!is_replica()) return {};  // it has taken over before, and is asked again
   return director_->TakeOverFrom(primary);
@@ -218,7 +218,7 @@ void Replication::Housekeep() {
 void Replication::Stop() {
   link_.reset();
   director_->Stop();
-  feeds_.DropAll("this node stops");
+  feeds_.DropAll("this node is stopping");
 }
 
 // ReplicaTarget
@@ -254,9 +254,9 @@ Result<Keyspace*> Replication::BeginFullSync(const Welcome& welcome) {
   if (!syncing_ && keeps_diverged) TRY_VOID(KeepDiverged(welcome));
   diverged_.Stop();
   if (persistence_ != nullptr) TRY_VOID(persistence_->BeginReplacing());
-  delay_.Drop("the primary sends an image");
-  Log(LogLevel::kNotice, "Full sync: the primary sends an image of record {}", welcome.last);
-  if (!InjectBug(Bug::kKeepsFeedsOverSync)) feeds_.DropAll("a full sync begins");
+  delay_.Drop("the primary sends a snapshot");
+  Log(LogLevel::kNotice, "Full sync: the primary sends a snapshot of record {}", welcome.last);
+  if (!InjectBug(Bug::kKeepsFeedsOverSync)) feeds_.DropAll("a full sync is starting");
   syncing_ = true;
   shard_.clock().ForgetOffsets();
   shard_.set_loading(true);
@@ -303,7 +303,7 @@ Result<void> Replication::KeepDiverged(const Welcome& welcome) {
     const Result<void> kept = diverged_.KeepRecords(*common + 1, last);
     if (kept)
       Log(LogLevel::kWarning,
-          "Records {} to {} were never at the new primary and are given up here; they are kept in "
+          "Records {} to {} never reached the new primary and are discarded here; they are kept in "
           "{}",
           *common + 1, last, diverged_.kept());
     else
@@ -322,7 +322,8 @@ Result<void> Replication::AwaitState(std::string_view reason) {
   link_->Defer(kept ? kCopyMs : kCopyRetryMs);
   if (!kept) return tl::unexpected(kept.error());
   return Fail(Code::kUnavailable,
-              "the primary lacks what is here ({}): an image of that is saved first", reason);
+              "this node has diverged from the primary ({}): saving a snapshot of its data first",
+              reason);
 }
 
 Result<bool> Replication::KeepState(std::string_view reason) {
@@ -330,19 +331,20 @@ Result<bool> Replication::KeepState(std::string_view reason) {
   if (kept) {
     if (*kept)
       Log(LogLevel::kWarning,
-          "The new primary lacks what is here ({}), which is replaced: an image of it is kept in "
-          "{}, and --restore opens it",
+          "This node has diverged from the new primary ({}), so its data is replaced. A snapshot "
+          "is kept in {}, and --restore opens it",
           reason, diverged_.kept());
     return kept;
   }
   const std::string why = std::move(kept).error().message;
   if (persistence_ != nullptr && persistence_->options().keeps())
     return Fail(Code::kUnavailable,
-                "the primary lacks what is here ({}), which is not replaced before an image of "
-                "it is saved: {}",
+                "this node has diverged from the primary ({}), and must save a snapshot before its "
+                "data is replaced: {}",
                 reason, why);
   Log(LogLevel::kWarning,
-      "The new primary lacks what is here ({}), which is replaced, and could not be kept: {}",
+      "This node has diverged from the new primary ({}), so its data is replaced. Saving a "
+      "snapshot failed: {}",
       reason, why);
   return true;
 }

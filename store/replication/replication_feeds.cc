@@ -131,7 +131,7 @@ ReplicationFeeds::~ReplicationFeeds() { EndCapture(); }
 
 void ReplicationFeeds::Adopt(StreamPtr stream, std::string_view received, uint64_t client_id) {
   feeds_.push_back(std::make_unique<Feed>(*this, std::move(stream), received, client_id));
-  Log(LogLevel::kNotice, "Replica {} asks to follow", feeds_.back()->address);
+  Log(LogLevel::kNotice, "Replica {} requests replication", feeds_.back()->address);
 }
 
 void ReplicationFeeds::Drop(uint64_t client_id, std::string_view reason) {
@@ -150,7 +150,7 @@ bool ReplicationFeeds::Step(int64_t slice_us) {
     if (StepFeed(*feed, until_us)) more = true;
   const size_t gone = std::erase_if(feeds_, [](const auto& feed) {
     if (feed->lost.empty()) return false;
-    Log(LogLevel::kWarning, "Replica {} is gone: {}", feed->address, feed->lost);
+    Log(LogLevel::kWarning, "Replica {} disconnected: {}", feed->address, feed->lost);
     return true;
   });
   if (gone > 0) awaited_on_disk_.reset();  // perhaps nobody waits for an image any more
@@ -189,7 +189,7 @@ bool ReplicationFeeds::FormsCycle(const Feed& feed) const {
 
 bool ReplicationFeeds::StepFeed(Feed& feed, int64_t until_us) {
   if (feed.lost.empty() && FormsCycle(feed)) {
-    feed.Deny("this server follows that one itself: one of the two must be the primary");
+    feed.Deny("the servers replicate from each other: one of the two must be the primary");
     return false;
   }
   const int64_t image_until_us = std::min(until_us, clock_.MonotonicUs() + kImageSliceUs);
@@ -210,7 +210,7 @@ bool ReplicationFeeds::StepFeed(Feed& feed, int64_t until_us) {
       if (full && !hello.empty && hello.last > 0) ++counters_.partial_refused;
       Log(LogLevel::kNotice, "Replica {} (serving at port {}) {}", feed.address,
           feed.feed.hello().port,
-          full ? "gets an image"
+          full ? "gets a snapshot"
                : fmt::format("continues after record {}", feed.feed.hello().last));
     }
     // A step of an image may end within a block. Then there is nothing to send yet.
@@ -261,7 +261,7 @@ void ReplicationFeeds::GiveUpImages() {
   for (const auto& feed : feeds_) {
     if (feed->feed.state() != PrimaryFeed::State::kImage) continue;
     feed->feed.GiveUpImage();
-    feed->Lose("its image had to give way to another");
+    feed->Lose("its snapshot was cancelled for another one");
   }
 }
 
@@ -317,9 +317,9 @@ void ReplicationFeeds::Housekeep() {
   const int64_t now_us = clock_.MonotonicUs();
   for (const auto& feed : feeds_) {
     if ((now_us - feed->heard_us) / 1000 > options_.timeout_ms)
-      feed->Lose("nothing was heard of it for repl-timeout");
+      feed->Lose("nothing was received from it for repl-timeout");
     if (feed->feed.ImageBytes() > options_.image_bytes_max)
-      feed->Lose("it takes its image too slowly (client-output-buffer-limit replica)");
+      feed->Lose("it reads its snapshot too slowly (client-output-buffer-limit replica)");
     if (feed->feed.state() == PrimaryFeed::State::kGreeting) continue;
     if (persistence_ != nullptr) persistence_->last_backup().Merge(feed->feed.ack().last_backup_ms);
     const bool silent = (now_us - feed->sent_us) / 1000 >= options_.heartbeat_ms;
@@ -343,7 +343,7 @@ void ReplicationFeeds::NoteAcks() {
 
 void ReplicationFeeds::DropAll(std::string_view reason) {
   for (const auto& feed : feeds_)
-    Log(LogLevel::kNotice, "The connection of replica {} ends: {}", feed->address, reason);
+    Log(LogLevel::kNotice, "Closing the connection of replica {}: {}", feed->address, reason);
   feeds_.clear();
   awaited_on_disk_.reset();
   EndCapture();
@@ -352,7 +352,7 @@ void ReplicationFeeds::DropAll(std::string_view reason) {
 void ReplicationFeeds::DropGreeted(std::string_view reason) {
   std::erase_if(feeds_, [reason](const auto& feed) {
     if (feed->feed.state() == PrimaryFeed::State::kGreeting) return false;
-    Log(LogLevel::kNotice, "The connection of replica {} ends: {}", feed->address, reason);
+    Log(LogLevel::kNotice, "Closing the connection of replica {}: {}", feed->address, reason);
     return true;
   });
   NoteCapture();
@@ -362,7 +362,7 @@ void ReplicationFeeds::DropGreeted(std::string_view reason) {
 Result<void> ReplicationFeeds::NoteRequest(const Hello& asker) {
   const int64_t asked_us = asker.take_over.value_or(TakeOver{}).asked_us;
   if (asker.node == asker_ && asked_us < asked_us_)
-    return Fail(Code::kLoading, "it has asked again since");
+    return Fail(Code::kLoading, "it has sent a newer request");
   asker_ = asker.node;
   asked_us_ = asked_us;
   return {};

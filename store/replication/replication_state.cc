@@ -48,7 +48,7 @@ Result<FailoverRole> DecodeRole(std::string_view bytes) {
   role.asked_from_us = in.Int<int64_t>();
   role.forced = in.Varint() != 0;
   role.taken = in.Varint() != 0;
-  if (!in.ok()) return Fail(Code::kDamaged, "a role that is cut off");
+  if (!in.ok()) return Fail(Code::kDamaged, "a truncated role");
   return role;
 }
 
@@ -72,9 +72,7 @@ Result<std::optional<ReplicationState>> LoadReplicationState(Disk& disk,
       contents ? (*contents)->size() < state.log.size() : contents.error().code == Code::kDamaged;
   if (damaged)
     return Fail(Code::kDamaged,
-                "{} is not what was written. Without it a replica begins with a full sync: move it "
-                "away",
-                file.path);
+                "{} is damaged: move it away. A replica then starts with a full sync", file.path);
   if (!contents) return tl::unexpected(contents.error());
   std::string_view in = **contents;
   std::copy_n(in.begin(), state.log.size(), state.log.begin());

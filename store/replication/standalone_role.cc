@@ -69,16 +69,16 @@ Result<void> StandaloneRole::ResumeRole(FailoverRole kept) {
   if (successor && !kept.taken) return AskAgain(*successor, std::move(kept));
   if (successor) {
     Log(LogLevel::kWarning,
-        "A failover has made this node a replica of {}:{}, which counts more than what the "
-        "configuration said then. REPLICAOF changes it",
+        "A failover has made this node a replica of {}:{}, which overrides the configuration. "
+        "REPLICAOF changes it",
         successor->host, successor->port);
     BeginAsReplica(*successor);
     events_.role_changed(&*successor);
     return {};
   }
   Log(LogLevel::kWarning,
-      "A failover has made this node a primary, which counts more than what the configuration said "
-      "then. REPLICAOF changes it");
+      "A failover has made this node a primary, which overrides the configuration. REPLICAOF "
+      "changes it");
   events_.role_changed(nullptr);
   return BeginAsPrimary();
 }
@@ -88,7 +88,7 @@ Result<void> StandaloneRole::AskAgain(const PeerAddress& successor, FailoverRole
   TRY_VOID(lineage_.SetRole(kept));
   replication_.set_node(kept.node);
   Log(LogLevel::kWarning,
-      "Failover: before the start {}:{} was asked to take over. Writes are refused until it is "
+      "Failover: before the restart, {}:{} was asked to take over. Writes are refused until it is "
       "known who the primary is, or FAILOVER ABORT or REPLICAOF decides it",
       successor.host, successor.port);
   replication_.KeepBacklog();
@@ -126,7 +126,9 @@ void StandaloneRole::Follow(const PeerAddress& primary) {
   if (link != nullptr && link->primary() == primary) return;
   if (lineage_.role())
     if (const Result<void> ended = lineage_.SetRole(std::nullopt); !ended)
-      Log(LogLevel::kWarning, "A start would take the role of before: {}", ended.error().message);
+      Log(LogLevel::kWarning,
+          "Cannot save the role, so a restart would restore the previous one: {}",
+          ended.error().message);
   BeginAsReplica(primary);
 }
 
@@ -135,11 +137,10 @@ Result<void> StandaloneRole::PromoteAs(const std::optional<FailoverRole>& role) 
   if (!replication_.is_replica()) return {};
   ApplyDelay& delay = replication_.delay();
   if (delay.holds_records())
-    return Fail(
-        Code::kInvalid,
-        "Records {} to {} are held back here (replica-apply-delay): PROMOTE ALL applies them "
-        "first, PROMOTE NONE leaves them out, PROMOTE UNTIL does both",
-        shard_.newest().sequence + 1, delay.newest().sequence);
+    return Fail(Code::kInvalid,
+                "Records {} to {} are delayed here (replica-apply-delay): PROMOTE ALL applies them "
+                "first, PROMOTE NONE skips them, PROMOTE UNTIL applies some",
+                shard_.newest().sequence + 1, delay.newest().sequence);
   delay.Drop("this node was promoted");
   TRY_VOID(replication_.GiveUpSync());
   const uint64_t first = shard_.newest().sequence + 1;
@@ -165,7 +166,7 @@ Result<bool> StandaloneRole::PromoteAt(const PromotionPoint& point) {
     return false;
   }
   if (point.before_flush)
-    return Fail(Code::kUnavailable, "no flush is held back here, so none can be left out");
+    return Fail(Code::kUnavailable, "the delayed records contain no flush to skip");
   TRY_VOID(Promote());
   return true;
 }
@@ -207,12 +208,14 @@ void StandaloneRole::NoteNotAsked() {
   const std::optional<FailoverRole>& kept = lineage_.role();
   if (!kept || !kept->successor) return;
   if (const Result<void> ended = lineage_.SetRole(PrimaryRole()); !ended)
-    Log(LogLevel::kWarning, "A start would ask it again to take over: {}", ended.error().message);
+    Log(LogLevel::kWarning,
+        "Cannot save the role, so a restart would repeat the failover request: {}",
+        ended.error().message);
 }
 
 void StandaloneRole::StopServing() {
   shard_.BeginFollowing();
-  replication_.feeds().DropAll("nobody knows who the primary is");
+  replication_.feeds().DropAll("the primary is unknown");
 }
 
 /// The state may be that of a start, which has lost records that replicas have. So the node begins
@@ -231,7 +234,9 @@ void StandaloneRole::TakenOver() {
   CHECK(kept.has_value());  // NoteAsked has set it
   kept->taken = true;
   if (const Result<void> noted = lineage_.SetRole(std::move(kept)); !noted)
-    Log(LogLevel::kWarning, "A start would ask it again to take over: {}", noted.error().message);
+    Log(LogLevel::kWarning,
+        "Cannot save the role, so a restart would repeat the failover request: {}",
+        noted.error().message);
   Log(LogLevel::kNotice, "Failover: {}:{} has taken over", primary.host, primary.port);
   events_.role_changed(&primary);
   events_.hold_writes(false);

@@ -42,8 +42,8 @@ Result<void> BackupSender::Open(uint32_t databases) {
   };
   if (sources_.size() > 1 && !std::ranges::all_of(sources_, is_of_cut))
     return Fail(Code::kInvalid,
-                "the files are not of one instant: combine them with `cloakroom-server "
-                "--merge-backup`, and restore the result");
+                "the files are not from the same point in time: combine them with "
+                "`cloakroom-server --merge-backup`, and restore the result");
   return {};
 }
 
@@ -92,7 +92,7 @@ Result<void> BackupSender::Pass(std::string_view stage, Visit visit) {
 Result<void> BackupSender::Check() {
   return Pass("checking", [this](const ImagePiece& piece, const SlotSet&) -> Result<void> {
     if (HasRestoreMark(piece.keys))
-      return Fail(Code::kInvalid, "the image was taken during a restore, so it is incomplete");
+      return Fail(Code::kInvalid, "the snapshot was taken during a restore, so it is incomplete");
     while (ids_.Step(piece.keys, piece.header.time_ms)) {
     }
     return {};

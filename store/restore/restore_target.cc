@@ -59,7 +59,7 @@ Result<bool> RestoreTarget::Admit(const RestoreRequest& request) const {
     if (!IsEmpty()) return Fail(Code::kUnavailable, "the target is not empty");
     // The topology that gives held slots to another shard may already be proposed.
     if (context_.peers.held != nullptr && context_.peers.held->any())
-      return Fail(Code::kVerbatim, "TRYAGAIN slots are moving");
+      return Fail(Code::kVerbatim, "TRYAGAIN slots are migrating");
     return true;
   }
   if (!mark.exists())
@@ -97,7 +97,7 @@ Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
   WriteBatch batch;
   if (request.verb == kBegin) {
     mark.name = request.body;
-    Log(LogLevel::kNotice, "A restore has begun. Until it ends, clients are answered LOADING");
+    Log(LogLevel::kNotice, "A restore has started. Until it ends, clients get LOADING");
   } else if (request.verb == kClear) {
     batch.FlushAll();
     for (uint32_t db = kUsersDb; IsRowDb(db); ++db) batch.FlushDb(db);

@@ -61,7 +61,8 @@ Result<FriendPage> ListFriends(const Keyspace& keys, const RowKey& list, std::st
     const size_t dash = cursor.find('-');
     int64_t since = 0;
     if (dash == std::string_view::npos || !ParseInteger(cursor.substr(0, dash), since))
-      return Fail(Code::kInvalid, "invalid CURSOR, must be 0 or what the call before answered");
+      return Fail(Code::kInvalid,
+                  "invalid CURSOR, must be 0 or the cursor returned by the previous call");
     older = SortedRank(rows, {cursor.substr(dash + 1), static_cast<double>(since)});
   }
   count = std::min(count, older);

@@ -51,7 +51,7 @@ Result<std::string> UserRow::Next(std::span<const std::string_view> deleted,
     changes[count++] = changes[i];
   }
   if (bytes > kUserRowBytesMax)
-    return Fail(Code::kTooBig, "{} bytes are the most that the fields of a user may have, not {}",
+    return Fail(Code::kTooBig, "{} bytes is the limit: user fields too large ({} bytes)",
                 kUserRowBytesMax, bytes);
   if (unique > kUniqueFieldsMax)
     return Fail(Code::kOutOfRange, "{} fields begin with '{}', must be at most {}", unique,

@@ -27,7 +27,7 @@ Result<void> SessionLoader::AddNamespace(uint32_t id, std::string_view name,
   if (id >= namespaces_.size()) namespaces_.resize(id + size_t{1});
   if (namespaces_[id] != 0) return Fail(Code::kDamaged, "two namespaces have the number {}", id);
   Namespace& ns = space_.namespaces().Make(name);
-  if (!named_.insert(ns.id).second) return Fail(Code::kDamaged, "a namespace comes twice");
+  if (!named_.insert(ns.id).second) return Fail(Code::kDamaged, "a namespace appears twice");
   namespaces_[id] = ns.id + 1;
   if (policy != nullptr) space_.namespaces().LoadPolicy(ns, *policy);
   if (policy != nullptr && policy->history_ms != 0) space_.NoteStoreForm();
@@ -43,7 +43,7 @@ Result<uint32_t> SessionLoader::FindNamespace(uint32_t id) const {
 Result<void> SessionLoader::AddShape(const Shape& shape) {
   TRY(const uint32_t ns, FindNamespace(shape.ns));
   if (!IsTime(shape.idle_ms) || !IsTime(shape.abs_ms) || shape.meta_count > shape.names.size())
-    return Fail(Code::kDamaged, "the lifetimes or numbers of a shape make no sense");
+    return Fail(Code::kDamaged, "the lifetimes or numbers of a shape are invalid");
   FieldNames& names = *space_.namespaces().At(ns).names;
   SessionShape whole;
   whole.ns = ns;
@@ -89,7 +89,8 @@ void SessionLoader::AppendShape(const Loaded& shape) {
 
 Result<void> SessionLoader::CheckPlace(const SessionKey& key) const {
   if (key.slot() >= kSlotCount) return Fail(Code::kDamaged, "a token has the slot {}", key.slot());
-  if (space_.table().Find(key.ref()) != nullptr) return Fail(Code::kDamaged, "a token comes twice");
+  if (space_.table().Find(key.ref()) != nullptr)
+    return Fail(Code::kDamaged, "a token appears twice");
   return {};
 }
 
@@ -99,9 +100,9 @@ Result<void> SessionLoader::Add(const Session& session) {
   const Loaded& shape = shapes_[session.shape - 1];
   const auto flags = static_cast<uint8_t>(session.flags & ~SessionView::kOrdered);
   const auto body = CheckSessionBody(flags, session.body, shape.meta_count, shape.field_count);
-  if (!body) return Fail(Code::kDamaged, "the bytes of a session are not well formed");
+  if (!body) return Fail(Code::kDamaged, "the bytes of a session are malformed");
   if (session.deadline <= time_ || session.deadline > kDeadlineMax)
-    return Fail(Code::kDamaged, "a session ends at {}", session.deadline);
+    return Fail(Code::kDamaged, "a session has the invalid expiry time {}", session.deadline);
   if (body->serial == 0 || body->serial > space_.serial())
     return Fail(Code::kDamaged, "a session has the serial {} of {}", body->serial, space_.serial());
   if (body->spent.size() != session.spent.size() * SessionKey::kBytes)
@@ -132,7 +133,7 @@ Result<void> SessionLoader::AddSpent(const Session& session, std::string_view ke
     TRY_VOID(CheckPlace(key));
     if (given.grace_until < 0 || given.grace_until > kDeadlineMax || given.rotated_at < 0 ||
         given.rotated_at > kDeadlineMax)
-      return Fail(Code::kDamaged, "a spent token has a time that is none");
+      return Fail(Code::kDamaged, "a spent token has an invalid time");
     SpentToken spent = given;
     spent.session = session.key;
     space_.AddSpent(key, spent);
@@ -143,17 +144,17 @@ Result<void> SessionLoader::AddSpent(const Session& session, std::string_view ke
 Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until,
                                          const SpentToken* spent) {
   if (until <= time_ || until > kDeadlineMax)
-    return Fail(Code::kDamaged, "a tombstone stands until {}", until);
+    return Fail(Code::kDamaged, "a tombstone has the invalid expiry time {}", until);
   TRY_VOID(CheckPlace(key));
   if (spent != nullptr && (spent->session.slot() >= kSlotCount || spent->session == key))
-    return Fail(Code::kDamaged, "a spent token leads nowhere");
+    return Fail(Code::kDamaged, "a spent token refers to no session");
   space_.AddTombstone(key, until, spent);
   return {};
 }
 
 Result<void> SessionLoader::AddEnded(std::string_view record) {
   if (EndedSession read; !DecodeEnded(record, read) || read.until <= time_)
-    return Fail(Code::kDamaged, "the record of an ended session is not well formed");
+    return Fail(Code::kDamaged, "the record of an ended session is malformed");
   space_.NoteStoreForm();
   space_.history().Add(std::string(record));
   return {};

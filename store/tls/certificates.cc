@@ -28,7 +28,7 @@ BioPtr ReaderOf(const TlsInput& file) {
 tl::unexpected<Error> Unusable(const TlsInput& input, std::string_view what) {
   const char* const words = ERR_reason_error_string(ERR_peek_error());
   return Fail(Code::kInvalid, "{} {}: {}", input.name, what,
-              words != nullptr ? words : "no reason is known");
+              words != nullptr ? words : "unknown error");
 }
 
 /// Without a callback, OpenSSL would ask for a password at the terminal.
@@ -120,7 +120,7 @@ Result<void> InstallProtocols(SSL_CTX* settings, const TlsInput& protocols) {
     else if (word == "tlsv1.3")
       has_13 = true;
     else if (!word.empty() && word != "tlsv1" && word != "tlsv1.1")
-      return Fail(Code::kInvalid, "{} names an unknown version: there are TLSv1.2 and TLSv1.3",
+      return Fail(Code::kInvalid, "{} names an unknown version: use TLSv1.2 or TLSv1.3",
                   protocols.name);
   }
   if (!has_12 && !has_13)

@@ -19,17 +19,17 @@ const char* Explained(int reason) {
       return "the peer does not speak TLS";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
-      return "the two have no common version of TLS";
+      return "the peers have no TLS version in common";
     case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
       return "the peer has refused the handshake: the two have no common key or cipher suite";
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-      return "the peer has shown no certificate";
+      return "the peer presented no certificate";
     case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
-      return "the peer asks for a certificate, and was shown none";
+      return "the peer requires a certificate, and none was presented";
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-      return "the peer does not trust the authority of the certificate that it was shown";
+      return "the peer does not trust the CA of the presented certificate";
     case SSL_R_DECRYPTION_FAILED_OR_BAD_RECORD_MAC:
-      return "received bytes are not those that were sent";
+      return "the received data failed its integrity check";
     default:
       return nullptr;
   }
@@ -40,7 +40,7 @@ std::string InWords(unsigned long error) {
   if (const char* const explained = of_tls ? Explained(ERR_GET_REASON(error)) : nullptr)
     return explained;
   const char* const words = ERR_reason_error_string(error);
-  return std::string("TLS failed: ") + (words != nullptr ? words : "no reason is known");
+  return std::string("TLS failed: ") + (words != nullptr ? words : "unknown error");
 }
 
 }  // namespace

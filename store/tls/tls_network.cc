@@ -52,7 +52,7 @@ Result<ListenerPtr> TlsNetwork::Listen(const ListenAddress& address,
     const Choice choice = choose_();
     if (choice.context == nullptr) return accepted(std::move(stream));
     auto ended = [from = stream->info().peer](const Result<TlsPeer>& peer) {
-      if (!peer) Log(LogLevel::kVerbose, "No TLS with {}: {}", from, peer.error().message);
+      if (!peer) Log(LogLevel::kVerbose, "TLS failed with {}: {}", from, peer.error().message);
     };
     accepted(layer_.Secure(std::move(stream), choice.side, *choice.context, std::move(ended)));
   });

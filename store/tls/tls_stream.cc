@@ -90,7 +90,7 @@ void TlsStream::Ended() {
   if (state_ == State::kHandshake)
     return Break("the peer closed the connection during the TLS handshake");
   if (state_ != State::kOpen || between_nodes_)
-    return Break("the connection was cut: it has no TLS end");
+    return Break("the connection was closed without a TLS close_notify");
   ended_ = ended_bare_ = true;
   events_->Ended();
 }

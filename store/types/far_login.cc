@@ -40,7 +40,7 @@ Result<void> CheckChosen(const SessionSpace& space, const SessionPlaceOp& descri
     return Fail(Code::kVerbatim, "TRYAGAIN Sessions are being revoked");
   const Namespace* const ns = space.FindNamespace(described.ns);
   if (ns != nullptr && space.users().FindHandle(*ns, described.user, described.handle, now))
-    return Fail(Code::kVerbatim, "TRYAGAIN The id's slot has come to the shard of the session");
+    return Fail(Code::kVerbatim, "TRYAGAIN The id's slot has migrated to the shard of the session");
   return {};
 }
 
@@ -221,7 +221,7 @@ Result<MintedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
         FitQuota(space, {ns, nullptr, minted.evicted, merges ? &merge : nullptr}, op, now, batch));
   // Checked last, so that a retry whose first answer was lost learns why it was refused.
   if (found.state == SessionSpace::TokenState::kEnded)
-    return Fail(Code::kVerbatim, "TRYAGAIN The other shard has not taken the session");
+    return Fail(Code::kVerbatim, "TRYAGAIN The other shard has not accepted the session");
   op.seen = now;
   SetLifetimes(changes, policy, now, op);
   op.by_put = request.to.has_value();

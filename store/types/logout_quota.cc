@@ -29,11 +29,11 @@ Result<void> FitTombstones(const SessionSpace& space, const Namespace& ns, bool 
     return {};
   ++ns.counters.refused;
   batch.Clear();
-  return Fail(Code::kVerbatim,
-              "QUOTA tombstones {} of the namespace's {} are there, so it gets no new token until "
-              "some expire. Raise its quota, or lower its tombstone time, and with several shards "
-              "its anon-idle",
-              TombstonesMax(space, ns), anonymous ? "visitors" : "users");
+  return Fail(
+      Code::kVerbatim,
+      "QUOTA tombstones {} of the namespace's {} are in use, so it gets no new token until some "
+      "expire. Raise its quota, or lower its tombstone time, and with several shards its anon-idle",
+      TombstonesMax(space, ns), anonymous ? "visitors" : "users");
 }
 
 bool SparesTombstone(const SessionSpace& space, const Namespace& ns, TimeMs now) {

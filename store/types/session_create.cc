@@ -61,7 +61,7 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
   if (login && old.logged_out != 0)
     return Fail(Code::kUserMismatch, "the session was logged out: log in with SESSION.ROTATE");
   if (login && policy.strict_login)
-    return Fail(Code::kUserMismatch, "strict-login: give the session its user with SESSION.ROTATE");
+    return Fail(Code::kUserMismatch, "strict-login: log the user in with SESSION.ROTATE");
 
   SessionPutOp op = UnchangedPut(space, found);
   op.user = request.user;
@@ -103,7 +103,7 @@ Result<MintedSession> CreateSession(const SessionSpace& space, const SessionRequ
   if (request.user.empty()) {
     random.Fill(&slot, sizeof slot);
     const std::optional<uint16_t> open = space.OpenSlot(slot % kSlotCount, random);
-    if (!open) return Fail(Code::kVerbatim, "TRYAGAIN All slots of this shard are on their way");
+    if (!open) return Fail(Code::kVerbatim, "TRYAGAIN All slots of this shard are migrating");
     slot = *open;
   } else {
     slot = SlotOf(request.user);

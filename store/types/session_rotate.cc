@@ -83,7 +83,7 @@ Result<void> CheckPlace(const SessionSpace& space, const RotateRequest& request,
   if (!request.to && user.empty()) return {};
   const uint16_t slot = request.to ? request.to->key.slot() : SlotOf(user);
   if (space.Owns(slot) && !space.IsOpen(slot))
-    return Fail(Code::kVerbatim, "TRYAGAIN The {}'s slot is on its way to another shard",
+    return Fail(Code::kVerbatim, "TRYAGAIN The {}'s slot is migrating to another shard",
                 request.to ? "id" : "user");
   if (!space.Owns(slot) && (login || request.to))
     return Fail(Code::kVerbatim,

@@ -78,7 +78,7 @@ Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,
   const uint16_t slot = found.key.slot();
   if (slot == token.slot() || space.IsOpen(slot)) return {};
   if (!space.Owns(slot)) return NoSession();
-  return Fail(Code::kVerbatim, "TRYAGAIN The session is on its way to another shard");
+  return Fail(Code::kVerbatim, "TRYAGAIN The session is migrating to another shard");
 }
 
 bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
@@ -233,8 +233,8 @@ Result<void> CheckVersion(const SessionView& session, std::optional<int64_t> wan
 Result<void> CheckSize(uint64_t bytes, const SessionPolicy& policy) {
   if (bytes <= policy.max_bytes) return {};
   return Fail(Code::kTooBig,
-              "{} bytes are the most that fields and meta may have together, not {}: "
-              "SESSION.POLICY sets max-bytes",
+              "{} bytes is the limit: session fields and meta too large ({} bytes). Store less, or "
+              "raise max-bytes with SESSION.POLICY",
               policy.max_bytes, bytes);
 }
 

@@ -154,7 +154,7 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& t
   OpenedSession opened{LookUp(space, token.key, may_write, now, batch, token.ns), 0, 0};
   if (opened.found.state != TokenState::kLive) {
     if (IsLeaving(space, opened.found, now))
-      return Fail(Code::kVerbatim, "TRYAGAIN The session is on its way to another shard");
+      return Fail(Code::kVerbatim, "TRYAGAIN The session is migrating to another shard");
     return NoSession();
   }
   if (opened.found.old_token) [[unlikely]]

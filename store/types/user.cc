@@ -40,7 +40,8 @@ Result<SessionPage> ListSessions(const SessionSpace& space, std::string_view ns,
   if (cursor != "0") {
     after = ParseCursor(cursor);
     if (!after)
-      return Fail(Code::kInvalid, "invalid CURSOR, must be 0 or what the call before answered");
+      return Fail(Code::kInvalid,
+                  "invalid CURSOR, must be 0 or the cursor returned by the previous call");
   }
   const Namespace* const found = space.FindNamespace(ns);
   if (found == nullptr) return page;

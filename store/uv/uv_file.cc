@@ -181,7 +181,7 @@ Result<void> UvFile::TruncateNow(uint64_t size_bytes) {
 
 Result<uint64_t> UvFile::SizeNow() {
   struct stat status {};
-  if (fstat(fd_, &status) != 0) return FileFailure("look at", path_, errno);
+  if (fstat(fd_, &status) != 0) return FileFailure("stat", path_, errno);
   return static_cast<uint64_t>(status.st_size);
 }
 

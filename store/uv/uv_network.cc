@@ -128,7 +128,7 @@ class UvListener final : public Listener {
 
   void Pause(int error) {
     if (!std::exchange(is_short_, true))
-      Log(LogLevel::kWarning, "New connections wait: {}", strerror(error));
+      Log(LogLevel::kWarning, "Cannot accept new connections for now: {}", strerror(error));
     uv_poll_stop(&poll_);
     resume_->Start(kPauseMs);
   }

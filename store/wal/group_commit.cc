@@ -193,7 +193,7 @@ void GroupCommit::NextSegment() {
                         // After an error the old segment continues for as long as it has space.
                         if (!result) {
                           segment_retry_us_ = clock_.MonotonicUs() + kSecondUs;
-                          Log(LogLevel::kWarning, "The log cannot begin its next segment: {}",
+                          Log(LogLevel::kWarning, "The log cannot start its next segment: {}",
                               result.error().message);
                         }
                         Advance();
@@ -239,8 +239,7 @@ void GroupCommit::Fail(Error error) {
   sync_timer_->Stop();
   retry_timer_->Stop();
   error.message +=
-      ". What was written since the last sync may be lost, and nothing can tell; no reply that "
-      "waits for it is sent";
+      ". Writes since the last fsync may be lost, so the replies that wait for them are not sent";
   if (stopped_) Stopped(tl::unexpected(error));
   events_.failed(error);
 }

@@ -52,7 +52,7 @@ std::string EncodeWalHeader(const WalHeader& header) {
 
 Result<WalHeader> DecodeWalHeader(std::string_view bytes) {
   if (bytes.size() < kWalHeaderBytes || !bytes.starts_with(kMagic))
-    return Fail(Code::kDamaged, "it does not begin as a log does");
+    return Fail(Code::kDamaged, "it is not a log file");
   const auto version = LoadInt<uint32_t>(bytes.data() + kVersionAt);
   const auto size = LoadInt<uint32_t>(bytes.data() + kHeaderSizeAt);
   if (size < kWalHeaderBytes || size > kHeaderBytesMax || size > bytes.size())
@@ -65,14 +65,14 @@ Result<WalHeader> DecodeWalHeader(std::string_view bytes) {
                 "a newer build wrote it, in format {}; this build reads formats up to {}", version,
                 kWalVersion);
   if (version == 0 || size != kWalHeaderBytes)
-    return Fail(Code::kDamaged, "its header is of no known form");
+    return Fail(Code::kDamaged, "its header has an unknown format");
   WalHeader header;
   std::memcpy(header.history.data(), bytes.data() + kHistoryAt, header.history.size());
   header.first = LoadInt<uint64_t>(bytes.data() + kFirstAt);
   header.synced = LoadInt<uint64_t>(bytes.data() + kSyncedAt);
   header.newest_time = LoadInt<TimeMs>(bytes.data() + kTimeAt);
   if (header.synced >= header.first)
-    return Fail(Code::kDamaged, "its header speaks of records that come after it");
+    return Fail(Code::kDamaged, "its header refers to records that come after it");
   return header;
 }
 

@@ -16,8 +16,8 @@ std::string Advice(const std::vector<WalSegment>& segments, const WalBreak& foun
     text += fmt::format("; record {} follows at offset {} of {}", found.next, found.next_offset,
                         found.next_path);
   return text + fmt::format(
-                    ". Nothing was changed. cloakroom-server --check-log says what is there; put "
-                    "back a good copy of the file, or give up record {} and all after it with "
+                    ". Nothing was changed. Inspect it with cloakroom-server --check-log, then "
+                    "restore a good copy of the file, or discard record {} and all after it with "
                     "cloakroom-server --truncate-log-at {}",
                     found.sequence, found.sequence);
 }
@@ -72,7 +72,7 @@ Result<bool> WalReader::Step(RecordHeader& header, std::string_view& ops, bool& 
   const WalSegment& segment = segments_[index_];
   if (!reader_) {
     if (!segment.has_header) {
-      TRY(more, ReportBreak("its header is no header", false));
+      TRY(more, ReportBreak("its header is invalid", false));
       return false;
     }
     TRY(WalSegmentReader opened, WalSegmentReader::Open(*disk_, segment.path));
@@ -87,15 +87,15 @@ Result<bool> WalReader::Step(RecordHeader& header, std::string_view& ops, bool& 
   }
   std::string reason;
   if (found == WalSegmentReader::Found::kCutOff)
-    reason = fmt::format("record {} is cut off", expected_);
+    reason = fmt::format("record {} is truncated", expected_);
   else if (found == WalSegmentReader::Found::kNoRecord)
     reason = fmt::format("there is no record {}", expected_);
   else if (found == WalSegmentReader::Found::kBadSum)
     reason = fmt::format("record {} does not match its checksum", expected_);
   else if (frame.marker && frame.synced >= expected_)
-    reason = fmt::format("a mark speaks of record {} before {}", frame.synced, expected_);
+    reason = fmt::format("a mark refers to record {} before {}", frame.synced, expected_);
   else if (!frame.marker && frame.header.sequence != expected_)
-    reason = fmt::format("record {} stands where {} should", frame.header.sequence, expected_);
+    reason = fmt::format("found record {} where {} was expected", frame.header.sequence, expected_);
   else if (!frame.marker &&
            (frame.header.time_ms < newest_.time_ms || frame.header.epoch < newest_.epoch))
     reason = fmt::format("record {} is older than the one before", expected_);

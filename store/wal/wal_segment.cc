@@ -29,8 +29,8 @@ Result<WalSegment> InspectSegment(Disk& disk, const std::string& path, uint64_t 
     return Fail(Code::kUnavailable, "cannot read {}: {}", path, header.error().message);
   if (header) segment.header = *header;
   if (header && header->first != first)
-    return Fail(Code::kDamaged, "{} begins with record {}: it is not the file that its name says",
-                path, header->first);
+    return Fail(Code::kDamaged, "{} starts with record {}, which does not match its name", path,
+                header->first);
   const uint64_t frames_at = header                                       ? kWalHeaderBytes
                              : AllZeros(bytes.substr(0, kWalHeaderBytes)) ? 0
                                                                           : UINT64_MAX;

@@ -67,7 +67,7 @@ Result<void> StagingFolder::Create(const std::string& directory) {
     if (name.starts_with(kStagingPrefix)) RemoveIfAbandoned(fs::path(directory) / name);
   std::string path = (fs::path(directory) / kStagingPrefix).string() + "XXXXXX";
   if (mkdtemp(path.data()) == nullptr)
-    return Fail(Code::kIo, "cannot create a folder in {}: {}", directory, std::strerror(errno));
+    return Fail(Code::kIo, "cannot create a directory in {}: {}", directory, std::strerror(errno));
   path_ = std::move(path);
   lock_ = LockFolder(path_);  // where locks do not work, no other process gets one either
   return {};

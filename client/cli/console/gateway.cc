@@ -31,14 +31,14 @@ HttpResponse Response(int status, std::string_view body,
 }
 
 HttpResponse WrongMethod(std::string_view allowed) {
-  HttpResponse response = Response(405, fmt::format("This path takes {}.", allowed));
+  HttpResponse response = Response(405, fmt::format("This path accepts only {}.", allowed));
   response.allow = allowed;
   return response;
 }
 
 HttpResponse Failure(const Error& error) {
   if (error.code == Code::kVerbatim) return Response(401, "Wrong account or password.");
-  return Response(503, "The store does not answer: " + error.message);
+  return Response(503, "The server is unreachable: " + error.message);
 }
 
 HttpResponse Page(const HttpRequest& request) {
@@ -98,10 +98,10 @@ Gateway::Gateway(const Env& env, Reach reach, Account own)
 
 void Gateway::Handle(const HttpRequest& request, const RespondHttp& respond) {
   if (!HasOwnHost(request, reach_))
-    return respond(Response(403, "The console does not go by this name. --allow-host adds one."));
+    return respond(Response(403, "This host name is not allowed. Add it with --allow-host."));
   if (!request.path.starts_with("/api/")) return respond(Page(request));
   if (request.method != "POST") return respond(WrongMethod("POST"));
-  if (IsCrossSite(request)) return respond(Response(403, "The request comes from another site."));
+  if (IsCrossSite(request)) return respond(Response(403, "Cross-site requests are not allowed."));
   if (request.path == "/api/login") return LogIn(request, respond);
   const std::string ticket(request.Field("authorization"));
   if (request.path == "/api/any" || request.path == "/api/each")
@@ -113,7 +113,8 @@ void Gateway::Handle(const HttpRequest& request, const RespondHttp& respond) {
 
 void Gateway::LogIn(const HttpRequest& request, const RespondHttp& respond) {
   const std::optional<Account> named = AccountOf(request);
-  if (!named) return respond(Response(400, "Authorization has no account and password."));
+  if (!named)
+    return respond(Response(400, "The Authorization header needs an account and a password."));
   const std::string address = ClientAddress(request, reach_);
   if (const TimeMs seconds = (brake_.Attempt(address, Now()) + 999) / 1000; seconds > 0) {
     HttpResponse response =

@@ -69,7 +69,7 @@ struct NodeLinks::Exchange {
       owner.socket.clear();
       owner.host = address.substr(0, colon);
       if (!absl::SimpleAtoi(address.substr(colon + 1), &owner.port))
-        return Fail(Code::kUnavailable, "'{}' names no port", moved);
+        return Fail(Code::kUnavailable, "'{}' has no port", moved);
       TRY(Link opened, Link::Open(owner));
       TRY_VOID(LogIn(opened));
       owners.emplace(address, std::move(opened));

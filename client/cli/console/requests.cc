@@ -91,7 +91,7 @@ Result<Commands> CommandsOf(const HttpRequest& request) {
   for (const auto text : absl::StrSplit(request.body.empty() ? request.query : request.body, ',')) {
     const Words& words = commands.emplace_back(WordsOf(std::string(text)));
     if (words.empty() || !(IsWrite(words) ? request.path == "/api/any" : IsReadOfPages(words)))
-      return Fail(Code::kInvalid, "Command {} is none that the console passes on.",
+      return Fail(Code::kInvalid, "Command {} is not allowed through the console.",
                   commands.size());
   }
   return commands;

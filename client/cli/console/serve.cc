@@ -101,7 +101,7 @@ Result<void> Serve(const Endpoint& endpoint, const Options& options, ReadStatus 
                       gateway.Handle(request, respond);
                     });
   if (const Result<void> listens = server.Listen(address); !listens)
-    return Fail(Code::kUnavailable, "cannot listen on {}: {}; --listen names another address",
+    return Fail(Code::kUnavailable, "cannot listen on {}: {}; choose another address with --listen",
                 options.listen, listens.error().message);
   // There is nothing to save, and a thread may be waiting for a hung node.
   for (const int number : {SIGINT, SIGTERM}) loop.OnSignal(number, [] { std::_Exit(0); });

@@ -98,8 +98,8 @@ Result<bool> KeyCopier::Copy(uint32_t db, std::span<const std::string> keys) {
 Result<void> KeyCopier::TakeOver(uint32_t db, const std::vector<std::string>& keys) {
   if (!replace_)
     return Fail(Code::kInvalid,
-                "the target has a key {} (db {}) that did not come with this copy, or came with "
-                "one that was finished; --replace overwrites such keys",
+                "the target has a key {} (db {}) that this copy did not write; --replace "
+                "overwrites such keys",
                 ShownKey(keys.front()), db);
   for (const std::string& key : keys) ledger_.Add(db, key);
   return target_.Verify();

@@ -68,7 +68,7 @@ Result<Ledger::Cursor> Ledger::Scan(Cursor cursor, KeysByDb& keys) {
   for (auto& [slot, at] : cursor.begun) {
     TRY(const ReplyPtr reply, target_.Take());
     const auto parts = PartsOf(*reply);
-    if (parts.size() != 2) return Fail(Code::kInvalid, "the target answers SSCAN with no cursor");
+    if (parts.size() != 2) return Fail(Code::kInvalid, "the target's reply to SSCAN has no cursor");
     at = TextIn(*parts[0]);
     for (const redisReply* const member : PartsOf(*parts[1])) {
       const std::string_view entry = TextIn(*member);

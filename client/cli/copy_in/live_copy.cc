@@ -214,7 +214,9 @@ class LiveCopy {
     arrived_ms_ = then_ms;
     if (std::exchange(stage_, Stage::kInStep) != Stage::kInStep) {
       written_ms_ = Now();  // a scan does not tell writes from old keys
-      options_.display.print(fmt::format("In step with {}.", Shards()));
+      // Scripts wait for the line that a pipe gets.
+      options_.display.print(
+          fmt::format("In {} with {}.", isatty(STDOUT_FILENO) != 0 ? "sync" : "step", Shards()));
       if (!finishing_)
         options_.display.print(fmt::format(
             "To switch, stop the writes to the source. Then type finish, or run kill -USR1 {}.",
@@ -290,7 +292,7 @@ class LiveCopy {
       return show(static_cast<double>(walked_keys_) / static_cast<double>(total),
                   fmt::format("copying: {} of {} keys", walked_keys_, keys_to_walk_));
     }
-    show(1.0, fmt::format("in step as of {:.1f} s ago{}",
+    show(1.0, fmt::format("in sync as of {:.1f} s ago{}",
                           static_cast<double>(Now() - arrived_ms_) / 1000,
                           finishing_ ? "; waiting for the writes to the source to end" : ""));
   }

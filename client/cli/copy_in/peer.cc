@@ -126,7 +126,7 @@ tl::unexpected<Error> Peer::Refusal(const redisReply& reply) {
 Result<TimeMs> Peer::Time() {
   TRY(const ReplyPtr reply, Call({"TIME"}));
   const auto parts = PartsOf(*reply);
-  if (parts.size() != 2) return Fail(Code::kInvalid, "{} answers TIME with no time", name());
+  if (parts.size() != 2) return Fail(Code::kInvalid, "{} sent an invalid reply to TIME", name());
   return static_cast<TimeMs>(LeadingNumber(TextIn(*parts[0])) * 1000 +
                              LeadingNumber(TextIn(*parts[1])) / 1000);
 }

@@ -41,8 +41,8 @@ Result<void> Source::Greet(TimeMs target_ms) {
   absolute_ = same_clock && InfoNumber(info, "redis_version") >= 7;  // it has PEXPIRETIME
   if (!same_clock)
     Log(LogLevel::kWarning,
-        "The clock of the source is {} ms ahead of the target's. Keys keep the time that they have "
-        "left, but deadlines of hash fields are off by that much",
+        "The clock of the source is {} ms ahead of the target's. Keys keep their TTL, but expiry "
+        "times of hash fields are off by that much",
         source_ms - target_ms);
   if (is_cluster_) return Discover();
   primaries_ = known_;
@@ -72,7 +72,7 @@ Result<void> Source::DiscoverAt(const PeerAddress& address) {
     return std::ranges::count(ids_, node.id) > 0;
   };
   if (!ids_.empty() && std::ranges::none_of(view->nodes, is_known))
-    return Fail(Code::kUnavailable, "{} belongs to another cluster by now", asked.name());
+    return Fail(Code::kUnavailable, "{} has joined another cluster", asked.name());
   known_ = {address};
   primaries_.clear();
   ids_.clear();
@@ -101,7 +101,7 @@ Result<Source::Offset> Source::OffsetOf(const PeerAddress& primary) {
   Peer& node = PeerAt(primary);
   TRY(const std::string info, node.Text({"INFO", "replication"}));
   if (is_cluster_ && InfoField(info, "role") != "master")
-    return Fail(Code::kUnavailable, "{} is a primary no longer", node.name());
+    return Fail(Code::kUnavailable, "{} is no longer a primary", node.name());
   if (InfoField(info, "master_link_status") == "down")
     return Fail(Code::kUnavailable, "{} is a replica that has lost its primary", node.name());
   return Offset{std::string(InfoField(info, "master_replid")),
@@ -129,7 +129,8 @@ Result<std::string> Source::Scan(const PeerAddress& primary, uint32_t db, std::s
   node.Select(db);
   TRY(const ReplyPtr reply, node.Call({"SCAN", cursor, "COUNT", "2000"}));
   const auto parts = PartsOf(*reply);
-  if (parts.size() != 2) return Fail(Code::kInvalid, "{} answers SCAN with no cursor", node.name());
+  if (parts.size() != 2)
+    return Fail(Code::kInvalid, "{} sent a SCAN reply without a cursor", node.name());
   for (const redisReply* const key : PartsOf(*parts[1])) keys.emplace_back(TextIn(*key));
   return std::string(TextIn(*parts[0]));
 }

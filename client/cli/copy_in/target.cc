@@ -9,11 +9,13 @@ namespace cloakroom::copy_in {
 Result<void> Target::Greet() {
   TRY(const std::string info, peer_.Text({"INFO"}));
   if (InfoField(info, "cloakroom_version").empty())
-    return Fail(Code::kInvalid, "{} is no Cloakroom: -h and -p name the target, the URL the source",
-                peer_.name());
+    return Fail(
+        Code::kInvalid,
+        "{} is not a Cloakroom server: -h and -p specify the target, and the URL the source",
+        peer_.name());
   if (InfoField(info, "redis_mode") == "cluster")
-    return Fail(Code::kInvalid, "{} is the cluster-client-port of a node: name its port instead",
-                peer_.name());
+    return Fail(Code::kInvalid,
+                "{} is the cluster-client-port of a node: use its main port instead", peer_.name());
   if (InfoNumber(info, "maxmemory") > 0 && InfoField(info, "maxmemory_policy") != "noeviction")
     Log(LogLevel::kWarning, "The target evicts keys if they do not fit (maxmemory-policy {})",
         InfoField(info, "maxmemory_policy"));
@@ -28,7 +30,7 @@ Result<void> Target::Greet() {
   }
   if (!TextIn(*status).starts_with("ERR")) return peer_.Refusal(*status);
   if (InfoField(info, "role") == "master") return {};
-  return Fail(Code::kInvalid, "{} is a replica: name its primary instead", peer_.name());
+  return Fail(Code::kInvalid, "{} is a replica: use its primary instead", peer_.name());
 }
 
 Result<void> Target::Survey() {
@@ -36,13 +38,13 @@ Result<void> Target::Survey() {
   TRY(const std::string text, peer_.Text({"CLUSTER", "STATUS"}));
   TRY(TargetView view, read_view_(text));
   if (view.cluster != view_->cluster)
-    return Fail(Code::kUnavailable, "{} belongs to the cluster no longer", peer_.name());
+    return Fail(Code::kUnavailable, "{} has left the cluster", peer_.name());
   view_ = std::move(view);
   if (!view_->is_of_replica) return {};
   peer_.Add({"CONFIG", "GET", "replica-reads"});
   TRY(const ReplyPtr option, peer_.Next());
   if (PartsOf(*option).size() != 2 || TextIn(*PartsOf(*option)[1]) != "yes") return {};
-  return Fail(Code::kUnavailable, "{} answers reads as a replica, which may be behind",
+  return Fail(Code::kUnavailable, "{} serves reads as a replica, which may be lagging",
               peer_.name());
 }
 

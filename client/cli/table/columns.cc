@@ -74,7 +74,7 @@ Result<void> ApplyServiceNames(const std::vector<bool>& is_mapped, Writer writer
   if (ids.size() > 1 ||
       !IsAmong(Folded(names[ids[0]]), writer == Writer::kDjango ? " pk " : " user_id localid "))
     return Fail(ids.size() > 1 ? Code::kInvalid : Code::kNotFound,
-                "which column is the id? Say it, such as with {}",
+                "cannot identify the id column; specify it, for example with {}",
                 MapOption(columns.sources[ids[0]], "id"));
   names[ids[0]] = "id";
   columns.is_id_inferred = true;

@@ -217,12 +217,12 @@ Result<ReadTime> ReadCounted(long double count, const TimeOptions& options) {
   }
   if (options.unit == TimeUnit::kBySize && count >= kSpreadsheetDayOf1970 && count < 80'000)
     return Fail(Code::kInvalid,
-                "may be a date of a spreadsheet or a unix time; say it with --time-unit");
+                "may be a spreadsheet date or a unix time; specify it with --time-unit");
   // No site has unix times from before 1973. 0 is a usual default.
   if (options.unit == TimeUnit::kBySize && count > 0 && count < 1e8L)
     return Fail(
         Code::kInvalid,
-        "is not a whole date, and too small for a unix time; --time-unit s takes it for one");
+        "is not a complete date, and too small for a unix time; --time-unit s reads it as one");
   long double ms = options.unit == TimeUnit::kMilliseconds ? count : count * 1000;
   // Seconds up to the year 5138; what is larger has a finer unit.
   while (options.unit == TimeUnit::kBySize && ms >= 1e14L) ms /= 1000;

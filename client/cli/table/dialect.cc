@@ -142,11 +142,10 @@ class Judge {
       dialect_.quotes = found_.faults < dump.faults;
     }
     if (!dialect_.quotes) {
-      if (found_.quoted)
-        Tell(found_.quoted, "quotes are taken for text; --quotes yes removes them");
+      if (found_.quoted) Tell(found_.quoted, "quotes are read as text; --quotes yes removes them");
       found_ = bare;
     } else if (bare.faults == 0 && !layout_.has_crlf) {
-      Tell(found_.quoted, "quotes are taken to enclose the cell; --quotes no keeps them");
+      Tell(found_.quoted, "quotes are assumed to enclose the cell; --quotes no keeps them");
     }
     return {};
   }
@@ -169,18 +168,18 @@ class Judge {
         found_.null_mark || (layout_.header_line == 0 && !found_.bare_backslash);
     if (MayBeDump() ? found_.mysql_escape || (found_.common_escape && !found_.path)
                     : is_like_mysql && is_outfile) {
-      Tell(any,
-           "backslashes are taken for escapes, as psql and MySQL write them; --escapes no keeps "
-           "them");
+      Tell(
+          any,
+          "backslashes are read as escapes, as psql and MySQL write them; --escapes no keeps them");
       return true;
     }
     if (MayBeDump() && !found_.path)
-      return Fail(
-          Code::kInvalid,
-          "{}: the backslash may be text or an escape; say it with --escapes no or --escapes yes",
-          Describe(any));
+      return Fail(Code::kInvalid,
+                  "{}: the backslash may be text or an escape; specify it with --escapes no or "
+                  "--escapes yes",
+                  Describe(any));
     if (HasBareTabs() || is_like_mysql)
-      Tell(any, "backslashes are taken for text; for a dump of psql or MySQL, say --escapes yes");
+      Tell(any, "backslashes are read as text; for a dump of psql or MySQL, use --escapes yes");
     return false;
   }
 
@@ -191,9 +190,9 @@ class Judge {
     if (HasBareTabs() ? dialect_.escapes || (MayBeDump() && !found_.bare_backslash)
                       : found_.quoted && !found_.bare_value) {
       dialect_.null_word = "NULL";
-      Tell(found_.null_word, "NULL is taken for no value; --null '' keeps it as text");
+      Tell(found_.null_word, "NULL is read as no value; --null '' keeps it as text");
     } else {
-      Tell(found_.null_word, "NULL is taken for text; with --null NULL it is no value");
+      Tell(found_.null_word, "NULL is read as text; with --null NULL it is no value");
     }
   }
 
@@ -239,12 +238,13 @@ Result<void> SettleModel(TextFile& file, const FileOptions& options, Layout& lay
     std::string names;
     for (const std::string& model : fitting.empty() ? models : fitting)
       names += " " + Quoted(model);
-    return Fail(Code::kInvalid, "which Django model has the rows? Give --model one of{}", names);
+    return Fail(Code::kInvalid, "the file has several Django models; set --model to one of{}",
+                names);
   }
   layout.model = *fitting.begin();
   if (models.size() > 1)
     layout.notes.push_back(
-        fmt::format("objects of other models than {} are skipped; --model names another",
+        fmt::format("objects of other models than {} are skipped; --model selects another",
                     Quoted(layout.model)));
   return {};
 }

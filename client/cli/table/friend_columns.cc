@@ -130,8 +130,8 @@ Result<void> AssignUsers(const std::vector<size_t>& left, Columns& columns) {
     std::string names;
     for (const size_t i : left) names += (names.empty() ? "" : ", ") + Quoted(columns.sources[i]);
     return Fail(columns.is_sure ? Code::kInvalid : Code::kNotFound,
-                "which of {} are the two users? Say it with --map COLUMN=a --map COLUMN=b, where a "
-                "sends requests to b",
+                "cannot tell which of {} are the two users. Specify them with --map COLUMN=a --map "
+                "COLUMN=b, where a sends requests to b",
                 names);
   }
   columns.id = ids[0];

@@ -94,7 +94,7 @@ void Rank(Reading& reading, size_t width, std::span<const Record> rows) {
 tl::unexpected<Error> HeaderOrRow(uint64_t line) {
   return Fail(
       Code::kInvalid,
-      "line {0} may be a header; say --header-line {0} if it is, or --header-line 0 if it is a row",
+      "line {0} may be a header; use --header-line {0} if it is, or --header-line 0 if it is a row",
       line);
 }
 
@@ -242,17 +242,16 @@ void ReadHead(std::string_view head, bool is_all, Layout& layout, std::string& s
 
 tl::unexpected<Error> NoHeader(const std::vector<Sample>& samples, const FileOptions& options) {
   if (options.header_line != 0)
-    return Fail(Code::kInvalid, "line {}: no header begins there", options.header_line);
+    return Fail(Code::kInvalid, "line {}: no header starts there", options.header_line);
   const std::vector<Record>& records = samples.front().records;
   if (records.empty()) return Fail(Code::kInvalid, "it has only empty rows");
   const bool of_users = options.kind == Kind::kUsers;
-  return Fail(
-      Code::kInvalid,
-      "line {}, column 1: no header here or below has {}. Say {}, or name all columns, such as "
-      "--columns {}; add --header-line N if these names replace a header",
-      records.front().line, of_users ? "a column `id`" : "two columns of ids",
-      of_users ? "--map COLUMN=id" : "--map COLUMN=a --map COLUMN=b",
-      of_users ? "id,email,name" : "a,b,since");
+  return Fail(Code::kInvalid,
+              "line {}, column 1: no header here or below has {}. Use {}, or name all columns, "
+              "such as --columns {}; add --header-line N if these names replace a header",
+              records.front().line, of_users ? "a column `id`" : "two columns of ids",
+              of_users ? "--map COLUMN=id" : "--map COLUMN=a --map COLUMN=b",
+              of_users ? "id,email,name" : "a,b,since");
 }
 
 /// Whether the first record looks more like names than like the rows below it.
@@ -299,7 +298,7 @@ void UseHeader(const Reading& reading, const FileOptions& options, Layout& layou
   });
   if (&header != &reading.sample->records.front() || !layout.columns.is_sure ||
       !options.columns.empty())
-    layout.notes.push_back(fmt::format("line {} is taken for the header", header.line));
+    layout.notes.push_back(fmt::format("line {} is read as the header", header.line));
   if (IsExportHeader(header)) {
     layout.apostrophes = Apostrophes::kOurs;
   } else if (options.is_old_export == true) {

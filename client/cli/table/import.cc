@@ -43,8 +43,8 @@ class Importer {
       return InSource(options_, checked.error());
     if (options_.updates && file_.MayMisreadOldExport())
       return Fail(Code::kInvalid,
-                  "{}: is it an export of version 0.2.0? Say --old-export yes to undo its escapes "
-                  "and keep its names, or --old-export no",
+                  "{}: this may be an export of version 0.2.0. Use --old-export yes to undo its "
+                  "escapes and keep its names, or --old-export no",
                   NameOfSource(options_));
     if (!file_.mapping().empty()) Say("columns", file_.mapping());
     for (const std::string& note : file_.layout().notes) Say("note", note);

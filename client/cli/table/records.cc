@@ -48,7 +48,7 @@ class JsonCutter {
                     kRecordBytesMax);
     }
     if (closers_.empty()) return {};
-    return Fail(Code::kInvalid, "line {}: the JSON is not closed, as if the file was cut off",
+    return Fail(Code::kInvalid, "line {}: the JSON is not closed, as if the file was truncated",
                 line_);
   }
 

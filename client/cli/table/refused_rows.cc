@@ -40,7 +40,7 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
   if (path().empty()) return {};
   if (!file_.is_open()) {
     if (const Result<void> opened = file_.Open(); !opened)
-      return Fail(Code::kIo, "{}; --refused names another file", opened.error().message);
+      return Fail(Code::kIo, "{}; --refused selects another file", opened.error().message);
   }
   if (layout_.is_json)
     return file_.Write(fmt::format("{} {}\n{}\n", kReasonColumn, printable, text));

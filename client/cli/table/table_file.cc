@@ -28,7 +28,7 @@ Result<TableFile> TableFile::Open(TextFile text, FileOptions options) {
   TRY_VOID(SettleDialect(text, options, layout));
   if (options.encoding.empty() && text.encoding() == "WINDOWS-1252")
     layout.notes.emplace_back(
-        "it is not UTF-8, and is read as Windows-1252; --encoding names another");
+        "it is not UTF-8, and is read as Windows-1252; --encoding selects another");
   return TableFile(std::move(text), std::move(options), std::move(layout));
 }
 
@@ -86,7 +86,7 @@ void TableFile::NoteValues(const Row& row) {
     has_username_ = has_username_ || (name == "username" && !Trimmed(value).empty());
     if (IsEscapedFormula(value) && first_apostrophe_.empty())
       first_apostrophe_ = fmt::format(
-          "line {}: the apostrophe that begins {} is kept; for an export of version 0.2.0, say "
+          "line {}: the apostrophe that begins {} is kept; for an export of version 0.2.0, use "
           "--old-export yes",
           row.line, Quoted(name));
   }
@@ -103,7 +103,7 @@ void TableFile::AddNotes() {
        "one with --map COLUMN=email or --map COLUMN=username");
   note(!first_apostrophe_.empty() && !layout_.is_json && !layout_.is_plain_csv, first_apostrophe_);
   note(words_ > 0 && words_ < numbers_ && !options_.any_ids,
-       first_word_ + " is taken for an id, though most ids are numbers");
+       first_word_ + " is read as an id, though most ids are numbers");
   const TimeOptions& times = options_.times;
   note(
       options_.kind == Kind::kFriends && !has_since_ &&
@@ -115,7 +115,7 @@ Result<void> TableFile::SettleDateOrder() {
   const auto first = [this](OrderShown shown) -> const std::string& {
     return first_dates_[static_cast<size_t>(shown)];
   };
-  constexpr std::string_view kAdvice = "say it with --dates day-first or --dates month-first";
+  constexpr std::string_view kAdvice = "specify it with --dates day-first or --dates month-first";
   const std::string& day = first(OrderShown::kDayFirst);
   const std::string& month = first(OrderShown::kMonthFirst);
   const std::string& dotted = first(OrderShown::kUsuallyDay);
@@ -181,7 +181,7 @@ Result<void> TableFile::CheckCells(const Record& record) const {
   for (size_t i = 0; i < record.cells.size(); ++i)
     if (record.cells[i].form == Cell::Form::kUnclosed)
       return Fault(
-          i, "its quote is not closed, as if the file was cut off; --quotes no takes it for text");
+          i, "its quote is not closed, as if the file was truncated; --quotes no reads it as text");
   if (record.cells.size() < names.size())
     return Fault(record.cells.size(), fmt::format("the row ends after {} of {} columns",
                                                   record.cells.size(), names.size()));
@@ -256,7 +256,7 @@ Result<std::string_view> TableFile::ReadId(const Record& record, size_t column) 
   if (layout_.is_json && !is_exact && (id.starts_with('{') || id.starts_with('[')) &&
       !options_.any_ids)
     return Fault(column,
-                 "an object or array is no id; --map takes paths such as user.id or user.0");
+                 "an object or array is not an id; --map takes paths such as user.id or user.0");
   if (is_exact || options_.any_ids) return id;
   if (const std::string_view doubt = DoubtOfId(id, numbers_ >= words_); !doubt.empty())
     return Fault(column,
@@ -287,7 +287,7 @@ Result<void> TableFile::ReadPair(const Record& record, Row& row) {
   if (*state == State::kSent && !columns.shows_sender && Folded(word) != "sent") {
     is_ambiguous_ = true;
     return Fault(columns.state,
-                 fmt::format("who has sent this request? Name the sender with {} or {}",
+                 fmt::format("the sender of this request is unknown; specify it with {} or {}",
                              MapOption(columns.sources[columns.id], "a"),
                              MapOption(columns.sources[columns.other], "a")));
   }

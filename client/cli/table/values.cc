@@ -79,10 +79,10 @@ std::string_view DoubtOfId(std::string_view id, bool among_numbers) {
     return "is a number that a spreadsheet has formatted";
   if (id.starts_with('#') &&
       (id.ends_with('!') || id.ends_with('?') || id.ends_with("##") || id == "#N/A"))
-    return "is an error of a spreadsheet";
+    return "is a spreadsheet error";
   if (among_numbers && IsOneOf(Folded(id), {"null", "none", "nan", "n/a", "na", "inf", "infinity",
                                             "-", "total", "totals", "sum", "grand total"}))
-    return "stands among numbers, and does not look like an id";
+    return "does not look like an id: the other ids are numbers";
   return "";
 }
 

@@ -103,7 +103,7 @@ Result<ReplyTree> Conversation::Receive() {
       std::string first;
       AppendQuoted(first, unread.substr(0, 1));
       return Fail(Code::kUnavailable,
-                  "the port is not one for clients: Protocol error, got {} as reply type byte",
+                  "the port is not a client port: Protocol error, got {} as reply type byte",
                   first);
     }
     std::array<char, 16 << 10> part;

@@ -24,7 +24,7 @@ Result<ReplyTree> AllSessions(Conversation& server, const SessionsRequest& reque
     TRY(ReplyTree page,
         server.Ask({"SESSION.LIST", request.ns, request.user, "CURSOR", cursor, "COUNT", "1000"}));
     if (page.elements.size() != 2)
-      return Fail(Code::kVerbatim, "SESSION.LIST has answered no list");
+      return Fail(Code::kVerbatim, "SESSION.LIST did not return a list");
     cursor = page.elements[0].text;
     for (ReplyTree& session : page.elements[1].elements)
       if (handles.insert(session["handle"].text).second) all.elements.push_back(std::move(session));

@@ -53,7 +53,7 @@ Result<Words> WordsOf(std::string_view line) {
     return Words();
   RequestWords words;
   if (!SplitInline(line, words))
-    return Fail(Code::kInvalid, "a quote is not closed, or no blank follows it");
+    return Fail(Code::kInvalid, "a quote is not closed, or no space follows it");
   return Words(words.views.begin(), words.views.end());
 }
 
@@ -111,7 +111,7 @@ class Shell {
       worst = std::max(*worst, *code);
     }
     if (server_.in_transaction()) return Complain("MULTI has no EXEC, so it was discarded");
-    return worst ? *worst : Complain("which command? See cloakroom-cli --help", kWrongUsage);
+    return worst ? *worst : Complain("no command given. See cloakroom-cli --help", kWrongUsage);
   }
 
   Result<int> RunPrompt() {
@@ -133,7 +133,9 @@ class Shell {
       if (EqualsIgnoreCase(words->front(), "clear"))
         editor.ClearScreen();
       else if (std::ranges::count(*words, kRedacted) > 0)
-        Complain(fmt::format("{} stands for a word that the history has not kept", kRedacted));
+        Complain(fmt::format(
+            "{} is a placeholder for a word that was not saved in the history: type it again",
+            kRedacted));
       else
         RunTyped(*words);
     }
@@ -157,7 +159,7 @@ class Shell {
       Print("\n");
     else if (!code)
       Complain(code.error().message);
-    if (!code && was_in_transaction) Complain("MULTI has ended with the connection");
+    if (!code && was_in_transaction) Complain("MULTI was discarded because the connection closed");
   }
 
   [[nodiscard]] std::string PromptText() const {

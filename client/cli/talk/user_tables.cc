@@ -62,7 +62,7 @@ Result<std::string> ListUserRows(Conversation& server, const UsersRequest& reque
   Conversation::Words words = FirstUserScan(request);
   do {
     TRY(const ReplyTree page, server.Ask(words));
-    if (page.elements.size() != 2) return Fail(Code::kVerbatim, "USER.SCAN has answered no list");
+    if (page.elements.size() != 2) return Fail(Code::kVerbatim, "USER.SCAN did not return a list");
     words.back() = page.elements[0].text;
     for (const ReplyTree& user : page.elements[1].elements) {
       if (users.size() == request.limit) break;
@@ -130,7 +130,7 @@ Result<std::string> EraseUserData(Conversation& server, const UsersRequest& requ
     // An email given by mistake must not look like an erased user.
     const Result<ReplyTree> holder = server.Ask({"USER.ID", request.ns, "email", request.id});
     if (holder && !holder->text.empty())
-      return Fail(Code::kNotFound, "{} is the email of user {}, who remains: give the id",
+      return Fail(Code::kNotFound, "{} is the email of user {}, who was not erased: give the id",
                   request.id, holder->text);
   }
   if (request.json) return fmt::format("{{\"had_row\":{}}}\n", had_row);

@@ -26,7 +26,7 @@ def _address(node: str) -> tuple[str, int]:
             return parts.hostname, 6379 if parts.port is None else parts.port
     except ValueError:
         pass
-    raise ValueError(f"{node!r} is no address of the form HOST or HOST:PORT")
+    raise ValueError(f"{node!r} is not an address of the form HOST or HOST:PORT")
 
 
 def any_node(nodes: Sequence[str], *, connection_class: Any = redis.Connection,

@@ -123,7 +123,7 @@ void SnapshotCoordinator::OnReply(NodeId from, const SnapshotMessage& reply) {
     // A source that waits in vain for another one is not the cause.
     const bool is_victim = phase_ == Phase::kPause && source->is_done;
     obstacle_ = is_victim ? Blame(*std::ranges::find(sources_, false, &Source::is_done),
-                                  "it does not pause in time")
+                                  "it did not pause in time")
                           : Blame(*source, reply.text);
     is_busy_ = reply.status == Status::kBusy || reply.status == Status::kTaken;
     if (reply.status == Status::kFailed) return Abort(obstacle_);

@@ -59,7 +59,7 @@ std::optional<SnapshotMessage> SnapshotSource::Answer(const SnapshotMessage& req
   if (request.verb < Verb::kPause) return SourceReply(Status::kOk);
   if (request.verb == Verb::kPause) return Pause(request);
   if (request.verb == Verb::kCapture) return Capture(request);
-  if (state_ < State::kCaptured) return SourceReply(Status::kLost, "it has no image");
+  if (state_ < State::kCaptured) return SourceReply(Status::kLost, "it has no snapshot");
   state_ = State::kDelivering;
   if (request.verb == Verb::kRead) return Read(request);
   return SourceReply(writes_file() && outcome ? Status::kComplete : Status::kWait);
@@ -87,7 +87,7 @@ SnapshotMessage SnapshotSource::Prepare(const SnapshotMessage& request) {
   const Persistence* const persistence = context_.persistence;
   if (context_.shard.has_interruptible_capture() ||
       (persistence != nullptr && (persistence->captures() || persistence->status().saving_backup)))
-    return SourceReply(Status::kBusy, "it is saving or sending another image");
+    return SourceReply(Status::kBusy, "it is saving or sending another snapshot");
   Result<std::string> path;
   if (request.verb == Verb::kPrepareFile) {
     if (persistence == nullptr) return SourceReply(Status::kFailed, "there is no disk");
@@ -104,7 +104,7 @@ SnapshotMessage SnapshotSource::Pause(const SnapshotMessage& request) {
   if (state_ == State::kPrepared) {
     if (auto refusal = Refusal(request)) return *std::move(refusal);
     if (context_.cluster != nullptr && !context_.log_claims())
-      return SourceReply(Status::kLost, "it is handing over slots");
+      return SourceReply(Status::kLost, "it is migrating slots");
     state_ = State::kPaused;
     pause_timer_->Start(kPauseMaxMs);
   }

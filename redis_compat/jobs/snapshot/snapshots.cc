@@ -49,7 +49,7 @@ void Snapshots::Dispatch() {
 }
 
 void Snapshots::Forget(uint64_t client) {
-  if (auto entry = coordinators_.extract(client)) entry.mapped().Abort("its client has left");
+  if (auto entry = coordinators_.extract(client)) entry.mapped().Abort("its client disconnected");
 }
 
 size_t Snapshots::BufferBytes() const {

@@ -66,7 +66,7 @@ bool CopierLink::Turn(TimeMs time, TimeMs ahead_ms) {
   const TimeMs now = NowMs();
   Result<bool> more = Work(now, time, ahead_ms);
   if (more && copier_->done()) {
-    Log(LogLevel::kNotice, "Copying out to {} has ended: it has all", status().target);
+    Log(LogLevel::kNotice, "Copying out to {} has ended: the target has all data", status().target);
     End(State::kStopped, "");
     return false;
   }
@@ -103,7 +103,7 @@ void CopierLink::Lose(const Error& error) {
     return End(copier_->begun() ? State::kStopped : State::kFailed, error.message);
   }
   if (error.message != error_)
-    Log(LogLevel::kWarning, "Copying out to {} waits: {}", target, error.message);
+    Log(LogLevel::kWarning, "Copying out to {} is waiting: {}", target, error.message);
   error_ = error.message;
   timer_->Start(kCopyRetryMs);
 }

@@ -29,7 +29,7 @@ constexpr TimeMs kSilenceMs = 1000;
 std::string_view RefusalText(std::string_view error) {
   if (error.starts_with("ERR unknown command") &&
       error.find(kExpireFieldCommand) != std::string_view::npos)
-    return "it cannot keep the deadlines that hash fields have here; Redis 7.4 and Valkey 9 can";
+    return "it does not support expiry times on hash fields; use Redis 7.4 or Valkey 9";
   return ShownAnswer(error);
 }
 
@@ -92,7 +92,7 @@ Result<size_t> RedisCopier::Feed(std::string_view input, TimeMs now) {
     const ReplyToken token = TakeReplyToken(rest);
     if (token.kind == ReplyKind::kIncomplete && rest.size() <= kTokenBytesMax) break;
     if (!token.ok())
-      return Fail(Code::kInvalid, "no reply begins with '{}'",
+      return Fail(Code::kInvalid, "invalid reply type '{}'",
                   rest.substr(0, rest.find_first_of("\r\n")).substr(0, 40));
     heard_ms_ = now;
     TRY_VOID(state_ == State::kHandshake ? TakeAnswer(token) : TakeReply(token));
@@ -108,8 +108,9 @@ Result<void> RedisCopier::TakeAnswer(const ReplyToken& token) {
   if (answer == Answer::kEpochs) return TakeEpochs(token);
   if (answer == Answer::kDb || answer == Answer::kDbSize) return TakeDatabase(answer, token);
   if (token.is_error() && answer == Answer::kLastDb)
-    return Fail(Code::kUnavailable, "database {} is in use here, which would be its {}: {}",
-                last_db_, options_.first_db + last_db_, ShownAnswer(token.text));
+    return Fail(Code::kUnavailable,
+                "database {} is in use here, and maps to the target's database {}: {}", last_db_,
+                options_.first_db + last_db_, ShownAnswer(token.text));
   if (token.is_error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
   if (answer == Answer::kServer) return TakeServer(token.text);
   if (answer == Answer::kMarker) marker_ = token.text;
@@ -126,10 +127,11 @@ Result<void> RedisCopier::TakeServer(std::string_view info) {
     return info.find(text) != std::string_view::npos;
   };
   if (!options_.self.empty() && says("run_id:" + options_.self))
-    return Fail(Code::kInvalid, "that is this server itself");
+    return Fail(Code::kInvalid, "the target is this server itself");
   is_cloakroom_ = says("cloakroom_version:");
   if (is_cloakroom_ && says("redis_mode:cluster"))
-    return Fail(Code::kInvalid, "that is the cluster-client-port of a node: name its port instead");
+    return Fail(Code::kInvalid,
+                "the target is the cluster-client-port of a node: use its main port instead");
   return {};
 }
 
@@ -194,8 +196,10 @@ Result<void> RedisCopier::Begin() {
     // A cluster may have executed other commands of a transaction, and not that for the marker.
     const bool lacks_marker = begun() && !epochs_.empty() && marker_.empty();
     if (count > 0 && !ours && !lacks_marker && !options_.replace)
-      return Fail(Code::kUnavailable,
-                  "it holds {} keys that are no copy of ours; REPLACE would delete them", count);
+      return Fail(
+          Code::kUnavailable,
+          "it holds {} keys that were not copied from this server; REPLACE would delete them",
+          count);
     options_.replace = false;  // after another loss, the data may be somebody else's
     StartFullCopy();
   }
@@ -244,13 +248,14 @@ bool RedisCopier::HasWork() const {
 Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs ahead_ms) {
   if (state_ == State::kDown || done_) return false;
   if (now - heard_ms_ > options_.timeout_ms)
-    return Fail(Code::kUnavailable, "it has said nothing for {} s", (now - heard_ms_) / 1000);
+    return Fail(Code::kUnavailable, "it has sent nothing for {} s", (now - heard_ms_) / 1000);
   if (state_ != State::kCopying) return false;
   if (copier_.changes().overrun())
-    return Fail(Code::kUnavailable, "more has changed than could be kept until it arrived");
+    return Fail(Code::kUnavailable, "the backlog of changes overflowed");
   // If a SELECT fails within a transaction, the next commands change the wrong database.
   if (const uint32_t last = LastDb(); last > last_db_)
-    return Fail(Code::kUnavailable, "database {} is in use now: whether it has one is asked", last);
+    return Fail(Code::kUnavailable,
+                "database {} has come into use: checking that the target has it", last);
   const bool work = HasWork();
   if (!work && sent_.empty() && following_ && !keys_.sessions().IsFreeingRevoked())
     synced_ms_ = now;
@@ -326,7 +331,7 @@ void RedisCopier::AddPart(std::string name, CommandSink& commands, Transaction& 
 // Replies
 
 Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
-  if (sent_.empty()) return Fail(Code::kInvalid, "it says unasked: {}", token.text);
+  if (sent_.empty()) return Fail(Code::kInvalid, "it sent an unexpected reply: {}", token.text);
   Transaction& transaction = sent_.front();
   if (transaction.executed) {
     if (token.kind == ReplyKind::kArray && token.number == 1)

@@ -48,7 +48,7 @@ Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx)
   accounts.LogDenial(client, DenialReason::kCommand, "scan", client.user,
                      client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return Fail(Code::kVerbatim,
-              "NOPERM this user has no permissions to list keys, which needs the right to run the "
+              "NOPERM this user has no permissions to list keys, which needs permission to run the "
               "'scan' or 'keys' command");
 }
 
@@ -95,38 +95,40 @@ Result<void> Unneeded(CommandContext& /*ctx*/, Args args, Reply& /*reply*/) {
 }
 
 constexpr std::string_view kSlotsInstead =
-    "CLUSTER CREATE assigns all slots, and CLUSTER SLOTS tells which node has which";
+    "CLUSTER CREATE assigns all slots, and CLUSTER SLOTS shows their owners";
 constexpr std::string_view kEpochInstead = "CLUSTER FAILOVER raises the epoch";
 constexpr std::string_view kStatusInstead =
-    "CLUSTER STATUS tells how long each node has been silent";
+    "CLUSTER STATUS shows how long each node has been unreachable";
 constexpr std::string_view kMeetInstead =
     "a node becomes a replica when CLUSTER MEET adds it to the cluster";
 constexpr std::string_view kForgetInstead =
     "use CLUSTER FORGET on another node, and start this one with an empty directory";
 constexpr std::string_view kNothingInstead =
-    "each change of the cluster is on disk before it counts; see CLUSTER STATUS";
+    "every topology change is saved to disk before it takes effect; see CLUSTER STATUS";
 
 Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(
       reply, "CLUSTER",
-      {{"ABANDON <shard>", "Removes a shard whose nodes and data are gone for good."},
-       {"COUNTKEYSINSLOT <slot>", "How many keys of the slot are here."},
-       {"CREATE", "Founds a cluster with this node."},
-       {"DEDICATE <shard> <FRIENDS|NONE>", "Gives the shard to friendships alone, or undoes that."},
-       {"FAILOVER [TO <node-id>]", "Makes this replica the primary, or the named one."},
-       {"FORGET <node-id>", "Removes another node. If it is alive, others take over its tasks."},
-       {"GETKEYSINSLOT <slot> <count>", "Keys of the slot that are here."},
+      {{"ABANDON <shard>", "Removes a shard whose nodes and data are permanently lost."},
+       {"COUNTKEYSINSLOT <slot>", "Counts this node's keys in the slot."},
+       {"CREATE", "Creates a cluster with this node."},
+       {"DEDICATE <shard> <FRIENDS|NONE>", "Dedicates the shard to friendships, or undoes that."},
+       {"FAILOVER [TO <node-id>]", "Promotes this replica, or the given one, to primary."},
+       {"FORGET <node-id>", "Removes another node. If it is alive, others take over its roles."},
+       {"GETKEYSINSLOT <slot> <count>", "Lists this node's keys in the slot."},
        {"INFO", "The state of the cluster as name:value."},
        {"KEYSLOT <key>", "The slot of a key."},
        {"LINKS", "The connections to other nodes."},
        {"LOCATE <name>", "The slot, shard and nodes of a key, token or user, in JSON."},
-       {"MEET <ip> <port> [<cluster-port>]", "Has this empty node join the cluster of that one."},
+       {"MEET <ip> <port> [<cluster-port>]",
+        "Joins this empty node to the cluster of the given node."},
        {"MYID", "The id of this node."},
        {"NODES", "A line for each node."},
        {"PLAN <count>", "What would move if that many shards joined, in JSON."},
        {"REPLICAS <node-id>", "The replicas of a node."},
        {"REWEIGH <shard> <weight>", "Gives the shard more or fewer slots. 0: none."},
-       {"SET <REPLICAS|SHARDS> <count>", "How many replicas a shard has, and how many shards."},
+       {"SET <REPLICAS|SHARDS> <count>",
+        "Sets the number of replicas per shard, or the maximum number of shards."},
        {"SET MOVES <YES|NO>", "Whether slots may move between shards."},
        {"SET PLACEMENT <RING|RANGES>", "How a rebalance chooses the slots that move."},
        {"SHARDS", "The shards with their slots and nodes."},
@@ -153,58 +155,57 @@ constexpr CommandSpec WithSecretArguments(CommandSpec row) {
 
 const CommandSpec kClusterSubcommands[] = {
     Row("abandon", 3, kChange | kNoScript | kNoMulti, "7.0.0",
-        "Removes a shard whose nodes and data are gone for good.", "shard",
+        "Removes a shard whose nodes and data are permanently lost.", "shard",
         InCluster<ClusterAbandon>),
-    Row("addslots", -3, kChange, "3.0.0", "Gives slots to this node.", "slot [slot ...]",
+    Row("addslots", -3, kChange, "3.0.0", "Assigns slots to this node.", "slot [slot ...]",
         InCluster<Unneeded<kSlotsInstead>>),
-    Row("addslotsrange", -4, kChange, "7.0.0", "Gives ranges of slots to this node.",
+    Row("addslotsrange", -4, kChange, "7.0.0", "Assigns ranges of slots to this node.",
         "start-slot end-slot [start-slot end-slot ...]", InCluster<Unneeded<kSlotsInstead>>),
     Row("bumpepoch", 2, kChange, "3.0.0", "Raises the epoch.", "",
         InCluster<Unneeded<kEpochInstead>>, kTipVaries),
     Row("count-failure-reports", 3, kAdmin | kStale, "3.0.0",
-        "Counts who reports a node as failed.", "node-id", InCluster<Unneeded<kStatusInstead>>,
+        "Counts the failure reports for a node.", "node-id", InCluster<Unneeded<kStatusInstead>>,
         kTipVaries),
     Row("countkeysinslot", 3, kStale, "3.0.0", "Counts the keys of a slot.", "slot",
         CountKeysInSlot),
-    Row("create", 2, kChange | kNoScript | kNoMulti, "7.0.0", "Founds a cluster with this node.",
+    Row("create", 2, kChange | kNoScript | kNoMulti, "7.0.0", "Creates a cluster with this node.",
         "", InCluster<ClusterCreate>),
-    Row("dedicate", 4, kChange | kNoScript | kNoMulti, "7.0.0",
-        "Gives a shard to friendships alone.", "shard <FRIENDS | NONE>",
-        InCluster<ClusterDedicate>),
-    Row("delslots", -3, kChange, "3.0.0", "Takes slots from this node.", "slot [slot ...]",
+    Row("dedicate", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Dedicates a shard to friendships.",
+        "shard <FRIENDS | NONE>", InCluster<ClusterDedicate>),
+    Row("delslots", -3, kChange, "3.0.0", "Removes slots from this node.", "slot [slot ...]",
         InCluster<Unneeded<kSlotsInstead>>),
-    Row("delslotsrange", -4, kChange, "7.0.0", "Takes ranges of slots from this node.",
+    Row("delslotsrange", -4, kChange, "7.0.0", "Removes ranges of slots from this node.",
         "start-slot end-slot [start-slot end-slot ...]", InCluster<Unneeded<kSlotsInstead>>),
-    Row("epochs", 2, kStale, "7.0.0", "Tells a number that changes when any shard fails over.", "",
-        InCluster<ClusterEpochs>),
+    Row("epochs", 2, kStale, "7.0.0", "Returns a number that changes when any shard fails over.",
+        "", InCluster<ClusterEpochs>),
     Row("failover", -2, kChange, "3.0.0", "Makes a replica the primary.",
         "[FORCE | TAKEOVER | TO node-id]", InCluster<ClusterFailover>),
-    Row("flushslots", 2, kChange, "3.0.0", "Takes all slots from this node.", "",
+    Row("flushslots", 2, kChange, "3.0.0", "Removes all slots from this node.", "",
         InCluster<Unneeded<kSlotsInstead>>),
     Row("forget", 3, kChange, "3.0.0", "Removes a node.", "node-id", InCluster<ClusterForget>),
     Row("getkeysinslot", 4, kStale, "3.0.0", "Lists keys of a slot.", "slot count", GetKeysInSlot,
         kTipVaries),
     Row("help", 2, kLoading | kStale, "5.0.0", "Lists the subcommands of CLUSTER.", "",
         InCluster<ClusterHelp>),
-    Row("info", 2, kStale, "3.0.0", "Tells the state of the cluster.", "", InCluster<ClusterInfo>,
+    Row("info", 2, kStale, "3.0.0", "Returns the state of the cluster.", "", InCluster<ClusterInfo>,
         kTipVaries),
-    Row("keyslot", 3, kStale, "3.0.0", "Tells the slot of a key.", "key", KeySlot),
+    Row("keyslot", 3, kStale, "3.0.0", "Returns the slot of a key.", "key", KeySlot),
     Row("links", 2, kStale, "7.0.0", "Lists the links to other nodes.", "", InCluster<ClusterLinks>,
         kTipVaries),
     WithSecretArguments(Row("locate", 3, kStale, "7.0.0",
                             "Finds the shard and nodes of a key, token or user.", "name",
                             InCluster<ClusterLocate>, kTipVaries)),
-    Row("meet", -4, kChange, "3.0.0", "Introduces another node.", "ip port [cluster-bus-port]",
-        InCluster<ClusterMeet>),
-    Row("myid", 2, kStale, "3.0.0", "Tells the id of this node.", "", InCluster<ClusterMyId>),
+    Row("meet", -4, kChange, "3.0.0", "Joins this node to the cluster of another node.",
+        "ip port [cluster-bus-port]", InCluster<ClusterMeet>),
+    Row("myid", 2, kStale, "3.0.0", "Returns the id of this node.", "", InCluster<ClusterMyId>),
     Row("nodes", 2, kStale, "3.0.0", "Lists the nodes.", "", InCluster<ClusterNodes>, kTipVaries),
     Row("owners", 2, kStale, "7.0.0",
-        "Tells a number that names the owners of all slots, as this node knows them.", "",
+        "Returns a fingerprint of this node's view of slot ownership.", "",
         InCluster<ClusterOwners>),
     Row("plan", 3, kAdmin | kStale, "7.0.0", "Predicts which slots move when shards join.", "count",
         InCluster<ClusterPlan>, kTipVaries),
     Row("recover", 2, kChange | kNoScript | kNoMulti, "7.0.0",
-        "Founds a new cluster with this node and its data, after the old one was lost.", "",
+        "Creates a new cluster with this node and its data, after the old one was lost.", "",
         InCluster<ClusterRecover>),
     Row("replicas", 3, kAdmin | kStale, "5.0.0", "Lists the replicas of a node.", "node-id",
         InCluster<ClusterReplicas>, kTipVaries),
@@ -216,14 +217,14 @@ const CommandSpec kClusterSubcommands[] = {
         "Changes how many slots a shard gets.", "shard weight", InCluster<ClusterReweigh>),
     Row("saveconfig", 2, kChange, "3.0.0", "Writes the state of the cluster to disk.", "",
         InCluster<Unneeded<kNothingInstead>>),
-    Row("set", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Changes the rules for all shards.",
+    Row("set", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Changes cluster-wide settings.",
         "<REPLICAS count | SHARDS count | MOVES <YES | NO> | ROLE <MASTER | TRUE> | "
         "MULTI <SPLIT | REFUSE> | EVENTS <OWN | ALL> | FAILOVER-TIMEOUT milliseconds | CHECKED "
         "table | PLACEMENT <RING | RANGES>>",
         InCluster<ClusterSet>),
     Row("set-config-epoch", 3, kChange, "3.0.0", "Sets the epoch of a new node.", "config-epoch",
         InCluster<Unneeded<kEpochInstead>>),
-    Row("setslot", -4, kChange, "3.0.0", "Sets what becomes of a slot.",
+    Row("setslot", -4, kChange, "3.0.0", "Sets the migration state of a slot.",
         "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
         InCluster<Unneeded<kSlotsInstead>>),
     Row("shards", 2, kStale | kShowsSlots, "7.0.0", "Lists the shards and their slots.", "",
@@ -233,14 +234,15 @@ const CommandSpec kClusterSubcommands[] = {
     Row("slots", 2, kStale | kShowsSlots, "3.0.0", "Lists which nodes have which slots.", "",
         InCluster<ClusterSlots>, kTipVaries),
     Row("status", 2, kLoading | kStale, "7.0.0",
-        "Tells the state of the cluster in JSON, with warnings.", "", InCluster<ClusterStatus>),
+        "Returns the state of the cluster in JSON, with warnings.", "", InCluster<ClusterStatus>),
     Row("transits", 5, kStale | kNoScript | kNoMulti | kSkipMonitor, "7.0.0",
-        "Tells another node when sessions last entered or left this shard.", "ns user milliseconds",
-        InCluster<ClusterTransits>),
+        "Reports to another node when sessions last entered or left this shard.",
+        "ns user milliseconds", InCluster<ClusterTransits>),
 };
 
 const CommandSpec kCluster[] = {
-    ContainerRow("cluster", "cluster", "3.0.0", "Asks about slots and nodes.", kClusterSubcommands),
+    ContainerRow("cluster", "cluster", "3.0.0", "Inspects and manages the cluster.",
+                 kClusterSubcommands),
     {"readonly",
      1,
      kLoading | kStale | kFast,
@@ -258,7 +260,7 @@ const CommandSpec kCluster[] = {
      "connection",
      "cluster",
      "3.0.0",
-     "Has the primary answer the reads of this connection again.",
+     "Sends the reads of this connection to the primary again.",
      "",
      InCluster<ReadWrite>},
 };

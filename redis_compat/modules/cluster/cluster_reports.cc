@@ -144,8 +144,9 @@ Result<void> ClusterNodes(CommandContext& ctx, Args /*args*/, Reply& reply) {
   // StackExchange.Redis asks every server, and takes any answer for a Redis Cluster. It would leave
   // `port` for the nodes that are listed here.
   if (ctx.client.lib_name.starts_with("SE.Redis") && PosesAsMaster(ctx))
-    return Fail(Code::kUnavailable,
-                "This port is one server to StackExchange.Redis. Use cluster-client-port");
+    return Fail(
+        Code::kUnavailable,
+        "This port appears as a standalone server to StackExchange.Redis. Use cluster-client-port");
   ctx.client.knows_nodes = true;
   const ClusterView view(ctx);
   std::string text;

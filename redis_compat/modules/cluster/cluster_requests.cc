@@ -59,7 +59,7 @@ Result<void> ClusterFailover(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() == 3 && (args.Is(2, "FORCE") || args.Is(2, "TAKEOVER")))
     return Fail(Code::kUnavailable,
                 "CLUSTER FAILOVER {} is not available, because it could lose confirmed writes. If "
-                "the primary is dead, the voters appoint the next one without a command",
+                "the primary is dead, the voters elect a new one automatically",
                 args[2]);
   const bool names_node = args.size() == 4 && args.Is(2, "TO");
   if (args.size() != 2 && !names_node) return Fail(Code::kInvalid, "syntax error");

@@ -87,7 +87,7 @@ Result<JobId> SetPlacement(ClusterControl& cluster, Args args) {
 Result<JobId> SetChecked(ClusterControl& cluster, std::string_view table) {
   const std::string name = NamespaceSetting(kTableCheckSetting, table);
   if (cluster.topology() == nullptr || !cluster.topology()->settings.contains(name))
-    return Fail(Code::kNotFound, "no check of this table is due");
+    return Fail(Code::kNotFound, "no check of this table is pending");
   return cluster.requests().SetEverywhere(name, "");
 }
 

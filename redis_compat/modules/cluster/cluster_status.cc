@@ -139,8 +139,8 @@ void WarnOfVoters(const ClusterView& view, std::vector<std::string>& warnings) {
   std::string text;
   if (2 * there <= voters.size())
     AppendFormat(text,
-                 "Only {} of {} voters can be heard. Without a majority the cluster cannot change, "
-                 "and primaries stop. Start the others. If they are gone for good, {}",
+                 "Only {} of {} voters are reachable. Without a majority the cluster cannot "
+                 "change, and primaries stop. Start the others. If they are permanently lost, {}",
                  there, voters.size(),
                  view.topology().shards.size() > 1
                      ? "stop all nodes, and start `cloakroom-server --recover-from` with their "
@@ -148,8 +148,8 @@ void WarnOfVoters(const ClusterView& view, std::vector<std::string>& warnings) {
                      : "use `cluster recover` on the node with the newest record");
   else if (voters.size() < kFailoverVotersMin)
     AppendFormat(text,
-                 "There are fewer than {} voters, so nothing fails over by itself. Add nodes with "
-                 "`cluster add`",
+                 "There are fewer than {} voters, so there is no automatic failover. Add nodes "
+                 "with `cluster add`",
                  kFailoverVotersMin);
   if (!text.empty()) warnings.push_back(std::move(text));
 }
@@ -161,9 +161,9 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
     const TimeMs silent_ms = view.SilentMs(node.id);
     std::string text = "Node " + NodeName(node);
     if (silent_ms < 0)
-      text += " has not been heard since this node started";
+      text += " has been unreachable since this node started";
     else
-      AppendFormat(text, " has been silent for {} s", silent_ms / 1000);
+      AppendFormat(text, " has been unreachable for {} s", silent_ms / 1000);
     // The nodes of a shard that is dead have the only copies of its data.
     const TopologyShard* const shard = view.ShardOf(node.id);
     const bool may_go = can_change && (shard == nullptr || view.IsServed(*shard));
@@ -175,8 +175,8 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
         std::ranges::any_of(shard->replicas, is_there))
       AppendFormat(
           text,
-          ": shard {} waits for it, because the other copies may have lost writes in a "
-          "restart. If it is gone for good, `cluster forget` has the shard go on without it",
+          ": shard {} waits for it, because the other replicas may have lost writes in a restart. "
+          "If it is permanently lost, `cluster forget` lets the shard continue without it",
           shard->id);
     warnings.push_back(std::move(text));
   }
@@ -202,14 +202,16 @@ void WarnOfShards(const ClusterView& view, const ClusterHealth& health,
     if (!view.IsServed(shard) && (reached == health.shards.end() || !reached->is_served))
       AppendFormat(text, "Shard {} has no primary at the moment", shard.id);
     else if (in_step < 2)
-      AppendFormat(text, "Only the primary has all data of shard {}, so no node can replace it",
+      AppendFormat(text,
+                   "Only the primary has all data of shard {}: without an in-sync replica, it "
+                   "cannot fail over",
                    shard.id);
     if (!text.empty()) warnings.push_back(std::move(text));
   }
   for (const ShardId shard : view.control().moves().full)
     AppendFormat(warnings.emplace_back(),
-                 "Shard {} has no memory or disk space for the slots that it is to get, so they "
-                 "stay where they are. Give it more, or a lower weight with `cluster reweigh`",
+                 "Shard {} has no memory or disk space for more slots, so their migration is "
+                 "paused. Give it more, or a lower weight with `cluster reweigh`",
                  shard);
 }
 
@@ -231,15 +233,15 @@ void WarnOfUserFile(ServerControl& server, std::vector<std::string>& warnings) {
   if (changes && changes->empty()) return;
   std::string& text = warnings.emplace_back("This node's ACL file " + path);
   if (!changes) {  // the error may quote the file, which is not for everybody who may ask this
-    text += " cannot be loaded, so the node would not start again. `ACL LOAD` tells why";
+    text += " cannot be loaded, so the node would not start again. Run `ACL LOAD` to see the error";
     return;
   }
-  text += " differs from the cluster in the users";
+  text += " differs from the cluster in the accounts";
   size_t named = 0;
   for (auto each = changes->begin(); each != changes->end() && named < kNamedUsersMax; ++each)
     AppendFormat(text, "{} {}", named++ == 0 ? "" : ",", each->first);
   if (named < changes->size()) AppendFormat(text, " and {} more", changes->size() - named);
-  text += ". `ACL LOAD` gives all nodes the users of the file, and `ACL SAVE` rewrites the file";
+  text += ". `ACL LOAD` applies the file's accounts to all nodes, and `ACL SAVE` rewrites the file";
 }
 
 std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& health,
@@ -315,7 +317,7 @@ Json GrowthWarnings(const Topology& now, const Topology& after) {
     warnings.push_back(fmt::format(
         "The number of shards is limited to {}. Raise it with `cluster set --shards`", limit));
   if (!MayMoveSlots(now))
-    warnings.push_back("No slot moves until `cluster rebalance` is called");
+    warnings.push_back("Slot migration is stopped. Run `cluster rebalance` to resume it");
   else if (after.shards.size() > now.shards.size() + 1)
     warnings.push_back(
         "Shards that join at different times move more slots. To follow this plan, run `cluster "

@@ -175,7 +175,7 @@ Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 const CommandSpec kDump[] = {
     {"dump", 2, kReadonly, kFirstKey, "keyspace", "generic", "2.6.0",
-     "Returns a value in the form that RESTORE takes", "key", Dump, kTipVaries},
+     "Serializes a value for RESTORE", "key", Dump, kTipVaries},
     {"restore", -4, kWrite | kDenyOom, kFirstKey.As("OW update"), "keyspace dangerous", "generic",
      "2.6.0", "Creates a key from a reply of DUMP",
      "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]", Restore},

@@ -123,7 +123,7 @@ const CommandSpec kExpiry[] = {
      "Sets the second at which a key expires", "key unix-time-seconds [NX | XX | GT | LT]",
      ExpireAt},
     {"expiretime", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "7.0.0",
-     "Tells the second at which a key expires", "key", ExpireTime},
+     "Returns the second at which a key expires", "key", ExpireTime},
     {"persist", 2, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "2.2.0",
      "Removes the expiry of a key", "key", Persist},
     {"pexpire", -3, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "2.6.0",
@@ -133,11 +133,11 @@ const CommandSpec kExpiry[] = {
      "Sets the millisecond at which a key expires",
      "key unix-time-milliseconds [NX | XX | GT | LT]", PExpireAt},
     {"pexpiretime", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "7.0.0",
-     "Tells the millisecond at which a key expires", "key", PExpireTime},
+     "Returns the millisecond at which a key expires", "key", PExpireTime},
     {"pttl", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "2.6.0",
-     "Tells how many milliseconds a key has left", "key", PTtl, kTipVaries},
+     "Returns how many milliseconds a key has left", "key", PTtl, kTipVaries},
     {"ttl", 2, kReadonly | kFast, kFirstKey, "keyspace", "generic", "1.0.0",
-     "Tells how many seconds a key has left", "key", Ttl, kTipVaries},
+     "Returns how many seconds a key has left", "key", Ttl, kTipVaries},
 };
 
 }  // namespace

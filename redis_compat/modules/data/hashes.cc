@@ -267,7 +267,7 @@ constexpr CommandSpec kHashes[] = {
     {"hdel", -3, kHashShrink, kFirstKey.As("RW delete"), "hash", "hash", "2.0.0",
      "Deletes fields; a hash without fields is deleted", "key field [field ...]", HDel},
     {"hexists", 3, kHashRead, kFirstKey.As("RO"), "hash", "hash", "2.0.0",
-     "Tells whether a field exists", "key field", HExists},
+     "Returns whether a field exists", "key field", HExists},
     {"hkeys", 2, kReadonly, kFirstKey, "hash", "hash", "2.0.0", "Returns the names of all fields",
      "key", HKeys, kTipUnordered},
     {"hvals", 2, kReadonly, kFirstKey, "hash", "hash", "2.0.0", "Returns the values of all fields",
@@ -281,10 +281,10 @@ constexpr CommandSpec kHashes[] = {
     {"hincrbyfloat", 4, kHashGrow | kFloatIncrement, kFirstKey, "hash", "hash", "2.6.0",
      "Adds a floating-point number to a field", "key field increment", HIncrByFloat},
     {"hrandfield", -2, kReadonly, kFirstKey, "hash", "hash", "6.2.0",
-     "Returns fields drawn at random; with a negative count they may repeat",
+     "Returns fields chosen at random; with a negative count they may repeat",
      "key [count [WITHVALUES]]", HRandField, kTipVaries},
     {"hscan", -3, kReadonly, kFirstKey, "hash", "hash", "2.8.0",
-     "Returns the fields of a hash, some at each call",
+     "Incrementally returns the fields of a hash",
      "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", HScan, kTipVaries},
 };
 

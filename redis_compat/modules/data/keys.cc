@@ -250,7 +250,7 @@ const CommandSpec kKeys[] = {
      "3.2.1", "Returns how many of the keys exist, and marks them as used", "key [key ...]", Touch,
      kTipSum},
     {"type", 2, kReadonly | kFast, kFirstKey.As("RO"), "keyspace", "generic", "1.0.0",
-     "Tells the type of a value", "key", Type},
+     "Returns the type of a value", "key", Type},
     {"unlink", -2, kWrite | kFast | kSplitsKeys, kAllKeys.As("RM delete"), "keyspace", "generic",
      "4.0.0", "Deletes keys; their memory is freed in the background", "key [key ...]", Del,
      kTipSum},

@@ -72,9 +72,9 @@ constexpr KeyRange kKey{2, 2, 1, "RO"};
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 const CommandSpec kObjectSubcommands[] = {
-    {"encoding", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3", "Tells how a value is encoded",
-     "key", ObjectEncoding, kTipVaries},
-    {"freq", 3, kReadonly, kKey, "keyspace", "generic", "4.0.0", "Tells how often a key is used",
+    {"encoding", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3",
+     "Returns how a value is encoded", "key", ObjectEncoding, kTipVaries},
+    {"freq", 3, kReadonly, kKey, "keyspace", "generic", "4.0.0", "Returns how often a key is used",
      "key", ObjectFreq, kTipVaries},
     {"help",
      2,
@@ -89,7 +89,7 @@ const CommandSpec kObjectSubcommands[] = {
     {"idletime", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3",
      "Returns the seconds since the last use of a key", "key", ObjectIdleTime, kTipVaries},
     {"refcount", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3",
-     "Tells how many references a value has", "key", ObjectRefCount, kTipVaries},
+     "Returns how many references a value has", "key", ObjectRefCount, kTipVaries},
 };
 
 const CommandSpec kObject[] = {

@@ -96,7 +96,7 @@ const CommandSpec kScan[] = {
      "keyspace",
      "generic",
      "2.8.0",
-     "Returns the keys, some at each call",
+     "Incrementally returns the keys",
      "cursor [MATCH pattern] [COUNT count] [TYPE type]",
      Scan,
      "nondeterministic_output request_policy:special"},

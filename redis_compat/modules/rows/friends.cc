@@ -183,14 +183,15 @@ constexpr auto kOfAllPairs = FixedFootprint<Footprint::kFriendWrites, Footprint:
 
 constexpr CommandSpec kFriends[] = {
     RowCommand("friend.add", -4, kWritesFriends | kDenyOom | kFast, "friend", 2, FriendsAtHomeOf,
-               "Makes two users friends, or has one ask the other",
+               "Creates a friendship or a friend request",
                "ns user other [ASK] [NX] [SINCE unix-time-milliseconds]", FriendAdd)
         .With(kOfPair),
     RowCommand("friend.remove", 4, kWritesFriends | kFast, "friend", 2, FriendsAtHomeOf,
-               "Ends a friendship or a request", "ns user other", FriendRemove)
+               "Removes a friendship or a friend request", "ns user other", FriendRemove)
         .With(kOfPair),
     RowCommand("friend.check", -4, kReadsFriends | kFast, "friend", 2, FriendsOf,
-               "Tells what a user is to others", "ns user other [other ...]", FriendCheck)
+               "Returns the friendship state between a user and other users",
+               "ns user other [other ...]", FriendCheck)
         .With(kOfLists),
     RowCommand("friend.list", -3, kReadsFriends, "friend", 2, FriendsOf,
                "Lists a user's friends or requests, newest first",
@@ -201,16 +202,16 @@ constexpr CommandSpec kFriends[] = {
                "Counts a user's friends and requests", "ns user", FriendCount)
         .With(kOfLists),
     RowCommand("friend.clear", 3, kWritesFriends, "friend", 2, FriendsOf,
-               "Ends up to 1000 friendships and requests of a user, and counts the rest", "ns user",
-               FriendClear)
+               "Removes up to 1000 friendships and requests of a user, and returns how many remain",
+               "ns user", FriendClear)
         .With(kOfAllPairs),
     RowCommand("friend.scan", -2, kReadsFriends | kHasCursor | kFriendSlots, "friend dangerous", 0,
-               nullptr, "Lists the users who have friends or requests, some at each call",
+               nullptr, "Incrementally lists the users who have friends or requests",
                "ns [CURSOR cursor] [COUNT count]", FriendScan)
         .With(kOfLists),
     RowCommand("friend.repair", 4, kWritesFriends | kMayGrow, "friend dangerous", 2,
-               FriendsAtHomeOf, "Makes the second row of a pair equal to that of its home",
-               "ns user other", FriendRepair)
+               FriendsAtHomeOf, "Repairs a friendship whose two sides differ", "ns user other",
+               FriendRepair)
         .With(kOfPair),
 };
 

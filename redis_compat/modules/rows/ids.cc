@@ -62,12 +62,12 @@ RowKey SequenceOf(Args args) { return SequenceKey(args[1]); }
 constexpr uint64_t kTakesIds = kWrite | kDenyOom | kFast;
 
 constexpr CommandSpec kIds[] = {
-    RowCommand("id.next", -2, kTakesIds, "id", 1, SequenceOf,
-               "Hands out the next value of a sequence", "seq [ABOVE id]", IdNext),
+    RowCommand("id.next", -2, kTakesIds, "id", 1, SequenceOf, "Allocates the next id of a sequence",
+               "seq [ABOVE id]", IdNext),
     RowCommand("id.block", 3, kTakesIds, "id", 1, SequenceOf,
-               "Hands out the next values of a sequence, and returns the first and the last",
+               "Allocates a range of ids from a sequence, and returns the first and the last",
                "seq count", IdBlock),
-    RowCommand("id.uuid", -1, kAnytime | kFast, "id", 0, nullptr, "Makes UUIDs of version 7",
+    RowCommand("id.uuid", -1, kAnytime | kFast, "id", 0, nullptr, "Generates version 7 UUIDs",
                "[COUNT count]", IdUuid),
 };
 

@@ -19,7 +19,8 @@ Result<RowPage> ScanRows(const CommandContext& ctx, uint32_t db, std::string_vie
   int64_t first = 0;
   if (!ParseInteger(cursor, first) || first < 0 ||
       first >> Table::kSlotOfCursorShift >= int64_t{kSlotCount})
-    return Fail(Code::kInvalid, "invalid CURSOR, must be 0 or what the call before answered");
+    return Fail(Code::kInvalid,
+                "invalid CURSOR, must be 0 or the cursor returned by the previous call");
   // A namespace may have few of all rows, and a row may be large. So a call's work is limited.
   constexpr size_t kWorkAResult = 10;
   std::vector<const Entry*> found;

@@ -95,7 +95,7 @@ Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const
   const RowKey key = UserKey(name.ns, name.user);
   if (rows.Serves(key.slot())) return write_unless_stale(ReadUser(ctx, key), rows.ReadAt());
   if (ctx.shard.following())
-    return Fail(Code::kVerbatim, "TRYAGAIN The cluster has just got another shard");
+    return Fail(Code::kVerbatim, "TRYAGAIN A shard was just added to the cluster");
   const RowAnswer* const answer = rows.lookups().Find(ctx.client.id, name);
   if (answer == nullptr) return AwaitRows(ctx);
   if (answer->verdict == RowAnswer::Verdict::kSilent) return OtherShardIsSilent();
@@ -319,9 +319,9 @@ constexpr CommandSpec WithSecrets(CommandSpec spec,
 }
 
 constexpr CommandSpec UserDeleteCommand() {
-  CommandSpec spec =
-      RowCommand("user.delete", 3, kWrite | kFast | kOfUserAnywhere | kOfHistory, "user", 2, UserOf,
-                 "Deletes a user, and ends all of the user's sessions", "ns user-id", UserDelete);
+  CommandSpec spec = RowCommand(
+      "user.delete", 3, kWrite | kFast | kOfUserAnywhere | kOfHistory, "user", 2, UserOf,
+      "Deletes a user record, and ends all of the user's sessions", "ns user-id", UserDelete);
   spec.merge = ReplyMerge::kSumOfAttempts;
   return spec.With(FixedFootprint<Footprint::kLists, kAnyValue>);
 }
@@ -336,23 +336,24 @@ constexpr CommandSpec UserCountCommand() {
 
 constexpr CommandSpec kUsers[] = {
     WithSecrets(RowCommand("user.create", -5, kWrite | kDenyOom | kFast, "user", 2, UserOf,
-                           "Creates a user", "ns user-id FIELDS n field value [field value ...]",
-                           UserCreate)
+                           "Creates a user record",
+                           "ns user-id FIELDS n field value [field value ...]", UserCreate)
                     .With(UserCreateFootprint)),
-    RowCommand("user.get", -3, kReadonly | kFast, "user", 2, UserOf, "Reads a user",
+    RowCommand("user.get", -3, kReadonly | kFast, "user", 2, UserOf, "Reads a user record",
                "ns user-id [FIELDS n field [field ...]]", UserGet),
     WithSecrets(RowCommand("user.find", -4, kReadonly | kFast | kNeverMoved | kAsksHome, "user", 3,
-                           IndexEntryOf, "Reads the user who has a unique value",
+                           IndexEntryOf, "Finds a user record by a unique field, such as email",
                            "ns field value [FIELDS n field [field ...]]", UserFind)
                     .With(UserLookupFootprint),
                 RedactUser<3, 4>),
     WithSecrets(
         RowCommand("user.id", 4, kReadonly | kFast | kNeverMoved | kAsksHome, "user", 3,
-                   IndexEntryOf, "Finds a user, and shows no fields", "ns field value", UserIdOf)
+                   IndexEntryOf, "Finds a user by a unique field, without returning any fields",
+                   "ns field value", UserIdOf)
             .With(UserLookupFootprint),
         RedactUser<3, 4>),
     WithSecrets(RowCommand("user.set", -3, kWrite | kMayGrow | kFast, "user", 2, UserOf,
-                           "Deletes and sets fields of a user",
+                           "Sets and deletes fields of a user record",
                            "ns user-id [IFVER version] [DEL n field [field ...]] "
                            "[FIELDS n field value [field value ...]]",
                            UserSet)
@@ -362,13 +363,13 @@ constexpr CommandSpec kUsers[] = {
     WithSecrets(
         RowCommand(
             "user.scan", -2, kReadonly | kHasCursor | kNeverMoved, "user dangerous", 0, nullptr,
-            "Lists or searches the users of a namespace, some at each call",
+            "Incrementally lists or searches the users of a namespace",
             "ns [CURSOR cursor] [COUNT count] [MATCH field pattern [MATCH field pattern ...]] "
             "[NOCASE] [WITHSCANNED] [FIELDS n field [field ...]]",
             UserScan),
         RedactUser<2, 2>),
     RowCommand("user.repair", 3, kWrite | kMayGrow, "user dangerous", 2, UserOf,
-               "Writes the index entries of a user's unique values again", "ns user-id", UserRepair)
+               "Rebuilds the index entries for a user's unique fields", "ns user-id", UserRepair)
         .With(FixedFootprint<Footprint::kClaims, kAnyValue>),
 };
 

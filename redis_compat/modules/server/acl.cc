@@ -248,17 +248,18 @@ Result<void> AclHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(
       reply, "ACL",
       {{"CAT [<category>]", "List the categories, or the commands of one."},
-       {"DELUSER <username> [<username> ...]", "Remove users, and close their connections."},
-       {"DRYRUN <username> <command> [<arg> ...]", "Tell whether the user may run the command."},
-       {"GENPASS [<bits>]", "Draw a password, of 256 bits by default."},
-       {"GETUSER <username>", "Show the rights of a user."},
-       {"LIST", "Show all users as rules."},
-       {"LOAD", "Replace the users by those of the aclfile."},
-       {"LOG [<count> | RESET]", "Show the latest refusals, or forget them."},
-       {"SAVE", "Write the users to the aclfile."},
-       {"SETUSER <username> [<rule> ...]", "Create or change a user."},
-       {"USERS", "List the names of all users."},
-       {"WHOAMI", "Show the user of this connection."}});
+       {"DELUSER <username> [<username> ...]", "Remove accounts, and close their connections."},
+       {"DRYRUN <username> <command> [<arg> ...]",
+        "Check whether the account may run the command."},
+       {"GENPASS [<bits>]", "Generate a password, of 256 bits by default."},
+       {"GETUSER <username>", "Show the permissions of an account."},
+       {"LIST", "Show all accounts as rules."},
+       {"LOAD", "Reload the accounts from the aclfile."},
+       {"LOG [<count> | RESET]", "Show or reset the log of denied commands and logins."},
+       {"SAVE", "Write the accounts to the aclfile."},
+       {"SETUSER <username> [<rule> ...]", "Create or change an account."},
+       {"USERS", "List the names of all accounts."},
+       {"WHOAMI", "Show the account of this connection."}});
 }
 
 /// Hides the words from `kFrom` on, which may be passwords or tokens.
@@ -282,25 +283,27 @@ constexpr uint64_t kOfAdmin = kAdmin | kNoScript;
 constexpr CommandSpec kAclCommands[] = {
     AclRow("cat", -2, kNoScript, "6.0.0", "Lists the categories, or the commands of one",
            "[category]", AclCat),
-    AclRow("deluser", -3, kOfAdmin, "6.0.0", "Removes users, and closes their connections",
+    AclRow("deluser", -3, kOfAdmin, "6.0.0", "Removes accounts, and closes their connections",
            "username [username ...]", AclDelUser),
-    AclRow("dryrun", -4, kOfAdmin, "7.0.0", "Tells whether a user may run a command",
+    AclRow("dryrun", -4, kOfAdmin, "7.0.0", "Checks whether an account may run a command",
            "username command [arg [arg ...]]", AclDryRun, RedactAclWords<4>),
-    AclRow("genpass", -2, kNoScript, "6.0.0", "Draws a password", "[bits]", AclGenPass),
-    AclRow("getuser", 3, kOfAdmin, "6.0.0", "Shows the rights of a user", "username", AclGetUser),
+    AclRow("genpass", -2, kNoScript, "6.0.0", "Generates a password", "[bits]", AclGenPass),
+    AclRow("getuser", 3, kOfAdmin, "6.0.0", "Shows the permissions of an account", "username",
+           AclGetUser),
     AclRow("help", 2, 0, "6.0.0", "Lists the subcommands", "", AclHelp),
-    AclRow("list", 2, kOfAdmin, "6.0.0", "Shows all users as rules", "", AclList),
-    AclRow("load", 2, kOfAdmin, "6.0.0", "Replaces the users by those of the aclfile", "", AclLoad),
-    AclRow("log", -2, kOfAdmin, "6.0.0", "Shows the latest refusals", "[count | RESET]", AclLog),
-    AclRow("save", 2, kOfAdmin, "6.0.0", "Writes the users to the aclfile", "", AclSave),
-    AclRow("setuser", -3, kOfAdmin, "6.0.0", "Creates or changes a user",
+    AclRow("list", 2, kOfAdmin, "6.0.0", "Shows all accounts as rules", "", AclList),
+    AclRow("load", 2, kOfAdmin, "6.0.0", "Reloads the accounts from the aclfile", "", AclLoad),
+    AclRow("log", -2, kOfAdmin, "6.0.0", "Shows recently denied commands and logins",
+           "[count | RESET]", AclLog),
+    AclRow("save", 2, kOfAdmin, "6.0.0", "Writes the accounts to the aclfile", "", AclSave),
+    AclRow("setuser", -3, kOfAdmin, "6.0.0", "Creates or changes an account",
            "username [rule [rule ...]]", AclSetUser, RedactAclWords<2>),
-    AclRow("users", 2, kOfAdmin, "6.0.0", "Lists the names of all users", "", AclUserNames),
-    AclRow("whoami", 2, kNoScript, "6.0.0", "Shows the user of the connection", "", AclWhoAmI),
+    AclRow("users", 2, kOfAdmin, "6.0.0", "Lists the names of all accounts", "", AclUserNames),
+    AclRow("whoami", 2, kNoScript, "6.0.0", "Shows the account of the connection", "", AclWhoAmI),
 };
 
 constexpr CommandSpec kAcl[] = {
-    ContainerRow("acl", "server", "6.0.0", "Manages users and their rights", kAclCommands),
+    ContainerRow("acl", "server", "6.0.0", "Manages accounts and their permissions", kAclCommands),
 };
 
 }  // namespace

@@ -87,9 +87,9 @@ Result<void> ConfigResetStat(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> ConfigHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(reply, "CONFIG",
                    {{"GET <pattern> [<pattern> ...]", "The options that match, with their values."},
-                    {"SET <option> <value> [<option> <value> ...]", "Sets all of them, or none."},
-                    {"RESETSTAT", "Sets what INFO counts back to zero."},
-                    {"REWRITE", "Writes the present options into the config file."}});
+                    {"SET <option> <value> [<option> <value> ...]", "Sets the options atomically."},
+                    {"RESETSTAT", "Resets the statistics of INFO."},
+                    {"REWRITE", "Writes the current options into the config file."}});
 }
 
 constexpr uint64_t kAdmins = kAnytime | kNoScript | kAdmin;
@@ -136,7 +136,7 @@ const CommandSpec kConfigCommands[] = {
      "",
      "server",
      "2.0.0",
-     "Sets what INFO counts back to zero",
+     "Resets the statistics of INFO",
      "",
      ConfigResetStat},
     {"help", 2, kAnytime, {}, "", "server", "5.0.0", "Lists the subcommands", "", ConfigHelp},

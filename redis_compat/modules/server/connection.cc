@@ -196,11 +196,11 @@ void RegisterConnection(Registry& registry) {
         ConnectionRow("quit", -1, kBeforeAuth | kForSubscribers | kNotQueued | kEndsQueue, "1.0.0",
                       "Closes the connection", "", Quit),
         ConnectionRow("select", 2, kFastAnytime | kSelectsDb, "1.0.0",
-                      "Chooses the connection's database", "index", Select),
+                      "Selects the connection's database", "index", Select),
         ConnectionRow("auth", -2, kBeforeAuth | kAboveMaxClients, "1.0.0",
                       "Authenticates the connection", "[username] password", Auth),
         ConnectionRow("hello", -1, kBeforeAuth, "6.0.0",
-                      "Chooses the protocol, and introduces the client",
+                      "Selects the protocol version, and optionally authenticates",
                       "[protover [AUTH username password] [SETNAME clientname]]", Hello),
         ConnectionRow("reset", 1,
                       kBeforeAuth | kForSubscribers | kNotQueued | kEndsQueue | kUnwatches |

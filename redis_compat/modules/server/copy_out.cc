@@ -42,7 +42,7 @@ Result<void> CopyOutStop(CommandContext& ctx, Args args, Reply& reply) {
   if (status.job == job && status.active()) return ctx.Suspend(await::Event::kCopyChanged);
   const bool lacks = !now && status.job == job && !status.error.empty();
   if (lacks)
-    return Fail(Code::kUnavailable, "it has ended, but {} lacks what changed last: {}",
+    return Fail(Code::kUnavailable, "copying has stopped, but {} lacks the latest changes: {}",
                 status.target, status.error);
   return reply.Ok();
 }
@@ -76,12 +76,13 @@ Result<void> CopyOutStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 Result<void> CopyOutHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
-  return ReplyHelp(reply, "COPYOUT",
-                   {{"START <url> [REPLACE]",
-                     "Copies all keys and sessions into the Redis at redis://..., and follows."},
-                    {"STATUS", "How far that is."},
-                    {"STOP [NOW]", "Ends it, once all that has changed by now has arrived."},
-                    {"WAIT", "Answers when the copy has everything, and follows."}});
+  return ReplyHelp(
+      reply, "COPYOUT",
+      {{"START <url> [REPLACE]",
+        "Copies all keys and sessions into the Redis at redis://..., and keeps it in sync."},
+       {"STATUS", "Shows the progress."},
+       {"STOP [NOW]", "Stops once all pending changes have been copied."},
+       {"WAIT", "Waits until the target is in sync."}});
 }
 
 void RedactUrl(std::span<std::string> words) {

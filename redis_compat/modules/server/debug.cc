@@ -44,7 +44,7 @@ Result<void> Debug(CommandContext& ctx, Args args, Reply& reply) {
                 "\"local\", you can run it from a local connection, otherwise you need to set this "
                 "option in the configuration file, and then restart the server.");
   if (args.size() == 2 && args.Is(1, "HELP"))
-    return ReplyHelp(reply, "DEBUG", {{"DIGEST", "A digest of all that is visible here."}});
+    return ReplyHelp(reply, "DEBUG", {{"DIGEST", "Returns a digest of this server's data."}});
   return SubcommandSyntaxError("DEBUG", args[1]);
 }
 

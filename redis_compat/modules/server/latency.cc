@@ -90,16 +90,16 @@ Result<void> LatencyGraph(CommandContext& ctx, Args args, Reply& reply) {
 
 std::string_view AdviceOn(std::string_view event) {
   if (event == "command")
-    return "SLOWLOG GET names the commands. KEYS, scripts and commands on whole large values take "
-           "as long as their data is large.";
+    return "SLOWLOG GET lists the commands. KEYS, scripts and commands on whole large values take "
+           "time in proportion to their data.";
   if (event == "fast-command")
     return "These commands do little work. Either their values are very large, or the machine has "
-           "held the process up: look for swapping, and for a limit on its processor time.";
+           "stalled the process: look for swapping, and for a limit on its processor time.";
   if (event == "expire-cycle")
     return "Expired keys are freed in short slices. A long one means a very large value, or that "
-           "the machine has held the process up.";
-  return "Images, dump files and housekeeping work in short slices. A long one means a very large "
-         "value, a slow disk, or that the machine has held the process up.";
+           "the machine has stalled the process.";
+  return "Snapshots, RDB files and housekeeping work in short slices. A long one means a very "
+         "large value, a slow disk, or that the machine has stalled the process.";
 }
 
 /// LATENCY DOCTOR -> a report for a person.
@@ -166,7 +166,7 @@ Result<void> LatencyHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
                     {"HISTOGRAM [<command> ...]", "How long the calls of commands took."},
                     {"HISTORY <event>", "The samples of an event."},
                     {"LATEST", "The newest sample of each event."},
-                    {"RESET [<event> ...]", "Forgets those events, or all."}});
+                    {"RESET [<event> ...]", "Resets the given events, or all."}});
 }
 
 constexpr uint64_t kLatencyAdmin = kAnytime | kAdmin | kNoScript;
@@ -185,15 +185,14 @@ constexpr CommandSpec kLatencyCommands[] = {
      "Returns the samples of an event", "event", LatencyHistory, kTipNodeReports},
     {"latest", 2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13",
      "Returns the newest sample of each event", "", LatencyLatest, kTipNodeReports},
-    {"reset", -2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Forgets events", "[event ...]",
-     LatencyReset, kTipAllNodes},
+    {"reset", -2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Resets latency events",
+     "[event ...]", LatencyReset, kTipAllNodes},
     {"help", 2, kAnytime, kNoKeys, "", "server", "2.8.13", "Lists the subcommands", "",
      LatencyHelp},
 };
 
 constexpr CommandSpec kLatency[] = {
-    ContainerRow("latency", "server", "2.8.13", "Shows what has held the server up",
-                 kLatencyCommands),
+    ContainerRow("latency", "server", "2.8.13", "Reports latency spikes", kLatencyCommands),
 };
 
 }  // namespace

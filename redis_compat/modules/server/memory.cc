@@ -162,10 +162,10 @@ Result<void> MemoryHelp(CommandContext&, Args, Reply& reply) {
   return ReplyHelp(reply, "MEMORY",
                    {{"DOCTOR", "What seems wrong with memory, and what to do about it."},
                     {"MALLOC-STATS", "The allocator's own statistics."},
-                    {"PURGE", "Gives memory that is free back to the system, at once."},
-                    {"STATS", "Where the memory is, in numbers."},
+                    {"PURGE", "Returns free memory to the system immediately."},
+                    {"STATS", "A breakdown of memory usage."},
                     {"USAGE <key> [SAMPLES <count>]",
-                     "Bytes of a key and its value; exact, whatever <count> says."}});
+                     "Bytes of a key and its value; exact, regardless of <count>."}});
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
@@ -220,7 +220,7 @@ const CommandSpec kMemorySubcommands[] = {
      "",
      "server",
      "4.0.0",
-     "Shows where the memory goes",
+     "Shows a breakdown of memory usage",
      "",
      MemoryStats,
      kTipShardReports},

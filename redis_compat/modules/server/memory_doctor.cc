@@ -33,8 +33,8 @@ void CheckPeak(const MemoryFigures& figures, std::string& findings) {
   const MemoryMetrics& process = figures.process;
   if (Ratio(process.peak, process.used + figures.packing.saved_bytes()) <= kPeakRatio) return;
   findings += fmt::format(
-      " * Peak: {} were in use once, {} are now. If far more is resident, the peak "
-      "has left it; MEMORY PURGE gives back what is free.\n\n",
+      " * Peak: {} were in use once, {} are now. If far more is resident, the peak is the cause; "
+      "MEMORY PURGE releases free memory.\n\n",
       HumanBytes(process.peak), HumanBytes(process.used));
 }
 
@@ -64,7 +64,8 @@ void CheckFragmentation(const MemoryFigures& figures, std::string& findings) {
         HumanBytes(slabs), HumanBytes(used));
   if (figures.freeing > kWasteMin)
     findings += fmt::format(
-        " * Freeing: {} belong to what was deleted or flushed, and come back in slices.\n\n",
+        " * Freeing: {} belong to deleted or flushed data, and are being freed in the "
+        "background.\n\n",
         HumanBytes(figures.freeing));
 }
 
@@ -85,20 +86,20 @@ void CheckPacking(const IdleCompressor::Figures& packing, std::string& findings)
     for (const std::string& name : packing.incompressible)
       names.push_back(name.empty() ? "those without a common prefix" : fmt::format("{:?}", name));
     findings += fmt::format(
-        " * Packing does not pay for some idle values, which do not shrink by a fifth: {}. "
-        "Encrypted, signed and compressed values are like that. They are left alone.\n\n",
+        " * Compression is ineffective for some idle values, which do not shrink by a fifth: {}. "
+        "Encrypted, signed and compressed values are like that. They stay uncompressed.\n\n",
         fmt::join(names, ", "));
   }
   if (packing.overhead_bytes > packing.saved_bytes() && packing.entries > 0)
     findings += fmt::format(
-        " * Packing does not pay: it saves {}, and its dictionaries and buffers take {}. Unless "
-        "more values will come, set pack-after to 0.\n\n",
+        " * Compression is ineffective: it saves {}, and its dictionaries and buffers take {}. "
+        "Unless you expect more values, set pack-after to 0.\n\n",
         HumanBytes(packing.saved_bytes()), HumanBytes(packing.overhead_bytes));
   if (packing.expanded_for_good >= kManyUnpacked &&
       packing.expanded_for_good > packing.compressed / 2)
     findings += fmt::format(
-        " * Packing comes too early: of {} values that were packed, {} came back into use. A "
-        "longer pack-after saves that work.\n\n",
+        " * Compression starts too early: of {} values that were compressed, {} came back into "
+        "use. A longer pack-after saves that work.\n\n",
         packing.compressed, packing.expanded_for_good);
 }
 
@@ -107,9 +108,9 @@ void CheckLimits(const MemoryFigures& figures, std::string& findings) {
   const uint64_t counted = process.used - std::min(process.used, figures.uncounted());
   if (figures.replica && figures.limit > 0 && Ratio(counted, figures.limit) > kOverLimit)
     findings += fmt::format(
-        " * Beyond a limit that is not in force: {} are in use, and maxmemory is {}. A replica "
-        "holds all that its primary sends. Once promoted it will refuse writes or evict entries, "
-        "as maxmemory-policy says.\n\n",
+        " * Over the limit on a replica: {} are in use, and maxmemory is {}. A replica holds all "
+        "that its primary sends. Once promoted it will refuse writes or evict entries, as "
+        "maxmemory-policy says.\n\n",
         HumanBytes(counted), HumanBytes(figures.limit));
   else if (figures.limit > 0 && Ratio(counted, figures.limit) > kOverLimit)
     findings += fmt::format(
@@ -123,15 +124,14 @@ void CheckLimits(const MemoryFigures& figures, std::string& findings) {
         HumanBytes(counted), HumanBytes(figures.limit));
   if (figures.limit > 0 && Ratio(figures.tombstones, figures.limit) > kManyTombstones)
     findings += fmt::format(
-        " * Tombstones: {} are about what ended sessions have left, so that nobody puts their "
-        "tokens "
-        "again. They go by themselves; a shorter tombstone of the policy keeps fewer.\n\n",
+        " * Tombstones: about {} are used to prevent the reuse of ended sessions' tokens. They "
+        "expire automatically; a shorter tombstone time in the policy keeps fewer.\n\n",
         HumanBytes(figures.tombstones));
   const uint64_t roof = process.cgroup_limit;
   if (roof == 0) return;
   if (figures.limit == 0 || Ratio(figures.limit, roof) > kCgroupHeadroom)
     findings += fmt::format(
-        " * Control group: the kernel ends the process at {}, and maxmemory is {}. Set maxmemory "
+        " * Control group: the kernel kills the process at {}, and maxmemory is {}. Set maxmemory "
         "to at most {}: fragmentation needs room too.\n\n",
         HumanBytes(roof), figures.limit == 0 ? "not set" : HumanBytes(figures.limit),
         HumanBytes(static_cast<uint64_t>(kCgroupHeadroom * static_cast<double>(roof))));
@@ -145,7 +145,7 @@ std::string DiagnoseMemory(const MemoryFigures& figures, const ServerMetrics& me
   CheckPacking(figures.packing, findings);
   if (figures.process.used < kTooLittle) {
     if (findings.empty())
-      return "Less than 5 MB are in use: too little to judge memory by. Ask again when there is "
+      return "Less than 5 MB are in use: too little for a diagnosis. Try again when there is "
              "data.\n";
   } else {
     CheckPeak(figures, findings);
@@ -153,7 +153,7 @@ std::string DiagnoseMemory(const MemoryFigures& figures, const ServerMetrics& me
     CheckClients(figures, metrics, findings);
   }
   if (findings.empty()) return "Nothing seems wrong with memory.\n";
-  return "This was found about memory:\n\n" + findings;
+  return "Memory findings:\n\n" + findings;
 }
 
 }  // namespace cloakroom

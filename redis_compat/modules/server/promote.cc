@@ -45,7 +45,8 @@ Result<void> Promote(CommandContext& ctx, Args args, Reply& reply) {
     return ctx.Suspend(await::Event::kPromotionEnded);
   }
   if (asked)
-    return Fail(Code::kUnavailable, "This server did not become a primary: its log says why");
+    return Fail(Code::kUnavailable,
+                "This server did not become a primary: see its log for the reason");
   TRY(const bool done, ctx.server.replication.Promote(point));
   if (done) return reply.Ok();
   ctx.client.wait.progress = Wait::Promotion{};

@@ -82,7 +82,7 @@ std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRe
            std::string(turned_away);
   if (!is_replica) return "FAILOVER target HOST and PORT is not a replica.";
   if (request.target && !is_online) return "FAILOVER target replica is not online.";
-  return "FAILOVER needs a replica whose build knows how to take over: upgrade it first";
+  return "FAILOVER needs a replica whose version supports it: upgrade it first";
 }
 
 /// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms] -> OK, at once
@@ -243,7 +243,8 @@ Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
 /// store/replication/protocol/PROTOCOL.md
 Result<void> Replicate(CommandContext& ctx, Args args, Reply& /*reply*/) {
   TRY(const int64_t version, args.Integer(1));
-  if (version < 1) return Fail(Code::kInvalid, "version {} of replication does not exist", version);
+  if (version < 1)
+    return Fail(Code::kInvalid, "replication protocol version {} does not exist", version);
   if (ctx.client.in_exec)
     return Fail(Code::kInvalid, "REPLICATE is not allowed inside a transaction");
   ctx.client.becomes_replica = true;
@@ -329,7 +330,7 @@ void RegisterReplication(Registry& registry) {
        "",
        "server",
        "7.0.0",
-       "Makes this connection that of a replica",
+       "Starts the replication stream on this connection",
        "version",
        Replicate},
   };

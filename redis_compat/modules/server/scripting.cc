@@ -162,11 +162,11 @@ Result<void> ScriptDebug(CommandContext& /*ctx*/, Args args, Reply& reply) {
 
 Result<void> ScriptHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(reply, "SCRIPT",
-                   {{"DEBUG NO", "Scripts are not debugged."},
+                   {{"DEBUG NO", "Accepts only NO, because there is no debugger."},
                     {"EXISTS <sha1> [<sha1> ...]", "1 for each script that EVALSHA finds, else 0."},
-                    {"FLUSH [ASYNC|SYNC]", "Forgets all scripts."},
-                    {"KILL", "Ends the script that runs for long, if it has changed nothing."},
-                    {"LOAD <script>", "Keeps a script for EVALSHA without running it."}});
+                    {"FLUSH [ASYNC|SYNC]", "Empties the script cache."},
+                    {"KILL", "Stops the running script, if it has not written anything."},
+                    {"LOAD <script>", "Caches a script for EVALSHA without running it."}});
 }
 
 constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint64_t flags,
@@ -189,16 +189,16 @@ constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint64_t flags
 
 constexpr CommandSpec kScript[] = {
     ScriptRow("load", 3, kNoScript | kStale | kPrimaryOnly | kAsksAllShards,
-              "Keeps a script for EVALSHA", "script", ScriptLoad, kTipAllNodes),
+              "Caches a script for EVALSHA", "script", ScriptLoad, kTipAllNodes),
     ScriptRow("debug", 3, kNoScript, "Accepts only NO, because there is no debugger",
               "<YES | SYNC | NO>", ScriptDebug),
     ScriptRow("exists", -3, kNoScript | kPrimaryOnly | kAsksAllShards,
-              "Tells which scripts are cached", "sha1 [sha1 ...]", ScriptExists,
+              "Checks which scripts are cached", "sha1 [sha1 ...]", ScriptExists,
               "request_policy:all_shards response_policy:agg_logical_and", ReplyMerge::kEachLeast),
-    ScriptRow("flush", -2, kNoScript | kPrimaryOnly | kAsksAllShards, "Forgets all scripts",
+    ScriptRow("flush", -2, kNoScript | kPrimaryOnly | kAsksAllShards, "Empties the script cache",
               "[ASYNC | SYNC]", ScriptFlush, kTipAllNodes),
     ScriptRow("kill", 2, kNoScript | kAllowBusy | kPrimaryOnly | kAsksAllShards,
-              "Ends a slow script that has changed nothing", "", ScriptKill,
+              "Stops a slow script that has changed nothing", "", ScriptKill,
               "request_policy:all_shards response_policy:one_succeeded", ReplyMerge::kAnySuccess),
     ScriptRow("help", 2, kLoading | kStale, "Lists the subcommands", "", ScriptHelp),
 };

@@ -129,7 +129,7 @@ void RegisterServer(Registry& registry) {
        "dangerous",
        "server",
        "1.0.0",
-       "Returns facts and statistics about the server",
+       "Returns information and statistics about the server",
        "[section [section ...]]",
        Info,
        kTipShardReports},

@@ -15,7 +15,8 @@ namespace {
 
 Result<SnapshotControl*> SnapshotsOf(CommandContext& ctx) {
   SnapshotControl* const snapshots = ctx.server.persistence.snapshots();
-  if (snapshots == nullptr) return Fail(Code::kUnavailable, "this server takes no snapshots");
+  if (snapshots == nullptr)
+    return Fail(Code::kUnavailable, "this server does not support SNAPSHOT");
   return snapshots;
 }
 
@@ -85,7 +86,7 @@ Result<void> SnapshotDone(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> SnapshotHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(reply, "SNAPSHOT",
                    {{"BEGIN", "Takes a consistent snapshot of all shards for this connection."},
-                    {"READ <number>", "The next chunk of its images, counted from 0."},
+                    {"READ <number>", "The next chunk of the snapshot, counted from 0."},
                     {"DONE", "Records that a backup is stored safely."}});
 }
 

@@ -22,7 +22,7 @@ Result<void> RefuseRedisReplica(CommandContext& ctx) {
   ctx.client.is_redis_replica = true;
   return Fail(Code::kUnavailable,
               "A Redis cannot be a replica of Cloakroom. COPYOUT fills a Redis and keeps it up to "
-              "date, and redis-cli --rdb fetches a dump file");
+              "date, and redis-cli --rdb fetches an RDB file");
 }
 
 /// REPLCONF option value [option value ...] -> OK for what a tool says before SYNC.
@@ -33,7 +33,7 @@ Result<void> ReplConf(CommandContext& ctx, Args args, Reply& reply) {
     if (args.Is(i, "CAPA") || args.Is(i, "VERSION")) continue;  // every Redis reads the file
     if (args.Is(i, "RDB-ONLY") && args[i + 1] == "1") continue;
     if (args.Is(i, "RDB-FILTER-ONLY") && args.Is(i + 1, "FUNCTIONS"))
-      return Fail(Code::kUnavailable, "There are no functions to put into a dump file");
+      return Fail(Code::kUnavailable, "There are no functions to put into an RDB file");
     for (const std::string_view of_replica :
          {"LISTENING-PORT", "IP-ADDRESS", "ACK", "RDB-ONLY", "RDB-FILTER-ONLY"})
       if (args.Is(i, of_replica)) return RefuseRedisReplica(ctx);
@@ -89,7 +89,7 @@ Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
   const TopologyShard* const shard = topology->ShardWith(cluster.self());
   if (shard != nullptr && shard->primary != cluster.self())
     return Fail(Code::kUnavailable,
-                "This node is not the primary of shard {}. Begin the backup again", shard->id);
+                "This node is not the primary of shard {}. Start the backup again", shard->id);
   if (shard == nullptr)
     SendEmptyDump(ctx.client, reply);  // a spare may still have what it once had as a replica
   else
@@ -108,8 +108,8 @@ Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& reply) {
   // An older redis-cli would take the mark for a size of 0, and report an empty file as a success.
   if (!client.takes_end_mark && !client.takes_dump)
     return Fail(Code::kUnavailable,
-                "The size of a dump file is not known before its end, so SYNC needs REPLCONF capa "
-                "eof. Use redis-cli 6 or later, or copy the file that BGSAVE writes");
+                "The size of an RDB file is not known in advance, so SYNC needs REPLCONF capa eof. "
+                "Use redis-cli 6 or later, or copy the file that BGSAVE writes");
   if (!client.takes_dump) TRY_VOID(CheckHasData(ctx.shard, ctx.server.cluster));
   SendOwnDump(ctx);
   return {};
@@ -120,7 +120,7 @@ constexpr uint64_t kSyncAdmin = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti;
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kSyncCommands[] = {
     {"sync", 1, kSyncAdmin, kNoKeys, "", "server", "1.0.0",
-     "Sends a dump file, and closes the connection", "", Sync},
+     "Sends an RDB file, and closes the connection", "", Sync},
     {"psync", -3, kSyncAdmin, kNoKeys, "", "server", "2.8.0",
      "Always fails, because a Redis cannot be a replica", "replicationid offset", PSync},
     {"replconf", -1, kAdmin | kNoScript | kAnytime | kAllowBusy, kNoKeys, "", "server", "3.0.0",

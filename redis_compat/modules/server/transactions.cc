@@ -123,7 +123,7 @@ constexpr CommandSpec kTransactions[] = {
      .categories = "transaction",
      .group = "transactions",
      .since = "2.2.0",
-     .summary = "Forgets all watched keys",
+     .summary = "Unwatches all keys",
      .syntax = "",
      .handler = Unwatch},
 };

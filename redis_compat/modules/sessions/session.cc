@@ -88,7 +88,7 @@ constexpr CommandSpec CheckRow() {
   CommandSpec row =
       SessionRow("session.check", -4,
                  kReadonly | kSessionKeys | kNeverMoved | kSplitsKeys | kOfUserAnywhere | kShowsKey,
-                 {0, 0, 2}, "Tells whether sessions are still live, by user and handle",
+                 {0, 0, 2}, "Checks whether sessions are still live, by user and handle",
                  "ns [TOUCH] [PARTIAL] USERS n user handle [user handle ...]", SessionCheck,
                  ReplyMerge::kByKeys);
   row.since = "0.3.0";
@@ -118,39 +118,39 @@ constexpr CommandSpec kSession[] = {
                "[FIELDS n field value [field value ...]]",
                Limited<SessionCreate>)
         .With(SessionCreateFootprint),
-    SessionRow("session.anon", -2, kGrow | kShowsKey, kNoKeys,
-               "Creates a session for a visitor who is not logged in",
+    SessionRow("session.anon", -2, kGrow | kShowsKey, kNoKeys, "Creates an anonymous session",
                "ns [IDLE seconds] [ABS seconds] [META n name value [name value ...]] "
                "[FIELDS n field value [field value ...]]",
                Limited<SessionAnon>),
     TokenRow("session.put", -4, kGrow, kSecond,
-             "Creates or replaces a session under an id of the application's own",
+             "Creates or replaces a session under an id chosen by the application",
              "ns token user [NX | XX] [IDLE seconds] [ABS seconds] [AUTHAT unix-time-milliseconds] "
              "[IFVER version] [META n name value [name value ...]] "
              "[FIELDS n field value [field value ...]]",
              Limited<SessionPut>)
         .With(SessionPutFootprint),
-    TokenRow("session.get", -2, kReadonly | kFast, kFirstKey, "Reads a session, and keeps it alive",
+    TokenRow("session.get", -2, kReadonly | kFast, kFirstKey,
+             "Reads a session, and resets its idle timeout",
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
              "[MAXAUTHAGE seconds | BRIEF] [MARK] [NS ns]",
              SessionGet),
     TokenRow(
         "session.set", -2, kShrink | kMayGrow, kFirstKey,
-        "Sets and deletes fields of a session, and sets its meta",
+        "Changes a session's fields, metadata or timeouts; LOGOUT logs its user out",
         "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
         "[DEL n field [field ...]] [META n name value [name value ...]] "
         "[FIELDS n field value [field value ...]] [IDLE seconds] [ABS seconds] [LOGOUT] [NS ns]",
         Limited<SessionSet>)
         .With(SessionSetFootprint),
-    TokenRow("session.incr", -4, kGrow, kFirstKey, "Adds to an integer field of a session",
+    TokenRow("session.incr", -4, kGrow, kFirstKey, "Increments an integer field of a session",
              "token field increment [NS ns]", Limited<SessionIncr>)
         .With(SessionIncrFootprint),
     TokenRow("session.touch", -2, kShrink, kFirstKey,
-             "Keeps a session alive, and returns the milliseconds that are left",
+             "Resets a session's idle timeout, and returns its TTL in milliseconds",
              "token [IDLE seconds] [NS ns]", SessionTouch),
     TokenRow(
         "session.rotate", -2, kGrow | kEndsSessions | kUserSessions | kEndsWhereBegun, kFirstKey,
-        "Gives a session a new token",
+        "Replaces a session's token with a new one",
         "token [TO id] [USER user] [REAUTH] [AUTHAT unix-time-milliseconds] [GRACE milliseconds] "
         "[MAX n <EVICT | REJECT>] [IFVER version] [IDLE seconds] [ABS seconds] "
         "[DEL n field [field ...]] [META n name value [name value ...]] "
@@ -159,11 +159,11 @@ constexpr CommandSpec kSession[] = {
         .With(SessionRotateFootprint),
     DestroyRow(),
     SessionRow("session.list", -3, kReadonly | kUserSessions | kOfUserAnywhere, kSecond,
-               "Lists a user's sessions, last seen first, without their tokens",
+               "Lists a user's sessions, most recently used first, without their tokens",
                "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList,
                ReplyMerge::kNewestSessions),
     Dangerous(SessionRow("session.scan", -2, kReadonly | kHasCursor, kNoKeys,
-                         "Lists the sessions of a namespace, some at each call",
+                         "Incrementally lists the sessions of a namespace",
                          "ns [CURSOR cursor] [COUNT count] [ALL]", SessionScan)),
     SessionRow("session.revoke", -4, kEnd | kUserSessions | kOfUserAnywhere, kSecond,
                "Ends a user's sessions, all or by handle, and counts them",
@@ -174,7 +174,7 @@ constexpr CommandSpec kSession[] = {
                          "Ends all sessions of a namespace", "ns", Limited<SessionRevokeAll>,
                          ReplyMerge::kSumOfAttempts)),
     SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kAsksAllShards | kShowsKey,
-               kNoKeys, "Shows or sets the rules of a namespace",
+               kNoKeys, "Shows or sets the session policy of a namespace",
                "ns [SET name value [name value ...]]", SessionPolicyCommand,
                ReplyMerge::kSamePolicy),
     SessionRow("session.namespaces", 1, kReadonly | kAsksAllShards, kNoKeys,
@@ -184,7 +184,7 @@ constexpr CommandSpec kSession[] = {
                "Counts the sessions of one namespace, or of all", "[ns]", Limited<SessionStats>,
                ReplyMerge::kEachSum),
     Newer(TokenRow("session.why", -2, kReadonly | kFast, kFirstKey,
-                   "Tells why the session of a token has ended", "token [NS ns]", SessionWhy)),
+                   "Returns the reason why a session ended", "token [NS ns]", SessionWhy)),
     Newer(SessionRow("session.ended", 3, kReadonly | kOfUserAnywhere | kOfHistory, kSecond,
                      "Lists a user's ended sessions, the newest first", "ns user", SessionEnded,
                      ReplyMerge::kNewestEnded)),

@@ -124,13 +124,13 @@ struct Exclusion {
   std::string_view message;
 };
 constexpr std::array kExclusions = {
-    Exclusion{kOptNx, kOptXx, "NX and XX exclude each other"},
-    Exclusion{kOptNames, kOptNoData, "FIELDS and NODATA exclude each other"},
-    Exclusion{kOptIfVer, kOptSince, "IFVER and SINCE exclude each other"},
-    Exclusion{kOptNx, kOptIfVer, "NX and IFVER exclude each other"},
-    Exclusion{kOptBrief, kOptMaxAuthAge, "BRIEF and MAXAUTHAGE exclude each other"},
-    Exclusion{kOptBrief, kOptMark, "BRIEF and MARK exclude each other"},
-    Exclusion{kOptAll, kOptHandle, "ALL and HANDLE exclude each other"},
+    Exclusion{kOptNx, kOptXx, "NX and XX cannot be used together"},
+    Exclusion{kOptNames, kOptNoData, "FIELDS and NODATA cannot be used together"},
+    Exclusion{kOptIfVer, kOptSince, "IFVER and SINCE cannot be used together"},
+    Exclusion{kOptNx, kOptIfVer, "NX and IFVER cannot be used together"},
+    Exclusion{kOptBrief, kOptMaxAuthAge, "BRIEF and MAXAUTHAGE cannot be used together"},
+    Exclusion{kOptBrief, kOptMark, "BRIEF and MARK cannot be used together"},
+    Exclusion{kOptAll, kOptHandle, "ALL and HANDLE cannot be used together"},
 };
 
 Result<int64_t> ReadNumber(Args args, size_t i, std::string_view word, int64_t min, int64_t max,
@@ -165,7 +165,7 @@ Result<WordSpan> ReadWords(Args args, size_t i, const OptionRow& row) {
   const WordSpan came = args.From(i + 1);
   const uint64_t wanted = static_cast<uint64_t>(count) * (row.form == Form::kPairs ? 2 : 1);
   if (wanted > came.size())
-    return Fail(Code::kInvalid, "{} {} needs {} word{} behind it, {} came", row.word, count, wanted,
+    return Fail(Code::kInvalid, "{} {} needs {} word{} after it, got {}", row.word, count, wanted,
                 wanted == 1 ? "" : "s", came.size());
   return came.first(wanted);
 }
@@ -176,7 +176,7 @@ Result<WordSpan> ReadWords(Args args, size_t i, const OptionRow& row) {
 tl::unexpected<Error> UnknownOption(Args args, size_t i, uint64_t taken, size_t counted) {
   if (counted != 0)
     return Fail(Code::kInvalid,
-                "unknown option '{}' after {} {}, which takes {} of the {} words that came",
+                "unknown option '{}' after {} {}, which takes {} of the {} words given",
                 Shown(args[i]), args[counted], args[counted + 1], i - counted - 2,
                 args.size() - counted - 2);
   std::string known;
@@ -245,7 +245,7 @@ Result<void> ReadOptions(Args args, size_t from, uint64_t taken, SessionOptions&
   for (const Exclusion& each : kExclusions)
     if (out.has(each.a) && out.has(each.b)) return Fail(Code::kInvalid, each.message);
   if (out.has(kOptSince) != out.has(kOptUnchanged))
-    return Fail(Code::kInvalid, "SINCE and UNCHANGED need each other");
+    return Fail(Code::kInvalid, "SINCE and UNCHANGED must be used together");
   if (out.has(kOptUser)) TRY_VOID(CheckUser(out.user));
   if (out.has(kOptNs)) TRY_VOID(CheckNamespace(out.ns));
   return {};

@@ -55,7 +55,7 @@ Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
   for (const SessionKey& key : keys) {
     if (!space.IsOpen(key.slot())) {  // only in a scattered namespace
       if (!ctx.client.in_exec && !ctx.client.in_multi) return ctx.Suspend(await::Slot{});
-      return Fail(Code::kVerbatim, "TRYAGAIN A session is on its way to another shard");
+      return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
     }
     TRY_VOID(OpenSession(space, ShownToken({}, key), true, ctx.executor.gate().MayWrite(), ctx.now,
                          ctx.batch));

@@ -150,7 +150,8 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   const bool is_of_one_shard = ctx.client.cluster_aware && !options.has(kOptAll);
   int64_t cursor = 0;
   if (!ParseInteger(options.cursor, cursor) || cursor < 0)
-    return Fail(Code::kInvalid, "invalid CURSOR, must be 0 or what the call before answered");
+    return Fail(Code::kInvalid,
+                "invalid CURSOR, must be 0 or the cursor returned by the previous call");
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* const ns = space.FindNamespace(args[1]);
   struct Listed {
@@ -201,7 +202,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options,
       ParseSessionOptions(args, 3, kOptAll | kOptHandle | kOptExcept));
   if (!options.has(kOptAll) && !options.has(kOptHandle))
-    return Fail(Code::kInvalid, "ALL or HANDLE is needed");
+    return Fail(Code::kInvalid, "ALL or HANDLE is required");
   OtherShards others(ctx, options);
   const std::optional<SessionKey> separated = others.FindSeparated(args[1], args[2]);
   if (ctx.suspended()) return {};
@@ -305,7 +306,7 @@ Result<void> SessionNamespaces(CommandContext& ctx, Args /*args*/, Reply& reply)
 /// expired, evicted, revoked, reuse and refused; scattered.
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2)
-    return Fail(Code::kInvalid, "unknown option '{}', a namespace is all it takes", Shown(args[2]));
+    return Fail(Code::kInvalid, "unknown option '{}', expected only a namespace", Shown(args[2]));
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* ns = nullptr;
   SessionCounts counts;

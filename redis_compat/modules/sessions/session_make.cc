@@ -42,15 +42,15 @@ SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::st
 }
 
 constexpr UndeliveredToken kMade = {.verb = &EndUndeliveredSession,
-                                    .outcome = "The session was made and ends again, for",
+                                    .outcome = "The session was created and then ended, because",
                                     .token = {}};
 constexpr UndeliveredToken kRotated = {
     .verb = &NoteUndeliveredRotation,
-    .outcome = "The session has a new token, which the same ROTATE gives for a minute, but",
+    .outcome = "The session has a new token, which repeating the ROTATE returns for a minute, but",
     .token = {}};
 // Used if another node becomes the primary. It has another login key, and cannot compute the token.
 constexpr UndeliveredToken kLost = {
-    .verb = &EndUndeliveredSession, .outcome = "The session has ended, for", .token = {}};
+    .verb = &EndUndeliveredSession, .outcome = "The session has ended, because", .token = {}};
 constexpr UndeliveredToken kLoggedIn = {kRotated.verb, kRotated.outcome, {}, &kLost};
 
 /// Writes a new token and its session.

@@ -43,7 +43,7 @@ Result<void> CheckMayChangeQuota(const CommandContext& ctx) {
   accounts.LogDenial(ctx.client, DenialReason::kCommand, "config|set", ctx.client.user,
                      ctx.client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return Fail(Code::kVerbatim,
-              "NOPERM this user has no permissions to change a quota, which needs the right to "
+              "NOPERM this user has no permissions to change a quota, which needs permission to "
               "run the 'config|set' command");
 }
 

@@ -47,8 +47,8 @@ Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, 
                               : std::min<TimeMs>(policy->ack_timeout_ms, kWaitMaxMs);
   if (waited_ms >= limit_ms || logins.winds_down())
     return Fail(Code::kVerbatim,
-                "NOREPLICAS The session has a new token, which the same ROTATE gives, but one of "
-                "its two shards had fewer than {} replicas in sync for {} ms",
+                "NOREPLICAS The session has a new token, which repeating the ROTATE returns, but "
+                "one of its two shards had fewer than {} replicas in sync for {} ms",
                 policy->ack_replicas, waited_ms);
   ctx.RetryAfter(std::clamp<TimeMs>(waited_ms, 1, 20));
   return {};
@@ -127,7 +127,7 @@ Result<bool> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
     return Fail(Code::kVerbatim,
                 "CROSSSLOT Other shards must check {}, so this cannot be part of a transaction or "
                 "script",
-                cap.max != 0 ? "the cap" : "AUTHAT");
+                cap.max != 0 ? "the session limit" : "AUTHAT");
   const std::optional<Result<void>> outcome =
       checks_->Check(ctx_.client.id, {.ns = std::string(ns),
                                       .user = std::string(user),

@@ -78,7 +78,7 @@ Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key) {
   if (logins != nullptr && logins->IsLeaving(key, ctx.client.id))
     TRY_VOID(SuspendUpTo(ctx, kWaitMaxMs));
   if (ctx.suspended()) return {};
-  return Fail(Code::kVerbatim, "TRYAGAIN A session is on its way to another shard");
+  return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
 }
 
 bool AwaitDistinctMark(CommandContext& ctx, const SessionView& session) {

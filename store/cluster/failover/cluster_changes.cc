@@ -118,7 +118,7 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
   const bool wishes = (hands_over_ || HasNode(released, node())) && !FitHeirs(next, *shard).empty();
   const int64_t now_us = env_.clock.BootUs();
   if ((is_asked || wishes) && now_us >= leaving_until_us_ && events_.wind_down()) {
-    Log(LogLevel::kNotice, "Commands wait until a copy has everything and can take over");
+    Log(LogLevel::kNotice, "Commands are paused until a replica has caught up and can take over");
     leaving_ = Leaving::kWaits;
     leaving_until_us_ = now_us + kHandOverMs * 1000;
     return Leave(next, *shard);
@@ -160,7 +160,8 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
                               ? kHungHandOverMs
                               : kHandOverMs;
   if (now_us < leaving_until_us_ + (limit_ms - kHandOverMs) * 1000) return false;
-  Log(LogLevel::kWarning, "No copy had everything within {} ms, so this node goes on", limit_ms);
+  Log(LogLevel::kWarning, "No replica caught up within {} ms, so this node remains the primary",
+      limit_ms);
   leaving_ = Leaving::kNo;
   leaving_until_us_ = now_us + kHandOverAgainMs * 1000;
   hands_over_ = false;

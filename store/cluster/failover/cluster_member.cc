@@ -344,7 +344,7 @@ void ClusterMember::Direct() {
     DCHECK(PositionHere().epoch <= shard->epoch);  // the epochs in a log never go back
     led_epoch_ = shard->epoch;
     replicas_ = std::make_unique<ReplicasInStep>(env_.clock, *shard, PositionHere().sequence);
-    Log(LogLevel::kNotice, "This node leads shard {} from epoch {} on", shard_,
+    Log(LogLevel::kNotice, "This node is the primary of shard {} from epoch {} on", shard_,
         EpochNumber(led_epoch_));
     return lease_->Begin(shard_, led_epoch_);
   }
@@ -362,8 +362,8 @@ void ClusterMember::Rest() {
 
 void ClusterMember::StopLeading() {
   DCHECK(led_epoch_ != 0 && followed_epoch_ == 0);
-  Log(LogLevel::kWarning, "This node does not lead shard {} any more: epoch {} has ended", shard_,
-      EpochNumber(led_epoch_));
+  Log(LogLevel::kWarning, "This node is no longer the primary of shard {}: epoch {} has ended",
+      shard_, EpochNumber(led_epoch_));
   ended_epoch_ = std::exchange(led_epoch_, 0);
   hands_over_ = false;
   leaving_ = Leaving::kNo;

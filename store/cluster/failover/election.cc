@@ -39,7 +39,7 @@ bool Election::Step(Topology& next) {
       state.former = shard.primary;
       state.epoch = 0;
       if (!IsGone(next, shard)) continue;
-      Log(LogLevel::kWarning, "Shard {}: nothing was heard of its primary {:016x} for {} ms",
+      Log(LogLevel::kWarning, "Shard {}: nothing was heard from its primary {:016x} for {} ms",
           shard.id, shard.primary, leases_.QuietMs(shard.id));
       ++shard.epoch;
       shard.primary = kNoNode;

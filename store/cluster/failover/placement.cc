@@ -318,7 +318,8 @@ class Placer {
 
   static Placing Make(const Move& move) {
     if (Waits(*move.member)) return Placing::kWaits;
-    Log(LogLevel::kNotice, "Node {:016x} goes to shard {}", move.member->node->id, move.to->id);
+    Log(LogLevel::kNotice, "Node {:016x} is assigned to shard {}", move.member->node->id,
+        move.to->id);
     move.member->node->shard = move.to->id;
     return Placing::kMoved;
   }

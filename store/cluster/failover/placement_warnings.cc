@@ -41,7 +41,7 @@ class Review {
       if (HasNode(topology.voters, node.id)) ++domain.votes;
     }
     if (!AllSupport(topology, Feature::kPlacement))
-      hindrance_ = "That is mended when all nodes have this version, and older ones are forgotten";
+      hindrance_ = "To fix this, upgrade all nodes to this version, and forget the older ones";
   }
 
   void Warn(std::vector<std::string>& warnings) {
@@ -100,12 +100,12 @@ class Review {
     for (const auto& [key, domain] : domains_) usable += std::min(domain.nodes, shards);
     const bool can_spread = usable >= shards * apart;
     if (hindrance_.empty() && !MayMoveSlots(topology_))
-      hindrance_ = "That is mended after `cluster rebalance`";
+      hindrance_ = "Run `cluster rebalance` to fix this";
     if (can_spread && hindrance_.empty()) return;
     for (const auto& [key, domain] : domains_) {
       if (domain.crowded.empty() || domain.name.empty()) continue;
       std::string& text = warnings.emplace_back();
-      AppendFormat(text, "The {} {} has {} copies of shard", kind_, domain.name,
+      AppendFormat(text, "The {} {} has {} replicas of shard", kind_, domain.name,
                    of_zones_ || replicas_ == 2 ? "all" : "several");
       for (size_t i = 0; i < std::min(domain.crowded.size(), kShardsNamedMax); ++i)
         AppendFormat(text, "{} {}", i == 0 ? "" : ",", domain.crowded[i]);
@@ -144,8 +144,8 @@ void WarnOfDrained(const Topology& topology, SilenceOf silent_ms, bool or_dedica
   });
   if (can_move && all_vote && AllSupport(topology, Feature::kPlacement)) return;
   warnings.push_back(fmt::format(
-      "The nodes of {} shards have most votes, so the cluster stops if they all do. Keep them "
-      "running until other nodes, or a witness, have taken the votes",
+      "The nodes of {} shards have a majority of the votes, so the cluster stops if they all do. "
+      "Keep them running until other nodes, or a witness, have taken the votes",
       or_dedicated ? "dedicated or drained" : "drained"));
 }
 

@@ -60,8 +60,7 @@ Result<ShardMessage> DecodeShardPayload(NodeMessageKind kind, std::string_view p
   for (uint64_t i = 0; in.ok() && i < count; ++i)
     message.shards.push_back(ReadEntry(in.Sized(), in));
   if (!in.ok())
-    return Fail(Code::kDamaged, "a message of kind {} that is not of its form",
-                static_cast<int>(kind));
+    return Fail(Code::kDamaged, "a malformed message of kind {}", static_cast<int>(kind));
   return message;
 }
 

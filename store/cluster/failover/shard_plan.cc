@@ -184,7 +184,7 @@ bool MakeShard(Topology& next, ShardId id, SilenceOf silent_ms) {
     shard.replicas.push_back({.node = node.id});
   }
   if (shard.replicas.size() < ShardRules::Of(next).replication_factor()) return false;
-  Log(LogLevel::kNotice, "Shard {} is made, with {} copies", id, shard.replicas.size());
+  Log(LogLevel::kNotice, "Shard {} was created with {} nodes", id, shard.replicas.size());
   next.settings[std::string(kMadeSetting)] = std::to_string(id + 1);
   next.shards.push_back(std::move(shard));
   return true;
@@ -240,7 +240,7 @@ bool ChooseLeavingShards(Topology& next, SilenceOf silent_ms) {
 bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state) {
   if (next.shards.empty()) return false;
   if (ChooseLeavingShards(next, silent_ms)) {
-    Log(LogLevel::kNotice, "{} of {} shards stay, and any others hand over their slots",
+    Log(LogLevel::kNotice, "{} of {} shards stay, and any others migrate their slots",
         Staying(next), next.shards.size());
     return true;
   }

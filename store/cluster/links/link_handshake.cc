@@ -21,7 +21,7 @@ LinkHandshake::LinkHandshake(const Env& env, const LinkIdentity& self, TlsSide s
       self_(self),
       side_(side),
       done_(std::move(done)),
-      timer_(env.scheduler.MakeTimer([this] { Lose("the handshake has taken too long"); })),
+      timer_(env.scheduler.MakeTimer([this] { Lose("the handshake timed out"); })),
       in_(kLinkGreetingHeadBytes, '\0') {
   timer_->Start(kLimitMs);
 }

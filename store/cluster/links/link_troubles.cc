@@ -26,7 +26,7 @@ void LinkTroubles::Report(std::string_view subject, std::string_view reason) {
   if ((known != reasons_.end() && known->second == reason) || !MayLog()) return;
   if (reasons_.size() >= kSubjectsMax) reasons_.clear();
   reasons_.insert_or_assign(std::string(subject), std::string(reason));
-  Log(LogLevel::kWarning, "{} fails: {}", subject, reason);
+  Log(LogLevel::kWarning, "{} failed: {}", subject, reason);
 }
 
 std::string LinkTroubles::ReasonOf(std::string_view subject) const {

@@ -109,7 +109,7 @@ std::string_view MessageLink::FindFault() {
   const size_t unwritten_bytes = stream_->Unwritten();
   if (unwritten_bytes == 0 || unwritten_bytes < unwritten_bytes_) progress_us_ = now_us;
   unwritten_bytes_ = unwritten_bytes;
-  if (now_us - progress_us_ > kStuckUs) return "the peer takes no more bytes";
+  if (now_us - progress_us_ > kStuckUs) return "the peer is not reading from the connection";
   if (unanswered_us_ == 0) return {};
   const int64_t silent_us = now_us - unanswered_us_;
   if (silent_us > kSilentUs) return "the peer does not answer";

@@ -194,7 +194,7 @@ void StreamMultiplexer::BeginData(const ChannelFrame& frame) {
   if (frame.kind != ChannelFrameKind::kData) return;
   data_number_ = frame.number;
   const Place* const place = Find(frame.number);
-  if (place == nullptr || place->closed_there) return Break("data of no channel");
+  if (place == nullptr || place->closed_there) return Break("data for an unknown channel");
   if (place->channel != nullptr && !place->channel->Expect(frame.size_bytes))
     return Break("more data than was allowed");
 }
@@ -210,7 +210,7 @@ void StreamMultiplexer::Take(const ChannelFrame& frame, std::string_view payload
     return;
   }
   Place* const place = Find(frame.number);
-  if (place == nullptr || place->closed_there) return Break("a frame of no channel");
+  if (place == nullptr || place->closed_there) return Break("a frame for an unknown channel");
   LinkChannel* const channel = place->channel;
   ByteReader in(payload);  // a newer build may send more than this one knows
   if (frame.kind == ChannelFrameKind::kCredit) {

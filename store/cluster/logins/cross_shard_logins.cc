@@ -83,8 +83,8 @@ Result<void> CrossShardLogins::CheckSize(const SessionKey& key, size_t more_byte
   Add(op, described.op);
   if (op.bytes().size() + more_bytes <= kSessionBytesMax) return {};
   return Fail(Code::kTooBig,
-              "{} bytes are the most that a session may have whose user belongs to another shard, "
-              "not {}",
+              "{} bytes is the limit for a session whose user belongs to another shard: session "
+              "too large ({} bytes)",
               kSessionBytesMax, op.bytes().size() + more_bytes);
 }
 

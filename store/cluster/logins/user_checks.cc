@@ -133,10 +133,10 @@ void UserChecks::Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_
   const auto on_timeout = [this, &job, slot](bool /*was_sent*/) {
     const TopologyShard* const owner = rpc_.peers.topology().OwnerOf(slot);
     if (job.waiting.empty()) job.waiting.insert(owner == nullptr ? kNoShard : owner->id);
-    Settle(job, Fail(Code::kVerbatim,
-                     "PARTIAL Shard {} has not answered about the user's sessions, so the login "
-                     "was not made",
-                     *job.waiting.begin()));
+    Settle(job,
+           Fail(Code::kVerbatim,
+                "PARTIAL Shard {} has not answered about the user's sessions, so the login failed",
+                *job.waiting.begin()));
   };
   rpc_.calls.Start(CheckCallOf(job.client, shard), {.slot = slot,
                                                     .kind = NodeMessageKind::kUser,

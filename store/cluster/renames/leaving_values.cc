@@ -19,7 +19,7 @@ constexpr char kReceiptMark = 'r';
 constexpr char kNoteMark = 'n';  // in the source's slot: the receipt behind it is to be dropped
 
 constexpr std::string_view kStaysLocked =
-    "TRYAGAIN The key's value is on its way to another shard, which does not answer";
+    "TRYAGAIN The key's value is migrating to another shard, which does not answer";
 
 RowKey LockOf(std::string_view key) { return RowKey::In(kLocksDb, SlotOf(key), key); }
 

@@ -33,8 +33,8 @@ Result<void> CheckShards(std::span<const WeightedShard> shards) {
     if (i > 0 && id <= shards[i - 1].id)
       return Fail(Code::kInvalid, "shard {} after shard {}: ids must ascend", id, shards[i - 1].id);
     if (weight > kWeightMax)
-      return Fail(Code::kOutOfRange, "shard {} weighs {} thousandths, must be 0 to {}", id, weight,
-                  kWeightMax);
+      return Fail(Code::kOutOfRange, "shard {} has a weight of {} thousandths, must be 0 to {}", id,
+                  weight, kWeightMax);
     total += weight;
   }
   if (total == 0)
@@ -45,7 +45,7 @@ Result<void> CheckShards(std::span<const WeightedShard> shards) {
 Result<ShardList> Join(ShardList shards, WeightedShard shard) {
   const auto at = Find(shards, shard.id);
   if (at != shards.end() && at->id == shard.id)
-    return Fail(Code::kInvalid, "shard {} is there already", shard.id);
+    return Fail(Code::kInvalid, "shard {} already exists", shard.id);
   shards.insert(at, shard);
   return Checked(std::move(shards));
 }

@@ -38,7 +38,7 @@ Result<size_t> NodeMessageBytes(std::string_view bytes) {
 Result<NodeMessage> DecodeNodeMessage(std::string_view bytes) {
   TRY(const size_t size, NodeMessageBytes(bytes));
   if (size != bytes.size() || size == 0)
-    return Fail(Code::kDamaged, "{} bytes are no whole message", bytes.size());
+    return Fail(Code::kDamaged, "{} bytes are not a complete message", bytes.size());
   if (Crc32c(bytes.substr(kSummedAt)) != LoadInt<uint32_t>(bytes.data() + kSumAt))
     return Fail(Code::kDamaged, "a message does not match its checksum");
   ByteReader in(bytes.substr(kSummedAt));
@@ -52,7 +52,7 @@ Result<NodeMessage> DecodeNodeMessage(std::string_view bytes) {
   if (message.version < kNodeProtocolOldest)
     return Fail(Code::kUnavailable, "node {:016x} speaks version {}, this build {} and later",
                 message.from, message.version, kNodeProtocolOldest);
-  if (message.from == kNoNode) return Fail(Code::kDamaged, "a message of no node");
+  if (message.from == kNoNode) return Fail(Code::kDamaged, "a message without a sender");
   return message;
 }
 

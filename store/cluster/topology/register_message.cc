@@ -48,8 +48,7 @@ Result<RegisterMessage> DecodeRegisterPayload(NodeMessageKind kind, std::string_
   const bool needs_ballot = kind != NodeMessageKind::kNews && kind != NodeMessageKind::kSubmit;
   if (!in.ok() || (needs_document && document.empty()) ||
       (needs_ballot && message.ballot.counter == 0))
-    return Fail(Code::kDamaged, "a message of kind {} that is not of its form",
-                static_cast<int>(kind));
+    return Fail(Code::kDamaged, "a malformed message of kind {}", static_cast<int>(kind));
   if (kind == NodeMessageKind::kNews) message.report = in.Bytes(in.left());
   if (!document.empty()) {
     TRY(message.document, DecodeTopology(std::string(document)));
@@ -77,7 +76,7 @@ Result<NodeAddresses> DecodeAddresses(std::string_view payload) {
     address.port = in.Int<uint16_t>();
     if (!HostNameFault(address.host).empty()) in.Fail();
   }
-  if (!in.ok()) return Fail(Code::kDamaged, "a list of addresses that is not of its form");
+  if (!in.ok()) return Fail(Code::kDamaged, "a malformed list of addresses");
   return addresses;
 }
 

@@ -29,7 +29,7 @@ Result<void> CheckVoters(const Topology& topology, const std::vector<NodeId>& vo
   if (voters.empty() || voters.size() > kVotersMax)
     return Fail(Code::kInvalid, "{} {}, must be 1 to {}", voters.size(), which, kVotersMax);
   if (!Ascends(voters, [](NodeId id) { return id; }))
-    return Fail(Code::kInvalid, "the {} do not ascend", which);
+    return Fail(Code::kInvalid, "the {} are not in ascending order", which);
   for (const NodeId id : voters)
     if (topology.Find(id) == nullptr)
       return Fail(Code::kInvalid, "node {:016x} is one of the {}, but not of the nodes", id, which);
@@ -38,14 +38,14 @@ Result<void> CheckVoters(const Topology& topology, const std::vector<NodeId>& vo
 
 Result<void> CheckNodes(const Topology& topology) {
   if (!Ascends(topology.nodes, [](const TopologyNode& node) { return node.id; }))
-    return Fail(Code::kInvalid, "the ids of the nodes do not ascend");
+    return Fail(Code::kInvalid, "the ids of the nodes are not in ascending order");
   for (const TopologyNode& node : topology.nodes) {
     if (node.id == kNoNode) return Fail(Code::kInvalid, "a node has no id");
     if (const std::string_view fault = HostNameFault(node.host); !fault.empty())
-      return Fail(Code::kInvalid, "the host of node {:016x} cannot be one: {}", node.id, fault);
+      return Fail(Code::kInvalid, "the host of node {:016x} is invalid: {}", node.id, fault);
     if (const std::string_view fault = HostNameFault(node.link_host);
         !fault.empty() && !node.link_host.empty())
-      return Fail(Code::kInvalid, "the address of node {:016x} cannot be one: {}", node.id, fault);
+      return Fail(Code::kInvalid, "the address of node {:016x} is invalid: {}", node.id, fault);
     if (node.link_port == 0)
       return Fail(Code::kInvalid, "node {:016x} has no port for other nodes", node.id);
   }
@@ -55,11 +55,12 @@ Result<void> CheckNodes(const Topology& topology) {
 Result<void> CheckTransfer(const Topology& topology, const TopologyShard& shard) {
   const SlotTransfer& transfer = shard.transfer;
   if ((transfer.to == kNoShard) != transfer.slots.empty())
-    return Fail(Code::kInvalid, "shard {} hands over slots to nobody, or none", shard.id);
+    return Fail(Code::kInvalid, "shard {} has a migration without a target or without slots",
+                shard.id);
   if (transfer.to == kNoShard) return {};
   if (transfer.to == shard.id || topology.FindShard(transfer.to) == nullptr)
-    return Fail(Code::kInvalid, "shard {} hands over slots to shard {}, which cannot be", shard.id,
-                transfer.to);
+    return Fail(Code::kInvalid, "shard {} migrates slots to shard {}, which is not a valid target",
+                shard.id, transfer.to);
   const uint32_t end = topology.friend_slots.empty() ? kSlotCount : kAllSlotCount;
   uint32_t next = 0;
   for (const SlotSpan& span : transfer.slots) {
@@ -71,7 +72,7 @@ Result<void> CheckTransfer(const Topology& topology, const TopologyShard& shard)
     }
     next = span.last + 1U;
     if (!owned)
-      return Fail(Code::kInvalid, "shard {} hands over slots {} to {}, which are not its own",
+      return Fail(Code::kInvalid, "shard {} migrates slots {} to {}, which are not its own",
                   shard.id, span.first, span.last);
   }
   return {};
@@ -81,20 +82,21 @@ Result<void> CheckShard(const Topology& topology, const TopologyShard& shard) {
   if (shard.id == kNoShard || shard.epoch == 0)
     return Fail(Code::kInvalid, "shard {} has no id or no epoch", shard.id);
   if (!Ascends(shard.replicas, [](const ShardReplica& replica) { return replica.node; }))
-    return Fail(Code::kInvalid, "the copies of shard {} do not ascend by node", shard.id);
+    return Fail(Code::kInvalid, "the replicas of shard {} are not sorted by node", shard.id);
   bool has_primary = shard.primary == kNoNode;
   for (const ShardReplica& replica : shard.replicas) {
     if (topology.Find(replica.node) == nullptr)
-      return Fail(Code::kInvalid, "shard {} has a copy on {:016x}, which is not one of the nodes",
-                  shard.id, replica.node);
+      return Fail(Code::kInvalid,
+                  "shard {} has a replica on {:016x}, which is not one of the nodes", shard.id,
+                  replica.node);
     has_primary = has_primary || (replica.node == shard.primary && replica.in_step);
   }
   if (!has_primary)
-    return Fail(Code::kInvalid, "the primary of shard {}, {:016x}, has no copy in step", shard.id,
-                shard.primary);
+    return Fail(Code::kInvalid, "the primary of shard {}, {:016x}, is not an in-sync replica",
+                shard.id, shard.primary);
   if ((shard.primary == kNoNode) != (shard.run == 0))
-    return Fail(Code::kInvalid, "shard {} names a primary without its run, or a run alone",
-                shard.id);
+    return Fail(Code::kInvalid,
+                "shard {} has a primary without a run id, or a run id without a primary", shard.id);
   if (shard.dedicated && topology.friend_slots.empty())
     return Fail(Code::kInvalid, "shard {} is dedicated, and there are no friend slots", shard.id);
   return CheckTransfer(topology, shard);
@@ -105,8 +107,8 @@ Result<void> CheckSlots(const Topology& topology, std::span<const SlotRange> ran
   uint32_t next = first;
   for (const SlotRange& range : ranges) {
     if (range.first < next || range.last < range.first || range.last >= first + kSlotCount)
-      return Fail(Code::kInvalid, "slots {} to {} overlap others, or are none", range.first,
-                  range.last);
+      return Fail(Code::kInvalid, "slots {} to {} overlap others, or are an invalid range",
+                  range.first, range.last);
     next = range.last + 1U;
     if (topology.FindShard(range.shard) == nullptr)
       return Fail(Code::kInvalid, "slots {} to {} belong to shard {}, which does not exist",
@@ -243,13 +245,13 @@ uint64_t OwnersNumber(const Topology& topology) {
 Result<void> CheckTopology(const Topology& topology) {
   if (topology.cluster == kNoCluster) return Fail(Code::kInvalid, "it belongs to no cluster");
   if (topology.list == 0 || topology.list > topology.version)
-    return Fail(Code::kInvalid, "the voters of version {} are said to be those since version {}",
-                topology.version, topology.list);
+    return Fail(Code::kInvalid, "topology version {} has voters from version {}", topology.version,
+                topology.list);
   TRY_VOID(CheckNodes(topology));
   TRY_VOID(CheckVoters(topology, topology.voters, "voters"));
   TRY_VOID(CheckVoters(topology, topology.voters_before, "former voters"));
   if (!Ascends(topology.shards, [](const TopologyShard& shard) { return shard.id; }))
-    return Fail(Code::kInvalid, "the ids of the shards do not ascend");
+    return Fail(Code::kInvalid, "the ids of the shards are not in ascending order");
   TRY_VOID(CheckSlots(topology, topology.slots, 0));
   TRY_VOID(CheckSlots(topology, topology.friend_slots, kSlotCount));
   for (const TopologyShard& shard : topology.shards) TRY_VOID(CheckShard(topology, shard));

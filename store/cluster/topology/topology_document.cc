@@ -275,9 +275,9 @@ Result<TopologyDocumentPtr> DecodeTopology(std::string bytes) {
   }
   topology.later = in.Bytes(in.left());
   if (!in.ok() || format == 0 || bytes.size() > kTopologyBytesMax)
-    return Fail(Code::kDamaged, "a topology that is not of its form");
+    return Fail(Code::kDamaged, "a malformed topology");
   if (const Result<void> checked = CheckTopology(topology); !checked)
-    return Fail(Code::kDamaged, "a topology that cannot be: {}", checked.error().message);
+    return Fail(Code::kDamaged, "an invalid topology: {}", checked.error().message);
   return std::make_shared<const TopologyDocument>(
       TopologyDocument{std::move(topology), std::move(bytes)});
 }

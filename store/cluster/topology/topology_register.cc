@@ -136,7 +136,7 @@ void TopologyRegister::Post(NodeId to, const PeerAddress& address, NodeMessageKi
 Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view message) {
   TRY(const NodeMessage frame, DecodeNodeMessage(message));
   if (frame.from == node())
-    return Fail(Code::kRefused, "a message of this node itself, or of another one with its id");
+    return Fail(Code::kRefused, "a message from this node itself, or from another one with its id");
   const ClusterId cluster = voter_.vote().cluster;
   const bool for_this =
       frame.to == node() || (frame.to == kNoNode && frame.kind == NodeMessageKind::kNews);
@@ -144,14 +144,16 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
     return Fail(Code::kRefused, "a message for node {:016x}; this is node {:016x}", frame.to,
                 node());
   if (frame.cluster == kNoCluster && frame.kind != NodeMessageKind::kNews)
-    return Fail(Code::kRefused, "node {:016x} belongs to no cluster, and asks for more than news",
+    return Fail(Code::kRefused,
+                "node {:016x} belongs to no cluster, and may only request the topology",
                 frame.from);
   // A node without a cluster may ask for the document. It joins the cluster that first calls it by
   // its id. That can be one which has made it a voter already, and which needs its vote to go on.
   const bool asks = frame.cluster == kNoCluster && frame.kind == NodeMessageKind::kNews;
   const bool joins = cluster == kNoCluster && frame.to == node();
   if (frame.cluster != cluster && !asks && !joins)
-    return Fail(Code::kRefused, "a message of cluster {:016x}; this node is of cluster {:016x}",
+    return Fail(Code::kRefused,
+                "a message from cluster {:016x}; this node belongs to cluster {:016x}",
                 frame.cluster, cluster);
   addresses_.insert_or_assign(frame.from, from);
   if (!asks) heartbeats_.Heard(frame.from);

@@ -90,7 +90,7 @@ std::string EncodeVote(const Vote& vote, uint64_t serial) {
 }
 
 Result<StoredVote> DecodeVote(std::string_view bytes) {
-  const auto damaged = [] { return Fail(Code::kDamaged, "it is not what was written"); };
+  const auto damaged = [] { return Fail(Code::kDamaged, "it is damaged"); };
   if (bytes.size() < kVoteHeadBytes || !bytes.starts_with(kVoteMagic)) return damaged();
   const auto size = LoadInt<uint32_t>(bytes.data() + kVoteSizeAt);
   if (size < kVoteHeadBytes + sizeof(uint32_t) || size > bytes.size()) return damaged();

@@ -93,13 +93,13 @@ void Voter::Saved(uint64_t revision, const Result<void>& result) {
   if (!result) {
     if (!std::exchange(fails_, true))
       Log(LogLevel::kWarning,
-          "Cannot keep this node's vote on the topology, so it does not vote: {}",
+          "Cannot save this node's vote on the topology, so it does not vote: {}",
           result.error().message);
     return again_->Start(kWriteAgainMs);
   }
   last_save_us_ = clock_.MonotonicUs() - save_began_us_;
   if (std::exchange(fails_, false))
-    Log(LogLevel::kNotice, "This node's vote on the topology can be kept again");
+    Log(LogLevel::kNotice, "This node's vote on the topology can be saved again");
   const auto later = std::find_if(answers_.begin(), answers_.end(), [revision](const Answer& each) {
     return each.revision > revision;
   });

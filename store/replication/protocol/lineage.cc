@@ -56,11 +56,11 @@ Result<Lineage> Lineage::Decode(std::string_view& in) {
     const std::string_view history = reader.Bytes(step.history.size());
     step.epoch = reader.Varint();
     step.first = reader.Varint();
-    if (!reader.ok()) return Fail(Code::kDamaged, "a lineage that is cut off");
+    if (!reader.ok()) return Fail(Code::kDamaged, "a truncated lineage");
     std::copy(history.begin(), history.end(), step.history.begin());
     if (!lineage.steps_.empty() &&
         (step.epoch < lineage.newest().epoch || step.first < lineage.newest().first))
-      return Fail(Code::kDamaged, "a lineage that goes back");
+      return Fail(Code::kDamaged, "a lineage that is out of order");
     lineage.steps_.push_back(step);
   }
   in.remove_prefix(in.size() - reader.left());

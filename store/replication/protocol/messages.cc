@@ -32,7 +32,7 @@ size_t OpenMessage(std::string& out, MessageKind kind) {
 }
 
 tl::unexpected<Error> Malformed(std::string_view what) {
-  return Fail(Code::kDamaged, "a {} that is not of its form", what);
+  return Fail(Code::kDamaged, "a malformed {}", what);
 }
 
 }  // namespace

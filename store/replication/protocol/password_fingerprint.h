@@ -32,7 +32,7 @@ inline constexpr uint64_t kFirstPasswordFingerprint = 3;
                                                     uint64_t asked) {
   if (asked == kPasswordUnknown) return {};
   if (given == kNoPassword)
-    return asked == kNoPassword ? "" : "the replica asks for a password, and masterauth is not set";
+    return asked == kNoPassword ? "" : "the replica requires a password, and masterauth is not set";
   if (!user.empty() && user != "default") return {};  // the fingerprint is that of the default user
   if (asked == kNoPassword)
     return user.empty() ? "masterauth is set, and the replica has no password" : "";

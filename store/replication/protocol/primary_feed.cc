@@ -45,7 +45,8 @@ Result<void> PrimaryFeed::Greet() {
   if (hello_.version < kProtocolOldest)
     return Fail(Code::kUnavailable,
                 "this primary speaks the replication protocol from version {} on", kProtocolOldest);
-  if (hello_.node == node_) return Fail(Code::kUnavailable, "a server cannot follow itself");
+  if (hello_.node == node_)
+    return Fail(Code::kUnavailable, "a server cannot replicate from itself");
   const uint64_t last = source_.log().last();
   const std::optional<uint64_t> common =
       hello_.empty ? std::nullopt : source_.lineage().CommonWith(hello_.lineage, last, hello_.last);

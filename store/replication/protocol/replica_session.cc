@@ -62,7 +62,7 @@ Result<bool> ReplicaSession::Step(size_t bytes, std::string& out) {
 Result<bool> ReplicaSession::ReadLine(std::string& out) {
   const size_t end = lines_.find("\r\n");
   if (end == lines_.npos) {
-    if (lines_.size() > kLineBytesMax) return Fail(Code::kDamaged, "the peer speaks no RESP");
+    if (lines_.size() > kLineBytesMax) return Fail(Code::kDamaged, "the peer does not speak RESP");
     return false;
   }
   const std::string line = lines_.substr(0, end);
@@ -110,7 +110,7 @@ Result<void> ReplicaSession::Take(const Message& message) {
     }
     case MessageKind::kTakesOver:
       if (!std::exchange(asked_to_take_over_, false))
-        return Fail(Code::kDamaged, "nobody asked it to take over");
+        return Fail(Code::kDamaged, "unexpected reply to a failover that was not requested");
       target_.TakenOver();
       return {};
     case MessageKind::kDenied:
@@ -124,7 +124,7 @@ Result<void> ReplicaSession::Take(const Message& message) {
 Result<void> ReplicaSession::TakeWelcome(const Message& message) {
   if (state_ != State::kWelcome) return Fail(Code::kDamaged, "a second welcome");
   if (asked_to_take_over_)
-    return Fail(Code::kDamaged, "a welcome of somebody who was to take over");
+    return Fail(Code::kDamaged, "unexpected welcome from the failover target");
   TRY(welcome_, DecodeWelcome(message.payload));
   if (welcome_.version < kProtocolOldest)
     return Fail(Code::kUnavailable,
@@ -145,13 +145,13 @@ Result<void> ReplicaSession::TakeWelcome(const Message& message) {
 }
 
 Result<void> ReplicaSession::TakeImage(std::string_view bytes) {
-  if (state_ != State::kImage) return Fail(Code::kDamaged, "an image that was not announced");
+  if (state_ != State::kImage) return Fail(Code::kDamaged, "a snapshot that was not announced");
   const bool had_header = image_->header().has_value();
   TRY(const bool all, image_->Feed(bytes));
   if (!had_header && image_->header()) target_.OnPrimaryImage(image_->header()->time_ms);
   if (!all) return {};
   if (image_->header()->sequence != welcome_.last)
-    return Fail(Code::kDamaged, "the image is of record {}, {} was announced",
+    return Fail(Code::kDamaged, "the snapshot is of record {}, {} was announced",
                 image_->header()->sequence, welcome_.last);
   state_ = State::kRecords;
   const std::unique_ptr<ImageStream> image = std::move(image_);
@@ -162,7 +162,7 @@ Result<void> ReplicaSession::TakeImage(std::string_view bytes) {
 /// their time goes back. Why: we must apply exactly what the primary has executed, and a former
 /// primary must not undo what its successor did.
 Result<void> ReplicaSession::TakeRecord(std::string_view payload) {
-  if (state_ != State::kRecords) return Fail(Code::kDamaged, "a record before the image's end");
+  if (state_ != State::kRecords) return Fail(Code::kDamaged, "a record before the snapshot's end");
   TRY(const Record record, DecodeRecord(payload));
   const RecordHeader& header = record.header;
   const RecordHeader newest = target_.newest();

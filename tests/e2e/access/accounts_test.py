@@ -177,7 +177,7 @@ class FilesTest(AccountsCase):
     def test_a_wrong_file_prevents_the_start(self) -> None:
         for content, said in ((None, "users.acl"), (b"\nuser ana >hunter2 x\n", "users.acl:2"),
                               (b"user ana onn", "users.acl:1: Error in applying operation 'onn'"),
-                              (b"user ana >my hunter2", "rule 2, the word behind the password"),
+                              (b"user ana >my hunter2", "rule 2, the word after the password"),
                               (b"user ana >hunter2 allkyes", "'allkyes'"),
                               (b"user ana >hunter2 @all", "'@all'"),
                               (b"user ana on # hunter2", "a comment needs a line of its own"),

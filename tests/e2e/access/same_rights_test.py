@@ -16,7 +16,7 @@ CALL = "return redis.pcall(unpack(ARGV))"
 DENIED = re.compile(rb"-NOPERM|-ERR The user executing the script can't")
 # Nobody may do these on that path.
 NO_SUCH_PATH = re.compile(rb"not allowed (from script|inside)|inside MULTI|can not be nested|"
-                          rb"CROSSSLOT This command asks|-EXECABORT")
+                          rb"CROSSSLOT This command spans|-EXECABORT")
 Words = list[typing.Any]
 
 

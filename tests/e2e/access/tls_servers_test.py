@@ -62,7 +62,7 @@ class Replicas(TlsCase):
                              "--tls-client-key-file", self.stranger.client.key, "--port", plain,
                              "--tls-replication", "yes")
         admin = self.enterContext(contextlib.closing(replica.connect()))
-        for words, said in ((("timeout", "0"), "does not trust the authority"),
+        for words, said in ((("timeout", "0"), "does not trust the CA"),
                             (("tls-ca-cert-file", self.stranger.cert), "certificate is refused"),
                             (("tls-ca-cert-file", "", "tls-auth-clients", "no"), "is refused")):
             admin.call("REPLICAOF", "NO", "ONE")

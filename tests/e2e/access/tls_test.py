@@ -54,8 +54,9 @@ class Clients(ClientsCase):
                 self.assertEqual([gets_in(server.port, self.ca.context(each, version))
                                   for each in shown], expected, (choice, version))
         self.assertFalse(gets_in(server.port, None))
-        self.assertRegex(server.log(), r"No TLS with 127.0.0.1:\d+: the peer has shown no certif")
-        self.assertEqual(server.log().count("No TLS"), 1, "anybody could fill the log")
+        self.assertRegex(server.log(),
+                         r"TLS failed with 127.0.0.1:\d+: the peer presented no certif")
+        self.assertEqual(server.log().count("TLS failed with"), 1, "anybody could fill the log")
 
     def test_a_certificate_names_its_user(self) -> None:
         server = self.start("--requirepass", "secret")
@@ -278,10 +279,10 @@ class Certificates(ClientsCase):
             if words[1] == "1":
                 admin.call("CONFIG", "SET", *words)
                 shutil.copy(new.cert, own.cert)
-                wait_for(lambda: "The certificates stay as they are" in server.log())
+                wait_for(lambda: "Keeping the current certificates" in server.log())
                 self.assertEqual(self.serial_at(server), serials[-1])
                 shutil.copy(new.key, own.key)
-                wait_for(lambda: "The files of TLS have changed" in server.log())
+                wait_for(lambda: "The TLS files have changed" in server.log())
             else:
                 shutil.copy(new.cert, own.cert)
                 shutil.copy(new.key, own.key)

@@ -54,7 +54,7 @@ class ClusterAccountsTest(ShardsCase):
         for node in nodes:
             wait_for(lambda: node.call("ACL", "LIST")[0].count(b"+") == 3)
 
-        self.assertIn(b"a cluster takes",
+        self.assertIn(b"the limit in a cluster",
                       clients[0].raw("ACL", "SETUSER", "ana", "~" + "x" * 600_000))
         clients[0].call("MULTI")
         clients[0].call("ACL", "SETUSER", "ana", "on")
@@ -92,7 +92,7 @@ class ClusterAccountsTest(ShardsCase):
         late = self.log_in(nodes[1], "admin")
         wait_for(lambda: late.call("ACL", "LIST") == listed)
         self.assertEqual(late.call("SET", "a", 1), b"OK")
-        self.assertIn(b"users.acl differs from the cluster in the users admin, default, gone. ",
+        self.assertIn(b"users.acl differs from the cluster in the accounts admin, default, gone. ",
                       late.call("CLUSTER", "STATUS"))
         late.call("ACL", "SAVE")
         self.assertNotIn(b"users.acl", late.call("CLUSTER", "STATUS"))

@@ -53,7 +53,7 @@ class ClusterBackupTest(ShardsCase):
     def test_no_file_is_saved_unless_all_primaries_can(self) -> None:
         nodes = self.grow(2, 0)
         nodes[1].call("BACKUP", "taken.img")
-        with self.assertRaisesRegex(ReplyError, f":{nodes[1].port}: .* is there already"):
+        with self.assertRaisesRegex(ReplyError, f":{nodes[1].port}: .* already exists"):
             nodes[0].call("BACKUP", "taken.img", "CLUSTER")
         self.assertEqual(list(pathlib.Path(nodes[0].folder).glob("backups/*")), [])
 
@@ -64,7 +64,7 @@ class ClusterBackupTest(ShardsCase):
         done = subprocess.run(nodes[0].cli("backup", "rest.img"), capture_output=True, text=True,
                               timeout=120, check=False)
         self.assertEqual(done.returncode, 1)
-        self.assertIn("no whole backup", done.stderr)
+        self.assertIn("not a complete backup", done.stderr)
         self.assertTrue(pathlib.Path(nodes[0].folder, "backups", "rest.img").exists())
         self.assertFalse(nodes[0].status()["moves_stopped"])
 

@@ -102,7 +102,7 @@ class ToolTest(unittest.TestCase):
             ([], [f"CLUSTER MEET 127.0.0.1 {member.port} {member.port + 10000}"]))
         code, _, error = run("add", address, port=self.node().port)
         self.assertEqual(code, 1)
-        self.assertIn("found one with cluster create", error)
+        self.assertIn("create one with cluster create", error)
         self.assertEqual(run("add", "127.0.0.1", port=member.port)[0], 2)
 
     def test_a_dead_node_is_forgotten_and_a_live_one_removed(self):
@@ -147,7 +147,7 @@ class ToolTest(unittest.TestCase):
         node.status["nodes"][1]["in_step"] = False
         code, _, error = run("failover", port=node.port)
         self.assertEqual(code, 1)
-        self.assertIn("no replica has all data", error)
+        self.assertIn("no replica is in sync", error)
 
     def test_a_secret_is_random(self):
         secrets = {run("secret")[1] for _ in range(3)}
@@ -268,8 +268,8 @@ class ApplyTest(ClusterCase):
         self.assertEqual(last.call("MGET", *keys), [key.encode() for key in keys])
 
     def test_wrong_lists_are_refused(self):
-        for words, why in ((["127.0.0.1:1"], "too few"), (["127.0.0.1:1"] * 2, "named twice"),
-                           (["127.0.0.1:x", "127.0.0.1:1"], "no address"),
+        for words, why in ((["127.0.0.1:1"], "too few"), (["127.0.0.1:1"] * 2, "listed twice"),
+                           (["127.0.0.1:x", "127.0.0.1:1"], "not an address"),
                            (["--role", "boss", "127.0.0.1:1", "127.0.0.1:2"], "--role")):
             with self.subTest(words):
                 code, _, error = run("apply", *words)

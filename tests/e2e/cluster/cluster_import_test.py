@@ -74,7 +74,7 @@ class ImportTest(ShardsCase):
         cluster.call("SELECT", 5)
         cluster.call("MSET", *(word for i in range(30) for word in (f"other:{i}", i)))
         bridge = self.bridge("--import-rdb", dump)
-        with self.assertRaisesRegex(ReplyError, "holds 30 keys that are no copy"):
+        with self.assertRaisesRegex(ReplyError, "holds 30 keys that were not copied"):
             bridge.call("COPYOUT", "START", f"redis://127.0.0.1:{nodes[1].port}")
         with self.assertRaisesRegex(ReplyError, "cluster-client-port"):
             bridge.call("COPYOUT", "START", f"redis://127.0.0.1:{nodes[1].client_port}")

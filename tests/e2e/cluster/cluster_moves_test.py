@@ -364,7 +364,7 @@ class MovesTest(MovesCase):
         primary, replica = nodes_of(self.nodes, self.source)
         leaving = replica.call("CLUSTER", "MYID")
         primary.call("CLUSTER", "SET", "MOVES", "NO")
-        with self.assertRaisesRegex(ReplyError, "none move until"):
+        with self.assertRaisesRegex(ReplyError, "but slot migration is stopped"):
             primary.call("CLUSTER", "FORGET", leaving)
         for node in self.nodes:
             self.addCleanup(node.call, "CONFIG", "SET", "maxmemory", 0)

@@ -69,7 +69,8 @@ class ClusterRecoveryTest(ShardsCase):
         call_all(client, [("SET", key, "new") for key in KEYS[::2]] + [("DEL", *KEYS[1::2])])
         taker.call("BACKUP", "taker.img")
         backup = os.path.join(taker.folder, "backups", "taker.img")
-        self.assertIn("is the dir of a server that runs", self.refusal(giver.folder, backup))
+        self.assertIn("is the data directory of a running server",
+                      self.refusal(giver.folder, backup))
         for node in nodes:
             node.kill()
         folders = [taker.folder, giver.folder]
@@ -90,7 +91,7 @@ class ClusterRecoveryTest(ShardsCase):
 
         with self.subTest("another cluster"):
             first.kill()
-            self.assertIn("of different clusters", self.refusal(first.folder, backup))
+            self.assertIn("from different clusters", self.refusal(first.folder, backup))
 
         with self.subTest("a cluster that is founded with shard 1 grows"):
             first = self.begin("--restore", backup)

@@ -365,7 +365,7 @@ class ShardsTest(ShardsCase):
         nodes[1].start()
         client.call("CLUSTER", "REWEIGH", shards[nodes[1].port], 1)
         wait_for(lambda: is_level(nodes[0], 3))
-        with self.assertRaisesRegex(ReplyError, "can be heard"):
+        with self.assertRaisesRegex(ReplyError, "is reachable"):
             client.call("CLUSTER", "ABANDON", shards[nodes[2].port])
         nodes[2].kill()
 
@@ -373,7 +373,7 @@ class ShardsTest(ShardsCase):
             try:
                 return client.call("CLUSTER", "ABANDON", shards[nodes[2].port]) == b"OK"
             except ReplyError as error:
-                self.assertIn("can be heard", str(error))
+                self.assertIn("is reachable", str(error))
                 return False
         wait_for(is_given_up)
         wait_for(lambda: nodes[0].status()["slots_to_move"] == 0)

@@ -44,7 +44,7 @@ class StatusTest(ClusterCase):
         first.call("ACL", "SETUSER", "ana", "on", ">x", "+get")
         users = self.file("user ben on >y +set\n")
         other = self.node("--cluster-join", f"127.0.0.1:{first.link_port}", "--aclfile", users)
-        self.status_with(other, f"{users} differs from the cluster in the users ana")
+        self.status_with(other, f"{users} differs from the cluster in the accounts ana")
 
     def test_a_first_node_with_data_starts_with_cluster_join(self) -> None:
         node = Node()

@@ -249,7 +249,7 @@ class ThreeShardsTest(TablesCase):
                     *(("USER.CREATE", "away", user, "FIELDS", 1, "email", user) for user in here)]
         with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
             added, *created = [pool.submit(self.nodes[0].call, *words) for words in requests]
-        self.assertRegex(str(added.exception()), "^PARTIAL .* will reach it by itself")
+        self.assertRegex(str(added.exception()), "^PARTIAL .* will reach that shard automatically")
         outcomes = collections.Counter(str(each.exception()).split()[0] for each in created)
         self.assertEqual(set(outcomes), {"None", "TRYAGAIN"}, outcomes)
         self.assertEqual(client.call("FRIEND.CHECK", "away", here[0], there), [b"friends"])
@@ -325,7 +325,7 @@ class ReplicasTest(TablesCase):
             tables.check(self.connect(node))
         for words, code, said in (((own, "friends"), 1, "no other shard can take"),
                                   ((own, "users"), 2, "friends"),
-                                  (("nowhere", "none"), 2, "no shard is called")):
+                                  (("nowhere", "none"), 2, "no shard or member")):
             done = subprocess.run(self.nodes[0].cli("dedicate", *words), capture_output=True,
                                   text=True, timeout=60, check=False)
             self.assertEqual((done.returncode, said in done.stderr), (code, True), done.stderr)

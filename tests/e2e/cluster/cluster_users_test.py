@@ -132,7 +132,7 @@ class UsersTest(ShardsCase):
     def check_transaction(self, client: Connection) -> None:
         client.call("MULTI")
         client.call("SESSION.CREATE", "evict", "ana")
-        self.assertRegex(str(client.call("EXEC")[0]), "^CROSSSLOT .* the cap")
+        self.assertRegex(str(client.call("EXEC")[0]), "^CROSSSLOT .* the session limit")
 
     def check_dead_shard(self, client: Connection) -> None:
         owners = {slot: primary[1] for first, last, primary in client.call("CLUSTER", "SLOTS")
@@ -148,7 +148,7 @@ class UsersTest(ShardsCase):
                 self.assertRegex(str(asked.exception()), f"^PARTIAL .*[Ss]hard {shard} ")
         listener = self.connect(self.nodes[1])
         listener.call("SUBSCRIBE", "news")
-        with self.assertRaisesRegex(ReplyError, f"^PARTIAL .* shard {shard} .* can be heard"):
+        with self.assertRaisesRegex(ReplyError, f"^PARTIAL .* shard {shard} .* is unreachable"):
             client.call("PUBLISH", "news", "the others go on")
         self.assertEqual(listener.read(), [b"message", b"news", b"the others go on"])
         self.nodes[2].start()

@@ -129,7 +129,7 @@ class AppendOnlyTest(InFolder):
         self.write_some()
         client = self.start()
         self.assertEqual(client.call("GET", "a"), b"2")
-        self.assertIn("appendonly.aof.manifest is taken, and ./dump.rdb is not", self.server.log())
+        self.assertIn("appendonly.aof.manifest instead of ./dump.rdb", self.server.log())
         self.server.stop()
         with tempfile.TemporaryDirectory() as folder:
             for name, text in files(self.folder).items():
@@ -141,7 +141,7 @@ class AppendOnlyTest(InFolder):
                 os.utime(path, (1, 1))  # it was switched off long before the dump was saved
             client = self.start(folder=folder)
             self.assertEqual(client.call("GET", "a"), b"1")
-            self.assertIn("dump.rdb is taken, and ./appendonlydir/appendonly.aof.manifest is not",
+            self.assertIn("dump.rdb instead of ./appendonlydir/appendonly.aof.manifest",
                           self.server.log())
             self.server.stop()
 
@@ -162,11 +162,11 @@ class AppendOnlyTest(InFolder):
                 self.server.stop()
         client = self.start("--import-rdb", self.folder + "/dump.rdb")
         self.assertEqual(client.call("GET", "a"), b"1")
-        self.assertIn("manifest is ignored: another file was named", self.server.log())
+        self.assertIn("manifest is ignored: another file was specified", self.server.log())
         self.server.stop()
         code, said = tool(self.folder, "--port", servers.free_port(), "--import-aof", manifest)
         self.assertEqual(code, 1, said)
-        self.assertIn("--import-aof: the data directory holds an image or a log already", said)
+        self.assertIn("--import-aof: the data directory holds a snapshot or a log already", said)
 
     def test_the_one_file_of_redis_6_is_found(self) -> None:
         commands = encode(("SELECT", 3)) + encode(("SET", "a", "1"))
@@ -201,11 +201,11 @@ class AppendOnlyTest(InFolder):
     def test_what_is_missing_stops_the_start(self) -> None:
         self.write_some()
         os.rename(self.folder + "/" + NEWEST, self.folder + "/elsewhere")
-        self.refused("manifest names appendonly.aof.1.incr.aof, which is not there",
-                     "Name what to begin with")
+        self.refused("manifest lists appendonly.aof.1.incr.aof, which does not exist",
+                     "Select the file to load")
         os.rename(self.folder + "/elsewhere", self.folder + "/" + NEWEST)
         os.remove(self.folder + "/appendonlydir/appendonly.aof.manifest")
-        self.refused("and no manifest", "Name what to begin with")
+        self.refused("but no manifest", "Select the file to load")
 
     def test_clients_get_loading_errors_during_the_import(self) -> None:
         commands = b"".join(encode(("SET", f"{n:07}", "v" * 20)) for n in range(10000))

@@ -300,7 +300,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.assertEqual(self.client.call("KEYS", "*"), [b"kept"])
 
     def test_what_cannot_work_is_said(self):
-        Copy(self, self.redis.port, url_of(self.target)).ends(1, "is no Cloakroom")
+        Copy(self, self.redis.port, url_of(self.target)).ends(1, "is not a Cloakroom")
         Copy(self, self.target.port, url_of(self.target)).ends(1, "must be a Redis")
         Copy(self, self.target.port, "http://a").ends(2, "must be of the form redis://")
         Copy(self, self.target.port, url_of(self.redis) + "/3").ends(2, "all databases")
@@ -312,7 +312,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.client.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", "2mb")
         self.copy().ends(1, "OOM")
         self.client.call("CONFIG", "SET", "maxmemory", 0)
-        copy = self.copy("--patience", 1).says("In step")
+        copy = self.copy("--retry-timeout", 1).says("In step")
         kill(self.redis)
         copy.ends(1, f"gave up after 1 s: .*{self.redis.port}")
         self.assertEqual(self.client.call("STRLEN", "large"), 3_000_000)
@@ -322,7 +322,7 @@ class FromOneRedisTest(unittest.TestCase):
         for end in ours, its:
             self.addCleanup(os.close, end)
         self.copy("--finish", stderr=its).ends(0, "Finished")
-        self.assertIn(b"[" + b"#" * 30 + b"] 100 %  in step", os.read(ours, 65536))
+        self.assertIn(b"[" + b"#" * 30 + b"] 100 %  in sync", os.read(ours, 65536))
 
 
 class WithTlsTest(TlsCase):

@@ -234,7 +234,7 @@ class CopyOutTest(unittest.TestCase):
         self.assertEqual((code, "WRONGPASS" in text), (1, True))
         url = f"redis://default:se%20cret@127.0.0.1:{redis.port}"
         code, text = cli(server, url)
-        self.assertEqual((code, "it holds 1 keys that are no copy of ours" in text), (1, True))
+        self.assertEqual((code, "it holds 1 keys that were not copied from" in text), (1, True))
         self.assertEqual(copy.call("GET", "precious"), b"v")
         self.assertEqual(cli(server, url, "--replace", "--wait")[0], 0)
         self.assertEqual(copy.call("GET", "precious"), None)
@@ -242,7 +242,7 @@ class CopyOutTest(unittest.TestCase):
         self.assertIn("copy_out:target=127.0.0.1:", client.call("INFO", "replication").decode())
         self.assertNotIn("cret", server.log())
         code, text = cli(server, url)
-        self.assertEqual((code, "is under way" in text), (1, True))
+        self.assertEqual((code, "is in progress" in text), (1, True))
 
     def test_a_redis_that_comes_back_empty_gets_all_anew(self):
         redis, copy = self.redis()

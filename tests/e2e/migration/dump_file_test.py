@@ -45,7 +45,7 @@ class DumpTest(InFolder):
         code, text = tool(self.folder, "--port", servers.free_port(), "--import-rdb",
                           self.folder + "/other.rdb")
         self.assertEqual(code, 1)
-        self.assertIn("holds an image or a log already", text)
+        self.assertIn("holds a snapshot or a log already", text)
         with tempfile.TemporaryDirectory() as empty:
             code, text = tool(empty, "--port", servers.free_port(), "--import-rdb",
                               self.folder + "/other.rdb")
@@ -94,17 +94,17 @@ class DumpTest(InFolder):
                         "#!lua name=mylib\nredis.register_function('f', function() return 1 end)")
             theirs.call("SAVE")
             shutil.copy(os.path.join(redis.folder, "dump.rdb"), self.folder)
-        self.refused_or_left_out(self.folder, "1 libraries of functions and 0 pieces of data of")
+        self.refused_or_left_out(self.folder, "1 function libraries and 0 module data entries")
         with tempfile.TemporaryDirectory() as folder:
             pathlib.Path(folder, "dump.rdb").write_bytes(
                 b"REDIS0010" + bytes([247, 5, 2, 1, 2, 9, 0]) + b"\x00\x01a\x011"
                 + bytes([255]) + bytes(8))
-            self.refused_or_left_out(folder, "0 libraries of functions and 1 pieces of data of")
+            self.refused_or_left_out(folder, "0 function libraries and 1 module data entries")
 
     def refused_or_left_out(self, folder, what):
         code, said = tool(folder, "--port", servers.free_port())
         self.assertEqual(code, 1, said)
-        self.assertIn(f"the dump file holds {what}", said)
+        self.assertIn(f"the RDB file holds {what}", said)
         self.assertIn("Nothing was imported", said)
         client = self.start("--import-other-types", "skip", folder=folder)
         self.assertEqual(client.call("GET", "a"), b"1")
@@ -185,7 +185,7 @@ class DumpTest(InFolder):
             code, text = tool(self.folder, "--recover-until", 99, "--export-rdb",
                               other + "/99.rdb")
             self.assertEqual(code, 1, text)
-            self.assertIn("record 99 is not there", text)
+            self.assertIn("record 99 does not exist", text)
             self.assertEqual(files(), before)
             code, text = tool(self.folder, "--export-rdb", other + "/all.rdb")
             self.assertIn(": 1 keys", text)

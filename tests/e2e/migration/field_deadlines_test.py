@@ -84,7 +84,7 @@ class OnOurServers(InFolder):
         with servers.redis() as old:
             client.call("COPYOUT", "START", f"redis://127.0.0.1:{old.port}")
             client.call("HSETEX", "h", "PXAT", FAR_MS, "FIELDS", 1, "code", "123456")
-            wait_for(lambda: "Redis 7.4 and Valkey 9 can" in str(status(client)))
+            wait_for(lambda: "use Redis 7.4 or Valkey 9" in str(status(client)))
             other = old.connect()
             self.addCleanup(other.close)
             self.assertEqual(other.call("EXISTS", "h"), 0)

@@ -258,7 +258,7 @@ class FollowTest(unittest.TestCase):
         wait_for(lambda: in_sync(first_client))
         self.compare(client, copy)
         client.call("REPLICAOF", "NO", "ONE")
-        self.logged(server, "The primary's history goes on as")
+        self.logged(server, "The primary's replication id changed to")
         client.call("SELECT", 0)
         client.call("SET", "after", "v")
         self.compare(client, copy)

@@ -152,7 +152,7 @@ class PeersCase(unittest.TestCase):
     def wait_for_offset(self, copy: Connection, offset: int) -> None:
         def reached() -> bool:
             facts = replication(copy)
-            self.assertNotIn("here", facts.get("master_link_error", ""))
+            self.assertNotRegex(facts.get("master_link_error", ""), "here|unsupported|is unknown")
             return facts["master_link_status"] == "up" and int(facts["slave_repl_offset"]) >= offset
         wait_for(reached)
 
@@ -160,8 +160,8 @@ class PeersCase(unittest.TestCase):
         self.assertEqual(differences(source, contents(copy)), {}, f"seed {SEED}")
 
     def assert_stops(self, server: servers.Server, reason: str) -> None:
-        wait_for(lambda: "is followed no more" in server.log())
-        self.assertRegex(server.log(), f"is followed no more: .*{reason}")
+        wait_for(lambda: "is no longer replicated" in server.log())
+        self.assertRegex(server.log(), f"is no longer replicated: .*{reason}")
         self.assertEqual(server.log().count("Full sync from"), 1)
 
 

@@ -173,7 +173,7 @@ class InACluster(AdminCase):
         self.wait_metric(ports[witness], "cloakroom_cluster_voters", 3)
         first.kill()
         replica.kill()
-        wait_for(lambda: "cut off" in self.get(ports[witness], "/readyz")[1])
+        wait_for(lambda: "no quorum" in self.get(ports[witness], "/readyz")[1])
         self.wait_metric(ports[witness], "cloakroom_cluster_has_quorum", 0)
 
 

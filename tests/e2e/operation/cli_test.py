@@ -133,7 +133,7 @@ class PipeTest(CliCase):
             text = text.replace("--map SOURCE=FIELD", "--map")  # users do type this "="
             self.assertNotRegex(text, r"\b(TEXT|U?INT|FLOAT|REQUIRED|POSITIVE|SUBCOMMAND)\b|[{}]"
                                       r"|Needs:|Excludes:|Positionals|\w=\w| in \[")
-            commands = text.partition("of its own:\n")[2].partition("\n\n")[0]
+            commands = text.partition("its own --help:\n")[2].partition("\n\n")[0]
             pages += [[*page, name] for name in re.findall(r"(?m)^  (\S+)", commands)]
         self.assertIn(["table", "import"], pages)
 
@@ -230,7 +230,7 @@ class TerminalTest(CliCase):
         for line in ("incr n", "auht s3same", "auth 's3same", " echo s3same", "auth s3same",
                      f"session.get {self.log_in()[0]}"):
             prompt.type(line + "\n")
-        self.assertIn("has not kept", prompt.type(UP + "\n"))
+        self.assertIn("was not saved", prompt.type(UP + "\n"))
         self.assertEqual(history.read_text(), "incr n\nauth (redacted)\nsession.get (redacted)\n")
         self.assertEqual(history.stat().st_mode & 0o777, 0o600)
         history.write_text("ping\n" * 2000 + "incr n\n")
@@ -251,7 +251,7 @@ class TerminalTest(CliCase):
 
     def test_a_lost_connection_is_replaced_but_not_within_multi(self):
         prompt = self.prompt()
-        for first, expected in (("ping", "(integer) 1"), ("multi", "MULTI has ended")):
+        for first, expected in (("ping", "(integer) 1"), ("multi", "MULTI was discarded")):
             prompt.type(first + "\n")
             self.server.stop()
             self.server = self.enterContext(servers.cloakroom(port=self.server.port))

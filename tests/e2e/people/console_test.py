@@ -395,7 +395,7 @@ class Pages(ShardsCase):
         self.find("1", "Firefox on Windows")
         self.assertEqual(page.texts(".card h2, main button"), ["Find", "Devices"])
         page.fill(ns="bank" + Keys.ENTER)
-        page.sees("no right to this namespace")
+        page.sees("no access to this namespace")
 
         page.follow("Log out")
         self.log_in("dashboard")
@@ -406,7 +406,7 @@ class Pages(ShardsCase):
         call("SESSION.DESTROY", token, call("SESSION.ANON", "shop")[1])
         page.until(lambda: page.texts("strong")[:3] == ["105", "3", "1"], "logins and logouts")
         page.click("Cluster")
-        page.sees("in no cluster")
+        page.sees("not part of a cluster")
         call("ACL", "DELUSER", "dashboard")
         page.sees("Your login has ended")
 
@@ -444,13 +444,13 @@ class Pages(ShardsCase):
         call("SESSION.PUT", "shop", "an-id-in-the-first-shard-2", 1)  # so REVOKE asks all shards
         call("CLUSTER", "SET", "MOVES", "NO")
         call("CLUSTER", "REWEIGH", 1, 2)
-        page.sees("slots to move, but moves are stopped")
+        page.sees("slots to move, but migration is stopped")
         page.until(lambda: not nodes[0].status()["warnings"], "copies in step")
         primary, replica = nodes_of(nodes, 0)
         primary.server.process.send_signal(signal.SIGSTOP)
         self.addCleanup(primary.server.process.kill)
         page.sees(f"Shard 0 127.0.0.1:{replica.port}", ".shards")
-        page.sees("silent", ".badge")
+        page.sees("unreachable", ".badge")
         page.sees("Only the primary has all data of shard 0")
         page.shoot("console-failover")
         primary.kill()

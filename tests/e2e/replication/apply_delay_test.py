@@ -94,7 +94,8 @@ class ApplyDelayTest(ReplicaCase):
         first = info(primary)["master_repl_offset"]
         primary.call("SET", "mark", "two")
         self.wait_received(primary, replica)
-        for words, error in ((("UNTIL", 1), "is applied"), (("UNTIL", 10 ** 9), "the newest here"),
+        for words, error in ((("UNTIL", 1), "already applied"),
+                             (("UNTIL", 10 ** 9), "the newest here"),
                              (("UNTIL", "2001-01-01 00:00:00"), "applied"),
                              (("UNTIL", "noon"), "noon"), (("SOME",), "ALL, NONE")):
             with self.assertRaisesRegex(ReplyError, error):

@@ -173,7 +173,7 @@ class DivergedTest(ReplicaCase):
         self.wait_level(primary, replica)
         primary = self.reborn(server)
         wait_for(lambda: "No space left" in info(replica).get("master_link_error", ""))
-        self.assertIn("not replaced", info(replica)["master_link_error"])
+        self.assertIn("must save a snapshot", info(replica)["master_link_error"])
         self.assertEqual(replica.call("DBSIZE"), 200)
         self.assertEqual(len(replica.call("GET", "k199")), 100_000)
         subprocess.run(["mount", "-o", "remount,size=200m", mount], check=True)

@@ -101,7 +101,7 @@ class ReplicaAckTest(ReplicaCase):
         while admin.call("SESSION.GET", TOKEN) is None:
             pass
         self.follow(admin, other_server.port)
-        self.assertRegex(str(primary.read()), "^NOREPLICAS .* ceased to be the primary")
+        self.assertRegex(str(primary.read()), "^NOREPLICAS .* stopped being the primary")
 
 
 if __name__ == "__main__":

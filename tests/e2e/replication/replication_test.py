@@ -180,7 +180,7 @@ class ReplicationTest(ReplicaCase):
         self.wait_level(one, other)
         self.follow(one, other_server.port)
         for client in (one, other):
-            wait_for(lambda client=client: "follows that one itself" in
+            wait_for(lambda client=client: "replicate from each other" in
                      info(client).get("master_link_error", ""))
         other.call("REPLICAOF", "NO", "ONE")
         other.call("SET", "a", 2)

@@ -14,7 +14,7 @@ from on_disk import InFolder, kill, wait_for
 from replicas import ReplicaCase, info
 from resp import Connection, ReplyError
 
-OTHER_KEY = "There is a new one"
+OTHER_KEY = "A new one was generated"
 
 
 def ask_for_replicas(client: Connection, timeout_ms: int = 50) -> None:
@@ -33,7 +33,7 @@ class UndeliveredLogins(InFolder):
     def test_a_session_that_nobody_is_told_of_ends_for_good(self) -> None:
         client = self.start()
         ask_for_replicas(client)
-        with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* ends again"):
+        with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* then ended"):
             client.call("SESSION.CREATE", "web", "ana")
         client = self.restart()
         self.assertEqual(live(client), 0)
@@ -59,7 +59,7 @@ class UndeliveredLogins(InFolder):
         token = visitor(client)
         ask_for_replicas(client)
         for _ in range(2):
-            with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* the same ROTATE"):
+            with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* repeating the ROTATE"):
                 client.call("SESSION.ROTATE", token, "USER", "ana")
             client = self.restart()
         client.call("SESSION.POLICY", "web", "SET", "ack", "server")
@@ -168,8 +168,8 @@ class OtherNodes(ReplicaCase):
                  all(primary.call("SESSION.GET", old) is None for old in (token, anonymous)))
         clients[2].close()
         self.assertEqual(primary.call("FAILOVER"), b"OK")
-        self.assertRegex(str(clients[0].read()), "^NOREPLICAS .* ends .* 1 of 2 .* a failover")
-        self.assertRegex(str(clients[1].read()), "^NOREPLICAS .* same ROTATE .* a failover")
+        self.assertRegex(str(clients[0].read()), "^NOREPLICAS .* ended, .* 1 of 2 .* a failover")
+        self.assertRegex(str(clients[1].read()), "^NOREPLICAS .* the ROTATE .* a failover")
         self.assertRegex(str(clients[3].read()), "^NOREPLICAS The session has ended.* a failover")
         wait_for(lambda: info(primary)["role"] == "slave" and info(other)["role"] == "master")
         other.call("SESSION.POLICY", "web", "SET", "ack", "server")

@@ -67,7 +67,7 @@ class Backups(InFolder):
             client.call("BACKUP", "nightly-%Y%m%d.img", "KEEP", 1)
         except ReplyError as refused:
             self.assertIn(f"'{name}'", str(refused))
-            self.assertIn("is there already", str(refused))
+            self.assertIn("already exists", str(refused))
             self.assertEqual(self.names(), names)
         else:  # a new day has begun, which gives another name
             self.assertNotIn(name, self.names(), "the backup was replaced")
@@ -77,8 +77,8 @@ class Backups(InFolder):
         for words, said in ((("a-%y.img", "KEEP", 3), "'%y'"), (("a.img", "KEEP", 3), "the date"),
                             (("%F", "KEEP", 0), "KEEP 0"), (("%F", "KEEP", "x"), "not an integer"),
                             (("%F", "KEEP"), "needs one number"), (("%F", "KEPT", 3), "'KEPT'"),
-                            (("/tmp/%F", "KEEP", 3), "cannot be a backup"),
-                            (("image-0000%Y000000000000.img", "KEEP", 3), "uses such names")):
+                            (("/tmp/%F", "KEEP", 3), "not a valid backup name"),
+                            (("image-0000%Y000000000000.img", "KEEP", 3), "name is reserved")):
             with self.subTest(words), self.assertRaises(ReplyError) as refused:
                 client.call("BACKUP", *words)
             self.assertIn(said, str(refused.exception))

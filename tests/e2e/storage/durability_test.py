@@ -183,7 +183,7 @@ class ImageTest(InFolder):
         data[len(data) // 2] ^= 1
         newest.write_bytes(data)
         self.check(self.start("--save", ""), token)
-        self.assertIn("passed over", self.server.log())
+        self.assertIn("falling back", self.server.log())
 
     def test_what_only_a_damaged_image_had_is_told_of(self):
         client = self.start("--save", "", "--appendonly", "no")
@@ -212,7 +212,7 @@ class ImageTest(InFolder):
         self.assertTrue(os.path.exists(absolute))
         with self.assertRaises(ReplyError) as refused:
             client.call("BACKUP", "nightly.img")
-        self.assertIn("is there already", str(refused.exception))
+        self.assertIn("already exists", str(refused.exception))
         for bad in ("image-00000000000000000007.img", "../x", "a/b", "", ".hidden", "/etc/passwd",
                     "x\0y"):
             with self.assertRaises(ReplyError, msg=bad):
@@ -221,7 +221,7 @@ class ImageTest(InFolder):
         self.server.stop()
         code, text = tool(self.folder, "--port", servers.free_port(), "--restore", backup)
         self.assertEqual(code, 1, text)
-        self.assertIn("holds an image or a log already", text)
+        self.assertIn("holds a snapshot or a log already", text)
         with tempfile.TemporaryDirectory() as other:
             client = self.start("--restore", backup, folder=other)
             self.check(client, token)
@@ -254,7 +254,7 @@ class ImageTest(InFolder):
         client = self.start("--save", "", "--appendonly", "no")
         client.call("SET", "before", "1")
         self.assertEqual(client.call("CONFIG", "SET", "appendonly", "yes"), b"OK")
-        wait_for(lambda: "The log counts from now on" in self.server.log())
+        wait_for(lambda: "The log can be used for recovery" in self.server.log())
         client.call("SET", "on", "1")
         client = self.restart("--save", "")
         self.assertEqual(client.call("EXISTS", "before", "on"), 2)
@@ -317,8 +317,8 @@ class LogTest(InFolder):
         self.assertEqual(client.call("DBSIZE"), 10, "but for the last")
         told = self.server.log()
         self.assertRegex(told, rf"tail is torn: .*{log.name} at offset \d+: .* dropped")
-        self.assertRegex(told, r"Loaded 1 entries of an image and 9 records of the log in "
-                               r"[\d.]+ s: \d+ a second")
+        self.assertRegex(told, r"Loaded 1 entries from a snapshot and 9 records from the log in "
+                               r"[\d.]+ s: \d+ per second")
 
     def test_a_torn_tail_is_cut_and_damage_stops_the_start(self):
         client = self.start("--save", "", "--appendfsync", "always")
@@ -384,7 +384,7 @@ class LogTest(InFolder):
                       ("--import-rdb", file, "--recover-until", 3)):
             code, text = tool(self.folder, "--port", servers.free_port(), *words)
             self.assertEqual(code, 1, words)
-            self.assertIn("exclude each other", text)
+            self.assertIn("cannot be used together", text)
         for word in ("--restore", "--import-rdb"):
             code, text = tool(self.folder, "--port", servers.free_port(), word, "")
             self.assertEqual(code, 1, word)
@@ -416,7 +416,7 @@ class LogTest(InFolder):
             code, text = tool(self.folder, "--port", servers.free_port(), "--save", "",
                               "--recover-until", point)
             self.assertEqual(code, 1, text)
-            self.assertIn(f"record {point} is not there: the newest is 1", text)
+            self.assertIn(f"record {point} does not exist: the newest is 1", text)
             self.assertIn("Nothing was changed", text)
         self.assertEqual(tool(self.folder, "--truncate-log-at", 999)[0], 1)
         self.assertFalse(os.path.exists(self.folder + "/new-history"))

@@ -93,22 +93,22 @@ function plot(title, kind, samples) {
 /** @param {Fields} stats @param {Fields} policy */
 function rules(stats, policy) {
   return h('div', facts([
-    ['Quota of sessions',
+    ['Session quota',
       policy['max-sessions'] ? gauge(stats.live, policy['max-sessions'], number) : 'None'],
-    ['Quota of memory',
+    ['Memory quota',
       policy['max-memory'] ? gauge(stats.bytes, policy['max-memory'], size) : 'None'],
-    ['Ends when idle for', duration(policy.idle)],
-    ['Lasts at most', duration(policy.abs)],
-    ['Devices of a user', policy.max ? `${policy.max}, then ${policy['on-limit']}` : 'Any number'],
+    ['Idle timeout', duration(policy.idle)],
+    ['Absolute timeout', duration(policy.abs)],
+    ['Sessions per user', policy.max ? `${policy.max}, then ${policy['on-limit']}` : 'Unlimited'],
     ['History', policy.history ? duration(policy.history) : 'Off'],
-  ]), h('details', h('summary', 'Whole policy'),
+  ]), h('details', h('summary', 'Full policy'),
     facts(Object.entries(policy).map(([name, value]) => [name, String(value)]))));
 }
 
 /** @param {[string, Application]} entry */
 function application([ns, { stats, policy, samples }]) {
   return card(h('bdi', ns),
-    h('span.badges', h('span.badge', count(stats.anonymous, 'visitor')),
+    h('span.badges', h('span.badge', count(stats.anonymous, 'anonymous session')),
       h('span.badge', size(stats.bytes)),
       stats.refused > 0 && h('span.badge.bad', `${number(stats.refused)} refused by the quota`)),
     h('div.plots', plot('Sessions', 'live', samples), plot('Logins', 'logins', samples),
@@ -119,7 +119,7 @@ function application([ns, { stats, policy, samples }]) {
 
 export const applicationsPage = () => live(500, async () => {
   await sampled;
-  const note = h('small', 'The plots begin at your login, and keep five minutes.');
+  const note = h('small', 'The plots start at your login, and show the last five minutes.');
   return applications.size > 0 ? [note, ...[...applications].map(application)]
     : [h('p.card.empty', 'This account sees no namespace with sessions or a policy.')];
 });

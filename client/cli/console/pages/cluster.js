@@ -60,7 +60,7 @@ function ring(shards, nodes, points = []) {
 function shardRow(shard, primary) {
   const [tone, state] = !primary || primary.isSilent ? ['bad', 'no primary']
     : shard.leaves ? ['warn', 'leaving']
-      : shard.moves ? ['warn', 'moving slots'] : ['good', 'serving'];
+      : shard.moves ? ['warn', 'migrating slots'] : ['good', 'serving'];
   return [shardName(shard.id), primary ? address(primary) : '–',
     h('span', number(shard.slots), shard.friend_slots !== shard.slots
       && h('small', count(shard.friend_slots ?? shard.slots, 'friend slot'))),
@@ -73,7 +73,7 @@ function nodeRow(node, primarySees) {
   const primary = primarySees.find(each => each.shard === node.shard && each.role === 'primary');
   const lag = (primary?.newest ?? NaN) - (own?.newest ?? NaN);
   const isReplica = node.role === 'replica';
-  const [tone, state] = node.isSilent ? ['bad', 'silent']
+  const [tone, state] = node.isSilent ? ['bad', 'unreachable']
     : node.disk && node.disk !== 'ok' ? ['bad', `disk ${node.disk}`]
     : isReplica && !node.in_step ? ['warn', 'catching up'] : ['good', 'up'];
   return [address(node),
@@ -85,7 +85,7 @@ function nodeRow(node, primarySees) {
 
 /** @param {Fields} status */
 function moves(status) {
-  const pace = status.moves_stopped ? ', but moves are stopped' : status.move_seconds_left > 0
+  const pace = status.moves_stopped ? ', but migration is stopped' : status.move_seconds_left > 0
     && `: ${size(status.move_bytes_left)} at ${size(status.move_bytes_per_second)}/s, about `
       + duration(status.move_seconds_left);
   return status.slots_to_move > 0
@@ -128,10 +128,10 @@ function server(info) {
   const replicas = Object.keys(info).filter(name => /^slave\d+$/.test(name))
     .map(name => named(info[name].split(/[,=]/)));
   return card(`Server on port ${info.tcp_port}`,
-    info.master_link_status === 'down' && h('span.badge.bad', 'cut off from its primary'),
+    info.master_link_status === 'down' && h('span.badge.bad', 'disconnected from its primary'),
     facts([
       ['Role', info.master_host ? `replica of ${info.master_host}:${info.master_port}` : 'primary'],
-      ['Memory', memory(info)], ['Up for', duration(+info.uptime_in_seconds, Math.round)]]),
+      ['Memory', memory(info)], ['Uptime', duration(+info.uptime_in_seconds, Math.round)]]),
     replicas.length > 0 && table(['Replica', 'Lag', 'State'], replicas.map(each => [
       address({ host: each.ip, port: each.port }),
       count(Math.max(0, +info.master_repl_offset - each.offset), 'record'), each.state])));
@@ -160,7 +160,7 @@ export function clusterPage() {
     if (views.length > 0) return cluster(views);
     const infos = answers.map(each => infoOf(each.info)).filter(info => info.role)
       .sort((a, b) => a.run_id.localeCompare(b.run_id));
-    return [h('p.notice', infos[0]?.cluster_enabled === '0' ? 'This server is in no cluster.'
-      : 'Shards and warnings need the right to CLUSTER STATUS.'), ...infos.map(server)];
+    return [h('p.notice', infos[0]?.cluster_enabled === '0' ? 'This server is not part of a cluster.'
+      : 'Shards and warnings need permission to run CLUSTER STATUS.'), ...infos.map(server)];
   });
 }

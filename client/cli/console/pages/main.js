@@ -17,7 +17,7 @@ function showLogin() {
       .then(showConsole, error => notice.replaceChildren(failure(error)));
   }
   document.body.replaceChildren(h('main.login', brand(), form('form.card.stack', submit,
-    h('div', h('h1', 'Log in'), h('small', 'With an account of the store, and its rights.')),
+    h('div', h('h1', 'Log in'), h('small', 'Use an ACL account of the server.')),
     notice,
     field('Account', { name: 'account', autocomplete: 'username', placeholder: 'default' }),
     field('Password', { name: 'password', type: 'password', autocomplete: 'current-password' }),
@@ -62,13 +62,13 @@ async function showConsole() {
   function route() {
     const [wanted, ...words] = location.hash.slice(1).split('.');
     const names = Object.keys(pages).filter(name => !denied.has(name));
-    const shown = names.find(name => name.toLowerCase() === wanted) ?? names[0] ?? 'No rights';
+    const shown = names.find(name => name.toLowerCase() === wanted) ?? names[0] ?? 'No access';
     nav.replaceChildren(...names.map(name => make('a', {
       href: `#${name.toLowerCase()}`, 'aria-current': name === shown ? 'page' : 'false' }, name)));
     document.title = `${shown} · Cloakroom`;
     document.querySelector('dialog')?.remove();
     main.replaceChildren(h('h1', shown), pages[shown]?.(words)
-      ?? h('p.card.empty', 'This account may read nothing that the console shows.'));
+      ?? h('p.card.empty', 'This account may not read anything that the console shows.'));
     main.focus({ preventScroll: true });
   }
 

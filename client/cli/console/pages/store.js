@@ -26,7 +26,7 @@ export function encode(text) {
 /** @param {string} path @param {string} body @param {string} authorization */
 async function post(path, body = '', authorization = sessionStorage.ticket) {
   const response = await fetch(`api/${path}`, { method: 'POST', headers: { authorization }, body })
-    .catch(() => { throw new Error('The console does not answer.'); });
+    .catch(() => { throw new Error('The console is unreachable.'); });
   const text = await response.text();
   if (response.status === 401 && path !== 'login') leave('Your login has ended.');
   if (!response.ok) throw new Error(text);

@@ -34,7 +34,7 @@ async function find(ns, text, may) {
   if (replies.every(each => each.message.includes(' to run '))) {
     return may('scan') ? found : found.set(text, 'id');
   }
-  throw new Error('This account has no right to this namespace.');
+  throw new Error('This account has no access to this namespace.');
 }
 
 /**
@@ -64,7 +64,7 @@ const withoutTable = async (ns, text) => userList(await loggedIn(ns, text), size
 
 /** @param {string[]} words @param {Rights} may */
 async function result([ns, text = '', kind], may) {
-  if (!ns) return h('p.empty', 'Name a namespace to see its users.');
+  if (!ns) return h('p.empty', 'Enter a namespace to see its users.');
   if (kind === 'id') return userPage({ ns, id: text }, '', may);
   const found = text && !kind ? await find(ns, text, may) : new Map();
   // A whole id or email needs no scan. A username is often a part of other names.
@@ -81,7 +81,7 @@ async function result([ns, text = '', kind], may) {
     if (size === 0 && total > 0) return Promise.resolve(nobody(ns, text));
     return withoutTable(ns, text).then(list => h('div.stack', total > 0 && h('p.notice',
       `The table has ${count(total, 'user')}. This account may not list them, and finds them `
-      + 'by a whole id, email or username.'), list));
+      + 'by an exact id, email or username.'), list));
   });
 }
 
@@ -111,7 +111,7 @@ export function supportPage(encoded, may) {
   try {
     words = encoded.map(decode);
   } catch {
-    return failure(null, 'This link is damaged.');
+    return failure(null, 'This link is invalid.');
   }
   const names = namespaces().catch(() => []);
   return h('div.stack', later(names.then(all => searchForm(words, all))),

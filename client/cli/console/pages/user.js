@@ -66,7 +66,7 @@ async function ended({ ns, id }) {
   /** @type {any[][] | undefined} */
   const sessions = await read('SESSION.ENDED', ns, id);
   return sessions && card('Ended sessions', null, sessions.length === 0
-    ? h('p.empty', 'None is remembered. The policy’s “history” says for how long they are.')
+    ? h('p.empty', 'None recorded. The policy’s “history” sets how long they are kept.')
     : table(['Device', 'Address', 'Logged in', 'Ended', 'Why'], sessions.map(named).map(each => [
       ...deviceCells(each), moment(each.ended),
       h('span.badge', REASONS[each.reason] ?? each.reason, each.by && ` by ${each.by}`)])));

@@ -167,4 +167,4 @@ export function moment(ms) {
 /** @param {number} used @param {number} max 0: none @param {(value: number) => string} words */
 export const gauge = (used, max, words) => h('span', words(used), max > 0 && ` of ${words(max)}`,
   max > 0 && make(`progress.${used >= 0.9 * max ? 'bad' : ''}`,
-    { value: used, max, 'aria-label': 'Part in use' }));
+    { value: used, max, 'aria-label': 'Usage' }));

@@ -10,14 +10,14 @@ namespace {
 
 constexpr std::string_view kRevoke = "SESSION.REVOKEALL web\r\n";
 constexpr std::string_view kLate =
-    "-NOREPLICAS The change was made and stays, but only 0 of 1 replicas had it within 1000 ms "
-    "(ack-timeout-ms)\r\n";
+    "-NOREPLICAS The change was applied and is not rolled back, but only 0 of 1 replicas had it "
+    "within 1000 ms (ack-timeout-ms)\r\n";
 constexpr std::string_view kEnded =
-    "-NOREPLICAS The session was made and ends again, for only 0 of 1 replicas had it within "
-    "1000 ms (ack-timeout-ms)\r\n";
+    "-NOREPLICAS The session was created and then ended, because only 0 of 1 replicas had it "
+    "within 1000 ms (ack-timeout-ms)\r\n";
 constexpr std::string_view kCeded =
-    "-NOREPLICAS The change was made, but 0 of 1 replicas had it when this server ceased to be the "
-    "primary: it may be lost\r\n";
+    "-NOREPLICAS The change was made, but 0 of 1 replicas had it when this server stopped being "
+    "the primary: it may be lost\r\n";
 
 class ReplicaAckTest : public ServerTest {
  protected:

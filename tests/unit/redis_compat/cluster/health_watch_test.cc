@@ -62,7 +62,7 @@ TEST_F(HealthWatchTest, ANodeInAMinorityIsCutOff) {
   self = 4;
   EXPECT_EQ(WhyAfter(), "");
   silent = {1, 2};
-  EXPECT_THAT(WhyAfter(2000), HasSubstr("cut off: it hears 1 of 3 voters"));
+  EXPECT_THAT(WhyAfter(2000), HasSubstr("no quorum: it reaches 1 of 3 voters"));
   EXPECT_FALSE(Look().has_quorum);
   EXPECT_FALSE(Look().shards[1].is_served);
   silent = {};
@@ -73,7 +73,7 @@ TEST_F(HealthWatchTest, AFailoverMakesNoNodeUnready) {
   EXPECT_EQ(WhyAfter(), "");
   has_links = false;
   EXPECT_EQ(WhyAfter(1000), "");
-  EXPECT_THAT(WhyAfter(1000), HasSubstr("reaches no primary"));
+  EXPECT_THAT(WhyAfter(1000), HasSubstr("cannot reach any primary"));
 }
 
 TEST_F(HealthWatchTest, ADeadShardLeavesTheOthersInService) {
@@ -103,14 +103,14 @@ TEST_F(HealthWatchTest, AfterARestartACopyMustProveThatItIsInStep) {
   EXPECT_THAT(WhyAfter(), HasSubstr("since its start"));
   is_chosen = true;
   is_fresh = false;
-  EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("not in sync"));
   is_fresh = true;
   incarnation = kIncarnation + 1;
-  EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("not in sync"));
   topology.shards[0].replicas[1].incarnation = incarnation;
   EXPECT_EQ(WhyAfter(), "");
   topology.shards[0].replicas[1].in_step = false;
-  EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("not in sync"));
   topology.nodes[1].delayed = true;
   EXPECT_EQ(WhyAfter(), "") << "it never will be";
 }
@@ -123,7 +123,7 @@ TEST_F(HealthWatchTest, ASpareIsReadyUntilItIsToGetACopy) {
   silent = {4};
   EXPECT_EQ(WhyAfter(10'000), "");
   topology.nodes[4].shard = 1;
-  EXPECT_THAT(WhyAfter(), HasSubstr("is to get a copy of shard 1"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("is about to become a replica of shard 1"));
 }
 
 // Otherwise a rollout would go on, and stop the last copy or a majority of the voters.
@@ -131,11 +131,11 @@ TEST_F(HealthWatchTest, ANodeThatHasReturnedEmptyWaitsForCopyAndVote) {
   self = 5;
   is_new = true;
   silent = {2};
-  EXPECT_THAT(WhyAfter(60'000), HasSubstr("silent copy of shard 0"));
+  EXPECT_THAT(WhyAfter(60'000), HasSubstr("unreachable replica of shard 0"));
   topology.shards[0].replicas[1] = {.node = self};
-  EXPECT_THAT(WhyAfter(), HasSubstr("not in step"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("not in sync"));
   topology.shards[0].replicas[1] = {self, kIncarnation, true};
-  EXPECT_THAT(WhyAfter(), HasSubstr("silent voter"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("unreachable voter"));
   topology.voters = {1, 3, 5};
   EXPECT_EQ(WhyAfter(), "");
 }
@@ -143,9 +143,9 @@ TEST_F(HealthWatchTest, ANodeThatHasReturnedEmptyWaitsForCopyAndVote) {
 TEST_F(HealthWatchTest, ANewNodeInAnotherShardWaitsForThatOfItsPredecessor) {
   is_new = true;
   silent = {4};
-  EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks a copy"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks an in-sync replica"));
   topology.shards[1].replicas[1] = {.node = 5};
-  EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks a copy"));
+  EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks an in-sync replica"));
   topology.shards[1].replicas[1].in_step = true;
   EXPECT_EQ(WhyAfter(), "");
 }

@@ -37,7 +37,7 @@ TEST_F(JobTableTest, OldOutcomesAreForgottenButNoJobUnderWay) {
   for (size_t i = 1; i < JobTable::kOutcomesKept; ++i) table.End(table.Begin(), JobOutcome());
   EXPECT_TRUE(table.OutcomeOf(old).value().has_value());
   table.End(table.Begin(), JobOutcome());
-  EXPECT_EQ(table.OutcomeOf(old).value().error().message, "This job was too long ago");
+  EXPECT_EQ(table.OutcomeOf(old).value().error().message, "The job result has expired");
   EXPECT_FALSE(table.OutcomeOf(slow).has_value());
 }
 

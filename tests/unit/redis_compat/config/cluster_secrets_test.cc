@@ -44,7 +44,7 @@ TEST(ClusterSecretsTest, SaysWhatIsWrongWithoutTheSecret) {
   EXPECT_THAT(FaultOf(kFirst + "\nhunter2"), Not(HasSubstr("hunter2")));
   EXPECT_THAT(FaultOf("\xFF\xFE" + kFirst), HasSubstr("UTF-16"));
   for (const std::string& text : {kFirst + " a", kFirst + "\xC2\xA0"})
-    EXPECT_THAT(FaultOf(text), HasSubstr("a blank or a special character in line 1"));
+    EXPECT_THAT(FaultOf(text), HasSubstr("a space or a special character in line 1"));
 }
 
 TEST(ClusterSecretsTest, TheFileIsForItsOwnerAlone) {

@@ -44,12 +44,12 @@ TEST_F(ConfigReaderTest, ATypingErrorNamesWhatWasMeant) {
       {"ts-port 6380", "'tls-port'?"},
       {"tls.port 6380", "'tls-port'?"},
       {"locale-colate C", "'locale-collate'?"},
-      {"port=7000", "Only plain blanks"},
-      {"port: 7000", "Only plain blanks"},
-      {"bind = 127.0.0.1", "Only plain blanks"},
+      {"port=7000", "Only plain spaces"},
+      {"port: 7000", "Only plain spaces"},
+      {"bind = 127.0.0.1", "Only plain spaces"},
       {"port\xC2\xA0"
        "7000",
-       "Only plain blanks"},
+       "Only plain spaces"},
       {"--port 7000", "'port'?"},
       {"requirepass", "needs a value"},
       {"; port 7000", "A comment begins with #"}};
@@ -63,7 +63,7 @@ TEST_F(ConfigReaderTest, ACommentBehindAValueIsNamed) {
         "save 900 1 # often", "requirepass \"a b\" # old", "requirepass # none", "include x # y",
         "rename-command GET \"\" # off", "user default on nopass ~* &* +@all # all",
         "tls-port 0 # off", "aclfile \"\" # none", "locale-collate C # plain"})
-    EXPECT_THAT(Apply(line), HasSubstr("A comment cannot stand behind a value")) << line;
+    EXPECT_THAT(Apply(line), HasSubstr("A comment cannot follow a value")) << line;
   for (const char* line : {"requirepass #a", "requirepass a#b", "requirepass \"a # b\"",
                            "requirepass 'it\\'s # b'", "rename-command GET #a"})
     EXPECT_EQ(Apply(line), "") << line;
@@ -125,7 +125,7 @@ TEST_F(ConfigReaderTest, ValuesOfOtherVersionsAreReplaced) {
   EXPECT_EQ(config.settings().eviction.policy, EvictionPolicy::kVolatileLru);
   EXPECT_EQ(config.Get("notify-keyspace-events"), "xE");
   EXPECT_EQ(config.settings().primary_password, "a");
-  EXPECT_THAT(logged, HasSubstr("line 2: maxmemory-policy 'volatile-lrm' is taken as"));
+  EXPECT_THAT(logged, HasSubstr("line 2: maxmemory-policy 'volatile-lrm' is treated as"));
 }
 
 TEST_F(ConfigReaderTest, MissingProtectionPreventsTheStart) {

@@ -130,7 +130,7 @@ TEST(ConfigTest, APrimaryWithAnInvalidHostIsRefused) {
   const std::vector<std::string> line = {"replicaof", "caf\xE9", "6379"};
   const Result<void> read = config.Direct(line);
   ASSERT_FALSE(read.has_value());
-  EXPECT_EQ(read.error().message, "that is no host: it is not UTF-8");
+  EXPECT_EQ(read.error().message, "invalid host: it is not UTF-8");
   EXPECT_FALSE(config.settings().replica_of.has_value());
 }
 

@@ -71,7 +71,7 @@ TEST(GatheringTest, ValuesHaveTheOrderOfTheirKeys) {
 
 TEST(GatheringTest, AShardThatFailsIsNamed) {
   EXPECT_EQ(Gathered("dbsize", {":3\r\n", "-CLUSTERDOWN gone\r\n"}),
-            "-PARTIAL Some shards have answered, but shard 1 has said: CLUSTERDOWN gone\r\n");
+            "-PARTIAL Some shards have answered, but shard 1 replied: CLUSTERDOWN gone\r\n");
   EXPECT_EQ(Gathered("dbsize", {"-NOAUTH\r\n", "-NOAUTH\r\n"}), "-NOAUTH\r\n");
   EXPECT_EQ(Gathered("script|kill", {"-NOTBUSY\r\n", "+OK\r\n"}), "+OK\r\n");
 }

@@ -168,7 +168,7 @@ TEST_F(SplitTransactionTest, AnErrorNeverHidesThatAPartMayHaveBeenExecuted) {
   Answer(
       {"+OK\r\n+QUEUED\r\n*1\r\n:1\r\n", "+OK\r\n-OOM full\r\n-OOM too\r\n-EXECABORT errors\r\n"});
   EXPECT_EQ(split->Reply(),
-            "-PARTIAL Some shards have executed their part, but shard 0 has said: EXECABORT "
+            "-PARTIAL Some shards have executed their part, but shard 0 replied: EXECABORT "
             "Transaction discarded because of: OOM full\r\n");
   EXPECT_EQ(split->db(), 0U);
   Begin({{"INCR", "a"}, {"INCR", "b"}});

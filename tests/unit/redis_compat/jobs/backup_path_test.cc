@@ -50,12 +50,12 @@ TEST_F(BackupPathTest, NothingElseCanBeReached) {
   for (const std::string_view name :
        {"", ".", "..", "../x", "a/b", "backups/a/b", "backups/../x", "backups/", "/etc/passwd",
         "/x", ".hidden", "backups/.hidden", "/srv/backupsx/a"})
-    EXPECT_THAT(Prepare(name), HasSubstr("cannot be a backup in /srv/backups")) << name;
+    EXPECT_THAT(Prepare(name), HasSubstr("is not a valid backup name in /srv/backups")) << name;
   EXPECT_THAT(Prepare(std::string_view("x\0y", 3)), HasSubstr("control character"));
   EXPECT_THAT(Prepare("x\r\nrole:master"), HasSubstr("control character"));
   EXPECT_THAT(Prepare(std::string(201, 'a')), HasSubstr("1 to 200"));
-  EXPECT_THAT(Prepare(ImageName(7)), HasSubstr("uses such names"));
-  EXPECT_THAT(Prepare("a.img.tmp"), HasSubstr("uses such names"));
+  EXPECT_THAT(Prepare(ImageName(7)), HasSubstr("name is reserved"));
+  EXPECT_THAT(Prepare("a.img.tmp"), HasSubstr("name is reserved"));
   settings.backup_dir = "";
   EXPECT_THAT(Prepare("a"), HasSubstr("backup-dir is not set"));
 }
@@ -64,7 +64,7 @@ TEST_F(BackupPathTest, NothingElseCanBeReached) {
 TEST_F(BackupPathTest, NeverReplacesAFile) {
   ASSERT_EQ(Prepare("a.img"), "/srv/backups/a.img");
   ASSERT_TRUE(disk.OpenNow("/srv/backups/a.img", Disk::Mode::kCreate));
-  EXPECT_THAT(Prepare("a.img"), HasSubstr("is there already"));
+  EXPECT_THAT(Prepare("a.img"), HasSubstr("already exists"));
   EXPECT_EQ(Prepare("b.img"), "/srv/backups/b.img");
 }
 

@@ -69,13 +69,13 @@ TEST_F(AofFilesTest, AManifestGoesBeforeAFile) {
 // A start with an empty state would hide the loss.
 TEST_F(AofFilesTest, PartsWithoutAManifestAreAnError) {
   Put("/data/log/a.aof.1.base.rdb");
-  EXPECT_THAT(Find(), HasSubstr("/data/log holds a.aof.1.base.rdb, a part of a Redis's"));
+  EXPECT_THAT(Find(), HasSubstr("/data/log contains a.aof.1.base.rdb, a part of a Redis"));
 }
 
 TEST_F(AofFilesTest, TellsWhatIsMissing) {
   Put("/data/log/a.aof.manifest", "file x seq 1 type b\nfile y seq 1 type i\n");
   Put("/data/log/x");
-  EXPECT_EQ(Find(), "/data/log/a.aof.manifest names y, which is not there");
+  EXPECT_EQ(Find(), "/data/log/a.aof.manifest lists y, which does not exist");
   Put("/data/log/a.aof.manifest", "file x\n");
   EXPECT_THAT(Find(), HasSubstr("/data/log/a.aof.manifest: line 1: expected file"));
   EXPECT_THAT(List("/data"), HasSubstr("/data holds no file *.manifest"));

@@ -191,7 +191,8 @@ TEST_F(AofLoaderTest, ATornEndMayBeRefused) {
   options.refuse_torn_end = true;
   const std::string whole = Words({"SET", "k", "v"});
   EXPECT_EQ(LoadOne(whole), "");
-  EXPECT_THAT(LoadOne(whole + "*1"), HasSubstr("offset 27: the command that begins here does not"));
+  EXPECT_THAT(LoadOne(whole + "*1"),
+              HasSubstr("offset 27: the command that starts here is incomplete"));
 }
 
 // After any flipped bit, either the data behind it is loaded, or the error names file and offset.
@@ -236,8 +237,10 @@ TEST_F(AofLoaderTest, UnsupportedTypesAreRefusedOrLeftOut) {
   const std::string command = Words({"SET", "k", "v"}) + Words({"XADD", "q", "x"});
   EXPECT_THAT(LoadParts({Dump(other), command}),
               HasSubstr("1 of type module: l... (db 0, module)"));
-  EXPECT_THAT(LoadParts({Dump({}), command}),
-              StartsWith("/aof/b: offset 27: command XADD of key ... (db 0) is for a type"));
+  EXPECT_THAT(
+      LoadParts({Dump({}), command}),
+      StartsWith(
+          "/aof/b: offset 27: command XADD of key ... (db 0) is for an unsupported data type"));
   PutParts({Dump(other), command});
   options.skip_other_types = true;
   EXPECT_EQ(Load("/aof"), "");

@@ -42,15 +42,15 @@ TEST(AofManifestTest, TellsWhatIsWrong) {
       {"file a seq 1 type\n", "line 1: expected pairs"},
       {"file \"a seq 1 type b\n", "line 1: its quotes"},
       {std::string("file a\0b seq 1 type b\n", 22), "line 1: its quotes"},
-      {"file ../a seq 1 type b\n", "line 1: '../a' is no name"},
-      {"file \"a\\x00\" seq 1 type b\n", "is no name"},
-      {"file .. seq 1 type b\n", "line 1: '..' is no name"},
+      {"file ../a seq 1 type b\n", "line 1: '../a' is not a file name"},
+      {"file \"a\\x00\" seq 1 type b\n", "is not a file name"},
+      {"file .. seq 1 type b\n", "line 1: '..' is not a file name"},
       {"file a seq 0 type b\n", "line 1: seq '0'"},
       {"file a seq x type b\n", "line 1: seq 'x'"},
       {"file a seq 1 type z\n", "line 1: type 'z'"},
       {std::string(kGood) + "file c seq 2 type b\n", "line 2: a second file of type b"},
       {"file a seq 1 type i\nfile b seq 1 type i\n", "two files of type i have seq 1"},
-      {std::string(kGood) + "file b seq 2 type i", "line 2: it does not end"},
+      {std::string(kGood) + "file b seq 2 type i", "line 2: the line is incomplete"},
   };
   for (const auto& [text, reported] : cases)
     EXPECT_THAT(Parse(text), ElementsAre(HasSubstr(reported))) << text;

@@ -62,7 +62,7 @@ TEST(ChangedKeysTest, DropsNamesThatDoNotFit) {
 TEST(ChangedKeysTest, RefusesWhatItCannotFollow) {
   EXPECT_TRUE(NotedFor("XADD jobs:1 1-1 f v").ends_with("skip leaves it out"));
   EXPECT_EQ(NotedFor("XADD jobs:1 1-1 f v", {.refuse_unsupported = false}), "");
-  EXPECT_TRUE(NotedFor("EVAL script 0").starts_with("command EVAL has a script"));
+  EXPECT_TRUE(NotedFor("EVAL script 0").starts_with("command EVAL replicates a script"));
 }
 
 }  // namespace

@@ -52,14 +52,15 @@ TEST_F(FollowTest, ReportsWhatThePrimaryRefuses) {
   const std::string hands = "+PONG\r\n-NOPERM no\r\n+OK\r\n+OK\r\n+OK\r\n";
   for (const auto& [said, reported] : std::vector<std::pair<std::string, std::string>>{
            {"-LOADING Redis is loading\r\n", "answers PING with: LOADING Redis is loading"},
-           {hands + "-NOMASTERLINK Can't SYNC\r\n", "cannot be followed yet: NOMASTERLINK Can't"},
-           {hands + "-LOADING wait\r\n", "cannot be followed yet: LOADING wait"},
+           {hands + "-NOMASTERLINK Can't SYNC\r\n",
+            "is not ready for replication: NOMASTERLINK Can't"},
+           {hands + "-LOADING wait\r\n", "is not ready for replication: LOADING wait"},
            {hands + "-NOAUTH Authentication required.\r\n", "refuses PSYNC: NOAUTH Authentication"},
            {hands + "-ERR unknown command\r\n", "refuses PSYNC: ERR unknown command"},
-           {hands + "+CONTINUE\r\n", "goes on where nothing was begun"},
+           {hands + "+CONTINUE\r\n", "partial resync that was not requested"},
            {hands + "+FULLRESYNC short 5\r\n", "answers PSYNC with: FULLRESYNC short 5"},
-           {hands + "+FULLRESYNC " + kHistory + " 5\r\n-ERR no fork\r\n", "gave the full sync up"},
-           {hands + "+FULLRESYNC " + kHistory + " 5\r\n$EOF:short\r\n", "begins a dump with"},
+           {hands + "+FULLRESYNC " + kHistory + " 5\r\n-ERR no fork\r\n", "aborted the full sync"},
+           {hands + "+FULLRESYNC " + kHistory + " 5\r\n$EOF:short\r\n", "invalid RDB preamble"},
            {std::string(9000, 'x'), "a line of more than 8192 bytes"}}) {
     Connect();
     Say(said);
@@ -237,7 +238,7 @@ TEST_F(FollowTest, ADamagedDumpIsTriedAgain) {
   std::string wrong_mark = MarkedDump({});
   wrong_mark.back() = 'x';
   Say("+FULLRESYNC " + kHistory + " 5\r\n" + wrong_mark);
-  EXPECT_NE(error.find("is not as announced"), std::string::npos) << error;
+  EXPECT_NE(error.find("does not match the announced one"), std::string::npos) << error;
   EXPECT_EQ(follower->state(), State::kDown);
 }
 
@@ -271,9 +272,8 @@ TEST_F(FollowTest, RefusesADumpWithUnsupportedTypes) {
   ShakeHands();
   Say("+FULLRESYNC " + kHistory + " 5\r\n" + SizedDump(items));
   EXPECT_EQ(error,
-            "there is no type here for 2 of type module: l... (db 0, module), l... (db 0, module). "
-            "Nothing "
-            "was taken over; option import-other-types skip leaves it out");
+            "unsupported data type for 2 of type module: l... (db 0, module), l... (db 0, module). "
+            "Nothing was imported; option import-other-types skip leaves it out");
   EXPECT_EQ(follower->state(), State::kStopped);
   EXPECT_EQ(follower->stop_reason(), error);
   EXPECT_EQ(h->shard.keys().Size(0), 0U) << "nothing half";
@@ -284,7 +284,7 @@ TEST_F(FollowTest, RefusesAnythingElseThatWouldBeLost) {
   RdbBytes functions = RdbBytes{}.Byte(245).String("#!lua name=l");
   RdbBytes database = RdbBytes{}.Byte(254).Length(99).Byte(0).String("k").String("v");
   for (const auto& [items, reported] : std::vector<std::pair<RdbBytes, std::string>>{
-           {functions, "1 libraries of functions"},
+           {functions, "1 function libraries"},
            {database, "database 99, must be below 16 (option databases)"}}) {
     Begin();
     ShakeHands();
@@ -317,8 +317,8 @@ TEST_F(FollowTest, ACommandThatCannotBeExecutedEndsTheConnection) {
   Sync();
   Say(Words({"SET", "k", "v"}) + Words({"XADD", "l", "x"}) + Words({"SET", "k", "w"}));
   EXPECT_EQ(error,
-            "command XADD of key ... (db 0) is for a type that there is not here (stream); option "
-            "import-other-types skip leaves such out");
+            "command XADD of key ... (db 0) is for an unsupported data type (stream); option "
+            "import-other-types skip leaves such commands out");
   EXPECT_EQ(follower->state(), State::kStopped);
   EXPECT_EQ(Value("k"), "string v");
 }
@@ -360,7 +360,7 @@ TEST_F(FollowTest, ASilentPrimaryIsGivenUp) {
   h->clock.Advance(1);
   const Result<void> ticked = follower->Tick(Now());
   ASSERT_FALSE(ticked.has_value());
-  EXPECT_EQ(ticked.error().message, "the primary has said nothing for 60 s");
+  EXPECT_EQ(ticked.error().message, "the primary has sent nothing for 60 s");
   Disconnect();
   // While the primary prepares the dump, newlines keep the connection up. During the transfer, the
   // follower sends newlines itself.

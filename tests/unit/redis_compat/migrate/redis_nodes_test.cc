@@ -31,9 +31,9 @@ TEST(RedisNodesTest, SaysWhatIsWrong) {
   };
   EXPECT_EQ(error("a h:1@2 master - 0 0 1 connected 0-16382\n"), "slot 16383 has no owner");
   EXPECT_EQ(error("a h:1@2 master - 0 0 1 connected 0-16384\n"),
-            "CLUSTER NODES names the slots '0-16384'");
-  EXPECT_EQ(error("a h@2 master - 0 0 1 connected\n"), "'h' is no address of a node");
-  EXPECT_EQ(error("a b\n"), "CLUSTER NODES has the line 'a b'");
+            "CLUSTER NODES returned the invalid slots '0-16384'");
+  EXPECT_EQ(error("a h@2 master - 0 0 1 connected\n"), "'h' is not a valid node address");
+  EXPECT_EQ(error("a b\n"), "CLUSTER NODES returned the invalid line 'a b'");
 }
 
 }  // namespace

@@ -29,17 +29,17 @@ TEST(RedisUrlTest, SaysWhatIsWrongWithoutThePassword) {
   EXPECT_EQ(
       Read("host:6379"),
       "it must be of the form redis://[[user:]password@]host[:port][/db], or rediss:// for TLS");
-  EXPECT_EQ(Read("redis://"), "no host is named");
-  EXPECT_EQ(Read("redis://caf\xE9"), "what it names is no host: it is not UTF-8");
+  EXPECT_EQ(Read("redis://"), "the host is missing");
+  EXPECT_EQ(Read("redis://caf\xE9"), "invalid host: it is not UTF-8");
   for (const char* const url : {"redis://host:0", "redis://host:70000", "redis://ana:secret"})
-    EXPECT_EQ(Read(url),
-              "behind the last colon stands no port from 1 to 65"
-              "535 (a password needs an @ behind it)");
+    EXPECT_EQ(
+        Read(url),
+        "expected a port from 1 to 65535 after the last colon (a password must be followed by @)");
   EXPECT_EQ(Read("redis://[::1"), "the address has no closing bracket");
-  EXPECT_EQ(Read("redis://[::1]x"), "more than a port stands behind the closing bracket");
-  EXPECT_EQ(Read("redis://host/x"), "behind the slash stands no number of a database");
+  EXPECT_EQ(Read("redis://[::1]x"), "only a port may follow the closing bracket");
+  EXPECT_EQ(Read("redis://host/x"), "expected a database number after the slash");
   EXPECT_EQ(Read("redis://secret%4@host"),
-            "a % in user or password must stand before two hex digits");
+            "a % in user or password must be followed by two hex digits");
   EXPECT_EQ(Read("redis://ana:@host"), "there is an @, but no password before it");
 }
 

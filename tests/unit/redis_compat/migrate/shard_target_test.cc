@@ -105,14 +105,17 @@ TEST_F(ShardTargetTest, ReadsChangeNothing) {
 TEST_F(ShardTargetTest, RefusesWhatItDoesNotKnow) {
   for (const auto& [words, reported] :
        std::vector<std::pair<std::vector<std::string_view>, std::string>>{
-           {{"XADD", "z", "1", "m"}, "command XADD of key ... (db 0) is for a type that there is"},
+           {{"XADD", "z", "1", "m"},
+            "command XADD of key ... (db 0) is for an unsupported data type"},
            {{"XGROUP", "CREATE", "xstream", "g", "$"}, "command XGROUP of key xs... (db 0)"},
            {{"GEOSEARCHSTORE", "made", "source"}, "command GEOSEARCHSTORE of key m... (db 0)"},
-           {{"JSON.SET", "j", "."}, "command JSON.SET of key ... (db 0) is for a type"},
-           {{"NEW.SET", "j", "."}, "command NEW.SET of key ... (db 0) is not known here"},
-           {{"FUNCTION", "LOAD", "x"}, "command FUNCTION (db 0) is for a type"},
-           {{"EVAL", "redis.call()", "0"}, "command EVAL has a script instead"},
-           {{"EVALSHA", "e0e1f9fabfc9d4800c87", "0"}, "command EVALSHA has a script instead"},
+           {{"JSON.SET", "j", "."},
+            "command JSON.SET of key ... (db 0) is for an unsupported data type"},
+           {{"NEW.SET", "j", "."}, "command NEW.SET of key ... (db 0) is unknown"},
+           {{"FUNCTION", "LOAD", "x"}, "command FUNCTION (db 0) is for an unsupported data type"},
+           {{"EVAL", "redis.call()", "0"}, "command EVAL replicates a script instead"},
+           {{"EVALSHA", "e0e1f9fabfc9d4800c87", "0"},
+            "command EVALSHA replicates a script instead"},
            {{"RENAME", "none", "k"}, "of key n... (db 0) fails here: ERR no such key"},
            {{"SET", "k"}, "of key ... (db 0) fails here: ERR wrong number of arguments"}}) {
     Begin();

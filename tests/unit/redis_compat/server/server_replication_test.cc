@@ -44,7 +44,7 @@ TEST_F(ServerReplicationTest, ARefusedPromotionLeavesTheLinkToTheRedis) {
   Start({{"replicaof", "10.0.0.1 7000"}});
   const SimPeerPtr redis = MeetRedis();
   EXPECT_EQ(Ask(Connect(), "PROMOTE UNTIL FLUSH\r\n"),
-            "-ERR no flush is held back here, so none can be left out\r\n");
+            "-ERR the delayed records contain no flush to skip\r\n");
   EXPECT_FALSE(redis->closed);
   EXPECT_TRUE(network.Connects().empty());
   EXPECT_EQ(Ask(Connect(), "PROMOTE ALL\r\n"), "+OK\r\n");

@@ -17,7 +17,7 @@ TEST(HostNameTest, AddressesAndNamesOfAnyScriptAreFine) {
 TEST(HostNameTest, SaysWhyANameIsInvalid) {
   EXPECT_EQ(HostNameFault(""), "it is empty");
   EXPECT_EQ(HostNameFault(std::string(256, 'x')), "it is longer than 255 bytes");
-  const std::string_view blank = "there is a blank or a control character in it";
+  const std::string_view blank = "it contains a space or a control character";
   EXPECT_EQ(HostNameFault("a b"), blank);
   EXPECT_EQ(HostNameFault("a\r\nb"), blank);
   EXPECT_EQ(HostNameFault(std::string("127.0.0.1\0.example", 18)), blank)

@@ -175,7 +175,7 @@ TEST_F(ImageLoaderTest, ANewerFormatIsRefused) {
   ASSERT_FALSE(read.has_value());
   EXPECT_EQ(read.error().code, Code::kUnavailable);
   EXPECT_EQ(read.error().message,
-            "cannot read the image /images/one: a newer build wrote it, in format 6; this build "
+            "cannot read the snapshot /images/one: a newer build wrote it, in format 6; this build "
             "reads formats up to 5");
 }
 

@@ -127,8 +127,8 @@ TEST(MergePlanTest, SourcesOfTwoClustersAreRefused) {
   other.cluster = 0xc2;
   const std::vector sources = {Backup("a", 0, 1, Before()), Backup("b", 1, 1, other)};
   EXPECT_EQ(PlanMerge(sources, WithoutTopology::kLaterSource).error().message,
-            "the inputs are of different clusters: a is of cluster 00000000000000c1, and b of "
-            "cluster 00000000000000c2");
+            "the inputs are from different clusters: a is from cluster 00000000000000c1, and b "
+            "from cluster 00000000000000c2");
 }
 
 TEST(MergePlanTest, WithoutAnyTopologyTheCallerChoosesTheOrder) {

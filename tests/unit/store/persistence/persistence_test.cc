@@ -203,7 +203,7 @@ TEST_F(PersistenceTest, AnImageThatTheDiskLeavesBehindIsGivenUp) {
   for (int i = 0; i < 1000; ++i) node.Put("key" + std::to_string(i), "new");
   node.Pass(100);
   ASSERT_TRUE(node.persistence->JobResult(*job).has_value());
-  EXPECT_THAT(node.persistence->JobResult(*job)->error().message, HasSubstr("wait in memory"));
+  EXPECT_THAT(node.persistence->JobResult(*job)->error().message, HasSubstr("are buffered"));
   EXPECT_EQ(node.persistence->BufferBytes(), counted);
   EXPECT_TRUE(node.shard->durability().CanAccept(1));
   EXPECT_FALSE(node.persistence->status().last_save_good);

@@ -247,13 +247,13 @@ TEST_F(RecoveryTest, RefusesARecordThatIsNotThereAndTellsOfALateTime) {
   const Result<void> refused = node.Start();
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, Code::kOutOfRange);
-  EXPECT_THAT(refused.error().message, HasSubstr("record 9 is not there: the newest is 1"));
+  EXPECT_THAT(refused.error().message, HasSubstr("record 9 does not exist: the newest is 1"));
   node.options.until = {.sequence = {}, .time_ms = newest_ms + 1};
   EXPECT_TRUE(node.Start());
   EXPECT_THAT(std::exchange(lines, ""), HasSubstr("no record as late as"));
   node.options.until = {.sequence = 1, .time_ms = {}};
   EXPECT_TRUE(node.Start());
-  EXPECT_EQ(lines.find("not there"), lines.npos);
+  EXPECT_EQ(lines.find("does not exist"), lines.npos);
   SetLogSink(nullptr);
 }
 
@@ -312,7 +312,7 @@ TEST_F(RecoveryTest, RefusesALogOfAnotherHistory) {
   const Result<void> started = node.Start();
   ASSERT_FALSE(started);
   EXPECT_EQ(started.error().code, Code::kDamaged);
-  EXPECT_THAT(started.error().message, HasSubstr("another history"));
+  EXPECT_THAT(started.error().message, HasSubstr("a different history"));
 }
 
 // An image that was never finished is removed, and does not stand in the way.

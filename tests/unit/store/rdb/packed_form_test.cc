@@ -100,7 +100,7 @@ TEST(ListpackTest, ManyElementsAreNotCounted) {
 
 TEST(ListpackTest, RefusesASizeBehindThatIsNotTheEntrys) {
   EXPECT_EQ(Walk(ForEachInListpack, FromHex("0b000000 0100 82 6162 04 ff")),
-            Texts{"refused: byte 9 of the listpack: expected the size 3 behind the entry"});
+            Texts{"refused: byte 9 of the listpack: expected the size 3 after the entry"});
 }
 
 TEST(ListpackTest, RefusesAWrongCount) {

@@ -287,7 +287,7 @@ TEST(RdbReaderTest, AFileThatStopsEarlyIsRefused) {
 
 TEST(RdbReaderTest, SaysWhatIsWrongAndWhere) {
   EXPECT_EQ(ReadRdb("SOMETHING ELSE").error, "offset 0: expected REDIS or VALKEY and a version");
-  EXPECT_EQ(ReadRdb("REDIS0099x").error, "dump file of version 99 of Redis, must be 1 to 15");
+  EXPECT_EQ(ReadRdb("REDIS0099x").error, "RDB file of version 99 of Redis, must be 1 to 15");
   const auto error = [](const RdbBytes& items) { return Read(items).at(0); };
   EXPECT_TRUE(error(RdbBytes{}.Byte(100))
                   .starts_with("refused: offset 9: expected a type of values or an opcode, not "

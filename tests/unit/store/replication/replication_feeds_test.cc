@@ -111,7 +111,7 @@ TEST_F(ReplicationFeedsTest, NoServerFollowsItself) {
   const SimPeerPtr itself = Follow('p');
   feeds.Step(kSliceUs);
   EXPECT_EQ(feeds.size(), 0U);
-  EXPECT_NE(itself->Take().find("a server cannot follow itself"), std::string::npos);
+  EXPECT_NE(itself->Take().find("a server cannot replicate from itself"), std::string::npos);
 }
 
 // The connection of a replica may stay open for a minute after its machine has gone.

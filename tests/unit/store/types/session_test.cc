@@ -180,7 +180,7 @@ TEST_F(SessionTest, MaxBytesBoundsFieldsAndMetaTogether) {
   const Words too_much = {"a", "12345"};
   request.meta = meta;
   request.fields = too_much;
-  EXPECT_TRUE(Create(request).token.starts_with("10 bytes are the most")) << "for a program, first";
+  EXPECT_TRUE(Create(request).token.starts_with("10 bytes is the limit")) << "for a program, first";
   request.fields = fields;
   const MintedSession made = Create(request);
   EXPECT_EQ(SetFields(made.token, {"b", ""}), Failure(Code::kTooBig));

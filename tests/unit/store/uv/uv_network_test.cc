@@ -54,7 +54,7 @@ TEST(UvNetworkTest, SaysWhatIsNoAddress) {
   EXPECT_EQ(why(address), "its path is longer than 107 bytes");
   EXPECT_EQ(why(AddressAt("caf\xE9", 0)), "it is not UTF-8");
   EXPECT_EQ(why(AddressAt(std::string("127.0.0.1\0", 10), 0)),
-            "there is a blank or a control character in it");
+            "it contains a space or a control character");
 }
 
 // A client can name any host: what cannot be looked up is its error, and not the server's end.

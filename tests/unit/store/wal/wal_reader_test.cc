@@ -151,7 +151,7 @@ TEST_F(WalReaderTest, AMissingSegmentIsDamage) {
 
 TEST_F(WalReaderTest, ARepeatedRecordIsDamage) {
   SegmentBuilder(1).Records(1, 10).Records(10, 12).PutOn(disk);
-  EXPECT_THAT(DamageAt(), HasSubstr("record 10 stands where 11 should"));
+  EXPECT_THAT(DamageAt(), HasSubstr("found record 10 where 11 was expected"));
 }
 
 TEST_F(WalReaderTest, TimeAndEpochNeverGoBack) {
@@ -165,10 +165,10 @@ TEST_F(WalReaderTest, TimeAndEpochNeverGoBack) {
 // Found by fuzzing. A marker about later records would turn every torn tail into damage.
 TEST_F(WalReaderTest, AMarkAboutLaterRecordsIsRefused) {
   SegmentBuilder(5, 5).Records(5, 6).PutOn(disk);
-  EXPECT_THAT(DamageAt(5), HasSubstr("its header is no header"));
+  EXPECT_THAT(DamageAt(5), HasSubstr("its header is invalid"));
   ASSERT_TRUE(disk.RemoveNow("/log/" + WalSegmentName(5)));
   SegmentBuilder(1).Records(1, 3).Marker(4).Records(4, 5).PutOn(disk);
-  EXPECT_THAT(DamageAt(), HasSubstr("a mark speaks of record 4 before 4"));
+  EXPECT_THAT(DamageAt(), HasSubstr("a mark refers to record 4 before 4"));
 }
 
 // The power failed before the records were synced: of two sectors, the later one went out.
@@ -260,7 +260,7 @@ TEST_F(WalReaderTest, ADamagedHeaderIsDamage) {
     SegmentBuilder log(1);
     log.Records(1, 10).Zeros(3000).bytes()[byte] ^= 4;
     log.PutOn(disk);
-    EXPECT_THAT(DamageAt(), HasSubstr("its header is no header")) << byte;
+    EXPECT_THAT(DamageAt(), HasSubstr("its header is invalid")) << byte;
   }
 }
 
@@ -268,7 +268,7 @@ TEST_F(WalReaderTest, AFileUnderAnotherNameIsRefused) {
   SegmentBuilder log(1);
   log.Records(1, 10).PutOn(disk);
   ASSERT_TRUE(disk.RenameNow(log.path(), "/log/" + WalSegmentName(5)));
-  EXPECT_THAT(DamageAt(5), HasSubstr("begins with record 1"));
+  EXPECT_THAT(DamageAt(5), HasSubstr("starts with record 1"));
 }
 
 TEST_F(WalReaderTest, ANewerFormatIsRefusedAndNotCut) {
@@ -358,8 +358,8 @@ TEST_F(WalReaderTest, CheckSaysWhatIsThere) {
   EXPECT_EQ(report->text,
             "/log/00000000000000000001.wal: records 1 to 10, the newest of unix time 1010 ms\n"
             "/log/00000000000000000011.wal: records 11 to 20, the newest of unix time 1020 ms\n"
-            "the tail is torn: /log/00000000000000000011.wal at offset 624: record 21 is cut off; "
-            "the next start drops 4 bytes\n");
+            "the tail is torn: /log/00000000000000000011.wal at offset 624: record 21 is "
+            "truncated; the next start drops 4 bytes\n");
   EXPECT_EQ(CheckWal(disk, "/nowhere")->text, "/nowhere: no record\n");
 }
 

@@ -35,7 +35,8 @@ TEST_F(CopierTest, RefusesARedisThatHoldsSomethingElse) {
   redis.Run("SET", "precious", "v");
   source.Run("SET", "k", "v");
   Copy();
-  EXPECT_EQ(error, "it holds 1 keys that are no copy of ours; REPLACE would delete them");
+  EXPECT_EQ(error,
+            "it holds 1 keys that were not copied from this server; REPLACE would delete them");
   EXPECT_FALSE(copier->begun());
   EXPECT_EQ(redis.Run("GET", "precious"), "$1\r\nv\r\n");
   EXPECT_EQ(redis.Run("DBSIZE"), ":1\r\n");
@@ -54,7 +55,7 @@ TEST_F(CopierTest, NeverCopiesAServerIntoItself) {
   options.self = "0a1b";
   Make(std::move(options));
   Copy();
-  EXPECT_EQ(error, "that is this server itself");
+  EXPECT_EQ(error, "the target is this server itself");
   EXPECT_EQ(redis.Run("GET", "precious"), "$1\r\nv\r\n");
 }
 
@@ -96,7 +97,7 @@ TEST_F(CopierTest, ARedisWithTooFewDatabasesIsRefused) {
   source.RunAs(source.client(), {"SELECT", "1"});
   source.Run("SET", "k", "v1");
   Settle();
-  EXPECT_EQ(error, "database 1 is in use now: whether it has one is asked");
+  EXPECT_EQ(error, "database 1 has come into use: checking that the target has it");
   Copy();
   EXPECT_EQ(error, "");
   source.RunAs(source.client(), {"SELECT", "2"});
@@ -104,7 +105,8 @@ TEST_F(CopierTest, ARedisWithTooFewDatabasesIsRefused) {
   Settle();
   Copy();
   EXPECT_EQ(error,
-            "database 2 is in use here, which would be its 16: ERR DB index is out of range");
+            "database 2 is in use here, and maps to the target's database 16: ERR DB index is out "
+            "of range");
   redis.RunAs(redis.client(), {"DISCARD"});
   redis.RunAs(redis.client(), {"SELECT", "15"});
   EXPECT_EQ(redis.Run("GET", "k"), "$2\r\nv1\r\n");
@@ -269,7 +271,7 @@ TEST_F(CopierTest, DisconnectsFromASilentRedisAfterTheTimeout) {
   Send();
   Pass(60'001);
   Send();
-  EXPECT_EQ(error, "it has said nothing for 60 s");
+  EXPECT_EQ(error, "it has sent nothing for 60 s");
 }
 
 /// Random commands, with connections that break anywhere and deliver late.

@@ -390,14 +390,16 @@ TEST_F(ClusterFamilyTest, StatusWarnsOfWhatAPersonShouldDo) {
   Topology& topology = ThreeNodes();
   EXPECT_THAT(Warnings(), IsEmpty());
   cluster.heard[kThree].silent_ms = 61'000;
-  EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("Node 10.0.0.3:6379 has been silent for 61 s")));
+  EXPECT_THAT(Warnings(),
+              ElementsAre(HasSubstr("Node 10.0.0.3:6379 has been unreachable for 61 s")));
   cluster.heard[kTwo].silent_ms = -1;
   EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("Only 1 of 3 voters"),
-                                      HasSubstr("10.0.0.2:6379 has not been heard"),
-                                      HasSubstr("10.0.0.3:6379 has been silent")));
+                                      HasSubstr("10.0.0.2:6379 has been unreachable since"),
+                                      HasSubstr("10.0.0.3:6379 has been unreachable")));
   cluster.heard[kTwo].silent_ms = cluster.heard[kThree].silent_ms = 1;
   topology.voters.pop_back();
-  EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("fewer than 3 voters, so nothing fails over")));
+  EXPECT_THAT(Warnings(),
+              ElementsAre(HasSubstr("fewer than 3 voters, so there is no automatic failover")));
   topology.voters.push_back(kThree);
   topology.shards[0].replicas[1].in_step = topology.shards[0].replicas[2].in_step = false;
   EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("Only the primary has all data of shard 0")));

@@ -140,7 +140,7 @@ TEST_F(MemoryTest, PurgeAndReport) {
 TEST_F(MemoryTest, TheDoctorFindsNothingWhereNothingIsWrong) {
   EXPECT_TRUE(Diagnosed("Nothing seems wrong"));
   h.server.memory.used = kMiB;
-  EXPECT_TRUE(Diagnosed("too little to judge"));
+  EXPECT_TRUE(Diagnosed("too little for a diagnosis"));
 }
 
 TEST_F(MemoryTest, TheDoctorNamesEachProblem) {
@@ -167,7 +167,7 @@ TEST_F(MemoryTest, TheDoctorNamesEachProblem) {
   EXPECT_TRUE(Diagnosed("* Client buffers: 10 clients hold 50.00M"));
   memory = well;
   memory.cgroup_limit = 512 * kMiB;
-  EXPECT_TRUE(Diagnosed("* Control group: the kernel ends the process at 512.00M"));
+  EXPECT_TRUE(Diagnosed("* Control group: the kernel kills the process at 512.00M"));
   EXPECT_TRUE(Diagnosed("maxmemory is not set. Set maxmemory to at most 384.00M"));
 }
 
@@ -196,7 +196,7 @@ TEST_F(MemoryTest, TheDoctorLooksAtTheTablesToo) {
   figures.tombstones = 20 * kMiB;
   EXPECT_EQ(DiagnoseMemory(figures, {}), "Nothing seems wrong with memory.\n");
   figures.tombstones = 21 * kMiB;
-  EXPECT_NE(DiagnoseMemory(figures, {}).find("* Tombstones: 21.00M"), std::string::npos);
+  EXPECT_NE(DiagnoseMemory(figures, {}).find("* Tombstones: about 21.00M"), std::string::npos);
   figures.tombstones = 0;
   figures.limit = 0;
   figures.freeing = 20 * kMiB;

@@ -109,8 +109,7 @@ TEST_F(ReplicationFamilyTest, AReplicaOfAnOlderVersionIsNoTarget) {
   AddReplica(7001, true, false);
   for (const auto& words : {Words{"FAILOVER"}, Words{"FAILOVER", "TO", "10.0.0.2", "7001"}})
     EXPECT_EQ(h.Run(words),
-              "-ERR FAILOVER needs a replica whose build knows how to take over: upgrade it "
-              "first\r\n");
+              "-ERR FAILOVER needs a replica whose version supports it: upgrade it first\r\n");
   AddReplica(7002, true, true);
   EXPECT_EQ(h.Run("FAILOVER"), "+OK\r\n");
 }

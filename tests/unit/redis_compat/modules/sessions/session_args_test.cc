@@ -55,21 +55,23 @@ TEST_F(SessionArgsTest, ErrorsNameTheArgument) {
   ExpectRefused("ERR IDLE -1, must be 1 to 315360000 seconds", "SESSION.TOUCH", token, "IDLE",
                 "-1");
   ExpectRefused("ERR MAX 3 needs EVICT or REJECT", "SESSION.CREATE", "shop", "ana", "MAX", "3");
-  ExpectRefused("ERR SINCE and UNCHANGED need each other", "SESSION.SET", token, "SINCE", "1");
-  ExpectRefused("ERR IFVER and SINCE exclude each other", "SESSION.SET", token, "SINCE", "1",
+  ExpectRefused("ERR SINCE and UNCHANGED must be used together", "SESSION.SET", token, "SINCE",
+                "1");
+  ExpectRefused("ERR IFVER and SINCE cannot be used together", "SESSION.SET", token, "SINCE", "1",
                 "UNCHANGED", "1", "a", "IFVER", "1");
-  ExpectRefused("ERR FIELDS and NODATA exclude each other", "SESSION.GET", token, "NODATA",
+  ExpectRefused("ERR FIELDS and NODATA cannot be used together", "SESSION.GET", token, "NODATA",
                 "FIELDS", "1", "a");
-  ExpectRefused("ERR NX and XX exclude each other", "SESSION.PUT", "shop", kForeignToken, "ana",
-                "NX", "XX");
+  ExpectRefused("ERR NX and XX cannot be used together", "SESSION.PUT", "shop", kForeignToken,
+                "ana", "NX", "XX");
   ExpectRefused("ERR token has 21 characters, must be 22 to 1024", "SESSION.PUT", "shop",
                 kForeignToken.substr(1), "ana");
   ExpectRefused("ERR increment is not an integer or out of range", "SESSION.INCR", token, "n",
                 "one");
-  ExpectRefused("ERR ALL or HANDLE is needed", "SESSION.REVOKE", "shop", "ana", "EXCEPT", token);
-  ExpectRefused("ERR ALL and HANDLE exclude each other", "SESSION.REVOKE", "shop", "ana", "ALL",
-                "HANDLE", "0");
-  const std::string_view cursor = "ERR invalid CURSOR, must be 0 or what the call before answered";
+  ExpectRefused("ERR ALL or HANDLE is required", "SESSION.REVOKE", "shop", "ana", "EXCEPT", token);
+  ExpectRefused("ERR ALL and HANDLE cannot be used together", "SESSION.REVOKE", "shop", "ana",
+                "ALL", "HANDLE", "0");
+  const std::string_view cursor =
+      "ERR invalid CURSOR, must be 0 or the cursor returned by the previous call";
   ExpectRefused(cursor, "SESSION.LIST", "shop", "ana", "CURSOR", "12");
   ExpectRefused(cursor, "SESSION.SCAN", "shop", "CURSOR", "x");
   ExpectRefused("ERR COUNT 0, must be 1 or more", "SESSION.LIST", "shop", "ana", "COUNT", "0");
@@ -89,30 +91,30 @@ TEST_F(SessionArgsTest, ErrorsNameTheArgument) {
 
 // The error of a wrong count has the count and the number of words.
 TEST_F(SessionArgsTest, AWrongCountSaysHowManyWordsCame) {
-  ExpectRefused("ERR FIELDS 2 needs 4 words behind it, 3 came", "SESSION.SET", token, "FIELDS", "2",
+  ExpectRefused("ERR FIELDS 2 needs 4 words after it, got 3", "SESSION.SET", token, "FIELDS", "2",
                 "a", "1", "b");
-  ExpectRefused("ERR DEL 1 needs 1 word behind it, 0 came", "SESSION.SET", token, "DEL", "1");
-  ExpectRefused("ERR UNCHANGED 3 needs 3 words behind it, 2 came", "SESSION.SET", token, "SINCE",
-                "1", "UNCHANGED", "3", "a", "b");
-  ExpectRefused("ERR HANDLE 2 needs 2 words behind it, 1 came", "SESSION.REVOKE", "shop", "ana",
+  ExpectRefused("ERR DEL 1 needs 1 word after it, got 0", "SESSION.SET", token, "DEL", "1");
+  ExpectRefused("ERR UNCHANGED 3 needs 3 words after it, got 2", "SESSION.SET", token, "SINCE", "1",
+                "UNCHANGED", "3", "a", "b");
+  ExpectRefused("ERR HANDLE 2 needs 2 words after it, got 1", "SESSION.REVOKE", "shop", "ana",
                 "HANDLE", "2", "h");
-  ExpectRefused("ERR META 9223372036854775807 needs 18446744073709551614 words behind it, 1 came",
+  ExpectRefused("ERR META 9223372036854775807 needs 18446744073709551614 words after it, got 1",
                 "SESSION.SET", token, "META", "9223372036854775807", "a");
   ExpectRefused("ERR META -1, must be 0 or more", "SESSION.SET", token, "META", "-1");
-  ExpectRefused("ERR unknown option 'b' after FIELDS 1, which takes 2 of the 4 words that came",
+  ExpectRefused("ERR unknown option 'b' after FIELDS 1, which takes 2 of the 4 words given",
                 "SESSION.SET", token, "FIELDS", "1", "a", "1", "b", "2");
-  ExpectRefused("ERR unknown option 'cart' after META 2, which takes 4 of the 6 words that came",
+  ExpectRefused("ERR unknown option 'cart' after META 2, which takes 4 of the 6 words given",
                 "SESSION.CREATE", "shop", "ana", "IDLE", "60", "META", "2", "agent", "Firefox",
                 "FIELDS", "1", "cart", "3");
-  ExpectRefused("ERR unknown option 'h2' after HANDLE 1, which takes 1 of the 2 words that came",
+  ExpectRefused("ERR unknown option 'h2' after HANDLE 1, which takes 1 of the 2 words given",
                 "SESSION.REVOKE", "shop", "ana", "HANDLE", "1", "h1", "h2");
 }
 
 // Programs read the limit, so it comes first. The rest is for people.
 TEST_F(SessionArgsTest, TooBigNamesMaxBytes) {
   ExpectRefused(
-      "TOOBIG 65536 bytes are the most that fields and meta may have together, not 65537: "
-      "SESSION.POLICY sets max-bytes",
+      "TOOBIG 65536 bytes is the limit: session fields and meta too large (65537 bytes). Store "
+      "less, or raise max-bytes with SESSION.POLICY",
       "SESSION.SET", token, "FIELDS", "1", "a", std::string(65'536, 'x'));
   h.Run("SESSION.POLICY", "shop", "SET", "max-bytes", "65537");
   EXPECT_EQ(h.Run("SESSION.SET", token, "FIELDS", "1", "a", std::string(65'536, 'x')), ":2\r\n");

@@ -72,11 +72,12 @@ TEST(PlacementTest, OlderBuildsAndStoppedMovesHoldRepairsBack) {
   Rehost(cluster, "aabccb");
   cluster.topology.nodes[0].build = 3;
   EXPECT_EQ(cluster.Settle(), 0U);
-  EXPECT_THAT(cluster.Warnings(), testing::Contains(HasSubstr("when all nodes have this version")));
+  EXPECT_THAT(cluster.Warnings(),
+              testing::Contains(HasSubstr("upgrade all nodes to this version")));
   cluster.topology.nodes[0].build = kNodeBuild;
   cluster.topology.settings[std::string(kMovesSetting)] = "no";
   cluster.Settle();
-  EXPECT_THAT(cluster.Warnings(), ElementsAre(HasSubstr("after `cluster rebalance`")));
+  EXPECT_THAT(cluster.Warnings(), ElementsAre(HasSubstr("Run `cluster rebalance`")));
   cluster.topology.settings.erase(std::string(kMovesSetting));
   cluster.Settle();
   EXPECT_EQ(cluster.Text(), "ab ac bc");
@@ -146,7 +147,7 @@ TEST(PlacementTest, WhatCannotBeSpreadIsNamed) {
   EXPECT_THAT(cluster.Warnings(), IsEmpty()) << "nobody expects one machine to bear its loss";
   cluster.Grow("b");
   EXPECT_THAT(cluster.Warnings(), ElementsAre(HasSubstr("machine a has 4 of 5 votes"),
-                                              HasSubstr("machine a has all copies of shard")));
+                                              HasSubstr("machine a has all replicas of shard")));
   ModelCluster zoned;
   for (const char* const host : {"a", "b", "c", "d"}) zoned.Join(host, "east");
   zoned.Settle();
@@ -154,7 +155,7 @@ TEST(PlacementTest, WhatCannotBeSpreadIsNamed) {
   zoned.topology.nodes[0].zone = "west";
   zoned.Settle();
   EXPECT_THAT(zoned.Warnings(), ElementsAre(HasSubstr("zone east has 2 of 3 votes"),
-                                            HasSubstr("zone east has all copies of shard")));
+                                            HasSubstr("zone east has all replicas of shard")));
 }
 
 // A call looks at few shards, but each has its turn.

@@ -158,7 +158,8 @@ TEST_F(VotesTest, DrainedShardsThatMustKeepMostVotesAreNamed) {
   cluster.Grow("abc");
   cluster.topology.shards[0].weight = cluster.topology.shards[1].weight = 0;
   cluster.Settle();
-  EXPECT_THAT(cluster.Warnings(), ElementsAre(testing::HasSubstr("drained shards have most")));
+  EXPECT_THAT(cluster.Warnings(),
+              ElementsAre(testing::HasSubstr("drained shards have a majority")));
 }
 
 }  // namespace

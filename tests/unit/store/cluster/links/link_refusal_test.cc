@@ -74,7 +74,7 @@ TEST_F(LinkRefusalTest, SomebodyElsesClientGetsAReasonToRead) {
     network.Pass(1100);
     EXPECT_TRUE(peer->closed);
   }
-  EXPECT_THAT(lines.all(), ElementsAre(HasSubstr("A connection from 127.0.0.1 fails: this port")));
+  EXPECT_THAT(lines.all(), ElementsAre(HasSubstr("A connection from 127.0.0.1 failed: this port")));
 }
 
 TEST_F(LinkRefusalTest, ThoseWhoSayNothingMustGo) {

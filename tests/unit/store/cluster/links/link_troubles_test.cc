@@ -24,8 +24,8 @@ TEST(LinkTroublesTest, AReasonIsLoggedWhenItIsNew) {
   troubles.Resolve("a");
   troubles.Resolve("a");
   troubles.Report("a", "silent");
-  EXPECT_THAT(lines.all(), ElementsAre("a fails: refused", "b fails: refused", "a fails: silent",
-                                       "a works again", "a fails: silent"));
+  EXPECT_THAT(lines.all(), ElementsAre("a failed: refused", "b failed: refused", "a failed: silent",
+                                       "a works again", "a failed: silent"));
 }
 
 // Whoever can connect must not be able to fill the disk with log lines.
@@ -37,7 +37,7 @@ TEST(LinkTroublesTest, ManySubjectsAndReasonsGiveFewLines) {
   EXPECT_THAT(lines.all(), SizeIs(LinkTroubles::kLinesMax));
   clock.Advance(LinkTroubles::kSpanUs / 1000);
   troubles.Report("new", "refused");
-  EXPECT_EQ(lines.all().back(), "new fails: refused");
+  EXPECT_EQ(lines.all().back(), "new failed: refused");
 }
 
 }  // namespace

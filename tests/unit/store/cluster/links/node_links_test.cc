@@ -331,7 +331,7 @@ TEST(NodeLinksTest, APeerThatNeverAnswersEndsTheHandshake) {
   EXPECT_FALSE(made);
   machines.Pass(200);
   ASSERT_TRUE(made && !*made);
-  EXPECT_THAT(made->error().message, HasSubstr("too long"));
+  EXPECT_THAT(made->error().message, HasSubstr("timed out"));
 }
 
 // This test is for the sanitizers.

@@ -20,7 +20,7 @@ TEST(ShardListTest, ChecksIdsAndWeights) {
 TEST(ShardListTest, AJoinKeepsTheOrderOfIds) {
   const ShardList shards = {{1, 1000}, {5, 1000}};
   EXPECT_EQ(Join(shards, {3, 500}), (ShardList{{1, 1000}, {3, 500}, {5, 1000}}));
-  EXPECT_EQ(Join(shards, {5, 500}).error().message, "shard 5 is there already");
+  EXPECT_EQ(Join(shards, {5, 500}).error().message, "shard 5 already exists");
   EXPECT_EQ(Join({}, {5, 500}), (ShardList{{5, 500}}));
 }
 

@@ -195,7 +195,7 @@ TEST_F(TopologyRegisterTest, OtherClustersAreRefused) {
                       .from = 1,
                       .to = node,
                       .payload = payload};
-  EXPECT_THAT(receive(prepare), HasSubstr("a message of cluster"));
+  EXPECT_THAT(receive(prepare), HasSubstr("a message from cluster"));
   prepare.cluster = kNoCluster;
   EXPECT_THAT(receive(prepare), HasSubstr("belongs to no cluster"));
   prepare.cluster = cluster;
