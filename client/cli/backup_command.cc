@@ -114,7 +114,7 @@ int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& w
       "Skip sessions; otherwise sessions that ended after the backup become valid again");
   restore
       ->add_option("--id-margin", restoring.id_margin,
-                   "How many ids each sequence skips (default: 1000000)")
+                   "Number of ids that each sequence skips (default: 1000000)")
       ->check(CLI::Range(int64_t{0}, (int64_t{1} << 53) - 1));
   restore->add_flag("--abort", restoring.abort, "Abort an unfinished restore and delete its data")
       ->excludes(paths);

@@ -329,7 +329,7 @@ void Children::Stop() {
 void PrintWhere(const LocalClusterOptions& options) {
   fmt::print("A cluster of {} nodes runs on this machine. Ctrl-C ends it.\n", options.nodes);
   for (int i = 0; i < options.nodes; ++i) fmt::print("  {}:{}\n", kLocalHost, options.port + i);
-  fmt::print("Cluster-aware clients connect to port {}. The data is in {}\n",
+  fmt::print("Clients that know Redis Cluster connect to port {}. The data is in {}\n",
              options.port + kAwareClientsDistance, options.directory);
   fmt::print("To restart nodes that have ended: kill -USR1 {}\n", getpid());
   const std::string tool = fmt::format("  {} -p {}", program_invocation_name, options.port);

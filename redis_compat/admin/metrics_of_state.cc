@@ -52,7 +52,7 @@ void AddQuotas(const SessionSpace& space, const std::vector<SessionSpace::Counte
   text.Begin(kGauge, "sessions_memory_limit_bytes",
              "max-memory of a namespace, or this shard's part of it.");
   add(&SessionQuota::bytes);
-  text.Begin(kCounter, "session_quota_refusals_total", "Commands that a quota has refused.");
+  text.Begin(kCounter, "session_quota_refusals_total", "Commands rejected by a quota.");
   for (const auto& [ns, counts] : listed) text.Add(ns->counters.refused, {{"namespace", ns->name}});
 }
 
@@ -81,7 +81,7 @@ bool HasNoCopy(const ClusterControl* cluster) {
 void AddMemoryMetrics(const MetricsSource& source, MetricsText& text) {
   const MemoryMetrics memory = source.server.process.Memory();
   const uint64_t limit = source.dispatcher.shard().budget().limit();
-  text.Gauge("memory_used_bytes", "Memory in use, as maxmemory counts it.", memory.used);
+  text.Gauge("memory_used_bytes", "Memory in use that counts towards maxmemory.", memory.used);
   if (limit != 0) text.Gauge("memory_limit_bytes", "maxmemory. Absent if there is none.", limit);
   text.Gauge("memory_resident_bytes", "Resident memory of the process.", memory.resident);
   text.Gauge("memory_clients_bytes", "Memory of connections and their buffers.", memory.clients);
@@ -130,7 +130,7 @@ void AddSessionMetrics(const MetricsSource& source, MetricsText& text) {
              space.NamespaceCount());
   text.Begin(kGauge, "sessions", "Live sessions.");
   for (const auto& [ns, counts] : listed) text.Add(counts.live, {{"namespace", ns->name}});
-  text.Begin(kGauge, "anonymous_sessions", "Live sessions without a user.");
+  text.Begin(kGauge, "anonymous_sessions", "Live anonymous sessions.");
   for (const auto& [ns, counts] : listed) text.Add(counts.anonymous, {{"namespace", ns->name}});
   text.Begin(kGauge, "sessions_memory_bytes", "Memory of the sessions of a namespace.");
   for (const auto& [ns, counts] : listed) text.Add(counts.bytes, {{"namespace", ns->name}});

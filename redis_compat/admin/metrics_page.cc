@@ -48,15 +48,14 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
   const LoopMetrics& loop = source.server.process.metrics().loop;
   text.Begin(kGauge, "build_info", "Always 1. The labels have the version.");
   text.Add(1, {{"version", kCloakroomVersion}, {"redis_version", kRedisVersion}});
-  text.Gauge("start_time_seconds", "Unix time at which the process has started.",
+  text.Gauge("start_time_seconds", "Unix time at which the process started.",
              SecondsOfMs(source.started_wall_ms));
   text.Gauge("ready", "Whether clients are served, as reported by /readyz.", source.ready ? 1 : 0);
   rusage all{};
   ::getrusage(RUSAGE_SELF, &all);
-  text.Counter("cpu_seconds_total", "Processor time of all threads.", CpuSeconds(all));
+  text.Counter("cpu_seconds_total", "CPU time of all threads.", CpuSeconds(all));
   text.Counter("main_thread_cpu_seconds_total",
-               "Processor time of the thread that executes all commands.",
-               CpuSeconds(MainThreadUsage()));
+               "CPU time of the thread that executes all commands.", CpuSeconds(MainThreadUsage()));
   text.Histogram("loop_turn_duration_seconds",
                  "Duration of event-loop iterations, during which clients wait.",
                  LoopMetrics::kTurnBoundsUs, loop.turns_by_bound, loop.turn_sum_us);
@@ -76,7 +75,7 @@ void AddClientMetrics(const MetricsSource& source, MetricsText& text) {
              metrics.connected_clients);
   text.Gauge("blocked_clients", "Clients blocked in a command.", metrics.blocked_clients);
   text.Gauge("max_clients", "Maximum number of clients: maxclients.", metrics.max_clients);
-  text.Counter("connections_accepted_total", "Connections of clients that were accepted.",
+  text.Counter("connections_accepted_total", "Client connections accepted.",
                metrics.connections_received);
   text.Counter("connections_rejected_total",
                "Connections that were refused: too many clients, or no password is set.",
@@ -84,7 +83,7 @@ void AddClientMetrics(const MetricsSource& source, MetricsText& text) {
   text.Counter("clients_evicted_total", "Clients that were closed because of maxmemory-clients.",
                metrics.evicted_clients);
   text.Begin(kCounter, "clients_over_buffer_limit_total",
-             "Clients that were closed because of a limit of their buffers.");
+             "Clients that were closed because they exceeded a buffer limit.");
   text.Add(metrics.query_buffer_limit_disconnections, {{"buffer", "input"}});
   text.Add(metrics.output_buffer_limit_disconnections, {{"buffer", "output"}});
   text.Counter("network_received_bytes_total", "Bytes received from clients.",

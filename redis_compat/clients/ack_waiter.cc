@@ -139,8 +139,8 @@ std::optional<std::string> AckWaiter::CheckDelivery(const ReplicaHold& hold) {
   if (delivery.pairs_left == 0 && dispatcher_.shard().HasReached(AckLevel::kSafe, delivery.record))
     return "";
   if (delivery.met_full_shard)
-    return "-PARTIAL Another shard is out of memory: the change is made, and will reach it when it "
-           "has room\r\n";
+    return "-PARTIAL Another shard is out of memory: the change was applied, and will reach it "
+           "when it has room\r\n";
   if (meter_.since_us() < hold.until_us) {
     WakeAt(hold.until_us);
     return std::nullopt;

@@ -147,7 +147,7 @@ Result<JobId> NodeRequests::Remove(NodeId node) {
   if (newest->Find(node) == nullptr)
     return Fail(Code::kNotFound, "the cluster has no node {}", NodeIdText(node));
   if (newest->nodes.size() == 1)
-    return Fail(Code::kUnavailable, "this is the only node of the cluster");
+    return Fail(Code::kUnavailable, "this is the only node of the cluster: add another one first");
   if (const TopologyShard* const shard = newest->ShardWith(node)) TRY_VOID(CheckAlive(*shard));
   if (std::ranges::none_of(newest->nodes, [&](const TopologyNode& other) {
         return other.id != node && Serves(other) && IsThere(other.id);

@@ -55,7 +55,7 @@ constexpr ForeignGroup kForeignGroups[] = {
      "list-max-ziplist-value stream-idmp-duration stream-idmp-maxsize"},
     {"log lines have one format, and show no values",
      "hide-user-data-from-log log-format log-timestamp-format"},
-    {"there is no such report",
+    {"this report is not supported",
      "commandlog-large-reply-max-len commandlog-large-request-max-len "
      "commandlog-reply-larger-than commandlog-request-larger-than crash-memcheck-enabled "
      "key-memory-histograms slowlog-entry-max-argc slowlog-entry-max-string-len "

@@ -53,7 +53,8 @@ class LiveCopy {
       if (done.error().code == Code::kUnavailable) done = Endure(done.error());
       if (done) continue;
       if (stage_ == Stage::kDumps) return done;
-      return Fail(done.error().code, "{}\nThe copy is not finished. The same command continues it.",
+      return Fail(done.error().code,
+                  "{}\nThe copy is not finished. Run the same command again to resume.",
                   done.error().message);
     }
     options_.display.print(fmt::format("Finished: all {} have arrived. Switch the clients.",

@@ -122,7 +122,7 @@ class Shell {
     const HistoryFile file;
     LineEditor editor([this]() -> const CommandHelp& { return Help(); });
     for (const std::string& line : file.Load()) editor.Remember(line);
-    Print("Type help to see the commands. Tab completes them, and Ctrl-D leaves.\n");
+    Print("Type help to see the commands. Tab completes them, and Ctrl-D exits.\n");
     while (const std::optional<std::string> line = editor.Read(PromptText())) {
       const Result<Words> words = WordsOf(*line);
       if (!words) Complain(words.error().message);

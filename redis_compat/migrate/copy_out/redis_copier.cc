@@ -339,7 +339,8 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
     TakeResult(transaction, token);
     if (++transaction.replies < transaction.commands) return {};
     if (!epochs_.empty() && token.text != epochs_ && transaction.error.empty())
-      transaction.error = "a shard has failed over and may have lost keys, so all is copied again";
+      transaction.error =
+          "a shard has failed over and may have lost keys, so everything is copied again";
     return Arrived();
   }
   // The replies are that of MULTI, one for each queued command, and the array of EXEC.

@@ -122,13 +122,11 @@ constexpr uint64_t kStoresScores = kWrite | kDenyOom | kMovableKeys | kCopiesVal
 
 // name, arity, flags, keys, since, summary, syntax, handler
 constexpr CommandSpec kSortedAlgebraCommands[] = {
-    SortedRow("zunion", -3, kCombines, kInputs, "6.2.0",
-              "Returns the members of all sorted sets together",
+    SortedRow("zunion", -3, kCombines, kInputs, "6.2.0", "Returns the union of sorted sets",
               "numkeys key [key ...] [WEIGHTS weight [weight ...]] "
               "[AGGREGATE (SUM | MIN | MAX | COUNT)] [WITHSCORES]",
               ZCombine<Combine::kUnion>),
-    SortedRow("zinter", -3, kCombines, kInputs, "6.2.0",
-              "Returns the members that all sorted sets have",
+    SortedRow("zinter", -3, kCombines, kInputs, "6.2.0", "Returns the intersection of sorted sets",
               "numkeys key [key ...] [WEIGHTS weight [weight ...]] "
               "[AGGREGATE (SUM | MIN | MAX | COUNT)] [WITHSCORES]",
               ZCombine<Combine::kIntersection>),

@@ -191,7 +191,7 @@ Result<void> ClientHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
           {"CACHING (YES|NO)", "Sets whether the keys of the next command are tracked."},
           {"GETNAME", "Returns the name of this connection."},
           {"GETREDIR", "Returns the client that tracking messages go to."},
-          {"ID", "Returns the number of this connection."},
+          {"ID", "Returns the id of this connection."},
           {"INFO", "Describes this connection."},
           {"KILL <ip:port>", "Closes the connection from that address."},
           {"KILL <option> <value> [<option> <value> [...]]",

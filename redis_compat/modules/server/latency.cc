@@ -163,7 +163,7 @@ Result<void> LatencyHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
   return ReplyHelp(reply, "LATENCY",
                    {{"DOCTOR", "Explains the events."},
                     {"GRAPH <event>", "Draws the samples of an event."},
-                    {"HISTOGRAM [<command> ...]", "How long the calls of commands took."},
+                    {"HISTOGRAM [<command> ...]", "Latency histograms of commands."},
                     {"HISTORY <event>", "The samples of an event."},
                     {"LATEST", "The newest sample of each event."},
                     {"RESET [<event> ...]", "Resets the given events, or all."}});
@@ -179,8 +179,7 @@ constexpr CommandSpec kLatencyCommands[] = {
     {"graph", 3, kLatencyAdmin, kNoKeys, "", "server", "2.8.13", "Draws the samples of an event",
      "event", LatencyGraph, kTipNodeReports},
     {"histogram", -2, kLatencyAdmin, kNoKeys, "", "server", "7.0.0",
-     "Returns how long the calls of commands took", "[command ...]", LatencyHistogram,
-     kTipNodeReports},
+     "Returns latency histograms of commands", "[command ...]", LatencyHistogram, kTipNodeReports},
     {"history", 3, kLatencyAdmin, kNoKeys, "", "server", "2.8.13",
      "Returns the samples of an event", "event", LatencyHistory, kTipNodeReports},
     {"latest", 2, kLatencyAdmin, kNoKeys, "", "server", "2.8.13",

@@ -209,7 +209,7 @@ const CommandSpec kMemorySubcommands[] = {
      "",
      "server",
      "4.0.0",
-     "Gives free memory back to the system",
+     "Returns free memory to the system",
      "",
      MemoryPurge,
      kTipAllShards},

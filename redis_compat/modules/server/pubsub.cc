@@ -128,12 +128,13 @@ Result<void> PubSubNumPat(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 Result<void> PubSubHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
-  return ReplyHelp(reply, "PUBSUB",
-                   {{"CHANNELS [<pattern>]", "Lists the channels that have subscribers."},
-                    {"NUMPAT", "Counts the patterns that have subscribers."},
-                    {"NUMSUB [<channel> ...]", "Counts the subscribers of channels."},
-                    {"SHARDCHANNELS [<pattern>]", "Lists the shard channels with subscribers."},
-                    {"SHARDNUMSUB [<shardchannel> ...]", "Counts those of shard channels."}});
+  return ReplyHelp(
+      reply, "PUBSUB",
+      {{"CHANNELS [<pattern>]", "Lists the channels that have subscribers."},
+       {"NUMPAT", "Counts the patterns that have subscribers."},
+       {"NUMSUB [<channel> ...]", "Counts the subscribers of channels."},
+       {"SHARDCHANNELS [<pattern>]", "Lists the shard channels with subscribers."},
+       {"SHARDNUMSUB [<shardchannel> ...]", "Counts the subscribers of shard channels."}});
 }
 
 constexpr KeyRange kAllWords{1, -1, 1, "not_key"};

@@ -102,7 +102,7 @@ Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ClientState& client = ctx.client;
   if (client.is_redis_replica) return RefuseRedisReplica(ctx);
   if (client.monitor || client.subscribed())
-    return Fail(Code::kInvalid, "SYNC needs a connection that gets no messages");
+    return Fail(Code::kInvalid, "SYNC needs a connection that receives no push messages");
   if (client.knows_nodes && !client.takes_end_mark && !client.takes_dump)
     return SyncForClusterBackup(ctx, reply);
   // An older redis-cli would take the mark for a size of 0, and report an empty file as a success.

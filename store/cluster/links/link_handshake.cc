@@ -96,7 +96,7 @@ void LinkHandshake::Received(size_t size_bytes) {
   else if (side_ == TlsSide::kServer)
     Refuse(size.error());
   else
-    Lose("no node of Cloakroom answers there, or only one of the two has cluster-secret-file");
+    Lose("no Cloakroom node answers there, or only one of the two has cluster-secret-file");
 }
 
 /// The peer has introduced itself.

@@ -438,7 +438,8 @@ Result<void> TopologyRegister::Write(Topology first, uint64_t version) {
 // Changes
 
 Result<void> TopologyRegister::Replace(uint64_t version, Topology next, Done done) {
-  if (newest_ == nullptr) return Fail(Code::kUnavailable, "this node knows no topology yet");
+  if (newest_ == nullptr)
+    return Fail(Code::kUnavailable, "this node has not received the topology yet");
   CHECK(version <= newest_->topology.version);
   TopologyDocumentPtr document;
   if (version == newest_->topology.version) {
