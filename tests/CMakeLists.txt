@@ -123,7 +123,7 @@ foreach(part replication store)  # in `./dev test all`, however little time is l
                        ENVIRONMENT CLOAKROOM_TEST_SEEDS=10 COST 100)
 endforeach()
 cloakroom_test(cluster_sim_test store "sim;seeded" sim/cluster/sim_test.cc
-               sim/cluster/shutdown_test.cc)
+               sim/cluster/transition_test.cc)
 if(CLOAKROOM_COVERAGE)  # forked simulations end with _Exit, which would not write their counters
   file(CONFIGURE OUTPUT exit.cc CONTENT [[
 extern "C" void __gcov_dump(), __real__Exit(int);

@@ -178,6 +178,9 @@ class ClusterNode final : public ClusterControl {
     return has_many_ ? &moves_->held() : nullptr;
   }
   [[nodiscard]] bool takes_over_slots() const override { return has_many_ && moves_->takes_over(); }
+  [[nodiscard]] bool IsAboutToOwn(uint32_t slot) const override {
+    return moves_ && moves_->IsAboutToOwn(slot);
+  }
   /// See ClusterMember::MayAnswer.
   [[nodiscard]] bool may_answer() {
     holds_replies_ = !member_->MayAnswer();

@@ -86,6 +86,8 @@ class ClusterControl {
   [[nodiscard]] virtual bool knows_newest_topology() const { return true; }
   /// See SlotMoves::takes_over.
   [[nodiscard]] virtual bool takes_over_slots() const { return false; }
+  /// See SlotImports::IsAboutToOwn.
+  [[nodiscard]] virtual bool IsAboutToOwn(uint32_t /*slot*/) const { return false; }
   /// Whether this node's copy is that of a moment ago, so that clients may read it here.
   [[nodiscard]] virtual bool has_fresh_copy() const = 0;
   /// See ReadLease::Holds.

@@ -445,6 +445,11 @@ Forwarding::Verdict Forwarding::TakeBoundSlots(ClientState& client,
   for (const uint32_t slot : slots) {
     if (router_.OwnerOf(slot) == router_.own()) continue;
     if (client.is_forwarded) return Verdict::kElsewhere;
+    // The old owner learns of the change first, and would send the client straight back.
+    if (control_.cluster->IsAboutToOwn(slot)) {
+      routes_.WakePausedSoon();
+      return Verdict::kPaused;
+    }
     return Misroute(MovedTo(client, slot, *control_.cluster).message);
   }
   const bool waits = std::ranges::any_of(slots, std::bind_front(&Forwarding::IsHeld, this));

@@ -15,6 +15,7 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kQueueMax = 64;
+constexpr int64_t kOwnerChangeUs = 1'000'000;
 constexpr int64_t kMeasuredUs = 150'000;  // after that, memory outside of the tables is counted
 // Two wall clocks count as the same if a message that took so long could explain the difference.
 constexpr TimeMs kSameClockMs = 50;
@@ -153,7 +154,16 @@ bool SlotImports::IsWhole(ShardId from) const {
   return found != imports_.end() && found->second.is_whole;
 }
 
+bool SlotImports::IsAboutToOwn(uint32_t slot) const {
+  return std::ranges::any_of(imports_, [&](const auto& each) {
+    const Import& import = each.second;
+    return import.is_whole && import.slots[slot] &&
+           clock_.MonotonicUs() - import.whole_since_us < kOwnerChangeUs;
+  });
+}
+
 void SlotImports::SetWhole(Import& import, bool is_whole) {
+  if (is_whole) import.whole_since_us = clock_.MonotonicUs();
   if (std::exchange(import.is_whole, is_whole) != is_whole) whole_changed_();
 }
 

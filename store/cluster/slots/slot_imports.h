@@ -51,6 +51,9 @@ class SlotImports final : public ChangeObserver {
   [[nodiscard]] bool AnyWhole() const {
     return std::ranges::any_of(imports_, [](const auto& each) { return each.second.is_whole; });
   }
+  /// Whether `slot` has just arrived, so that other nodes may already know this shard as its owner.
+  /// This ends after a second, because the sender may have died.
+  [[nodiscard]] bool IsAboutToOwn(uint32_t slot) const;
 
   // ChangeObserver
   void WillApply(const Op& op) override;
@@ -78,6 +81,7 @@ class SlotImports final : public ChangeObserver {
     SlotsAnswer::State state = SlotsAnswer::State::kOk;
     bool hurries = false;  // by its newest message
     bool is_whole = false;
+    int64_t whole_since_us = 0;
     bool answers = false;  // an answer is due
   };
   [[nodiscard]] size_t QueueMax(const Import& import, const SlotsMessage& message) const;

@@ -58,6 +58,8 @@ class SlotMoves {
   [[nodiscard]] const SlotSet& held() const { return held_; }
   /// Whether slots have arrived, and only await the change of owner.
   [[nodiscard]] bool takes_over() const { return imports_.AnyWhole(); }
+  /// See SlotImports::IsAboutToOwn.
+  [[nodiscard]] bool IsAboutToOwn(uint32_t slot) const { return imports_.IsAboutToOwn(slot); }
 
   /// Whether a transfer to or from this node is under way, or the sweep after one.
   [[nodiscard]] bool any_under_way() const {

@@ -1,3 +1,5 @@
+// What clients see while a node stops or starts, or a slot changes its owner.
+
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -109,6 +111,38 @@ TEST(ShutdownSimTest, AClusterAwareClientOfANodeThatStartsDuringAnElectionWaits)
     client.GoTo(primary);
     if (const RespValue reply = client.Ask({"SET", key, "1"}); !reply.ok())
       world.Problem("SET gets '{}'", reply.text);
+  });
+}
+
+/// Writes a key like a client library that follows MOVED at once, and gives up after five attempts.
+void WriteWithRedirects(World& world, RespClient& client, const std::string& key) {
+  for (int attempt = 0; attempt < 5; ++attempt) {
+    const RespValue reply = client.AskAll({{"SET", key, "1"}}).front();
+    if (reply.ok()) return;
+    if (!reply.Says("MOVED")) return world.Problem("SET gets '{}'", reply.text);
+    for (const Host* const host : world.Members())
+      if (reply.text.find(" " + host->address + ":") != std::string::npos) client.GoTo(*host);
+  }
+  world.Problem("too many redirects for {}", key);
+}
+
+// The old owner of a slot knows the new topology before the new owner does.
+TEST(MigrationSimTest, ClientsAreNotRedirectedBackAndForth) {
+  ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
+    const ShardId target = world.topology().shards.back().id;
+    for (const Host* const host : world.Members())
+      world.network().direction(host->number, primary.number).delay_us = 40'000;
+    for (int writer = 0; writer < 4; ++writer)
+      world.Spawn([&world] {
+        RespClient client(world, /*is_aware=*/true);
+        while (world.is_open())
+          WriteWithRedirects(world, client, std::to_string(world.random().Below(100)));
+      });
+    const auto slots = [&] { return CountSlots(world.topology().slots, target); };
+    const auto before = slots();
+    RespClient(world).Insist({"CLUSTER", "REWEIGH", std::to_string(target), "4"});
+    if (!world.Await(20'000, [&] { return slots() > before; })) world.Problem("no slot migrates");
+    world.Sleep(500);
   });
 }
 
