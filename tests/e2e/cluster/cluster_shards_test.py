@@ -7,7 +7,7 @@ import threading
 import typing
 import unittest
 
-from clusters import Node, ShardsCase, is_level
+from clusters import Node, ShardsCase, is_level, is_whole, shard_of
 from on_disk import wait_for
 from resp import Connection, ReplyError, encode
 
@@ -321,6 +321,9 @@ class ShardsTest(ShardsCase):
 
     def test_both_nodes_of_a_shard_die_and_return(self) -> None:
         nodes = self.grow(4, 1)
+        wait_for(lambda: is_whole(nodes[0], 4))
+        votes = [each["shard"] for each in nodes[0].status()["nodes"] if each["voter"]]
+        nodes = sorted(nodes, key=lambda node: -votes.count(shard_of(node)))  # the quorum survives
         names = [f"key:{i}" for i in range(200)]
         nodes[0].call("MSET", *(word for name in names for word in (name, name)))
         status = nodes[0].status()
