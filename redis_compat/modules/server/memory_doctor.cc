@@ -145,7 +145,8 @@ std::string DiagnoseMemory(const MemoryFigures& figures, const ServerMetrics& me
   CheckPacking(figures.packing, findings);
   if (figures.process.used < kTooLittle) {
     if (findings.empty())
-      return "Less than 5 MB are in use: too little for a diagnosis. Try again when there is "
+      return "Less than 5 MB of memory is in use: too little for a diagnosis. Try again when there "
+             "is "
              "data.\n";
   } else {
     CheckPeak(figures, findings);
