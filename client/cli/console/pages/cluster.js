@@ -160,7 +160,8 @@ export function clusterPage() {
     if (views.length > 0) return cluster(views);
     const infos = answers.map(each => infoOf(each.info)).filter(info => info.role)
       .sort((a, b) => a.run_id.localeCompare(b.run_id));
-    return [h('p.notice', infos[0]?.cluster_enabled === '0' ? 'This server is not part of a cluster.'
+    return [h('p.notice', infos[0]?.cluster_enabled === '0'
+      ? 'This server is not part of a cluster.'
       : 'Shards and warnings need permission to run CLUSTER STATUS.'), ...infos.map(server)];
   });
 }
