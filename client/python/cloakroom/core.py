@@ -109,7 +109,7 @@ class _Session(DeviceCalls):
         """Saves under a new id; the old one ends at once. The data stay, unless another user was
         logged in. `auth_at` is the `at` of a User. Raises SessionLimit or Revoked."""
         if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
-            raise ValueError(f"A user is a non-empty string or an integer, not {user!r}")
+            raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
         core, name = self._core, str(user)
         notes = {_MAX_AGE: max_age} if _checked(max_age) else {}
         if core.user not in ("", name):

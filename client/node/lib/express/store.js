@@ -41,7 +41,7 @@ class CloakroomStore extends Store {
       userOf: userFinder(options.user),
       meta: options.meta ?? defaultMeta,
       generate() {
-        throw new Error('the store has not been given to express-session');
+        throw new Error('the store is not in use: pass it to express-session as `store`');
       },
     };
   }

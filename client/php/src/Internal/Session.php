@@ -277,7 +277,7 @@ final class Session
     public function chooseLifetime(int $seconds): void
     {
         if ($seconds < 1) {
-            throw new \InvalidArgumentException('A session lasts at least a second');
+            throw new \InvalidArgumentException("The lifetime must be at least 1 second, not $seconds");
         }
         $this->newLifetime = $this->site->seconds($seconds);
     }

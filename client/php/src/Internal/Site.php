@@ -32,10 +32,10 @@ final class Site
         public readonly array $housekeeping = [],
     ) {
         if ($namespace === '' || strlen($namespace) > 255) {
-            throw new \InvalidArgumentException('A namespace has 1 to 255 bytes');
+            throw new \InvalidArgumentException('The namespace must be 1 to 255 bytes long');
         }
         if ($grace < 0 || $grace > 86400) {
-            throw new \InvalidArgumentException('A grace has 0 to 86400 seconds');
+            throw new \InvalidArgumentException("The grace period must be 0 to 86400 seconds, not $grace");
         }
     }
 
