@@ -65,6 +65,8 @@ class Result : public tl::expected<T, Error> {
 
  public:
   using Base::Base;
+  // With a defaulted constructor, each `return {}` would first zero the space for the error.
+  Result() {}  // NOLINT(modernize-use-equals-default)
 
   [[nodiscard]] const T* operator->() const { return Checked().operator->(); }
   [[nodiscard]] T* operator->() { return Checked().operator->(); }

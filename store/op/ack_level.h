@@ -14,4 +14,7 @@ enum class AckLevel : uint8_t {
   kReaders,   // visible at all replicas with a read lease. kReplicas and kSafe include this
 };
 
+/// What waits for a sync. A sync for background work delays no write.
+enum class SyncFor : uint8_t { kReply, kBackground };
+
 }  // namespace cloakroom

@@ -117,7 +117,7 @@ bool ImageJobs::Step() {
 bool ImageJobs::MayCapture(Job& job) {
   if (job.sequence == 0) {
     job.sequence = shard_.newest().sequence;
-    shard_.durability().NeedDisk(job.sequence);
+    shard_.durability().NeedDisk(job.sequence, SyncFor::kBackground);
   }
   if (shard_.has_interruptible_capture()) job.log_awaited_us = clock_.MonotonicUs();
   return log_.Has(job.sequence) && !shard_.has_interruptible_capture() && !images_.busy();
@@ -135,7 +135,7 @@ void ImageJobs::BeginCapture(Job& job) {
           .path = job.image.path, .zstd_level = options_.zstd_level, .wake = events_.changed},
       [this](const Result<ImageInfo>& result) { End(result); });
   job.log_awaited_us = now.began_us;
-  shard_.durability().NeedDisk(job.sequence);
+  shard_.durability().NeedDisk(job.sequence, SyncFor::kBackground);
 }
 
 bool ImageJobs::captures() const { return job_ && job_->saver != nullptr; }

@@ -271,7 +271,7 @@ bool ReplicationFeeds::IsOnDisk() {
   if (log == nullptr) return true;
   if (!awaited_on_disk_) {
     awaited_on_disk_ = shard_.newest().sequence;
-    log->NeedDisk(*awaited_on_disk_);
+    log->NeedDisk(*awaited_on_disk_, SyncFor::kBackground);
   }
   if (log->Reached(AckLevel::kDisk) < *awaited_on_disk_) return false;
   awaited_on_disk_.reset();

@@ -21,8 +21,8 @@ uint64_t Durability::Reached(AckLevel level) const {
   return none ? 0 : journal_->Reached(level);
 }
 
-void Durability::NeedDisk(uint64_t sequence) {
-  if (journal_ != nullptr) journal_->NeedDisk(sequence);
+void Durability::NeedDisk(uint64_t sequence, SyncFor waiter) {
+  if (journal_ != nullptr) journal_->NeedDisk(sequence, waiter);
 }
 
 bool Durability::CanAccept(uint64_t bytes) const {

@@ -20,9 +20,8 @@ class Durability {
   [[nodiscard]] bool has_journal() const { return journal_ != nullptr; }
   /// The level that replies wait for, unless a policy says otherwise.
   [[nodiscard]] AckLevel promised() const { return promised_; }
-  /// Asks for a sync up to record `sequence`, whatever appendfsync says, since a reply waits for
-  /// it.
-  void NeedDisk(uint64_t sequence);
+  /// Asks for a sync up to record `sequence`, whatever appendfsync says.
+  void NeedDisk(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
   /// Whether a command that logs `bytes` may run. The answer is no while the disk takes no more
   /// data, and while images fail.
   [[nodiscard]] bool CanAccept(uint64_t bytes) const;

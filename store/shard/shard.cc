@@ -265,8 +265,8 @@ uint64_t Shard::Reached(AckLevel level) const {
   return std::min({here, replica_acks_.commit_index().value_or(here), replica_acks_.read_index()});
 }
 
-void Shard::HurryToSafe(uint64_t sequence) {
-  durability_.NeedDisk(sequence);
+void Shard::HurryToSafe(uint64_t sequence, SyncFor waiter) {
+  durability_.NeedDisk(sequence, waiter);
   replica_acks_.Await(sequence);
 }
 

@@ -139,7 +139,7 @@ class Shard {
   /// Whether a reply that waits for record `sequence` to reach `level` may leave.
   [[nodiscard]] bool HasReached(AckLevel level, uint64_t sequence) const;
   /// Tells disk and replicas that somebody waits for record `sequence` to reach AckLevel::kSafe.
-  void HurryToSafe(uint64_t sequence);
+  void HurryToSafe(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
   /// Lets all replies leave that wait for the log on disk, because that log has ended for good.
   void ReleaseReplies() { released_ = log_.last(); }
   /// Whether the log has space for `bytes` of ops beside those of the open record, so that they

@@ -64,7 +64,10 @@ void GroupCommit::Append(const RecordHeader& header, std::string_view ops) {
   AppendWalRecord(pending_, salt_, header, ops);
 }
 
-void GroupCommit::NeedDisk(uint64_t sequence) { disk_wanted_ = std::max(disk_wanted_, sequence); }
+void GroupCommit::NeedDisk(uint64_t sequence, SyncFor waiter) {
+  disk_wanted_ = std::max(disk_wanted_, sequence);
+  if (waiter == SyncFor::kReply) reply_wanted_ = std::max(reply_wanted_, sequence);
+}
 
 void GroupCommit::EndTurn() {
   if (!pending_.empty() || disk_wanted_ > synced_ || asked_ != 0) Advance();
@@ -101,7 +104,7 @@ bool GroupCommit::WantsDisk() const {
 bool GroupCommit::JoinsWriteAndSync() const {
   constexpr int64_t kSlowSyncUs = 100'000;
   if (options_.policy == SyncPolicy::kAlways) return true;
-  return WantsDisk() && last_sync_us_ < kSlowSyncUs &&
+  return reply_wanted_ > synced_ && last_sync_us_ < kSlowSyncUs &&
          (!syncing_ || clock_.MonotonicUs() - sync_began_us_ < kSlowSyncUs);
 }
 
@@ -359,7 +362,7 @@ void GroupCommit::Stopped(Result<void> result) {
 void GroupCommit::set_policy(SyncPolicy policy) {
   // Replies wait for these records to reach kDisk. Under the new policy perhaps nothing else would
   // sync them.
-  if (options_.policy == SyncPolicy::kAlways) disk_wanted_ = appended_;
+  if (options_.policy == SyncPolicy::kAlways) NeedDisk(appended_);
   options_.policy = policy;
   writer_.set_fill(FillFor(policy));
   SyncIfDue();

@@ -65,9 +65,9 @@ class GroupCommit {
   /// Adds a record. Copies the ops and computes a checksum. O(size of the ops).
   ///   precondition  header.sequence follows the one before
   void Append(const RecordHeader& header, std::string_view ops);
-  /// Says that a reply waits for record `sequence` to reach kDisk. The write that takes the record
-  /// then syncs it, whatever the policy.
-  void NeedDisk(uint64_t sequence);
+  /// Syncs the log up to record `sequence`, whatever the policy. For a reply, the write that takes
+  /// the record also syncs it.
+  void NeedDisk(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
   /// Hands the added records to the disk. Costs a few microseconds if there are any.
   void EndTurn();
   /// Begins a new segment soon, even in an idle log, so that the records so far can be dropped.
@@ -158,8 +158,9 @@ class GroupCommit {
   uint64_t appended_epoch_ = 0;
   uint64_t written_ = 0;
   uint64_t synced_ = 0;
-  uint64_t marked_ = 0;       // up to which record a marker in the log says that it is durable
-  uint64_t disk_wanted_ = 0;  // up to which record replies wait for a sync
+  uint64_t marked_ = 0;        // up to which record a marker in the log says that it is durable
+  uint64_t disk_wanted_ = 0;   // up to which record a sync was requested
+  uint64_t reply_wanted_ = 0;  // the same, for replies only
 
   bool syncing_ = false;
   int64_t sync_began_us_ = 0;

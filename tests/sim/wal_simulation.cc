@@ -66,7 +66,8 @@ class Simulator {
         machine_.Pass(static_cast<TimeMs>(Chance(20) ? random_.Below(1500) : 1));
         break;
       case 2:
-        machine_.log->NeedDisk(random_.Below(machine_.last + 1));
+        machine_.log->NeedDisk(random_.Below(machine_.last + 1),
+                               machine_.last % 2 == 0 ? SyncFor::kReply : SyncFor::kBackground);
         machine_.log->EndTurn();
         break;
       case 3:

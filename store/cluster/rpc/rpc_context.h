@@ -62,8 +62,8 @@ struct RpcContext {
            (shard.HasLogRoom(bytes) || shard.durability().MakeLogRoom(bytes) == LogRoom::kYes);
   }
   /// Hurries all changes so far towards `level`. Returns the record for Shard::HasReached.
-  [[nodiscard]] uint64_t Await(AckLevel level) const {
-    if (level == AckLevel::kSafe) shard.HurryToSafe(shard.last_change());
+  [[nodiscard]] uint64_t Await(AckLevel level, SyncFor waiter = SyncFor::kReply) const {
+    if (level == AckLevel::kSafe) shard.HurryToSafe(shard.last_change(), waiter);
     if (level == AckLevel::kReplicas) shard.replica_acks().Await(shard.last_change());
     return shard.last_change();
   }

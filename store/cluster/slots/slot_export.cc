@@ -116,7 +116,8 @@ void SlotExport::SendPiece() {
   // Expiry and eviction go on in held slots, and would keep the hold from ever ending.
   if (!is_complete_) {
     awaited_ = last_;
-    record_ = sender_.walked() ? context_.Await(AckLevel::kSafe) : shard_.last_change();
+    const SyncFor waiter = holds_ ? SyncFor::kReply : SyncFor::kBackground;
+    record_ = sender_.walked() ? context_.Await(AckLevel::kSafe, waiter) : shard_.last_change();
     is_complete_ = holds_ && unsent_.empty() && sender_.IsLevel();
   }
   sent_.push_back({last_, Encode(SlotsMessage{.attempt = options_.attempt,

@@ -201,7 +201,8 @@ bool SlotImports::Apply(Import& import, const Queued& message) {
   SetWhole(import, applied && message.holds);
   shard_.CloseRecord();
   if (!applied) import.state = SlotsAnswer::State::kAnew;
-  import.records.emplace_back(import.taken + 1, context_.Await(ImportLevel()));
+  const SyncFor waiter = message.holds ? SyncFor::kReply : SyncFor::kBackground;
+  import.records.emplace_back(import.taken + 1, context_.Await(ImportLevel(), waiter));
   return true;
 }
 

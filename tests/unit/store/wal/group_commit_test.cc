@@ -77,6 +77,23 @@ TEST_F(GroupCommitTest, ASlowSyncThatWasAskedForHoldsUpNoWrite) {
   EXPECT_GT(machine.on_disk(), 1U);
 }
 
+TEST_F(GroupCommitTest, ASyncForBackgroundWorkDelaysNoWrite) {
+  Start(SyncPolicy::kNever);
+  machine.AppendTurn();
+  machine.Settle();
+  machine.disk.stalled = SimDisk::kSyncs;
+  machine.disk.stall_ms = 50;
+  for (int turn = 0; turn < 20; ++turn) {
+    machine.log->NeedDisk(machine.last + 1, SyncFor::kBackground);
+    machine.AppendTurn();
+    machine.Pass(10);
+    EXPECT_EQ(machine.os(), machine.last);
+    EXPECT_LT(machine.on_disk(), machine.last);
+  }
+  machine.Pass(200);
+  EXPECT_EQ(machine.on_disk(), machine.last);
+}
+
 // What a busy time needed goes back soon after it: memory counts what is held, not what is used.
 TEST_F(GroupCommitTest, BuffersShrinkWhenLittleIsWritten) {
   Start(SyncPolicy::kNever);
