@@ -2,36 +2,37 @@
 
 #include <gtest/gtest.h>
 
-#include <cstring>
-#include <string>
+#include <cstddef>
+#include <cstdint>
 
 namespace cloakroom {
 namespace {
 
-constexpr size_t kBytes = 4096;
+// A whole word, because any single byte also turns up in randomized addresses and stack canaries.
+constexpr uint64_t kMark = 0x7365637265742121;
+constexpr size_t kWords = 1024;
+// AddressSanitizer puts a red zone at the top of WipeStack's frame, which is not overwritten.
+constexpr size_t kTopWords = 64;
 
-/// Fills its stack frame with 'x'.
-[[gnu::noinline]] void Leave() {
-  volatile char left[kBytes];
-  for (volatile char& byte : left) byte = 'x';
+/// Fills its stack frame with kMark.
+[[gnu::noinline, gnu::no_sanitize_address]] void Leave() {
+  volatile uint64_t left[kWords];
+  for (volatile uint64_t& word : left) word = kMark;
 }
 
-/// Counts the 'x' where the frame of Leave was.
-[[gnu::noinline]] size_t Find() {
-  volatile char found[kBytes];
+/// Counts the marks where the frame of Leave was.
+[[gnu::noinline, gnu::no_sanitize_address]] size_t Find() {
+  volatile uint64_t found[kWords];
   asm volatile("" : "=m"(found));  // or it would count as never written
   size_t count = 0;
-  for (const volatile char& byte : found) count += byte == 'x' ? 1 : 0;
+  for (size_t i = 0; i < kWords - kTopWords; ++i) count += found[i] == kMark ? 1 : 0;
   return count;
 }
 
-// Without WipeStack between the calls, Find sees the bytes of Leave.
+// Without WipeStack between the calls, Find sees the marks of Leave.
 TEST(WipeStackTest, NothingIsLeftOfEarlierCalls) {
-#if defined(__SANITIZE_ADDRESS__)
-  GTEST_SKIP() << "a sanitizer lays frames out elsewhere";
-#endif
   Leave();
-  EXPECT_GT(Find(), kBytes / 2);
+  EXPECT_GT(Find(), kWords / 2);
   Leave();
   WipeStack();
   EXPECT_EQ(Find(), 0U);
