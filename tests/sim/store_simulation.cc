@@ -154,6 +154,7 @@ void StoreSimulator::Execute() {
     const uint64_t before = oracle_.last();
     const uint64_t evicted = process_->shard.evictor().counters().evicted_keys;
     const bool was_over = process_->shard.budget().IsOver();
+    const size_t history_bytes = process_->shard.keys().sessions().history().bytes();
     const std::string reply = process_->Run(words);
     commands_.Learn(words, reply);
     const uint64_t evictions = process_->shard.evictor().counters().evicted_keys - evicted;
@@ -163,8 +164,11 @@ void StoreSimulator::Execute() {
     if (reply.find("MISCONF") == std::string::npos) continue;
     ++result_.counts.refused_writes;
     // In a transaction, one command may be refused after others have written. A server that is
-    // over its limit evicts with or without the command.
-    if (reply.front() != '*' && oracle_.last() - before > (was_over ? evictions : 0))
+    // over its limit evicts with or without the command. It begins with the history of ended
+    // sessions, which evicted_keys does not count.
+    const bool forgot =
+        was_over && process_->shard.keys().sessions().history().bytes() < history_bytes;
+    if (reply.front() != '*' && !forgot && oracle_.last() - before > (was_over ? evictions : 0))
       Problem("a write that was refused has made a record");
     CheckRefusal();
   }
