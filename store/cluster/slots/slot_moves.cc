@@ -59,7 +59,6 @@ void SlotMoves::OnTopologyChanged() {
   DCHECK((imports_.slots() & own_).none());  // a slot has one owner
   UpdateOrigin();
   if (export_ && (member_.led_epoch() == 0 || !Fits(*newest, export_->attempt()))) Release();
-  if ((own_ & ~before).any()) released_();  // clients may be waiting: see IsAboutToOwn
   // Another primary may have left anything.
   const bool is_new = std::exchange(swept_epoch_, member_.led_epoch()) != member_.led_epoch();
   if (member_.led_epoch() != 0) sweeper_.Add(is_new ? ~own_ : before);

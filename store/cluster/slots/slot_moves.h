@@ -29,8 +29,7 @@ class SlotMoves {
     uint64_t transfer_bytes = size_t{256} << 20;  // about how much one transfer moves
     uint64_t bytes_per_second = 0;                // 0: no limit
   };
-  /// `released` is called when the shard gains slots, and when slots are not held any more. Those
-  /// may belong to another shard then.
+  /// `released` is called when slots are not held any more. They may belong to another shard then.
   SlotMoves(const RpcContext& context, ClusterMember& member, const Options& options,
             std::function<void()> released);
 
