@@ -38,6 +38,12 @@ void AckWaiter::Hold(Connection& connection, uint64_t sequence) {
   waits_ = true;
 }
 
+bool AckWaiter::HasPolledReplies() const {
+  return std::ranges::any_of(replies_.flushing(), [](const Connection* connection) {
+    return connection->client.polled_replies != 0;
+  });
+}
+
 void AckWaiter::AdoptTokens(Connection& connection) {
   const size_t orphaned = orphaned_.size();
   connection.output.TakeUndelivered(orphaned_);

@@ -29,6 +29,8 @@ class AckWaiter {
   void Hold(Connection& connection, uint64_t sequence);
   /// Whether any reply waits for replicas.
   [[nodiscard]] bool waits() const { return waits_; }
+  /// Whether any reply waits for a Delivery::poll.
+  [[nodiscard]] bool HasPolledReplies() const;
   /// Decides about all replies that wait. This may make records, so it runs before the turn's
   /// records go to the disk, and not while a script is paused.
   void CheckAcks();

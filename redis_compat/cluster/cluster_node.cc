@@ -135,7 +135,11 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .answered = [this] { events_.answered(); },
            .busy_with = std::bind_front(&Watchdog::AddSuspect, &watchdog_),
            .change = [this](Topology& next) { return ChangeTopology(next); },
-           .wind_down = [this] { return logins_->cross_shard().WindDown(!rows_->is_awaited()); },
+           .wind_down =
+               [this] {
+                 return logins_->cross_shard().WindDown(!rows_->is_awaited() &&
+                                                        !events_.has_polled_replies());
+               },
            .recall_reads = [this] { return read_grants_->Recall(); },
            .may_take_over = [this](NodeId node) { return disks_->MayTakeOver(*topology(), node); },
            .disk_hung_ms = [this](NodeId node) { return disks_->HungMs(node); },

@@ -86,6 +86,8 @@ class ClusterNode final : public ClusterControl {
     std::function<void()> scripts_flushed;
     /// Asks whether a script is under way that has paused.
     std::function<bool()> is_busy;
+    /// Asks whether a reply waits for a Delivery::poll. A handover would lose that reply.
+    std::function<bool()> has_polled_replies;
     /// Another node has sent kForecast.
     std::function<void(NodeId from, std::string_view payload)> forecast;
     /// See ClusterMember::Events::change.

@@ -273,6 +273,7 @@ void ServerImpl::WireCluster() {
                dispatcher_.executor().scripts().engine().Flush();
            },
        .is_busy = [this] { return dispatcher_.busy(); },
+       .has_polled_replies = [this] { return turn_.acks().HasPolledReplies(); },
        .forecast = std::bind_front(&ShardForecast::Hear, &dispatcher_.executor().forecast()),
        .change =
            [this](Topology& next) {

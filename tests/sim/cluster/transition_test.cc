@@ -114,6 +114,30 @@ TEST(ShutdownSimTest, AClusterAwareClientOfANodeThatStartsDuringAnElectionWaits)
   });
 }
 
+// The script has run, and its reply waits until all primaries know that the namespace is scattered.
+TEST(ShutdownSimTest, AFailoverWaitsForHeldRepliesOfScripts) {
+  ExpectNoProblem([](World& world, Host& primary, Host& /*other*/) {
+    std::string token = "a-session-id-of-a-framework-";
+    while (world.PrimaryOf(token) != &primary) token += 'x';
+    Host* const other_primary = world.HostOf(world.topology().shards.front().primary);
+    world.network().direction(other_primary->number, primary.number).delay_us = 100'000;
+    world.Spawn([&world, &primary] {
+      world.SleepUpTo(20);
+      const auto& replicas = world.topology().shards.back().replicas;
+      const NodeId successor = replicas[replicas[0].node == primary.id ? 1 : 0].node;
+      RespClient client(world);
+      client.GoTo(primary);
+      client.Ask({"CLUSTER", "FAILOVER", "TO", NodeIdText(successor)});
+    });
+    RespClient client(world);
+    client.GoTo(primary);
+    const RespValue reply =
+        client.AskAll({{"SESSION.PUT", "web", token, "ann"}}, Form::kScript).front();
+    if (!reply.ok()) world.Problem("the script gets {}", reply.Shown());
+    if (!world.Await(5000, [&] { return !primary.serves(); })) world.Problem("no failover");
+  });
+}
+
 /// Writes a key like a client library that follows MOVED at once, and gives up after five attempts.
 void WriteWithRedirects(World& world, RespClient& client, const std::string& key) {
   for (int attempt = 0; attempt < 5; ++attempt) {
