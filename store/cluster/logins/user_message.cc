@@ -53,9 +53,10 @@ Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
   message.handles = ReadHandles(in);
   if (in.left() > 0 && message.verb == UserMessage::Verb::kEvict)
     message.added_bytes = in.Int<uint64_t>();
-  if (in.left() > 0 && message.verb != UserMessage::Verb::kResolve)
+  if (in.left() > 0 && message.verb == UserMessage::Verb::kCount)
     message.delay_ms = in.Int<uint16_t>();
-  if (in.left() > 0) message.destination = ReadKey(in);
+  if (in.left() > 0 && (message.delay_ms || message.verb == UserMessage::Verb::kResolve))
+    message.destination = ReadKey(in);
   if (!in.ok() || in.left() > 0 || message.user.empty())
     return Fail(Code::kDamaged, "a malformed message about a user");
   return message;
