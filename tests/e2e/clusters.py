@@ -1,5 +1,6 @@
 """Clusters of real processes on this machine."""
 
+import contextlib
 import json
 import shutil
 import subprocess
@@ -101,15 +102,15 @@ def is_whole(node: Node, count: int) -> bool:
 
 
 def primary_of(nodes: list[Node]) -> Node:
-    """The node that is the primary, as one that is alive tells it."""
-    for node in nodes:
-        try:
-            for each in node.status()["nodes"]:
-                if each["role"] == "primary":
-                    return next(one for one in nodes if one.port == each["port"])
-        except (OSError, EOFError, ReplyError, StopIteration):
-            continue
-    raise AssertionError("no node knows a primary")
+    """The primary among the nodes. During a failover there is none, and this waits for the next."""
+    def find() -> Node | None:
+        for node in nodes:
+            with contextlib.suppress(OSError, EOFError, ReplyError, StopIteration):
+                return next(one for each in node.status()["nodes"] for one in nodes
+                            if each["role"] == "primary" and one.port == each["port"])
+        return None
+
+    return wait_for(find)
 
 
 class ClusterCase(unittest.TestCase):

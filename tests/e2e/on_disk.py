@@ -34,15 +34,17 @@ def info(client, name):
 
 
 def wait_for(condition, seconds=30):
-    """Waits until `condition` is true. If the machine stands still, that counts as one second."""
+    """Waits until `condition` returns a true value, and returns that. If the machine stands still,
+    that counts as one second."""
     before = time.monotonic()
-    while not condition():
+    while not (value := condition()):
         now = time.monotonic()
         seconds -= min(now - before, 1)
         before = now
         if seconds < 0:
             raise AssertionError("waited in vain")
         time.sleep(0.01)
+    return value
 
 
 class InFolder(unittest.TestCase):

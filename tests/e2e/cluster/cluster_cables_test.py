@@ -78,7 +78,7 @@ class CablesTest(ClusterCase):
         for other in self.others:
             self.first.lose(other)
         self.assertEqual(self.others[0].insist("SET", "k", "new"), b"OK")
-        wait_for(lambda: primary_of(self.others) is not self.first)
+        self.assertEqual(primary_of(self.others).call("GET", "k"), b"new")
         for other in self.others:
             self.first.find(other)
         self.assert_heals()
