@@ -25,6 +25,7 @@ std::string_view FaultFor(Bug bug) {
   switch (bug) {
     case Bug::kTrustsCopiedDirectory:
       return "put back";
+    case Bug::kFeedsUnappointed:
     case Bug::kHurriesAfterRestart:
       return "tail";
     case Bug::kWaitsForLostWrite:
@@ -47,10 +48,19 @@ std::string_view FaultFor(Bug bug) {
   }
 }
 
+/// A seed counts only if it passes without the bug.
+std::string ProblemOfBug(uint64_t seed, std::string_view workload = {}) {
+  const ClusterOptions options{.fault = FaultFor(injected_bug), .workload = workload};
+  std::string problem = SimulateCluster(seed, options).problem;
+  if (problem.empty()) return problem;
+  const Bug bug = std::exchange(injected_bug, Bug::kNone);
+  const bool is_its_fault = SimulateCluster(seed, options).problem.empty();
+  injected_bug = bug;
+  return is_its_fault ? problem : std::string();
+}
+
 TEST_P(ClusterPlantedTest, IsFound) {
-  ExpectFound([](uint64_t seed) {
-    return SimulateCluster(seed, {.fault = FaultFor(injected_bug)}).problem;
-  });
+  ExpectFound([](uint64_t seed) { return ProblemOfBug(seed); });
 }
 
 const auto kName = [](const auto& param_info) { return std::string(param_info.param.second); };
@@ -107,17 +117,6 @@ INSTANTIATE_TEST_SUITE_P(ManyNodes, ManyNodesPlantedTest,
                                          std::pair(Bug::kBatchesNoChanges, "BatchesNoChanges"),
                                          std::pair(Bug::kProbesOnlyInTurn, "ProbesOnlyInTurn")),
                          kName);
-
-/// A seed counts only if it passes without the bug.
-std::string ProblemOfBug(uint64_t seed, std::string_view workload) {
-  const ClusterOptions options{.fault = FaultFor(injected_bug), .workload = workload};
-  std::string problem = SimulateCluster(seed, options).problem;
-  if (problem.empty()) return problem;
-  const Bug bug = std::exchange(injected_bug, Bug::kNone);
-  const bool is_its_fault = SimulateCluster(seed, options).problem.empty();
-  injected_bug = bug;
-  return is_its_fault ? problem : std::string();
-}
 
 using WorkloadPlantedTest = PlantSearch;
 
