@@ -56,7 +56,7 @@ find_library(CSV csv REQUIRED)
 file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc)
 add_library(cloakroom_tables STATIC ${tables})
 # What is not inlined, the linker takes from the unoptimized rest of the tool.
-target_compile_options(cloakroom_tables PRIVATE ${cold}
+target_compile_options(cloakroom_tables PRIVATE ${cold} ${server_options}
                        $<$<CXX_COMPILER_ID:GNU>:-finline-small-functions>)
 target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_server ${CSV})
 
