@@ -212,7 +212,8 @@ class FullReplica(unittest.TestCase):
                 reader = server.connect()
                 self.addCleanup(reader.close)
                 wait_for(lambda reader=reader: b"keys=70," in reader.call("INFO", "keyspace"))
-                wait_for(lambda: glob.glob(f"{folder}/*70.img"))
+                wait_for(lambda: any(name >= f"image-{70:020}"
+                                     for name in glob.glob("*.img", root_dir=folder)))
 
 
 class LateLimit(unittest.TestCase):
@@ -252,7 +253,7 @@ class Forwarding(ShardsCase):
 
     def test_concurrent_reads_across_shards_take_turns(self) -> None:
         node = self.grow(2, 0)[0]
-        clients = [self.connect(node) for _ in range(24)]
+        clients = [self.connect(node) for _ in range(10)]  # each waits at most 10 s for its turn
         keys = [f"key{i}" for i in range(8)]
         send_all(clients[0], [("SET", key, VALUE) for key in keys])
         node.call("CONFIG", "SET", "maxmemory", 30 * MB)

@@ -8,7 +8,7 @@ import unittest
 
 import servers
 from on_disk import wait_for
-from resp import ReplyError, encode
+from resp import ReplyError, encode, send_all
 
 MIB = 1 << 20
 FEW_SECONDS = 20
@@ -338,23 +338,17 @@ class Limits(unittest.TestCase):
         for token in users:
             self.assertIsNotNone(self.client.call("SESSION.GET", token))
 
-    def slowest_while_the_limit_is_lowered(self):
-        self.client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 0)
-        self.fill(200_000, 150)
-        self.client.call("CONFIG", "RESETSTAT")
-        self.client.call("CONFIG", "SET", "maxmemory", 8 * MIB)
-        deadline = time.monotonic() + FEW_SECONDS
-        while self.info("used_memory") > 8 * MIB:
-            self.client.call("PING")
-            self.client.call("SET", "new", "v")
-            self.assertLess(time.monotonic(), deadline)
-        self.assertGreater(self.info("total_eviction_exceeded_time"), 0)
-        return self.info("slowest_command_usec")
-
     def test_lowering_the_limit_stops_nobody(self):
-        # To evict all at once would take far longer each time. Other processes may have the core
-        # for so long in one attempt.
-        self.assertTrue(any(self.slowest_while_the_limit_is_lowered() < 20_000 for _ in range(4)))
+        self.client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        self.fill(200_000, 150)
+        *replies, left = send_all(self.client, [("CONFIG", "SET", "maxmemory", 8 * MIB),
+                                                ("SET", "new", "v"), ("DBSIZE",)])
+        self.assertEqual(replies, [b"OK", b"OK"])
+        self.assertGreater(left, 150_000, "the commands waited for the eviction")
+        wait_for(lambda: self.client.call("SET", "new", "v")
+                 and self.info("used_memory") <= 8 * MIB)
+        self.assertLess(self.client.call("DBSIZE"), 50_000)
+        self.assertGreater(self.info("total_eviction_exceeded_time"), 0)
 
     def test_a_request_of_many_words_leaves_nothing_behind(self):
         self.client.call("CONFIG", "SET", "maxmemory", 40 * MIB)
