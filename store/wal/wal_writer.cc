@@ -230,33 +230,23 @@ void WalWriter::ReserveTo(uint64_t end, const SpaceRequest& request) {
       Log(LogLevel::kWarning, "{}. A full disk will be noticed only when it is written to.",
           result.error().message);
     }
-    if (full_) return ReserveMinimum();
+    if (full_) return ReserveMinimum(options_.reserve_bytes / 4);
     room_changed_();
   });
 }
 
-/// Reserves at least a little of a full disk. The next start frees that space first, because it
-/// needs some to begin. Each start uses up a part of it. So if the disk does not have all of it, a
-/// smaller part must do.
-void WalWriter::ReserveMinimum() {
-  const uint64_t all = offset_ + options_.reserve_bytes / 4;
-  const uint64_t part = offset_ + options_.reserve_bytes / 32;
-  if (allocated_ >= all) return room_changed_();
-  reserving_ = true;
-  const auto ended = [this](uint64_t end) {
+/// Reserves `bytes` of a full disk, or most of what is left. The next start frees that space first,
+/// because it needs some to begin. Other programs may take whatever is not reserved.
+void WalWriter::ReserveMinimum(uint64_t bytes) {
+  const uint64_t end = offset_ + bytes;
+  reserving_ = allocated_ < end && bytes >= options_.reserve_bytes / 256;
+  if (!reserving_) return room_changed_();
+  newest_->Allocate(end, DiskFile::Fill::kNothing, [this, end, bytes](const Result<void>& result) {
+    if (!result && result.error().code == Code::kNoSpace) return ReserveMinimum(bytes * 3 / 4);
     reserving_ = false;
-    allocated_ = std::max(allocated_, end);
+    if (result) allocated_ = std::max(allocated_, end);
     room_changed_();
-  };
-  const auto hold_part = [this, part, ended] {
-    newest_->Allocate(part, DiskFile::Fill::kNothing,
-                      [part, ended](const Result<void>& result) { ended(result ? part : 0); });
-  };
-  newest_->Allocate(all, DiskFile::Fill::kNothing,
-                    [all, ended, hold_part](const Result<void>& result) {
-                      if (!result) return hold_part();
-                      ended(all);
-                    });
+  });
 }
 
 /// The disk does not have so much space. True: a smaller reservation was begun instead.

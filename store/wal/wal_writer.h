@@ -123,7 +123,7 @@ class WalWriter {
   void NoteSynced(uint64_t end);
   void ReserveTo(uint64_t end, const SpaceRequest& request);
   [[nodiscard]] bool RetryWithLess(uint64_t end, const SpaceRequest& request, const Error& error);
-  void ReserveMinimum();
+  void ReserveMinimum(uint64_t bytes);
   void ReserveFirst();
   void WriteHead();
   void Adopt();

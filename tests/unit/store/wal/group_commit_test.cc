@@ -276,6 +276,19 @@ TEST_F(GroupCommitTest, AFullDiskRefusesWritesBeforeTheyAreExecuted) {
   EXPECT_EQ(machine.disk.counts().failed_writes, 0U);
 }
 
+TEST_F(GroupCommitTest, RestartsWhileAnotherProgramKeepsTheDiskFull) {
+  machine.disk.capacity_bytes = 1 << 20;
+  for (uint64_t start = 0; start < 12; ++start) {
+    ASSERT_TRUE(machine.Start({}).has_value()) << start;
+    ASSERT_EQ(machine.recovered.size(), start);
+    machine.Settle();
+    machine.disk.capacity_bytes = machine.disk.UsedBytes();
+    machine.AppendTurn();
+    machine.Settle();
+    machine.Kill();
+  }
+}
+
 TEST_F(GroupCommitTest, DroppingSegmentsBringsSpaceBackAtOnce) {
   machine.disk.capacity_bytes = 50'000;
   Start(SyncPolicy::kEverySecond);
