@@ -15,6 +15,7 @@ from resp import ReplyError
 class Place(contextlib.ExitStack):
     """One server."""
     numbers = itertools.count()
+    clock_shift_ms = 0  # by how much `trouble` may shift the timestamps in replies
 
     def __init__(self) -> None:
         super().__init__()
@@ -61,6 +62,7 @@ class Place(contextlib.ExitStack):
 class Shards(Place):
     """Three shards with a replica each. The application's node stays a replica."""
     options: tuple[str, ...] = ()
+    clock_shift_ms = 200
 
     def __init__(self) -> None:
         contextlib.ExitStack.__init__(self)

@@ -11,7 +11,7 @@ import unittest
 import urllib.request
 
 import servers
-from clusters import Node, ShardsCase
+from clusters import Node, ShardsCase, is_level
 from holdings import call_all
 from on_disk import wait_for
 from resp import Connection, ReplyError
@@ -114,10 +114,9 @@ class ClusterClientsTest(ShardsCase):
         client = self.connect(nodes[0])
         keys = sorted(b"key:%d" % number for number in range(3000))
         call_all(client, [("SET", key, os.urandom(1000)) for key in keys])
-        # A node whose shard has ended is a spare or a further replica.
+        # A node whose shard has ended becomes a replica, and answers LOADING until it is in sync.
         client.call("CLUSTER", "SET", "SHARDS", 3)
-        wait_for(lambda: len(nodes[0].status()["shards"]) == 3
-                 and nodes[0].status()["slots_to_move"] == 0)
+        wait_for(lambda: all(is_level(node, 3) for node in nodes))
         clients = [client, *map(self.connect, nodes[1:])]
         for each in clients:
             each.call("CONFIG", "SET", "migration-bandwidth", "100kb", "requirepass", "secret")
