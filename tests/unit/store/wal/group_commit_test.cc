@@ -281,10 +281,10 @@ TEST_F(GroupCommitTest, RestartsWhileAnotherProgramKeepsTheDiskFull) {
   for (uint64_t start = 0; start < 12; ++start) {
     ASSERT_TRUE(machine.Start({}).has_value()) << start;
     ASSERT_EQ(machine.recovered.size(), start);
-    machine.Settle();
+    machine.Pass(100);
     machine.disk.capacity_bytes = machine.disk.UsedBytes();
     machine.AppendTurn();
-    machine.Settle();
+    machine.Pass(100);
     machine.Kill();
   }
 }
