@@ -19,8 +19,17 @@ BEGIN, LOAD, OPEN = 1, 4, 8
 
 def step(client: Connection, verb: int, number: int, body: bytes = b"", run: int = 7) -> None:
     """Sends a request of store/restore/README.md, with a body below 128 bytes."""
-    client.call("BACKUP.RESTORE", 0,
-                struct.pack("<BBQBqB", 1, verb, run, number, 0, len(body)) + body)
+    def is_accepted() -> bool:
+        try:
+            client.call("BACKUP.RESTORE", 0,
+                        struct.pack("<BBQBqB", 1, verb, run, number, 0, len(body)) + body)
+        except ReplyError as error:
+            if str(error).startswith("TRYAGAIN"):  # the log is still reserving space
+                return False
+            raise
+        return True
+
+    wait_for(is_accepted)
 
 
 class RestoreTest(ShardsCase):
