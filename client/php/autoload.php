@@ -6,7 +6,8 @@ declare(strict_types=1);
 spl_autoload_register(static function (string $class): void {
     if (str_starts_with($class, 'Cloakroom\\')) {
         $file = __DIR__ . '/src' . strtr(substr($class, strlen('Cloakroom')), '\\', '/') . '.php';
-        if (is_file($file)) {
+        // The first test is answered from PHP's cache of paths. The second one works within a phar.
+        if (stream_resolve_include_path($file) || is_file($file)) {
             require $file;
         }
     }

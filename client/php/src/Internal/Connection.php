@@ -35,7 +35,7 @@ final class Connection
         try {
             $redis = ($this->client)();
             $client = $redis instanceof \Redis ? new PhpRedis($redis) : new Predis($redis);
-            $reply = $client->send(array_map(strval(...), $words));
+            $reply = $client->send($words);
             // If the previous nil was the application's, the next reply is the session of an earlier request.
             $suspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
             $accepted = $expected && ($expected($reply) ?? !$suspect);
@@ -71,7 +71,10 @@ final class Connection
      */
     public static function map(array $flat): array
     {
-        return array_column(array_chunk($flat, 2), 1, 0);
+        for ($map = [], $at = 1, $count = count($flat); $at < $count; $at += 2) {
+            $map[$flat[$at - 1]] = $flat[$at];
+        }
+        return $map;
     }
 
     /**

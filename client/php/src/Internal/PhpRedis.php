@@ -10,7 +10,9 @@ use Cloakroom\StoreException;
 final class PhpRedis
 {
     /** The commands whose replies contain strings. All of them are idempotent. */
-    private const WITH_STRINGS = '/^(SESSION\.)?(GET|PUT|ROTATE|LIST|WHY|ENDED|ECHO)$/';
+    private const WITH_STRINGS = [
+        'SESSION.GET', 'SESSION.PUT', 'SESSION.ROTATE', 'SESSION.LIST', 'SESSION.WHY', 'SESSION.ENDED', 'GET', 'ECHO',
+    ];
 
     /** @var \WeakMap<\Redis, PhpRedisSettings> */
     private static \WeakMap $known;
@@ -26,7 +28,7 @@ final class PhpRedis
     /**
      * Returns an error reply as a StoreException, and throws if the connection fails.
      *
-     * @param list<string> $words
+     * @param list<string|int> $words
      */
     public function send(array $words): mixed
     {
@@ -36,7 +38,7 @@ final class PhpRedis
             $this->settings = self::$known[$this->redis] = new PhpRedisSettings($this->redis);
         }
         // phpredis 5 reconnects in the middle of a reply, and then waits forever for the rest of a string.
-        $mayHang = (int) phpversion('redis') < 6 && preg_match(self::WITH_STRINGS, $words[0]);
+        $mayHang = in_array($words[0], self::WITH_STRINGS, true) && (int) phpversion('redis') < 6;
         if (!$mayHang || !$this->settings?->complete || !defined('Redis::OPT_MAX_RETRIES')) {
             return $this->exchange($words);
         }
@@ -67,7 +69,7 @@ final class PhpRedis
         }
     }
 
-    /** @param list<string> $words */
+    /** @param list<string|int> $words */
     private function exchangeWithoutReconnect(array $words): mixed
     {
         $retries = $this->redis->getOption(\Redis::OPT_MAX_RETRIES);
@@ -79,7 +81,7 @@ final class PhpRedis
         }
     }
 
-    /** @param list<string> $words */
+    /** @param list<string|int> $words */
     private function exchange(array $words): mixed
     {
         $redis = $this->redis;

@@ -17,6 +17,7 @@ final class PhpRedisSettings
 
     /** @var list<mixed> */
     private readonly array $address;
+    private readonly float $readTimeout;
     private readonly mixed $auth;
     /** @var array<int, mixed> */
     private array $options;
@@ -24,20 +25,25 @@ final class PhpRedisSettings
     public function __construct(\Redis $redis)
     {
         $this->database = $redis->getDbNum();
-        $timeouts = [$redis->getTimeout(), null, 0, max(0, $redis->getReadTimeout())];
-        $this->address = [$redis->getHost(), $redis->getPort(), ...$timeouts];
+        $this->address = [$redis->getHost(), $redis->getPort(), $redis->getTimeout()];
+        $this->readTimeout = $redis->getReadTimeout();
         $this->auth = $redis->getAuth();
-        $streams = [...get_resources('stream'), ...get_resources('persistent stream')];
-        $states = @array_map(stream_get_meta_data(...), $streams);
-        $this->complete = !array_column($states, 'crypto');
-        $this->timedOut = in_array(true, array_column($states, 'timed_out'), true);
+        $hasTls = $timedOut = false;
+        foreach (get_resources('stream') + get_resources('persistent stream') as $stream) {
+            $state = @stream_get_meta_data($stream);
+            $hasTls = $hasTls || isset($state['crypto']);
+            $timedOut = $timedOut || !empty($state['timed_out']);
+        }
+        $this->complete = !$hasTls;
+        $this->timedOut = $timedOut;
     }
 
     /** The new connection is not persistent, and has database 0. */
     public function connect(\Redis $redis): void
     {
         $this->options ??= self::optionsOf($redis);
-        $redis->connect(...$this->address, ...($this->auth ? [['auth' => $this->auth]] : []));
+        $context = $this->auth ? [['auth' => $this->auth]] : [];
+        $redis->connect(...[...$this->address, null, 0, max(0, $this->readTimeout), ...$context]);
         foreach ($this->options as $option => $value) {
             // The value of OPT_SCAN is a set of flags, which are set one by one.
             foreach ($option === \Redis::OPT_SCAN ? array_filter([$value & 1, $value & 2]) : [$value] as $each) {

@@ -19,7 +19,7 @@ final class Predis
     /**
      * Returns an error reply as a StoreException, and throws if the connection fails.
      *
-     * @param list<string> $words
+     * @param list<string|int> $words
      */
     public function send(array $words): mixed
     {
@@ -29,7 +29,7 @@ final class Predis
             $client->getConnection()->switchToMaster();
             $client = new Client($client->getConnection()->getMaster());
         }
-        $reply = $client->executeRaw($words, $failed);
+        $reply = $client->executeRaw(array_map(strval(...), $words), $failed);
         return $failed ? new StoreException($reply) : $reply;
     }
 
