@@ -13,8 +13,8 @@ from typing import Any, Literal
 import redis
 import redis.asyncio
 
+from ._errors import log
 from ._replies import VALID_UNTIL, named
-from ._store import log
 from ._wire import Awaiting, Word, is_asyncio, without_blocking
 
 Reason = Literal["ended", "reauth", "unavailable"]

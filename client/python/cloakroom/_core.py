@@ -7,14 +7,16 @@ import math
 import secrets
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
+from ._codec import Data, Fields, Fingerprints, fingerprints
 from ._errors import (CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
-                      VersionConflict)
+                      VersionConflict, log)
 from ._replies import VALID_UNTIL, named, text
-from ._store import Data, Fields, Store, Switch, log, may_have_run, new_token, send
-from ._wire import Plan, Word, option, paired
+from ._store import Store, Switch, may_have_run, new_token, send
+from ._wire import Plan, Word, listed, option, paired
 
 Lifetime = int | datetime | None  # seconds, a fixed end, or what the policy says
 
@@ -48,6 +50,16 @@ def _limits(lifetime: Lifetime, absolute: int | None = None) -> list[Word]:
     return [] if lifetime is None else ["IDLE", _seconds(lifetime), *option("ABS", absolute)]
 
 
+@dataclass(slots=True)
+class _Snapshot:
+    """A session's data at one moment. Later changes, also nested ones, do not affect it."""
+
+    fields: Fields
+    prints: Fingerprints
+    named: str  # the user that the data name
+    lifetime: Lifetime
+
+
 class RequestSession:
     """What the server had of a session when this request last read or wrote it. The framework owns
     the data, and passes them to each operation. At the end it sends `new_cookie`, if there is one,
@@ -77,10 +89,8 @@ class RequestSession:
         self._stale: str | None = None  # the cookie's token, if it was replaced before `open`
         self._reserved: dict[str, str] = {}  # the next token, by its user
         self._version = 0
-        self._fields: Fields = {}
         self._replaced: list[bytes] = []
-        self._named = ""  # the user that the stored data name
-        self._lifetime: Lifetime = 0
+        self._saved = _Snapshot({}, {}, "", 0)
 
     @property
     def new_cookie(self) -> str | None:
@@ -93,16 +103,16 @@ class RequestSession:
                                     "cannot be sent on a WebSocket or after the response's headers")
 
     def stored(self) -> Data:
-        return self.store.data(self._fields, self.user)
+        return self.store.data(self._saved.fields, self.user)
 
     def seconds(self) -> int:
-        return _seconds(self._lifetime)
+        return _seconds(self._saved.lifetime)
 
     def has_changed(self, data: Data) -> bool:
-        return bool(self.store.changes(self._fields, self.store.fields(data)))
+        return self._snapshot(data).fields != self._saved.fields
 
     def names_new_user(self, data: Data) -> bool:
-        return self.store.user_of(data) not in ("", self._named)
+        return self.store.user_of(data) not in ("", self._saved.named)
 
     def next_token(self, user: str) -> str:
         """The token that the next login, renewal or first commit for `user` will store."""
@@ -129,25 +139,27 @@ class RequestSession:
         or have lost theirs are a login or a logout. Raises NoSession if the session or its login
         has ended meanwhile."""
         user = self.store.user_of(data)
-        if user != self._named:
-            yield from self.login(user, data) if user else self.logout(data)
-        elif self.token is None:
-            yield from self._create("", data)
-        elif force or self.has_changed(data):
-            yield from self._set(data)
+        if user != self._saved.named:
+            return (yield from self.login(user, data) if user else self.logout(data))
+        new = self._snapshot(data)
+        if self.token is None:
+            yield from self._create("", new)
+        elif force or new.fields != self._saved.fields:
+            yield from self._set(new)
 
     def login(self, user: str, data: Data) -> Plan[None]:
         """Replaces the token, without a grace. A refusal, such as SessionLimit, changes nothing."""
+        new = self._snapshot(data)
         if self.token is not None and self.user in ("", user):
-            terms = self._terms(user, data)
-            if self.user and self._lifetime and self._lifetime_of(data) is None:
+            terms = self._terms(user, new.lifetime)
+            if self.user and self._saved.lifetime and new.lifetime is None:
                 # A second login would keep the idle time that the first one has set.
                 policy = yield from send("SESSION.POLICY", self.store.namespace)
                 terms += _limits(named(policy)["idle"])
             with contextlib.suppress(NoSession):  # the password was right all the same
-                yield from self._rotate(user, data, {}, "USER", user, *terms)
+                yield from self._rotate(user, new, {}, "USER", user, *terms)
                 return (yield from self._fit())
-        yield from self._create(user, data)
+        yield from self._create(user, new)
 
     def login_again(self, data: Data) -> Plan[None]:
         """Logs the session's user in under the same token, and ends the grace of earlier ones.
@@ -159,29 +171,29 @@ class RequestSession:
                 auth_at = (yield from self._read("NODATA"))["auth_at"] + 1
                 yield from send("SESSION.PUT", self.store.namespace, self.token, self.user, "XX",
                                 "AUTHAT", auth_at)
-            yield from self._set(data, **self.meta)
+            yield from self._set(self._snapshot(data), **self.meta)
             if not self.overtaken:
                 return (yield from self._fit())
         yield from self.login(self.user, data)
 
     def renew(self, data: Data) -> Plan[None]:
         """Commits under a new token. Raises NoSession if the user's login has ended meanwhile."""
-        user, idle = self.store.user_of(data), _limits(self._lifetime_of(data))
         if self.names_new_user(data):
-            return (yield from self.login(user, data))
-        if self.token is None or user != self._named:
-            return (yield from self._create("", data))
-        replaced, lifetime = [*self._replaced[-7:], _digest(self.token)], self._lifetime
+            return (yield from self.login(self.store.user_of(data), data))
+        old, new = self._saved, self._snapshot(data)
+        if self.token is None or new.named != old.named:
+            return (yield from self._create("", new))
+        replaced = [*self._replaced[-7:], _digest(self.token)]
         notes, grace = ({REPLACED: b" ".join(replaced)}, GRACE_MS) if self.user else ({}, 0)
         try:
-            yield from self._rotate(self.user, data, notes, "GRACE", grace, *idle)
+            yield from self._rotate(self.user, new, notes, "GRACE", grace, *_limits(new.lifetime))
         except NoSession:
             if self.user:  # this succeeds only if another request has renewed the token first
-                return (yield from self._set(data))
+                return (yield from self._set(new))
             self.detach()
-            return (yield from self._create("", data))
+            return (yield from self._create("", new))
         self._replaced = replaced
-        if self._lifetime != lifetime:
+        if new.lifetime != old.lifetime:
             yield from self._fit()
 
     def logout(self, keep: Data | None = None) -> Plan[None]:
@@ -195,7 +207,8 @@ class RequestSession:
             self.detach()
         elif self.token and self.user:
             self._forget_old(self.token)
-            words = _limits(self._lifetime_of(keep), LONGEST_S) + self._changes(keep, {})
+            new = self._snapshot(keep)
+            words = _limits(new.lifetime, LONGEST_S) + self._changes(new, {})
             try:
                 version = yield from self._on("SET", "LOGOUT", *words)
             except VersionConflict as logged_out:  # by another request, or by a first attempt
@@ -203,8 +216,8 @@ class RequestSession:
             except NoSession:  # only DESTROY reaches a session from a token without a grace
                 yield from self.destroy(self.token)
                 raise
-            yield from self._wrote(self.token, "", keep, version)
-            if isinstance(self._lifetime, datetime):
+            yield from self._wrote(self.token, "", new, version)
+            if isinstance(new.lifetime, datetime):
                 yield from self._fit()
 
     def destroy(self, cookie: str) -> Plan[None]:
@@ -216,24 +229,31 @@ class RequestSession:
     def increment(self, key: str, by: int) -> Plan[int]:
         """Needs a committed session."""
         value: int = yield from self._on("INCR", key, by, resend=False)
-        self._fields[key] = self.store.encode(value)
+        self._saved.fields[key] = self.store.codec.encode(value)
+        self._saved.prints.pop(key, None)
         self._version += 1
         return value
 
+    def _snapshot(self, data: Data) -> _Snapshot:
+        store, saved = self.store, self._saved
+        fields, prints = store.codec.fields(store.storable(data), saved.fields, saved.prints)
+        return _Snapshot(fields, prints, store.user_of(data), self._lifetime_of(data))
+
     def _fit(self) -> Plan[None]:
         """Moves the absolute end to that of a fixed lifetime, or far enough for the cookie."""
-        end = min(_end(self._lifetime), time.time() + LONGEST_S - SLACK_S)
-        if self._lifetime is None or end <= time.time():
+        lifetime = self._saved.lifetime
+        end = min(_end(lifetime), time.time() + LONGEST_S - SLACK_S)
+        if lifetime is None or end <= time.time():
             return
         known = yield from self._read("NODATA")
-        if isinstance(self._lifetime, datetime) or known["abs"] / 1000 < end:
+        if isinstance(lifetime, datetime) or known["abs"] / 1000 < end:
             begin = max(known["created"], known["auth_at"]) / 1000
             yield from self._write("SET", "ABS", _seconds(math.ceil(end - begin)))
             known = yield from self._read("NODATA")
         if known["deadline"] / 1000 < end - SLACK_S and not self.store.warned:
             self.store.warned = True
             log().warning("The preset of the namespace %r ends sessions before their cookie "
-                          "of %d s", self.store.namespace, _seconds(self._lifetime))
+                          "of %d s", self.store.namespace, _seconds(lifetime))
 
     def _accept(self, token: str, reply: Any) -> Plan[Data | None]:
         """Takes the session from a brief GET, unless its notes say that the token is invalid."""
@@ -254,37 +274,38 @@ class RequestSession:
         fields.pop(VALID_UNTIL, None)
         self.valid_until = None if self._reads_prolong else end
         self.token, self.user, self._version = token, user, version
-        self._fields, self._replaced = fields, replaced
-        self._named, self._lifetime = self.store.user_of(data), lifetime
+        self._replaced = replaced
+        self._saved = _Snapshot(fields, fingerprints(self.store.storable(data)),
+                                self.store.user_of(data), lifetime)
         return data
 
-    def _set(self, data: Data, /, **meta: str) -> Plan[None]:
+    def _set(self, new: _Snapshot, /, **meta: str) -> Plan[None]:
         assert self.token is not None
         if self.user and not self._reads_prolong:
-            meta[VALID_UNTIL] = f"{_end(self._lifetime_of(data)):.3f}"
-        changes = [*paired("META", meta), *self._changes(data, {})]
-        expected, lifetime = self._version + bool(changes), self._lifetime
-        version = yield from self._write("SET", *_limits(self._lifetime_of(data)), *changes)
-        yield from self._wrote(self.token, self.user, data, version)
+            meta[VALID_UNTIL] = f"{_end(new.lifetime):.3f}"
+        changes = paired("META", meta) + self._changes(new, {})
+        expected, lifetime = self._version + bool(changes), self._saved.lifetime
+        version = yield from self._write("SET", *_limits(new.lifetime), *changes)
+        yield from self._wrote(self.token, self.user, new, version)
         if self.user and not self.unconfirmed and version != expected:
             fields = named((yield from self._read("FIELDS", 1, REPLACED))["fields"])
             self.overtaken = _digest(self.token) in fields.get(REPLACED, b"").split()
-        if self._lifetime != lifetime:
+        if new.lifetime != lifetime:
             yield from self._fit()
 
-    def _rotate(self, user: str, data: Data, notes: Fields, *words: Word) -> Plan[None]:
+    def _rotate(self, user: str, new: _Snapshot, notes: Fields, *words: Word) -> Plan[None]:
         assert self.token is not None
         old, token = self.token, self.next_token(user)
         reply = yield from self._issue(token, self._write(
-            "ROTATE", "TO", token, *words, *self._changes(data, notes)))
-        yield from self._wrote(token, user, data, named(reply)["version"])
+            "ROTATE", "TO", token, *words, *self._changes(new, notes)))
+        yield from self._wrote(token, user, new, named(reply)["version"])
         self._forget_old(old)
 
-    def _create(self, user: str, data: Data) -> Plan[None]:
+    def _create(self, user: str, new: _Snapshot) -> Plan[None]:
         """Makes a session in place of the present one, which stays if that is refused."""
         old, namespace = self.token, self.store.namespace
-        words = self._terms(user, data) + paired(
-            "FIELDS", self.store.fields(data) | self._valid_until(data, 1))
+        words = self._terms(user, new.lifetime) + paired(
+            "FIELDS", new.fields | self._valid_until(new.lifetime, 1))
         if user or user in self._reserved:
             token = self.next_token(user)
             reply = yield from self._issue(
@@ -293,10 +314,10 @@ class RequestSession:
             reply = yield from self._issue(None, send("SESSION.ANON", namespace, *words))
             token = text(named(reply)["token"])
         self.detach()
-        yield from self._wrote(token, user, data, 1)
+        yield from self._wrote(token, user, new, 1)
         if old:
             yield from self.destroy(old)
-        if reply is None or named(reply)["deadline"] / 1000 < _end(self._lifetime) - 1:
+        if reply is None or named(reply)["deadline"] / 1000 < _end(new.lifetime) - 1:
             yield from self._fit()
 
     def _issue(self, token: str | None, command: Plan[Any]) -> Plan[Any]:
@@ -312,31 +333,30 @@ class RequestSession:
         self.unconfirmed, self.overtaken, self._reserved = None, False, {}
         return reply
 
-    def _wrote(self, token: str, user: str, data: Data, version: int) -> Plan[None]:
+    def _wrote(self, token: str, user: str, new: _Snapshot, version: int) -> Plan[None]:
         """Takes note of a successful write, and corrects VALID_UNTIL if another came between."""
         expected = self._version + 1
-        self.token, self.user, self._version = token, user, version
-        self._fields = self.store.fields(data)
-        self._named, self._lifetime = self.store.user_of(data), self._lifetime_of(data)
-        self.valid_until = None if self._reads_prolong else _end(self._lifetime)
-        if version != expected and (note := self._valid_until(data, version + 1)):
+        self.token, self.user, self._version, self._saved = token, user, version, new
+        self.valid_until = None if self._reads_prolong else _end(new.lifetime)
+        if version != expected and (note := self._valid_until(new.lifetime, version + 1)):
             with contextlib.suppress(VersionConflict):  # the last writer corrects it
                 self._version = yield from self._on("SET", "IFVER", version,
                                                     *paired("FIELDS", note))
 
-    def _valid_until(self, data: Data, version: int) -> Fields:
+    def _valid_until(self, lifetime: Lifetime, version: int) -> Fields:
         if self._reads_prolong:
             return {}
-        return self.store.fields({VALID_UNTIL: [round(_end(self._lifetime_of(data)), 3), version]})
+        return {VALID_UNTIL: self.store.codec.encode([round(_end(lifetime), 3), version])}
 
-    def _changes(self, data: Data, notes: Fields) -> list[Word]:
-        notes = notes | self._valid_until(data, self._version + 1)
-        return self.store.changes(self._fields, self.store.fields(data) | notes)
+    def _changes(self, new: _Snapshot, notes: Fields) -> list[Word]:
+        old = self._saved.fields
+        changed = {key: field for key, field in new.fields.items() if field != old.get(key)}
+        changed |= notes | self._valid_until(new.lifetime, self._version + 1)
+        return listed("DEL", old.keys() - new.fields.keys()) + paired("FIELDS", changed)
 
-    def _terms(self, user: str, data: Data, auth_at: int | None = None) -> list[Word]:
+    def _terms(self, user: str, lifetime: Lifetime, auth_at: int | None = None) -> list[Word]:
         """Lifetimes and meta at the beginning. Only a login has the policy's absolute end."""
-        idle = _seconds(lifetime := self._lifetime_of(data))
-        end = idle if isinstance(lifetime, datetime) else None if user else LONGEST_S
+        end = _seconds(lifetime) if isinstance(lifetime, datetime) else None if user else LONGEST_S
         return [*_limits(lifetime, end), *paired("META", self.meta),
                 *option("AUTHAT", (auth_at or self.auth_at) if user else None)]
 
@@ -369,17 +389,18 @@ class RequestSession:
         marked = old.is_marked(token)
         data = None if marked else old.read(token)
         if data is not None and _end(lifetime := self._lifetime_of(data)) > time.time():
-            user, fields = store.user_of(data), self._valid_until(data, 1) | store.portable(data)
+            user = store.user_of(data)
+            fields = self._valid_until(lifetime, 1) | store.codec.portable(data)
             with contextlib.suppress(NoSession, Revoked, SessionLimit):
                 yield from send("SESSION.PUT", store.namespace, token, user, "NX",
-                                *self._terms(user, data, round(switch.at.timestamp() * 1000)),
+                                *self._terms(user, lifetime, round(switch.at.timestamp() * 1000)),
                                 *paired("FIELDS", fields))
                 if switch.keep:  # old workers can prolong their session, and the mark must last
                     old.mark(token, 2 * _seconds(lifetime) + 86400)
                 else:
                     old.delete(token)
                 moved = RequestSession(store, self._lifetime_of)
-                moved.token, moved.user, moved._lifetime = token, user, lifetime
+                moved.token, moved.user, moved._saved.lifetime = token, user, lifetime
                 yield from moved._fit()
         reply = yield from store.on("GET", token, "BRIEF")
         if reply is None and (marked or data is not None):

@@ -1,5 +1,12 @@
 """The errors of Cloakroom and its session stores. All others stay those of redis-py."""
 
+import logging
+
+
+def log() -> logging.Logger:
+    """A logger made at import would be disabled by the application's `dictConfig`."""
+    return logging.getLogger("cloakroom")
+
 
 class Error(Exception):
     """The server has refused a command. The message is its reply."""

@@ -12,8 +12,9 @@ from collections.abc import Callable
 
 from ._checker import Checker, Reason, Watched, check_command
 from ._devices import DeviceCalls, Devices
+from ._errors import log
 from ._replies import named, text
-from ._store import log, send
+from ._store import send
 from ._wire import Awaiting, Blocking, Plan, Sender, call
 
 OnEnd = Callable[[Reason], object]

@@ -2,15 +2,15 @@
 yields commands, is sent their replies or thrown their errors, and returns the result."""
 
 import asyncio
-import contextlib
 import contextvars
 import functools
 import inspect
+import itertools
 import os
 import time
-from collections.abc import Callable, Collection, Coroutine, Generator, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Coroutine, Generator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, Concatenate, Generic, NoReturn, ParamSpec, Protocol, TypeVar, cast, overload
 
 import redis
 
@@ -44,19 +44,15 @@ def listed(name: str, words: Collection[str] | None) -> list[Word]:
 
 
 def paired(name: str, pairs: Mapping[str, Word] | None) -> list[Word]:
-    return [name, len(pairs), *(word for pair in pairs.items() for word in pair)] if pairs else []
+    return [name, len(pairs), *itertools.chain(*pairs.items())] if pairs else []
 
 
-@contextlib.contextmanager
-def _typed_errors() -> Iterator[None]:
-    try:
-        yield
-    except Resent as error:
+def _raise_typed(error: Exception) -> NoReturn:
+    if isinstance(error, Resent):
         raise redis.ConnectionError(str(error)) from None
-    except redis.ResponseError as error:
-        if kind := BY_CODE.get(str(error).partition(" ")[0]):
-            raise kind(str(error)) from None
-        raise
+    if kind := BY_CODE.get(str(error).partition(" ")[0]):
+        raise kind(str(error)) from None
+    raise error
 
 
 @functools.cache
@@ -92,8 +88,8 @@ class Sender:
 
     def _execute(self, name: Word, *words: Word) -> Any:
         # Bytes go out and come back, whatever the client's encoding and decode_responses are.
-        encoded = (word.encode("utf-8", "surrogateescape") if isinstance(word, str) else word
-                   for word in words)
+        encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str) else word
+                   for word in words]
         options: dict[str, object] = {}
         if name not in getattr(self.client, "response_callbacks", ()):  # old ones fail on options
             options["NEVER_DECODE"] = True
@@ -114,8 +110,10 @@ class Planning(Sender):
 class Blocking(Sender, Blocks):
     def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
-        with _typed_errors():
+        try:
             return self._execute(*command)
+        except (Resent, redis.ResponseError) as error:
+            _raise_typed(error)
 
     def _run(self, plan: Plan[T]) -> T:
         try:
@@ -139,8 +137,10 @@ class Awaiting(Sender, Awaits):
         fix_asyncio_hiredis()
         if hasattr(self.client, "get_random_node") and hasattr(self.client, "initialize"):
             await self.client.initialize()  # a RedisCluster knows no nodes before
-        with _typed_errors():
+        try:
             return await without_blocking(self.client, self._execute, *command)
+        except (Resent, redis.ResponseError) as error:
+            _raise_typed(error)
 
     async def _run(self, plan: Plan[T]) -> T:
         try:

@@ -3,7 +3,6 @@ response. Logins are explicit calls."""
 
 import asyncio
 import contextlib
-import copy
 import json
 import time
 from collections.abc import Callable, Mapping
@@ -12,10 +11,11 @@ from types import EllipsisType
 from typing import Any
 
 from ._calls import AsyncCloakroom, Cloakroom
+from ._codec import Codec, Data, Fields
 from ._core import EXPIRES, LONGEST_S, RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
-from ._store import Data, Fields, Store
+from ._store import Store
 from ._wire import Awaits, Client, Plan, Sender, T, call, is_asyncio
 
 __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
@@ -38,8 +38,8 @@ class Cookie:
 class _Store(Store):
     """Takes the user from the server, and from no field."""
 
-    def fields(self, data: Data) -> Fields:
-        return super().fields({key: value for key, value in data.items() if key != _USER})
+    def storable(self, data: Data) -> Data:
+        return {key: value for key, value in data.items() if key != _USER}
 
     def data(self, fields: Fields, user: str) -> Data:
         return super().data(fields, user) | {_USER: user}
@@ -63,16 +63,13 @@ class _Sessions:
                     the browser closes
         serializer  has `dumps` and `loads` for each value
         """
-        def dumps(value: Any) -> bytes:
-            dumped: str | bytes = serializer.dumps(value)
-            return dumped.encode() if isinstance(dumped, str) else dumped
-
         if self._calls is Cloakroom and is_asyncio(client):
             raise TypeError("Sessions needs a blocking client; use AsyncSessions")
         self.cloakroom = self._calls(client, namespace)
         self._idle = None if isinstance(max_age, EllipsisType) else _checked(max_age)
         self._max_age = _TWO_WEEKS if max_age is ... else self._idle
-        self._store = _Store(namespace, _USER, dumps, serializer.loads)
+        self._store = _Store(namespace, _USER,
+                             Codec(serializer.dumps, serializer.loads, serializer is json))
 
     def _lifetime(self, data: Data) -> int | None:
         return data.get(_MAX_AGE) or self._idle
@@ -184,8 +181,7 @@ class _Session(DeviceCalls):
         return notes | {EXPIRES: int(time.time()) + max_age} if max_age else notes
 
     def _write(self, operation: Callable[[Data], Plan[None]], user: str, notes: Data) -> Plan[None]:
-        # Another task may change a nested value while the command is under way.
-        yield from operation(copy.deepcopy(self.data | notes | {_USER: user}))
+        yield from operation(self.data | notes | {_USER: user})
         self._notes = notes
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]], user: str,

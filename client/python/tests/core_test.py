@@ -1,6 +1,10 @@
 """The public core, blocking and with asyncio."""
 
 import asyncio
+import json
+import pickle
+import threading
+import types
 import unittest
 
 import redis.asyncio
@@ -35,6 +39,51 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         self.session.data["cart"].append(2)
         self.session.commit()
         self.assertEqual(self.sees(self.cookie), ("ana", {"cart": [1, 2]}))
+
+    def test_an_equal_value_of_another_type_is_saved(self):
+        for value in (True, 1.0, 1, "1"):
+            self.session.data["cart"][0] = value
+            self.session.save()
+            self.assertEqual(repr(self.sees(self.cookie)[1]), repr({"cart": [value]}))
+
+    def test_a_value_from_before_an_increment_can_be_restored(self):
+        self.session.data["count"] = 1
+        self.session.increment("count")
+        self.session.data["count"] = 1
+        self.session.commit()
+        self.assertEqual(self.sees(self.cookie)[1]["count"], 1)
+
+    def test_a_value_that_contains_itself_can_be_pickled(self):
+        sessions = Sessions(self.client, self._testMethodName, serializer=pickle)
+        session, tree = sessions.open(None), []
+        tree += [tree, tree]
+        session.data["tree"] = tree
+        tree = sessions.open(session.commit().value).data["tree"]
+        self.assertIs(tree[1], tree)
+
+    def test_only_changed_values_are_written(self):
+        class Cart(list):
+            lock = None
+
+        def loads(field):
+            cart = Cart(json.loads(field))
+            cart.lock = threading.Lock()  # which cannot be pickled
+            return cart
+
+        for serializer in (json, types.SimpleNamespace(dumps=json.dumps, loads=loads)):
+            self.room.set_session(self.cookie, {"cart": "[ 1 ]", "seen": "[ 1 ]"})
+            sessions = Sessions(self.client, self._testMethodName, serializer=serializer)
+            session = sessions.open(self.cookie)
+            session.data["seen"].append(2)
+            session.commit()
+            fields = self.room.get_session(self.cookie).fields
+            self.assertEqual((fields["cart"], fields["seen"]), ("[ 1 ]", "[1, 2]"))
+
+    # Joined with commas, these fields would be a JSON array of the right length.
+    def test_malformed_fields_do_not_affect_their_neighbors(self):
+        token = self.room.login("bob", {"a": '0,"admin",[0', "role": '"guest"', "z": "0]"})
+        with self.assertLogs("cloakroom"):
+            self.assertEqual(self.sees(token), ("bob", {"role": "guest"}))
 
     def test_an_unknown_cookie_is_never_adopted(self):
         for cookie in ("", "~", "x" * 35, "x" * 5000, "ä\0 "):
@@ -99,6 +148,15 @@ class CoreTest(StoreCase, unittest.IsolatedAsyncioTestCase):
             self.assertRaises(ValueError, self.session.login, user)
         self.assertRaises(ValueError, self.session.login, "ana", max_age=0)
         self.assertRaises(TypeError, Sessions, redis.asyncio.Redis(port=self.port), "shop")
+
+    async def test_a_nested_change_during_a_save_is_saved_by_the_next(self):
+        session = await AsyncSessions(self.client, self._testMethodName).open(self.cookie)
+        session.data["cart"].append(2)
+        with self.tap.calling(lambda _: session.data["cart"].append(3)):
+            await session.save()
+        await session.commit()
+        self.assertEqual(self.sees(self.cookie), ("ana", session.data))
+        self.assertIn(3, session.data["cart"])
 
     async def test_concurrent_calls_run_in_turn(self):
         session = await AsyncSessions(self.client, self._testMethodName).open(None)

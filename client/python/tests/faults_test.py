@@ -17,6 +17,7 @@ from django_site import DjangoCase, saved, stored
 from redis.backoff import NoBackoff
 
 from cloakroom import AsyncCloakroom, Cloakroom
+from cloakroom._codec import Codec
 from cloakroom._core import RequestSession
 from cloakroom._store import Store
 from cloakroom.django import SessionStore, cloakroom
@@ -102,7 +103,7 @@ class Calls(Spoiling, StoreCase):
             yield from session.login(name, data)
             yield from session.renew(data)
 
-        store = Store("shop", lambda data: None, pickle.dumps, pickle.loads)
+        store = Store("shop", lambda data: None, Codec(pickle.dumps, pickle.loads))
         for name in self.faults(self.kind.asynchronous):
             first, second, third = (RequestSession(store, lambda data: 600) for _ in range(3))
             self.direct._run(first.commit({"cart": name}))

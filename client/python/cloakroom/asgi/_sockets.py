@@ -7,7 +7,7 @@ from typing import Any
 
 from .._checker import Reason
 from .._devices import DeviceCalls
-from .._store import log
+from .._errors import log
 from .._watcher import AsyncWatch, AsyncWatcher
 
 Scope = MutableMapping[str, Any]

@@ -15,8 +15,9 @@ from django.db import connections, router
 from django.utils import timezone
 
 from .._calls import Cloakroom
+from .._codec import Data
 from .._replies import VALID_UNTIL
-from .._store import MARK, Data
+from .._store import MARK
 from .._wire import P, T
 
 EXPIRY = "_session_expiry"

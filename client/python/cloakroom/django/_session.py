@@ -1,6 +1,5 @@
 """The object behind `request.session`."""
 
-import copy
 import functools
 from collections.abc import Callable, Coroutine
 from datetime import datetime
@@ -13,10 +12,10 @@ from django.contrib.sessions.backends.base import CreateError, SessionBase, Upda
 from django.contrib.sessions.exceptions import SessionInterrupted
 
 from .._calls import Cloakroom
+from .._codec import Data
 from .._core import Lifetime, RequestSession
 from .._devices import Devices
 from .._errors import CookieNotSendable, NoSession, SessionLimit
-from .._store import Data
 from .._wire import P, Plan, T
 from ._old import EXPIRY, storable
 from ._settings import cloakroom, configured
@@ -160,8 +159,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _lifetime(self, data: Data) -> Lifetime:
         if isinstance(expiry := data.get(EXPIRY), str):
             return datetime.fromisoformat(expiry)
-        probe = copy.copy(self)  # a subclass may read the session to choose its age
-        probe._session_cache = data
+        probe = object.__new__(type(self))  # a subclass may read the session to choose its age
+        probe.__dict__ = vars(self) | {"_session_cache": data}
         return int(probe.get_expiry_age())
 
     def _login(self) -> None:

@@ -10,9 +10,11 @@ from django.contrib import auth
 from django.core.cache import caches
 from django.core.exceptions import ImproperlyConfigured
 from django.core.signals import setting_changed
+from django.core.signing import JSONSerializer
 from django.utils.module_loading import import_string
 
 from .._calls import Cloakroom
+from .._codec import Codec
 from .._store import Store, Switch
 from ._old import OldEngines
 
@@ -46,8 +48,10 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
     if not isinstance(at, datetime | None):
         raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {at!r}")
     serializer = import_string(settings.SESSION_SERIALIZER)()
+    codec = Codec(serializer.dumps, serializer.loads,
+                  is_json=type(serializer).loads is JSONSerializer.loads)
     room = Cloakroom(_client(), option("NAMESPACE"))
-    return (room, Store(room.namespace, option("USER"), serializer.dumps, serializer.loads),
+    return (room, Store(room.namespace, option("USER"), codec),
             Switch(OldEngines(cloakroom), at, option("KEEP_OLD")) if at else None)
 
 

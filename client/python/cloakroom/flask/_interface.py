@@ -7,10 +7,11 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from flask import Flask, Request, Response, after_this_request, has_request_context
+from flask.json.tag import TaggedJSONSerializer
 from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
-from itsdangerous import want_bytes
 
 from .._calls import Cloakroom
+from .._codec import Codec
 from .._core import RequestSession
 from .._devices import device_meta
 from .._errors import NoSession
@@ -40,8 +41,8 @@ class CloakroomInterface(SessionInterface):
         self._meta = meta or (lambda request: device_meta(request.environ))
         self._remember_cookie = remember_cookie
         self._switched_at, self._keep_old = switched_at, keep_old
-        self._store = Store(namespace, user, lambda value: want_bytes(serializer.dumps(value)),
-                            serializer.loads)
+        self._store = Store(namespace, user, Codec(serializer.dumps, serializer.loads,
+                                                   type(serializer) is TaggedJSONSerializer))
 
     def open_session(self, app: Flask, request: Request) -> CloakroomSession:
         name, switch = self.get_cookie_name(app), None
@@ -86,19 +87,22 @@ class CloakroomInterface(SessionInterface):
 
     def _send_cookies(self, app: Flask, session: CloakroomSession, response: Response) -> None:
         core, name = session._core, self.get_cookie_name(app)
+        if session._remember_me and (proof := session._remember_me.new_proof()):
+            response.set_cookie(session._remember_me.proof_name, proof, **self._flags(app))
+        prolonged = core.token if session._expires != session._sent_expires else None
+        if value := core.new_cookie or prolonged:
+            response.set_cookie(name, value, expires=session._expires, **self._flags(app))
+        elif core.token is None and session._ended and session._cookie:
+            response.delete_cookie(name, **self._flags(app))
+        else:
+            return
+        response.vary.add("Cookie")
+
+    def _flags(self, app: Flask) -> dict[str, Any]:
         flags: dict[str, Any] = {
             "domain": self.get_cookie_domain(app), "path": self.get_cookie_path(app),
             "secure": self.get_cookie_secure(app), "httponly": self.get_cookie_httponly(app),
             "samesite": self.get_cookie_samesite(app)}
         if app.config.get("SESSION_COOKIE_PARTITIONED"):
             flags["partitioned"] = True
-        if session._remember_me and (proof := session._remember_me.new_proof()):
-            response.set_cookie(session._remember_me.proof_name, proof, **flags)
-        prolonged = core.token if session._expires != session._sent_expires else None
-        if value := core.new_cookie or prolonged:
-            response.set_cookie(name, value, expires=session._expires, **flags)
-        elif core.token is None and session._ended and session._cookie:
-            response.delete_cookie(name, **flags)
-        else:
-            return
-        response.vary.add("Cookie")
+        return flags

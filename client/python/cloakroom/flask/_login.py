@@ -11,8 +11,9 @@ from typing import Any
 import flask
 from itsdangerous import want_bytes
 
+from .._codec import Data
 from .._errors import Revoked, SessionLimit
-from .._store import MARK, Data
+from .._store import MARK
 from ._session import REMEMBER, CloakroomSession, seconds
 
 

@@ -8,7 +8,8 @@ from typing import Any
 from itsdangerous import BadSignature, Signer
 
 from .._calls import Cloakroom
-from .._store import MARK, Data
+from .._codec import Data
+from .._store import MARK
 from .._wire import Client, Word
 
 

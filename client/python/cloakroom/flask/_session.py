@@ -9,10 +9,10 @@ from flask import Flask, Request, g, has_app_context
 from flask.sessions import SecureCookieSession
 
 from .._calls import Cloakroom
+from .._codec import Data
 from .._core import EXPIRES, RequestSession
 from .._devices import Devices
 from .._errors import CookieNotSendable, NoSession, Revoked, SessionLimit
-from .._store import Data
 from .._wire import Plan
 
 if TYPE_CHECKING:

@@ -1,0 +1,88 @@
+"""Converts between the data of a session and its stored fields, one field for each key."""
+
+import pickle
+import re
+import secrets
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from ._errors import log
+
+Data = dict[str, Any]
+Fields = dict[str, bytes]
+Fingerprints = dict[str, str | bytes]
+
+_INTEGER = re.compile(rb"-?[0-9]+")
+# Stands between the fields in one JSON array. No field can contain it, so a malformed one cannot
+# pass off a value as that of its neighbor.
+_BOUNDARY = secrets.token_hex(8)
+_SEPARATOR = f',"{_BOUNDARY}",'.encode()
+
+
+def fingerprints(data: Data) -> Fingerprints:
+    """Equal fingerprints mean equal values of equal types, at any depth. They cost a fraction of
+    what a serializer does, and are only compared, never loaded."""
+    found: Fingerprints = {}
+    for key, value in data.items():
+        try:
+            found[key] = value if type(value) is str else pickle.dumps(value)
+        except Exception:  # a value without a fingerprint is serialized at each commit
+            pass
+    return found
+
+
+@dataclass
+class Codec:
+    dumps: Callable[[Any], bytes | str]
+    loads: Callable[[bytes], Any]
+    is_json: bool = False  # whether `loads` can read all fields in one call, as an array
+
+    # Under any serializer an integer is its digits, to which SESSION.INCR can add.
+    def encode(self, value: Any) -> bytes:
+        field = b"%d" % value if type(value) is int else self.dumps(value)
+        return field.encode() if isinstance(field, str) else field
+
+    def decode(self, field: bytes) -> Any:
+        return int(field) if _INTEGER.fullmatch(field) else self.loads(field)
+
+    def data(self, fields: Fields) -> Data:
+        """Unreadable fields are removed from `fields`, so that no commit deletes them."""
+        if self.is_json:
+            try:
+                values = self.loads(b"[%b]" % _SEPARATOR.join(fields.values()))
+                if values[1::2] == [_BOUNDARY] * (len(fields) - 1):
+                    return dict(zip(fields, values[::2], strict=True))
+            except Exception:  # the loop below finds the unreadable field
+                pass
+        data = {}
+        for key, field in list(fields.items()):
+            try:
+                data[key] = self.decode(field)
+            except Exception:  # each serializer has errors of its own
+                log().warning("The session field %r cannot be read, and is left out", key)
+                del fields[key]
+        return data
+
+    def fields(self, data: Data, old: Fields, old_prints: Fingerprints
+               ) -> tuple[Fields, Fingerprints]:
+        """Encodes the values that differ from those in `old`. The others keep their fields."""
+        data = {str(key): value for key, value in data.items()}
+        fields, prints = {}, fingerprints(data)
+        for key, value in data.items():
+            if key in old_prints:
+                is_same = prints.get(key) == old_prints[key]
+            else:  # a field can change by being loaded and dumped again
+                is_same = key in old and self.encode(value) == self.encode(self.decode(old[key]))
+            fields[key] = old[key] if is_same else self.encode(value)
+        return fields, prints
+
+    def portable(self, data: Data) -> Fields:
+        """Encodes what it can. Other stores pickle, and so take more types."""
+        fields = {}
+        for key, value in data.items():
+            try:
+                fields[str(key)] = self.encode(value)
+            except (TypeError, ValueError):
+                log().warning("The session key %r cannot be serialized, and is left out", key)
+        return fields
