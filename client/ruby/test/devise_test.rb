@@ -9,6 +9,13 @@ module DeviseSteps
     @client.end_device(@user.id, @client.call("SESSION.CREATE", "site", @user.id).to_a.flatten[3])
   end
 
+  # A browser with the cookie that Devise sets under another store.
+  def remembered_elsewhere
+    cookie = [*User.serialize_into_cookie(@user).first(2), (Time.now.to_f - 10).to_s]
+    @user.update!(remember_created_at: Time.now - 20)
+    device.tap { |browser| browser.run { cookies.signed[:remember_user_token] = cookie } }
+  end
+
   def session_after(headers)
     (browser = device).cookies["sid"] = headers["Set-Cookie"].to_s[/sid=([^;]*)/, 1]
     browser.run { session.to_hash }
@@ -46,13 +53,6 @@ class DeviseTest < Minitest::Test
 
   def cap(max, action = "evict") = @client.call("SESSION.POLICY", "site", "SET", "max", max, "on-limit", action)
 
-  # A browser with the cookie that Devise sets under another store.
-  def remembered_elsewhere
-    cookie = [*User.serialize_into_cookie(@user).first(2), (Time.now.to_f - 10).to_s]
-    @user.update!(remember_created_at: Time.now - 20)
-    device.tap { |browser| browser.run { cookies.signed[:remember_user_token] = cookie } }
-  end
-
   def test_a_remembered_browser_stays_one_device
     cap(1, "reject")
     2.times { assert_predicate @laptop.restart, :in? }
@@ -87,6 +87,13 @@ class DeviseTest < Minitest::Test
     (copy = device).cookies["remember_user_token"] = @laptop.cookies["remember_user_token"]
     @laptop.run { |cloakroom| current_user.then { |user| cloakroom.client.end_all(user.id) && sign_in(user) } }
     assert_equal [false, true], [copy.in?, @laptop.in?]
+  end
+
+  def test_a_response_that_ties_a_cookie_is_private
+    phone = device.log_in(@user, remember: false)
+    phone.cookies["remember_user_token"] = remembered_elsewhere.cookies["remember_user_token"]
+    phone.run { expires_in(60, public: true).then { user_signed_in? } }
+    assert_equal "max-age=60, private", phone.response.headers["Cache-Control"]
   end
 
   def test_a_cookie_from_another_store

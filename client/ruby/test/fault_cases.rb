@@ -38,6 +38,12 @@ module FaultCases
     assert_equal 1, @client.end_all(7)
   end
 
+  # RedisClient has +call+ too, but raises errors of its own.
+  def test_another_kind_of_client_is_refused
+    @options[:redis] = Class.new { def call(*) = nil }.new
+    assert_raises(ArgumentError) { data("a" * 32) }
+  end
+
   def test_threads_share_a_client
     counts = Array.new(4) { |at| Thread.new { Array.new(50) { @client.call("INCR", "#{@client.namespace}#{at}") } } }
     assert_equal [[*1..50]] * 4, counts.map(&:value)

@@ -60,6 +60,45 @@ module LateCases
     end
   end
 
+  def test_a_reload_shows_what_other_requests_have_stored
+    log_in
+    session, = socket
+    [1, 2].each do |round|
+      visit { |other| other[:cart] = round }
+      session.send(:load!)
+      assert_equal round, session[:cart]
+    end
+    revoke
+    session.send(:load!)
+    assert_empty session.to_hash
+  end
+
+  def test_a_reload_after_a_new_id_raises_and_a_logout_still_holds
+    @options[:expire_after] = 9000
+    log_in
+    session, = socket
+    visit { |other| other.options[:reauth] = true }
+    assert_raises(Cloakroom::Session::Gone) { session.send(:load!) }
+    session.delete(USER)
+    assert_empty handles
+  end
+
+  def test_a_first_read_after_a_new_id_shows_the_session_that_was_found
+    log_in
+    session, = visit { |*objects| objects.tap { objects[1].user } }
+    visit { |other| other.options[:reauth] = true }
+    assert_equal [USER], session.keys
+  end
+
+  def test_a_late_commit_stores_a_change_inside_a_value_and_sets_no_cookie
+    @options[:expire_after] = 9000
+    log_in("list" => [])
+    session, _, _, env = socket
+    session[:list] << 1
+    later(1000) { middleware(nil).commit_session(request_for(env), Rack::Response.new) }
+    assert_equal [[1], true], later(1000) { [data["list"], !@sent.nil?] }
+  end
+
   def test_a_hijack_takes_the_cookie_away
     fill_cart
     assert_no_cookie { visit { |_, _, warden, env| warden.set_user(7) && env["rack.hijack"].call } }

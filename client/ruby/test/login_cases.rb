@@ -84,14 +84,6 @@ module LoginCases
     assert_equal [{}, 1], [data(old), handles.size]
   end
 
-  def test_the_option_user
-    [:account, ->(data) { data["account"] }].each_with_index do |rule, id|
-      @options[:user] = rule
-      visit { |session| session[:account] = "zoë#{id}" }
-      assert_equal("zoë#{id}", visit { |_, cloakroom| cloakroom.user })
-    end
-  end
-
   def test_a_rejected_login_raises_without_an_early_save
     policy("max", 1, "on-limit", "reject")
     log_in

@@ -1,43 +1,66 @@
 # frozen_string_literal: true
 
 require_relative "browsing"
+require_relative "by_id_cases"
 require_relative "data_cases"
 require_relative "fault_cases"
 require_relative "id_cases"
 require_relative "late_cases"
+require_relative "lifetime_cases"
 require_relative "login_cases"
 require_relative "logout_cases"
+require_relative "response_cases"
 require_relative "scope_cases"
+require_relative "user_cases"
 require_relative "devise_test"
 require_relative "cable_test"
 
+CASES = [ByIdCases, DataCases, FaultCases, IdCases, LateCases, LifetimeCases, LoginCases, LogoutCases, ResponseCases,
+         ScopeCases, UserCases].freeze
+
 # The store of Rack.
 class RackTest < Minitest::Test
-  include LoginCases
-  include LogoutCases
-  include ScopeCases
-  include DataCases
-  include IdCases
-  include LateCases
-  include FaultCases
+  include(*CASES)
 
   def test_the_environment_passes_lint_and_can_be_merged
     page = Rack::Lint.new(->(env) { [200, {}, [{}.merge(env).fetch("cloakroom").devices.inspect]] })
     assert_equal "[]", Rack::MockRequest.new(store(page)).get("/").body
   end
 
+  def test_the_options_are_a_whole_hash
+    @options[:expire_after] = 9000
+    visit { |session| session.options[:expire_after] = (session[USER] = 7) && 300 }
+    visit { |session| session.options.merge!(expire_after: 9000) }
+    assert_in_delta 9000, @client.call("SESSION.TOUCH", @cookie) / 1000, 60
+    visit { |session, _, _, env| env["rack.session.options"] = session.options.merge(renew: true) }
+    refute_nil @sent
+  end
+
   def store(app) = Rack::Session::Cloakroom.new(app, @options)
+  alias middleware store
+
+  def request_for(env) = Rack::Request.new(env)
+
+  def resume(session, id) = session.id = id
 end
 
 # The store of Rails, whose session is another class.
 class RailsTest < Minitest::Test
-  include LoginCases
-  include LogoutCases
-  include ScopeCases
-  include DataCases
-  include IdCases
-  include LateCases
-  include FaultCases
+  include(*CASES)
 
-  def store(app) = ActionDispatch::Cookies.new(ActionDispatch::Session::CloakroomStore.new(app, @options))
+  def test_a_request_that_has_not_passed_the_middleware
+    request = request_for(Rack::MockRequest.env_for("/", "HTTP_COOKIE" => "sid=#{fill_cart}"))
+    store = middleware(nil)
+    ActionDispatch::Request::Session.create(store, request, {})[:cart] += 1
+    store.commit_session(request, ActionDispatch::Response.new)
+    assert_equal({ "cart" => 2 }, data)
+  end
+
+  def middleware(app) = ActionDispatch::Session::CloakroomStore.new(app, @options)
+
+  def store(app) = ActionDispatch::Cookies.new(middleware(app))
+
+  def request_for(env) = ActionDispatch::Request.new(env)
+
+  def resume(session, id) = session.options[:id] = id
 end

@@ -21,6 +21,10 @@ module ActionDispatch
 
         def [](name) = name == :id ? id(nil) : super
 
+        def []=(name, value)
+          name == :id ? @exchange.resume(value) : super
+        end
+
         def id(_request) = @exchange.id
       end
 
@@ -47,7 +51,9 @@ module ActionDispatch
         request.set_header(Cloakroom::Session::RememberMe::KEY, Cloakroom::Session::RememberMe.new(exchange(request)))
       end
 
-      def write(request) = @devise ? request.get_header(Cloakroom::Session::RememberMe::KEY).commit { super } : super
+      def write(request, data)
+        @devise ? request.get_header(Cloakroom::Session::RememberMe::KEY).commit { super } : super
+      end
     end
   end
 end

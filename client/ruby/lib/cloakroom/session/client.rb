@@ -2,6 +2,7 @@
 
 require_relative "connection"
 require_relative "scope_index"
+require_relative "users"
 
 module Cloakroom
   # The session store for Rack and Rails.
@@ -47,13 +48,14 @@ module Cloakroom
 
       # The sessions of a user, the last used first. +current+ is the token of "this device".
       def devices(user, current: nil)
-        list(user, *(["CURRENT", stored(current)] if current)).map { |reply| build(Device, reply) }
+        list(Users.name_of(user), *(["CURRENT", stored(current)] if current)).map { |reply| build(Device, reply) }
       end
 
       # The whole meta of a user's sessions, the last used first.
       def meta_by_handle(user) = list(user).to_h { |each| [each["handle"], Client.pairs(each["meta"])] }
 
       def end_device(user, handle)
+        user = Users.name_of(user)
         revoke_untied_cookies(user, handle)
         ended = call("SESSION.REVOKE", namespace, user, "HANDLE", 1, handle).positive?
         request&.device_ended(handle) if ended
@@ -62,12 +64,13 @@ module Cloakroom
 
       # Returns how many sessions have ended. +except+ is the token of one that stays.
       def end_all(user, except: nil)
+        user = Users.name_of(user)
         kept = except ? ["EXCEPT", stored(except)] : []
         owned = call("SESSION.REVOKE", namespace, user, "ALL", *kept)
         shared = ScopeIndex.new(self).find(user).sum do |owner, handles|
           call("SESSION.REVOKE", namespace, owner, "HANDLE", handles.size, *handles, *kept)
         end
-        request&.all_ended(user.to_s, except&.to_s)
+        request&.all_ended(user, except&.to_s)
         owned + shared
       end
 
@@ -77,8 +80,8 @@ module Cloakroom
       end
 
       def ended(user)
-        endings = connection.call("SESSION.ENDED", namespace, user).map { |reply| build(Ending, reply) }
-        endings.reject { |ending| ending.meta.key?(PROBE) }
+        endings = connection.call("SESSION.ENDED", namespace, Users.name_of(user))
+        endings.map { |reply| build(Ending, reply) }.reject { |ending| ending.meta.key?(PROBE) }
       end
 
       # Sends any command, at most once.
@@ -86,18 +89,22 @@ module Cloakroom
 
       # Named values are a flat array in RESP2, and a hash in RESP3.
       def self.pairs(reply)
-        reply.is_a?(Hash) ? reply : reply.each_slice(2).to_h
+        return reply if reply.is_a?(Hash)
+
+        pairs = {}
+        (reply.size / 2).times { |at| pairs[reply[2 * at]] = reply[(2 * at) + 1] }
+        pairs
       end
 
       def self.text(bytes)
-        bytes.dup.force_encoding(Encoding::UTF_8)
+        bytes.encoding == Encoding::UTF_8 ? bytes : bytes.dup.force_encoding(Encoding::UTF_8)
       end
 
       private
 
       def request
         current = Thread.current[:cloakroom_request]
-        current if current && current.client.namespace.to_s == namespace.to_s
+        current if current && current.namespace.to_s == namespace.to_s
       end
 
       # The server does not know the id that a request's response is going to set.

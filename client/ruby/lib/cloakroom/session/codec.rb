@@ -14,10 +14,10 @@ module Cloakroom
 
       # A value that equals the one in +stored+ keeps its bytes, though Marshal may write it differently after a load.
       def dump(data, stored = {})
-        data.to_h do |name, value|
-          bytes = encode(value)
+        fields = data.transform_values { |value| encode(value) }
+        fields.each do |name, bytes|
           old = stored[name]
-          [name, old && old != bytes && encode(decode(old)) == bytes ? old : bytes]
+          fields[name] = old if old && old != bytes && encode(decode(old)) == bytes
         end
       end
 

@@ -18,13 +18,17 @@ module Cloakroom
         @watcher = Watcher.new(client, **options.slice(:check_every, :max_outage))
       end
 
-      # The session of a cookie, or nil.
-      def find(cookie, browser)
-        Record.find(client, cookie) || take_over(cookie, browser) if Ids::FORMAT.match?(cookie.b)
+      # The session of an id, or nil.
+      def find(id, browser)
+        Record.find(client, id) || take_over(id, browser) if Ids::FORMAT.match?(id.b)
       end
 
       # Deletes the plain key from which a session was taken over.
       def forget(token) = token && @takeover&.forget(token)
+
+      def policy_idle(user)
+        Client.pairs(client.connection.call("SESSION.POLICY", client.namespace))[user ? "idle" : "anon-idle"]
+      end
 
       # Lets a session live for +seconds+, or logs once that it cannot. An error must not cost a new id its cookie.
       def cover(record, seconds, browser)

@@ -55,20 +55,27 @@ module Cloakroom
 
       # The words go as bytes, because redis-rb 4 cannot join text with binary strings.
       def deliver(words)
-        pauses ||= PAUSES.dup
-        borrow { |redis| closing_on_failure(redis) { yield redis, words.map { |word| word.to_s.b } } }
+        bytes = words.map { |word| (text = word.to_s).ascii_only? ? text : text.b }
+        borrow { |redis| closing_on_failure(redis) { yield redis, bytes } }
       rescue Redis::CommandError => e
         code = e.message[/\A\w+/]
-        retry if code == "TRYAGAIN" && pauses.any? && sleep(pauses.shift)
+        retry if code == "TRYAGAIN" && (pauses ||= PAUSES.dup).any? && sleep(pauses.shift)
         raise ERRORS.key?(code) ? ERRORS[code].new(e.message) : e
       end
 
-      # Holds the client's own lock, which +close+ and redis-rb 5's +without_reconnect+ do not take.
-      def borrow
-        locked = lambda do |redis|
-          redis.is_a?(Redis) ? redis.send(:synchronize) { yield redis } : yield(redis)
-        end
-        @redis.respond_to?(:with) ? @redis.with(&locked) : locked.call(@redis)
+      def borrow(&block)
+        return exclusively(@redis, &block) if @redis.is_a?(Redis) || !@redis.respond_to?(:with)
+
+        @redis.with { |redis| exclusively(redis, &block) }
+      end
+
+      # Holds the client's own lock, which +close+ and redis-rb 5's +without_reconnect+ do not take. A wrapper of a
+      # Redis will do. A RedisClient raises other errors, so the store would not notice that a session has ended.
+      def exclusively(redis)
+        return redis.send(:synchronize) { yield redis } if redis.is_a?(Redis)
+        return yield redis if redis.respond_to?(:without_reconnect)
+
+        raise ArgumentError, "the client must be a Redis or a pool of them, not #{redis.class}"
       end
 
       # An unread reply would answer the next command. Timeout and Thread#kill skip +rescue+, so this uses +ensure+.

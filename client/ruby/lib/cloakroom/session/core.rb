@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "forwardable"
 require_relative "client"
 require_relative "codec"
 require_relative "config"
@@ -25,18 +24,12 @@ module Cloakroom
     # #logout, #reset and #destroy need no cookie, and act at once. #login and #renew settle the next #id, and #commit
     # replaces the stored one: a request that fails in between sends no cookie, so the browser's must stay valid.
     class Core
-      extend Forwardable
-
       Login = Struct.new(:user, :auth_at, :fresh, :capped)
 
       attr_reader :loaded_mark
 
-      # #close ends a session whose id no browser has got.
-      def_delegators :@storage, :record, :terms, :parked?, :close
-      def_delegators :terms, :lifetime
-
-      # +browser+ has +meta+, the hash for the list of devices, and +warn+, which logs a line.
-      def self.open(config, cookie, browser) = new(config, config.find(cookie, browser), browser)
+      # +browser+ has its +cookie+, +meta+ for the list of devices, and +warn+, which logs a line.
+      def self.open(config, id, browser) = new(config, config.find(id, browser), browser)
 
       def initialize(config, record, browser)
         @config = config
@@ -44,6 +37,17 @@ module Cloakroom
         @ids = {} # the next id, for each user
         @loaded_mark = mark
       end
+
+      def record = @storage.record
+
+      def lifetime = terms.lifetime
+
+      def parked? = @storage.parked?
+
+      def refresh(insist:) = @storage.refresh(insist: insist)
+
+      # Ends a session whose id no browser has got.
+      def close = @storage.close
 
       # Who is logged in according to the server.
       def user = record.user
@@ -80,6 +84,8 @@ module Cloakroom
       def new_id? = new_user? || (pending? && (parked? || !@storage.undelivered?))
 
       def new_user? = !@login.nil? && @login.user != user
+
+      def needs_cookie?(data) = new_id? || (record.token.nil? && data.any?)
 
       def changed?(data) = dump(data) != @storage.fields
 
@@ -120,19 +126,21 @@ module Cloakroom
       end
 
       # Stores everything, and returns whether the response must set the cookie.
-      #   seconds     the lifetime of the cookie; 0 for that of the browser's session
+      #   seconds     the lifetime that the request has chosen, if any; 0 for that of the browser's session
       #   keep_empty  stores a new session even if it has no data
-      def commit(data, seconds: @config.lifetime, keep_empty: false)
+      def commit(data, seconds: nil, keep_empty: false)
         @storage.destroy if parked? && !pending?
-        @storage.terms = terms.after_login(visitor: !user) if new_user?
+        @storage.terms = terms.after_login(anonymous: !user) if new_user?
         terms[Client::REMEMBER] = @remember if @remember
-        chosen = lifetime.choose(seconds)
+        chosen = terms.choose(seconds, keep_short: next_user && !@login)
         index_scopes(data, chosen) if next_user
         prolonged = write(dump(data), chosen, keep_empty)
         @storage.deliver || prolonged
       end
 
       private
+
+      def terms = @storage.terms
 
       def pending? = !(@login || @grace).nil?
 

@@ -23,18 +23,20 @@ module Cloakroom
       def initialize(default, field = nil)
         @default = default
         @due, @chosen = field&.split&.map(&:to_i)
-        @retired = field.to_s.scan(/:(\h+)/).flatten
+        @retired = field.to_s.scan(/(?<=:)\h+/)
       end
 
       def seconds
         (@chosen || @default).nonzero?
       end
 
-      # Takes a lifetime that differs from the default. Returns whether it is new.
-      def choose(wanted)
-        return false if [@default, @chosen].include?(wanted)
+      def short? = (@chosen || @default) < @default
 
-        @chosen = wanted
+      # Returns whether +wanted+ is another lifetime.
+      def choose(wanted)
+        return false if wanted.nil? || wanted == (@chosen || @default)
+
+        @chosen = (wanted unless wanted == @default)
         true
       end
 

@@ -4,16 +4,22 @@ require "rack/session/abstract/id"
 require_relative "cable"
 require_relative "core"
 require_relative "adapter/browser"
+require_relative "adapter/changes"
 require_relative "adapter/contents"
 require_relative "adapter/exchange"
 require_relative "adapter/hooks"
 require_relative "adapter/logins"
+require_relative "adapter/other_session"
+require_relative "adapter/response"
 require_relative "adapter/visit"
 
 module Cloakroom
   module Session
     # The hooks of Rack's PersistedSecure, for the store of Rack and that of Rails. Each defines +session_class+ and
     # +new_options+.
+    #
+    # Applications also call the public methods themselves: with any id, and with requests that have not passed
+    # through the middleware, which have no Exchange.
     module Middleware
       def initialize(app, options = {})
         super(app, options.except(:meta, *Config::OPTIONS))
@@ -22,26 +28,49 @@ module Cloakroom
       end
 
       def context(env, app = @app)
-        request = make_request(env)
-        browser = Browser.new(request, extract_session_id(request).to_s, @meta) do |options|
-          security_matches?(request, options)
-        end
-        exchange = env[Exchange::KEY] = Exchange.new(@config, browser)
+        exchange = env[Exchange::KEY] = Exchange.new(@config, Browser.new(make_request(env), self, @meta))
         env[Visit::KEY] = Visit.new(exchange)
         Client.reporting_to(exchange.logins) { super }
       ensure
         exchange&.close
       end
 
-      # By convention, the status -1 says that the application answers on the socket itself.
+      def load_session(request)
+        exchange = exchange(request)
+        exchange ? exchange.load { super } : super
+      end
+
       def commit_session(request, response)
-        exchange(request).browser.hijacked! if response.status.to_i.negative?
-        exchange(request).commit { super }
+        exchange = exchange(request)
+        exchange ? exchange.commit(response) { super } : super
+      end
+
+      def find_session(request, id)
+        return [id, exchange(request).core.data] if exchange(request)&.own?(id)
+
+        data = OtherSession.new(@config, id).data
+        data ? [id, data] : [generate_sid, {}]
+      end
+
+      def write_session(request, id, data, _options = nil)
+        exchange = exchange(request)
+        return OtherSession.new(@config, id).write(data) && id unless exchange&.own?(id)
+
+        data = Contents.storable(data)
+        exchange.committing? ? write(request, data) : exchange.contents.restore(data).then { exchange.save }
+        exchange.stored_id || generate_sid
+      end
+
+      # Rack goes on with the commit if it gets any id.
+      def delete_session(request, id, options)
+        exchange = exchange(request)
+        (exchange&.own?(id) ? exchange : OtherSession.new(@config, id)).delete
+        generate_sid unless options[:drop]
       end
 
       private
 
-      def exchange(request) = request.get_header(Exchange::KEY)
+      def exchange(request) = request&.get_header(Exchange::KEY)
 
       def prepare_session(request)
         outer = request.get_header(Rack::RACK_SESSION)&.to_hash
@@ -52,30 +81,22 @@ module Cloakroom
       end
 
       # A cookie that the server does not know counts as none.
-      def current_session_id(request) = exchange(request).stored_id
+      def current_session_id(request)
+        exchange = exchange(request)
+        exchange ? exchange.stored_id : super
+      end
 
       def force_options?(options) = super || options[:reauth]
 
-      def find_session(request, id) = [id, exchange(request).load]
-
-      def write_session(request, *)
-        write(request)
-        current_session_id(request) || generate_sid
-      end
-
-      def write(request) = exchange(request).write
-
-      # Rack goes on with the commit if it gets any id.
-      def delete_session(request, _id, options)
-        exchange(request).delete
-        generate_sid unless options[:drop]
-      end
+      def write(request, data) = exchange(request).write(data)
 
       def set_cookie(request, response, cookie)
-        return unless exchange(request).cookie?
+        exchange = exchange(request)
+        return unless exchange&.cookie?
 
-        seconds = exchange(request).core.lifetime.seconds
-        expires = seconds && (Time.now + seconds)
+        exchange.response.personal!
+        seconds = exchange.core.lifetime.seconds
+        expires = exchange.contents.options[:expires] || (seconds && (Time.now + seconds))
         super(request, response, cookie.merge(expires: expires, max_age: cookie[:max_age] && seconds))
       end
     end

@@ -3,8 +3,8 @@
 module Cloakroom
   module Session
     # One session in the server, as far as this request knows it. +token+ is nil until it is stored, and +user+ is nil
-    # for a visitor. Writes take all fields as they shall be, and send the difference. They raise Gone if the session
-    # has ended. Each is safe to resend, except for #increment, which is never resent.
+    # if it is anonymous. Writes take all fields as they shall be, and send the difference. They raise Gone if the
+    # session has ended. Each is safe to resend, except for #increment, which is never resent.
     class Record
       attr_reader :token, :user, :handle, :notes
       attr_accessor :fields
@@ -37,7 +37,7 @@ module Cloakroom
         @user = (Client.text(reply["user"]) unless reply["user"].empty?)
         @handle, @version = reply.values_at("handle", "version")
         @notes = Client.pairs(reply["meta"]).slice(*Client::NOTES)
-        @fields = Client.pairs(reply["fields"]).to_h { |name, value| [Client.text(name), value.b] }
+        @fields = Client.pairs(reply["fields"]).transform_keys { |name| Client.text(name) }.transform_values!(&:b)
         self
       end
 
@@ -51,7 +51,7 @@ module Cloakroom
       end
 
       def rotate(user, fields, *options)
-        reply = versioned(*options, *difference(fields)) do |words|
+        reply = versioned(options + difference(fields)) do |words|
           @connection.insist(*command("ROTATE", *words), despite: %w[UNCERTAIN NOREPLICAS])
         end
         stored(Client.pairs(reply), user, fields)
@@ -60,7 +60,7 @@ module Cloakroom
       # Returns whether nobody else has changed the session since it was loaded.
       def update(fields, *options)
         known = @version.to_i
-        @version = versioned(*options, *difference(fields)) { |words| call("SET", *words) }
+        @version = versioned(options + difference(fields)) { |words| call("SET", *words) }
         @fields = fields
         @deadline = nil
         @version <= known + 1
@@ -90,6 +90,11 @@ module Cloakroom
       end
 
       def live? = !get("NODATA").nil?
+
+      # Whether the user still has this session, under any token.
+      def device?
+        user && handle && !@connection.call("SESSION.CHECK", @client.namespace, "USERS", 1, user, handle).first.nil?
+      end
 
       # Applies the difference between the loaded fields and +wanted+ to the fields that the server has by now.
       def rebase(wanted)
@@ -128,17 +133,18 @@ module Cloakroom
 
       def difference(wanted)
         names = deleted(wanted)
-        [*(["DEL", names.size, *names] if names.any?), *Record.counted("FIELDS", changed(wanted))]
+        words = Record.counted("FIELDS", changed(wanted))
+        names.empty? ? words : ["DEL", names.size, *names, *words]
       end
 
       # A session that has been logged out takes only the writes of requests that have loaded it afterwards.
-      def versioned(*words)
-        [words, [*words, "IFVER", @version]].each do |attempt|
-          return yield attempt
-        rescue Redis::CommandError => e
-          raise unless e.message.start_with?("VERCONFLICT")
-        end
-        raise Gone, "the session has been logged out"
+      def versioned(words, retried: false, &block)
+        yield words
+      rescue Redis::CommandError => e
+        raise unless e.message.start_with?("VERCONFLICT")
+        raise Gone, "the session has been logged out" if retried
+
+        versioned([*words, "IFVER", @version], retried: true, &block)
       end
 
       def get(*options) = call("GET", *options)&.then { |reply| Client.pairs(reply) }

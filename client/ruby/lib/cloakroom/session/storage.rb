@@ -10,7 +10,7 @@ module Cloakroom
       def initialize(config, record, browser)
         @config = config
         @browser = browser
-        @delivered = record&.token # the token that the browser has
+        @delivered = record&.token # the token that is known outside of this request
         @replaced = []             # records that end when the cookie of their successor is sent
         start(record)
       end
@@ -22,7 +22,20 @@ module Cloakroom
 
       def parked? = !@parked.nil? && @parked == record.token
 
-      # Stores a new session, which is a visitor's unless +login+ is given.
+      # Reads the session again, and returns whether it has. One that lives on under another id keeps its record, so
+      # that a logout still reaches it. With +insist+, that raises Gone.
+      def refresh(insist:)
+        return false if record.token.nil? || parked?
+
+        found = Record.find(@config.client, record.token)
+        return insist && raise(Gone, "the session has another id") if !found && record.device?
+
+        @ended_elsewhere = true unless found
+        start(found)
+        true
+      end
+
+      # Stores a new session, which is anonymous unless +login+ is given.
       def create(id, wanted, login, replace: true)
         raise Gone, "the session has ended" if login && !login.fresh && ended?
 
@@ -64,7 +77,7 @@ module Cloakroom
       # The copy has the changes of concurrent requests. This request has not seen them, and must not undo them.
       def log_in_copy(id, wanted, login)
         kept = terms
-        @terms = terms.after_login(visitor: !record.user)
+        @terms = terms.after_login(anonymous: !record.user)
         create(id, record.token && !record.user ? record.rebase(wanted) : wanted, login)
         record.fields = wanted.merge(record.fields.slice(Lifetime::FIELD))
       rescue Redis::BaseError
@@ -95,7 +108,8 @@ module Cloakroom
       # The response is about to leave. Returns whether the browser needs the token.
       def deliver
         end_replaced
-        (undelivered? && !retired?).tap { @delivered = record.token }
+        @delivered = record.token
+        !@delivered.nil? && @delivered != @browser.cookie && !retired?
       end
 
       def close
@@ -116,7 +130,7 @@ module Cloakroom
 
       def stamped(wanted, grace = 0) = wanted.except(Lifetime::FIELD).merge(terms.lifetime.stamp(grace))
 
-      # PUT always applies the cap, so a login without one begins as a visitor.
+      # PUT always applies the cap, so a login without one begins as an anonymous session.
       def put(id, wanted, login)
         blank = Record.new(@config.client)
         return blank.create(id, nil, wanted, *terms.options_for_new_id(nil)) unless login

@@ -15,11 +15,9 @@ module Cloakroom
         @changes = {}
       end
 
-      # A login keeps the lifetime that a visitor has chosen. Meta outlives a logout, so the notes are blanked.
-      def after_login(visitor:)
-        return Terms.new(@config, @browser) unless visitor
-
-        Terms.new(@config, @browser, lifetime).tap { |terms| @notes.each_key { |name| terms[name] = "" } }
+      # Meta outlives a logout, so the notes of an anonymous session are blanked.
+      def after_login(anonymous:)
+        Terms.new(@config, @browser).tap { |terms| @notes.each_key { |name| terms[name] = "" } if anonymous }
       end
 
       def after_logout = Terms.new(@config, @browser, notes: @notes)
@@ -31,15 +29,25 @@ module Cloakroom
         @changes[name] = value
       end
 
+      # Takes the lifetime that a request has chosen, if any, and returns whether the lifetime changes. An earlier
+      # choice stays, but one below the default only with +keep_short+.
+      def choose(seconds, keep_short:)
+        return false unless lifetime.choose(seconds || (@config.lifetime if !keep_short && lifetime.short?))
+
+        @to_policy = lifetime.seconds.nil?
+        true
+      end
+
       def notes_changed? = @changes.any?
 
       # The seconds for which the session lives without use, or nil for those of the policy.
       def idle(user) = [*lifetime.seconds, *(self[Client::REMEMBER].split.last&.to_i if user)].max
 
-      # The absolute end limits a login. A visitor has none, and keeps the session as long as the cookie.
+      # The absolute end limits a login. An anonymous session has none, and lasts as long as the cookie.
       def options(user, meta = {})
         seconds = idle(user)
-        [*(["IDLE", seconds] if seconds), *(["ABS", Lifetime::LONGEST] if seconds && !user),
+        timeout = seconds || (@config.policy_idle(user) if @to_policy)
+        [*(["IDLE", timeout] if timeout), *(["ABS", Lifetime::LONGEST] if seconds && !user),
          *Record.counted("META", meta.merge(@changes))]
       end
 

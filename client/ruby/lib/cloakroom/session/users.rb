@@ -8,6 +8,13 @@ module Cloakroom
       MAIN_SCOPES = %w[default user].freeze
       private_constant :WARDEN_KEY, :MAIN_SCOPES
 
+      # The name for an id. An object's string form would not do: two users may share it, and it may change.
+      def self.name_of(id)
+        return id.to_s if id.is_a?(Integer) || id.is_a?(Symbol) || id.respond_to?(:to_str)
+
+        raise ArgumentError, "a user's id must be a string or an integer, not #{id.class}"
+      end
+
       def initialize(rule)
         @key = rule.to_s unless rule.nil? || rule.respond_to?(:call)
         @rule = @key ? ->(data) { data[@key] } : rule
@@ -20,7 +27,7 @@ module Cloakroom
 
       # Warden can have one name for each scope.
       def names(data)
-        (@rule ? [(@rule.call(data) || "").to_s] : warden(data)).reject(&:empty?)
+        (@rule ? [id(@rule.call(data) || "")] : warden(data)).reject(&:empty?)
       end
 
       # The data without the keys that name a user.
@@ -42,16 +49,14 @@ module Cloakroom
         end
       end
 
-      # Devise stores [[id], salt].
+      # Devise stores [[id], salt], and Warden by default the user itself. Other serializers store [class, id].
       def id(value)
         case value
-        when String, Symbol, Integer then value.to_s
-        when Array then (value.grep(Array).first || value).join(":")
-        when Hash then id(value[:id] || value["id"])
-        else
-          return value.id.to_s if value.respond_to?(:id)
-
-          raise ArgumentError, "Warden's user has no id: give the session store the option user:"
+        when String then value
+        when Array then (value.grep(Array).first || value).map { |part| part.nil? ? "" : id(part) }.join(":")
+        when Module then value.name
+        when Hash then Users.name_of(value[:id] || value["id"])
+        else Users.name_of(value.respond_to?(:id) ? value.id : value)
         end
       end
     end

@@ -11,18 +11,36 @@ module Rack
       # The object in env["rack.session"].
       class SessionHash < SecureSessionHash
         include ::Cloakroom::Session::SessionHooks
+
+        def id=(id)
+          @exchange.resume(id)
+        end
       end
 
       # The object in env["rack.session.options"].
       class Options < Hash
         include ::Cloakroom::Session::OptionHooks
+        include ::Cloakroom::Session::Plain
+
+        alias store []=
+
+        def update(*others, &block)
+          merged = merge(*others, &block)
+          others.flat_map(&:keys).each { |name| self[name] = merged[name] }
+          self
+        end
+        alias merge! update
+
+        private
+
+        def plain = to_h
       end
 
       private
 
       def session_class = SessionHash
 
-      def new_options = Options.new.update(default_options)
+      def new_options = Options[default_options]
     end
   end
 end

@@ -4,6 +4,8 @@ module Cloakroom
   module Session
     # The session object of a request, as the store reads and corrects it.
     class Contents
+      def self.storable(hash) = hash.compact.transform_keys(&:to_s)
+
       def initialize(request, users)
         @request = request
         @users = users
@@ -13,7 +15,7 @@ module Cloakroom
 
       def options = @request.session_options
 
-      def data = session.to_hash.compact.transform_keys(&:to_s)
+      def data = Contents.storable(session.to_hash)
 
       # Whether it is the store that is changing the session object.
       def restoring? = @restoring
@@ -25,6 +27,15 @@ module Cloakroom
         session.update(wanted)
       ensure
         @restoring = false
+      end
+
+      def reload
+        forget_users
+        session.send(:load!)
+      end
+
+      def forget_renewal
+        options.then { |set| set[:renew] = set[:reauth] = false if (set[:renew] || set[:reauth]) && !set.frozen? }
       end
 
       # Makes Warden read its users from the session again. It caches a user before the session accepts the login, and

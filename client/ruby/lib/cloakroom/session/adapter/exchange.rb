@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "forwardable"
 require "monitor"
 
 module Cloakroom
@@ -14,54 +15,59 @@ module Cloakroom
     # ActionController::Live and Action Cable use the session in other threads during the commit, hence the lock.
     class Exchange
       extend Forwardable
-      include MonitorMixin
 
       KEY = "cloakroom.exchange"
-      COOKIE_OPTIONS = %i[renew reauth expire_after max_age].freeze
-      private_constant :COOKIE_OPTIONS
 
-      attr_reader :logins, :browser
+      attr_reader :logins, :changes, :contents, :browser, :response
 
       def_delegators :@config, :client, :users, :watcher
-      def_delegators :@contents, :session, :options, :data, :restore
-      def_delegators :logins, :declare
 
       def initialize(config, browser)
-        super()
+        @lock = Monitor.new
         @config = config
         @browser = browser
-        @contents = Contents.new(browser.request, users)
+        @response = Response.new(browser.request)
+        @contents = Contents.new(browser.request, config.users)
         @logins = Logins.new(config, self)
+        @changes = Changes.new(self)
         @stage = :open
       end
 
       def inspect = "#<#{self.class} #{@stage}>"
 
-      def core = synchronize { @core ||= Core.open(@config, browser.cookie, browser) }
+      def synchronize(&block) = @lock.synchronize(&block)
+
+      def core = @core || synchronize { @core ||= Core.open(@config, browser.id, browser) }
 
       def opened? = !@core.nil?
 
-      def sent? = @stage == :sent || (@stage != :failed && browser.hijacked?)
+      def committing? = @stage == :committing
 
-      def cookie_possible? = @stage == :open && browser.takes_cookie?
+      def sent? = @stage != :failed && response.over?
+
+      def cookie_possible? = @stage == :open && !response.over? && browser.takes_cookie?
 
       # Whether the commit has found that the response must set the cookie.
       def cookie? = @cookie
 
-      # The data for Rack's session object. Rails loads again after a reset.
+      # Runs Rack's load, which returns the id and the data. A further load, or one on a socket, asks the server again.
+      # The exception is the load with which Rails ends a reset.
       def load
-        core.data.tap do |loaded|
-          logins.stored(loaded) unless @loaded
-          @loaded = true
+        synchronize do
+          again = opened? && (@loaded || sent?) && core.refresh(insist: @loaded)
+          yield.tap do |_, data|
+            logins.stored(data) if again || !@loaded
+            @loaded = true
+          end
         end
       end
 
       # The id that the browser has after the response, or nil. Once it is shown, even an empty session is stored.
       def id
         synchronize do
-          next stored_id unless cookie_possible? && (session.loaded? || core.record.token)
+          next stored_id if committing? || !cookie_possible? || !(contents.session.loaded? || core.record.token)
 
-          declare
+          logins.declare
           @shown = true
           Rack::Session::SessionId.new(core.id)
         end
@@ -69,33 +75,23 @@ module Cloakroom
 
       def stored_id = core.record.token&.then { |token| Rack::Session::SessionId.new(token) }
 
-      # Runs a method that changes the session object.
-      def change(assigned: nil, deleted: nil)
+      # Whether +id+ means this request's session. In the commit, it may be that of another middleware's session object.
+      def own?(id) = committing? || id.nil? || core.id?(id.to_s)
+
+      # Goes on with the session that has this id. An unknown id is not adopted: a loaded session is renewed instead.
+      def resume(id)
         synchronize do
-          next yield if @contents.restoring?
+          next if opened? && core.id?(id&.to_s)
 
-          before = data if sent? && @stage != :committing && !options[:skip]
-          yield.tap do
-            logins.assigned(assigned) if assigned
-            logins.deleted(deleted) if deleted
-            write_through(before) if before
-          end
+          found = Core.open(@config, id.to_s, browser)
+          found.record.token || !contents.session.loaded? ? switch(found) : contents.options[:renew] = true
         end
-      end
-
-      # Runs before the application sets an option of the session.
-      def option(name, value)
-        return unless value && sent?
-
-        session.destroy if name == :drop
-        @contents.forget_users if name == :renew
-        raise NoCookie if COOKIE_OPTIONS.include?(name)
       end
 
       # Rack asks for this at session.destroy, and during the commit for the options +drop+ and +renew+.
       def delete
         synchronize do
-          next if @stage == :committing && !options[:drop]
+          next if committing? && !contents.options[:drop]
 
           cookie_possible? ? core.reset : core.destroy
           @shown = false
@@ -105,37 +101,38 @@ module Cloakroom
       # Stores the session ahead of the commit. A refused login leaves the session object too.
       def save
         synchronize do
-          logins.prepare(keep_empty: @shown)
-          raise NoCookie if !cookie_possible? && needs_cookie?
+          data = contents.data
+          logins.prepare(data, keep_empty: @shown)
+          raise NoCookie if !cookie_possible? && core.needs_cookie?(data)
 
           core.save(data)
         rescue LimitReached, Gone, NoCookie => e
-          next if e.is_a?(Gone) && !logins.made? && !(sent? && data.any?)
+          next if e.is_a?(Gone) && droppable?(data)
 
           logins.withdraw
           raise
         end
       end
 
-      # Runs Rack's commit, which calls #write unless the session is skipped.
-      def commit
+      # Runs Rack's commit, which calls #write unless the session is skipped. A socket may commit again and again.
+      def commit(rack_response, &block)
         synchronize do
+          previous = @stage
           @stage = :committing
-          yield
-          @core&.close
-          logins.stored(data) if @loaded
-          options[:renew] = options[:reauth] = false unless options.frozen?
-          @stage = :sent
+          @cookie = false
+          response.finish(rack_response, &block)
+          settle
+        ensure
+          @stage = previous if committing?
         end
       end
 
       # Returns false if the session has ended meanwhile. Only a login makes that an error.
-      def write
-        logins.prepare(keep_empty: @shown)
-        options[:defer] &&= !core.new_id?
-        return write_without_cookie if options[:defer] || browser.hijacked?
+      def write(data)
+        logins.prepare(data, keep_empty: @shown)
+        return write_without_cookie(data) if response.over? || (contents.options[:defer] &&= !core.new_id?)
 
-        @cookie = core.commit(data, seconds: Lifetime.of(options), keep_empty: @shown)
+        @cookie = core.commit(data, seconds: changes.lifetime(@config.lifetime), keep_empty: @shown)
         true
       rescue Gone
         logins.made? ? raise : false
@@ -153,7 +150,7 @@ module Cloakroom
       # Empties the session after this request has ended its own device.
       def discard
         synchronize do
-          restore({})
+          contents.restore({})
           logins.stored({})
           core.destroy
           @shown = false
@@ -162,21 +159,28 @@ module Cloakroom
 
       private
 
-      def needs_cookie? = core.new_id? || (core.record.token.nil? && data.any?)
+      # Whether a write to a session that has ended may go unreported.
+      def droppable?(data) = !logins.made? && !(sent? && data.any?)
 
-      def write_without_cookie
+      def switch(found)
+        @core&.close
+        @core = found
+        @loaded = @shown = false
+        contents.reload if found.record.token
+      end
+
+      def settle
+        @core&.close
+        logins.stored(contents.data) if @loaded
+        contents.forget_renewal
+        @stage = :sent
+      end
+
+      def write_without_cookie(data)
         raise NoCookie if core.new_id?
 
         core.save(data) if core.record.token
         false
-      end
-
-      # Rails makes a CSRF token for each layout, also for a streamed one, and expects no error.
-      def write_through(before)
-        save if core.record.token ? core.changed?(data) : data.except("_csrf_token") != before.except("_csrf_token")
-      rescue NoCookie, Redis::BaseError
-        restore(core.user ? before : users.strip(before))
-        raise
       end
     end
   end

@@ -7,15 +7,12 @@ module Cloakroom
     # Warden's +set_user+ assigns its key and sets +renew+, and Devise's +bypass_sign_in+ only assigns it. Both
     # are seen here, whereas Warden's callbacks miss the second and can be switched off.
     class Logins
-      extend Forwardable
-
       # The user whose remembered session this request replaces.
       attr_writer :resumed
 
-      def_delegators :@exchange, :client, :core, :data, :options
-
       def initialize(config, exchange)
         @exchange = exchange
+        @contents = exchange.contents
         @config = config
         @users = config.users
         @began = (Time.now.to_f * 1000).ceil
@@ -41,39 +38,42 @@ module Cloakroom
       end
 
       # Whether somebody has logged in, which includes another scope and the same user again.
-      def made?
+      def made?(data = @contents.data)
         options[:reauth] || (@users.names(data) - @names).any? ||
-          data.slice(*@assigned).any? { |key, value| again?(key) || dump(value) != dump(@before[key]) }
+          data.slice(*@assigned).any? { |key, value| again?(key, data) || dump(value) != dump(@before[key]) }
       end
 
       # Tells the core what the session calls for, and returns the user that it is to have. Sends nothing.
-      def declare
+      def declare(data = @contents.data)
         names = @users.names(data)
         owner = names.include?(core.user) ? core.user : names.first
         core.cancel
-        if owner && (owner != core.user || made?) then log_in(owner)
-        elsif (seconds = grace(owner)) then core.renew(seconds)
+        made = made?(data)
+        if owner && (owner != core.user || made) then log_in(owner)
+        elsif (seconds = grace(owner, data, made)) then core.renew(seconds)
         end
         owner
       end
 
       # Like #declare, but also completes a logout that has cleared or overwritten the user's key.
-      def prepare(keep_empty:)
-        return if declare || !(core.user || @logged_out)
+      def prepare(data, keep_empty:)
+        return if declare(data) || !(core.user || @logged_out)
 
         if data.empty? && !keep_empty then core.destroy
         elsif core.user then core.logout(core.record.fields.keys - data.keys)
         end
-        declare
+        declare(data)
       end
 
       # Removes the logins that are not stored from the session object.
       def withdraw
         known = core.data
-        @exchange.restore(@users.strip(data).merge(known.except(*@users.strip(known).keys)))
+        @contents.restore(@users.strip(data).merge(known.except(*@users.strip(known).keys)))
         stored(data)
-        options[:renew] = options[:reauth] = false
+        @contents.forget_renewal
       end
+
+      def namespace = @config.client.namespace
 
       # The token under which the server knows +id+, if that is this session's.
       def stored_token(id) = (core.record.token if core.id?(id))
@@ -92,6 +92,12 @@ module Cloakroom
 
       private
 
+      def core = @exchange.core
+
+      def data = @contents.data
+
+      def options = @contents.options
+
       def log_in(owner)
         core.login(owner, auth_at: (@began unless @revoked.include?(owner)), capped: owner != @resumed,
                           fresh: carried.empty?)
@@ -100,12 +106,12 @@ module Cloakroom
       def log_out(keys)
         @logged_out = @users.names(data).none?(core.user)
         core.logout(keys, partly: !@logged_out)
-        @exchange.restore(@users.strip(data)) if @logged_out && @exchange.sent? # the other scopes would need a new id
+        @contents.restore(@users.strip(data)) if @logged_out && @exchange.sent? # the other scopes would need a new id
       end
 
       # Whether assigning the same value is a login. Gems for a second factor note it in the session and call
       # +bypass_sign_in+. Others call that in every request, which grants nothing as long as the data stay the same.
-      def again?(key) = options[:renew] || (@users.warden_key?(key) && !core.parked? && core.changed?(data))
+      def again?(key, data) = options[:renew] || (@users.warden_key?(key) && !core.parked? && core.changed?(data))
 
       def dump(value) = @config.codec.dump("" => value)
 
@@ -115,10 +121,10 @@ module Cloakroom
       end
 
       # The grace of the old id, or nil if the id stays. The old id leads to the new one during a grace, so there is
-      # none for a visitor whose keys change: that may be a login which the option +user+ does not describe.
-      def grace(owner)
+      # none if an anonymous session's keys change: that may be a login which the option +user+ does not describe.
+      def grace(owner, data, made)
         return owner && 0 if core.parked?
-        return 0 if made?
+        return 0 if made
         return unless options[:renew]
 
         owner || !core.changed?(data) ? @config.grace : 0

@@ -63,7 +63,7 @@ module Cloakroom
 
       # Ties the browser's cookies to the session. The block stores that, and returns whether it has.
       def commit
-        owner = @exchange.declare or return yield
+        owner = @exchange.logins.declare or return yield
         resumed = resumed_ties | stray_ties
         mark = @exchange.core.mark || resumed.dig(0, 1) || new_mark
         mappings = to_tie([owner, mark], resumed)
@@ -78,6 +78,7 @@ module Cloakroom
         cookie = cookie(mapping)
         return if cookie[3] == tie
 
+        @exchange.response.personal!
         @request.cookie_jar.signed[name(mapping)] =
           RememberMe.cookie_options(mapping).merge(value: [*cookie.first(3), tie],
                                                    expires: issued(cookie) + mapping.to.remember_for)
@@ -94,16 +95,12 @@ module Cloakroom
 
       def cookie(mapping) = @request.cookie_jar.then { |jar| jar.signed[name(mapping)] if jar.key?(name(mapping)) }
 
-      # Devise writes unix seconds. Its early versions wrote a Time, or nothing.
-      def issued(cookie)
-        time = cookie[2]
-        time.is_a?(String) && !time.match?(/\A[\d.]+\z/) ? Time.parse(time) : Time.at(time.to_f)
-      end
+      def issued(cookie) = Time.at(cookie[2].to_f)
 
       def seconds(mappings) = mappings.map { |mapping| mapping.to.remember_for.to_i }.max.clamp(1, Lifetime::LONGEST)
 
       def logged_in?(mapping)
-        cookie(mapping).first.to_json == Array(@exchange.session[session_key(mapping)]).first.to_json
+        cookie(mapping).first.to_json == Array(@exchange.contents.session[session_key(mapping)]).first.to_json
       end
 
       def resumed_ties

@@ -7,6 +7,8 @@ module Cloakroom
     # It is a String because Rack allows nothing else under a key without a dot. A default of the hash would not do:
     # Action Cable merges the environment into another hash.
     class Visit < String
+      include Plain
+
       KEY = "cloakroom"
 
       def initialize(exchange)
@@ -17,7 +19,7 @@ module Cloakroom
       def client = @exchange.client
 
       # Who is logged in according to the server, or nil.
-      def user = (core.user unless core.parked? && !@exchange.declare)
+      def user = (core.user unless core.parked? && !@exchange.logins.declare)
 
       def devices = as_user([]) { client.devices(user, current: core.record.token) }
 
@@ -36,8 +38,8 @@ module Cloakroom
 
       # Why the session of the request's cookie has ended, or nil.
       def why
-        cookie = @exchange.browser.cookie
-        client.why(cookie) if Ids::FORMAT.match?(cookie.b)
+        id = @exchange.browser.id
+        client.why(id) if Ids::FORMAT.match?(id.b)
       end
 
       # The user's sessions that have ended, the newest first.
@@ -46,7 +48,7 @@ module Cloakroom
       # Adds to an integer in the server, so that requests at the same time all count.
       def increment(key, step = 1)
         @exchange.synchronize do
-          session = @exchange.session
+          session = @exchange.contents.session
           session[key] = add_in_server(key.to_s, step) || (session[key].to_i + step)
         end
       end
@@ -56,12 +58,14 @@ module Cloakroom
 
       private
 
+      def plain = to_s
+
       def core = @exchange.core
 
       # A login of this request counts, so it is stored first.
       def as_user(otherwise, &block)
         @exchange.synchronize do
-          @exchange.declare
+          @exchange.logins.declare
           save if core.new_user?
           user ? Client.reporting_to(@exchange.logins, &block) : otherwise
         end
@@ -69,10 +73,10 @@ module Cloakroom
 
       # Returns nil if the server does not have the value that the request sees.
       def add_in_server(key, step)
-        @exchange.declare
+        @exchange.logins.declare
         return if core.record.token.nil? || core.parked? || core.new_user?
 
-        core.record.increment(key, step) if @exchange.session[key] == core.data[key]
+        core.record.increment(key, step) if @exchange.contents.session[key] == core.data[key]
       rescue Gone
         nil
       end

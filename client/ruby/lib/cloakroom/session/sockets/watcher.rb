@@ -26,7 +26,7 @@ module Cloakroom
       end
 
       # Calls the block at most once, with "ended", "reauth" or "unavailable". Returns nil if nothing is watched.
-      # A visitor is not watched, because a login would make the handle a user's.
+      # An anonymous session is not watched, because a login would make the handle a user's.
       def watch(record, &on_end)
         return unless record.user
 

@@ -1,0 +1,86 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # Follows what the application does to the session object and its options. Once no cookie can be set, each change
+    # is stored at once or raises. An error page must still be shown, so what it cannot store only stays in the object.
+    class Changes
+      LIFETIMES = %i[expire_after max_age].freeze
+      COOKIE_OPTIONS = [:renew, :reauth, *LIFETIMES].freeze
+      private_constant :LIFETIMES, :COOKIE_OPTIONS
+
+      def initialize(exchange)
+        @exchange = exchange
+        @contents = exchange.contents
+        @logins = exchange.logins
+      end
+
+      # Runs a method that changes the session object.
+      def change(assigned: nil, deleted: nil)
+        @exchange.synchronize do
+          next yield if @contents.restoring?
+
+          before = @contents.data if late? && !@contents.options[:skip]
+          result = yield
+          @logins.assigned(assigned) if assigned
+          @logins.deleted(deleted) if deleted
+          write_through(before) if before
+          result
+        end
+      end
+
+      # Runs the assignment of an option. An error page leaves the cookie alone.
+      def option(name, value)
+        @exchange.synchronize do
+          next if value && late? && !late_option(name)
+
+          @asked = logged_in? ? :after_login : :before_login if LIFETIMES.include?(name)
+          yield
+        end
+      end
+
+      # The lifetime that this request has chosen, or nil. A short one that precedes a login was not meant for it.
+      def lifetime(default)
+        seconds = Lifetime.of(@contents.options)
+        return unless @asked || seconds != default
+
+        @asked == :before_login && seconds < default && logged_in? ? default : seconds
+      end
+
+      private
+
+      def logged_in? = @contents.session.loaded? && @logins.made?
+
+      def late? = @exchange.sent? && !@exchange.committing?
+
+      def error_page? = @exchange.response.error?
+
+      # Returns whether the option may be set.
+      def late_option(name)
+        @contents.session.destroy if name == :drop
+        return true unless COOKIE_OPTIONS.include?(name)
+        return false if error_page?
+
+        @contents.forget_users if name == :renew
+        raise NoCookie
+      end
+
+      def write_through(before)
+        @exchange.save if worth_saving?(@contents.data, before)
+      rescue NoCookie, Redis::BaseError => e
+        return if e.is_a?(Gone) && error_page?
+
+        @contents.restore(@exchange.core.user ? before : @exchange.users.strip(before))
+        raise
+      end
+
+      # Rails makes a CSRF token for each layout, also for a streamed one, and expects no error.
+      def worth_saving?(data, before)
+        core = @exchange.core
+        return false if error_page? && @logins.declare(data).then { core.needs_cookie?(data) }
+
+        core.record.token ? core.changed?(data) : data.except("_csrf_token") != before.except("_csrf_token")
+      end
+    end
+  end
+end

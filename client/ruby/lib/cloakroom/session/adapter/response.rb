@@ -1,0 +1,57 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # Whether a cookie can still reach the browser, and that it reaches nobody else.
+    class Response
+      # The headers that override Cache-Control in a CDN or a reverse proxy.
+      OVERRIDES = /(?:cdn-cache-control|\Asurrogate-control|\Ax-accel-expires)\z/i
+      DIRECTIVE = /[^\s,"](?:[^\n,"]|"[^"]*")*/
+      SHARING = /\A(?:public|private|s-maxage)\b/i
+      # What Rack::ETag sets by default.
+      UNCACHED = "max-age=0, private, must-revalidate"
+      private_constant :OVERRIDES, :DIRECTIVE, :SHARING, :UNCACHED
+
+      def initialize(request)
+        @request = request
+        # Rack 3 leaves no trace of a hijack in the environment.
+        hijack = request.get_header("rack.hijack")
+        request.set_header("rack.hijack", -> { hijack.call.tap { @over = true } }) if hijack
+      end
+
+      # Whether the headers are gone, or the application has taken over the connection.
+      def over? = @over || !@request.get_header("rack.hijack_io").nil?
+
+      # Error pages are rendered outside of the session's middleware, so after the commit. Rails also raises there.
+      def error? = @status.to_i >= 400 || @request.has_header?("action_dispatch.exception")
+
+      # The store has set a cookie.
+      def personal! = @personal = true
+
+      # Runs the commit. By convention, the status -1 says that the application answers on the socket itself.
+      def finish(response)
+        @status ||= response.status.to_i
+        @over = true if @status.negative?
+        yield
+        make_private(response.headers) if @personal
+        @over = true
+      end
+
+      private
+
+      # A shared cache would give the cookie to everybody. Rack 2 allows any case in a header's name.
+      def make_private(headers)
+        names = headers.each_key.to_a
+        names.grep(OVERRIDES).each { |name| headers.delete(name) }
+        name = names.find { |each| each.casecmp?("cache-control") } || Rack::CACHE_CONTROL
+        headers[name] = headers[name] ? without_sharing(headers[name]) : UNCACHED
+      end
+
+      def without_sharing(value)
+        directives = Array(value).join(",").scan(DIRECTIVE).map(&:strip)
+        sharing, others = directives.partition { |directive| SHARING.match?(directive) }
+        sharing == ["private"] || directives == ["no-store"] ? value : [*others, "private"].join(", ")
+      end
+    end
+  end
+end

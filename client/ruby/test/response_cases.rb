@@ -1,0 +1,65 @@
+# frozen_string_literal: true
+
+require "yaml"
+
+# What the store leaves in the response and in the environment, and what error pages can do.
+module ResponseCases
+  include Browsing
+
+  PUBLIC = { "cache-control" => "public, s-maxage=60, max-age=9", "cdn-cache-control" => "max-age=60" }.freeze
+
+  def respond(headers, status = 200)
+    page = ->(env) { yield(env["rack.session"]).then { [status, headers.dup, []] } }
+    Rack::MockRequest.new(store(page)).get("/", "HTTP_COOKIE" => "sid=#{@cookie}").headers
+  end
+
+  def test_a_response_with_the_cookie_is_not_for_shared_caches
+    { nil => "max-age=0, private, must-revalidate", "max-age=9" => "max-age=9, private", "no-store" => "no-store",
+      'private="a, b", no-cache' => "no-cache, private", "private, max-age=9" => "private, max-age=9" }
+      .each do |given, sent|
+      assert_equal sent, respond({ "cache-control" => given }.compact) { |session| session[:a] = 1 }["cache-control"]
+    end
+  end
+
+  def test_a_public_response_is_private_only_when_it_extends_the_cookie
+    @options[:expire_after] = 20_000
+    log_in
+    headers = later(1100) { Array.new(2) { respond(PUBLIC) { nil } } }
+    assert_equal([[true, "max-age=9, private", nil], [false, *PUBLIC.values]],
+                 headers.map { |each| [each.key?("set-cookie"), each[PUBLIC.keys[0]], each[PUBLIC.keys[1]]] })
+  end
+
+  def error_page_session = nil.then { |kept| respond({}, 404) { |session| kept = session } && kept }
+
+  def test_an_error_page_keeps_what_needs_a_cookie_to_itself
+    session = error_page_session
+    session[:locale] = "en"
+    session[USER] = session.options[:renew] = session.options[:expire_after] = 7
+    assert_equal [{ "locale" => "en", USER => 7 }, []], [session.to_hash, handles]
+  end
+
+  def test_an_error_page_stores_what_it_can
+    log_in
+    session = error_page_session
+    session[:locale] = "en"
+    assert_equal "en", data["locale"]
+    revoke
+    assert_equal "pt", session[:locale] = "pt"
+  end
+
+  def test_the_page_for_an_error_of_an_outer_middleware_does_not_raise
+    session, env = visit { |each, _, _, its| [each, its] }
+    env["action_dispatch.exception"] = IOError.new
+    assert_equal 1, session[:cart] = 1
+  end
+
+  def test_strings_and_hashes_of_the_environment_are_serialized_as_such
+    log_in("card" => "secret")
+    visit do |session, _, _, env|
+      session[:card]
+      values = env.values_at("cloakroom", "rack.session.options").select { _1.is_a?(String) || _1.is_a?(Hash) }
+      refute_match(/secret|Cloakroom|#{@cookie}/, values.to_yaml)
+      assert_equal values, Marshal.load(Marshal.dump(values))
+    end
+  end
+end

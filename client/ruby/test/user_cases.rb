@@ -1,0 +1,33 @@
+# frozen_string_literal: true
+
+# How a user is named.
+module UserCases
+  include Browsing
+
+  def test_the_option_user
+    [:account, ->(data) { data["account"] }].each_with_index do |rule, id|
+      @options[:user] = rule
+      visit { |session| session[:account] = "zoë#{id}" }
+      assert_equal("zoë#{id}", visit { |_, cloakroom| cloakroom.user })
+    end
+  end
+
+  Account = Struct.new(:id) { def to_s = "Ana" }
+
+  def test_a_user_is_an_id_and_not_a_string_form
+    { USER => nil, "account" => :account }.each do |key, rule|
+      @options[:user] = rule
+      { Account.new(1) => "1", { id: 2, name: "Ana" } => "2", [Account.new(3), "x"] => "3:x" }.each do |user, name|
+        visit { |session| session[key] = user }
+        assert_equal(name, visit { |_, cloakroom| cloakroom.user })
+      end
+      assert_raises(ArgumentError) { visit { |session| session[key] = Object.new } }
+    end
+  end
+
+  def test_the_client_takes_no_object_for_a_user
+    [[:devices], [:end_all], [:ended], [:end_device, "handle"]].each do |name, *more|
+      assert_raises(ArgumentError) { @client.public_send(name, Account.new(1), *more) }
+    end
+  end
+end
