@@ -1,5 +1,6 @@
 """The session API of Rack and Warden, which calls.rb executes. Rails has most of it too."""
 
+import dataclasses
 import random
 import typing
 
@@ -12,6 +13,16 @@ SKIP, DEFER, DROP, RENEW = (["option", name, True] for name in ("skip", "defer",
 CRASH, ALL = ["crash"], ["to_hash"]
 ID_CALLS = ("id", "session_id")
 RESETS = ("destroy", "regenerate", "reset_session")
+USER = "warden.user.default.key"
+# The keys that a call may change, by its arguments.
+CHANGES: dict[str, typing.Callable[..., typing.Iterable[str]]] = {
+    **dict.fromkeys(["[]=", "store", "delete", "push"], lambda key, *_: [key]),
+    **dict.fromkeys(["update", "merge!"], lambda changes: changes),
+    "login": lambda _, scope, store: [f"warden.user.{scope}.key"] if store else [],
+    "logout": lambda scope: [f"warden.user.{scope}.key", f"warden.user.{scope}.session"],
+    "note": lambda scope, _: [f"warden.user.{scope}.session"],
+}
+WRITES = ("[]=", "store", "update", "merge!", "replace")
 
 
 def only_rack(key: str, value: typing.Any) -> Calls:
@@ -44,61 +55,167 @@ def draw(rng: random.Random, users: list[str],
     return [*calls, ALL]
 
 
-def has(step: Step, *names: str) -> bool:
-    return any(call[0] in names for call in step.calls)
+def has(calls: Calls, *names: str) -> bool:
+    return any(call[0] in names for call in calls)
 
 
-def only_ids_differ(step: Step) -> bool:
-    def rest(outcome: Outcome) -> tuple[object, ...]:
-        return outcome.status, outcome.user, [
-            result for call, result in zip(step.calls, outcome.body) if call[0] not in ID_CALLS]
-    return rest(step.ours) == rest(step.usual)
+def logs_in(calls: Calls) -> bool:
+    return any(call[0] == "login" and call[3] for call in calls)
 
 
-def final_id(steps: list[Step]) -> bool:
-    """An id that is not the cookie's needs a later call that replaces it, or a failed request."""
+def data(outcome: Outcome) -> dict[str, typing.Any]:
+    return {key: value for key, value in outcome.body[-1].items() if value is not None}
+
+
+def stored(steps: list[Step]) -> dict[str, typing.Any]:
+    """What our store must hold for the browser after these steps, in which nothing has differed."""
+    if not steps:
+        return {}
+    *earlier, step = steps
+    before = {} if has(step.calls, *RESETS) else stored(earlier)
+    if DROP in step.calls:
+        return {}
+    if SKIP in step.calls or CRASH in step.calls:
+        gone = deleted_by_logouts(step.calls, before)
+        gone |= users(before) if owner(earlier) in gone else set()
+        return {key: value for key, value in before.items() if key not in gone}
+    if DEFER in step.calls and not (before or step.ours.user or users(data(step.ours))):
+        return data(step.ours) if RENEW in step.calls else {}
+    return with_flash(step)
+
+
+def with_flash(step: Step) -> dict[str, typing.Any]:
+    """Rails sweeps and stores the flash after the calls, so only its presence is known."""
+    session = data(step.ours)
+    for name, *_ in step.calls:
+        if name == "flash":
+            session["flash"] = ...
+        elif name == "reset_session" or name == "flashes" and session.get("flash") is not ...:
+            session.pop("flash", None)
+    return session
+
+
+def users(session: dict[str, typing.Any]) -> set[str]:
+    return {key for key in session if key.startswith("warden.user.") and key.endswith(".key")}
+
+
+def deleted_by_logouts(calls: Calls, session: dict[str, typing.Any]) -> set[str]:
+    """Without a scope, Warden deletes the keys of those that the request has used, and clears."""
+    used, gone = set(), set()
+    for name, *words in calls:
+        if name in ("login", "user", "note"):
+            used.add(words[name == "login"])
+        elif name == "logout":
+            gone |= {key for scope in words or used if f"warden.user.{scope}.key" in session
+                     for key in CHANGES[name](scope)}
+    return gone
+
+
+def owner(steps: list[Step]) -> str | None:
+    """The key of the scope to which the session belongs."""
+    if not (session := stored(steps)):
+        return None
+    before, key = stored(steps[:-1]), owner(steps[:-1])
+    if key in session and session[key] == before[key] and (
+            key not in deleted_by_logouts(steps[-1].calls, before)):
+        return key
+    return next((each for each in session if each in users(session)), None)
+
+
+def id_item(steps: list[Step], at: int) -> str | None:
+    """The item of the README that lets the id at this place of the last request differ."""
+    step, began = steps[-1], stored(steps[:-1])
+    ours, earlier, later = step.ours.body[at], step.calls[:at], step.calls[at:]
+    if ours == "<no id>":
+        unsendable = SKIP in step.calls or DROP in step.calls
+        lacks_session = not began or has(earlier, *RESETS)
+        return "Empty sessions" if lacks_session and (
+            unsendable or not has(earlier, *WRITES) and not logs_in(earlier)) else None
+    if (ours, step.usual.body[at]) == ("<another id>", "<the cookie's id>") and not began and (
+            CRASH in step.calls or DEFER in step.calls):
+        return "Empty sessions"  # for which only the pool has a cookie
+
+    def replaces(calls: Calls) -> bool:
+        return RENEW in calls or logs_in(calls) or has(calls, *RESETS) or (
+            has(calls, "logout", "clear", "replace") and bool(users(began) or logs_in(step.calls)))
+
+    if ours == "<the cookie's id>":
+        return "The id" if replaces(step.calls) else None
+    return "The id" if replaces(step.calls if CRASH in step.calls else later) else None
+
+
+def id_items(steps: list[Step]) -> set[str | None]:
+    """Empty unless only ids differ and the README explains each."""
     step = steps[-1]
-    return only_ids_differ(step) and all(
-        ours in (usual, "<the cookie's id>") or CRASH in step.calls or DEFER in step.calls or any(
-            call == RENEW or call[0] in ("login", "logout", "clear", "replace", *RESETS)
-            for call in step.calls[at:])
-        for at, (ours, usual) in enumerate(zip(step.ours.body, step.usual.body)))
+    if (step.ours.status, step.ours.user) != (step.usual.status, step.usual.user):
+        return set()
+    items = {id_item(steps, at) if call[0] in ID_CALLS else None
+             for at, call in enumerate(step.calls) if step.ours.body[at] != step.usual.body[at]}
+    return set() if None in items else items
+
+
+def began_as_stored(steps: list[Step]) -> bool:
+    """Whether the last request differs only as it must if our store began with what it must hold.
+    Each key that no call changes has that value, and each other key the pool's."""
+    step, began = steps[-1], stored(steps[:-1])
+    if step.ours.status != step.usual.status:
+        return False
+    if has(step.calls, "clear", "replace", "destroy", "reset_session") or ["logout"] in step.calls:
+        return data(step.ours) == data(step.usual)
+    changed = {key for call in step.calls for key in CHANGES.get(call[0], lambda *_: [])(*call[1:])}
+    unknown = {"flash", *(key for call in step.calls if call[0] in ("push", "note")
+                          for key in CHANGES[call[0]](*call[1:]))}
+    ours, usual = data(step.ours), data(step.usual)
+    return all(ours.get(key) == (usual if key in changed else began).get(key)
+               for key in {*ours, *usual, *began} - unknown)
+
+
+def caused_by(cause: typing.Callable[[list[Step]], bool]) -> typing.Callable[[list[Step]], bool]:
+    """Another user shows in the request that causes it, and other data in a later one."""
+    def explains(steps: list[Step]) -> bool:
+        step = steps[-1]
+        if step.ours.user != step.usual.user and cause(steps):
+            same_user = dataclasses.replace(step.usual, user=step.ours.user)
+            rest = [*steps[:-1], dataclasses.replace(step, usual=same_user)]
+            return step.ours.user == stored(steps).get(USER) and (
+                step.ours == same_user or bool(id_items(rest)))
+        return len(steps) > 1 and cause(steps[:-1]) and began_as_stored(steps) and \
+            step.ours.user == stored(steps).get(USER)
+    return explains
+
+
+def deferred_without_session(steps: list[Step]) -> bool:
+    """The pool has given an empty session a cookie, under which `defer` can store."""
+    return DEFER in steps[-1].calls and not stored(steps[:-1]) and not stored(steps)
 
 
 def empty_session(steps: list[Step]) -> bool:
-    """Without a session, `defer` has no cookie under which it could store."""
-    def began_empty(at: int) -> bool:
-        return at == 0 or any(each in steps[at - 1].calls for each in (SKIP, DEFER, DROP, CRASH)) \
-            or all(value is None for value in steps[at - 1].ours.body[-1].values())
-
-    last = len(steps) - 1
-    if only_ids_differ(steps[last]):
-        return "<no id>" in steps[last].ours.body and (
-            began_empty(last) or has(steps[last], *RESETS))
-    return last > 0 and DEFER in steps[last - 1].calls and began_empty(last - 1)
+    return "Empty sessions" in id_items(steps) or caused_by(deferred_without_session)(steps)
 
 
-def cause(steps: list[Step]) -> list[Step]:
-    """Another user shows in the request that causes it, and other data in the next one."""
-    if steps[-1].ours.status != steps[-1].usual.status:
-        return []
-    return steps[-1:] if steps[-1].ours.body == steps[-1].usual.body else steps[-2:]
+def final_id(steps: list[Step]) -> bool:
+    return "The id" in id_items(steps)
 
 
 def early_logout(steps: list[Step]) -> bool:
-    return any((SKIP in step.calls or CRASH in step.calls) and has(step, "logout")
-               for step in cause(steps))
+    calls = steps[-1].calls
+    return (SKIP in calls or CRASH in calls) and not has(calls, *RESETS) and \
+        users(stored(steps)) < users(stored(steps[:-1]))
 
 
 def withheld_cookie(steps: list[Step]) -> bool:
-    return any(SKIP in step.calls and (RENEW in step.calls or has(step, "login"))
-               or DEFER in step.calls and has(step, "regenerate") for step in cause(steps))
+    calls = steps[-1].calls
+    if SKIP in calls:
+        return (RENEW in calls or logs_in(calls)) and bool(stored(steps))
+    return DEFER in calls and has(calls, "regenerate") and bool(users(stored(steps)))
 
 
 LOGIN = ["login", "ana", "default", True]
 DIFFERENCES = [
     Difference("Empty sessions", [[["clear"], ALL], [["id"], ALL]], empty_session),
     Difference("The id", [[LOGIN, ["id"], ALL]], final_id),
-    Difference("Logouts", [[LOGIN, ALL], [CRASH, ["logout", "default"], ALL]], early_logout),
-    Difference("`skip` and `defer`", [[LOGIN, ALL], [SKIP, RENEW, ALL]], withheld_cookie),
+    Difference("Logouts", [[LOGIN, ALL], [CRASH, ["logout", "default"], ALL]],
+               caused_by(early_logout)),
+    Difference("`skip` and `defer`", [[LOGIN, ALL], [SKIP, RENEW, ALL]],
+               caused_by(withheld_cookie)),
 ]
