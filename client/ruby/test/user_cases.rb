@@ -17,7 +17,7 @@ module UserCases
   def test_a_user_is_an_id_and_not_a_string_form
     { USER => nil, "account" => :account }.each do |key, rule|
       @options[:user] = rule
-      { Account.new(1) => "1", { id: 2, name: "Ana" } => "2", [Account.new(3), "x"] => "3:x" }.each do |user, name|
+      { Account.new(1) => "1", { id: 2, name: "Ana" } => "2", [Account.new(3), true] => "3:true" }.each do |user, name|
         visit { |session| session[key] = user }
         assert_equal(name, visit { |_, cloakroom| cloakroom.user })
       end

@@ -22,7 +22,8 @@ module ActionDispatch
         def [](name) = name == :id ? id(nil) : super
 
         def []=(name, value)
-          name == :id ? @exchange.resume(value) : super
+          @exchange.resume(value) if name == :id
+          super
         end
 
         def id(_request) = @exchange.id

@@ -49,14 +49,21 @@ module Cloakroom
         end
       end
 
-      # Devise stores [[id], salt], and Warden by default the user itself. Other serializers store [class, id].
+      # Devise stores [[id], salt], and Warden by default the user itself.
       def id(value)
         case value
         when String then value
-        when Array then (value.grep(Array).first || value).map { |part| part.nil? ? "" : id(part) }.join(":")
-        when Module then value.name
-        when Hash then Users.name_of(value[:id] || value["id"])
-        else Users.name_of(value.respond_to?(:id) ? value.id : value)
+        when Array then (value.grep(Array).first || value).map { |each| part(each) }.join(":")
+        when Hash then Users.name_of(value[:id] || value["id"] || value)
+        else Users.name_of(value.respond_to?(:id) ? value.id || "" : value)
+        end
+      end
+
+      # Serializers also store a class, a time or a flag beside the id.
+      def part(value)
+        case value
+        when Module, Numeric, Time, true, false, nil then value.to_s
+        else id(value)
         end
       end
     end
