@@ -1,5 +1,6 @@
 """Converts between the data of a session and its stored fields, one field for each key."""
 
+import json
 import pickle
 import re
 import secrets
@@ -11,32 +12,41 @@ from ._errors import log
 
 Data = dict[str, Any]
 Fields = dict[str, bytes]
-Fingerprints = dict[str, str | bytes]
+Fingerprints = dict[str, str | bytes | None]
 
 _INTEGER = re.compile(rb"-?[0-9]+")
-# Stands between the fields in one JSON array. No field can contain it, so a malformed one cannot
+# Follows each field in one JSON array. No field can contain it, so a malformed one cannot
 # pass off a value as that of its neighbor.
 _BOUNDARY = secrets.token_hex(8)
 _SEPARATOR = f',"{_BOUNDARY}",'.encode()
+_DECODER = json.JSONDecoder()
+
+
+def plain_json(array: str) -> Any:
+    return _DECODER.raw_decode(array)[0]
+
+
+def _pickled(value: Any) -> bytes | None:
+    try:
+        return pickle.dumps(value)
+    except Exception:  # a value without a fingerprint is serialized at each commit
+        return None
 
 
 def fingerprints(data: Data) -> Fingerprints:
     """Equal fingerprints mean equal values of equal types, at any depth. They cost a fraction of
     what a serializer does, and are only compared, never loaded."""
-    found: Fingerprints = {}
-    for key, value in data.items():
-        try:
-            found[key] = value if type(value) is str else pickle.dumps(value)
-        except Exception:  # a value without a fingerprint is serialized at each commit
-            pass
-    return found
+    return {str(key): value if type(value) is str else _pickled(value)
+            for key, value in data.items()}
 
 
 @dataclass
 class Codec:
     dumps: Callable[[Any], bytes | str]
     loads: Callable[[bytes], Any]
-    is_json: bool = False  # whether `loads` can read all fields in one call, as an array
+    # If the fields are JSON: reads an array of them as `loads` reads each. One call costs far less.
+    loads_array: Callable[[str], Any] | None = None
+    encoding: str = "utf-8"  # of that JSON
 
     # Under any serializer an integer is its digits, to which SESSION.INCR can add.
     def encode(self, value: Any) -> bytes:
@@ -48,11 +58,12 @@ class Codec:
 
     def data(self, fields: Fields) -> Data:
         """Unreadable fields are removed from `fields`, so that no commit deletes them."""
-        if self.is_json:
+        if self.loads_array:
             try:
-                values = self.loads(b"[%b]" % _SEPARATOR.join(fields.values()))
-                if values[1::2] == [_BOUNDARY] * (len(fields) - 1):
-                    return dict(zip(fields, values[::2], strict=True))
+                text = _SEPARATOR.join([*fields.values(), b"0"]).decode(self.encoding)
+                values = self.loads_array(f"[{text}]")
+                if values[1::2] == [_BOUNDARY] * len(fields):
+                    return dict(zip(fields, values[::2]))
             except Exception:  # the loop below finds the unreadable field
                 pass
         data = {}
@@ -67,14 +78,13 @@ class Codec:
     def fields(self, data: Data, old: Fields, old_prints: Fingerprints
                ) -> tuple[Fields, Fingerprints]:
         """Encodes the values that differ from those in `old`. The others keep their fields."""
-        data = {str(key): value for key, value in data.items()}
         fields, prints = {}, fingerprints(data)
         for key, value in data.items():
-            if key in old_prints:
-                is_same = prints.get(key) == old_prints[key]
+            if (before := old_prints.get(name := str(key))) is not None:
+                is_same = prints[name] == before
             else:  # a field can change by being loaded and dumped again
-                is_same = key in old and self.encode(value) == self.encode(self.decode(old[key]))
-            fields[key] = old[key] if is_same else self.encode(value)
+                is_same = name in old and self.encode(value) == self.encode(self.decode(old[name]))
+            fields[name] = old[name] if is_same else self.encode(value)
         return fields, prints
 
     def portable(self, data: Data) -> Fields:

@@ -94,8 +94,10 @@ class RequestSession:
 
     @property
     def new_cookie(self) -> str | None:
-        value = EITHER.join(filter(None, (self.token, self.unconfirmed)))
-        return value if value not in ("", self._cookie) and not self.overtaken else None
+        value = self.token
+        if self.unconfirmed:
+            value = f"{value}{EITHER}{self.unconfirmed}" if value else self.unconfirmed
+        return None if value == self._cookie or self.overtaken else value
 
     def require_cookie(self) -> None:
         if not self.can_send_cookie:
@@ -371,11 +373,12 @@ class RequestSession:
 
     def _write(self, command: str, *words: Word) -> Plan[Any]:
         """After a LOGOUT, the server takes only writes that prove to have read it."""
-        with contextlib.suppress(VersionConflict):
+        try:
             return (yield from self._on(command, *words))
-        if not self.user:
-            with contextlib.suppress(VersionConflict):
-                return (yield from self._on(command, "IFVER", self._version, *words))
+        except VersionConflict:
+            if not self.user:
+                with contextlib.suppress(VersionConflict):
+                    return (yield from self._on(command, "IFVER", self._version, *words))
         raise NoSession("NOSESSION the user has logged out meanwhile")
 
     def _forget_old(self, token: str) -> None:

@@ -34,14 +34,18 @@ class _SentOnce(str):
         return super().encode()
 
 
+def is_write(name: str) -> bool:
+    """Whether a command writes to sessions or tables. If it ran twice, it would count twice, or
+    report that it had nothing to do."""
+    return name not in READS and name.startswith(("SESSION.", "USER.", "FRIEND."))
+
+
 def without_retries(name: str, client: object) -> str:
-    """The name under which to send a command. A write to sessions or tables that ran twice would
-    count twice, or report that it had nothing to do."""
-    family = name.upper().partition(".")[0]
-    if family not in ("SESSION", "USER", "FRIEND") or name.upper() in READS:
+    """The name under which to send a command, so that no write is resent."""
+    if not is_write(upper := name.upper()):
         return name
     once = _SentOnce(name)
-    once.cluster = None if family == "SESSION" else client  # nodes forward SESSION.* themselves
+    once.cluster = None if upper.startswith("SESSION.") else client  # nodes forward these
     return once
 
 

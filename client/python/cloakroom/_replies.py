@@ -75,7 +75,7 @@ def text(word: bytes) -> str:
 
 def named(reply: Any) -> dict[str, Any]:
     pairs = reply.items() if isinstance(reply, dict) else zip(reply[::2], reply[1::2])
-    return {text(name): value for name, value in pairs}
+    return {name.decode("utf-8", "surrogateescape"): value for name, value in pairs}
 
 
 def texts(reply: Any) -> dict[str, str]:

@@ -14,6 +14,7 @@ from typing import Any, Concatenate, Generic, NoReturn, ParamSpec, Protocol, Typ
 
 import redis
 
+from . import _direct
 from ._errors import BY_CODE
 from ._redis_py import Resent, fix_asyncio_hiredis, without_retries
 
@@ -115,6 +116,15 @@ class Blocking(Sender, Blocks):
         except (Resent, redis.ResponseError) as error:
             _raise_typed(error)
 
+    def _send_step(self, command: Sequence[Word]) -> Any:
+        client: Any = self.client
+        if not _direct.is_plain(client):
+            return self.send(*command)
+        try:
+            return _direct.execute(client.connection_pool, command)
+        except redis.ResponseError as error:
+            _raise_typed(error)
+
     def _run(self, plan: Plan[T]) -> T:
         try:
             step = next(plan)
@@ -122,7 +132,7 @@ class Blocking(Sender, Blocks):
                 if step is PAUSE:
                     time.sleep(_PAUSE_S)
                 try:
-                    reply = step and self.send(*step)
+                    reply = step and self._send_step(step)
                 except Exception as error:
                     step = plan.throw(error)
                 else:

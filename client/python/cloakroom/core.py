@@ -11,7 +11,7 @@ from types import EllipsisType
 from typing import Any
 
 from ._calls import AsyncCloakroom, Cloakroom
-from ._codec import Codec, Data, Fields
+from ._codec import Codec, Data, Fields, plain_json
 from ._core import EXPIRES, LONGEST_S, RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
@@ -68,8 +68,8 @@ class _Sessions:
         self.cloakroom = self._calls(client, namespace)
         self._idle = None if isinstance(max_age, EllipsisType) else _checked(max_age)
         self._max_age = _TWO_WEEKS if max_age is ... else self._idle
-        self._store = _Store(namespace, _USER,
-                             Codec(serializer.dumps, serializer.loads, serializer is json))
+        self._store = _Store(namespace, _USER, Codec(serializer.dumps, serializer.loads,
+                                                     plain_json if serializer is json else None))
 
     def _lifetime(self, data: Data) -> int | None:
         return data.get(_MAX_AGE) or self._idle

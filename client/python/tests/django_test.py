@@ -18,6 +18,7 @@ from django.utils import timezone
 from django_site import DjangoCase, request_with, saved, stored
 
 from cloakroom import SessionLimit, Watcher
+from cloakroom._replies import named
 from cloakroom.django import SessionMiddleware, SessionStore, cloakroom
 
 
@@ -88,8 +89,7 @@ class DjangoTest(DjangoCase):
             self.assertEqual(stored(session.session_key), {})
 
     def absolute_end(self, session):
-        reply = cloakroom().send("SESSION.GET", session.session_key, "NODATA")
-        return reply[reply.index(b"abs") + 1] / 1000
+        return named(cloakroom().send("SESSION.GET", session.session_key, "NODATA"))["abs"] / 1000
 
     def test_only_the_server_says_who_is_logged_in(self):
         key = saved(cart=3).session_key

@@ -1,5 +1,6 @@
 """What is special about Flask. The cases that all stores share are in tests/stores."""
 
+import decimal
 import pickle
 import time
 import uuid
@@ -8,7 +9,9 @@ from datetime import datetime, timedelta, timezone
 import flask_login
 import flask_session
 import redis
-from flask import session
+from flask import Response, session
+from flask.json.provider import DefaultJSONProvider
+from flask.json.tag import JSONTag, TaggedJSONSerializer
 from flask_site import FlaskCase, User, who
 
 from cloakroom import Revoked
@@ -20,6 +23,47 @@ class FlaskTest(FlaskCase):
         self.visit(lambda: session.update(data))
         self.assertNotIn("Expires", self.sent[0])
         self.assertEqual(self.visit(lambda: dict(session)), data)
+
+    def test_a_nested_change_is_saved(self):
+        self.visit(lambda: session.update(cart={"items": [(1, "é")]}))
+        self.visit(lambda: session["cart"]["items"].append(b"2"))
+        self.assertEqual(self.visit(lambda: session["cart"]), {"items": [(1, "é"), b"2"]})
+
+    def test_the_json_provider_of_the_application_reads_the_values(self):
+        class Exact(DefaultJSONProvider):
+            def loads(self, text, **options):
+                return super().loads(text, parse_float=decimal.Decimal, **options)
+
+        self.app.json = Exact(self.app)
+        self.visit(lambda: session.update(total=0.1))
+        self.assertEqual(self.visit(lambda: session["total"]), decimal.Decimal("0.1"))
+
+    def test_a_tag_of_the_application_applies_to_any_value(self):
+        class Reversed(JSONTag):
+            key = " r"
+
+            def check(self, value):
+                return isinstance(value, str)
+
+            def to_json(self, value):
+                return value[::-1]
+
+            to_python = to_json
+
+        self.configure(serializer=(serializer := TaggedJSONSerializer()))
+        serializer.register(Reversed)
+        self.visit(lambda: session.update(name="ab"))
+        self.assertEqual(self.room.get_session(self.cookies["session"]).fields["name"],
+                         '{" r":"ba"}')
+        self.assertEqual(self.visit(lambda: session["name"]), "ab")
+
+    def test_a_page_that_uses_the_session_varies_by_cookie(self):
+        def page(headers):
+            session["cart"] = 1
+            return Response(headers=headers)
+
+        for headers, vary in (({}, "Cookie"), ({"Vary": "Accept"}, "Accept, Cookie")):
+            self.assertEqual(self.visit(lambda: page(headers)).headers.getlist("Vary"), [vary])
 
     def test_another_serializer(self):
         self.configure(serializer=pickle)

@@ -1,5 +1,6 @@
 """The object behind `request.session`."""
 
+import copy
 import functools
 from collections.abc import Callable, Coroutine
 from datetime import datetime
@@ -159,8 +160,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def _lifetime(self, data: Data) -> Lifetime:
         if isinstance(expiry := data.get(EXPIRY), str):
             return datetime.fromisoformat(expiry)
-        probe = object.__new__(type(self))  # a subclass may read the session to choose its age
-        probe.__dict__ = vars(self) | {"_session_cache": data}
+        if type(self) is SessionStore:
+            return int(expiry or self.get_session_cookie_age())
+        probe = copy.copy(self)  # a subclass may read the session to choose its age
+        probe._session_cache = data
         return int(probe.get_expiry_age())
 
     def _login(self) -> None:

@@ -14,7 +14,7 @@ from django.core.signing import JSONSerializer
 from django.utils.module_loading import import_string
 
 from .._calls import Cloakroom
-from .._codec import Codec
+from .._codec import Codec, plain_json
 from .._store import Store, Switch
 from ._old import OldEngines
 
@@ -48,8 +48,8 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
     if not isinstance(at, datetime | None):
         raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {at!r}")
     serializer = import_string(settings.SESSION_SERIALIZER)()
-    codec = Codec(serializer.dumps, serializer.loads,
-                  is_json=type(serializer).loads is JSONSerializer.loads)
+    is_json = type(serializer).loads is JSONSerializer.loads
+    codec = Codec(serializer.dumps, serializer.loads, plain_json if is_json else None, "latin-1")
     room = Cloakroom(_client(), option("NAMESPACE"))
     return (room, Store(room.namespace, option("USER"), codec),
             Switch(OldEngines(cloakroom), at, option("KEEP_OLD")) if at else None)

@@ -1,25 +1,30 @@
 """Opens the session of a request, saves it, and sets its cookies."""
 
-import contextlib
 import functools
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
 from flask import Flask, Request, Response, after_this_request, has_request_context
-from flask.json.tag import TaggedJSONSerializer
 from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
 
 from .._calls import Cloakroom
-from .._codec import Codec
 from .._core import RequestSession
 from .._devices import device_meta
 from .._errors import NoSession
 from .._store import FindUser, Store, Switch
 from .._wire import Client
+from ._json import codec
 from ._login import RememberMe
 from ._old import FlaskSessionKeys
 from ._session import REMEMBER, CloakroomSession, lifetime
+
+
+def _vary_by_cookie(response: Response) -> None:
+    if "Vary" in response.headers:
+        response.vary.add("Cookie")
+    else:  # `vary` costs several times as much
+        response.headers.add("Vary", "Cookie")
 
 
 class CloakroomInterface(SessionInterface):
@@ -41,8 +46,7 @@ class CloakroomInterface(SessionInterface):
         self._meta = meta or (lambda request: device_meta(request.environ))
         self._remember_cookie = remember_cookie
         self._switched_at, self._keep_old = switched_at, keep_old
-        self._store = Store(namespace, user, Codec(serializer.dumps, serializer.loads,
-                                                   type(serializer) is TaggedJSONSerializer))
+        self._store = Store(namespace, user, codec(serializer))
 
     def open_session(self, app: Flask, request: Request) -> CloakroomSession:
         name, switch = self.get_cookie_name(app), None
@@ -73,13 +77,14 @@ class CloakroomInterface(SessionInterface):
         if not isinstance(session, CloakroomSession):  # open_session has failed
             return
         if session.accessed or session.modified:
-            response.vary.add("Cookie")
+            _vary_by_cookie(response)
         core = session._core
         try:
-            with contextlib.suppress(NoSession):  # a logout or a login has come first
-                if session._is_worth_storing() and not core.unconfirmed:
-                    session._commit(
-                        force=session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"])
+            if session._is_worth_storing() and not core.unconfirmed:
+                session._commit(
+                    force=session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"])
+        except NoSession:  # a logout or a login has come first
+            pass
         finally:  # an error page needs the new id too
             if not core.overtaken:
                 self._send_cookies(app, session, response)
@@ -96,7 +101,7 @@ class CloakroomInterface(SessionInterface):
             response.delete_cookie(name, **self._flags(app))
         else:
             return
-        response.vary.add("Cookie")
+        _vary_by_cookie(response)
 
     def _flags(self, app: Flask) -> dict[str, Any]:
         flags: dict[str, Any] = {

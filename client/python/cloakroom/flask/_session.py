@@ -1,7 +1,6 @@
 """The object behind `flask.session`."""
 
-import contextlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
@@ -70,8 +69,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         if self._core.token is None:
             self._core.detach()
         if self._is_worth_storing():
-            with self._reverting(Exception):
-                self._write(self._core.renew, new_cookie=True)
+            self._write(self._core.renew, new_cookie=True, revert_on=(Exception,))
 
     def clear(self) -> None:
         """Ends the session. Where no cookie can be sent, its id goes on as an empty visitor's."""
@@ -95,17 +93,16 @@ class CloakroomSession(Devices, SecureCookieSession):
         return value
 
     def _commit(self, force: bool = False) -> None:
-        with self._reverting(SessionLimit, Revoked, CookieNotSendable):
-            self._write(lambda data: self._core.commit(data, force=force),
-                        new_cookie=self._core.names_new_user(self))
+        self._write(lambda data: self._core.commit(data, force=force),
+                    new_cookie=self._core.names_new_user(self),
+                    revert_on=(SessionLimit, Revoked, CookieNotSendable))
 
     def _login(self) -> None:
         """If the option `user` finds nobody, the old cookie must not gain the login either."""
         core, self._logging_in = self._core, False
         if not (user := core.store.user_of(self)):
             return self.renew()
-        with self._reverting(Exception):
-            self._write(lambda data: core.login(user, data), new_cookie=True)
+        self._write(lambda data: core.login(user, data), new_cookie=True, revert_on=(Exception,))
 
     def _logout(self) -> None:
         try:
@@ -121,11 +118,17 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _data(self) -> Data:
         """The keys to store. Flask-Login sets `_fresh` and `_remember` while pages only read."""
-        data = {key: value for key, value in self.items()
-                if key != "_remember" and (key not in ("_fresh", "_permanent") or value)}
+        data = dict(self)
+        data.pop("_remember", None)
+        for flag in ("_fresh", "_permanent"):
+            if not data.get(flag):
+                data.pop(flag, None)
         return self._remember_me.storable(data) if self._remember_me else data
 
-    def _write(self, operation: Callable[[Data], Plan[None]], new_cookie: bool = False) -> None:
+    def _write(self, operation: Callable[[Data], Plan[None]], new_cookie: bool = False,
+               revert_on: tuple[type[Exception], ...] = ()) -> None:
+        """The errors `revert_on` discard the unsaved changes. Flask also saves after an error, and
+        the old id must not get what was meant for a new one."""
         # A cookie is prolonged only after a write, which shows that its token is still the newest.
         app, core, expires = self._app, self._opened(), self._expires
         if core.can_send_cookie:
@@ -137,21 +140,16 @@ class CloakroomSession(Devices, SecureCookieSession):
                     and abs(end.timestamp() - expires) > 1 + lifetime(app, self) / 100):
                 expires = int(end.timestamp())
         core.auth_at = self.auth_at
-        self._room._run(operation(self._data() | ({EXPIRES: expires} if expires else {})))
-        self._expires = expires
-
-    @contextlib.contextmanager
-    def _reverting(self, *errors: type[Exception]) -> Iterator[None]:
-        """Flask also saves after an error. The old id must not get what was meant for a new one."""
         try:
-            yield
-        except errors:
+            self._room._run(operation(self._data() | ({EXPIRES: expires} if expires else {})))
+        except revert_on:
             data = self._core.stored()
             self._expires = data.pop(EXPIRES, None)
             self._replace(data)
             if has_app_context():
                 g.pop("_login_user", None)
             raise
+        self._expires = expires
 
     def _replace(self, data: Data) -> None:
         super().clear()

@@ -1,0 +1,49 @@
+"""Sends Cloakroom's commands on a connection from the pool of a blocking client. That saves the
+general layers of `execute_command`, which are up to a seventh of the CPU time of a small page."""
+
+from collections.abc import Sequence
+from types import MethodType
+from typing import Any
+
+import redis
+
+from ._redis_py import is_write
+
+_POOL_ARGUMENTS = () if redis.VERSION >= (5, 3) else ("SESSION",)  # older ones need a name
+
+
+def is_plain(client: Any) -> bool:
+    """Whether a client can do without `execute_command`: no tracer or mock has replaced that, and
+    the client has neither a connection of its own nor a cache."""
+    method = client.execute_command
+    return (type(client) is redis.Redis and type(method) is MethodType
+            and method.__func__.__globals__ is vars(redis.client) and client.connection is None
+            and getattr(client.connection_pool, "cache", None) is None)
+
+
+def execute(pool: Any, command: Sequence[Any]) -> Any:
+    """Strings go out as UTF-8 and come back as bytes. Writes ignore the client's `retry`."""
+    def attempt() -> Any:
+        try:
+            connection.send_packed_command([b"".join(request)])
+            return connection.read_response(disable_decoding=True)
+        except redis.ResponseError:
+            raise
+        except BaseException:  # the reply may still come, and must not reach the next caller
+            connection.disconnect()
+            raise
+
+    connection = pool.get_connection(*_POOL_ARGUMENTS)
+    try:
+        request = [b"*%d\r\n" % len(command)]
+        for word in command:
+            if isinstance(word, str):
+                word = word.encode("utf-8", "surrogateescape")
+            elif type(word) is not bytes:
+                word = connection.encoder.encode(word)
+            request.append(b"$%d\r\n%b\r\n" % (len(word), word))
+        if is_write(command[0]):
+            return attempt()
+        return connection.retry.call_with_retry(attempt, lambda error: None)
+    finally:
+        pool.release(connection)

@@ -1,0 +1,39 @@
+"""Flask's session serializer, without the detour through the application's JSON provider where
+that cannot change the result."""
+
+import json
+from typing import Any
+
+from flask import current_app
+from flask.json.tag import TaggedJSONSerializer
+
+from .._codec import Codec
+
+_SCALARS = str, float, bool, type(None)
+
+
+def _has_default_provider() -> bool:
+    try:
+        app = current_app._get_current_object()  # type: ignore[attr-defined]
+        # In Flask 2.2, an application can give the default provider a decoder of its own.
+        return (type(app.json).__module__ == "flask.json.provider"
+                and not getattr(app, "_json_decoder", None))
+    except (RuntimeError, AttributeError):  # no application context; Flask 2.1
+        return False
+
+
+def codec(serializer: Any) -> Codec:
+    general = Codec(serializer.dumps, serializer.loads)
+    if type(serializer) is not TaggedJSONSerializer:
+        return general
+    decoder = json.JSONDecoder(object_hook=serializer.untag)
+
+    def dumps(value: Any) -> Any:
+        if type(value) in _SCALARS and serializer.tag(value) is value and _has_default_provider():
+            return json.dumps(value)
+        return serializer.dumps(value)
+
+    def loads_array(text: str) -> Any:
+        return decoder.raw_decode(text)[0] if _has_default_provider() else serializer.loads(text)
+
+    return Codec(dumps, general.loads, loads_array)
