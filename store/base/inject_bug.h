@@ -115,6 +115,7 @@ enum class Bug : uint8_t {
   kLogsWhilePaused,          // work between shards writes despite CLIENT PAUSE
   kLoginOutlivesRevocation,  // a login misses a revocation that overlaps it
   kMissesSessionInTransit,   // a list or revocation misses a session that changes shards
+  kSavesOverLogout,          // a save reaches a later session of the same id
   kCapMissesSession,         // a cap is checked against an incomplete count
   kScriptLeavesShardOut,     // a script answers for one shard in a scattered namespace
   kMissesFirstStray,         // a stray is confirmed before its namespace is known to be scattered

@@ -14,6 +14,7 @@ namespace {
 constexpr uint8_t kByPut = 1;
 constexpr uint8_t kHasMeta = 2;
 constexpr uint8_t kHasFields = 4;
+constexpr uint8_t kOrdersFields = 8;  // builds before 9 ignore it
 
 /// The most bytes that a count and the words take.
 size_t RoomOf(WordSpan words) {
@@ -99,7 +100,7 @@ void Add(WriteBatch& batch, const SessionPutOp& op) {
        {op.created, op.seen, op.auth_at, op.abs_start, op.idle_ms, op.abs_ms, TimeMs{op.version}})
     payload.Time(time);
   payload.Byte((op.by_put ? kByPut : 0) | (op.has_meta ? kHasMeta : 0) |
-               (op.has_fields ? kHasFields : 0));
+               (op.has_fields ? kHasFields : 0) | (op.orders_fields ? kOrdersFields : 0));
   payload.Words(op.meta, 2);
   payload.Words(op.fields, 2);
   batch.Add(kOpSessionPut, 0, op.key.ref(), payload.view());
@@ -123,6 +124,7 @@ bool Decode(const Op& op, SessionPutOp& out, std::vector<std::string_view>& word
   out.by_put = (flags & kByPut) != 0;
   out.has_meta = (flags & kHasMeta) != 0;
   out.has_fields = (flags & kHasFields) != 0;
+  out.orders_fields = (flags & kOrdersFields) != 0;
   const size_t meta = ReadWords(bytes, 2, words);
   const size_t fields = ReadWords(bytes, 2, words);
   if (!Done(bytes)) return false;

@@ -66,6 +66,8 @@ struct SessionPutOp {
   bool has_fields = false;  // false: the session keeps its fields
   WordSpan meta;
   WordSpan fields;
+  /// The fields take the op's order. Otherwise those that the session has or had keep their places.
+  bool orders_fields = false;
 };
 
 /// Records a use of a session. Its deadline becomes min(seen + idle, abs).

@@ -124,6 +124,10 @@ void SessionDraft::SetItems(const SessionPutOp& op) {
     for (size_t i = 0; i < op.meta.size(); i += 2) meta.Set(op.meta[i], op.meta[i + 1]);
   }
   if (!op.has_fields) return;
+  if (op.orders_fields && !fields.all().empty()) {
+    fields.Clear();
+    head.forgotten = op.version;
+  }
   for (SessionItem& item : fields.all())
     if (!item.deleted) SessionItems::Delete(item, op.version);
   for (size_t i = 0; i < op.fields.size(); i += 2)

@@ -133,12 +133,12 @@ struct OpenedSession {
                                                 WriteBatch& batch, bool note_use = true);
 
 struct SetSessionRequest {
-  std::optional<int64_t> if_version;
-  std::optional<int64_t> since;  // the version since which `unchanged` must be so
-  WordSpan unchanged;
-  WordSpan deleted;
-  WordSpan meta;
-  WordSpan fields;
+  std::optional<int64_t> if_version{};
+  std::optional<int64_t> since{};  // the version since which `unchanged` must be so
+  WordSpan unchanged{};
+  WordSpan deleted{};
+  WordSpan meta{};
+  WordSpan fields{};
   std::optional<TimeMs> idle_ms{};  // in [1, kSpanMsMax]
   std::optional<TimeMs> abs_ms{};   // in [1, kSpanMsMax]; counts from the login
   bool logout = false;              // the session goes on as a visitor's
@@ -186,6 +186,45 @@ struct RotateRequest {
                                                   const ShownToken& token,
                                                   const RotateRequest& request, TimeMs now,
                                                   Random& random, WriteBatch& batch);
+
+/// Sessions by id. An id is any text, and names one session in each namespace, which is `id.ns`.
+/// The session is stored as if the id were its token, so all other functions reach it. If the id is
+/// too short for that, or the token was in use, the session is stored under the id's ScopedKey.
+
+/// The token with the key of the id's session.
+[[nodiscard]] ShownToken TokenOfId(const SessionSpace& space, ShownToken id, TimeMs now);
+
+struct SaveRequest {
+  bool only_new = false;  // also not under an id that has just ended
+  bool only_existing = false;
+  std::optional<SessionHandle> handle{};  // only into this session
+  bool replaces = false;                  // all other fields are deleted
+  bool restarts = false;                  // the session ends, and a new one takes its id and fields
+  std::optional<std::string_view> user{};  // empty: nobody. No value: the user stays
+  std::optional<AuthTime> auth_at{};       // counts only for a login
+  std::optional<TimeMs> idle_ms{};         // in [1, kSpanMsMax]
+  WordSpan deleted{};
+  WordSpan meta{};
+  WordSpan fields{};
+  WordSpan order{};  // these fields come first, in this order
+};
+struct SavedSession {
+  SessionHandle handle;
+  std::string_view user{};
+  bool is_login = false;
+  bool has_ended = false;  // the previous session of the id has
+};
+/// Creates the session of an id, even over a tombstone, or merges changes into it. Only a preset
+/// gives it an absolute timeout. To remove or change its user ends it, and a session with a new
+/// handle continues. Repeating a request gives the same result.
+///   returns  no value if a condition of the request does not hold
+///   errors   those of CreateSession, and
+///            kUserMismatch  strict-login forbids giving the session a user
+[[nodiscard]] Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space,
+                                                              const ShownToken& id,
+                                                              const SaveRequest& request,
+                                                              TimeMs now, Random& random,
+                                                              WriteBatch& batch);
 
 /// Where a DESTROY of `token` is to end a session, if a rotation to a chosen token has replaced it
 /// a short while ago, and no login has followed, or if it is in its grace. The key may be in

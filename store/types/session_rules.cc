@@ -16,11 +16,16 @@ TimeMs SlidDeadline(const SessionView& session, TimeMs now) {
   return std::min(now + session.idle_ms, session.abs());
 }
 
-bool SlideIsDue(const SessionView& session, TimeMs deadline, const SessionPolicy& policy,
-                TimeMs now) {
+TimeMs UntilSlide(const SessionView& session, TimeMs deadline, const SessionPolicy& policy,
+                  TimeMs now) {
   constexpr TimeMs kQuantumPartOfIdle = 20;  // 5 %
   const TimeMs quantum = std::min(policy.quantum_ms, session.idle_ms / kQuantumPartOfIdle);
-  return SlidDeadline(session, now) - deadline >= std::max(quantum, TimeMs{1});
+  return std::max(quantum, TimeMs{1}) - (SlidDeadline(session, now) - deadline);
+}
+
+SessionHandle HandleAfterEnd(SessionKey key, const SessionHandle& handle) {
+  std::ranges::copy(handle.bytes, key.bytes.end() - SessionHandle::kBytes);
+  return DerivedHandle(key);
 }
 
 int64_t AuthMark(const SessionView& session) {

@@ -14,9 +14,17 @@ namespace cloakroom {
 /// The deadline of a session after a use at `now`.
 [[nodiscard]] TimeMs SlidDeadline(const SessionView& session, TimeMs now);
 
-/// Whether a use at `now` moves the deadline far enough to be recorded.
-[[nodiscard]] bool SlideIsDue(const SessionView& session, TimeMs deadline,
-                              const SessionPolicy& policy, TimeMs now);
+/// For how many milliseconds at least no use moves the deadline far enough to be recorded.
+[[nodiscard]] TimeMs UntilSlide(const SessionView& session, TimeMs deadline,
+                                const SessionPolicy& policy, TimeMs now);
+/// Whether a use at `now` is recorded.
+[[nodiscard]] inline bool SlideIsDue(const SessionView& session, TimeMs deadline,
+                                     const SessionPolicy& policy, TimeMs now) {
+  return UntilSlide(session, deadline, policy, now) <= 0;
+}
+
+/// The handle of the session that continues at `key` when the one with `handle` has ended.
+[[nodiscard]] SessionHandle HandleAfterEnd(SessionKey key, const SessionHandle& handle);
 
 /// An op that stores the live session of `found` unchanged. The caller then changes some parts.
 [[nodiscard]] SessionPutOp UnchangedPut(const SessionSpace& space,

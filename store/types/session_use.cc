@@ -107,11 +107,8 @@ bool AnyPresent(const SessionView& session, const FieldNames& names, WordSpan wa
 /// The op that logs a session out. The visitor gets another handle, because the old one has ended.
 SessionLogoutOp LogoutOf(const SessionSpace::Found& found, const SetSessionRequest& request,
                          const SessionPolicy& policy) {
-  SessionKey seed = found.key;
-  const SessionHandle old = found.view.handle();
-  std::ranges::copy(old.bytes, seed.bytes.end() - SessionHandle::kBytes);
   SessionLogoutOp op{.key = found.key,
-                     .handle = DerivedHandle(seed),
+                     .handle = HandleAfterEnd(found.key, found.view.handle()),
                      .idle_ms = request.idle_ms.value_or(policy.anon_idle_ms),
                      .abs_ms = request.abs_ms.value_or(policy.anon_abs_ms),
                      .version = found.view.version + 1};

@@ -84,6 +84,15 @@ SessionKey KeyOfToken(std::string_view token) {
   return key;
 }
 
+SessionKey ScopedKey(const SessionKey& key, std::string_view ns) {
+  // An HMAC, so that no token has this key.
+  const Hash hash = HmacSha256(key.view(), ns);
+  SessionKey scoped = key;
+  std::memcpy(scoped.bytes.data() + sizeof(uint16_t), hash.data(),
+              SessionKey::kBytes - sizeof(uint16_t));
+  return scoped;
+}
+
 std::string MintToken(uint16_t slot, Random& random) {
   unsigned char bytes[kTokenRandomBytes];
   random.Fill(bytes, sizeof bytes);

@@ -20,6 +20,10 @@ inline constexpr size_t kForeignTokenCharsMin = 22;
 /// What the store keeps of `token`: its slot and the first bytes of its SHA-256. About 70 ns.
 [[nodiscard]] SessionKey KeyOfToken(std::string_view token);
 
+/// Another key for the token of `key`, in the same slot, which only the namespace `ns` leads to. It
+/// is stored, so it never changes.
+[[nodiscard]] SessionKey ScopedKey(const SessionKey& key, std::string_view ns);
+
 /// A token that a client has shown, with its key, which is computed only once.
 struct ShownToken {
   std::string_view text;

@@ -58,7 +58,10 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
                               WriteBatch& batch) {
   NamedSession named;
   const bool was_empty = batch.empty();
-  const SessionSpace::Found found = LookUp(space, KeyOfToken(token), may_write, now, batch, ns);
+  ShownToken id(token);
+  id.ns = ns;
+  const SessionSpace::Found found =
+      LookUp(space, TokenOfId(space, id, now).key, may_write, now, batch, ns);
   if (was_empty && !batch.empty()) named.ended = found.key;
   if (found.state == SessionSpace::TokenState::kLive && found.view.user == user &&
       space.NamespaceOf(found.view).name == ns)

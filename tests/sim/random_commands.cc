@@ -269,7 +269,17 @@ void RandomCommands::AddCap(Words& words) {
 
 RandomCommands::Words RandomCommands::MakeSession() {
   Words words;
-  switch (random_.Below(6)) {
+  switch (random_.Below(7)) {
+    case 6:
+      words = {"SESSION.SAVE", Namespace(), Chance(80) ? Token() : Number(4)};
+      if (Chance(70)) words.insert(words.end(), {"IDLE", std::to_string(1 + random_.Below(20))});
+      if (Chance(20)) words.emplace_back(Chance(50) ? "REPLACE" : "RESTART");
+      if (Chance(30)) words.insert(words.end(), {"ORDER", "1", Any(kNames)});
+      if (Chance(50))
+        words.insert(words.end(), {"USER", User()});
+      else if (Chance(30))
+        words.emplace_back("LOGOUT");
+      break;
     case 0:
       words = {"SESSION.ANON", Namespace()};
       AddSpans(words);

@@ -1,5 +1,5 @@
-// The table of the SESSION.* family. The handlers are in session_make.cc, session_use.cc,
-// session_list.cc, session_check.cc and session_ended.cc. They call the functions of store/types.
+// The table of the SESSION.* family. The handlers are in the files that session_modules.h names.
+// They call the functions of store/types.
 
 #include <string>
 #include "redis_compat/command/registry.h"
@@ -102,9 +102,9 @@ constexpr CommandSpec Dangerous(CommandSpec row) {
   return row;
 }
 
-/// For the commands that came with version 0.2.0.
-constexpr CommandSpec Newer(CommandSpec row) {
-  row.since = "0.2.0";
+/// For the commands that came after version 0.1.0.
+constexpr CommandSpec Newer(CommandSpec row, std::string_view version = "0.2.0") {
+  row.since = version;
   return row;
 }
 
@@ -158,6 +158,20 @@ constexpr CommandSpec kSession[] = {
         Limited<SessionRotate>)
         .With(SessionRotateFootprint),
     DestroyRow(),
+    Newer(TokenRow("session.load", 3, kReadonly | kFast, kSecond,
+                   "Reads the session of a framework's id, without extending it", "ns id",
+                   SessionLoad)
+              .With(SessionLoadFootprint),
+          "0.4.0"),
+    Newer(TokenRow("session.save", -3, kShrink | kMayGrow, kSecond,
+                   "Creates, changes or extends the session of a framework's id",
+                   "ns id [NX | XX | IFHANDLE handle] [REPLACE] [RESTART] [USER user | LOGOUT] "
+                   "[AUTHAT unix-time-milliseconds] [IDLE seconds] [DEL n field [field ...]] "
+                   "[META n name value [name value ...]] [FIELDS n field value [field value ...]] "
+                   "[ORDER n field [field ...]]",
+                   Limited<SessionSave>)
+              .With(SessionSaveFootprint),
+          "0.4.0"),
     SessionRow("session.list", -3, kReadonly | kUserSessions | kOfUserAnywhere, kSecond,
                "Lists a user's sessions, most recently used first, without their tokens",
                "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList,

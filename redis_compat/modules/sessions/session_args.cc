@@ -10,7 +10,6 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_shards.h"
-#include "store/cluster/topology/features.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
 #include "store/types/token.h"
@@ -99,6 +98,10 @@ constexpr std::array kRows = {
     OptionRow{"TOUCH", kOptTouch, Form::kFlag},
     OptionRow{"NOCASE", kOptNoCase, Form::kFlag},
     OptionRow{"WITHSCANNED", kOptScanned, Form::kFlag},
+    TextRow("IFHANDLE", kOptIfHandle, &O::if_handle),
+    OptionRow{"REPLACE", kOptReplace, Form::kFlag},
+    OptionRow{"RESTART", kOptRestart, Form::kFlag},
+    WordsRow("ORDER", kOptOrder, Form::kNames, &O::order),
 };
 
 /// The rows by the number of their option's bit.
@@ -128,6 +131,8 @@ constexpr std::array kExclusions = {
     Exclusion{kOptNames, kOptNoData, "FIELDS and NODATA cannot be used together"},
     Exclusion{kOptIfVer, kOptSince, "IFVER and SINCE cannot be used together"},
     Exclusion{kOptNx, kOptIfVer, "NX and IFVER cannot be used together"},
+    Exclusion{kOptNx, kOptIfHandle, "NX and IFHANDLE cannot be used together"},
+    Exclusion{kOptUser, kOptLogout, "USER and LOGOUT cannot be used together"},
     Exclusion{kOptBrief, kOptMaxAuthAge, "BRIEF and MAXAUTHAGE cannot be used together"},
     Exclusion{kOptBrief, kOptMark, "BRIEF and MARK cannot be used together"},
     Exclusion{kOptAll, kOptHandle, "ALL and HANDLE cannot be used together"},
@@ -265,6 +270,8 @@ constexpr ShownWords kShown[] = {
     {"CREATE", "oo", kData},
     {"ANON", "o", kData},
     {"PUT", "o-o", kData},
+    {"LOAD", "o-"},
+    {"SAVE", "o-", kData | kOptDel | kOptOrder | kOptUser | kOptIfHandle},
     {"GET", "-", kOptNames | kOptNs},
     {"SET", "-", kData | kOptDel | kOptUnchanged | kOptNs},
     {"INCR", "---", kOptNs},
@@ -350,10 +357,16 @@ SetSessionRequest ChangesOf(const SessionOptions& options) {
           .logout = options.has(kOptLogout)};
 }
 
-Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs) {
+std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const SessionOptions& options) {
+  if (!options.has(kOptAuthAt)) return std::nullopt;
+  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms, ctx.shard.largest_wall_offset_ms());
+}
+
+Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs,
+                            Feature feature) {
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr) return {};
-  return CheckSupport(cluster->topology(), Feature::kSessionStores, what_needs);
+  return CheckSupport(cluster->topology(), feature, what_needs);
 }
 
 Result<void> CheckNamespace(std::string_view ns) {

@@ -10,6 +10,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "store/base/result.h"
+#include "store/cluster/topology/features.h"
 #include "store/types/session.h"
 #include "store/types/token.h"
 
@@ -18,47 +19,51 @@ namespace cloakroom {
 /// The options of the commands on sessions and rows, as bits. Each command names the options that
 /// it takes.
 enum SessionOption : uint64_t {
-  kOptIdle = 1 << 0,         // IDLE seconds
-  kOptAbs = 1 << 1,          // ABS seconds
-  kOptAuthAt = 1 << 2,       // AUTHAT unix milliseconds
-  kOptMax = 1 << 3,          // MAX n EVICT|REJECT
-  kOptMeta = 1 << 4,         // META n name value ...
-  kOptFields = 1 << 5,       // FIELDS n field value ...
-  kOptNames = 1 << 6,        // FIELDS n field ...
-  kOptDel = 1 << 7,          // DEL n field ...
-  kOptUnchanged = 1 << 8,    // UNCHANGED n field ...
-  kOptHandle = 1 << 9,       // HANDLE n handle ...
-  kOptNx = 1 << 10,          // NX
-  kOptXx = 1 << 11,          // XX
-  kOptIfVer = 1 << 12,       // IFVER version
-  kOptSince = 1 << 13,       // SINCE version
-  kOptIfNewer = 1 << 14,     // IFNEWER version
-  kOptMaxAuthAge = 1 << 15,  // MAXAUTHAGE seconds
-  kOptNoData = 1 << 16,      // NODATA
-  kOptNoTouch = 1 << 17,     // NOTOUCH
-  kOptUser = 1 << 18,        // USER user
-  kOptReauth = 1 << 19,      // REAUTH
-  kOptGrace = 1 << 20,       // GRACE milliseconds
-  kOptCursor = 1 << 21,      // CURSOR cursor
-  kOptCount = 1 << 22,       // COUNT n
-  kOptCurrent = 1 << 23,     // CURRENT token
-  kOptExcept = 1 << 24,      // EXCEPT token
-  kOptAll = 1 << 25,         // ALL
-  kOptNs = 1 << 26,          // NS name
-  kOptAbove = 1 << 27,       // ABOVE id
-  kOptAsk = 1 << 28,         // ASK
-  kOptSinceTime = 1 << 29,   // SINCE unix milliseconds
-  kOptState = 1 << 30,       // STATE name
-  kOptTo = 1ULL << 31,       // TO id
-  kOptLogout = 1ULL << 32,   // LOGOUT
-  kOptBrief = 1ULL << 33,    // BRIEF
-  kOptMark = 1ULL << 34,     // MARK
-  kOptTouch = 1ULL << 35,    // TOUCH
-  kOptUsers = 1ULL << 36,    // USERS n user handle ...
-  kOptPartial = 1ULL << 37,  // PARTIAL
-  kOptMatch = 1ULL << 38,    // MATCH field pattern, once or several times in a row
-  kOptNoCase = 1ULL << 39,   // NOCASE
-  kOptScanned = 1ULL << 40,  // WITHSCANNED
+  kOptIdle = 1 << 0,          // IDLE seconds
+  kOptAbs = 1 << 1,           // ABS seconds
+  kOptAuthAt = 1 << 2,        // AUTHAT unix milliseconds
+  kOptMax = 1 << 3,           // MAX n EVICT|REJECT
+  kOptMeta = 1 << 4,          // META n name value ...
+  kOptFields = 1 << 5,        // FIELDS n field value ...
+  kOptNames = 1 << 6,         // FIELDS n field ...
+  kOptDel = 1 << 7,           // DEL n field ...
+  kOptUnchanged = 1 << 8,     // UNCHANGED n field ...
+  kOptHandle = 1 << 9,        // HANDLE n handle ...
+  kOptNx = 1 << 10,           // NX
+  kOptXx = 1 << 11,           // XX
+  kOptIfVer = 1 << 12,        // IFVER version
+  kOptSince = 1 << 13,        // SINCE version
+  kOptIfNewer = 1 << 14,      // IFNEWER version
+  kOptMaxAuthAge = 1 << 15,   // MAXAUTHAGE seconds
+  kOptNoData = 1 << 16,       // NODATA
+  kOptNoTouch = 1 << 17,      // NOTOUCH
+  kOptUser = 1 << 18,         // USER user
+  kOptReauth = 1 << 19,       // REAUTH
+  kOptGrace = 1 << 20,        // GRACE milliseconds
+  kOptCursor = 1 << 21,       // CURSOR cursor
+  kOptCount = 1 << 22,        // COUNT n
+  kOptCurrent = 1 << 23,      // CURRENT token
+  kOptExcept = 1 << 24,       // EXCEPT token
+  kOptAll = 1 << 25,          // ALL
+  kOptNs = 1 << 26,           // NS name
+  kOptAbove = 1 << 27,        // ABOVE id
+  kOptAsk = 1 << 28,          // ASK
+  kOptSinceTime = 1 << 29,    // SINCE unix milliseconds
+  kOptState = 1 << 30,        // STATE name
+  kOptTo = 1ULL << 31,        // TO id
+  kOptLogout = 1ULL << 32,    // LOGOUT
+  kOptBrief = 1ULL << 33,     // BRIEF
+  kOptMark = 1ULL << 34,      // MARK
+  kOptTouch = 1ULL << 35,     // TOUCH
+  kOptUsers = 1ULL << 36,     // USERS n user handle ...
+  kOptPartial = 1ULL << 37,   // PARTIAL
+  kOptMatch = 1ULL << 38,     // MATCH field pattern, once or several times in a row
+  kOptNoCase = 1ULL << 39,    // NOCASE
+  kOptScanned = 1ULL << 40,   // WITHSCANNED
+  kOptIfHandle = 1ULL << 41,  // IFHANDLE handle
+  kOptReplace = 1ULL << 42,   // REPLACE
+  kOptRestart = 1ULL << 43,   // RESTART
+  kOptOrder = 1ULL << 44,     // ORDER n field ...
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.
@@ -74,12 +79,14 @@ struct SessionOptions {
   WordSpan fields;  // FIELDS, with values or without
   WordSpan deleted;
   WordSpan unchanged;
+  WordSpan order;
   WordSpan matches;  // MATCH, a field and a pattern for each clause
   WordSpan handles;  // HANDLE, or the pairs of USERS
   int64_t if_version = 0;
   int64_t since = 0;
   int64_t if_newer = 0;
   int64_t above = 0;
+  std::string_view if_handle;
   std::string_view state;
   std::string_view user;
   std::string_view cursor = "0";
@@ -109,9 +116,14 @@ struct SessionOptions {
 ///   precondition  the client has `rights`
 void ConfineToken(const CommandContext& ctx, ShownToken& token);
 
-/// Checks that all nodes of the cluster, if there is one, have Feature::kSessionStores.
-///   what  names what needs that
-[[nodiscard]] Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs);
+/// Checks that all nodes of the cluster, if there is one, have `feature`.
+///   what_needs  starts the error
+[[nodiscard]] Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs,
+                                          Feature feature = Feature::kSessionStores);
+
+/// The time that AUTHAT gives.
+[[nodiscard]] std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx,
+                                                 const SessionOptions& options);
 
 /// What the options of SET or ROTATE change in a session, and on which condition.
 [[nodiscard]] SetSessionRequest ChangesOf(const SessionOptions& options);

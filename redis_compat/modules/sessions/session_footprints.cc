@@ -38,18 +38,9 @@ Footprint ParseTokenFootprint(Args args, size_t options_at, uint64_t taken,
   return options ? TokenFootprint(context, options->ns) : of_any;
 }
 
-}  // namespace
-
-Footprint SessionCreateFootprint(Args args, const FootprintContext& context) {
-  if (!IsScattered(context.settings, args[1])) return LoginFootprint(args[2], false);
-  const Result<SessionOptions> options = ParseSessionOptions(args, 3, kCreateOptions);
-  return LoginFootprint(args[2],
-                        (options && options->has(kOptMax)) || MayHaveCap(context, args[1]));
-}
-
-Footprint SessionPutFootprint(Args args, const FootprintContext& context) {
+/// A command that begins with `ns id`, and may give the session of that id to `user`.
+Footprint IdFootprint(Args args, std::string_view user, const FootprintContext& context) {
   const std::string_view ns = args[1];
-  const std::string_view user = args[3];
   const bool is_stray = !user.empty() && SlotOf(args[2]) != SlotOf(user);
   const bool is_scattered = is_stray || (!user.empty() && IsScattered(context.settings, ns));
   Footprint footprint = LoginFootprint(user, is_scattered && MayHaveCap(context, ns));
@@ -60,6 +51,31 @@ Footprint SessionPutFootprint(Args args, const FootprintContext& context) {
     footprint.remote = true;
     footprint.scatters = ns;
   }
+  return footprint;
+}
+
+}  // namespace
+
+Footprint SessionCreateFootprint(Args args, const FootprintContext& context) {
+  if (!IsScattered(context.settings, args[1])) return LoginFootprint(args[2], false);
+  const Result<SessionOptions> options = ParseSessionOptions(args, 3, kCreateOptions);
+  return LoginFootprint(args[2],
+                        (options && options->has(kOptMax)) || MayHaveCap(context, args[1]));
+}
+
+Footprint SessionPutFootprint(Args args, const FootprintContext& context) {
+  return IdFootprint(args, args[3], context);
+}
+
+Footprint SessionLoadFootprint(Args args, const FootprintContext& context) {
+  return TokenFootprint(context, args[1]);
+}
+
+Footprint SessionSaveFootprint(Args args, const FootprintContext& context) {
+  const Result<SessionOptions> options = ParseSessionOptions(args, 3, kSaveOptions);
+  if (!options) return {};
+  Footprint footprint = IdFootprint(args, options->user, context);
+  footprint.kinds |= Footprint::kTokens;  // it may end the login of any user
   return footprint;
 }
 

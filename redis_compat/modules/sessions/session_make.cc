@@ -21,12 +21,6 @@ Result<void> CheckOwnToken(std::string_view name, std::string_view token) {
               kForeignTokenCharsMin, kTokenBytesMax);
 }
 
-/// The time that AUTHAT gives.
-std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const SessionOptions& options) {
-  if (!options.has(kOptAuthAt)) return std::nullopt;
-  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms, ctx.shard.largest_wall_offset_ms());
-}
-
 SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::string_view user,
                          const SessionOptions& options) {
   SessionRequest request;

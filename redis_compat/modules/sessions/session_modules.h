@@ -30,6 +30,13 @@ Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply);
 
+// session_by_id.cc: commands on the session of a framework's id
+inline constexpr uint64_t kSaveOptions = kOptNx | kOptXx | kOptIfHandle | kOptReplace |
+                                         kOptRestart | kOptUser | kOptLogout | kOptAuthAt |
+                                         kOptIdle | kOptDel | kOptMeta | kOptFields | kOptOrder;
+Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply);
+
 // session_list.cc: commands on the sessions of a user or a namespace
 Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply);
@@ -50,6 +57,8 @@ Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply);
 // session_footprints.cc: see CommandSpec::footprint
 Footprint SessionCreateFootprint(Args args, const FootprintContext& context);
 Footprint SessionPutFootprint(Args args, const FootprintContext& context);
+Footprint SessionLoadFootprint(Args args, const FootprintContext& context);
+Footprint SessionSaveFootprint(Args args, const FootprintContext& context);
 Footprint SessionRotateFootprint(Args args, const FootprintContext& context);
 Footprint SessionReadFootprint(Args args, const FootprintContext& context);
 Footprint SessionSetFootprint(Args args, const FootprintContext& context);

@@ -23,18 +23,6 @@ void BeginFields(const SessionView& session, bool brief, size_t count, Reply& re
   reply.Integer(session.version);
 }
 
-void WriteFields(const SessionView& session, const FieldNames& names, bool brief, Reply& reply) {
-  size_t live = session.field_count;
-  if (session.may_have_deleted())
-    ForEachStoredField(session, names,
-                       [&](const SessionItem& item) { live -= item.deleted ? 1 : 0; });
-  BeginFields(session, brief, live, reply);
-  ForEachField(session, names, [&](const SessionItem& item) {
-    if (item.deleted) return;
-    reply.Pair(item.name, item.value);
-  });
-}
-
 /// Writes the existing fields among `wanted`, in the session's order.
 void WriteWantedFields(const SessionView& session, const FieldNames& names, WordSpan wanted,
                        bool brief, Reply& reply) {
@@ -68,6 +56,18 @@ void WriteHead(const CommandContext& ctx, const OpenedSession& opened, const Nam
   reply.NamedInteger("abs", ctx.ToWall(session.abs()));
   reply.NamedInteger("reauth", reauth ? 1 : 0);
   if (mark) reply.NamedInteger("mark", AuthMark(session));
+}
+
+/// As TokenAt. With a namespace, args[i] may also be an id of SESSION.SAVE.
+ShownToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i, std::string_view ns) {
+  const ShownToken token = TokenAt(ctx, args, i, ns);
+  if (ns.empty()) return token;
+  ShownToken id = token;
+  id.ns = ns;
+  id = TokenOfId(ctx.keys.sessions(), id, ctx.now);
+  if (id.key == token.key) return token;
+  if (ctx.client.rights != nullptr) ConfineToken(ctx, id);
+  return id;
 }
 
 }  // namespace
@@ -108,10 +108,12 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
     WriteMeta(session, *ns.names, reply);
     reply.Bulk("fields");
   }
-  if (options.has(kOptNames))
+  if (options.has(kOptNames)) {
     WriteWantedFields(session, *ns.names, options.fields, brief, reply);
-  else
-    WriteFields(session, *ns.names, brief, reply);
+  } else {
+    BeginFields(session, brief, CountFields(session, *ns.names), reply);
+    WriteFields(session, *ns.names, reply);
+  }
   return {};
 }
 
@@ -169,7 +171,7 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   }
   std::vector<ShownToken> tokens;
   tokens.reserve(end - 1);
-  for (size_t i = 1; i < end; ++i) tokens.push_back(TokenAt(ctx, args, i, options.ns));
+  for (size_t i = 1; i < end; ++i) tokens.push_back(TokenOrIdAt(ctx, args, i, options.ns));
   // The namespace of an ended token is not known. If the command names a namespace, all its tokens
   // wait alike. Otherwise the wait would tell something about tokens of other applications.
   if (options.has(kOptNs))

@@ -10,7 +10,7 @@
 namespace cloakroom {
 
 /// The build that this node announces in the topology.
-inline constexpr uint32_t kNodeBuild = 8;
+inline constexpr uint32_t kNodeBuild = 9;
 
 /// Ops, messages and settings that older nodes do not know. The value is the first build that does.
 enum class Feature : uint8_t {
@@ -40,13 +40,14 @@ enum class Feature : uint8_t {
   kTracking = 8,       // invalidations for clients of other nodes
   kSessionChecks = 8,  // SESSION.CHECK and the session channels
   kUserSearch = 8,     // USER.COUNT, and MATCH in USER.SCAN
+  kDropInStores = 9,   // SESSION.LOAD and SESSION.SAVE
 };
 
 /// The first release that has `feature`.
 [[nodiscard]] constexpr std::string_view ReleaseOf(Feature feature) {
-  static_assert(kNodeBuild == 8, "name the release of the new build");
+  static_assert(kNodeBuild == 9, "name the release of the new build");
   const auto build = static_cast<uint32_t>(feature);
-  return build <= 3 ? "0.1.0" : build <= 7 ? "0.2.0" : "0.3.0";
+  return build <= 3 ? "0.1.0" : build <= 7 ? "0.2.0" : build == 8 ? "0.3.0" : "0.4.0";
 }
 
 [[nodiscard]] inline bool Supports(const TopologyNode& node, Feature feature) {

@@ -22,6 +22,7 @@ SECTIONS = {
         r"SESSION\.TOUCH": "sessions.md#expiration",
         r"SESSION\.ROTATE": "sessions.md#token-rotation",
         r"SESSION\.PUT": "sessions.md#custom-session-ids",
+        r"SESSION\.(LOAD|SAVE)": "drop-in.md#commands",
         r"SESSION\.(DESTROY|REVOKE|REVOKEALL)": "sessions.md#logout",
         r"SESSION\.(LIST|SCAN|NAMESPACES|STATS)": "sessions.md#listing-and-statistics",
         r"SESSION\.CHECK": "sessions.md#liveness-checks",

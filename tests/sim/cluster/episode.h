@@ -117,6 +117,8 @@ void RaceForCap(Episode& episode);
 void NameEvicted(Episode& episode);
 /// The pages of LIST and SCAN together show every session of a scattered namespace.
 void PageThroughSessions(Episode& episode);
+/// A SAVE for a session that has ended reaches no later session of its id, in any namespace.
+void SaveLate(Episode& episode);
 /// Rows, keys and sessions that were synced and replicated are never lost.
 void WriteDurably(Episode& episode);
 

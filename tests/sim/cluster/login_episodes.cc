@@ -20,9 +20,10 @@ RespValue LogInUnderCap(Episode& episode, RespClient& client, Words& ids) {
   if (draw < 3) login = {"SESSION.ROTATE", id, "USER", episode.user};
   if (draw < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
   if (draw == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
+  if (draw == 5) login = {"SESSION.SAVE", episode.ns, id, "USER", episode.user};
   RespValue reply = episode.Send(client, login, episode.AnyForm());
   if (!reply.ok()) return reply;
-  if (login[0] != "SESSION.PUT") id = reply["token"].text;
+  if (!reply["token"].text.empty()) id = reply["token"].text;
   if (std::ranges::count(ids, id) == 0) ids.push_back(id);
   for (int left = 3; left > 0 && world.Chance(60); --left) {
     const Words rotation = {"SESSION.ROTATE", id, "TO", ids.emplace_back(episode.NewId())};
@@ -96,6 +97,47 @@ void PageThroughSessions(Episode& episode) {
   episode.world.Count("paged lists");
   episode.Expect(handles.size() == logins.size(), "the pages of {} show {} of {} sessions",
                  words[0], handles.size(), logins.size());
+}
+
+void SaveLate(Episode& episode) {
+  World& world = episode.world;
+  const std::string id = episode.NewId();
+  const auto save = [&episode, id](const Words& options) {
+    Words words = {"SESSION.SAVE", episode.ns, id};
+    words.insert(words.end(), options.begin(), options.end());
+    return words;
+  };
+  const auto load = [&episode, id] {
+    return episode.client.Insist({"SESSION.LOAD", episode.ns, id});
+  };
+  // If another namespace has the id, the session is stored under a scoped key.
+  const bool is_shared = world.Chance(50);
+  if (is_shared && !episode.Prepare({{"SESSION.PUT", "put", id, ""}})) return;
+  if (!episode.Prepare({save({"USER", episode.user})})) return;
+  const std::string handle = load().At(3).text;
+  const std::vector<Words> endings = {{"SESSION.DESTROY", id, "NS", episode.ns},
+                                      {"SESSION.REVOKE", episode.ns, episode.user, "ALL"},
+                                      save({"IFHANDLE", handle, "LOGOUT"}),
+                                      save({"IFHANDLE", handle, "USER", episode.user + "-next"})};
+  const Words late = save({"IFHANDLE", handle, "FIELDS", "1", "late", "1"});
+  bool has_ended = false;
+  episode.Race(
+      {episode.user, id},
+      {[&](RespClient& client) { episode.Send(client, late, episode.AnyForm()); },
+       [&](RespClient& client) { has_ended = episode.Send(client, world.Any(endings)).ok(); }});
+  if (!has_ended || episode.is_in_doubt || episode.MayHaveLostWrites() ||
+      !episode.Prepare({save({"REPLACE", "FIELDS", "1", "next", "1"})}))
+    return;
+  world.Count("late saves");
+  episode.Send(episode.client, late);
+  episode.verify = [&episode, load, id, is_shared] {
+    const RespValue session = load();
+    episode.Expect(session.elements.size() == 7 && session.At(4).text != episode.user,
+                   "after a late save, the next session is {}", session.Shown());
+    episode.ExpectListed({});
+    episode.Expect(!is_shared || episode.client.Insist({"SESSION.GET", id})["ns"].text == "put",
+                   "the session of the same id in another namespace has ended");
+  };
 }
 
 void WriteDurably(Episode& episode) {

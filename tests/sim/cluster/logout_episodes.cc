@@ -243,6 +243,7 @@ void RaceStaleLogin(Episode& episode) {
     if (draw < 3) login = {"SESSION.ROTATE", id, "USER", episode.user};
     if (draw < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
     if (draw == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
+    if (draw == 5) login = {"SESSION.SAVE", episode.ns, id, "USER", episode.user};
     login.insert(login.end(), {"AUTHAT", kLongAgo});
     lanes.emplace_back([&, login](RespClient& client) {
       const RespValue reply = episode.Send(client, login, episode.AnyForm());

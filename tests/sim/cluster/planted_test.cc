@@ -169,6 +169,9 @@ INSTANTIATE_TEST_SUITE_P(LatePuts, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kMoveForgetsEarlierIds,
                                                    "MoveForgetsEarlierIds")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(LateSaves, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kSavesOverLogout, "SavesOverLogout")),
+                         kName);
 INSTANTIATE_TEST_SUITE_P(Pauses, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kLogsWhilePaused, "LogsWhilePaused")),
                          kName);

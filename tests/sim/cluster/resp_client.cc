@@ -53,7 +53,7 @@ bool OnlyDeletes(const Words& words) {
 
 /// An EVAL that runs session commands. Its key is the token or user of the first one.
 Words AsScript(const std::vector<Words>& commands) {
-  const Words with_namespace = {"SESSION.CREATE", "SESSION.PUT",   "SESSION.LIST",
+  const Words with_namespace = {"SESSION.CREATE", "SESSION.PUT",   "SESSION.SAVE", "SESSION.LIST",
                                 "SESSION.REVOKE", "SESSION.ENDED", "USER.DELETE"};
   const Words& first = commands.front();
   const size_t key = std::ranges::count(with_namespace, first[0]) > 0 ? 2 : 1;

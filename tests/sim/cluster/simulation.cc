@@ -39,6 +39,7 @@ const std::vector<Workload>& Workloads() {
       {"Scripts", {}, UseScripts},
       {"Transit", {RaceRotation}},
       {"LatePuts", {PutAfterLogout}},
+      {"LateSaves", {SaveLate}},
       {"StaleLogins", {RaceStaleLogin}},
       {"FirstStray", {ScatterNamespace}},
       {"Caps", {RaceForCap}},

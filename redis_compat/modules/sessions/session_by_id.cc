@@ -1,0 +1,98 @@
+// SESSION.LOAD and SAVE: commands for session stores whose framework owns the ids.
+
+#include <algorithm>
+
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_map.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_shards.h"
+#include "store/types/session.h"
+#include "store/types/session_rules.h"
+
+namespace cloakroom {
+namespace {
+
+/// The id of a command that begins with `ns id`.
+///   what_needs  starts the error if a node of the cluster lacks the command
+Result<ShownToken> IdOf(const CommandContext& ctx, Args args, std::string_view what_needs) {
+  TRY_VOID(CheckNodesKnow(ctx, what_needs, Feature::kDropInStores));
+  TRY_VOID(CheckNamespace(args[1]));
+  ShownToken id(args[2]);
+  id.ns = args[1];
+  return id;
+}
+
+Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const SessionOptions& options) {
+  SaveRequest request = {.only_new = options.has(kOptNx),
+                         .only_existing = options.has(kOptXx),
+                         .replaces = options.has(kOptReplace),
+                         .restarts = options.has(kOptRestart),
+                         .auth_at = AuthTimeOf(ctx, options),
+                         .idle_ms = options.get(kOptIdle, options.idle_ms),
+                         .deleted = options.deleted,
+                         .meta = options.meta,
+                         .fields = options.fields,
+                         .order = options.order};
+  if (options.has(kOptUser) || options.has(kOptLogout)) request.user = options.user;
+  if (!options.has(kOptIfHandle)) return request;
+  request.handle = ParseHandle(options.if_handle);
+  if (!request.handle)
+    return Fail(Code::kInvalid, "IFHANDLE needs a handle, which has {} characters", kHandleChars);
+  return request;
+}
+
+}  // namespace
+
+/// SESSION.LOAD ns id -> nil, or the id, the idle timeout in seconds, the milliseconds until a use
+/// would extend the session, the handle, the user, and the fields with their values.
+Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const ShownToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
+  const SessionSpace& space = ctx.keys.sessions();
+  const auto opened = OpenSession(space, TokenOfId(space, id, ctx.now), false,
+                                  ctx.executor.gate().MayWrite(), ctx.now, ctx.batch);
+  if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
+  if (!opened) {
+    HoldForReuse(ctx);
+    return reply.Null();
+  }
+  const SessionView& session = opened->found.view;
+  const Namespace& ns = space.NamespaceOf(session);
+  if (session.compressed_entry != nullptr) [[unlikely]]
+    ctx.NoteRead(*session.compressed_entry);
+  reply.Array(5 + 2 * CountFields(session, *ns.names));
+  reply.Bulk(id.text);
+  reply.Integer(session.idle_ms / kSecondMs);
+  reply.Integer(
+      std::max<TimeMs>(UntilSlide(session, opened->deadline, space.PolicyOf(&ns), ctx.now), 0));
+  reply.Bulk(HandleText(session.handle()));
+  reply.Bulk(session.user);
+  WriteFields(session, *ns.names, reply);
+  return {};
+}
+
+/// SESSION.SAVE ns id [options] -> the id and the handle; nil if a condition prevents it.
+Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const ShownToken id, IdOf(ctx, args, "SESSION.SAVE needs"));
+  TRY(const SessionOptions& options, ParseSessionOptions(args, 3, kSaveOptions));
+  TRY(const SaveRequest request, SaveRequestOf(ctx, options));
+  const SessionSpace& space = ctx.keys.sessions();
+  OtherShards others(ctx, options);
+  TRY(const std::optional<SavedSession> saved,
+      SaveSession(space, id, request, ctx.now, ctx.random, ctx.batch));
+  if (!saved) {
+    HoldForReuse(ctx);
+    return reply.Null();
+  }
+  if (saved->is_login) {
+    TRY(const bool agree, others.AgreeToPut(id.ns, TokenOfId(space, id, ctx.now), saved->user));
+    if (!agree) return {};
+  }
+  if (saved->has_ended) ctx.ends_login = true;
+  if (saved->is_login || saved->has_ended) WaitAsPolicySays(ctx, id.ns);
+  reply.Array(2);
+  reply.Bulk(id.text);
+  return reply.Bulk(HandleText(saved->handle));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,182 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "redis_compat/modules/all_modules.h"
+#include "tests/support/harness.h"
+#include "tests/unit/redis_compat/modules/raw_reply.h"
+
+namespace cloakroom {
+namespace {
+
+class SessionByIdTest : public ::testing::Test {
+ protected:
+  using Texts = std::vector<std::string>;
+  static constexpr std::string_view kId = "an-id-of-the-framework-0123456789";
+
+  /// Saves kId in the namespace shop. Returns the handle, or else the whole reply.
+  template <typename... Words>
+  std::string Save(const Words&... words) {
+    const std::string reply = h.Run("SESSION.SAVE", "shop", kId, words...);
+    return reply[0] == '*' ? BulksIn(reply).at(1) : reply;
+  }
+  /// The user, then the fields with their values. Empty if there is no session.
+  Texts Load(std::string_view ns = "shop", std::string_view id = kId) {
+    const Texts all = BulksIn(h.Run("SESSION.LOAD", ns, id));
+    return all.empty() ? all : Texts(all.begin() + 2, all.end());
+  }
+  template <typename... Words>
+  void Policy(const Words&... words) {
+    ASSERT_EQ(h.Run("SESSION.POLICY", "shop", "SET", words...)[0], '*');
+  }
+
+  Harness h{RegisterSession};
+};
+
+TEST_F(SessionByIdTest, SaveCreatesThenMergesOrReplaces) {
+  EXPECT_EQ(Save("XX"), kNil);
+  const std::string handle = Save("IDLE", "100", "FIELDS", "2", "a", "1", "b", "2");
+  EXPECT_EQ(h.Run("SESSION.LOAD", "shop", kId), "*9\r\n" + Bulk(kId) + ":100\r\n:5000\r\n" +
+                                                    Bulk(handle) + Bulk("") + Bulk("a") +
+                                                    Bulk("1") + Bulk("b") + Bulk("2"));
+  EXPECT_EQ(Save("NX"), kNil);
+  EXPECT_EQ(Save("DEL", "1", "a", "FIELDS", "1", "c", "3"), handle);
+  EXPECT_EQ(Load(), (Texts{"", "b", "2", "c", "3"}));
+  EXPECT_EQ(Save("REPLACE", "FIELDS", "2", "d", "4", "b", "5"), handle);
+  EXPECT_EQ(Load(), (Texts{"", "d", "4", "b", "5"}));
+}
+
+// Applications see the order of their keys, for example in the JSON that they print.
+TEST_F(SessionByIdTest, OrderPutsNamedFieldsFirstAndKeepsTheOthers) {
+  Save("FIELDS", "3", "a", "1", "b", "2", "c", "3");
+  Save("DEL", "1", "a");
+  Save("FIELDS", "1", "a", "4", "ORDER", "3", "c", "gone", "a");
+  EXPECT_EQ(Load(), (Texts{"", "c", "3", "a", "4", "b", "2"}));
+}
+
+TEST_F(SessionByIdTest, OnlySaveExtendsAndNoAbsoluteTimeoutApplies) {
+  Policy("abs", "100", "anon-abs", "100");
+  Save("IDLE", "100", "USER", "ana");
+  for (int i = 0; i < 3; ++i) {
+    h.clock.Advance(99 * kSecondMs);
+    EXPECT_THAT(h.Run("SESSION.LOAD", "shop", kId), testing::HasSubstr(":100\r\n:0\r\n"));
+    Save("XX", "IDLE", "100");
+  }
+  h.clock.Advance(99 * kSecondMs);
+  EXPECT_EQ(Load(), Texts{"ana"});
+  h.clock.Advance(kSecondMs);
+  EXPECT_EQ(Load(), Texts{});
+}
+
+TEST_F(SessionByIdTest, APresetStillEndsALogin) {
+  Save("IDLE", "86400", "USER", "ana");
+  Policy("preset", "aal3");
+  h.clock.Advance(901 * kSecondMs);
+  Save("FIELDS", "1", "a", "1");
+  EXPECT_EQ(Load(), (Texts{"", "a", "1"}));
+  EXPECT_EQ(h.Run("SESSION.REVOKE", "shop", "ana", "ALL"), ":0\r\n");
+}
+
+TEST_F(SessionByIdTest, ASaveForAnEndedSessionReachesNoLaterOne) {
+  const std::vector<Texts> endings = {{"SESSION.DESTROY", std::string(kId), "NS", "shop"},
+                                      {"SESSION.REVOKE", "shop", "ana", "ALL"},
+                                      {"SESSION.SAVE", "shop", std::string(kId), "LOGOUT"},
+                                      {"SESSION.SAVE", "shop", std::string(kId), "RESTART"},
+                                      {"SESSION.SAVE", "shop", std::string(kId), "USER", "bob"}};
+  for (const Texts& ending : endings) {
+    SCOPED_TRACE(ending.back());
+    const std::string handle = Save("USER", "ana");
+    h.Run(ending);
+    EXPECT_EQ(Save("IFHANDLE", handle, "FIELDS", "1", "late", "1"), kNil);
+    EXPECT_NE(Save("USER", "ana"), handle);
+    const uint64_t records = h.Records();
+    EXPECT_EQ(Save("IFHANDLE", handle, "FIELDS", "1", "late", "1"), kNil);
+    EXPECT_EQ(h.Records(), records);
+    EXPECT_EQ(Load(), Texts{"ana"});
+  }
+}
+
+// A session that is taken over from another store must not return after its logout.
+TEST_F(SessionByIdTest, OnlyNxRespectsATombstone) {
+  Save();
+  h.Run("SESSION.DESTROY", kId);
+  EXPECT_EQ(Save("NX"), kNil);
+  EXPECT_NE(Save(), kNil);
+}
+
+TEST_F(SessionByIdTest, AnotherUserEndsTheLoginAndKeepsTheData) {
+  Policy("history", "100");
+  const std::string anonymous = Save("FIELDS", "1", "cart", "tea");
+  EXPECT_EQ(Save("USER", "ana"), anonymous) << "concurrent anonymous writes still merge";
+  Save("USER", "bob");
+  Save("LOGOUT", "FIELDS", "1", "flash", "bye", "ORDER", "1", "flash");
+  EXPECT_THAT(h.Run("SESSION.SET", kId, "FIELDS", "1", "late", "1"),
+              testing::StartsWith("-VERCONFLICT"));
+  Save("USER", "cy");
+  EXPECT_EQ(Load(), (Texts{"cy", "flash", "bye", "cart", "tea"}));
+  EXPECT_EQ(h.Run("SESSION.SET", kId, "FIELDS", "1", "n", "1")[0], ':');
+  for (const char* const user : {"ana", "bob"})
+    EXPECT_THAT(BulksIn(h.Run("SESSION.ENDED", "shop", user)), testing::Contains("logout"));
+}
+
+TEST_F(SessionByIdTest, ARepeatedEndSucceedsWithoutAnotherWrite) {
+  for (const char* const how : {"LOGOUT", "RESTART"}) {
+    const std::string handle = Save("USER", "ana", "REPLACE");
+    const std::string next = Save("IFHANDLE", handle, how, "FIELDS", "1", "flash", "bye");
+    const uint64_t records = h.Records();
+    EXPECT_EQ(Save("IFHANDLE", handle, how, "FIELDS", "1", "flash", "bye"), next);
+    EXPECT_EQ(Save("IFHANDLE", handle, how, "FIELDS", "1", "flash", "other"), kNil);
+    EXPECT_EQ(h.Records(), records);
+  }
+}
+
+TEST_F(SessionByIdTest, AnIdOfAnyLengthHasOneSessionInEachNamespace) {
+  for (const std::string& id : {std::string(), std::string("7"), std::string(5000, 'x')}) {
+    for (const char* const ns : {"shop", "wiki", "blog"})
+      h.Run("SESSION.SAVE", ns, id, "USER", "ana", "FIELDS", "1", "ns", ns);
+    EXPECT_EQ(h.Run("SESSION.DESTROY", id, "NS", "shop"), ":1\r\n");
+    EXPECT_EQ(Load("shop", id), Texts{});
+    h.Run("SESSION.SAVE", "wiki", id, "FIELDS", "1", "n", "1");
+    h.Run("SESSION.CREATE", "wiki", "ana");
+    EXPECT_EQ(h.Run("SESSION.REVOKE", "wiki", "ana", "ALL", "EXCEPT", id), ":1\r\n");
+    EXPECT_EQ(Load("wiki", id), (Texts{"ana", "ns", "wiki", "n", "1"}));
+    EXPECT_EQ(h.Run("SESSION.DESTROY", id, "NS", "wiki"), ":1\r\n");
+    EXPECT_EQ(Load("blog", id), (Texts{"ana", "ns", "blog"}));
+  }
+}
+
+TEST_F(SessionByIdTest, AReplacedTokenGainsNoLogin) {
+  const std::string next = "the-next-id-of-the-framework-0123";
+  Save("FIELDS", "1", "a", "1");
+  h.Run("SESSION.ROTATE", kId, "TO", next, "GRACE", "1000");
+  EXPECT_EQ(Save("USER", "ana"), kNil);
+  h.clock.Advance(kSecondMs);
+  Save("USER", "bob");
+  EXPECT_EQ(Load(), Texts{"bob"});
+  EXPECT_EQ(Load("shop", next), (Texts{"", "a", "1"}));
+}
+
+TEST_F(SessionByIdTest, ARefusedLoginChangesNothing) {
+  h.Run("SESSION.REVOKE", "shop", "bob", "ALL");
+  h.Run("SESSION.CREATE", "shop", "cy");
+  Save("USER", "ana");
+  Policy("max", "1", "on-limit", "reject");
+  EXPECT_THAT(Save("USER", "bob", "AUTHAT", "1"), testing::StartsWith("-REVOKED"));
+  EXPECT_EQ(Save("USER", "cy"), "-SESSLIMIT 1\r\n");
+  Policy("strict-login", "yes");
+  EXPECT_THAT(Save("USER", "dan"), testing::StartsWith("-USERMISMATCH strict-login"));
+  EXPECT_EQ(Load(), Texts{"ana"});
+  EXPECT_EQ(Save("RESTART").size(), 16U) << "the device counts only once";
+  EXPECT_EQ(Save("RESTART", "USER", "dan").size(), 16U);
+}
+
+TEST_F(SessionByIdTest, BadOptionsAreNamed) {
+  EXPECT_EQ(Save("IFHANDLE", "x"), "-ERR IFHANDLE needs a handle, which has 16 characters\r\n");
+  EXPECT_EQ(Save("USER", "ana", "LOGOUT"), "-ERR USER and LOGOUT cannot be used together\r\n");
+  EXPECT_EQ(h.Run("SESSION.LOAD", "", kId), "-ERR ns must not be empty\r\n");
+}
+
+}  // namespace
+}  // namespace cloakroom
