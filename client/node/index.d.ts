@@ -72,6 +72,46 @@ export class CloakroomStore extends Store {
   closeWith(socket: Closable, req?: IncomingMessage): Promise<Watch>;
 }
 
+export interface DropInOptions {
+  client: Client;
+  namespace: string;
+  /** Labels a session with its user, for the calls for devices and for session limits. */
+  user?: (session: any) => string | number | null | undefined;
+  /** What the list of devices shows. The default has `agent` and `ip`. */
+  meta?(req: any): Record<string, string | undefined>;
+  /** As in connect-redis: the seconds for a cookie without `expires`, or a function for all. */
+  ttl?: number | ((session: SessionData) => number);
+  disableTTL?: boolean;
+  disableTouch?: boolean;
+  serializer?: TakeOver['serializer'];
+  /** Takes over the sessions of connect-redis. */
+  takeOver?: TakeOver;
+}
+
+/** A request of Express or Fastify, for the user of its session, or the id of any user. */
+export type DropInWho = { headers: object } | Id;
+
+/** A store for existing applications. Ids, cookies and lifetimes stay the framework's. */
+export class DropInStore extends Store {
+  constructor(options: DropInOptions);
+  get(sid: string, callback?: (error: any, session?: any) => void): Promise<any>;
+  set(sid: string, session: any, callback?: (error?: any) => void): Promise<null>;
+  /** For @fastify/session. Fails with the code `ENOENT` unless the session has this generation. */
+  compareAndSet(sid: string, generation: string, session: any,
+    callback?: (error?: any) => void): Promise<null>;
+  touch(sid: string, session: any, callback?: (error?: any) => void): Promise<null>;
+  destroy(sid: string, callback?: (error?: any) => void): Promise<null>;
+  length(callback?: (error: any, length?: number) => void): Promise<number>;
+  clear(callback?: (error?: any) => void): Promise<null>;
+
+  /** These five are as in CloakroomStore, and need the option `user`. */
+  devices(who: DropInWho): Promise<Device[]>;
+  endDevice(who: DropInWho, handle: string): Promise<boolean>;
+  endOthers(req: { headers: object }): Promise<number>;
+  endAll(who: DropInWho): Promise<number>;
+  ended(who: DropInWho): Promise<EndedLogin[]>;
+}
+
 export class Ids {
   constructor(client: Client);
   next(sequence: string, options?: { above?: number }): Promise<number>;

@@ -1,4 +1,5 @@
 'use strict';
+const { DropInStore } = require('./lib/drop-in/store');
 const { CloakroomError } = require('./lib/link');
 const { Friends, Ids, Users } = require('./lib/tables');
 
@@ -11,4 +12,4 @@ try {
   CloakroomStore = function () { throw error; };
 }
 
-module.exports = { CloakroomError, CloakroomStore, Friends, Ids, Users };
+module.exports = { CloakroomError, CloakroomStore, DropInStore, Friends, Ids, Users };

@@ -46,7 +46,7 @@ class App(contextlib.ExitStack):
     def __init__(self, folder: pathlib.Path, store_port: int, mode: str, client: str = "",
                  installed: dict[str, str] | None = None, *, worker: bool = False,
                  timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT,
-                 sockets: dict[str, str] | None = None) -> None:
+                 sockets: dict[str, str] | None = None, kind: str = "managed") -> None:
         super().__init__()
         self.about = description(folder)
         if worker:
@@ -70,7 +70,7 @@ class App(contextlib.ExitStack):
         environment = os.environ | {name: filled(value) for name, value in own.items()} | {
             "PORT": str(self.port), "STORE_PORT": str(self.tap.port),
             "STORE_NAMESPACE": NAMESPACE, "STORE_MODE": mode, "STORE_TIMEOUT_MS": str(timeout_ms),
-            "STORE_CLIENT": client or self.about["clients"][0],
+            "STORE_CLIENT": client or self.about["clients"][0], "STORE_KIND": kind,
             "SWITCHED_AT": str(time.time_ns() // 10**6)}
         with self.log_path.open("ab") as log:
             self.process = subprocess.Popen(
@@ -110,6 +110,7 @@ class Browser:
         self.cookie = ""  # the session's, as name=value
         self.cookie_end = 0.0
         self.other_cookies: dict[str, str] = {}
+        self.headers: list[tuple[str, str]] = []  # of the last response
 
     def copy(self, app: App | None = None) -> "Browser":
         """Somebody who has the present cookie, and shows it to this or to another application."""
@@ -127,6 +128,7 @@ class Browser:
 
     def receive(self, connection: http.client.HTTPConnection) -> tuple[int, bytes]:
         with contextlib.closing(connection), connection.getresponse() as response:
+            self.headers = response.getheaders()
             for line in response.headers.get_all("Set-Cookie", []):
                 self._keep(line)
             return response.status, response.read()

@@ -30,12 +30,14 @@ class Cases(unittest.TestCase):
     client: str
     mode: str
     place_type: type[Place]
+    kind = "managed"
 
     @classmethod
     def setUpClass(cls) -> None:
         cls.ours = cls.mode != "plain"
         cls.place = cls.enterClassContext(cls.place_type())
-        cls.app = cls.enterClassContext(App(cls.folder, cls.place.port, cls.mode, cls.client))
+        cls.app = cls.enterClassContext(
+            App(cls.folder, cls.place.port, cls.mode, cls.client, kind=cls.kind))
 
     def setUp(self) -> None:
         self.place.mend()
@@ -274,18 +276,19 @@ class Cases(unittest.TestCase):
         for browser, name in zip(browsers[1:], names[1:]):
             browser.get("/login", user=name)
         self.place.trouble(self.name)
+        read = b"SESSION.GET" if self.kind == "managed" else b"SESSION.LOAD"
         for browser, name in zip(browsers, names):
             sent: list[bytes] = []
             with self.app.tap.calling(sent.append):
                 for _ in range(3):
                     self.assertEqual(browser.sees("cart"), (name, CART))
-            self.assertEqual(sent, [b"SESSION.GET" if self.ours else b"GET"] * 3)
+            self.assertEqual(sent, [read if self.ours else b"GET"] * 3)
 
     def test_12_the_switch_from_plain_keys(self) -> None:
         if not self.ours:
             raise NotOffered
-        starting = [App(self.folder, self.place.port, mode, "" if mode == "plain" else self.client)
-                    for mode in ("plain", "keep", "move")]
+        starting = [App(self.folder, self.place.port, mode, "" if mode == "plain" else self.client,
+                        kind=self.kind) for mode in ("plain", "keep", "move")]
         for app in starting:
             self.addCleanup(app.close)
         plain, keep, move = map(self.enterContext, starting)

@@ -49,21 +49,23 @@ class Difference:
     explains: Callable[[list[Step]], bool]  # gets a browser's steps, of which the last differs
 
 
-def outcome(browser: Browser, calls: Calls) -> Outcome:
-    sent = browser.cookie
-    status, raw = browser.receive(browser.send("/calls", calls=json.dumps(calls)))
-
+def with_named_ids(text: str, sent: str, cookie: str) -> str:
+    """Replaces each id in a body by whether it is that of the request or of the response."""
     def meaning(found: re.Match[str]) -> str:
-        for name, cookie in (("the cookie's", browser.cookie), ("the request's", sent)):
-            if found[1] and found[1] in urllib.parse.unquote(cookie):
+        for name, value in (("the cookie's", cookie), ("the request's", sent)):
+            if found[1] and found[1] in urllib.parse.unquote(value):
                 return f"<{name} id>"
         return "<another id>" if found[1] else "<no id>"
 
-    text = raw.decode("utf-8", "replace")
-    try:
-        body = json.loads(re.sub("<id>(.*?)</id>", meaning, json.dumps(json.loads(text))))
-    except ValueError:
-        body = re.sub("<id>(.*?)</id>", meaning, text)
+    return re.sub(r"<id>(.*?)<\\?/id>", meaning, text)
+
+
+def outcome(browser: Browser, calls: Calls) -> Outcome:
+    sent = browser.cookie
+    status, raw = browser.receive(browser.send("/calls", calls=json.dumps(calls)))
+    body = with_named_ids(raw.decode("utf-8", "replace"), sent, browser.cookie)
+    with contextlib.suppress(ValueError):
+        body = json.loads(body)
     return Outcome(status, body, browser.user)
 
 

@@ -47,6 +47,7 @@ def patiently(browser: Browser, path: str) -> typing.Any:
 class Faults(unittest.TestCase):
     folder: pathlib.Path
     client: str
+    kind = "managed"
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -54,7 +55,8 @@ class Faults(unittest.TestCase):
         cls.faults = faults_for(cls.client)
         cls.place = cls.enterClassContext(Place())
         starting = [cls.enterClassContext(contextlib.closing(
-            App(cls.folder, cls.place.port, "cloakroom", cls.client, worker=True, timeout_ms=ms)))
+            App(cls.folder, cls.place.port, "cloakroom", cls.client, worker=True, timeout_ms=ms,
+                kind=cls.kind)))
             for ms in (TIMEOUT_MS, 30000)]
         cls.app, cls.steady = map(cls.enterClassContext, starting)
         cls.bystanders = {name: cls.prepared(name, "user") for name in ("ann", "bob")}

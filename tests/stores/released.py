@@ -14,17 +14,18 @@ from apps import NAMESPACE, PYTHON, App, Browser, description
 from cases import CART, DAY, SLACK, named
 from places import Place
 
-RELEASE = "c870e252"  # 0.2.0
-APPLICATIONS = ("django", "express", "flask", "laravel", "php", "rack", "rails")  # that it has
+FIRST = ("django", "express", "flask", "laravel", "php", "rack", "rails")
+APPLICATIONS = {"c870e252": FIRST,  # 0.2.0
+                "8550a00d": (*FIRST, "fastapi", "fastify", "hono", "symfony")}  # 0.3.0
 
 
 @contextlib.contextmanager
-def checkout(*paths: str) -> Iterator[pathlib.Path]:
+def checkout(*paths: str, release: str = "c870e252") -> Iterator[pathlib.Path]:
     """A temporary folder with these paths of the release."""
-    archive = subprocess.run(["git", "archive", RELEASE, *paths], cwd=servers.ROOT,
+    archive = subprocess.run(["git", "archive", release, *paths], cwd=servers.ROOT,
                              capture_output=True)
     if archive.returncode:
-        raise unittest.SkipTest(f"git does not have {RELEASE}; try git fetch --unshallow")
+        raise unittest.SkipTest(f"git does not have {release}; try git fetch --unshallow")
     with tempfile.TemporaryDirectory() as root:
         subprocess.run(["tar", "-x", "-C", root], input=archive.stdout, check=True)
         yield pathlib.Path(root)
@@ -32,12 +33,15 @@ def checkout(*paths: str) -> Iterator[pathlib.Path]:
 
 class Released(unittest.TestCase):
     folder: pathlib.Path
+    release: str
 
     @classmethod
     def setUpClass(cls) -> None:
         path = cls.folder.relative_to(servers.ROOT)
-        root = cls.enterClassContext(checkout("tests/stores", description(cls.folder)["package"]))
-        (root / path / "node_modules").symlink_to(cls.folder / "node_modules")
+        root = cls.enterClassContext(
+            checkout("tests/stores", description(cls.folder)["package"], release=cls.release))
+        modules = pathlib.Path("tests/stores/express/node_modules")
+        (root / modules).symlink_to(servers.ROOT / modules)
         about = root / path / "app.json"
         about.write_text(about.read_text().replace("/usr/bin/python3", PYTHON))
         cls.place = cls.enterClassContext(Place())

@@ -12,6 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import apps  # noqa: E402
 import cases  # noqa: E402
 import differential  # noqa: E402
+import drop_in  # noqa: E402
 import faults  # noqa: E402
 import places  # noqa: E402
 import released  # noqa: E402
@@ -62,8 +63,9 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     found = {name: (cases.Cases, members) for name, members in kinds.items()}
     if (folder / "api.py").exists():
         found["Differential"] = differential.Differential, ours
-    if folder.name in released.APPLICATIONS:
-        found["Released"] = released.Released, ours
+    for release, applications in released.APPLICATIONS.items():
+        if folder.name in applications:
+            found[f"Released_{release}"] = released.Released, ours | {"release": release}
     if "package" in about:
         for client in about.get("worker", {}).get("clients", about["clients"]):
             found[f"Faults_{client}"] = faults.Faults, ours | {"client": client}
@@ -71,6 +73,13 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
         for client in about["sockets"].get("clients", about["clients"]):
             found[f"Sockets_{client}"] = sockets.Sockets, ours | {"client": client}
         found["SocketsInShards"] = sockets.SocketsInShards, ours | {"place_type": places.Shards}
+    if "drop-in" in about:
+        found["DropInSingle"] = drop_in.DropInCases, ours
+        found["DropInShards"] = drop_in.DropInCases, ours | {"place_type": places.Shards}
+        for kind, base in (("differential", drop_in.DropInDifferential),
+                           ("faults", drop_in.DropInFaults)):
+            for client in about["drop-in"][kind]:
+                found[f"{base.__name__}_{client}"] = base, ours | {"client": client}
     return {name: type(name, (base,), members) for name, (base, members) in found.items()}
 
 

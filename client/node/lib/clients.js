@@ -12,7 +12,7 @@ const { close, withSpare } = require('./spare');
  */
 
 const SAFE_TO_RESEND =
-  /^(ID\..*|ECHO|get|set|del|ttl)$|\.(GET|FIND|LIST|SCAN|CHECK|COUNT|STATS|WHY|ENDED|TOUCH)$/;
+  /^(ID\..*|ECHO|get|set|del|ttl)$|\.(GET|LOAD|FIND|LIST|SCAN|CHECK|COUNT|STATS|WHY|ENDED|TOUCH)$/;
 
 const plain = { typeMapping: {} }; // overrides the reply types that the application has chosen
 

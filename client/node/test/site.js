@@ -8,10 +8,11 @@ const { sender } = require('../lib/link');
 const { connect } = require('./server');
 
 async function site(t, {
-  kind, link, express = 'express', passport = 'passport', middleware, ...options
+  kind, link, express = 'express', passport = 'passport', middleware, Store = CloakroomStore,
+  ...options
 } = {}) {
   const client = await connect(t, kind, link);
-  const store = new CloakroomStore({ client, namespace: 'shop', ...options });
+  const store = new Store({ client, namespace: 'shop', ...options });
   const logins = new (require(passport).Passport)();
   logins.serializeUser((who, done) => done(null, who));
   logins.deserializeUser((who, done) => done(null, who));

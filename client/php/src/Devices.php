@@ -4,8 +4,8 @@ declare(strict_types=1);
 
 namespace Cloakroom;
 
-use Cloakroom\Internal\Connection;
 use Cloakroom\Internal\Session;
+use Cloakroom\Internal\Users;
 
 /** The calls for a page of devices. Without `$user` they concern the user who is logged in. */
 trait Devices
@@ -25,7 +25,7 @@ trait Devices
     /** Returns how many sessions have ended. */
     public function endOtherDevices(): int
     {
-        return $this->revoke(null, ['ALL'], 'EXCEPT');
+        return $this->revoke(null, ['ALL'], exceptOwn: true);
     }
 
     /** Returns how many sessions have ended. */
@@ -39,13 +39,14 @@ trait Devices
     {
         $session = $this->current();
         $reply = $session->origin === null ? null : $session->site->call('WHY', $session->origin);
-        return $reply ? self::ended($reply) : null;
+        return $reply ? Users::endedOf($reply) : null;
     }
 
     /** @return list<Ended> the newest first */
     public function endedDevices(string|int|null $user = null): array
     {
-        return array_map(self::ended(...), self::callAbout($this->current(), $user, 'ENDED') ?? []);
+        $session = $this->current();
+        return self::usersOf($session)->ended((string) ($user ?? $session->user));
     }
 
     /** The session of the request, with a login that is under way saved. */
@@ -60,20 +61,12 @@ trait Devices
     /** @return list<Device> */
     private static function devicesOf(Session $session, string|int|null $user): array
     {
-        $devices = [];
-        $cursor = '0';
-        do {
-            [$cursor, $page] = self::callAbout($session, $user, 'LIST', ['CURSOR', $cursor], 'CURRENT') ?? ['0', []];
-            foreach (array_map(Connection::map(...), $page) as $row) {
-                $times = [$row['created'], $row['seen'], $row['deadline'], Connection::map($row['meta'])];
-                $devices[] = new Device($row['handle'], (bool) $row['current'], ...$times);
-            }
-        } while ($cursor !== '0');
-        return $devices;
+        $user = (string) ($user ?? $session->user);
+        return self::usersOf($session)->devices($user, $user === $session->user ? $session->id : null);
     }
 
     /** @param list<string|int> $which */
-    private function revoke(string|int|null $user, array $which, ?string $except = null): int
+    private function revoke(string|int|null $user, array $which, bool $exceptOwn = false): int
     {
         $session = $this->current();
         $user = (string) ($user ?? $session->user);
@@ -81,39 +74,15 @@ trait Devices
             return 0;
         }
         $this->beforeRevoking($user);
-        $count = self::callAbout($session, $user, 'REVOKE', $which, $except);
+        $count = self::usersOf($session)->revoke($user, $exceptOwn ? [...$which, 'EXCEPT', $session->id] : $which);
         if (!$session->survivesRevocation($user)) {
             $this->clear();
         }
         return $count;
     }
 
-    /**
-     * Returns null for a visitor.
-     *
-     * @param list<string|int> $words
-     * @param string|null $own the option that takes the id of this session
-     */
-    private static function callAbout(
-        Session $session,
-        string|int|null $user,
-        string $command,
-        array $words = [],
-        ?string $own = null,
-    ): mixed {
-        $user = (string) ($user ?? $session->user);
-        if ($own !== null && $user === $session->user) {
-            array_push($words, $own, $session->id);
-        }
-        $site = $session->site;
-        return $user === '' ? null : $site->connection->call(["SESSION.$command", $site->namespace, $user, ...$words]);
-    }
-
-    /** @param list<mixed> $reply */
-    private static function ended(array $reply): Ended
+    private static function usersOf(Session $session): Users
     {
-        $row = Connection::map($reply);
-        $times = [$row['created'], $row['seen'], $row['ended'], Connection::map($row['meta'])];
-        return new Ended($row['user'], $row['handle'], $row['reason'], $row['by'], ...$times);
+        return new Users($session->site->connection, $session->site->namespace);
     }
 }

@@ -32,6 +32,17 @@ def draw(rng: random.Random, users: list[str]) -> Calls:
     return [["data"], *calls]
 
 
+def draw_for_drop_in(rng: random.Random, users: list[str]) -> Calls:
+    """Adds more calls by id, a new id without a destroy, and a save that nobody waits for."""
+    calls = draw(rng, users)
+    for _ in range(rng.randint(0, 2)):
+        calls.insert(rng.randint(1, len(calls)), rng.choice([
+            ["storeCopy", rng.choice("abc")], ["storeEdit", rng.choice("abc")], ["generate"],
+            ["saveWithoutWaiting"], ["storeDestroy"], ["assignUser", rng.choice(users)],
+            ["storeClear" if rng.random() < 0.2 else "storeLength"], ["maxAge", -1], ["oldId"]]))
+    return calls
+
+
 def names(step: Step) -> list[str]:
     return [call[0] for call in step.calls]
 

@@ -2,7 +2,7 @@
 'use strict';
 const { once } = require('node:events');
 const net = require('node:net');
-const { CloakroomStore } = require('cloakroom-session');
+const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { RedisStore } = require('connect-redis');
 const express = require('express');
 const session = require('express-session');
@@ -10,13 +10,17 @@ const passport = require('passport');
 const { call, makeCalls } = require('./calls');
 const { connect } = require('./clients');
 
-const { PORT, STORE_NAMESPACE, STORE_MODE, SWITCHED_AT } = process.env;
+const { PORT, STORE_NAMESPACE, STORE_MODE, STORE_KIND, SWITCHED_AT } = process.env;
 const { CHECK_EVERY_MS, MAX_OUTAGE_MS } = process.env;
 
 function storeOf(client) {
   if (['plain', 'usual'].includes(STORE_MODE)) return new RedisStore({ client });
   const takeOver = STORE_MODE === 'cloakroom' ? undefined
     : { since: Number(SWITCHED_AT), keep: STORE_MODE === 'keep' };
+  if (STORE_KIND === 'drop-in') {
+    const user = (data) => data.passport?.user;
+    return new DropInStore({ client, namespace: STORE_NAMESPACE, takeOver, user });
+  }
   const sockets = CHECK_EVERY_MS
     && { checkEvery: Number(CHECK_EVERY_MS), maxOutage: Number(MAX_OUTAGE_MS) };
   return new CloakroomStore({ client, namespace: STORE_NAMESPACE, takeOver, ...sockets });

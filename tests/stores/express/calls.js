@@ -47,6 +47,15 @@ const CALLS = {
   },
   storeTouch: (req) => run(req.sessionStore, 'touch', req.sessionID, req.session),
   storeDestroy: (req) => run(req.sessionStore, 'destroy', req.sessionID),
+  storeCopy: (req, key) => run(req.sessionStore, 'set', req.sessionID, { ...req.session, [key]: 0 }),
+  async storeEdit(req, key) {
+    const session = await call(req.sessionStore, 'load', req.sessionID);
+    await call(Object.assign(session, { [key]: 'edited' }), 'save');
+  },
+  storeLength: (req) => req.sessionStore.length(),
+  storeClear: (req) => req.sessionStore.clear(),
+  generate: (req) => req.sessionStore.generate(req),
+  saveWithoutWaiting: (req) => void req.session.save(),
   storeAll: (req) => typeof req.sessionStore.all,
   oldId: async (req) => (await req.sessionStore.get(req.firstId))?.passport?.user,
 

@@ -28,6 +28,18 @@ def draw(rng: random.Random, users: list[str]) -> Calls:
     return [["all"], *calls, ["all"], *rng.choices([["encode"], ["id"], ["fail"]], [12, 4, 1])]
 
 
+def draw_for_drop_in(rng: random.Random, users: list[str]) -> Calls:
+    """Adds shared values, other orders of the keys, other ids, and the session's exact text."""
+    calls = draw(rng, users)
+    for _ in range(rng.randint(0, 2)):
+        record = rng.choice(["7", "a-record-with-an-id-that-is-long-enough"]) + users[0]
+        calls[(at := rng.randint(1, len(calls) - 1)):at] = rng.choice([
+            [["mutate", "a", 1], ["share"]], [["alias", *rng.sample("abc", 2)]], [["sort"]],
+            [["cycle", rng.choice("abc")]], [["record", record, rng.choice(VALUES)]],
+            [["set", "_cloakroom_id", 1]], [["set", "a", "a:1:{i:0;r:1;}"]], [["destroy"]]])
+    return [["text"], *calls, *rng.choices([["text"], ["output"]], [4, 1])]
+
+
 def names(step: Step) -> list[str]:
     return [call[0] for call in step.calls]
 

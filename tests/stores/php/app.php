@@ -32,15 +32,16 @@ foreach ($variant as $word) {
     $word === 'strict' ? ini_set('session.use_strict_mode', '1') : ini_set('session.serialize_handler', $word);
 }
 ini_set('session.cookie_lifetime', (string) (14 * 86400));
+ini_set('session.gc_maxlifetime', ini_get('session.cookie_lifetime'));
 
 $store = null;
 if ($mode === 'plain' || $mode === 'usual') {
     ini_set('session.save_handler', 'redis');
     ini_set('session.save_path', "tcp://127.0.0.1:$port?timeout=4&read_timeout=4");
-    ini_set('session.gc_maxlifetime', ini_get('session.cookie_lifetime'));
 } else {
     $takeover = $mode === 'cloakroom' ? null : new Cloakroom\Takeover((int) getenv('SWITCHED_AT'), $mode === 'keep');
-    $store = new Cloakroom\SessionHandler(connect($client, $port), getenv('STORE_NAMESPACE'), takeover: $takeover);
+    $handler = getenv('STORE_KIND') === 'drop-in' ? Cloakroom\DropInHandler::class : Cloakroom\SessionHandler::class;
+    $store = new $handler(connect($client, $port), getenv('STORE_NAMESPACE'), 'user', $takeover);
     session_set_save_handler($store);
 }
 session_start();
@@ -72,7 +73,9 @@ switch ($path) {
         session_regenerate_id(true);
         if (isset($_GET['remember'])) {
             $seconds = (int) $_GET['remember'];
-            $store ? $store->rememberFor($seconds) : setcookie(session_name(), session_id(), time() + $seconds, '/');
+            $store instanceof Cloakroom\SessionHandler
+                ? $store->rememberFor($seconds)
+                : setcookie(session_name(), session_id(), time() + $seconds, '/');
         }
         break;
     case '/renew':

@@ -16,6 +16,11 @@ function call(string $name, mixed $key = null, mixed $value = null): mixed
         'push' => $_SESSION['list'][] = $key,
         'mutate' => [$_SESSION['object'] ??= new stdClass(), $_SESSION['object']->$key = $value][1],
         'share' => $_SESSION['twin'] = $_SESSION['object'],
+        'alias' => $_SESSION[$key] = &$_SESSION[$value],
+        'cycle' => (bool) $_SESSION[$key] = [$object = new ArrayObject([1]), $object],
+        'sort' => krsort($_SESSION),
+        'text' => bin2hex((string) session_encode()),
+        'record' => record($key, $value),
         'clear' => $_SESSION = [],
         'id' => '<id>' . session_id() . '</id>',
         'regenerate_id' => session_regenerate_id($key),
@@ -24,7 +29,11 @@ function call(string $name, mixed $key = null, mixed $value = null): mixed
         'write_close', 'abort', 'destroy' => ["session_$name"(), session_status(), session_start()],
         'read_and_close' => [session_commit(), session_start([$name => true]), session_status(), session_start()],
         'encode' => strlen((string) session_encode()),
-        'decode' => session_decode("$key|" . serialize($value)),
+        'decode' => session_decode(match (ini_get('session.serialize_handler')) {
+            'php' => "$key|" . serialize($value),
+            'php_serialize' => serialize([$key => $value]),
+            'igbinary' => igbinary_serialize([$key => $value]),
+        }),
         'gc' => (int) session_gc(),
         'reset' => session_reset(),
         'unset_all' => session_unset(),
@@ -42,4 +51,18 @@ function call(string $name, mixed $key = null, mixed $value = null): mixed
         },
         'fail' => throw new RuntimeException('The page has failed'),
     };
+}
+
+/** Returns what another id holds, and stores a value there or destroys it. */
+function record(string $id, mixed $value): array
+{
+    $own = session_id();
+    session_write_close();
+    session_id($id);
+    session_start();
+    [$found, $_SESSION['value']] = [$_SESSION, $value];
+    $value === null ? session_destroy() : session_write_close();
+    session_id($own);
+    session_start();
+    return $found;
 }

@@ -21,8 +21,8 @@ const { Session } = require('./session');
  * @property {(id: string) => Promise<void> | void} [retire] runs before an id or its login ends
  */
 
-// The writes that have the same effect when they are sent again after a lost reply.
-const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY'];
+// The commands that have the same effect when they are sent again after a lost reply.
+const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE'];
 const RETRY_FOR_MS = 3000;
 const RETRY_PAUSE_MS = 20;
 
@@ -128,6 +128,15 @@ class Sessions {
   /** A command that begins with the namespace. @param {string} name @param {...Word} words */
   inNamespace(name, ...words) {
     return this.#call(name, words[0], [this.#namespace, ...words]);
+  }
+
+  /** LOAD or SAVE, whose replies begin with the id. @param {string} name @param {string} id
+   * @param {...Word} words */
+  onId(name, id, ...words) {
+    return this.#call(name, id, [this.#namespace, id, ...words], (reply) => {
+      if (!Array.isArray(reply)) return undefined;
+      return reply[0] === id && (reply.length === 2) === (name === 'SAVE');
+    });
   }
 
   /** A command that begins with a token. @param {string} name @param {string} id

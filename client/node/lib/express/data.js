@@ -48,23 +48,34 @@ function passportUser({ passport }) {
   return id;
 }
 
+/** The option `user` may throw for anonymous sessions, as `(session) => session.user.id` does.
+ * @param {(data: any) => unknown} find @param {Data} data */
+function callUser(find, data) {
+  try {
+    return find(data);
+  } catch (error) {
+    try {
+      find({ cookie: data?.cookie });
+    } catch {
+      return undefined;
+    }
+    throw error;
+  }
+}
+
 /** @param {(data: any) => unknown} find the option `user` @returns {UserOf} */
 function userFinder(find = passportUser) {
   return (data) => {
-    let user;
-    try {
-      user = find(data);
-    } catch (error) {
-      try {
-        find({ cookie: data.cookie });
-      } catch {
-        return ''; // it throws for visitors, as `(session) => session.user.id` does
-      }
-      throw error;
-    }
+    const user = callUser(find, data);
     return user || user === 0 ? text(user) : '';
   };
 }
+
+/** @param {any} req */
+const defaultMeta = (req) => ({
+  agent: req.headers['user-agent']?.slice(0, 256),
+  ip: req.ip ?? req.socket?.remoteAddress,
+});
 
 /** Hides keys that name a user whom the server has not logged in.
  * @param {Session} session @param {UserOf} userOf */
@@ -77,5 +88,6 @@ function hideFalseUser(session, userOf) {
 }
 
 module.exports = {
-  hideFalseUser, isEmpty, isExpired, secondsOf, snapshot, storable, userFinder, withExpiry,
+  callUser, defaultMeta, hideFalseUser, isEmpty, isExpired, secondsOf, snapshot, storable,
+  userFinder, withExpiry,
 };

@@ -2,10 +2,11 @@
 // They pass their calls on to the request's Visit.
 'use strict';
 const { Session } = /** @type {any} */ (require('express-session'));
+const { answer } = require('../answer');
 
 /** @import * as core from '../core/session' */
 /** @import { Visit } from './visit' */
-/** @typedef {(error?: any, value?: any) => void} Callback */
+/** @import { Callback } from '../answer' */
 
 const VISIT = Symbol('visit');
 const CORE = Symbol('core session');
@@ -20,17 +21,6 @@ const coreOf = (data) => data[CORE];
 
 /** @param {any} data @param {core.Session | undefined} value */
 const setCore = (data, value) => Object.defineProperty(data, CORE, { value, configurable: true });
-
-/** Serves callers with a callback and callers that await.
- * @param {Promise<any>} promise @param {Callback} [callback] */
-function answer(promise, callback) {
-  // On a tick of its own, so that what the callback throws does not reject a promise.
-  const called = promise.then((value) => {
-    if (callback) process.nextTick(callback, null, value);
-    return value;
-  }, (error) => callback && process.nextTick(callback, error));
-  return callback ? called : promise;
-}
 
 /** Unlike in its base class, a login can replace the id. */
 class RequestSession extends Session {
@@ -118,4 +108,4 @@ function attachVisit(req, visit) {
   req[VISIT] = visit;
 }
 
-module.exports = { answer, attachSession, attachVisit, coreOf, setCore, visitOf };
+module.exports = { attachSession, attachVisit, coreOf, setCore, visitOf };

@@ -1,25 +1,22 @@
 // The store as express-session and applications call it. index.d.ts describes the calls.
 'use strict';
 const { Store } = /** @type {any} */ (require('express-session'));
+const { answer } = require('../answer');
 const { Sessions } = require('../core/sessions');
 const { isOwnId } = require('../ids');
 const { CloakroomError, hasCode, record, text } = require('../link');
 const { closeWith, stopOnClose } = require('../sockets/close-with');
 const { Watcher } = require('../sockets/watcher');
-const { hideFalseUser, isExpired, secondsOf, snapshot, userFinder, withExpiry } = require('./data');
+const {
+  defaultMeta, hideFalseUser, isExpired, secondsOf, snapshot, userFinder, withExpiry,
+} = require('./data');
 const { OldKeys } = require('./old-keys');
-const { answer, coreOf, setCore, visitOf } = require('./request');
+const { coreOf, setCore, visitOf } = require('./request');
 const { Visit } = require('./visit');
 const { write } = require('./write');
 
 /** @import * as api from '../../index' */
-/** @import { Callback } from './request' */
-
-/** @param {any} req */
-const defaultMeta = (req) => ({
-  agent: req.headers['user-agent']?.slice(0, 256),
-  ip: req.ip ?? req.socket?.remoteAddress,
-});
+/** @import { Callback } from '../answer' */
 
 class CloakroomStore extends Store {
   #sessions;

@@ -12,7 +12,7 @@ const { write } = require('./write');
 
 /** @import { Data } from '../core/fields' */
 /** @import { Session } from '../core/session' */
-/** @import { Callback } from './request' */
+/** @import { Callback } from '../answer' */
 /** @import { Write } from './write' */
 
 /**

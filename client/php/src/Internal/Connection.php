@@ -55,13 +55,14 @@ final class Connection
      * Sends an idempotent command, and sends it again if its outcome is unknown.
      *
      * @param list<string|int> $words
+     * @param (\Closure(mixed): ?bool)|null $expected as for call()
      */
-    public function callWithRetry(array $words): mixed
+    public function callWithRetry(array $words, ?\Closure $expected = null): mixed
     {
         try {
-            return $this->call($words);
+            return $this->call($words, $expected);
         } catch (StoreException $e) {
-            return $e->is('', 'UNCERTAIN') ? $this->call($words) : throw $e;
+            return $e->is('', 'UNCERTAIN') ? $this->call($words, $expected) : throw $e;
         }
     }
 

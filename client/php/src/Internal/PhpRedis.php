@@ -11,7 +11,8 @@ final class PhpRedis
 {
     /** The commands whose replies contain strings. All of them are idempotent. */
     private const WITH_STRINGS = [
-        'SESSION.GET', 'SESSION.PUT', 'SESSION.ROTATE', 'SESSION.LIST', 'SESSION.WHY', 'SESSION.ENDED', 'GET', 'ECHO',
+        'SESSION.GET', 'SESSION.LOAD', 'SESSION.SAVE', 'SESSION.PUT', 'SESSION.ROTATE', 'SESSION.LIST', 'SESSION.WHY',
+        'SESSION.ENDED', 'GET', 'ECHO',
     ];
 
     /** @var \WeakMap<\Redis, PhpRedisSettings> */

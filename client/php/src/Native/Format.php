@@ -4,51 +4,120 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
-/** @internal Reads what PHP has given to another save handler. */
+/** @internal The formats in which PHP gives a session to its save handler, by their `session.serialize_handler`. */
 final class Format
 {
     private const TOKEN = '/\G(?:([sEOC]):(\d+):"|a:\d+:\{|\}|N;|[bid]:[^;]+;|([rR]):(\d+);)/';
 
     /**
-     * Only the beginning tells the format, because a visitor may have chosen the rest.
+     * Reads a session of another save handler. Only the beginning tells the format, because a user may have chosen
+     * the rest.
      *
      * @return array<mixed> nothing if the text is damaged
      */
     public static function decode(string $text): array
     {
-        $handler = ini_get('session.serialize_handler');
-        if (!preg_match('/^a:\d+:\{/', $text)) {
-            if (!in_array($handler, ['php', 'php_serialize'], true) && !preg_match('/^[\w.-]+\|/', $text)) {
-                return session_decode($text) ? $_SESSION : [];
-            }
-            $text = self::asArray($text);
+        $format = ini_get('session.serialize_handler');
+        if (preg_match('/^a:\d+:\{/', $text)) {
+            $format = 'php_serialize';
+        } elseif ($format === 'php_serialize' || preg_match('/^[\w.-]+\|/', $text)) {
+            $format = 'php';
         }
-        return @unserialize($text) ?: [];
+        return self::unserialize($text, $format) ?? [];
     }
 
-    /** Turns the format `php`, a row of `name|value`, into that of serialize(). */
-    private static function asArray(string $text): string
+    /**
+     * @param bool|list<string> $classes as the option `allowed_classes`; igbinary and msgpack have no such option
+     * @return array<mixed>|null
+     */
+    public static function unserialize(string $text, string $format, bool|array $classes = true): ?array
     {
-        $body = '';
-        for ($at = $count = 0; ($bar = strpos($text, '|', $at)) !== false; $count++) {
-            $body .= serialize(substr($text, $at, $bar - $at));
-            $at = $bar + 1;
-            $depth = 0;
-            do {
-                if (!preg_match(self::TOKEN, $text, $token, PREG_UNMATCHED_AS_NULL, $at)) {
-                    return '';
-                }
-                [$head, $type, $length, $reference, $target] = $token;
-                $end = min($at + strlen($head) + ($type ? (int) $length + 2 : 0), strlen($text));
-                if (($type === 'O' || $type === 'C') && preg_match('/\G(\d+):\{/', $text, $size, 0, $end)) {
-                    $end = min($end + strlen($size[0]) + ($type === 'C' ? (int) $size[1] + 1 : 0), strlen($text));
-                }
-                // References count values, and the array around them all is one more.
-                $body .= $reference ? "$reference:" . ((int) $target + 1) . ';' : substr($text, $at, $end - $at);
-                $depth += (int) ($type === 'O' || $head[0] === 'a') - (int) ($head === '}');
-                $at = $end;
-            } while ($depth > 0);
+        if ($format === 'php' || $format === 'php_binary') {
+            // References count values, and the array around them all is one more.
+            $values = self::split($text, $format, 1);
+            [$text, $format] = [$values === null ? '' : self::join($values, 'php_serialize'), 'php_serialize'];
         }
-        return $at === strlen($text) ? "a:$count:{{$body}}" : '';
+        $data = $format === 'php_serialize'
+            ? @unserialize($text, ['allowed_classes' => $classes])
+            : @("{$format}_unserialize")($text);
+        return is_array($data) ? $data : null;
+    }
+
+    /** @param array<mixed> $data */
+    public static function serialize(array $data, string $format): string
+    {
+        return self::isText($format)
+            ? self::join(self::split(serialize($data), 'php_serialize', -(int) ($format !== 'php_serialize')), $format)
+            : ("{$format}_serialize")($data);
+    }
+
+    /** Whether split() and join() know the format. */
+    public static function isText(string $format): bool
+    {
+        return $format === 'php' || $format === 'php_serialize' || $format === 'php_binary';
+    }
+
+    /**
+     * Cuts a session into its serialized values, without creating any object.
+     *
+     * @param int $shift is added to the number of each reference
+     * @return array<string>|null null if the text has another format
+     */
+    public static function split(string $text, string $format, int $shift = 0): ?array
+    {
+        [$values, $at, $end] = [[], 0, strlen($text)];
+        if ($format === 'php_serialize') {
+            if (!preg_match('/^a:\d+:\{/', $text, $head)) {
+                return null;
+            }
+            [$at, $end] = [strlen($head[0]), $end - 1];
+        }
+        while ($at < $end) {
+            if ($format === 'php_serialize') {
+                $name = @unserialize(self::take($text, $at, 0) ?? '', ['allowed_classes' => false]);
+            } else {
+                $length = $format === 'php' ? strcspn($text, '|', $at) : ord($text[$at]);
+                $name = substr($text, $at + (int) ($format !== 'php'), $length);
+                $at += $length + 1;
+            }
+            if ((!is_string($name) && !is_int($name)) || ($values[$name] = self::take($text, $at, $shift)) === null) {
+                return null;
+            }
+        }
+        return $at === $end ? $values : null;
+    }
+
+    /** @param array<string> $values serialized */
+    public static function join(array $values, string $format): string
+    {
+        $text = '';
+        foreach ($values as $name => $value) {
+            $text .= match ($format) {
+                'php' => "$name|$value",
+                'php_binary' => chr(strlen("$name") & 0xff) . $name . $value,
+                'php_serialize' => serialize($name) . $value,
+            };
+        }
+        return $format === 'php_serialize' ? 'a:' . count($values) . ":{{$text}}" : $text;
+    }
+
+    /** Returns the serialized value that starts at `$at`, and moves `$at` behind it. */
+    private static function take(string $text, int &$at, int $shift): ?string
+    {
+        [$value, $depth, $size] = ['', 0, strlen($text)];
+        do {
+            if ($at > $size || !preg_match(self::TOKEN, $text, $token, PREG_UNMATCHED_AS_NULL, $at)) {
+                return null;
+            }
+            [$head, $type, $length, $reference, $target] = $token;
+            $end = $at + strlen($head) + ($type ? min((int) $length, $size) + 2 : 0);
+            if (($type === 'O' || $type === 'C') && preg_match('/\G(\d+):\{/', $text, $body, 0, min($end, $size))) {
+                $end += strlen($body[0]) + ($type === 'C' ? min((int) $body[1], $size) + 1 : 0);
+            }
+            $value .= $reference ? "$reference:" . ((int) $target + $shift) . ';' : substr($text, $at, $end - $at);
+            $depth += (int) ($type === 'O' || $head[0] === 'a') - (int) ($head === '}');
+            $at = $end;
+        } while ($depth > 0);
+        return $depth === 0 ? $value : null;
     }
 }

@@ -1,0 +1,165 @@
+// The sessions of one namespace by id, in the fields of the managed store. Nothing about a request
+// is kept here.
+'use strict';
+const { NEWEST, UNDO, changeOptions, changedNames, encode } = require('../core/fields');
+const { Sessions } = require('../core/sessions');
+const { callUser, withExpiry } = require('../express/data');
+const { OldKeys } = require('../express/old-keys');
+const { tokenOf } = require('../ids');
+const { counted, hasCode, option } = require('../link');
+
+/** @import * as api from '../../index' */
+/** @import { Fields } from '../core/fields' */
+/** @import { Word } from '../link' */
+
+/**
+ * @typedef {object} Read What a caller knows of the session of an id, since it read or wrote it.
+ * @property {string} id
+ * @property {string} [handle] missing if the id had no session
+ * @property {string} user the label on the server
+ * @property {Fields} fields
+ * @property {number} time unix milliseconds
+ * @property {number} [idle] the idle timeout in seconds
+ * @property {number} [quietUntil] when a touch would extend the session again
+ * @property {boolean} [isManaged] the managed store has made it, and stores no `cookie.expires`
+ * @property {boolean} [isNew] the caller has created it, so no browser has had its id before
+ * @property {boolean} [isRevoked] the caller has ended it
+ * @property {boolean} [isForgotten] the caller has destroyed it, so its next write replaces
+ */
+
+const SECONDS_MAX = 315360000;
+// The only field of a record that its keys cannot restore, such as an array or an encrypted text.
+const WHOLE = '.text';
+
+/** @param {Fields} fields @returns {string} */
+const textOf = (fields) => (fields.has(WHOLE) ? JSON.parse(String(fields.get(WHOLE)))
+  : `{${[...fields].map(([name, json]) => `${JSON.stringify(name)}:${json}`).join()}}`);
+
+/** @param {string} text */
+function fieldsOf(text) {
+  try {
+    const fields = encode(JSON.parse(text));
+    if (textOf(fields) === text && !/\p{Cs}/u.test([...fields.keys()].join())) return fields;
+  } catch { /* it is no JSON object */ }
+  return new Map([[WHOLE, JSON.stringify(text)]]);
+}
+
+/** The managed store pads short ids with dots. Other ids must not meet those. @param {string} id */
+const keyOf = (id) => (id.endsWith('.') ? id + tokenOf('') : tokenOf(id));
+
+/** @param {string} id @returns {Read} */
+const nothing = (id) => ({ id, user: '', fields: new Map(), time: Date.now() + 1 });
+
+/** The options that give these fields to the session of `read`, and to no later one.
+ * @param {Read} read @param {Fields} fields */
+function changesTo({ handle, fields: old }, fields) {
+  const [names, kept] = [[...fields.keys()], [...old.keys()].filter((name) => fields.has(name))];
+  const keepsOrder = !handle || names.every((name, at) => name === kept[at]);
+  return [...option('IFHANDLE', handle), ...counted('ORDER', keepsOrder ? undefined : names),
+    ...changeOptions(changedNames(old, fields).map((name) => [name, fields.get(name)]))];
+}
+
+class Records {
+  #options;
+  #serializer;
+
+  /** @param {api.DropInOptions} options */
+  constructor(options) {
+    const { client, namespace, serializer = JSON, takeOver } = options;
+    this.#options = options;
+    this.#serializer = serializer;
+    this.sessions = new Sessions({ client, namespace });
+    this.oldKeys = takeOver && new OldKeys({ serializer, ...takeOver }, client);
+    this.hasUser = options.user !== undefined;
+  }
+
+  /** @param {any} session */
+  encode(session) {
+    return fieldsOf(this.#serializer.stringify(session));
+  }
+
+  /** @param {Fields} fields @returns {any} a promise, if the serializer returns one */
+  decode(fields) {
+    return this.#serializer.parse(textOf(fields));
+  }
+
+  /** In seconds, as connect-redis chooses it. @param {any} session */
+  lifetime(session) {
+    const { ttl, disableTTL } = this.#options;
+    const expires = session?.cookie?.expires;
+    let seconds;
+    if (typeof ttl === 'function') seconds = ttl(session);
+    else seconds = expires ? (Number(new Date(expires)) - Date.now()) / 1000 : ttl || 86400;
+    if (!(seconds > 0)) return 0;
+    return disableTTL ? SECONDS_MAX : Math.min(Math.ceil(seconds), SECONDS_MAX);
+  }
+
+  /** Empty for an anonymous session. @param {Fields} fields */
+  async userOf(fields) {
+    const find = this.#options.user;
+    const user = (find && fields.size ? callUser(find, await this.decode(fields)) : null) ?? '';
+    if (typeof user === 'string' || Number.isSafeInteger(user)) return String(user);
+    throw new TypeError(`\`user\` must give a string, an integer or null, not this ${typeof user}`);
+  }
+
+  /** The options that label a session. @param {string} user @param {number} [authAt] */
+  label(user, authAt) {
+    return user ? ['USER', user, ...option('AUTHAT', authAt)] : ['LOGOUT'];
+  }
+
+  /** Reads a session, after moving it from its plain key if it is still there.
+   * @param {string} id */
+  async load(id) {
+    const read = await this.#find(id);
+    const { oldKeys } = this;
+    if (read.handle || !oldKeys) return read;
+    const hadKey = await oldKeys.move(id, async (data) => {
+      // A touch has not changed `expires` in the old key.
+      const idle = this.lifetime(withExpiry({ ...data, cookie: { ...data?.cookie } }));
+      const fields = this.encode(data);
+      const label = this.label(await this.userOf(fields), oldKeys.since);
+      await this.save(id, idle || 1, 'NX', ...label, ...changesTo(read, fields)).catch((error) => {
+        if (!hasCode(error, 'SESSLIMIT')) throw error;
+      });
+    });
+    const moved = await this.#find(id); // also without a key: other workers move it, too
+    if (hadKey && !moved.handle) await oldKeys.delete(id);
+    return moved;
+  }
+
+  /** @param {string} id @param {number} idle @param {...Word} options
+   * @returns {Promise<string | undefined>} the handle, unless a condition or a logout forbids it */
+  async save(id, idle, ...options) {
+    try {
+      return (await this.sessions.onId('SAVE', keyOf(id), 'IDLE', idle, ...options))?.[1];
+    } catch (error) {
+      if (!hasCode(error, 'REVOKED')) throw error;
+    }
+  }
+
+  /** @param {string} id */
+  async destroy(id) {
+    await this.oldKeys?.delete(id);
+    await this.sessions.destroy(keyOf(id));
+  }
+
+  /** Whether the session has ended since it was read. @param {Read} read */
+  async hasEnded({ id, handle }) {
+    return handle !== undefined && (await this.#find(id)).handle !== handle;
+  }
+
+  /** @param {string} id @returns {Promise<Read>} */
+  async #find(id) {
+    const read = nothing(id);
+    const reply = await this.sessions.onId('LOAD', keyOf(id));
+    if (reply === null) return read;
+    const [, idle, quietMs, handle, user] = reply;
+    for (let at = 5; at < reply.length; at += 2) read.fields.set(reply[at], reply[at + 1]);
+    read.fields.delete(UNDO);
+    const quietUntil = read.time - 1 + Number(quietMs);
+    const isManaged = read.fields.delete(NEWEST);
+    return { ...read, handle, user, idle: Number(idle), quietUntil, isManaged };
+  }
+}
+
+module.exports = { Records, changesTo, keyOf, nothing };

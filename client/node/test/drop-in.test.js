@@ -1,0 +1,227 @@
+// The drop-in store in what tests/stores does not reach: calls by id, lifetimes, and Fastify.
+'use strict';
+const assert = require('node:assert/strict');
+const { test } = require('node:test');
+const { CloakroomStore, DropInStore } = require('cloakroom-session');
+const { RedisStore } = require('connect-redis');
+const { record, sender } = require('../lib/link');
+const { CLIENTS, connect } = require('./server');
+const { call, codeOf, put, read, renew, site, user } = require('./site');
+
+const LONG_ID = 'an-id-of-the-framework-0123456789';
+const dropIn = (client, options) => new DropInStore({ client, namespace: 'shop', ...options });
+
+/** A seeded choice among the arguments. */
+function chooser(seed) {
+  return (...items) => {
+    seed = (seed * 1103515245 + 12345) % 2 ** 31;
+    return items[Math.floor(seed / 2 ** 16) % items.length];
+  };
+}
+
+test('calls by id give what connect-redis gives, in each of two namespaces', async (t) => {
+  const client = await connect(t);
+  const pairs = ['shop', 'wiki'].map((namespace) => [dropIn(client, { namespace, user }),
+    new RedisStore({ client, prefix: `${namespace}:` })]);
+  const any = chooser(1);
+  for (let turn = 0; turn < 1500; turn++) {
+    const id = any('', 'a', 'a.', 'a'.padEnd(22, '.'), 7, LONG_ID, 'é{x}'.repeat(500));
+    const value = any({}, { b: 1, a: [2] }, { a: 1, userId: 'ana', b: null }, { userId: 7, 3: '' },
+      [1], 'text', 0, JSON.parse('{"__proto__":1}'), { '.text': '"x"' }, { '.newest': 1 },
+      { '\ud800': 1 }, { cookie: { expires: new Date(0) } }, { cookie: { originalMaxAge: 5 } });
+    const key = any('a', 'b', 'userId');
+    const edit = async (store) => {
+      const session = await store.get(id);
+      if (session?.constructor !== Object) return null;
+      delete session[key];
+      return store.set(id, Object.assign(session, turn % 2 && { [key]: 'new' }));
+    };
+    const step = any((store) => store.set(id, value), (store) => call(store, 'set', id, value),
+      edit, edit, (store) => store.touch(id, value), (store) => store.destroy(id),
+      (store) => (turn % 9 ? store.length() : store.clear()));
+    const outcomes = [];
+    for (const store of any(...pairs)) {
+      outcomes.push(JSON.stringify([await step(store), await call(store, 'get', id)]));
+    }
+    assert.equal(outcomes[0], outcomes[1], `turn ${turn}`);
+  }
+});
+
+test('lifetimes and serializers are those of connect-redis', async (t) => {
+  const client = await connect(t);
+  const send = (...words) => sender(client)(undefined, words);
+  const ending = (days) => ({ cookie: { expires: new Date(Date.now() + days * 86400e3) } });
+  const serializer = { stringify: (data) => btoa(JSON.stringify(data)),
+    parse: async (text) => JSON.parse(atob(text)) };
+  for (const options of [{}, { ttl: 3600 }, { ttl: (data) => (data.cookie ? 7200 : 10800) },
+    { disableTouch: true }, { disableTTL: true }, { serializer }]) {
+    const stores = [dropIn(client, options), new RedisStore({ client, ...options })];
+    for (const [name, data] of [['set', {}], ['touch', ending(90)], ['set', ending(2)],
+      ['touch', {}]]) {
+      for (const store of stores) await store[name](LONG_ID, data);
+      const { deadline } = record(await send('SESSION.GET', LONG_ID, 'NOTOUCH'));
+      const usual = await send('PEXPIRETIME', `sess:${LONG_ID}`);
+      const wanted = usual < 0 ? Date.now() + 3650 * 86400e3 : usual;
+      assert.ok(Math.abs(deadline - wanted) < 600e3, `${name} with ${Object.keys(options)}`);
+      assert.deepEqual(await stores[0].get(LONG_ID), await stores[1].get(LONG_ID));
+    }
+  }
+});
+
+for (const kind of Object.keys(CLIENTS)) {
+  test(`writes merge, and a late one reaches no later session, with ${kind}`, async (t) => {
+    const store = dropIn(await connect(t, kind), { user });
+    await store.set('id', { userId: 'ana' });
+    const [one, other, late] = await Promise.all([1, 2, 3].map(() => store.get('id')));
+    await Promise.all([store.set('id', Object.assign(one, { a: 1 })),
+      store.set('id', Object.assign(other, { b: 2 }))]);
+    assert.deepEqual(await store.get('id'), { userId: 'ana', a: 1, b: 2 });
+    assert.equal(await store.endDevice('ana', (await store.devices('ana'))[0].handle), true);
+    await store.set('id', { next: 1 });
+    await store.set('id', Object.assign(late, { c: 3 }));
+    await store.set('new id', late);
+    assert.deepEqual([await store.get('id'), await store.get('new id')], [{ next: 1 }, null]);
+  });
+}
+
+test('a user of another type is an error that stores nothing', async (t) => {
+  const store = dropIn(await connect(t), { user });
+  for (const userId of [false, 1.5, { id: 1 }]) {
+    await assert.rejects(store.set('id', { userId }), /must give a string, an integer or null/);
+  }
+  assert.equal(await store.length(), 0);
+  await assert.rejects(dropIn(await connect(t)).endAll('ana'), /need the option `user`/);
+});
+
+test('the managed store finds a short id', async (t) => {
+  const client = await connect(t);
+  await dropIn(client, { user }).set('short', { cookie: {}, userId: 'ana' });
+  const managed = new CloakroomStore({ client, namespace: 'shop', user });
+  assert.equal((await managed.get('short')).userId, 'ana');
+});
+
+test('a request is exempt from its own logout everywhere, and only from that', async (t) => {
+  const { store, after } = await site(t, { Store: DropInStore, user });
+  const reset = async (req) => {
+    await store.endAll('ana');
+    await call(req.session, 'regenerate');
+    req.session.userId = 'ana';
+  };
+  for (const earlier of [[], [put({ cart: 1 })], [put({ userId: 'ana' })]]) {
+    assert.deepEqual(await (await after(...earlier, reset)).run(read), { userId: 'ana' });
+  }
+  const overtaken = await after(async (req) => {
+    await after(() => store.endAll('ana'));
+    await put({ userId: 'ana' })(req);
+  });
+  assert.deepEqual(await overtaken.run(read), {});
+  const left = await after(put({ userId: 'ana' }), async (req) => {
+    await store.endAll(req);
+    req.session.seen = 1;
+  });
+  assert.deepEqual(await left.run(read), {});
+});
+
+test('a reload or a new id undoes no logout, also without a user', async (t) => {
+  const { store, after, browser } = await site(t, { Store: DropInStore });
+  const reload = async (req) => {
+    await after(() => store.set(req.sessionID, { cookie: {} }));
+    await call(req.session, 'reload');
+    req.session.userId = 'ana';
+  };
+  for (const late of [renew, reload]) {
+    const ana = await after(put({ userId: 'ana' }));
+    await ana.run(async (req) => {
+      await browser(ana.cookie).run((logout) => call(logout.session, 'destroy').then(() => null));
+      await late(req);
+    });
+    assert.deepEqual(await ana.run(read), {});
+  }
+});
+
+/** Each request runs the page that the browser gives it. */
+async function fastifySite(t, store) {
+  const [app, pages] = [require('fastify')(), []];
+  app.register(require('@fastify/cookie'));
+  app.register(require('@fastify/session'),
+    { store, secret: 's'.repeat(32), cookie: { secure: false, maxAge: 60000 } });
+  app.post('/', async (request) => [await pages[request.body.page](request)]);
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  t.after(() => app.close());
+  const browser = (cookie = '') => ({
+    cookie,
+    async run(page) {
+      const body = JSON.stringify({ page: pages.push(page) - 1 });
+      const response = await fetch(url, { method: 'POST', body,
+        headers: { cookie: this.cookie, 'content-type': 'application/json' } });
+      const sent = this.cookie;
+      this.cookie = response.headers.get('set-cookie')?.split(';')[0] ?? sent;
+      const change = this.cookie.endsWith('=') ? 'deleted' : this.cookie !== sent;
+      return [response.status, change, await response.json()];
+    },
+  });
+  return browser;
+}
+
+const data = ({ session }) => (
+  { ...session, cookie: undefined, __fastifySessionMetadata: undefined });
+const set = (key, value) => ({ session }) => void (session[key] = value);
+
+test('Fastify answers as with its memory store, also to overtaken requests', async (t) => {
+  const client = await connect(t);
+  // By default, the memory store keeps the request's object, with changes that were never saved.
+  const copies = Object.assign(new Map(), { set(id, session) {
+    return Map.prototype.set.call(this, id, JSON.parse(JSON.stringify(session)));
+  } });
+  const stores = [dropIn(client, { user }), new (require('@fastify/session').MemoryStore)(copies)];
+  const browsers = await Promise.all(stores.map((store) => fastifySite(t, store)));
+  const [any, people] = [chooser(2), browsers.map((browser) => browser())];
+  const ending = ['destroy', 'regenerate'].map((name) => ({ session }) => session[name]());
+  for (let turn = 0; turn < 300; turn++) {
+    const steps = [1, 2, 3].map(() => any(data, set(any('a', 'b'), turn), ...ending,
+      set('userId', any('ana', 'bob', undefined)), ({ session }) => session.save(),
+      ({ session }) => session.regenerate(['userId']), ({ session }) => session.reload()));
+    const meanwhile = any(...ending, ...Array(8));
+    const outcomes = [];
+    for (const [at, person] of people.entries()) {
+      outcomes.push(await person.run(async (request) => {
+        const results = [data(request)];
+        if (meanwhile) await browsers[at](person.cookie).run(meanwhile);
+        for (const step of steps) {
+          if (request.session) results.push(await codeOf(Promise.resolve(step(request))));
+        }
+        return [...results, data(request)];
+      }));
+    }
+    assert.deepEqual(outcomes[0], outcomes[1], `turn ${turn}`);
+  }
+});
+
+test('Fastify merges within a generation, and has devices under strict-login', async (t) => {
+  const client = await connect(t);
+  await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'strict-login', 'yes']);
+  const store = dropIn(client, { user });
+  const browser = await fastifySite(t, store);
+  const [ana, phone] = [browser(), browser()];
+  await ana.run(data);
+  assert.equal((await ana.run(set('userId', 'ana')))[0], 500);
+  for (const each of [ana, phone]) {
+    await each.run((request) => request.session.regenerate().then(() => (
+      set('userId', 'ana')(request))));
+  }
+  await ana.run(async (request) => {
+    await browser(ana.cookie).run(set('b', 2));
+    request.session.a = 1;
+  });
+  assert.deepEqual((await ana.run(data))[2], [{ userId: 'ana', b: 2, a: 1 }]);
+  const [devices] = (await ana.run((request) => store.devices(request)))[2];
+  assert.deepEqual(devices.map(({ current, ip }) => [current, ip]).sort(),
+    [[false, '127.0.0.1'], [true, '127.0.0.1']]);
+  assert.deepEqual((await ana.run((request) => store.endOthers(request)))[2], [1]);
+  await ana.run(async (request) => {
+    await browser(ana.cookie).run(set('userId', undefined));
+    request.session.late = 1;
+  });
+  assert.deepEqual([(await ana.run(data))[2], (await phone.run(data))[2]],
+    [[{ b: 2, a: 1 }], [{}]]);
+});

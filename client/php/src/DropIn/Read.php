@@ -1,0 +1,61 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\DropIn;
+
+use Cloakroom\Internal\Connection;
+
+/** @internal What a request knows of the session of one id, since it has read or written it. */
+final class Read
+{
+    /** Unix milliseconds. */
+    public readonly int $time;
+    public string $text = '';
+    /** Whether the id is that of PHP's session, and not of another record. */
+    public bool $isSession = false;
+    /** Whether this request has created the session, so that no browser has had its id before. */
+    public bool $isNew = false;
+    /** Whether this request has revoked the session. */
+    public bool $isRevoked = false;
+
+    /**
+     * @param string|null $handle null if the id had no session
+     * @param string $user the label on the server
+     * @param array<string> $fields
+     * @param int $idle the idle timeout in seconds
+     * @param int $quietMs for how long a touch would not extend the session
+     */
+    public function __construct(
+        public readonly string $id,
+        public readonly ?string $handle = null,
+        public readonly string $user = '',
+        public readonly array $fields = [],
+        private readonly int $idle = 0,
+        private readonly int $quietMs = 0,
+    ) {
+        $this->time = (int) ceil(microtime(true) * 1000);
+    }
+
+    public function needsTouch(int $idle): bool
+    {
+        return $idle !== $this->idle || microtime(true) * 1000 + 1 >= $this->time + $this->quietMs;
+    }
+
+    /**
+     * @param array<string> $fields
+     * @return list<string|int> the options of SESSION.SAVE that give these fields to this session, and to no later one
+     */
+    public function changesTo(array $fields): array
+    {
+        $gone = array_keys(array_diff_key($this->fields, $fields));
+        $names = array_keys($fields);
+        $keepsOrder = $this->handle === null || $names === array_keys(array_intersect_key($this->fields, $fields));
+        return [
+            ...($this->handle === null ? [] : ['IFHANDLE', $this->handle]),
+            ...($gone ? ['DEL', count($gone), ...$gone] : []),
+            ...Connection::pairs('FIELDS', array_diff_assoc($fields, $this->fields)),
+            ...($keepsOrder ? [] : ['ORDER', count($names), ...$names]),
+        ];
+    }
+}

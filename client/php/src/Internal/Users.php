@@ -1,0 +1,67 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Internal;
+
+use Cloakroom\Device;
+use Cloakroom\Ended;
+
+/** @internal The commands for all sessions of a user. An empty user has no sessions. */
+final class Users
+{
+    public function __construct(private readonly Connection $connection, private readonly string $namespace)
+    {
+    }
+
+    /**
+     * @param (\Closure(): array<string, ?string>)|null $more adds to or replaces `agent` and `ip`
+     * @return list<string|int> the option META, which describes the device of the request
+     */
+    public static function meta(?\Closure $more): array
+    {
+        $meta = ($more ? $more() : [])
+            + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
+        return Connection::pairs('META', array_map(static fn ($value) => substr((string) $value, 0, 512), $meta));
+    }
+
+    /** @param list<mixed> $reply a record of the history */
+    public static function endedOf(array $reply): Ended
+    {
+        $row = Connection::map($reply);
+        $times = [$row['created'], $row['seen'], $row['ended'], Connection::map($row['meta'])];
+        return new Ended($row['user'], $row['handle'], $row['reason'], $row['by'], ...$times);
+    }
+
+    /** @return list<Device> */
+    public function devices(string $user, ?string $currentId): array
+    {
+        [$devices, $cursor, $current] = [[], '0', $currentId === null ? [] : ['CURRENT', $currentId]];
+        do {
+            [$cursor, $page] = $this->call('LIST', $user, ['CURSOR', $cursor, ...$current]) ?? ['0', []];
+            foreach (array_map(Connection::map(...), $page) as $row) {
+                $times = [$row['created'], $row['seen'], $row['deadline'], Connection::map($row['meta'])];
+                $devices[] = new Device($row['handle'], (bool) $row['current'], ...$times);
+            }
+        } while ($cursor !== '0');
+        return $devices;
+    }
+
+    /** @return list<Ended> */
+    public function ended(string $user): array
+    {
+        return array_map(self::endedOf(...), $this->call('ENDED', $user) ?? []);
+    }
+
+    /** @param list<string|int> $which the options of SESSION.REVOKE */
+    public function revoke(string $user, array $which): int
+    {
+        return $this->call('REVOKE', $user, $which) ?? 0;
+    }
+
+    /** @param list<string|int> $words */
+    private function call(string $command, string $user, array $words = []): mixed
+    {
+        return $user === '' ? null : $this->connection->call(["SESSION.$command", $this->namespace, $user, ...$words]);
+    }
+}

@@ -1,0 +1,185 @@
+"""The drop-in handler in what tests/stores does not reach: calls by id, workers, and late writes
+of a request that starts its session again."""
+
+import json
+import os
+import subprocess
+import typing
+import unittest
+
+from pages import PHP, ROOT, Browser, Pages, named
+
+SETUP = """
+function store($namespace = 'shop', ...$options) {
+    $redis = new Redis();
+    $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
+    return new Cloakroom\\DropInHandler($redis, $namespace, ...$options + ['user' => 'user']);
+}
+function begin(...$options) {
+    session_set_save_handler($store = store(...$options));
+    session_start();
+    return $store;
+}
+"""
+LOGIN = "$store = begin(); $_SESSION['user'] = 'ana';"
+
+
+class DropInTest(Pages):
+    frame = SETUP + PHP
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.policy("strict-login", "no")
+
+    def session(self, browser: Browser | None = None) -> typing.Any:
+        return self.page("begin(); return $_SESSION;", browser)
+
+    def script(self, code: str) -> typing.Any:
+        """Runs on the command line, and returns the value of the code."""
+        source = (f"require '{ROOT}/client/php/autoload.php'; {SETUP} ob_start();"
+                  f"ini_set('session.use_cookies', '0'); ini_set('session.cache_limiter', '');"
+                  f"echo json_encode((function () {{ {code} }})());")
+        return json.loads(subprocess.check_output(
+            ["php", "-r", source], env=os.environ | {"STORE_PORT": str(self.place.port)}))
+
+    def test_any_id_keeps_any_text_in_each_namespace(self):
+        self.assertEqual(self.script(r"""
+            $texts = ['', 'no session', "\0\xff", 'a|i:1;', 'a|i:01;', 'a|i:1;a|i:2;', 'a|s:99:"',
+                'a|O:7:"Missing":1:{s:1:"b";r:1;}c|r:1;', 'a|C:7:"Missing":4:{r:1;}', 'a|}', 'a|',
+                serialize(['user' => 'x']), 'a|E:7:"No:Such";b|r:1;', '7|N;|b:0;'];
+            foreach (['', '0', '7', 'a b{c}', str_repeat('x', 32), str_repeat('x', 3000)] as $id) {
+                foreach ($texts as $text) {
+                    store('wiki')->write($id, 'other|b:1;');
+                    store()->write($id, $text);
+                    $store = store();
+                    if ($store->read($id) !== $text) return [$id, $text];
+                    $store->destroy($id);
+                    if ($store->validateId($id) || store('wiki')->read($id) !== 'other|b:1;') {
+                        return $id;
+                    }
+                }
+            }
+            return 'equal';"""), "equal")
+
+    def test_a_write_merges_after_a_read_and_replaces_without_one(self):
+        self.assertEqual(self.script("""
+            [$one, $other] = [store(), store()];
+            $one->read('id');
+            $other->read('id');
+            $one->write('id', 'a|i:1;');
+            $other->write('id', 'b|i:2;');
+            $merged = store()->read('id');
+            store()->write('id', 'c|i:3;');
+            return [$merged, store()->read('id')];"""), ["a|i:1;b|i:2;", "c|i:3;"])
+
+    def test_keys_that_share_an_object_merge_in_each_format(self):
+        for name in ("php", "php_serialize", "php_binary", "igbinary", "msgpack"):
+            with self.subTest(name):
+                self.browser = Browser(self.app)
+                start = f"ini_set('session.serialize_handler', '{name}'); begin();"
+                self.page(start + """$item = new ArrayObject([1.5]);
+                    $_SESSION = ['user' => 'ana', 'a' => $item, 'b' => [$item, $item]];""")
+                self.place.call("SESSION.SET", self.id(), "FIELDS", 1, "n", 5)
+                self.assertEqual(self.page(start + """['a' => $a, 'b' => $b, 'n' => $n] = $_SESSION;
+                    return [count($a), $b[0] === $b[1], $n];"""), [1, True, 5])
+                self.assertEqual(self.stored()["user"], b"ana")
+
+    def test_a_late_write_is_dropped_although_the_session_is_started_again(self):
+        for ending in ("destroy($id)", "write($id, '')", "endAllDevices('ana')"):
+            for after in ("", "store()->write($id, 'next|i:1;');"):
+                for renewal in ("", "session_regenerate_id();", "session_regenerate_id(true);"):
+                    with self.subTest(ending=ending, after=after, renewal=renewal):
+                        self.browser = Browser(self.app)
+                        self.page(LOGIN)
+                        self.page(f"""begin(); [$id, $values] = [session_id(), $_SESSION];
+                            session_write_close(); store()->{ending}; {after}
+                            session_start(); $_SESSION = $values + ['late' => 1]; {renewal}""")
+                        left = {"next": 1} if after and not renewal else []
+                        self.assertEqual(self.session(), left)
+
+    def test_without_a_user_a_destroy_still_holds_against_a_new_id(self):
+        self.page(LOGIN)
+        self.page("begin(user: null); store()->destroy(session_id()); session_regenerate_id(true);")
+        self.assertEqual(self.session(), [])
+
+    def test_a_worker_forgets_the_read_of_its_last_request(self):
+        for mark in ("", "$_SERVER['REQUEST_TIME_FLOAT'] = microtime(true);"):
+            self.assertEqual(self.script(f"""
+                session_set_save_handler(store());
+                foreach ([1, 2, 3] as $request) {{
+                    {mark} session_id('the-same-browser'); session_start();
+                    $_SESSION['user'] = 'ana'; session_write_close();
+                    $ended[] = store()->endDevice(store()->devices('ana')[0]->handle, 'ana');
+                }}
+                return $ended;"""), [True] * 3)
+
+    def test_a_worker_carries_no_ended_login_to_a_new_id(self):
+        self.assertEqual(self.script("""
+            $store = begin(); $_SESSION['user'] = 'ana'; session_write_close(); session_start();
+            store()->destroy(session_id());
+            session_regenerate_id(true); session_write_close();
+            return $store->devices('ana');"""), [])
+
+    def test_a_request_is_exempt_from_its_own_logout_everywhere(self):
+        for code, left in (("", []),
+                           ("$_SESSION = ['flash' => 'bye'];", {"flash": "bye"}),
+                           ("session_regenerate_id(true);", {"user": "ana"})):
+            self.browser = Browser(self.app)
+            self.page(LOGIN)
+            self.assertEqual(self.page(f"$n = begin()->endAllDevices(); {code} return $n;"), 1)
+            self.assertEqual(self.session(), left)
+        self.browser = Browser(self.app)
+        self.page("begin()->endAllDevices('ana'); $_SESSION['user'] = 'ana';")
+        self.assertEqual(self.session(), {"user": "ana"})
+
+    def test_another_user_ends_the_login_and_keeps_id_and_data(self):
+        self.page(LOGIN + "$_SESSION['cart'] = 1;")
+        before = self.id()
+        ended = self.page("""$store = begin(); $_SESSION['user'] = 7; session_write_close();
+            return $store->endedDevices('ana');""")
+        self.assertEqual(([each["reason"] for each in ended], self.id()), (["logout"], before))
+        self.assertEqual((self.stored()["user"], self.session()), (b"7", {"user": 7, "cart": 1}))
+
+    def test_the_label_changes_only_with_the_data(self):
+        self.page("begin(user: null); $_SESSION['user'] = 'ana';")
+        self.page("begin(); $_SESSION['cart'] = 1;")
+        self.assertEqual(self.stored()["user"], b"")
+
+    def test_a_user_of_another_type_is_an_error_that_stores_nothing(self):
+        self.page("begin(); $_SESSION['cart'] = 1;")
+        for value in ("false", "1.5", "['id' => 1]", "new Exception()"):
+            self.assertEqual(self.status(f"begin(); $_SESSION = ['user' => {value}];"), 500)
+        self.assertIn("must give a string, an int or null, not array", self.app.log())
+        self.assertEqual(self.session(), {"cart": 1})
+
+    def test_strict_login_refuses_only_a_login_that_keeps_the_id(self):
+        self.policy("strict-login", "yes")
+        self.page("begin();")
+        self.assertEqual(self.status(LOGIN), 500)
+        self.page("""begin(); session_regenerate_id(true); session_write_close();
+            session_start(); $_SESSION['user'] = 'ana';""")
+        self.assertEqual(self.session(), {"user": "ana"})
+
+    def test_the_latest_gc_maxlifetime_is_the_only_timeout(self):
+        days = 90 * 86400
+        for seconds, code, wanted in ((60, "$_SESSION['user'] = 'ana';", 60), (0, "", 1440),
+                                      (days, "", days), (5, "session_abort();", days)):
+            self.page(f"ini_set('session.gc_maxlifetime', '{seconds}'); begin(); {code}")
+            now = named(self.place.call("SESSION.GET", self.id(), "NOTOUCH"))
+            self.assertEqual(now["deadline"], now["seen"] + wanted * 1000)
+
+    def test_symfony_s_split_bags_are_joined(self):
+        self.page("start(); $_SESSION['_sf2_attributes'] = ['cart' => 1, 'lang' => 'pt'];")
+        self.page("begin(); $_SESSION['_sf2_attributes']['cart']++;")
+        for opening in ("begin", "start"):
+            self.assertEqual(self.page(f"{opening}(); return $_SESSION['_sf2_attributes'];"),
+                             {"cart": 2, "lang": "pt"})
+
+    def test_a_page_changes_its_session_in_a_destructor(self):
+        self.page("""begin(); $GLOBALS['late'] = new class {
+            public function __destruct() { $_SESSION['late'] = 1; } }; exit('0');""")
+        self.assertEqual(self.session(), {"late": 1})
+
+
+if __name__ == "__main__":
+    unittest.main()
