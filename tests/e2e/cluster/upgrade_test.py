@@ -78,9 +78,46 @@ class AnyRelease(UpgradeCase):
         self.assertEqual(nodes[2].call("DBSIZE"), 50)
 
 
-class From020(UpgradeCase):
+class SeveralShards(UpgradeCase):
     """A node of 0.1.0 hands its role over without waiting for logins between shards."""
 
+    def test_two_shards_are_upgraded_under_load(self) -> None:
+        nodes = self.form_old(3)
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            nodes.append(self.join_one(nodes[0]))
+        wait_for(lambda: is_level(nodes[0], 2))
+        tokens = [nodes[0].call("SESSION.CREATE", "web", number)[1] for number in range(20)]
+        for node, other in zip(nodes, nodes[1:] + nodes):
+            site = Site(other, f"site {other.port}")
+            site.start()
+            wait_for(lambda: site.done > 100)
+            node.server.stop()
+            node.start()
+            wait_for(lambda: is_level(other, 2) and is_level(node, 2))
+            self.assertEqual(site.end(), {})
+        self.assertEqual([int(nodes[0].call("SESSION.GET", each, "BRIEF")[0]) for each in tokens],
+                         list(range(20)))
+
+
+class From030(SeveralShards):
+    def test_the_commands_of_drop_in_stores_wait_for_the_last_old_node(self) -> None:
+        """As a primary, it would not find the session of a short id to destroy it."""
+        last, *others = self.form_old(3)
+        for node in others:
+            node.server.stop()
+            node.start()
+            wait_for(lambda: is_whole(last, 3))
+        for node, name in itertools.product(others, ("SESSION.SAVE", "SESSION.LOAD")):
+            with self.assertRaisesRegex(ReplyError, f"upgrade .*:{last.port}|unknown command"):
+                node.call(name, "shop", "7")
+        last.server.stop()
+        last.start()
+        wait_for(lambda: all(self.connect(node).raw("SESSION.SAVE", "shop", "7").startswith(b"*")
+                             for node in (last, *others)))
+        self.assertEqual(last.call("SESSION.DESTROY", "7", "NS", "shop"), 1)
+
+
+class From020(SeveralShards):
     def test_an_upgraded_cluster_keeps_its_ranges(self) -> None:
         with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
             nodes = self.grow(3, 0)
@@ -116,23 +153,6 @@ class From020(UpgradeCase):
                                   check=True)
             self.assertEqual(done.stdout.count("in the backup-dir"), 2)
             self.assertIn("not one consistent cut", done.stderr)
-
-    def test_two_shards_are_upgraded_under_load(self) -> None:
-        nodes = self.form_old(3)
-        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
-            nodes.append(self.join_one(nodes[0]))
-        wait_for(lambda: is_level(nodes[0], 2))
-        tokens = [nodes[0].call("SESSION.CREATE", "web", number)[1] for number in range(20)]
-        for node, other in zip(nodes, nodes[1:] + nodes):
-            site = Site(other, f"site {other.port}")
-            site.start()
-            wait_for(lambda: site.done > 100)
-            node.server.stop()
-            node.start()
-            wait_for(lambda: is_level(other, 2) and is_level(node, 2))
-            self.assertEqual(site.end(), {})
-        self.assertEqual([int(nodes[0].call("SESSION.GET", each, "BRIEF")[0]) for each in tokens],
-                         list(range(20)))
 
 
 class From010(UpgradeCase):
@@ -222,4 +242,5 @@ if __name__ == "__main__":
     if not OLD_BUILD:
         sys.exit(77)  # ctest then says that it was skipped
     version = subprocess.check_output([f"{OLD_BUILD}/cloakroom-server", "--version"], text=True)
-    unittest.main(defaultTest=["AnyRelease", "From010" if "0.1.0" in version else "From020"])
+    minor = version.partition(" 0.")[2][0]
+    unittest.main(defaultTest=["AnyRelease", f"From0{minor}0"])

@@ -6,6 +6,7 @@ import hashlib
 import json
 import pathlib
 import shutil
+import subprocess
 import sys
 import tarfile
 import tempfile
@@ -20,7 +21,7 @@ from resp import Connection
 
 RELEASED = servers.ROOT / "tests" / "released"
 USERS = [f"user{number}" for number in range(7)]
-ANSWERS = {"data.tgz": "answers.json", "cluster.tgz": "cluster.json"}
+ANSWERS = {"data.tgz": "answers.json", "cluster.tgz": "cluster.json", "backup.tgz": "backup.json"}
 
 
 def plain(value: Any) -> Any:
@@ -88,6 +89,11 @@ def serve(data: pathlib.Path) -> Iterator[Connection]:
             archive.extractall(folder)
         if data.name == "cluster.tgz":
             client = start_cluster(folder, running).connect()
+        elif data.name == "backup.tgz":
+            server = running.enter_context(servers.cloakroom("--save", ""))
+            subprocess.run([*servers.EMULATOR, servers.BUILD / "cloakroom-cli", "-p",
+                            str(server.port), "backup", "restore", folder], check=True)
+            client = server.connect()
         else:
             client = running.enter_context(servers.cloakroom("--save", "", folder=folder)).connect()
         running.callback(client.close)
