@@ -37,6 +37,7 @@ import postgres  # noqa: E402
 import results  # noqa: E402
 import sqlite_forms  # noqa: E402
 import user_import  # noqa: E402
+import web_rows  # noqa: E402
 from context import Context  # noqa: E402
 
 BENCH = servers.BUILD / "cloakroom-bench"
@@ -511,6 +512,21 @@ class Orchestrator(unittest.TestCase):
         for peer in ("cloakroom", "valkey"):
             for metric in ("cpu_us", "middleware_us", "alone_cpu_us", "alone_middleware_us"):
                 self.assertGreater(stored["measured"][peer][metric][0], 0)
+
+    # The packages of PHP and Ruby come only with `./dev stores-test` and `./dev bench`.
+    def test_the_pages_of_the_installed_frameworks_are_measured_with_both_stores(self):
+        rows = []
+        for row in web_rows.ROWS:
+            with contextlib.suppress(FileNotFoundError, subprocess.CalledProcessError):
+                row.tools()
+                rows.append(row)
+        self.assertLessEqual({"django-page", "flask-page"}, {row.name for row in rows})
+        context = Context(bench.all_peers(None, []), 1, 0.001, quiet=True)
+        for row in rows:
+            with self.subTest(row.name):
+                measured, _ = bench.measure(row, context)
+                for peer in ("cloakroom", "redis"):
+                    self.assertGreater(min(measured[peer]["read"] + measured[peer]["write"]), 0)
 
     def test_an_import_is_measured_without_postgresql_too(self):
         context = Context([peers.Peer(peers.OURS, servers.BUILD / "cloakroom-server")], 1, 0.0001)
