@@ -79,7 +79,7 @@ class DropInTest(Pages):
                 start = f"ini_set('session.serialize_handler', '{name}'); begin();"
                 self.page(start + """$item = new ArrayObject([1.5]);
                     $_SESSION = ['user' => 'ana', 'a' => $item, 'b' => [$item, $item]];""")
-                self.place.call("SESSION.SET", self.id(), "FIELDS", 1, "n", 5)
+                self.place.call("SESSION.SET", self.id(), "FIELDS", 2, "n", 5, "foreign", "text")
                 self.assertEqual(self.page(start + """['a' => $a, 'b' => $b, 'n' => $n] = $_SESSION;
                     return [count($a), $b[0] === $b[1], $n];"""), [1, True, 5])
                 self.assertEqual(self.stored()["user"], b"ana")

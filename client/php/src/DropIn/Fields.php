@@ -10,6 +10,7 @@ use Cloakroom\Symfony\Bags;
 
 /**
  * @internal Turns the text of a session into the fields of the managed handler, one for each key, and back.
+ * The value of a field is that of serialize().
  *
  * Some texts cannot be restored from their keys: two keys may share an object, or the text may be no session at all.
  * Such a text is also stored whole. That copy counts until another request changes a key.
@@ -21,39 +22,47 @@ final class Fields
     private const WHOLE = '_cloakroom_text';
     /** The managed handler has split Symfony's bags. */
     private const SPLIT_BAGS = '_cloakroom_format';
+    private const KEPT = [self::WHOLE => true, self::SPLIT_BAGS => true];
     /** It may also match within a string, which only costs time. */
     private const REFERENCE = '/[;{][rR]:\d+;/';
 
     /**
      * @param array<mixed> $reply of SESSION.LOAD
-     * @return array<string> without the fields that only the managed handler uses
+     * @return array<string> without fields in other formats, and those that only the managed handler uses
      */
     public static function ofReply(array $reply): array
     {
-        for ($fields = [], $at = 5, $count = count($reply); $at < $count; $at += 2) {
-            $name = $reply[$at];
-            if (!str_starts_with($name, self::PREFIX) || $name === self::WHOLE || $name === self::SPLIT_BAGS) {
-                $fields[$name] = $reply[$at + 1];
+        for ($fields = [], $at = 5, $count = \count($reply); $at < $count; $at += 2) {
+            $value = $reply[$at + 1];
+            if (($value[1] ?? '') === ':' || $value === 'N;' || $reply[$at] === self::WHOLE) {
+                $fields[$reply[$at]] = $value;
+            } elseif ($value === (string) (int) $value) {
+                $fields[$reply[$at]] = "i:$value;";
             }
         }
-        return $fields;
+        $own = self::reservedIn($fields);
+        return $own ? array_diff_key($fields, array_diff_key($own, self::KEPT)) : $fields;
     }
 
-    /** @return array<string> */
-    public static function ofText(string $text): array
+    /** The managed handler stores an integer as digits. */
+    public static function stored(string $value): string
+    {
+        return $value[0] === 'i' && $value === serialize($number = (int) substr($value, 2)) ? "$number" : $value;
+    }
+
+    /**
+     * @param array<string> $earlier the fields that were read, most of which are usually unchanged
+     * @return array<string>
+     */
+    public static function ofText(string $text, array $earlier = []): array
     {
         $format = ini_get('session.serialize_handler');
         if (Format::isText($format) && !preg_match(self::REFERENCE, $text)) {
-            $values = Format::split($text, $format);
+            $fields = Format::split($text, $format, known: $earlier) ?? [];
         } else {
-            $values = array_map(serialize(...), Format::unserialize($text, $format, self::classesIn($text)) ?? []);
+            $fields = array_map(serialize(...), Format::unserialize($text, $format, self::classesIn($text)) ?? []);
         }
-        $fields = [];
-        foreach ($values ?? [] as $name => $value) {
-            if (!str_starts_with("$name", self::PREFIX)) {
-                $fields[$name] = $value[0] === 'i' ? substr($value, 2, -1) : $value;
-            }
-        }
+        $fields = ($own = self::reservedIn($fields)) ? array_diff_key($fields, $own) : $fields;
         return self::text($fields) === $text ? $fields : $fields + [self::WHOLE => self::digest($fields) . $text];
     }
 
@@ -65,20 +74,15 @@ final class Fields
             return substr($fields[self::WHOLE], strlen($digest));
         }
         $format = ini_get('session.serialize_handler');
-        if (Format::isText($format) && !isset($fields[self::SPLIT_BAGS])) {
-            foreach ($values as $name => $value) {
-                if (is_numeric($value)) {
-                    $values[$name] = "i:$value;";
-                }
-            }
+        $isText = Format::isText($format);
+        if ($isText && !isset($fields[self::SPLIT_BAGS])) {
             if (!preg_match(self::REFERENCE, $text = Format::join($values, $format))) {
                 return $text;
             }
         }
-        $classes = Format::isText($format) ? self::classesIn(implode($values)) : true;
-        $decode = static fn (string $value): mixed
-            => is_numeric($value) ? (int) $value : @unserialize($value, ['allowed_classes' => $classes]);
-        return Format::serialize(self::joined(array_map($decode, $values), $fields), $format);
+        $options = ['allowed_classes' => $isText ? self::classesIn(implode($values)) : true];
+        $data = array_map(static fn (string $value): mixed => @unserialize($value, $options), $values);
+        return Format::serialize(self::joined($data, $fields), $format);
     }
 
     /**
@@ -94,9 +98,21 @@ final class Fields
      * @param array<string> $fields
      * @return array<string> those that stand for keys of the session
      */
-    public static function ofKeys(array $fields): array
+    private static function ofKeys(array $fields): array
     {
-        return array_diff_key($fields, [self::WHOLE => 0, self::SPLIT_BAGS => 0]);
+        $hasOwn = isset($fields[self::WHOLE]) || isset($fields[self::SPLIT_BAGS]);
+        return $hasOwn ? array_diff_key($fields, self::KEPT) : $fields;
+    }
+
+    /**
+     * @param array<string> $fields
+     * @return array<string> those whose names the handlers have reserved
+     */
+    private static function reservedIn(array $fields): array
+    {
+        $isReserved = static fn (string|int $name): bool => str_starts_with("$name", self::PREFIX);
+        $hasAny = str_contains(implode(array_keys($fields)), self::PREFIX);
+        return $hasAny ? array_filter($fields, $isReserved, ARRAY_FILTER_USE_KEY) : [];
     }
 
     /**

@@ -54,7 +54,7 @@ final class Read
         return [
             ...($this->handle === null ? [] : ['IFHANDLE', $this->handle]),
             ...($gone ? ['DEL', count($gone), ...$gone] : []),
-            ...Connection::pairs('FIELDS', array_diff_assoc($fields, $this->fields)),
+            ...Connection::pairs('FIELDS', array_map(Fields::stored(...), array_diff_assoc($fields, $this->fields))),
             ...($keepsOrder ? [] : ['ORDER', count($names), ...$names]),
         ];
     }

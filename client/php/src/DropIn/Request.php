@@ -47,7 +47,7 @@ final class Request
             $this->touch($id);
             return;
         }
-        $user = $records->userOf($fields = Fields::ofText($text), $data);
+        $user = $records->userOf($fields = Fields::ofText($text, $read->fields ?? []), $data);
         if ($read?->isRevoked && $user !== $read->user) {
             $read = new Read($id);
         }

@@ -61,9 +61,10 @@ final class Format
      * Cuts a session into its serialized values, without creating any object.
      *
      * @param int $shift is added to the number of each reference
+     * @param array<string> $known values by name that need not be parsed if the text has them again
      * @return array<string>|null null if the text has another format
      */
-    public static function split(string $text, string $format, int $shift = 0): ?array
+    public static function split(string $text, string $format, int $shift = 0, array $known = []): ?array
     {
         [$values, $at, $end] = [[], 0, strlen($text)];
         if ($format === 'php_serialize') {
@@ -73,16 +74,26 @@ final class Format
             [$at, $end] = [strlen($head[0]), $end - 1];
         }
         while ($at < $end) {
-            if ($format === 'php_serialize') {
-                $name = @unserialize(self::take($text, $at, 0) ?? '', ['allowed_classes' => false]);
+            if ($format === 'php') {
+                $name = substr($text, $at, strcspn($text, '|', $at));
+                $at += \strlen($name) + 1;
+            } elseif ($format === 'php_binary') {
+                $name = substr($text, $at + 1, ord($text[$at]));
+                $at += ord($text[$at]) + 1;
             } else {
-                $length = $format === 'php' ? strcspn($text, '|', $at) : ord($text[$at]);
-                $name = substr($text, $at + (int) ($format !== 'php'), $length);
-                $at += $length + 1;
+                $name = @unserialize(self::take($text, $at, 0) ?? '', ['allowed_classes' => false]);
+                if (!is_string($name) && !is_int($name)) {
+                    return null;
+                }
             }
-            if ((!is_string($name) && !is_int($name)) || ($values[$name] = self::take($text, $at, $shift)) === null) {
+            // No serialized value is the beginning of another one.
+            $value = $known[$name] ?? null;
+            if ($value !== null && substr($text, $at, \strlen($value)) === $value) {
+                $at += \strlen($value);
+            } elseif (($value = self::take($text, $at, $shift)) === null) {
                 return null;
             }
+            $values[$name] = $value;
         }
         return $at === $end ? $values : null;
     }
