@@ -10,19 +10,42 @@ use Cloakroom\Internal\OldKeys;
 use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
 use Cloakroom\Native\AfterDestructors;
+use Cloakroom\Native\ById;
+use Cloakroom\Native\Caller;
 use Cloakroom\Native\Format;
+use Cloakroom\Native\Input;
 use Cloakroom\Native\Request;
 use Cloakroom\Native\Visit;
 use Cloakroom\Symfony\Bags;
 use Cloakroom\Symfony\HandlerBase;
 use Cloakroom\Symfony\Tokens;
-use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
+
+// Every request needs these classes. Autoloading them would add a tenth to the handler's CPU time.
+// phpcs:disable PSR1.Files.SideEffects
+require_once __DIR__ . '/Devices.php';
+require_once __DIR__ . '/Internal/Codec.php';
+require_once __DIR__ . '/Internal/Connection.php';
+require_once __DIR__ . '/Internal/Ids.php';
+require_once __DIR__ . '/Internal/PhpRedis.php';
+require_once __DIR__ . '/Internal/PhpRedisSettings.php';
+require_once __DIR__ . '/Internal/Record.php';
+require_once __DIR__ . '/Internal/Session.php';
+require_once __DIR__ . '/Internal/Site.php';
+require_once __DIR__ . '/Native/AfterDestructors.php';
+require_once __DIR__ . '/Native/Caller.php';
+require_once __DIR__ . '/Native/Cookie.php';
+require_once __DIR__ . '/Native/Request.php';
+require_once __DIR__ . '/Native/Visit.php';
+require_once __DIR__ . '/Symfony/Bags.php';
+require_once __DIR__ . '/Symfony/HandlerBase.php';
 
 /**
  * Keeps `$_SESSION` in Cloakroom: `session_set_save_handler(new SessionHandler($redis, 'shop'))`.
  *
  * The handler works on `$_SESSION` itself, whatever `session.serialize_handler` makes of it. The arguments that PHP
  * passes are `mixed` because Symfony 5.4 declares no types in the base class.
+ *
+ * The application may call read(), write(), destroy() and validateId() itself, with the id of any session.
  */
 final class SessionHandler extends HandlerBase implements
     \SessionHandlerInterface,
@@ -64,8 +87,11 @@ final class SessionHandler extends HandlerBase implements
         private readonly bool $splitBags = true,
     ) {
         parent::__construct();
-        $decodeOld = $splitBags ? static fn (string $text) => Bags::split(Format::decode($text)) : Format::decode(...);
-        $old = new Connection(static fn () => $takeover->redis ?? $redis);
+        $oldKeys = $takeover === null ? null : new OldKeys(
+            $takeover,
+            new Connection(static fn () => $takeover->redis ?? $redis),
+            $splitBags ? static fn (string $text) => Bags::split(Format::decode($text)) : Format::decode(...),
+        );
         $this->site = new Site(
             new Connection(static fn () => $redis),
             $namespace,
@@ -77,7 +103,7 @@ final class SessionHandler extends HandlerBase implements
                 + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''],
             error_log(...),
             $grace,
-            $takeover ? new OldKeys($takeover, $old, $decodeOld) : null,
+            $oldKeys,
             housekeeping: [Bags::METADATA],
         );
         // Only in strict mode does PHP let a handler replace an unknown id.
@@ -130,15 +156,13 @@ final class SessionHandler extends HandlerBase implements
 
     public function open(mixed $path, mixed $name): bool
     {
-        if (!self::calledBy('session_regenerate_id')) {
+        if (($caller = Caller::find())->starts()) {
             $request = $this->request();
-            // A command-line worker need not mark where a request begins, so each start may be another browser's.
-            if (PHP_SAPI === 'cli' && !self::calledBy('session_reset')) {
-                $request->visits = $request->visit?->hasPrivateAlias() ? [session_id() => $request->visit] : [];
+            if ($caller !== Caller::Reset) {
+                PHP_SAPI === 'cli' && $request->forgetVisits();
+                $request->bySymfony = $caller === Caller::SymfonyStart && ($this->chooseIds || PHP_SAPI !== 'cli');
             }
-            $starter = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 3)[2]['class'] ?? '';
-            $request->bySymfony = $starter === NativeSessionStorage::class && ($this->chooseIds || PHP_SAPI !== 'cli');
-            [$request->givenId, $request->visit] = [session_id(), null];
+            [$request->givenId, $request->visit, $request->headers] = [session_id(), null, headers_list()];
         }
         return true;
     }
@@ -146,19 +170,20 @@ final class SessionHandler extends HandlerBase implements
     // phpcs:ignore PSR1.Methods.CamelCapsMethodName
     public function create_sid(): string
     {
-        $visit = $this->request->visit;
+        [$caller, $visit] = [Caller::find(), $this->request->visit];
         return match (true) {
-            self::calledBy('session_regenerate_id') => $visit->session->makeId($visit->user()),
-            $this->request->givenId !== null => $visit?->id() ?? Ids::make(),
+            $caller->regenerates() && $visit => $visit->session->makeId($visit->user()),
+            $caller->starts() => $visit?->id() ?? Ids::make(),
             default => $this->request->createdId = Ids::make(),
         };
     }
 
     public function validateId(mixed $id): bool
     {
-        // Except at the start, PHP asks whether a new id collides.
         if ($id !== $this->request->givenId) {
-            return false;
+            $caller = Caller::find();
+            // Except at the start, PHP asks whether a new id collides.
+            return !$caller->regenerates() && $caller !== Caller::CreateId && $this->byId()->exists($id);
         }
         $visit = $this->request->visit = $this->find($id);
         // PHP would answer an exception here with a new cookie, so read() throws it.
@@ -168,18 +193,22 @@ final class SessionHandler extends HandlerBase implements
     public function read(mixed $id): string
     {
         $request = $this->request;
-        if (self::calledBy('session_regenerate_id')) {
+        if ($request->givenId === null || $id !== session_id()) {
+            if ($id !== session_id() || !($caller = Caller::find())->regenerates()) {
+                return $this->byId()->read($id);
+            }
+            unset($request->visits[$request->visit->phpId]);
             ($request->visits[$id] = $request->visit)->takeId($id);
-            self::calledBy('invalidate') || $request->visit->allowLogin();
+            $caller === Caller::Invalidate || $request->visit->allowLogin();
             return '';
         }
-        [$madeByPhp, $request->givenId] = [$id !== ($request->givenId ?? $id), null];
+        [$madeByPhp, $request->givenId] = [$id !== $request->givenId, null];
         $visit = $request->visit ??= $madeByPhp ? $this->newVisit(null) : $this->find($id);
         if ($madeByPhp && !$visit->session->stored) {
             $visit->session->id = $id;
         }
         try {
-            $visit->start($id);
+            $visit->start($id, $request->headers);
         } catch (StoreException $e) {
             Tokens::keepAfterFailedRead();
             throw $e;
@@ -188,44 +217,51 @@ final class SessionHandler extends HandlerBase implements
         if ($visit->chooseIds && $visit->cookie->canSend()) {
             $request->holdOutput($this->buffer);
         }
-        // Pages change $_SESSION in destructors, which PHP runs after it has closed a handler like this one.
-        $this->lastSave ??= new AfterDestructors(fn () => $this->request->visit?->open && $this->save(true));
+        $this->lastSave ??= new AfterDestructors($this->saveAfterDestructors(...));
         // The other formats add what is returned to $_SESSION. This one replaces it.
         return ini_get('session.serialize_handler') === 'php_serialize' ? serialize($_SESSION) : '';
     }
 
     public function write(mixed $id, mixed $data): bool
     {
-        $visit = $this->request->visit;
-        if (self::calledBy('session_regenerate_id')) {
+        [$visit, $caller] = [$this->request->visit, $this->callerFor($id)];
+        if ($caller === Caller::Application) {
+            $this->byId()->write($id, $data);
+        } elseif ($caller->regenerates()) {
             $visit->leaveId(delete: false);
-        } elseif ($visit?->open) {
-            $atShutdown = self::isShutdown();
-            $this->save($atShutdown);
-            $visit->open = $atShutdown;
+        } else {
+            $this->finish($caller);
         }
         return true;
     }
 
     public function updateTimestamp(mixed $id, mixed $data): bool
     {
-        return $this->write($id, $data);
+        if (($caller = $this->callerFor($id)) === Caller::Application) {
+            return $this->site->call('GET', $id, ['NODATA']) !== null;
+        }
+        $this->finish($caller);
+        return true;
     }
 
     public function destroy(mixed $id): bool
     {
-        $visit = $this->request->visit;
+        $visit = $id === session_id() ? $this->request->visits[$id] ?? null : null;
         match (true) {
-            self::calledBy('session_regenerate_id') => $visit->leaveId(delete: true),
-            $id === $visit?->phpId => $visit->destroy(),
-            default => $this->site->destroy($id),
+            $visit === null => $this->site->destroy($id),
+            Caller::find()->regenerates() => $visit->leaveId(delete: true),
+            default => $visit->destroy(),
         };
         return true;
     }
 
     public function close(): bool
     {
-        if (!self::calledBy('session_regenerate_id', 'session_destroy') && !self::isShutdown()) {
+        if ($this->request->visit?->stateAtShutdown !== null) {
+            return true;
+        }
+        if (($caller = Caller::find()) === Caller::Close || $caller->starts()) {
+            $this->request->givenId = null;
             if ($this->request->visit?->open) {
                 $this->request->visit->abort();
             }
@@ -242,24 +278,30 @@ final class SessionHandler extends HandlerBase implements
     /** Reads the session of an id that came from the client or from the application. */
     private function find(string $id): Visit
     {
-        $valid = preg_match('/^[\w,-]{22,256}$/D', $id);
-        $known = $this->request->visits[$id] ?? null;
-        $visit = $known ?? $this->newVisit($valid ? $id : null);
+        $request = $this->request;
+        $known = $request->visits[$id] ?? null;
+        $visit = $known ?? $this->newVisit(preg_match('/^[\w,-]{22,256}$/D', $id) ? $id : null);
         [$session, $old] = [$visit->session, $this->site->oldKeys];
         try {
-            if ($known || !$valid) {
-                $session->stored && $session->open($session->id);
+            if ($known || $session->origin === null) {
+                $session->reopen();
             } elseif (!$session->open($id)) {
+                if ($successor = Ids::successor($id)) {
+                    return $request->visits[$id] = $this->find($successor);
+                }
                 $visit->hasOldKey = $old?->exists($id) ?? false;
                 // Another request may just have moved the old key.
                 if (!$visit->hasOldKey && !($old && $session->open($id)) && $this->isOwnId($id)) {
                     $visit = $this->newVisit(null);
                     $visit->session->id = $id;
                 }
-            } elseif (Bags::isDormant($session)) {
-                $visit = $this->newVisit($id);
+            } elseif ($session->chosenLifetime() !== null && Bags::isDormant($session->data(), $this->site)) {
+                $session->reset();
             }
-            $this->request->visits[$id] = $visit;
+            if (!in_array($request->previousUser, ['', $session->user], true)) {
+                $session->endedUser = $request->previousUser;
+            }
+            $request->visits[$id] = $visit;
         } catch (StoreException $e) {
             $visit->failure = $e;
         }
@@ -272,7 +314,39 @@ final class SessionHandler extends HandlerBase implements
         $wantsStrict = self::isStrict() && (!self::$forcedStrict || $this->request->bySymfony);
         // PHP adds the prefix of session_create_id() after it has asked the handler.
         return ($this->request->createdId !== null && str_ends_with($id, $this->request->createdId))
-            || (!$wantsStrict && !$this->request->mayContain($id));
+            || (!$wantsStrict && !Input::mayContain($id));
+    }
+
+    /** PHP writes only the session that it has read from this handler. */
+    private function callerFor(string $id): Caller
+    {
+        $isOpen = $id === $this->request->visit?->phpId && session_status() === PHP_SESSION_ACTIVE;
+        return $isOpen ? Caller::find() : Caller::Application;
+    }
+
+    /** At the end of the script, the session stays open for destructors. */
+    private function finish(Caller $caller): void
+    {
+        $visit = $this->request->visit;
+        if ($visit->open) {
+            $this->save($caller === Caller::Shutdown);
+            $visit->open = $caller === Caller::Shutdown;
+            $visit->stateAtShutdown = $visit->open ? $visit->state() : null;
+        }
+    }
+
+    /** Pages change `$_SESSION` in destructors, which PHP runs after it has closed a handler like this one. */
+    private function saveAfterDestructors(): void
+    {
+        $visit = $this->request->visit;
+        if ($visit?->open) {
+            $visit->state() === $visit->stateAtShutdown ? $visit->open = false : $this->save(true);
+        }
+    }
+
+    private function byId(): ById
+    {
+        return new ById($this->site, $this->splitBags);
     }
 
     private function newVisit(?string $origin): Visit
@@ -335,21 +409,5 @@ final class SessionHandler extends HandlerBase implements
     private static function isStrict(): bool
     {
         return filter_var(ini_get('session.use_strict_mode'), FILTER_VALIDATE_BOOL);
-    }
-
-    /** Whether PHP closes the session because the script has ended. */
-    private static function isShutdown(): bool
-    {
-        $frames = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS);
-        $first = end($frames);
-        $isHandler = isset($first['class']) && is_a($first['class'], \SessionHandlerInterface::class, true);
-        return !isset($first['file']) && ($isHandler || $first['function'] === 'session_write_close');
-    }
-
-    /** Only the stack tells session_regenerate_id() from the end of one session and the start of another. */
-    private static function calledBy(string ...$functions): bool
-    {
-        $callers = array_column(debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, 8), 'function');
-        return (bool) array_intersect($functions, $callers);
     }
 }

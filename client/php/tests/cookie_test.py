@@ -156,3 +156,48 @@ class Cookies(Pages):
                      f"{self.LOGIN} session_commit(); session_start(); unset($_SESSION['user']);"):
             self.page(code)
             self.assertGreater(self.stored()["abs"] / 1000, time.time() + 365 * DAY)
+
+    def test_the_latest_lifetime_counts(self) -> None:
+        self.policy("abs", 30 * DAY)
+        self.page(self.LOGIN)
+        for seconds, code in ((DAY, ""), (60, "$_SESSION['a'] = 1;"), (90, RENEW), (60 * DAY, "")):
+            self.page(f"ini_set('session.gc_maxlifetime', '{seconds}'); start(); {code}")
+            session = self.stored()
+            self.assertAlmostEqual(session["deadline"] - session["seen"], seconds * 1000,
+                                   delta=2000)
+
+    def test_the_page_s_cookie_keeps_its_attributes(self) -> None:
+        own = f"""setcookie(session_name(), session_id(), ['expires' => time() + {DAY},
+            'path' => '/', 'secure' => true, 'httponly' => true, 'samesite' => 'Strict']);"""
+        for code in (f"{self.LOGIN} {RENEW} {own}", f"{self.LOGIN} {own}",
+                     f"{self.LOGIN} {own} $store->rememberFor({DAY});"):
+            self.browser = Browser(self.app)
+            self.page("start(); $_SESSION['cart'] = 3;")
+            line = self.headers(code).get_all("Set-Cookie")[-1]
+            self.assertRegex(line, "Max-Age=86[34].*; secure; HttpOnly; SameSite=Strict$")
+            self.browser.cookie = line.partition(";")[0]
+            self.assertEqual(self.session()["user"], "ana")
+
+    def test_a_start_keeps_the_cookie_that_the_page_has_prolonged(self) -> None:
+        self.page(self.LOGIN)
+        own = f"setcookie(session_name(), '{self.id()}', time() + {DAY});"
+        for code in (f"{own} start();", f"start(); {own} session_commit(); session_start();"):
+            self.assertRegex(self.headers(code)["Set-Cookie"], "Max-Age=86[34]")
+
+    def test_a_shared_cache_may_not_keep_a_response_with_the_cookie(self) -> None:
+        public = "header('Cache-Control: public, max-age=60, s-maxage=60');"
+        self.assertEqual(self.headers(self.LOGIN + public)["Cache-Control"], "private, max-age=60")
+        self.page(self.LOGIN)
+        headers = self.headers(f"start(); {public}")
+        self.assertEqual((headers["Cache-Control"][:6], headers["Set-Cookie"]), ("public", None))
+
+    def test_closing_the_session_sends_no_output(self) -> None:
+        self.assertEqual(self.status("start(); echo 1; session_commit(); header('Location: /');"),
+                         302)
+
+    def test_the_search_for_an_id_in_the_request_is_bounded(self) -> None:
+        escaped = "".join(f"\\u{ord(each):04x}" for each in UNKNOWN)
+        page = f"""ini_set('memory_limit', '16M'); session_id('{UNKNOWN}'); {self.LOGIN}"""
+        for body in (f'["{escaped}"]', "[" + "[1,2]," * 165000 + "0]"):
+            cookie = self.headers(page, body)["Set-Cookie"]
+            self.assertRegex(cookie, "^PHPSESSID=[A-Za-z0-9]{40};")

@@ -24,7 +24,22 @@ Auth::provider('anybody', fn () => new class extends Illuminate\\Auth\\DatabaseU
     }}
 }});
 config(json_decode($_GET['config'], true));
-$app['router']->middleware('web')->get('/', fn () => json_encode(require $_GET['page']));
+use Illuminate\\Session\\Middleware\\StartSession;
+class OwnStartSession extends StartSession {{
+    public static $hasRun = false;
+    protected function saveSession($request) {{ self::$hasRun = true; session()->save(); }}
+}}
+class MakePublic {{
+    public function handle($request, $next) {{ return $next($request)->setSharedMaxAge(60); }}
+}}
+$web = $app['router']->getMiddlewareGroups()['web'];
+match ($_GET['own'] ?? '') {{
+    'listed' => $web = str_replace(StartSession::class, OwnStartSession::class, $web),
+    'bound' => $app->singleton(StartSession::class, OwnStartSession::class),
+    'public' => $kernel->pushMiddleware(MakePublic::class),
+    '' => null,
+}};
+$app['router']->middleware($web)->get('/', fn () => json_encode(require $_GET['page']));
 $response = $kernel->handle($request);
 if (isset($then)) $response->setContent(json_encode($then($kernel)));
 $response->send();
@@ -111,9 +126,11 @@ class Laravel(Pages):
         self.assertEqual(self.remembered(self.browser), "ana")
 
     def test_the_history_stops_a_device_that_was_revoked_from_outside(self) -> None:
-        self.page(self.REMEMBER + "Auth::guard('admin')->loginUsingId('chief', true);")
-        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
-        self.assertEqual(self.page("return [Auth::id(), auth('admin')->id()];"), [None, None])
+        for own in ("", "listed"):
+            self.page(self.REMEMBER + "Auth::guard('admin')->loginUsingId('chief', true);")
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+            self.assertEqual(self.page("return [Auth::id(), auth('admin')->id()];", own=own),
+                             [None, None])
 
     def test_no_login_has_a_grace(self) -> None:
         for code in (self.LOGIN, f"Auth::logout(); {self.LOGIN}",
@@ -211,3 +228,47 @@ class Laravel(Pages):
             $data = unserialize($handler->read('{token}'));
             $handler->write('{token}', serialize($data + ['a' => 1]));""", Browser(self.app))
         self.assertEqual(self.page("return [Auth::id(), session('a')];"), ["ana", 1])
+
+    def test_a_resumed_session_gets_its_cookie(self) -> None:
+        token = self.page(f"{self.LOGIN} return session()->getId();")
+        self.browser = Browser(self.app)
+        self.page(f"session()->setId('{token}'); session()->start();")
+        self.assertEqual(self.page("return Auth::id();"), "ana")
+
+    def test_the_application_s_own_middleware(self) -> None:
+        login = "session([auth()->guard()->getName() => 'ana']);"
+        for way in ("listed", "bound"):
+            self.browser = Browser(self.app)
+            self.page("session(['cart' => 3]);", own=way)
+            self.page(f"{login} session()->rememberFor(60 * {DAY});", own=way)
+            self.assertAlmostEqual(self.browser.cookie_end, time.time() + 60 * DAY, delta=60)
+            self.assertEqual(self.page("""$GLOBALS['then'] = function () {
+                try { Auth::loginUsingId('bob'); } catch (Cloakroom\\StoreException $e) {}
+                return [$e->reason, OwnStartSession::$hasRun]; };""", own=way), ["NOCOOKIE", True])
+            self.assertEqual(self.page("return [Auth::id(), session('cart')];"), ["ana", 3])
+
+    def test_a_second_start_does_not_undo_a_logout(self) -> None:
+        for end in ("'SESSION.DESTROY', $id", "'SESSION.SET', $id, 'LOGOUT'"):
+            for back in ("", "session($own);"):
+                self.page(self.LOGIN)
+                self.page(f"""[$id, $own] = [session()->getId(), session()->all()];
+                    app('redis')->connection()->client()->rawCommand({end});
+                    session()->start(); {back}""")
+                self.assertIsNone(self.page("return Auth::id();"))
+
+    def test_the_latest_lifetime_counts_for_session_and_cookie(self) -> None:
+        token = self.page(f"{self.LOGIN} return session()->getId();",
+                          config=json.dumps({"session.lifetime": 1}))
+        self.page("return null;")
+        deadline = named(self.place.call("SESSION.GET", token))["deadline"] / 1000
+        for end in (deadline, self.browser.cookie_end):
+            self.assertAlmostEqual(end, time.time() + 14 * DAY, delta=60)
+
+    def test_a_shared_cache_may_not_keep_a_response_with_the_cookie(self) -> None:
+        public = "abort((new Illuminate\\Http\\Response('null'))->setSharedMaxAge(60));"
+        self.assertEqual(self.headers(self.LOGIN + public)["Cache-Control"], "private")
+        token = self.page(f"{self.LOGIN} return session()->getId();")
+        self.place.call("SESSION.INCR", token, "_cloakroom_cookie", -DAY)
+        headers = self.headers(public)
+        self.assertEqual((headers["Cache-Control"][:6], headers["Set-Cookie"]), ("public", None))
+        self.assertEqual(self.headers("", own="public")["Cache-Control"], "private")

@@ -1,5 +1,7 @@
 """The base of the package's tests. Each request runs a piece of PHP as its page."""
 
+import contextlib
+import http.client
 import json
 import pathlib
 import sys
@@ -7,6 +9,7 @@ import tempfile
 import time
 import typing
 import unittest
+import urllib.parse
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path[:0] = [str(ROOT / "tests" / "stores"), str(ROOT / "tests" / "e2e")]
@@ -78,6 +81,15 @@ class Pages(unittest.TestCase):
 
     def status(self, code: str) -> int:
         return self.browser.status("/", **self.words(code))
+
+    def headers(self, code: str, body: str | None = None, **query: str) -> http.client.HTTPMessage:
+        """The browser's cookie is sent, but not updated."""
+        path = f"/?{urllib.parse.urlencode(self.words(code, **query))}"
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.app.port)) as link:
+            link.request("POST" if body else "GET", path, body, {"Cookie": self.browser.cookie})
+            with link.getresponse() as response:
+                self.assertEqual(response.status, 200, response.read())
+                return response.headers
 
     def stats(self) -> dict[str, int]:
         return named(self.place.call("SESSION.STATS", NAMESPACE))

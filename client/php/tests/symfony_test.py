@@ -90,6 +90,12 @@ class Symfony(unittest.TestCase):
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
         self.assertIsNone(browser.get("/staff/me")["user"])
 
+    def test_a_second_start_does_not_write_an_ended_login_back(self) -> None:
+        browser = self.login()
+        with browser.slow("/calls", calls='[["user"], ["save"], ["set", "a", 1]]'):
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
+        self.assertEqual((browser.user, self.handles()), (None, []))
+
     def test_the_id_that_the_application_sees_is_the_cookie_s(self) -> None:
         browser = Browser(self.app)
         for call in (["login", "ana"], ["migrate"], ["login", "bob"]):

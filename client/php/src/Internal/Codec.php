@@ -27,8 +27,12 @@ final class Codec
      */
     public function encode(array $data): array
     {
-        $data = array_map(fn (mixed $value): mixed => $this->reduce($value, JSON_THROW_ON_ERROR), $data);
-        return array_map(static fn (mixed $value): string => is_int($value) ? "$value" : serialize($value), $data);
+        $fields = [];
+        foreach ($data as $key => $value) {
+            $value = $this->classes === null ? $value : $this->reduce($value, JSON_THROW_ON_ERROR);
+            $fields[$key] = is_int($value) ? "$value" : serialize($value);
+        }
+        return $fields;
     }
 
     /**
@@ -44,7 +48,7 @@ final class Codec
         foreach ($fields as $key => $text) {
             $value = $text === (string) (int) $text ? (int) $text : @unserialize($text, $options);
             if ($value !== false || $text === 'b:0;') {
-                $data[$key] = $this->reduce($value, JSON_PARTIAL_OUTPUT_ON_ERROR);
+                $data[$key] = $this->classes === null ? $value : $this->reduce($value, JSON_PARTIAL_OUTPUT_ON_ERROR);
             }
         }
         return $data;
@@ -70,7 +74,7 @@ final class Codec
 
     private function reduce(mixed $value, int $flags): mixed
     {
-        $keep = $this->classes === null || (is_object($value) && in_array($value::class, $this->classes, true));
+        $keep = is_object($value) && in_array($value::class, $this->classes, true);
         return $keep ? $value : json_decode(json_encode($value, $flags), true);
     }
 }

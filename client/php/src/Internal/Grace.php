@@ -18,7 +18,6 @@ namespace Cloakroom\Internal;
  */
 final class Grace
 {
-    private const PREFIX = '_cloakroom_old';
     /** As many old ids as the server remembers. */
     private const MAX_IDS = 8;
     private const CLOCK_SKEW_SECONDS = 60;
@@ -29,7 +28,7 @@ final class Grace
     /** @param array<string> $fields may include other fields of the session */
     public function __construct(array $fields = [])
     {
-        $this->fields = self::startingWith(self::PREFIX, $fields);
+        $this->fields = self::startingWith(Record::GRACE, $fields);
     }
 
     public function has(string $id): bool
@@ -89,7 +88,7 @@ final class Grace
 
     private static function name(string $id): string
     {
-        return self::PREFIX . Ids::digest($id);
+        return Record::GRACE . Ids::digest($id);
     }
 
     /**

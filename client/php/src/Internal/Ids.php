@@ -12,9 +12,33 @@ final class Ids
     /** A random id in the slot of `$owner`, or in any slot if that is empty. */
     public static function make(string $owner = ''): string
     {
-        if ($owner === '') {
-            return self::random(40);
-        }
+        return $owner === '' ? self::random(40) : self::inSlotOf($owner, '', 38);
+    }
+
+    /**
+     * An id in the slot of `$owner` that contains the id `$successor`. It serves a browser until the session moves to
+     * the successor, and then leads there.
+     */
+    public static function interim(string $successor, string $owner): string
+    {
+        return self::inSlotOf($owner, "$successor-", 4);
+    }
+
+    /** Null unless `$id` has the form of an interim id. */
+    public static function successor(string $id): ?string
+    {
+        return preg_match('/^([A-Za-z0-9]{40})-[A-Za-z0-9]{6}$/D', $id, $parts) ? $parts[1] : null;
+    }
+
+    /** Tells ids apart without revealing them. */
+    public static function digest(string $id): string
+    {
+        return '#' . substr(base64_encode(hash('sha256', $id, true)), 0, 11);
+    }
+
+    /** Appends `$length` random characters to `$start`, and two that choose the slot. */
+    private static function inSlotOf(string $owner, string $start, int $length): string
+    {
         // The last two bytes can give any CRC16. Running the CRC backwards tells which they must be, and for one in
         // 17 beginnings they are letters or digits.
         $wanted = self::slot($owner);
@@ -22,16 +46,10 @@ final class Ids
             $wanted = $wanted & 1 ? ($wanted ^ self::POLYNOMIAL) >> 1 | 0x8000 : $wanted >> 1;
         }
         do {
-            $id = self::random(38);
-            $id .= pack('n', self::crc($id) ^ $wanted);
-        } while (!preg_match('/^[A-Za-z0-9]+$/D', $id));
-        return $id;
-    }
-
-    /** Tells ids apart without revealing them. */
-    public static function digest(string $id): string
-    {
-        return '#' . substr(base64_encode(hash('sha256', $id, true)), 0, 11);
+            $id = $start . self::random($length);
+            $end = pack('n', self::crc($id) ^ $wanted);
+        } while (!preg_match('/^[A-Za-z0-9]+$/D', $end));
+        return $id . $end;
     }
 
     private static function slot(string $key): int

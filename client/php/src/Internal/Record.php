@@ -9,9 +9,11 @@ use Cloakroom\Symfony\Bags;
 /** @internal The contents of a session on the server: the application's fields, and the store's own. */
 final class Record
 {
-    private const LIFETIME = '_cloakroom_lifetime';
+    public const LIFETIME = '_cloakroom_lifetime';
     /** The digest of the id, which ties a reply to its command. */
-    private const DIGEST = '_cloakroom_id';
+    public const DIGEST = '_cloakroom_id';
+    /** The start of the names of Grace's fields. */
+    public const GRACE = '_cloakroom_old';
     /** Version 0.2.0 would take split bags for a logout. It throws on this value, before it can write anything. */
     private const FORMAT_GUARD = ['_cloakroom_format' => 'O:7:"Closure":0:{}'];
 
@@ -23,23 +25,20 @@ final class Record
         public array $fields = [],
         public readonly ?int $lifetime = null,
         public readonly string $digest = '',
-        public readonly Grace $grace = new Grace(),
+        public readonly ?Grace $grace = null,
     ) {
     }
 
-    /** Returns null unless the reply has the form of `SESSION.GET ... BRIEF`. */
-    public static function parse(mixed $reply, Codec $codec): ?self
+    /** Returns null unless `$fields` is a complete list of names and values. */
+    public static function parse(mixed $fields, Codec $codec): ?self
     {
-        if (!is_array($reply) || count($reply) % 2 || !is_int($reply[1] ?? null)) {
+        if (!is_array($fields) || count($fields) % 2 || array_filter($fields, 'is_string') !== $fields) {
             return null;
         }
-        if (count(array_filter($reply, is_string(...))) !== count($reply) - 1) {
-            return null;
-        }
-        $all = $codec->decrypted(Connection::map(array_slice($reply, 2)));
-        $grace = new Grace($all);
+        $all = $codec->decrypted(Connection::map($fields));
+        $grace = str_contains(implode(' ', array_keys($all)), self::GRACE) ? new Grace($all) : null;
         return new self(
-            array_diff_key($all, array_flip([self::LIFETIME, self::DIGEST]), self::FORMAT_GUARD, $grace->fields),
+            array_diff_key($all, [self::LIFETIME => 0, self::DIGEST => 0] + self::FORMAT_GUARD, $grace->fields ?? []),
             (int) ($all[self::LIFETIME] ?? 0) ?: null,
             $all[self::DIGEST] ?? '',
             $grace,
@@ -49,7 +48,7 @@ final class Record
     /** Null if the record does not tell, because version 0.2.0 has written it. */
     public function belongsTo(string $id): ?bool
     {
-        return $this->digest === '' ? null : $this->digest === Ids::digest($id) || $this->grace->has($id);
+        return $this->digest === '' ? null : $this->digest === Ids::digest($id) || $this->grace?->has($id);
     }
 
     public function differsFrom(self $old): bool
@@ -71,6 +70,6 @@ final class Record
     private function all(): array
     {
         return array_filter([self::DIGEST => $this->digest, self::LIFETIME => (string) $this->lifetime])
-            + $this->grace->fields + $this->fields + (Bags::areSplit($this->fields) ? self::FORMAT_GUARD : []);
+            + ($this->grace->fields ?? []) + $this->fields + (Bags::areSplit($this->fields) ? self::FORMAT_GUARD : []);
     }
 }

@@ -14,22 +14,28 @@ use Cloakroom\StoreException;
  */
 final class Session
 {
-    /** The id under which the session is stored, or will be. */
+    /** The id under which the session is stored, or will be. With an origin, it is empty until open(). */
     public string $id;
     public bool $stored = false;
     /** Who is logged in, according to the server. */
     public string $user = '';
     /** The session ended while this request had it, so writes are dropped. */
     public bool $lost = false;
+    /** The user whose login had ended when this request read the session again. */
+    public ?string $endedUser = null;
     /** Another request has renewed the id. */
     public bool $superseded = false;
     /** Another request has written meanwhile, and may have renewed the id. */
     public bool $overtaken = false;
+    /** data() has left out a field that this process cannot decode. */
+    public bool $partial = false;
     /** The caller ends another session of the user after the login, so the cap does not apply. */
     public bool $replacesDevice = false;
 
     private Record $record;
     private int $version = 0;
+    /** @var array<string, int>|null the server's times at the last read, until the lifetime is sent */
+    private ?array $times = null;
     /** A lifetime that the next write stores. */
     private ?int $newLifetime = null;
     /** This request has renewed the id. */
@@ -40,25 +46,41 @@ final class Session
     /** @param string|null $origin the id that came with the request */
     public function __construct(public readonly Site $site, public readonly ?string $origin = null)
     {
-        $this->began = (int) ceil(microtime(true) * 1000);
-        $this->reset();
+        $this->began = (int) (microtime(true) * 1000) + 1;
+        $this->record = new Record();
+        $this->id = $origin === null ? Ids::make() : '';
     }
 
     /** Reads the session, and returns whether it exists. An unknown id is never adopted. */
-    public function open(string $id): bool
+    public function open(string $id, bool $touch = true): bool
     {
-        $reply = $this->site->call('GET', $id, ['BRIEF'], function (mixed $reply) use ($id, &$record): ?bool {
-            $record = Record::parse($reply, $this->site->codec);
+        $expected = function (mixed $reply) use ($id, &$row, &$record): ?bool {
+            $row = is_array($reply) && ($reply[0] ?? null) === 'ns' ? Connection::map($reply) : [];
+            $record = Record::parse($row['fields'] ?? null, $this->site->codec);
             return $record || $reply === null ? $record?->belongsTo($id) : false;
-        });
-        if ($reply === null) {
+        };
+        if ($this->site->call('GET', $id, $touch ? [] : ['NOTOUCH'], $expected) === null) {
             $this->reset();
             return false;
         }
         $record ?? throw new StoreException('The reply is incomplete');
-        $record->fields = $record->grace->view($id, $record->fields);
-        $this->adopt($id, $reply[0], $reply[1], $record);
+        $record->fields = $record->grace?->view($id, $record->fields) ?? $record->fields;
+        $this->adopt($id, $row['user'], $row['version'], $record);
+        $this->times = $row;
         return true;
+    }
+
+    /** Reads the session again. If it or its login has ended meanwhile, nothing that was read can be written back. */
+    public function reopen(): void
+    {
+        if (!$this->stored) {
+            return;
+        }
+        [$id, $user, $lost] = [$this->id, $this->user, $this->lost];
+        $endedUser = $user === '' ? $this->endedUser : $user;
+        if (!$this->open($id) || $lost || !in_array($user, ['', $this->user], true)) {
+            [$this->id, $this->stored, $this->lost, $this->endedUser] = [$id, true, true, $endedUser];
+        }
     }
 
     /** After open() has found nothing: moves the session from its plain key, if there is one. */
@@ -105,7 +127,9 @@ final class Session
     public function data(): array
     {
         $data = $this->site->codec->decode($this->record->fields);
-        $this->record->fields = array_intersect_key($this->record->fields, $data);
+        if (count($data) < count($this->record->fields)) {
+            [$this->record->fields, $this->partial] = [array_intersect_key($this->record->fields, $data), true];
+        }
         return $this->site->onlyOf($this->user, $data);
     }
 
@@ -124,8 +148,34 @@ final class Session
     {
         if (!$this->stored) {
             $this->create($this->id, '', $data);
-        } elseif (!$this->lost && ($record = $this->draft($this->id, $this->user, $data))->differsFrom($this->record)) {
-            $this->update($record, $this->user);
+        } elseif (!$this->lost && $this->differsFrom($fields = $this->site->codec->encode($data))) {
+            $this->update($this->recordOf($this->id, $this->user, $fields, $this->record->grace), $this->user);
+        }
+        $this->followLifetime();
+    }
+
+    /** Tells the server of a lifetime that has changed since the last request. Returns whether the deadline is later. */
+    public function followLifetime(): bool
+    {
+        [$times, $this->times] = [$this->times, null];
+        if ($times === null || $this->lost) {
+            return false;
+        }
+        ['seen' => $seen, 'deadline' => $deadline, 'abs' => $end] = $times;
+        $seconds = $this->lifetime();
+        if (abs(min($seen + $seconds * 1000, $end) - $deadline) < 1000) {
+            return false;
+        }
+        try {
+            // A preset may grant less than is asked for.
+            $isLater = $this->site->call('TOUCH', $this->id, ['IDLE', $seconds]) >= $deadline - $seen + 1000;
+            if ($isLater && $seconds * 1000 > $end - max($times['created'], $times['auth_at'])) {
+                $this->prolong();
+            }
+            return $isLater;
+        } catch (StoreException $e) {
+            $this->lost = $e->is('NOSESSION', 'VERCONFLICT') || throw $e;
+            return false;
         }
     }
 
@@ -136,6 +186,7 @@ final class Session
      */
     public function login(string $user, array $data, string $id): void
     {
+        $this->lost && throw self::ended();
         // Only ROTATE can lift the cap, so such a login starts as a visitor.
         if ($this->replacesDevice && !$this->stored) {
             $this->create(Ids::make($id), '', []);
@@ -145,7 +196,7 @@ final class Session
             $this->put($id, $user, $data, 'XX', $this->began) || throw self::ended();
             return;
         }
-        $record = $this->draft($id, $user, $data, new Grace());
+        $record = $this->draft($id, $user, $data);
         $options = [...($this->user === '' ? ['USER', $user] : ['REAUTH']), ...self::authAt($this->began)];
         array_push($options, ...($this->replacesDevice ? ['MAX', 0, 'EVICT'] : []));
         $continues = $old !== null && in_array($this->user, ['', $user], true);
@@ -173,7 +224,7 @@ final class Session
             $this->id = $id;
             return;
         }
-        $record = $this->draft($id, $this->user, $data, new Grace());
+        $record = $this->draft($id, $this->user, $data);
         $this->rotate($id, $this->user, $record, $this->user === '' ? ['GRACE', 0] : ['REAUTH']) || throw self::ended();
     }
 
@@ -194,11 +245,22 @@ final class Session
         $this->renewed = true;
         // No browser has an id that this request has made.
         $seconds = $this->id === $this->origin ? $this->site->grace : 0;
-        $grace = $seconds ? $this->record->grace->with($this->id, $seconds) : $this->record->grace;
+        $grace = $seconds ? ($this->record->grace ?? new Grace())->with($this->id, $seconds) : $this->record->grace;
         $record = $this->draft($id, $this->user, $data, $grace);
         if (!$this->rotate($id, $this->user, $record, ['GRACE', $seconds * 1000])) {
             $this->superseded = true;
             $this->update($this->draft($this->id, $this->user, $data, $grace), $this->user) || throw self::ended();
+        }
+    }
+
+    /** Replaces the id, and stores nothing else. */
+    public function move(string $id): void
+    {
+        [$lifetime, $this->newLifetime] = [$this->newLifetime, null];
+        try {
+            $this->renew($this->data(), $id);
+        } finally {
+            $this->newLifetime = $lifetime;
         }
     }
 
@@ -210,8 +272,8 @@ final class Session
      */
     public function fork(array $data, string $id): bool
     {
-        $unchanged = $this->user === '' && $this->id === $this->origin
-            && !$this->draft($id, '', $data)->differsFrom($this->record)
+        $unchanged = $this->user === '' && $this->id === $this->origin && !$this->lost
+            && !$this->differsFrom($this->site->codec->encode($data))
             && ($latest = new self($this->site))->open($this->id) && !$latest->record->differsFrom($this->record);
         if ($unchanged) {
             $this->create($id, '', $data);
@@ -228,7 +290,7 @@ final class Session
     {
         $this->site->oldKeys?->delete($this->id);
         $this->newLifetime = null;
-        $this->update($this->draft($this->id, '', $data, new Grace()), '');
+        $this->update($this->draft($this->id, '', $data), '');
         $this->user = '';
     }
 
@@ -298,32 +360,51 @@ final class Session
         return $this->stored && !$this->lost && !$this->superseded;
     }
 
-    private function reset(): void
+    /** Continues as a new anonymous session, and leaves the stored one alone. */
+    public function reset(): void
     {
         $this->adopt(Ids::make(), '', 0, new Record());
-        [$this->stored, $this->renewed] = [false, false];
+        [$this->stored, $this->renewed, $this->times, $this->endedUser] = [false, false, null, null];
+    }
+
+    /** @param array<string> $fields */
+    private function differsFrom(array $fields): bool
+    {
+        // The order of the keys does not count. No two different fields are equal as numbers.
+        return $fields != $this->record->fields || $this->chosenLifetime() !== $this->record->lifetime;
     }
 
     private function adopt(string $id, string $user, int $version, Record $record): void
     {
-        [$this->id, $this->user, $this->version, $this->record] = [$id, $user, $version, $record];
-        [$this->stored, $this->lost, $this->newLifetime] = [true, false, null];
-        $this->superseded = $record->grace->has($id);
+        $this->id = $id;
+        $this->user = $user;
+        $this->version = $version;
+        $this->record = $record;
+        $this->stored = true;
+        $this->lost = false;
+        $this->newLifetime = null;
+        $this->superseded = $record->grace?->has($id) ?? false;
+    }
+
+    /** @param array<mixed> $data */
+    private function draft(string $id, string $user, array $data, ?Grace $grace = null): Record
+    {
+        return $this->recordOf($id, $user, $this->site->codec->encode($data), $grace);
     }
 
     /**
      * The record that a write is to leave. A user's lifetime does not pass to the next user.
      *
-     * @param array<mixed> $data
+     * @param array<string> $fields
      */
-    private function draft(string $id, string $user, array $data, ?Grace $grace = null): Record
+    private function recordOf(string $id, string $user, array $fields, ?Grace $grace): Record
     {
-        $fields = $this->site->codec->encode($data);
-        $own = fn (array $fields): array => array_diff_key($fields, array_flip($this->site->housekeeping));
-        $grace ??= $this->record->grace;
-        $grace = $grace->afterWrite($id, $own($this->record->fields), $own($fields), $this->renewed);
+        if ($grace !== null) {
+            $own = fn (array $fields): array => array_diff_key($fields, array_flip($this->site->housekeeping));
+            $grace = $grace->afterWrite($id, $own($this->record->fields), $own($fields), $this->renewed);
+        }
         $lifetime = in_array($this->user, ['', $user], true) ? $this->chosenLifetime() : $this->newLifetime;
-        return new Record($fields, $lifetime, $grace->has($id) ? $this->record->digest : Ids::digest($id), $grace);
+        return new Record($fields, $lifetime, $grace?->has($id) ? $this->record->digest : Ids::digest($id), $grace);
     }
 
     /** @param array<mixed> $data */
@@ -349,7 +430,7 @@ final class Session
      */
     private function put(string $id, string $user, array $data, string $condition, ?int $authAt): bool
     {
-        $record = $this->draft($id, $user, $data, new Grace());
+        $record = $this->draft($id, $user, $data);
         $reply = $this->site->connection->callWithRetry([
             'SESSION.PUT', $this->site->namespace, $id, $user, $condition, ...$this->site->lifetimes($record, $user),
             ...self::authAt($user === '' ? null : $authAt), ...$this->site->meta(),
@@ -397,6 +478,7 @@ final class Session
             $version = $this->write('SET', [...($logout ? ['LOGOUT'] : []), ...$lifetimes], $record);
             $this->overtaken = $this->overtaken || $version > $this->version + 1;
             $this->adopt($this->id, $user, max($version, $this->version), $record);
+            $this->times = $lifetimes ? null : $this->times;
             if ($retimed) {
                 $this->prolong();
             }
@@ -430,6 +512,7 @@ final class Session
     /** Lets the session last as long as its cookie. Our clock only decides whether to look. */
     private function prolong(int $deadline = 0): void
     {
+        $this->times = null;
         if ($deadline < (time() + $this->lifetime() - 1) * 1000) {
             $setAbsolute = fn (int $seconds) => $this->write('SET', ['ABS', $this->site->seconds($seconds)]);
             $this->site->prolong($this->id, $this->lifetime(), $setAbsolute);

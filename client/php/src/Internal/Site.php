@@ -48,9 +48,38 @@ final class Site
     public function call(string $command, string $id, array $options = [], ?\Closure $expected = null): mixed
     {
         $words = ["SESSION.$command", $id, ...$options, 'NS', $this->namespace];
-        return in_array($command, ['ROTATE', 'DESTROY'], true)
+        return $command === 'ROTATE' || $command === 'DESTROY'
             ? $this->connection->callWithRetry($words)
             : $this->connection->call($words, $expected);
+    }
+
+    /**
+     * The data of any session, also of one that has not migrated yet. Reading it does not count as a use.
+     *
+     * @return array<mixed>|null
+     */
+    public function read(string $id): ?array
+    {
+        $session = new Session($this, $id);
+        return $session->open($id, touch: false) ? $session->data() : ($this->oldKeys?->read($id) ?: null);
+    }
+
+    /**
+     * Replaces the data of any session. It neither creates a session nor logs in, because both need a new cookie.
+     *
+     * @param array<mixed> $data
+     */
+    public function write(string $id, array $data): void
+    {
+        $session = new Session($this, $id);
+        $session->open($id) || $session->takeOver($id);
+        $session->stored || throw new StoreException('NOSESSION no session has this id');
+        match ($this->userOf($data)) {
+            $session->user => $session->commit($data),
+            '' => $session->logout($data),
+            default => throw new StoreException('NOCOOKIE a login needs a new id'),
+        };
+        $session->lost && throw new StoreException('NOSESSION the session has ended');
     }
 
     public function destroy(string $id): void
@@ -59,20 +88,25 @@ final class Site
         $this->call('DESTROY', $id);
     }
 
-    /** @param array<mixed> $data */
+    /**
+     * Throws an UnexpectedValueException if the data has a user without an id.
+     *
+     * @param array<mixed> $data
+     */
     public function userOf(array $data): string
     {
         $user = $data ? ($this->user)($data) : null;
-        $user = match (true) {
+        $id = match (true) {
             !$user && $user !== 0 && $user !== '0' => '',
-            is_array($user) => self::idIn($user),
-            is_object($user) => $user->id ?? ($user instanceof \Stringable ? $user : self::idIn((array) $user)),
+            is_array($user), $user instanceof \__PHP_Incomplete_Class => self::idIn((array) $user),
+            is_object($user) => $user->id ?? self::idIn((array) $user),
             default => $user,
         };
-        if (!is_string($user) && !is_int($user) && !$user instanceof \Stringable) {
+        // The id itself may be an object, such as a UUID.
+        if (!is_string($id) && !is_int($id) && !$id instanceof \Stringable) {
             throw new \UnexpectedValueException('The user of the session has no id: set the option "user"');
         }
-        return (string) $user;
+        return (string) $id;
     }
 
     /**
@@ -83,7 +117,12 @@ final class Site
      */
     public function onlyOf(string $user, array $data): array
     {
-        $named = $this->userOf($data);
+        try {
+            $named = $this->userOf($data);
+        } catch (\UnexpectedValueException $e) {
+            // The id of a user who has logged in may need a class that this page has not loaded.
+            return $user === '' ? throw $e : $data;
+        }
         if ($named === '' || $named === $user) {
             return $data;
         }

@@ -6,6 +6,7 @@ namespace Cloakroom\Laravel;
 
 use Illuminate\Auth\Events\Login;
 use Illuminate\Contracts\Container\Container;
+use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Routing\Events\RouteMatched;
 use Illuminate\Session\Middleware\StartSession as LaravelStartSession;
 
@@ -20,10 +21,17 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         $this->app->extend('session', static fn ($old, Container $app) => new SessionManager($app, $guard));
         $this->app->extend(
             LaravelStartSession::class,
-            static fn ($old, Container $app) => new StartSession($app['session'], static fn () => $app['cache']),
+            // The application may have bound a middleware of its own.
+            static fn (object $old, Container $app) => $old::class === LaravelStartSession::class
+                ? new StartSession($app['session'], static fn () => $app['cache'])
+                : $old,
         );
         $store = static fn (): ?Store => app('session')->getDrivers()['cloakroom'] ?? null;
         $this->app['events']->listen(RouteMatched::class, static fn () => $store()?->visit());
+        $this->app['events']->listen(
+            RequestHandled::class,
+            static fn (RequestHandled $event) => $store()?->afterResponse($event->request, $event->response),
+        );
         $this->app['events']->listen(
             Login::class,
             static fn (Login $event) => $event->guard === $guard ? $store()?->forgetEvicted($event->user) : null,

@@ -66,7 +66,9 @@ final class SessionManager extends \Illuminate\Session\SessionManager
     private function userOfGuard(array $data): mixed
     {
         $keys = preg_grep('/^login_' . preg_quote($this->guard, '/') . '_[0-9a-f]{40}$/', array_keys($data));
-        return $keys ? $data[reset($keys)] : null;
+        $id = $keys ? $data[reset($keys)] : null;
+        // A guard stores the user's id, which may be an object such as a UUID.
+        return $id instanceof \Stringable ? "$id" : $id;
     }
 
     /** @param array{since: int|string, keep?: bool} $options */

@@ -13,6 +13,14 @@ use Symfony\Component\HttpFoundation\Response;
 /** @internal Laravel sets the cookie and then saves. Here the save decides whether there is a cookie. */
 final class StartSession extends \Illuminate\Session\Middleware\StartSession
 {
+    /** For a response with the session's cookie, which a shared cache would give to everybody. */
+    public static function keepFromSharedCaches(Response $response): void
+    {
+        if (self::isPublic($response)) {
+            $response->setPrivate()->headers->removeCacheControlDirective('s-maxage');
+        }
+    }
+
     protected function handleStatefulRequest(Request $request, $session, \Closure $next): mixed
     {
         if (!$session instanceof Store) {
@@ -29,6 +37,7 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
             }
             if ($session->needsCookie()) {
                 parent::addCookieToResponse($response, $session);
+                self::keepFromSharedCaches($response);
             }
             return $response;
         });
@@ -45,6 +54,8 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
     {
         if (!$session instanceof Store) {
             parent::addCookieToResponse($response, $session);
+        } elseif ($visit = $session->visit()) {
+            $visit->public = self::isPublic($response);
         }
     }
 
@@ -53,5 +64,12 @@ final class StartSession extends \Illuminate\Session\Middleware\StartSession
         $session = $this->manager->driver();
         $seconds = $session instanceof Store ? $session->rememberedFor() : null;
         return $seconds === null ? parent::getCookieExpirationDate() : Date::now()->addSeconds($seconds);
+    }
+
+    private static function isPublic(Response $response): bool
+    {
+        $headers = $response->headers;
+        return $headers->getCacheControlDirective('private') !== true
+            && !$headers->hasCacheControlDirective('no-store');
     }
 }

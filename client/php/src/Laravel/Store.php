@@ -11,6 +11,8 @@ use Cloakroom\Internal\Session;
 use Cloakroom\Internal\Site;
 use Cloakroom\StoreException;
 use Illuminate\Contracts\Auth\Authenticatable;
+use Illuminate\Http\Request;
+use Symfony\Component\HttpFoundation\Response;
 
 /**
  * What `session()` and `$request->session()` are with the driver `cloakroom`.
@@ -28,6 +30,8 @@ final class Store extends \Illuminate\Session\Store
     /** Outside the middleware: the request to which the attributes belong. */
     private ?\WeakReference $owner = null;
     private bool $serving = false;
+    /** Within the middleware: the id in the request's cookie. */
+    private ?string $received = null;
     /** The last id that was made here and never used. The server need not be asked for it. */
     private ?string $madeId = null;
 
@@ -71,10 +75,11 @@ final class Store extends \Illuminate\Session\Store
             $this->detach();
         }
         [$this->id, $this->visit, $this->owner, $this->serving] = [$id, null, null, true];
+        $this->received = $id === $this->madeId ? null : $id;
         try {
             return $middleware();
         } finally {
-            [$this->owner, $this->serving] = [\WeakReference::create(request()), false];
+            [$this->owner, $this->serving, $this->received] = [\WeakReference::create(request()), false, null];
             $this->visit ? $this->visit->answered = true : $this->detach();
         }
     }
@@ -94,6 +99,25 @@ final class Store extends \Illuminate\Session\Store
     public function needsCookie(): bool
     {
         return $this->visit?->needsCookie() ?? false;
+    }
+
+    /** @internal Runs when the response has passed all middleware, which may be the application's own. */
+    public function afterResponse(Request $request, Response $response): void
+    {
+        if ($this->serving || $this->visit === null || $this->owner?->get() !== $request) {
+            return;
+        }
+        [$session, $headers] = [$this->visit->session, $response->headers];
+        foreach ($headers->getCookies() as $cookie) {
+            if ($cookie->getName() !== $this->name || $cookie->isCleared()) {
+                continue;
+            }
+            $this->visit->answered = true;
+            if ($seconds = $session->chosenLifetime()) {
+                $headers->setCookie($cookie->withExpires(time() + $seconds));
+            }
+            StartSession::keepFromSharedCaches($response);
+        }
     }
 
     /** @internal After a login: a device that the cap has ended must not return by "remember me". */
@@ -118,7 +142,8 @@ final class Store extends \Illuminate\Session\Store
         $this->attributes = array_replace($this->attributes, $stored);
         isset($this->attributes['_token']) || $this->regenerateToken();
         $session = $this->visit->session;
-        if (!$session->stored && $this->serving && $this->rememberMe->names()) {
+        $cookieIsDead = !$session->stored && $session->origin === request()->cookies->get($this->name);
+        if ($cookieIsDead && $this->rememberMe->names()) {
             if (in_array($this->whyEnded()?->reason, ['revoked', 'cap'], true)) {
                 $this->rememberMe->forgetThisDevice();
             }
@@ -129,7 +154,15 @@ final class Store extends \Illuminate\Session\Store
     public function getId(): string
     {
         $this->expose();
-        return $this->id;
+        $visit = $this->visit;
+        if ($visit?->answered !== false || $this->id !== $visit->session->id) {
+            return $this->id;
+        }
+        // A middleware may make the cookie from this id before it saves the session.
+        if ($this->hasNewLogin($visit)) {
+            $visit->nextId ??= $visit->session->makeId($this->site->userOf($this->attributes));
+        }
+        return $visit->nextId ?? $this->id;
     }
 
     public function get($key, $default = null): mixed
@@ -189,7 +222,7 @@ final class Store extends \Illuminate\Session\Store
         }
         if ($destroy && !$this->attributes) {
             $visit->session->destroy();
-            [$this->id, $visit->exposed, $visit->logins] = [$visit->session->id, false, []];
+            [$this->id, $visit->exposed, $visit->logins, $visit->nextId] = [$visit->session->id, false, [], null];
         } elseif (!$this->attributes && ($visit->answered || !($this->serving || $this->started))) {
             // Long-lived workers call flush() and regenerate() between requests.
             $this->detach();
@@ -208,11 +241,8 @@ final class Store extends \Illuminate\Session\Store
     protected function readFromHandler(): array
     {
         if ($this->id === $this->visit?->session->id) {
-            $session = $this->visit->session;
-            // The attributes of a session that has ended must not begin a new one.
-            if ($session->stored && !$session->open($this->id)) {
-                [$this->attributes, $this->id] = [[], $session->id];
-            }
+            $this->visit->session->reopen();
+            $this->attributes = $this->visit->session->lost ? [] : $this->attributes;
             return $this->visit->attributes();
         }
         $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id);
@@ -221,17 +251,17 @@ final class Store extends \Illuminate\Session\Store
         } elseif (!$session->open($this->id)) {
             $session->takeOver($this->id);
         }
-        [$this->visit, $this->id, $this->madeId] = [new Visit($session), $session->id, null];
+        [$this->visit, $this->id, $this->madeId] = [new Visit($session, $this->received), $session->id, null];
         $this->owner = $this->serving ? null : \WeakReference::create(request());
         return $this->visit->attributes();
     }
 
     /** Stores a login or a renewal. A login that fails is taken out of the attributes. */
-    private function changeId(Visit $visit, bool $reauth = false): bool
+    private function changeId(Visit $visit, ?string $id = null, bool $reauth = false): bool
     {
-        [$session, $logins, $visit->logins] = [$visit->session, $visit->logins, []];
+        [$session, $logins, $visit->logins, $visit->nextId] = [$visit->session, $visit->logins, [], null];
         $user = $this->site->userOf($this->attributes);
-        $id = $session->makeId($user);
+        $id ??= $session->makeId($user);
         try {
             $this->saveLogout($this->unanswered());
             $data = $visit->data($this->attributes, sendsCookie: true);
@@ -302,12 +332,26 @@ final class Store extends \Illuminate\Session\Store
         if ($visit === null) {
             return new Session($this->site);
         }
-        $changed = fn (mixed $old, string $key): bool => ($this->attributes[$key] ?? $old) != $old;
-        $visit->logins = array_filter($visit->logins, $changed, ARRAY_FILTER_USE_BOTH);
-        if ($visit->logins || !in_array($this->site->userOf($this->attributes), ['', $visit->session->user], true)) {
-            $this->changeId($visit);
+        $visit->logins = $this->changedLogins($visit);
+        if ($visit->nextId !== null || $this->hasNewLogin($visit)) {
+            $this->changeId($visit, $visit->nextId);
         }
         return $visit->session;
+    }
+
+    /** Putting back a user whose login has ended is a late write, which is dropped. */
+    private function hasNewLogin(Visit $visit): bool
+    {
+        $user = $this->site->userOf($this->attributes);
+        return $user !== $visit->session->endedUser
+            && ($this->changedLogins($visit) || !in_array($user, ['', $visit->session->user], true));
+    }
+
+    /** @return array<string, mixed> */
+    private function changedLogins(Visit $visit): array
+    {
+        $changed = fn (mixed $old, string $key): bool => ($this->attributes[$key] ?? $old) != $old;
+        return array_filter($visit->logins, $changed, ARRAY_FILTER_USE_BOTH);
     }
 
     private function beforeRevoking(string $user): void

@@ -18,6 +18,10 @@ final class Visit
     public bool $answered = false;
     /** The application has seen the id or the CSRF token, and may expect them at the next request. */
     public bool $exposed = false;
+    /** A shared cache may keep the response, so it is no occasion to prolong the cookie. */
+    public bool $public = false;
+    /** The id that getId() has promised for a login that is not stored yet. */
+    public ?string $nextId = null;
     /** @var array<string, mixed> the keys of guards whose login is not stored yet, with their previous values */
     public array $logins = [];
     /** @var array<string, \Cloakroom\Device> the user's other devices before the login, by handle */
@@ -27,7 +31,8 @@ final class Visit
     private bool $cookieDue = false;
     private bool $retimed = false;
 
-    public function __construct(public readonly Session $session)
+    /** @param string|null $received the id in the request's cookie */
+    public function __construct(public readonly Session $session, private readonly ?string $received)
     {
     }
 
@@ -49,7 +54,7 @@ final class Visit
     public function needsCookie(): bool
     {
         $session = $this->session;
-        return $session->isCurrent() && ($this->cookieDue || $session->id !== $session->origin);
+        return $session->isCurrent() && ($this->cookieDue || $session->id !== $this->received);
     }
 
     /** @param array<mixed> $attributes */
@@ -66,8 +71,10 @@ final class Visit
     public function commit(array $attributes): void
     {
         $session = $this->session;
+        // After the lifetime has grown, the cookie would expire before the session.
+        $this->cookieSent = $session->followLifetime() ? 0 : $this->cookieSent;
         $old = time() - $this->cookieSent > max($session->lifetime() / 20, $session->site->grace);
-        $due = !$this->answered && !$session->superseded && ($old || !$session->stored);
+        $due = !$this->answered && !$session->superseded && (($old && !$this->public) || !$session->stored);
         $session->commit($this->data($attributes, $due));
         $this->cookieDue = $this->cookieDue || $this->retimed || ($due && !$session->overtaken);
     }

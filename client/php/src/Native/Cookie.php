@@ -33,39 +33,91 @@ final class Cookie
         return $this->enabled && headers_sent();
     }
 
+    /** A quick test that is false for most responses, and never for one that sets the cookie. */
+    public function isMentioned(): bool
+    {
+        return str_contains(implode(headers_list()), "$this->name=");
+    }
+
     /** @return array{?string, int} the id and the Max-Age that the response sets */
     public function inResponse(): array
     {
-        $lines = preg_grep($this->pattern(), headers_list());
-        if (!preg_match($this->pattern(), (string) end($lines), $id)) {
+        if (!$lines = $this->lines()) {
             return [null, 0];
         }
-        return [urldecode($id[1]), preg_match('/; Max-Age=(\d+)/i', end($lines), $age) ? (int) $age[1] : 0];
+        preg_match($this->pattern(), $line = end($lines), $id);
+        return [urldecode($id[1]), preg_match('/; Max-Age=(\d+)/i', $line, $age) ? (int) $age[1] : 0];
     }
 
+    /** If the response sets the cookie already, its other attributes stay, and without `$lifetime` its expiry too. */
     public function send(string $id, ?int $lifetime): void
     {
-        $this->withdraw();
-        $lifetime ??= $this->settings['lifetime'];
-        $options = array_diff_key($this->settings, ['lifetime' => 0]);
-        setcookie($this->name, $id, ['expires' => $lifetime > 0 ? time() + $lifetime : 0] + $options);
+        if (!$lines = $this->lines()) {
+            $lifetime ??= $this->settings['lifetime'];
+            $options = array_diff_key($this->settings, ['lifetime' => 0]);
+            setcookie($this->name, $id, ['expires' => $lifetime > 0 ? time() + $lifetime : 0] + $options);
+            return;
+        }
+        $value = '=' . urlencode($id);
+        if ($lifetime !== null) {
+            $value .= '; expires=' . gmdate('D, d M Y H:i:s', time() + $lifetime) . " GMT; Max-Age=$lifetime";
+            $lines = preg_replace('/; *(expires|max-age)=[^;]*/i', '', $lines);
+        }
+        $this->replace(preg_replace('/=[^;]*/', $value, $lines, 1));
     }
 
     public function withdraw(): void
     {
-        if (!$this->canSend() || $this->inResponse()[0] === null) {
-            return;
-        }
-        $cookies = preg_grep('/^Set-Cookie:/i', headers_list());
-        header_remove('Set-Cookie');
-        foreach (preg_grep($this->pattern(), $cookies, PREG_GREP_INVERT) as $line) {
-            header($line, false);
+        $this->restore([]);
+    }
+
+    /**
+     * Leaves only those of the earlier `$headers` that repeat the request's cookie.
+     *
+     * @param list<string> $headers
+     */
+    public function restore(array $headers): void
+    {
+        if ($this->isMentioned() && $this->canSend()) {
+            $repeats = fn (string $line): bool => preg_match($this->pattern(), $line, $id)
+                && urldecode($id[1]) === $this->received;
+            $this->replace(array_filter($headers, $repeats));
         }
     }
 
-    /** Does not match a header by which the application deletes the cookie. */
+    /** A shared cache would give the cookie to everybody, so it must not keep a response that sets it. */
+    public function keepFromSharedCaches(): void
+    {
+        if (!$this->lines()) {
+            return;
+        }
+        $value = implode(',', preg_filter('/^Cache-Control:/i', '', headers_list()));
+        $directives = preg_split('/\s*,\s*/', trim($value), flags: PREG_SPLIT_NO_EMPTY);
+        if (!preg_grep('/^(private|no-store)$/i', $directives)) {
+            $others = preg_grep('/^(public|s-maxage)\b/i', $directives, PREG_GREP_INVERT);
+            header('Cache-Control: ' . implode(', ', ['private', ...$others]));
+        }
+    }
+
+    /** @return array<string> */
+    private function lines(): array
+    {
+        return $this->isMentioned() ? preg_grep($this->pattern(), headers_list()) : [];
+    }
+
+    /** Matches a header that sets the cookie, but not one by which the application deletes it. */
     private function pattern(): string
     {
         return '/^(?i:Set-Cookie): ' . preg_quote($this->name, '/') . '=(?!deleted;)([^;]+)/';
+    }
+
+    /** @param array<string> $lines */
+    private function replace(array $lines): void
+    {
+        $others = preg_grep($this->pattern(), preg_grep('/^Set-Cookie:/i', headers_list()), PREG_GREP_INVERT);
+        header_remove('Set-Cookie');
+        foreach ([...$others, ...$lines] as $line) {
+            header($line, false);
+        }
     }
 }

@@ -7,7 +7,7 @@ namespace Cloakroom\Native;
 /** @internal All that the handler knows of one request, and the buffer that holds back its response. */
 final class Request
 {
-    private const SEARCHED_BODY_BYTES = 1 << 20;
+    private const HANDLER = self::class . '::passOutput';
 
     /** The session that was started last. */
     public ?Visit $visit = null;
@@ -17,6 +17,10 @@ final class Request
     public ?string $createdId = null;
     /** While a session starts: the id with which PHP began, which is empty if it had none. */
     public ?string $givenId = null;
+    /** @var list<string> while a session starts: the response's headers before PHP has added its cookie */
+    public array $headers = [];
+    /** While a command-line worker starts a session: who was logged in under this id at the previous start. */
+    public string $previousUser = '';
     /** Symfony has started the session, and asks the handler for the id of the cookie. */
     public bool $bySymfony = false;
 
@@ -35,25 +39,12 @@ final class Request
             || $this->time !== ($_SERVER['REQUEST_TIME_FLOAT'] ?? null);
     }
 
-    /** Whether the client may have chosen this id. A command-line worker does not show what the client has sent. */
-    public function mayContain(string $id): bool
+    /** A command-line worker need not mark where a request begins, so each start may be another browser's. */
+    public function forgetVisits(): void
     {
-        if (PHP_SAPI === 'cli') {
-            return true;
-        }
-        $text = file_get_contents('php://input', length: self::SEARCHED_BODY_BYTES);
-        if (strlen($text) === self::SEARCHED_BODY_BYTES) {
-            return true;
-        }
-        $input = [$_COOKIE, $_GET, $_POST, $_SERVER, json_decode($text, true)];
-        array_walk_recursive($input, static function (mixed $value) use (&$text): void {
-            $text .= is_string($value) ? " $value" : '';
-        });
-        preg_match_all('~[\w+/-]{22,}~', $text, $words);
-        foreach ($words[0] as $word) {
-            $text .= ' ' . base64_decode(strtr($word, '-_', '+/'));
-        }
-        return stripos($text . urldecode($text), $id) !== false;
+        $visit = $this->visit?->phpId === session_id() ? $this->visit : null;
+        $this->visits = $visit?->hasPrivateAlias() ? [$visit->phpId => $visit] : [];
+        $this->previousUser = $visit->session->user ?? '';
     }
 
     /** Buffers output, or enlarges the buffer of `output_buffering`. The application's own buffers are left alone. */
@@ -72,11 +63,11 @@ final class Request
         }
     }
 
-    /** Lets a page stream once it has closed its session. */
+    /** Lets a page stream once it has closed its session. A page that has printed may rely on the buffer. */
     public function releaseOutput(): void
     {
-        if ($this->addedBuffer && (ob_get_status()['name'] ?? '') === self::class . '::passOutput') {
-            ob_end_flush();
+        if ($this->addedBuffer && !ob_get_length() && (ob_get_status()['name'] ?? '') === self::HANDLER) {
+            ob_end_clean();
         }
     }
 

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\Session;
 use Cloakroom\StoreException;
 use Cloakroom\Symfony\Bags;
@@ -14,6 +15,9 @@ use Cloakroom\Symfony\Tokens;
  *
  * PHP has no call for a login, and pages set the user before or after session_regenerate_id(). So the new id is
  * stored together with the data: when the session is closed, or before the headers leave.
+ *
+ * A page may also act as another user for a moment. So unless it has renewed the id, a change of the user counts only
+ * when the session is closed. If the headers leave before that, the cookie gets an interim id, see Ids::interim().
  */
 final class Visit
 {
@@ -22,6 +26,8 @@ final class Visit
     public string $phpId = '';
     /** Changes of `$_SESSION` are still to be saved. */
     public bool $open = false;
+    /** The state() that was saved when the script ended. */
+    public ?string $stateAtShutdown = null;
     /** A plain key waits for start(), because PHP can decode it only then. */
     public bool $hasOldKey = false;
     /** An error that could not be thrown where it happened. */
@@ -31,11 +37,17 @@ final class Visit
 
     /** The id from session_regenerate_id(), until it is stored. */
     private ?string $nextId = null;
+    /** The page had no user, or had changed it, when it called session_regenerate_id(). */
+    private bool $announcesLogin = false;
+    /** The id to which the interim id in the cookie leads. */
+    private ?string $successor = null;
     private bool $endsOldId = false;
     private bool $retimed = false;
     private bool $saving = false;
     /** @var array<mixed> the fields as they were last loaded or saved */
     private array $stored = [];
+    /** @var array<mixed>|null the fields from before a save that the page has not asked for */
+    private ?array $undo = null;
     /** @var array<string, string> logins that this request has revoked, and that Symfony's firewall will write back */
     private array $revoked = [];
 
@@ -56,16 +68,18 @@ final class Visit
     /** Whether PHP still knows the session by an id that a login has replaced, and that no browser ever had. */
     public function hasPrivateAlias(): bool
     {
-        return $this->bySymfony && $this->phpId === session_id()
-            && !in_array($this->phpId, [$this->id(), $this->session->origin, $this->shownId], true);
+        return $this->bySymfony && !in_array($this->phpId, [$this->id(), $this->session->origin, $this->shownId], true);
     }
 
-    public function start(string $phpId): void
+    /** @param list<string> $headers those of the response before session_start() */
+    public function start(string $phpId, array $headers): void
     {
-        [$previous, $this->cookie, $this->phpId, $this->open] = [$this->cookie, new Cookie(), $phpId, false];
+        $previous = $this->cookie;
+        $this->cookie = $this->phpId === '' ? $previous : new Cookie();
+        [$this->phpId, $this->open, $this->undo, $this->stateAtShutdown] = [$phpId, false, null, null];
         // PHP repeats the cookie whenever the id was set before the start. That could overwrite a newer one.
         if ($phpId === $this->cookie->received && $previous->settings === $this->cookie->settings) {
-            $this->cookie->withdraw();
+            $this->cookie->restore($headers);
         }
         $this->throwFailure();
         if ($this->hasOldKey) {
@@ -90,6 +104,7 @@ final class Visit
     public function leaveId(bool $delete): void
     {
         $this->endsOldId = $this->endsOldId || $delete || $this->session->user !== '';
+        $this->announcesLogin = $this->session->user === '' || $this->user() !== $this->session->user;
         $this->open = false;
         if ($this->bySymfony && $delete && !$this->fields()) {
             $this->session->stored && $this->session->destroy();
@@ -126,7 +141,7 @@ final class Visit
             if ($this->session->stored && $this->nextId === null) {
                 self::regenerate();
             }
-            $this->save();
+            $this->saveEarly();
         }
     }
 
@@ -159,11 +174,12 @@ final class Visit
         $this->session->destroy();
     }
 
-    /** Drops the changes of the data. A new id still takes effect. */
+    /** Drops the changes of the data. A new id or lifetime still takes effect. */
     public function abort(): void
     {
         $this->open = false;
-        $this->nextId === null ? $this->settleCookie() : $this->save($this->session->data());
+        $hasEffect = $this->nextId !== null || $this->undo !== null || $this->retimed;
+        $hasEffect ? $this->save($this->undo ?? $this->session->data()) : $this->settleCookie();
     }
 
     /** @param array<mixed>|null $data in place of `$_SESSION` */
@@ -174,7 +190,8 @@ final class Visit
             $this->throwFailure();
             // "Remember me" as it is usually written: the cookie gets a longer life than the session has.
             [, $age] = $this->cookie->inResponse();
-            if ($this->session->chosenLifetime() === null && $age > $this->session->lifetime() + 1) {
+            $isLonger = $age > $this->cookie->settings['lifetime'] + 1 && $age > $this->session->lifetime() + 1;
+            if ($isLonger && !$this->retimed) {
                 $this->session->chooseLifetime($age);
             }
             $this->store($data ??= $this->fields(), $reauth);
@@ -189,27 +206,56 @@ final class Visit
         }
     }
 
+    /** Changes whenever there is more to save. */
+    public function state(): string
+    {
+        return serialize([$_SESSION ?? [], $this->session->chosenLifetime()]);
+    }
+
     /** Stores all that the cookie depends on. */
     public function beforeHeaders(): void
     {
-        if ($this->saving || !$this->cookie->canSend()) {
+        if ($this->saving || !($this->open || $this->concernsCookie()) || !$this->cookie->canSend()) {
             return;
         }
-        $session = $this->session;
+        $awaitsLogin = false;
         try {
-            if ($this->open && (!$session->stored || $this->nextId !== null || $this->user() !== $session->user)) {
-                $this->save();
-            }
-            // The page may still store something, and there is no cookie that a new one could overwrite.
-            if ($this->open && !$session->stored && $this->cookie->received === null) {
-                $session->commit([]);
-                $this->cookie->send($session->id, $session->chosenLifetime());
-            }
+            $awaitsLogin = $this->open && !$this->storeId();
         } catch (\Throwable $e) {
             $this->failure = $e;
             Request::fail();
         }
-        $this->settleCookie();
+        $awaitsLogin ? $this->cookie->send($this->id(), $this->session->chosenLifetime()) : $this->settleCookie();
+        $this->cookie->keepFromSharedCaches();
+    }
+
+    /** Stores the id that the cookie is about to get. Returns false if only a login may create the session. */
+    private function storeId(): bool
+    {
+        [$session, $user] = [$this->session, $this->user()];
+        $renews = $this->nextId !== null;
+        if ($user === $session->user || ($renews && $this->announcesLogin)) {
+            ($renews || !$session->stored) && $this->saveEarly();
+        } elseif (!$session->stored) {
+            return false;
+        } elseif ($user === '') {
+            $renews && $this->save($session->data());
+        } elseif ($this->successor === null && $this->maySendCookie()) {
+            $session->move($interim = Ids::interim($successor = Ids::make($user), $session->id));
+            [$this->successor, $this->nextId] = [$session->id === $interim ? $successor : null, null];
+        }
+        // The page may still store something, and there is no cookie that a new one could overwrite.
+        if (!$session->stored && $this->cookie->received === null) {
+            $session->commit([]);
+            $this->cookie->send($session->id, $session->chosenLifetime());
+        }
+        return true;
+    }
+
+    private function saveEarly(): void
+    {
+        $this->undo ??= $this->session->data();
+        $this->save();
     }
 
     /** @return array<mixed> `$_SESSION` in the form in which it is stored */
@@ -226,11 +272,34 @@ final class Visit
     /** @param array<mixed> $data */
     private function userOf(array $data): string
     {
-        $site = $this->session->site;
-        $user = $site->userOf($data);
-        // A page without Symfony's classes cannot read the tokens, which is no logout.
-        $isUnknown = $user === '' && in_array('', Tokens::logins($data), true) && $site->userOf($this->stored) === '';
-        return $isUnknown ? $this->session->user : $user;
+        try {
+            $user = $this->session->site->userOf($data);
+        } catch (\UnexpectedValueException $e) {
+            return $this->lacksClasses($data) ? $this->session->user : throw $e;
+        }
+        return $user === '' && $this->lacksClasses($data) ? $this->session->user : $user;
+    }
+
+    /**
+     * Whether the page could not read the user even before it changed anything, so that its absence is no logout.
+     *
+     * @param array<mixed> $data
+     */
+    private function lacksClasses(array $data): bool
+    {
+        $session = $this->session;
+        try {
+            if ($session->user === '' || !$data || $session->site->userOf($this->stored) !== '') {
+                return false;
+            }
+        } catch (\UnexpectedValueException) {
+            // The id needs a class.
+        }
+        $lacks = $session->partial || in_array('', Tokens::logins($data), true);
+        array_walk_recursive($data, static function (mixed $value) use (&$lacks): void {
+            $lacks = $lacks || $value instanceof \__PHP_Incomplete_Class;
+        });
+        return $lacks;
     }
 
     /** @param array<mixed> $data */
@@ -249,7 +318,8 @@ final class Visit
             $session->logout($data);
         }
         // A login at a further firewall, or with a further factor, ends the old id as the first one does.
-        if ($session->stored && array_filter(array_diff_assoc(Tokens::logins($data), Tokens::logins($this->stored)))) {
+        $logins = $session->stored && isset($_SESSION[Bags::ATTRIBUTES]) ? Tokens::logins($data) : [];
+        if ($logins && array_filter(array_diff_assoc($logins, Tokens::logins($this->stored)))) {
             $this->requireDelivery($this->nextId ??= $session->makeId($user));
             $reauth = true;
         }
@@ -271,10 +341,20 @@ final class Visit
     private function login(string $user, array $data): void
     {
         $session = $this->session;
+        // A page that has started the session again may write back all that it has read before the logout.
+        if ($user === $session->endedUser && $this->nextId === null) {
+            $session->lost || throw new StoreException('NOSESSION the session has ended');
+            return;
+        }
         // The logins of other firewalls pass to the new owner's session only if theirs is still live.
         $inherits = $session->stored && array_intersect_assoc(Tokens::logins($data), Tokens::logins($this->stored));
-        if ($session->lost || ($inherits && !$session->site->call('GET', $session->id, ['NODATA']))) {
+        if ($inherits && !$session->site->call('GET', $session->id, ['NODATA'])) {
             throw new StoreException('NOSESSION the session has ended');
+        }
+        if ($this->successor !== null) {
+            $session->login($user, $data, $this->successor);
+            $this->successor = null;
+            return;
         }
         if ($this->nextId !== null || !$session->stored) {
             $mayMove = $this->bySymfony && $this->id() !== $this->shownId && !$this->cookie->isTooLate();
@@ -289,6 +369,10 @@ final class Visit
                 // The server wants a new id under the policy strict-login, and after a logout.
                 $e->is('USERMISMATCH', 'VERCONFLICT') || throw $e;
             }
+        }
+        // The browser must not keep a user whom the page has only had for a moment.
+        if ($this->undo !== null && $this->cookie->isTooLate() && $session->user !== $this->userOf($this->undo)) {
+            $session->destroy();
         }
         $this->requireDelivery($id = $session->makeId($user));
         $session->login($user, $data, $id);
@@ -311,22 +395,30 @@ final class Visit
             && ($this->chooseIds || $this->bySymfony || $this->phpId === $this->cookie->received);
     }
 
+    private function concernsCookie(): bool
+    {
+        return $this->retimed || $this->session->id !== $this->session->origin || $this->cookie->isMentioned();
+    }
+
     /** Lets the response name the session that the server has, or none. */
     private function settleCookie(): void
     {
+        if (!$this->concernsCookie()) {
+            return;
+        }
         [$session, $cookie] = [$this->session, $this->cookie];
         if (!$session->isCurrent() || !$cookie->canSend()) {
             $cookie->withdraw();
             return;
         }
-        [$sent] = $cookie->inResponse();
-        $isDue = $session->id !== $session->origin && $this->maySendCookie();
-        $lifetime = isset($this->stored[Bags::REMEMBERED]) ? null : $session->chosenLifetime();
-        // PHP's own cookie knows nothing of a chosen lifetime.
-        if ($this->retimed || ($sent === $session->id && $lifetime !== null)) {
-            $cookie->send($session->id, $lifetime);
-        } elseif ($sent !== $session->id) {
-            $isDue ? $cookie->send($session->id, $lifetime) : $cookie->withdraw();
+        [$sent, $age] = $cookie->inResponse();
+        // The cookie of PHP or Symfony knows nothing of a chosen lifetime. The page's own keeps its expiry.
+        $isUsual = $session->id !== $cookie->received && abs($age - $cookie->settings['lifetime']) < 2;
+        $lifetime = $this->retimed || $sent === null || $isUsual ? $session->chosenLifetime() : null;
+        if ($this->retimed || $sent === $session->id || ($session->id !== $session->origin && $this->maySendCookie())) {
+            $cookie->send($session->id, isset($this->stored[Bags::REMEMBERED]) ? null : $lifetime);
+        } else {
+            $cookie->withdraw();
         }
     }
 

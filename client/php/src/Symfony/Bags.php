@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Symfony;
 
 use Cloakroom\Internal\Session;
+use Cloakroom\Internal\Site;
 use Cloakroom\StoreException;
 
 /**
@@ -19,6 +20,7 @@ final class Bags
     /** Set if the session's lifetime is that of a `remember_me` cookie. Its own cookie keeps the usual one. */
     public const REMEMBERED = '_cloakroom_remembered';
     private const SPLIT = [self::ATTRIBUTES, '_symfony_flashes'];
+    private const ENTRY = '~^(_sf2_attributes|_symfony_flashes)/~';
     /** Symfony updates the time of the last use every second, which would make each page write. */
     private const LAST_USED_SECONDS = 60;
 
@@ -37,7 +39,10 @@ final class Bags
                 }
             }
         }
-        [$old, $new] = [$stored[self::METADATA] ?? null, $data[self::METADATA] ?? null];
+        if (!isset($data[self::METADATA])) {
+            return $data;
+        }
+        [$old, $new] = [$stored[self::METADATA] ?? null, $data[self::METADATA]];
         $isRecent = isset($old['u'], $new['u']) && $new['u'] - $old['u'] < self::LAST_USED_SECONDS;
         // The entry is a reference into Symfony's bag, which an assignment would change.
         unset($data[self::METADATA]);
@@ -47,7 +52,7 @@ final class Bags
     /** @param array<mixed> $fields */
     public static function areSplit(array $fields): bool
     {
-        return (bool) preg_grep('~^(' . implode('|', self::SPLIT) . ')/~', array_keys($fields));
+        return (bool) preg_grep(self::ENTRY, array_keys($fields));
     }
 
     /**
@@ -56,11 +61,10 @@ final class Bags
      */
     public static function join(array $fields): array
     {
-        foreach ($fields as $key => $value) {
-            if (in_array($bag = strstr("$key", '/', true), self::SPLIT, true)) {
-                $fields[$bag][substr($key, strlen($bag) + 1)] ??= $value;
-                unset($fields[$key]);
-            }
+        foreach (preg_grep(self::ENTRY, array_keys($fields)) as $key) {
+            [$bag, $name] = explode('/', $key, 2);
+            $fields[$bag][$name] ??= $fields[$key];
+            unset($fields[$key]);
         }
         return $fields;
     }
@@ -85,12 +89,15 @@ final class Bags
         return $fields;
     }
 
-    /** Whether the session has idled out, and only stands for a device with a `remember_me` cookie. */
-    public static function isDormant(Session $session): bool
+    /**
+     * Whether the session has idled out, and only stands for a device with a `remember_me` cookie.
+     *
+     * @param array<mixed> $fields
+     */
+    public static function isDormant(array $fields, Site $site): bool
     {
-        $fields = $session->chosenLifetime() === null ? [] : $session->data();
         $idle = time() - ($fields[self::METADATA]['u'] ?? time()) - self::LAST_USED_SECONDS;
-        return isset($fields[self::REMEMBERED]) && $idle > $session->site->seconds(null);
+        return isset($fields[self::REMEMBERED]) && $idle > $site->seconds(null);
     }
 
     /** Empties `$_SESSION`, and keeps the references that Symfony's bags hold into it. */

@@ -11,6 +11,8 @@ use Symfony\Component\Security\Core\Authentication\Token\SwitchUserToken;
 final class Tokens
 {
     private const PREFIX = Bags::ATTRIBUTES . '/_security_';
+    /** The firewall's listener is about 20 frames away from the handler. */
+    private const SEARCHED_FRAMES = 64;
 
     /**
      * The user of `$firewall`. Without one, that of `main`, or else of the first firewall by name that has a user.
@@ -33,14 +35,19 @@ final class Tokens
      */
     public static function logins(array $fields): array
     {
-        $isToken = static fn ($value, $key): bool => str_starts_with("$key", self::PREFIX) && is_string($value);
-        return array_map(self::login(...), array_filter($fields, $isToken, ARRAY_FILTER_USE_BOTH));
+        $logins = [];
+        foreach ($fields as $key => $value) {
+            if (is_string($value) && str_starts_with("$key", self::PREFIX)) {
+                $logins[$key] = self::login($value);
+            }
+        }
+        return $logins;
     }
 
     /** A firewall that could not load its token would remove it from the session when the error page is sent. */
     public static function keepAfterFailedRead(): void
     {
-        foreach (debug_backtrace(0) as $frame) {
+        foreach (debug_backtrace(0, self::SEARCHED_FRAMES) as $frame) {
             if (($event = $frame['args'][0] ?? null) instanceof RequestEvent) {
                 $event->getRequest()->attributes->remove('_security_firewall_run');
             }

@@ -1,0 +1,40 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Native;
+
+use Cloakroom\Internal\Site;
+use Cloakroom\Symfony\Bags;
+
+/** @internal The application's own calls of the handler. They concern any session, and leave `$_SESSION` alone. */
+final class ById
+{
+    public function __construct(private readonly Site $site, private readonly bool $splitBags)
+    {
+    }
+
+    public function exists(string $id): bool
+    {
+        return $this->site->call('GET', $id, ['NODATA', 'NOTOUCH']) !== null || $this->site->oldKeys?->exists($id);
+    }
+
+    public function read(string $id): string
+    {
+        $fields = $this->site->read($id);
+        if ($fields === null || Bags::isDormant($fields, $this->site)) {
+            return '';
+        }
+        [$data, $format] = [Bags::join($fields), ini_get('session.serialize_handler')];
+        // This format ends a name with a bar, so the rest of such a name would be read as data.
+        $unfit = $format === 'php' ? preg_grep('/\|/', array_keys($data)) : [];
+        return Format::serialize(array_diff_key($data, array_flip($unfit)), $format);
+    }
+
+    public function write(string $id, string $text): void
+    {
+        $data = $text === '' ? [] : Format::unserialize($text, ini_get('session.serialize_handler'));
+        $data ?? throw new \InvalidArgumentException('The data does not have the format of session.serialize_handler');
+        $this->site->write($id, $this->splitBags ? Bags::split($data) : $data);
+    }
+}

@@ -1,0 +1,80 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Native;
+
+use Symfony\Component\HttpFoundation\Session\Session;
+use Symfony\Component\HttpFoundation\Session\Storage\NativeSessionStorage;
+
+/**
+ * @internal Who has called a method of the handler.
+ *
+ * Only the stack tells session_regenerate_id() from the end of one session and the start of another, and PHP's calls
+ * from the application's.
+ */
+enum Caller
+{
+    case Start;
+    /** session_start() in Symfony's storage, with no other handler in between. */
+    case SymfonyStart;
+    case Reset;
+    case Regenerate;
+    /** session_regenerate_id() in Symfony's invalidate(). */
+    case Invalidate;
+    case CreateId;
+    case Destroy;
+    case Close;
+    /** The script has ended. */
+    case Shutdown;
+    case Application;
+
+    /** Leaves room for several handlers that wrap this one. */
+    private const SEARCHED_FRAMES = 16;
+
+    /** SymfonyStart is found only if the handler's method itself asks. */
+    public static function find(): self
+    {
+        $frames = debug_backtrace(DEBUG_BACKTRACE_IGNORE_ARGS, self::SEARCHED_FRAMES);
+        foreach ($frames as $at => $frame) {
+            $caller = isset($frame['class']) ? null : match ($frame['function']) {
+                'session_start' => $at === 2 && ($frames[3]['class'] ?? '') === NativeSessionStorage::class
+                    ? self::SymfonyStart
+                    : self::Start,
+                'session_reset' => self::Reset,
+                'session_regenerate_id' => self::isInvalidate($frames[$at + 3] ?? [])
+                    ? self::Invalidate
+                    : self::Regenerate,
+                'session_create_id' => self::CreateId,
+                'session_destroy' => self::Destroy,
+                'session_write_close', 'session_commit', 'session_abort' =>
+                    isset($frame['file']) || isset($frames[$at + 1]) ? self::Close : self::Shutdown,
+                default => null,
+            };
+            if ($caller !== null) {
+                return $caller;
+            }
+        }
+        return isset($frame['file']) || count($frames) === self::SEARCHED_FRAMES ? self::Application : self::Shutdown;
+    }
+
+    public function starts(): bool
+    {
+        return $this === self::Start || $this === self::SymfonyStart || $this === self::Reset;
+    }
+
+    public function regenerates(): bool
+    {
+        return $this === self::Regenerate || $this === self::Invalidate;
+    }
+
+    /**
+     * Symfony's invalidate() calls migrate(), which calls the storage, which calls PHP.
+     *
+     * @param array<string, mixed> $frame
+     */
+    private static function isInvalidate(array $frame): bool
+    {
+        return ($frame['class'] ?? '') === Session::class && $frame['function'] === 'invalidate';
+    }
+}

@@ -1,0 +1,39 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Cloakroom\Native;
+
+/**
+ * @internal Tells an id that the page has made from one that the client may have chosen.
+ *
+ * PHP does not involve the handler in `session_id(session_create_id())`, so only the request can tell.
+ */
+final class Input
+{
+    private const SEARCHED_BODY_BYTES = 64 << 10;
+
+    /** Also true if the body is too long to search, and in a command-line worker, which does not show its input. */
+    public static function mayContain(string $id): bool
+    {
+        $isLong = (int) ($_SERVER['CONTENT_LENGTH'] ?? 0) > self::SEARCHED_BODY_BYTES;
+        if (PHP_SAPI === 'cli' || $isLong || in_array($id, $_COOKIE, true)) {
+            return true;
+        }
+        $body = file_get_contents('php://input', length: self::SEARCHED_BODY_BYTES + 1);
+        if (strlen($body) > self::SEARCHED_BODY_BYTES) {
+            return true;
+        }
+        // JSON may escape any character.
+        $text = $body . ' ' . stripcslashes(str_replace('\u00', '\x', $body));
+        $input = [$_COOKIE, $_GET, $_POST, $_SERVER];
+        array_walk_recursive($input, static function (mixed $value) use (&$text): void {
+            $text .= is_string($value) ? " $value" : '';
+        });
+        preg_match_all('~[\w+/-]{22,}~', $text, $words);
+        foreach ($words[0] as $word) {
+            $text .= ' ' . base64_decode(strtr($word, '-_', '+/'));
+        }
+        return stripos($text . urldecode($text), $id) !== false;
+    }
+}

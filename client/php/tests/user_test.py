@@ -1,0 +1,112 @@
+"""PHP's handler: who the user of a session is, and when that changes."""
+
+import os
+import subprocess
+
+from pages import NAMESPACE, ROOT, Browser, Pages
+
+FLUSH = "echo 'null'; ob_flush(); flush();"
+RENEW = "session_regenerate_id(true);"
+WAIT = "stream_get_contents(stream_socket_client('tcp://127.0.0.1:' . $_GET['gate']));"
+BOB = "$_SESSION['user'] = 'bob';"
+CART = "start(); $_SESSION['cart'] = 3;"
+
+
+class Users(Pages):
+    def test_a_page_acts_as_another_user_for_a_moment(self) -> None:
+        self.policy("max", 1)
+        self.page(f"start(); {BOB}", bob := Browser(self.app))
+        for first in (self.LOGIN, CART):
+            for change in (BOB, "unset($_SESSION['user']);"):
+                for end in ("$_SESSION = $own;", "session_abort();"):
+                    self.browser = Browser(self.app)
+                    self.page(first)
+                    own = self.session()
+                    self.page(f"start(); $own = $_SESSION; {change} {FLUSH} {end}")
+                    self.assertEqual((self.session(), self.session(bob)), (own, {"user": "bob"}))
+
+    def test_meanwhile_the_browser_has_its_own_session(self) -> None:
+        self.page(self.LOGIN)
+        for renew in ("", RENEW):
+            export = f"start(); {renew} {BOB} {FLUSH} {WAIT} $_SESSION['user'] = 'ana';"
+            with self.browser.slow("/", **self.words(export)):
+                self.assertEqual(self.session(), {"user": "ana"})
+            self.assertEqual(self.session(), {"user": "ana"})
+
+    def test_a_login_after_the_headers_is_found_through_its_cookie(self) -> None:
+        self.policy("strict-login", "yes")
+        self.addCleanup(self.policy, "strict-login", "no")
+        for first in (self.LOGIN, CART, ""):
+            self.browser = Browser(self.app)
+            self.page(first)
+            old = self.browser.copy()
+            self.page(f"start(); {BOB} {FLUSH}")
+            self.assertEqual(self.page("start(); return [$_SESSION['user'], session_id()];"),
+                             ["bob", self.id()])
+            self.assertEqual((self.stored()["user"], self.session(old)), (b"bob", []))
+
+    def test_a_planted_cookie_in_the_form_of_an_interim_id_gains_nothing(self) -> None:
+        self.page(CART)
+        planted = self.browser.copy()
+        self.browser.cookie += "-abcdef"
+        self.page(self.LOGIN)
+        self.assertEqual((self.session()["user"], self.session(planted)), ("ana", []))
+
+    def test_a_login_that_was_stored_early_does_not_outlast_its_page(self) -> None:
+        for first, end in ((CART, "session_abort();"), (self.LOGIN, "session_abort();"),
+                           (self.LOGIN, "$_SESSION['user'] = 'ana';")):
+            self.browser = Browser(self.app)
+            self.page(first)
+            self.status(f"start(); {BOB} {RENEW} {FLUSH} {end}")
+            self.assertNotIn("user", self.session())
+
+    def test_a_page_that_starts_again_cannot_write_an_ended_login_back(self) -> None:
+        for logout in ("session_destroy();", "unset($_SESSION['user']);"):
+            for again in ("session_commit(); session_start();", "session_reset();"):
+                self.page(self.LOGIN)
+                page = f"start(); $own = $_SESSION; {WAIT} {again} $_SESSION = $own;"
+                with self.browser.slow("/", **self.words(page)) as status:
+                    self.page(f"start(); {logout}")
+                self.assertEqual((status, self.session()), ([200], []))
+
+    def test_nor_the_data_of_an_ended_anonymous_session(self) -> None:
+        self.page(CART)
+        self.page("""start(); $own = $_SESSION; session_commit();
+            $redis->rawCommand('SESSION.DESTROY', session_id());
+            session_start(); $_SESSION = $own;""")
+        self.assertEqual(self.stats()["live"], 0)
+
+    def test_nor_can_a_command_line_worker(self) -> None:
+        self.page(self.LOGIN)
+        said = subprocess.check_output(["php", "-r", f"""
+            require '{ROOT}/client/php/autoload.php';
+            $redis = new Redis(); $redis->connect('127.0.0.1', {self.place.port});
+            session_set_save_handler(new Cloakroom\\SessionHandler($redis, '{NAMESPACE}'));
+            session_id(getenv('ID')); session_start(); $own = $_SESSION; session_commit();
+            $redis->rawCommand('SESSION.DESTROY', session_id());
+            session_start(); $_SESSION = $own;
+            try {{ session_commit(); }} catch (Cloakroom\\StoreException $e) {{ echo $e->reason; }}
+            """], env=os.environ | {"ID": self.id()}, text=True)
+        self.assertEqual((said, self.stats()["live"]), ("NOSESSION", 0))
+
+    def test_an_object_is_named_by_its_id_and_never_by_its_string(self) -> None:
+        member = """class Member { function __construct(private $id) {}
+            function __toString() { return 'Ana'; } }"""
+        self.page(f"{member} start(); $_SESSION['user'] = new Member(7);")
+        self.assertEqual(self.stored()["user"], b"7")
+        self.assertEqual(self.status(f"{member} start(); $_SESSION['user'] = new Member(null);"),
+                         500)
+
+    def test_a_page_without_the_user_s_class_does_not_log_out(self) -> None:
+        for classes, option in (
+                ("class Member { private $id = 7; }", ""),
+                ("class Member { function __get($name) { return 7; } }", ""),
+                ("enum Role { case A; } class Member { public $id = 7, $role = Role::A; }", ""),
+                ("class Member { public $number = 7; }",
+                 "user: fn ($data) => @$data['user']->number")):
+            self.browser = Browser(self.app)
+            self.page(f"{classes} start({option}); $_SESSION['user'] = new Member();")
+            self.page(f"start({option}); $_SESSION['captcha'] = 'abc';")
+            self.assertEqual(self.stored()["user"], b"7", classes)
+            self.page(f"start({option}); $_SESSION = [];")
+            self.assertEqual(self.stored()["user"], b"", classes)
