@@ -60,6 +60,11 @@ class Users(Pages):
             self.status(f"start(); {BOB} {RENEW} {FLUSH} {end}")
             self.assertNotIn("user", self.session())
 
+    def test_an_abort_does_not_undo_the_page_s_own_revocation(self) -> None:
+        self.page(self.LOGIN)
+        self.page(f"$store = start(); {BOB} $store->endAllDevices(); session_abort();")
+        self.assertEqual(self.session(), [])
+
     def test_a_page_that_starts_again_cannot_write_an_ended_login_back(self) -> None:
         for logout in ("session_destroy();", "unset($_SESSION['user']);"):
             for again in ("session_commit(); session_start();", "session_reset();"):

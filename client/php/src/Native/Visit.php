@@ -155,7 +155,7 @@ final class Visit
     public function clear(): void
     {
         Bags::clear();
-        $this->nextId = null;
+        $this->nextId = $this->undo = null;
         self::regenerate();
         $this->revoked = Tokens::logins($this->stored);
         $this->settleCookie();
