@@ -30,6 +30,12 @@ def _native(data: Data) -> Data:
     return data
 
 
+def _usual_lifetime(data: Data) -> Lifetime:
+    if isinstance(expiry := data.get(EXPIRY), str):
+        return datetime.fromisoformat(expiry)
+    return int(expiry or settings.SESSION_COOKIE_AGE)
+
+
 def _twin(method: Callable[Concatenate[Any, P], T]
           ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """A method as a coroutine. It runs in a thread, as the twins of Django's own caches do."""
@@ -154,14 +160,15 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _new_core(self) -> RequestSession:
         _, store, switch = configured()
-        return RequestSession(store, self._lifetime, switch=switch,
-                              reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST)
+        # A method would make each session a reference cycle, which only the collector frees.
+        is_usual = (self.get_expiry_age.__module__ == self.get_session_cookie_age.__module__
+                    == SessionBase.__module__)
+        return RequestSession(store, _usual_lifetime if is_usual else self._own_lifetime,
+                              switch=switch, reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST)
 
-    def _lifetime(self, data: Data) -> Lifetime:
-        if isinstance(expiry := data.get(EXPIRY), str):
-            return datetime.fromisoformat(expiry)
-        if type(self) is SessionStore:
-            return int(expiry or self.get_session_cookie_age())
+    def _own_lifetime(self, data: Data) -> Lifetime:
+        if isinstance(data.get(EXPIRY), str):
+            return _usual_lifetime(data)
         probe = copy.copy(self)  # a subclass may read the session to choose its age
         probe._session_cache = data
         return int(probe.get_expiry_age())
