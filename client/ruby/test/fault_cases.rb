@@ -38,10 +38,19 @@ module FaultCases
     assert_equal 1, @client.end_all(7)
   end
 
-  # RedisClient has +call+ too, but raises errors of its own.
-  def test_another_kind_of_client_is_refused
-    @options[:redis] = Class.new { def call(*) = nil }.new
-    assert_raises(ArgumentError) { data("a" * 32) }
+  def test_a_redis_client_with_its_own_errors
+    skip "needs redis-rb 5" unless defined?(RedisClient)
+    @options[:redis] = RedisClient.config(path: Server::PATH).new_pool
+    log_in("cart" => 1)
+    assert_equal(2, visit { |_, cloakroom| cloakroom.increment(:cart) })
+    visit { |session| session[:cart] += revoke }
+    assert_empty data
+  end
+
+  def test_a_wrapper_of_the_client
+    @options[:redis] = SimpleDelegator.new(@redis)
+    log_in
+    assert_equal(1, visit { |_, cloakroom| cloakroom.end_all })
   end
 
   def test_threads_share_a_client

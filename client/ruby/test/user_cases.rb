@@ -25,6 +25,25 @@ module UserCases
     end
   end
 
+  Uuid = Struct.new(:number) { def to_s = "uuid-#{number}" }
+  ObjectId = Class.new { %i[to_s to_str].each { |name| define_method(name) { "507f" } } }
+
+  def test_an_id_may_be_any_single_value
+    @options[:user] = :account
+    [7, :ann, 7.5, true, Uuid.new(1), ObjectId.new].each do |id|
+      visit { |session| session[:account] = id }
+      assert_equal(id.to_s, visit { |_, cloakroom| cloakroom.user })
+      assert_equal [1, 1], [@client.devices(id).size, @client.end_all(id)]
+    end
+  end
+
+  def test_a_record_without_an_id_is_no_value
+    records = [Class.new, Struct.new(:mail, :name)].map { |type| Class.new(type) { def to_s = "Ana" }.new }
+    [*records, Struct.new(:mail).new("ana@"), { name: "Ana" }, nil].each do |record|
+      assert_raises(ArgumentError) { @client.end_all(record) }
+    end
+  end
+
   def test_the_client_takes_no_object_for_a_user
     [[:devices], [:end_all], [:ended], [:end_device, "handle"]].each do |name, *more|
       assert_raises(ArgumentError) { @client.public_send(name, Account.new(1), *more) }

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "redis"
+require_relative "low_level_client"
 
 module Cloakroom
   module Session
@@ -69,13 +70,9 @@ module Cloakroom
         @redis.with { |redis| exclusively(redis, &block) }
       end
 
-      # Holds the client's own lock, which +close+ and redis-rb 5's +without_reconnect+ do not take. A wrapper of a
-      # Redis will do. A RedisClient raises other errors, so the store would not notice that a session has ended.
+      # Holds the client's own lock, which +close+ and redis-rb 5's +without_reconnect+ do not take.
       def exclusively(redis)
-        return redis.send(:synchronize) { yield redis } if redis.is_a?(Redis)
-        return yield redis if redis.respond_to?(:without_reconnect)
-
-        raise ArgumentError, "the client must be a Redis or a pool of them, not #{redis.class}"
+        redis.is_a?(Redis) ? redis.send(:synchronize) { yield redis } : yield(LowLevelClient.adapt(redis))
       end
 
       # An unread reply would answer the next command. Timeout and Thread#kill skip +rescue+, so this uses +ensure+.

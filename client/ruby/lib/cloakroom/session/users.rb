@@ -8,12 +8,21 @@ module Cloakroom
       MAIN_SCOPES = %w[default user].freeze
       private_constant :WARDEN_KEY, :MAIN_SCOPES
 
-      # The name for an id. An object's string form would not do: two users may share it, and it may change.
+      # The name for an id. The string form of a record would not do: two users may share it, and it may change.
       def self.name_of(id)
-        return id.to_s if id.is_a?(Integer) || id.is_a?(Symbol) || id.respond_to?(:to_str)
+        return id.to_s if id.is_a?(Integer) || id.respond_to?(:to_str) || value?(id)
 
-        raise ArgumentError, "a user's id must be a string or an integer, not #{id.class}"
+        raise ArgumentError, "a user's id must be a string, a number or a value such as a UUID, not #{id.class}"
       end
+
+      # Whether +id+ is one value with a text of its own. Such an object equals its copy, which a record does not.
+      def self.value?(id)
+        return false if !id || id.is_a?(Hash) || id.is_a?(Array) || id.respond_to?(:id)
+        return false if id.respond_to?(:members) && id.members.size > 1
+
+        id.dup == id && !id.to_s.start_with?("#<")
+      end
+      private_class_method :value?
 
       def initialize(rule)
         @key = rule.to_s unless rule.nil? || rule.respond_to?(:call)
@@ -23,7 +32,7 @@ module Cloakroom
       # Whether logins write this key, and logouts delete it.
       def key?(key) = key == @key || warden_key?(key)
 
-      def warden_key?(key) = WARDEN_KEY.match?(key.scrub)
+      def warden_key?(key) = !scope(key).nil?
 
       # Warden can have one name for each scope.
       def names(data)
@@ -40,9 +49,11 @@ module Cloakroom
 
       private
 
+      def scope(key) = (key.scrub[WARDEN_KEY, 1] if key.start_with?("warden."))
+
       def warden(data)
         data.filter_map do |key, value|
-          scope = key.scrub[WARDEN_KEY, 1]
+          scope = scope(key)
           next unless scope && value
 
           MAIN_SCOPES.include?(scope) ? id(value) : "#{scope}:#{id(value)}"

@@ -1,0 +1,34 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # Gives a RedisClient the methods and errors of a Redis, by which the store notices that a session has ended.
+    class LowLevelClient
+      def self.adapt(client) = defined?(::RedisClient) && client.is_a?(::RedisClient) ? new(client) : client
+
+      def initialize(client)
+        @client = client
+      end
+
+      def call(*words)
+        @once ? @client.call_once(*words) : @client.call(*words)
+      rescue ::RedisClient::CommandError => e
+        raise Redis::CommandError, e.message
+      rescue ::RedisClient::ConnectionError => e
+        raise Redis::ConnectionError, e.message
+      end
+
+      def without_reconnect
+        @once = true
+        yield
+      ensure
+        @once = false
+      end
+
+      def close = @client.close
+
+      # A copy of a RedisClient would share its connection.
+      def dup = raise(ArgumentError, "to watch sockets, the client must be a Redis or a pool of them")
+    end
+  end
+end
