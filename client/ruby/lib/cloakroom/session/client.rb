@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "connection"
+require_relative "reader"
 require_relative "scope_index"
 require_relative "users"
 
@@ -23,7 +24,7 @@ module Cloakroom
       TIMES = %i[created seen deadline ended].freeze
       private_constant :TIMES
 
-      attr_reader :namespace, :connection
+      attr_reader :namespace, :connection, :reader
 
       # During the block, every client tells +request+ which sessions this fiber ends. A request needs to tell its own
       # "log out everywhere" from somebody else's, because only the second refuses its login.
@@ -44,6 +45,7 @@ module Cloakroom
       def initialize(redis, namespace)
         @connection = Connection.new(redis)
         @namespace = namespace
+        @reader = Reader.new(@connection, namespace)
       end
 
       # The sessions of a user, the last used first. +current+ is the token of "this device".

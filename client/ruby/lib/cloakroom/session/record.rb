@@ -33,11 +33,12 @@ module Cloakroom
 
       # Returns nil if the session has ended.
       def reload
-        reply = get or return
-        @user = (Client.text(reply["user"]) unless reply["user"].empty?)
-        @handle, @version = reply.values_at("handle", "version")
-        @notes = Client.pairs(reply["meta"]).slice(*Client::NOTES)
-        @fields = Client.pairs(reply["fields"]).transform_keys { |name| Client.text(name) }.transform_values!(&:b)
+        elements = @client.reader.read(token) or return
+        user, @version, handle, meta_size = elements.shift(4)
+        @user = (user.force_encoding(Encoding::UTF_8) unless user.empty?)
+        @handle = handle.force_encoding(Encoding::UTF_8)
+        @notes = named(elements.shift(2 * meta_size.to_i)).slice(*Client::NOTES)
+        @fields = named(elements)
         self
       end
 
@@ -89,7 +90,7 @@ module Cloakroom
         @connection.insist("SESSION.REVOKE", @client.namespace, user, "HANDLE", 1, handle).positive?
       end
 
-      def live? = !get("NODATA").nil?
+      def live? = !head.nil?
 
       # Whether the user still has this session, under any token.
       def device?
@@ -108,12 +109,19 @@ module Cloakroom
         enough = (seconds - [seconds / 20.0, 60].min) * 1000
         return true if @deadline && @deadline >= (Time.now.to_f * 1000) + enough
 
-        times = get("NODATA")
+        times = head
         update(fields, "ABS", age(times) + seconds) if times && times["deadline"] == times["abs"]
         call("TOUCH") >= enough
       end
 
       private
+
+      # Makes a hash of names and values, and uses up +elements+.
+      def named(elements)
+        hash = {}
+        hash[elements.shift.force_encoding(Encoding::UTF_8).freeze] = elements.shift until elements.empty?
+        hash
+      end
 
       # Seconds from the login to the last use.
       def age(times)
@@ -147,7 +155,7 @@ module Cloakroom
         versioned([*words, "IFVER", @version], retried: true, &block)
       end
 
-      def get(*options) = call("GET", *options)&.then { |reply| Client.pairs(reply) }
+      def head = call("GET", "NODATA")&.then { |reply| Client.pairs(reply) }
 
       def call(*words) = @connection.call(*command(*words))
 

@@ -1,0 +1,46 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # Fetches sessions with SESSION.GET JOINED: redis-rb parses an array many times slower than Ruby splits a string.
+    class Reader
+      # Seconds until a server that has refused JOINED is asked again, because it may have been upgraded.
+      PAUSE = 60
+      private_constant :PAUSE
+
+      def initialize(connection, namespace)
+        @connection = connection
+        @namespace = namespace
+      end
+
+      # Returns nil, or binary strings: the user, the version, the handle, the number of pairs in the meta, these
+      # pairs, and the names and values of the fields.
+      def read(token)
+        return read_named(token) if @refused_at && now < @refused_at + PAUSE
+
+        reply = @connection.call("SESSION.GET", token, "JOINED", "NS", @namespace)
+        reply.is_a?(String) ? split(reply.b) : reply&.map(&:b)
+      rescue Redis::CommandError => e
+        raise unless e.message.start_with?("ERR unknown option 'JOINED'")
+
+        @refused_at = now
+        read_named(token)
+      end
+
+      private
+
+      def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+
+      # The first byte is the separator. String#split takes " " for any run of whitespace.
+      def split(joined) = joined.split(joined.start_with?(" ") ? / / : joined[0], -1).drop(1)
+
+      # For servers before version 0.4.0.
+      def read_named(token)
+        reply = @connection.call("SESSION.GET", token, "NS", @namespace) or return
+        *head, meta, fields = Client.pairs(reply).values_at("user", "version", "handle", "meta", "fields")
+        meta = meta.to_a.flatten
+        [*head, meta.size / 2, *meta, *fields.to_a.flatten].map { |element| element.to_s.b }
+      end
+    end
+  end
+end

@@ -1,0 +1,55 @@
+# frozen_string_literal: true
+
+# The forms in which the server sends a session.
+module ReadCases
+  include Browsing
+
+  # Stores strings as they are.
+  module Raw
+    def self.dump(value) = value
+    def self.load(bytes) = bytes
+  end
+
+  # Yields the list of the commands that are sent to a server before version 0.4.0.
+  def with_an_old_server
+    real = @redis.method(:call)
+    sent = []
+    old = lambda do |*words|
+      sent << words
+      words.include?("JOINED") ? raise(Redis::CommandError, "ERR unknown option 'JOINED'") : real.call(*words)
+    end
+    @redis.stub(:call, old) { yield sent }
+  end
+
+  # The separator is the lowest byte that the session lacks: a newline, a space, one that is not ASCII, or none.
+  def test_any_byte_may_separate_the_elements
+    @options.update(serializer: Raw, user: :name)
+    [0, 10, 32, 92, 200, 256].each do |count|
+      @cookie = nil
+      values = { "name" => "ann", "é" => [*0...count].pack("C*"), "" => "", "z" => "" }
+      visit { |session| session.update(values) }
+      assert_equal [values, 1], [data, version]
+    end
+  end
+
+  def test_an_old_server_is_asked_once
+    log_in("é" => "\xFF".b)
+    site = middleware(nil)
+    with_an_old_server do |sent|
+      2.times { assert_equal({ USER => [[7], "salt"], "é" => "\xFF".b }, site.find_session(nil, @cookie).last) }
+      assert_equal([true, false, false], sent.map { |words| words.include?("JOINED") })
+    end
+  end
+
+  def test_an_old_server_is_asked_again_after_a_while
+    log_in
+    joined = @client.reader.read(@cookie)
+    with_an_old_server do |sent|
+      assert_equal joined, @client.reader.read(@cookie)
+      Process.stub(:clock_gettime, Process.clock_gettime(Process::CLOCK_MONOTONIC) + 61) do
+        assert_nil @client.reader.read("a" * 32)
+      end
+      assert_equal(2, sent.count { |words| words.include?("JOINED") })
+    end
+  end
+end
