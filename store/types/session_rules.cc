@@ -124,21 +124,27 @@ void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& ke
   Add(batch, SessionEndOp{key, reason, now + policy.tombstone_ms, has_details ? by : ""});
 }
 
+Result<void> CheckAfterRevokeAll(const SessionSpace& space, const Namespace* ns,
+                                 std::optional<AuthTime> given, TimeMs now) {
+  if (!given || ns == nullptr) return {};
+  const TimeMs revoked = space.users().RevokedAt(*ns, kEveryUser, now);
+  if (revoked == 0 || given->earliest > revoked) return {};
+  return Fail(Code::kRevoked, "AUTHAT is {} ms before the last REVOKEALL, not after it",
+              revoked - given->earliest);
+}
+
 Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::string_view user,
                            std::optional<AuthTime> given, TimeMs otherwise, TimeMs now) {
   if (!given) return otherwise;
   if (ns != nullptr && !user.empty()) {
     // A shared revocation may be that of another user. So it refuses only new logins.
-    TimeMs revoked = otherwise == now || given->at > otherwise
-                         ? LastRevocation(space, *ns, user, now)
-                         : space.users().RevokedAt(*ns, user, now);
+    const TimeMs revoked = otherwise == now || given->at > otherwise
+                               ? LastRevocation(space, *ns, user, now)
+                               : space.users().RevokedAt(*ns, user, now);
     if (revoked != 0 && given->earliest <= revoked)
       return Fail(Code::kRevoked, "AUTHAT is {} ms before the user's last REVOKE ALL, not after it",
                   revoked - given->earliest);
-    revoked = space.users().RevokedAt(*ns, kEveryUser, now);
-    if (revoked != 0 && given->earliest <= revoked)
-      return Fail(Code::kRevoked, "AUTHAT is {} ms before the last REVOKEALL, not after it",
-                  revoked - given->earliest);
+    TRY_VOID(CheckAfterRevokeAll(space, ns, given, now));
   }
   return std::min(given->at, now);
 }

@@ -70,6 +70,10 @@ void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& ke
 /// neither a step of the clock nor a move to another shard affects. All builds must agree on it.
 [[nodiscard]] int64_t AuthMark(const SessionView& session);
 
+/// Checks that `given`, if it has a value, is after the last REVOKEALL.
+///   errors  kRevoked
+[[nodiscard]] Result<void> CheckAfterRevokeAll(const SessionSpace& space, const Namespace* ns,
+                                               std::optional<AuthTime> given, TimeMs now);
 /// When the user has logged in: `given`, but at most `now`. Without `given` it is `otherwise`.
 ///   errors  kRevoked  the login is not after the user's last REVOKE ... ALL, or the last REVOKEALL
 [[nodiscard]] Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns,

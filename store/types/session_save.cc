@@ -1,6 +1,4 @@
-#include <algorithm>
 #include <deque>
-#include <map>
 #include <string>
 #include <vector>
 
@@ -18,61 +16,80 @@ namespace {
 
 using TokenState = SessionSpace::TokenState;
 
-/// The fields of a session before and after a save, as names and values in turn.
+/// What a save does to the fields of a session. Fields are names and values in turn.
 class SavedFields {
  public:
   /// `old` is nullptr if there is no session.
   SavedFields(const SessionSpace& space, const SessionView* old, const SaveRequest& request) {
-    SessionDraft draft;
+    SessionItems before;
     if (old != nullptr)
       ForEachField(*old, *space.NamespaceOf(*old).names, [&](SessionItem item) {
         item.name = texts_.emplace_back(item.name);
         item.value = texts_.emplace_back(item.value);
-        draft.fields.Append(item);
+        before.Append(item);
       });
-    before_ = WordsOf(draft.fields.all());
-    if (request.replaces) draft.fields.Clear();
+    SessionDraft draft;
+    if (!request.replaces) draft.fields = before;
     draft.SetItems(SessionMergeOp{{}, 0, request.deleted, {}, request.fields});
+    SessionItems after = Ordered(draft.fields, request.order);
 
-    std::map<std::string_view, size_t> ranks;
-    for (const std::string_view name : request.order) ranks.emplace(name, ranks.size());
-    const auto rank = [&ranks](const SessionItem& item) {
-      const auto found = ranks.find(item.name);
-      return found == ranks.end() ? ranks.size() : found->second;
-    };
-    std::vector<SessionItem>& items = draft.fields.all();
-    std::erase_if(items, [](const SessionItem& item) { return item.deleted; });
-    is_merge_ = !request.replaces && std::ranges::is_sorted(items, {}, rank);
-    std::ranges::stable_sort(items, {}, rank);
-    after_ = WordsOf(items);
+    for (const SessionItem& item : before.all())
+      if (!item.deleted && after.Find(item.name) == nullptr) deleted_.push_back(item.name);
+    // A merge leaves each field at the place that it has or had, and appends new ones.
+    size_t last_place = 0;
+    for (const SessionItem& item : after.all()) {
+      all_.insert(all_.end(), {item.name, item.value});
+      const SessionItem* const known = before.Find(item.name);
+      if (known == nullptr || known->deleted || known->value != item.value)
+        changed_.insert(changed_.end(), {item.name, item.value});
+      const size_t place =
+          known == nullptr ? before.all().size() : static_cast<size_t>(known - before.all().data());
+      is_merge_ = is_merge_ && place >= last_place;
+      last_place = place;
+    }
   }
 
-  [[nodiscard]] WordSpan after() const { return after_; }
-  [[nodiscard]] bool is_unchanged() const { return after_ == before_; }
-  /// Whether a merge op gives these fields in this order.
+  [[nodiscard]] WordSpan all() const { return all_; }
+  [[nodiscard]] WordSpan changed() const { return changed_; }
+  /// The names of the fields that are gone.
+  [[nodiscard]] WordSpan deleted() const { return deleted_; }
+  /// Whether a merge of the differences gives the fields in the right order.
   [[nodiscard]] bool is_merge() const { return is_merge_; }
 
  private:
-  static std::vector<std::string_view> WordsOf(const std::vector<SessionItem>& items) {
-    std::vector<std::string_view> words;
-    for (const SessionItem& item : items)
-      if (!item.deleted) words.insert(words.end(), {item.name, item.value});
-    return words;
+  /// The fields that are not deleted: those in `order` first, then the others.
+  static SessionItems Ordered(SessionItems& fields, WordSpan order) {
+    SessionItems ordered;
+    const auto add = [&ordered](const SessionItem* item) {
+      if (item != nullptr && !item->deleted) ordered.Set(item->name, item->value);
+    };
+    for (const std::string_view name : order) add(fields.Find(name));
+    for (const SessionItem& item : fields.all()) add(&item);
+    return ordered;
   }
 
   std::deque<std::string> texts_;
-  std::vector<std::string_view> before_;
-  std::vector<std::string_view> after_;
-  bool is_merge_ = false;
+  std::vector<std::string_view> all_;
+  std::vector<std::string_view> changed_;
+  std::vector<std::string_view> deleted_;
+  bool is_merge_ = true;
 };
 
 /// Whether `request` has ended the session that it names already, and only its reply was lost.
 bool RepeatsEnd(const SessionSpace& space, const SessionSpace::Found& found,
                 const SaveRequest& request) {
-  return (request.user || request.restarts) &&
-         found.view.handle() == HandleAfterEnd(found.key, *request.handle) &&
-         found.view.user == request.user.value_or(found.view.user) &&
-         SavedFields(space, &found.view, request).is_unchanged();
+  if ((!request.user && !request.restarts) ||
+      found.view.handle() != HandleAfterEnd(found.key, *request.handle) ||
+      found.view.user != request.user.value_or(found.view.user))
+    return false;
+  const SavedFields fields(space, &found.view, request);
+  return fields.changed().empty() && fields.deleted().empty();
+}
+
+/// Whether `id` has had a session a short while ago, in this namespace or perhaps in another.
+bool HasTombstone(const SessionSpace& space, const ShownToken& id, TimeMs now) {
+  return FindSession(space, id.key, now, id.ns).state != TokenState::kUnknown ||
+         FindSession(space, ScopedKey(id.key, id.ns), now, id.ns).state != TokenState::kUnknown;
 }
 
 /// The key at which `id` gets a new session.
@@ -179,11 +196,13 @@ Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
     if (request.handle || request.only_existing) return std::nullopt;
-    if (request.only_new)
-      for (const SessionKey& key : {id.key, ScopedKey(id.key, id.ns)})
-        if (FindSession(space, key, now, id.ns).state != TokenState::kUnknown) return std::nullopt;
+    if (request.only_new) {
+      // A session that moves here from another store may hide a login, so REVOKEALL covers it.
+      TRY_VOID(CheckAfterRevokeAll(space, space.FindNamespace(id.ns), request.auth_at, now));
+      if (HasTombstone(space, id, now)) return std::nullopt;
+    }
     const SavedFields fields(space, nullptr, request);
-    return Rewrite(space, id, nullptr, request, fields.after(), now, random, batch);
+    return Rewrite(space, id, nullptr, request, fields.all(), now, random, batch);
   }
 
   const FoundSession& found = opened->found;
@@ -199,13 +218,20 @@ Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const
   if (found.old_token && (logs_in || request.restarts)) return std::nullopt;
   if (logs_in && !request.restarts && space.PolicyOf(&space.NamespaceOf(old)).strict_login)
     return Fail(Code::kUserMismatch, "strict-login: a login must replace the session's id");
+  // The data of two users never merge.
+  if (logs_in && !old.anonymous() && !request.replaces) return std::nullopt;
 
   const bool continues = !logs_in && !request.restarts;
   if (continues && !request.replaces && request.order.empty()) [[likely]]
     return Merge(space, token, found, request, now, batch);
   const SavedFields fields(space, &old, request);
-  if (continues && fields.is_merge()) return Merge(space, token, found, request, now, batch);
-  return Rewrite(space, id, &found, request, fields.after(), now, random, batch);
+  if (!continues || !fields.is_merge())
+    return Rewrite(space, id, &found, request, fields.all(), now, random, batch);
+  // Unlike a rewrite, a merge that logs out needs no free memory.
+  SaveRequest difference = request;
+  difference.deleted = fields.deleted();
+  difference.fields = fields.changed();
+  return Merge(space, token, found, difference, now, batch);
 }
 
 }  // namespace cloakroom

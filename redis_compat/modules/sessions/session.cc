@@ -132,7 +132,7 @@ constexpr CommandSpec kSession[] = {
     TokenRow("session.get", -2, kReadonly | kFast, kFirstKey,
              "Reads a session, and resets its idle timeout",
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
-             "[MAXAUTHAGE seconds | BRIEF] [MARK] [NS ns]",
+             "[MAXAUTHAGE seconds | BRIEF | JOINED] [MARK] [NS ns]",
              SessionGet),
     TokenRow(
         "session.set", -2, kShrink | kMayGrow, kFirstKey,
@@ -158,8 +158,8 @@ constexpr CommandSpec kSession[] = {
         Limited<SessionRotate>)
         .With(SessionRotateFootprint),
     DestroyRow(),
-    Newer(TokenRow("session.load", 3, kReadonly | kFast, kSecond,
-                   "Reads the session of a framework's id, without extending it", "ns id",
+    Newer(TokenRow("session.load", -3, kReadonly | kFast, kSecond,
+                   "Reads the session of a framework's id, without extending it", "ns id [JOINED]",
                    SessionLoad)
               .With(SessionLoadFootprint),
           "0.4.0"),

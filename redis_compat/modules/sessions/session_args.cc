@@ -102,6 +102,7 @@ constexpr std::array kRows = {
     OptionRow{"REPLACE", kOptReplace, Form::kFlag},
     OptionRow{"RESTART", kOptRestart, Form::kFlag},
     WordsRow("ORDER", kOptOrder, Form::kNames, &O::order),
+    OptionRow{"JOINED", kOptJoined, Form::kFlag},
 };
 
 /// The rows by the number of their option's bit.
@@ -113,6 +114,7 @@ constexpr auto kRowOfBit = [] {
 
 /// The option among `taken` that `word` names, or nullptr.
 const OptionRow* FindOptionRow(std::string_view word, uint64_t taken) {
+  taken &= (uint64_t{1} << kRows.size()) - 1;  // a caller may take "all but one"
   for (; taken != 0; taken &= taken - 1) {
     const OptionRow* const row = kRowOfBit[std::countr_zero(taken)];
     if (word.size() == row->word.size() && EqualsIgnoreCase(word, row->word)) return row;
@@ -135,6 +137,8 @@ constexpr std::array kExclusions = {
     Exclusion{kOptUser, kOptLogout, "USER and LOGOUT cannot be used together"},
     Exclusion{kOptBrief, kOptMaxAuthAge, "BRIEF and MAXAUTHAGE cannot be used together"},
     Exclusion{kOptBrief, kOptMark, "BRIEF and MARK cannot be used together"},
+    Exclusion{kOptJoined, SessionOption{kOptBrief | kOptNames | kOptMark | kOptMaxAuthAge},
+              "JOINED cannot be used with BRIEF, FIELDS, MARK or MAXAUTHAGE"},
     Exclusion{kOptAll, kOptHandle, "ALL and HANDLE cannot be used together"},
 };
 

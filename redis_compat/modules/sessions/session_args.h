@@ -64,6 +64,7 @@ enum SessionOption : uint64_t {
   kOptReplace = 1ULL << 42,   // REPLACE
   kOptRestart = 1ULL << 43,   // RESTART
   kOptOrder = 1ULL << 44,     // ORDER n field ...
+  kOptJoined = 1ULL << 45,    // JOINED
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.

@@ -44,10 +44,11 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const SessionOption
 
 }  // namespace
 
-/// SESSION.LOAD ns id -> nil, or the id, the idle timeout in seconds, the milliseconds until a use
-/// would extend the session, the handle, the user, and the fields with their values.
+/// SESSION.LOAD ns id [JOINED] -> nil, or the id, the idle timeout in seconds, the milliseconds
+/// until a use would extend the session, the handle, the user, and the fields with their values.
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const ShownToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
+  TRY(const SessionOptions& options, ParseSessionOptions(args, 3, kOptJoined));
   const SessionSpace& space = ctx.keys.sessions();
   const auto opened = OpenSession(space, TokenOfId(space, id, ctx.now), false,
                                   ctx.executor.gate().MayWrite(), ctx.now, ctx.batch);
@@ -60,11 +61,19 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   const Namespace& ns = space.NamespaceOf(session);
   if (session.compressed_entry != nullptr) [[unlikely]]
     ctx.NoteRead(*session.compressed_entry);
+  const TimeMs idle_seconds = session.idle_ms / kSecondMs;
+  const TimeMs quiet_ms =
+      std::max<TimeMs>(UntilSlide(session, opened->deadline, space.PolicyOf(&ns), ctx.now), 0);
+  if (options.has(kOptJoined)) {
+    WriteJoined({id.text, std::to_string(idle_seconds), std::to_string(quiet_ms),
+                 HandleText(session.handle()), session.user},
+                session, *ns.names, false, true, reply);
+    return {};
+  }
   reply.Array(5 + 2 * CountFields(session, *ns.names));
   reply.Bulk(id.text);
-  reply.Integer(session.idle_ms / kSecondMs);
-  reply.Integer(
-      std::max<TimeMs>(UntilSlide(session, opened->deadline, space.PolicyOf(&ns), ctx.now), 0));
+  reply.Integer(idle_seconds);
+  reply.Integer(quiet_ms);
   reply.Bulk(HandleText(session.handle()));
   reply.Bulk(session.user);
   WriteFields(session, *ns.names, reply);

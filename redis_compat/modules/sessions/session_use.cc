@@ -74,12 +74,13 @@ ShownToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i, std::stri
 
 /// SESSION.GET token [options] -> nil, or ns, user, handle, version, created, seen, auth_at,
 /// deadline, abs, reauth and, if the options do not exclude them, meta and fields. With BRIEF:
-/// nil, or the user, the version, and the fields with their values.
+/// nil, or the user, the version, and the fields with their values. With JOINED: nil, or the user,
+/// the version, the handle, the number of pairs of meta, the meta and the fields.
 Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions& options,
       ParseSessionOptions(args, 2,
                           kOptNames | kOptNoData | kOptNoTouch | kOptIfNewer | kOptMaxAuthAge |
-                              kOptNs | kOptBrief | kOptMark));
+                              kOptNs | kOptBrief | kOptMark | kOptJoined));
   const SessionSpace& space = ctx.keys.sessions();
   const auto opened =
       OpenSession(space, TokenAt(ctx, args, 1, options.ns), !options.has(kOptNoTouch),
@@ -98,11 +99,17 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   const bool reauth =
       options.has(kOptMaxAuthAge) && ctx.now - session.auth_at > options.max_auth_age_ms;
   const bool brief = options.has(kOptBrief);
+  if (session.compressed_entry != nullptr && data && !options.has(kOptNoTouch)) [[unlikely]]
+    ctx.NoteRead(*session.compressed_entry);
+  if (options.has(kOptJoined)) {
+    WriteJoined({session.user, std::to_string(session.version), HandleText(session.handle()),
+                 std::to_string(data ? session.meta_count : 0)},
+                session, *ns.names, data, data, reply);
+    return {};
+  }
   if (!brief) WriteHead(ctx, *opened, ns, data, reauth, mark, reply);
   if (brief && !data) BeginFields(session, brief, 0, reply);
   if (!data) return {};
-  if (session.compressed_entry != nullptr && !options.has(kOptNoTouch)) [[unlikely]]
-    ctx.NoteRead(*session.compressed_entry);
   if (!brief) {
     reply.Bulk("meta");
     WriteMeta(session, *ns.names, reply);

@@ -115,10 +115,11 @@ void SaveLate(Episode& episode) {
   if (is_shared && !episode.Prepare({{"SESSION.PUT", "put", id, ""}})) return;
   if (!episode.Prepare({save({"USER", episode.user})})) return;
   const std::string handle = load().At(3).text;
-  const std::vector<Words> endings = {{"SESSION.DESTROY", id, "NS", episode.ns},
-                                      {"SESSION.REVOKE", episode.ns, episode.user, "ALL"},
-                                      save({"IFHANDLE", handle, "LOGOUT"}),
-                                      save({"IFHANDLE", handle, "USER", episode.user + "-next"})};
+  const std::vector<Words> endings = {
+      {"SESSION.DESTROY", id, "NS", episode.ns},
+      {"SESSION.REVOKE", episode.ns, episode.user, "ALL"},
+      save({"IFHANDLE", handle, "LOGOUT"}),
+      save({"IFHANDLE", handle, "REPLACE", "USER", episode.user + "-next"})};
   const Words late = save({"IFHANDLE", handle, "FIELDS", "1", "late", "1"});
   bool has_ended = false;
   episode.Race(

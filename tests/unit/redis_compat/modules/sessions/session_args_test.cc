@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/modules/sessions/session_args.h"
 #include "tests/support/harness.h"
 #include "tests/support/seeded_random.h"
 #include "tests/unit/redis_compat/modules/raw_reply.h"
@@ -28,6 +29,12 @@ class SessionArgsTest : public ::testing::Test {
   Harness h{RegisterSession};
   const std::string token = BulksIn(h.Run("SESSION.CREATE", "shop", "ana")).at(1);
 };
+
+// The footprint of a command is parsed with all options but one.
+TEST(SessionOptionsTest, BitsThatNameNoOptionAreIgnored) {
+  constexpr std::string_view kWords[] = {"SESSION.GET", "token", "BOGUS"};
+  EXPECT_FALSE(ParseSessionOptions(Args(kWords), 2, ~uint64_t{kOptFields}));
+}
 
 // Every malformed argument is named, and nothing changes.
 TEST_F(SessionArgsTest, ErrorsNameTheArgument) {

@@ -80,17 +80,18 @@ TEST_F(SessionByIdTest, APresetStillEndsALogin) {
 }
 
 TEST_F(SessionByIdTest, ASaveForAnEndedSessionReachesNoLaterOne) {
-  const std::vector<Texts> endings = {{"SESSION.DESTROY", std::string(kId), "NS", "shop"},
-                                      {"SESSION.REVOKE", "shop", "ana", "ALL"},
-                                      {"SESSION.SAVE", "shop", std::string(kId), "LOGOUT"},
-                                      {"SESSION.SAVE", "shop", std::string(kId), "RESTART"},
-                                      {"SESSION.SAVE", "shop", std::string(kId), "USER", "bob"}};
+  const std::vector<Texts> endings = {
+      {"SESSION.DESTROY", std::string(kId), "NS", "shop"},
+      {"SESSION.REVOKE", "shop", "ana", "ALL"},
+      {"SESSION.SAVE", "shop", std::string(kId), "LOGOUT"},
+      {"SESSION.SAVE", "shop", std::string(kId), "RESTART"},
+      {"SESSION.SAVE", "shop", std::string(kId), "USER", "bob", "REPLACE"}};
   for (const Texts& ending : endings) {
     SCOPED_TRACE(ending.back());
     const std::string handle = Save("USER", "ana");
     h.Run(ending);
     EXPECT_EQ(Save("IFHANDLE", handle, "FIELDS", "1", "late", "1"), kNil);
-    EXPECT_NE(Save("USER", "ana"), handle);
+    EXPECT_NE(Save("USER", "ana", "REPLACE"), handle);
     const uint64_t records = h.Records();
     EXPECT_EQ(Save("IFHANDLE", handle, "FIELDS", "1", "late", "1"), kNil);
     EXPECT_EQ(h.Records(), records);
@@ -104,13 +105,17 @@ TEST_F(SessionByIdTest, OnlyNxRespectsATombstone) {
   h.Run("SESSION.DESTROY", kId);
   EXPECT_EQ(Save("NX"), kNil);
   EXPECT_NE(Save(), kNil);
+  h.Run("SESSION.REVOKEALL", "shop");
+  EXPECT_THAT(h.Run("SESSION.SAVE", "shop", "other", "NX", "AUTHAT", "1"),
+              testing::StartsWith("-REVOKED"));
 }
 
 TEST_F(SessionByIdTest, AnotherUserEndsTheLoginAndKeepsTheData) {
   Policy("history", "100");
   const std::string anonymous = Save("FIELDS", "1", "cart", "tea");
   EXPECT_EQ(Save("USER", "ana"), anonymous) << "concurrent anonymous writes still merge";
-  Save("USER", "bob");
+  EXPECT_EQ(Save("USER", "bob"), kNil) << "bob would inherit what ana has just stored";
+  Save("USER", "bob", "REPLACE", "FIELDS", "1", "cart", "tea");
   Save("LOGOUT", "FIELDS", "1", "flash", "bye", "ORDER", "1", "flash");
   EXPECT_THAT(h.Run("SESSION.SET", kId, "FIELDS", "1", "late", "1"),
               testing::StartsWith("-VERCONFLICT"));
@@ -163,13 +168,35 @@ TEST_F(SessionByIdTest, ARefusedLoginChangesNothing) {
   h.Run("SESSION.CREATE", "shop", "cy");
   Save("USER", "ana");
   Policy("max", "1", "on-limit", "reject");
-  EXPECT_THAT(Save("USER", "bob", "AUTHAT", "1"), testing::StartsWith("-REVOKED"));
-  EXPECT_EQ(Save("USER", "cy"), "-SESSLIMIT 1\r\n");
+  EXPECT_THAT(Save("USER", "bob", "REPLACE", "AUTHAT", "1"), testing::StartsWith("-REVOKED"));
+  EXPECT_EQ(Save("USER", "cy", "REPLACE"), "-SESSLIMIT 1\r\n");
   Policy("strict-login", "yes");
   EXPECT_THAT(Save("USER", "dan"), testing::StartsWith("-USERMISMATCH strict-login"));
   EXPECT_EQ(Load(), Texts{"ana"});
   EXPECT_EQ(Save("RESTART").size(), 16U) << "the device counts only once";
-  EXPECT_EQ(Save("RESTART", "USER", "dan").size(), 16U);
+  EXPECT_EQ(Save("RESTART", "REPLACE", "USER", "dan").size(), 16U);
+}
+
+TEST_F(SessionByIdTest, AJoinedReplyIsSeparatedByAByteThatItsElementsLack) {
+  const std::string value = {0, 1, 3};
+  const std::string handle = Save("IDLE", "100", "USER", "ana", "META", "1", "ip", "::1", "FIELDS",
+                                  "2", value, "", "n", "7");
+  const auto joined = [](const Texts& texts) {
+    std::string all;
+    for (const std::string& text : texts) all += '\2' + text;
+    return Bulk(all);
+  };
+  EXPECT_EQ(h.Run("SESSION.GET", kId, "JOINED"),
+            joined({"ana", "1", handle, "1", "ip", "::1", value, "", "n", "7"}));
+  EXPECT_EQ(h.Run("SESSION.LOAD", "shop", kId, "JOINED"),
+            joined({std::string(kId), "100", "5000", handle, "ana", value, "", "n", "7"}));
+
+  std::string each_byte;
+  for (int byte = 0; byte < 256; ++byte) each_byte += static_cast<char>(byte);
+  Save("DEL", "1", value, "FIELDS", "1", "n", each_byte);
+  EXPECT_EQ(BulksIn(h.Run("SESSION.GET", kId, "JOINED")),
+            (Texts{"ana", "2", handle, "1", "ip", "::1", "n", each_byte}));
+  EXPECT_THAT(h.Run("SESSION.GET", kId, "JOINED", "MARK"), testing::StartsWith("-ERR JOINED"));
 }
 
 TEST_F(SessionByIdTest, BadOptionsAreNamed) {
