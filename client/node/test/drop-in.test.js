@@ -1,6 +1,7 @@
 // The drop-in store in what tests/stores does not reach: calls by id, lifetimes, and Fastify.
 'use strict';
 const assert = require('node:assert/strict');
+const { AsyncResource } = require('node:async_hooks');
 const { test } = require('node:test');
 const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { RedisStore } = require('connect-redis');
@@ -83,6 +84,54 @@ for (const kind of Object.keys(CLIENTS)) {
     assert.deepEqual([await store.get('id'), await store.get('new id')], [{ next: 1 }, null]);
   });
 }
+
+test('a copy of a session replaces it, but undoes no logout', async (t) => {
+  const store = dropIn(await connect(t), { user: (session) => session.data.sub });
+  await store.set('id', { data: { sub: 'ana' }, gone: 1 });
+  const { data } = await store.get('id');
+  await store.set('id', { data });
+  assert.deepEqual(await store.get('id'), { data });
+  await store.endAll('ana');
+  await store.set('id', { data });
+  assert.equal(await store.get('id'), null);
+  await assert.rejects(store.endAll({ headers: {} }), /no session of this store/);
+});
+
+test('the data of two users never merge', async (t) => {
+  const store = dropIn(await connect(t), { user });
+  for (const [first, last] of [[{}, { userId: 'bob' }], [{ userId: 'root' }, { userId: 'bob' }],
+    [{ userId: 'root' }, { userId: null }]]) {
+    await store.set('id', first);
+    const [one, other] = [await store.get('id'), await store.get('id')];
+    await store.set('id', Object.assign(one, { userId: 'root', isAdmin: true }));
+    await store.set('id', Object.assign(other, last));
+    assert.deepEqual(await store.get('id'), last);
+  }
+});
+
+test('a record moves with the time that it has left, unless it was cleared', async (t) => {
+  const client = await connect(t);
+  const send = (...words) => sender(client)(undefined, words);
+  const store = dropIn(client, { ttl: 1, takeOver: { since: 1 } });
+  await dropIn(client, { namespace: 'wiki' }).set(LONG_ID, {});
+  await dropIn(client, { namespace: 'wiki' }).destroy(LONG_ID);
+  for (const id of [LONG_ID, 'later']) await send('SET', `sess:${id}`, '{"a":1}', 'EX', 86400);
+  assert.deepEqual(await store.get(LONG_ID), { a: 1 });
+  assert.ok((await send('SESSION.LOAD', 'shop', LONG_ID))[1] > 80000);
+  await store.clear();
+  assert.equal(await store.get('later'), null);
+});
+
+test('a request that has destroyed a record can store it again', async (t) => {
+  const { store, after } = await site(t, { Store: DropInStore, user });
+  await store.set('id', { userId: 'ana' });
+  await after(async () => {
+    const found = await store.get('id');
+    await store.destroy('id');
+    for (const id of ['id', 'copy']) await store.set(id, found);
+  });
+  assert.equal((await store.devices('ana')).length, 2);
+});
 
 test('a user of another type is an error that stores nothing', async (t) => {
   const store = dropIn(await connect(t), { user });
@@ -224,4 +273,25 @@ test('Fastify merges within a generation, and has devices under strict-login', a
   });
   assert.deepEqual([(await ana.run(data))[2], (await phone.run(data))[2]],
     [[{ b: 2, a: 1 }], [{}]]);
+});
+
+// A pool of connections calls back in the context of the request that has opened it.
+test('Fastify logs in and out in the context of an earlier request', async (t) => {
+  const store = dropIn(await connect(t), { user });
+  const ana = (await fastifySite(t, store))();
+  let pool;
+  const pooled = (userId) => ({ session }) => new Promise((resolve) => {
+    (pool ??= new AsyncResource('pool')).runInAsyncScope(() => (
+      Object.assign(session, { userId }).save(resolve)));
+  });
+  await ana.run(data);
+  for (const userId of [undefined, 'ana', undefined, 'ana']) {
+    await ana.run(pooled(userId));
+    assert.equal((await ana.run(({ session }) => session.userId ?? null))[2][0], userId ?? null);
+  }
+  await ana.run(async (request) => {
+    await store.endAll('ana');
+    await request.session.regenerate().catch(() => {});
+  });
+  assert.deepEqual(await store.devices('ana'), []);
 });

@@ -1,7 +1,6 @@
 // Only tsc reads this: what an application writes must pass, and mistakes must not.
 import type { IncomingMessage } from 'node:http';
 import { CloakroomError, CloakroomStore, DropInStore, Friends, Users } from 'cloakroom-session';
-import fastifySession from '@fastify/session';
 import express, { type Request } from 'express';
 import session from 'express-session';
 import fastify from 'fastify';
@@ -36,8 +35,7 @@ new CloakroomStore({
 new Server().on('connection', (socket) => store.closeWith(socket));
 const dropIn = new DropInStore({ client: new Redis(), namespace: 'shop', user: (s) => s.userId });
 express().use(session({ store: dropIn, secret: 's' })).get('/', (req) => dropIn.endOthers(req));
-fastify().register(fastifySession, { store: dropIn, secret: 's' })
-  .get('/', (request) => dropIn.devices(request));
+fastify().get('/', (request) => dropIn.devices(request));
 const found = await store.get('id');
 if (found) await store.touch('id', { ...found, userId: await store.length() });
 await new Users(new Redis(), 'shop').set(1, { city: null })

@@ -72,6 +72,28 @@ class DropInTest(Pages):
             store()->write('id', 'c|i:3;');
             return [$merged, store()->read('id')];"""), ["a|i:1;b|i:2;", "c|i:3;"])
 
+    def test_the_data_of_two_users_never_merge(self):
+        for first, last in (("", 'user|s:3:"bob";'), ("user|i:1;", 'user|s:3:"bob";'),
+                            ("user|i:1;", "user|N;")):
+            self.assertEqual(self.script(f"""
+                store()->write('id', '{first}');
+                [$one, $other] = [store(), store()];
+                $one->read('id');
+                $other->read('id');
+                $one->write('id', 'user|i:1;admin|b:1;');
+                $other->write('id', '{last}');
+                return store()->read('id');"""), last)
+
+    def test_a_record_moves_with_the_time_that_it_has_left(self):
+        name = "an-id-that-has-ended-in-another-namespace"
+        self.place.call("SET", f"PHPREDIS_SESSION:{name}", "a|i:1;", "EX", 86400)
+        self.assertEqual(self.script(f"""
+            store('wiki')->write('{name}', '');
+            store('wiki')->destroy('{name}');
+            $store = store(takeover: new Cloakroom\\Takeover(10 ** 12));
+            return $store->read('{name}');"""), "a|i:1;")
+        self.assertGreater(self.place.call("SESSION.LOAD", "shop", name)[1], 80000)
+
     def test_keys_that_share_an_object_merge_in_each_format(self):
         for name in ("php", "php_serialize", "php_binary", "igbinary", "msgpack"):
             with self.subTest(name):

@@ -131,8 +131,8 @@ class Sessions {
   }
 
   /** LOAD or SAVE, whose replies begin with the id. @param {string} name @param {string} id
-   * @param {...Word} words */
-  onId(name, id, ...words) {
+   * @param {Word[]} words */
+  onId(name, id, words = []) {
     return this.#call(name, id, [this.#namespace, id, ...words], (reply) => {
       if (!Array.isArray(reply)) return undefined;
       return reply[0] === id && (reply.length === 2) === (name === 'SAVE');

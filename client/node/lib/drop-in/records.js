@@ -3,7 +3,7 @@
 'use strict';
 const { NEWEST, UNDO, changeOptions, changedNames, encode } = require('../core/fields');
 const { Sessions } = require('../core/sessions');
-const { callUser, withExpiry } = require('../express/data');
+const { callUser } = require('../express/data');
 const { OldKeys } = require('../express/old-keys');
 const { tokenOf } = require('../ids');
 const { counted, hasCode, option } = require('../link');
@@ -23,8 +23,7 @@ const { counted, hasCode, option } = require('../link');
  * @property {number} [quietUntil] when a touch would extend the session again
  * @property {boolean} [isManaged] the managed store has made it, and stores no `cookie.expires`
  * @property {boolean} [isNew] the caller has created it, so no browser has had its id before
- * @property {boolean} [isRevoked] the caller has ended it
- * @property {boolean} [isForgotten] the caller has destroyed it, so its next write replaces
+ * @property {boolean} [isRevoked] by the caller
  */
 
 const SECONDS_MAX = 315360000;
@@ -51,11 +50,13 @@ const keyOf = (id) => (id.endsWith('.') ? id + tokenOf('') : tokenOf(id));
 const nothing = (id) => ({ id, user: '', fields: new Map(), time: Date.now() + 1 });
 
 /** The options that give these fields to the session of `read`, and to no later one.
- * @param {Read} read @param {Fields} fields */
-function changesTo({ handle, fields: old }, fields) {
+ * @param {Read} read @param {Fields} fields @param {boolean} [replaces] @returns {Word[]} */
+function changesTo({ handle, fields: old }, fields, replaces) {
+  const condition = option('IFHANDLE', handle);
+  if (replaces) return [...condition, 'REPLACE', ...changeOptions([...fields])];
   const [names, kept] = [[...fields.keys()], [...old.keys()].filter((name) => fields.has(name))];
   const keepsOrder = !handle || names.every((name, at) => name === kept[at]);
-  return [...option('IFHANDLE', handle), ...counted('ORDER', keepsOrder ? undefined : names),
+  return [...condition, ...counted('ORDER', keepsOrder ? undefined : names),
     ...changeOptions(changedNames(old, fields).map((name) => [name, fields.get(name)]))];
 }
 
@@ -104,37 +105,43 @@ class Records {
 
   /** The options that label a session. @param {string} user @param {number} [authAt] */
   label(user, authAt) {
-    return user ? ['USER', user, ...option('AUTHAT', authAt)] : ['LOGOUT'];
+    return [...(user ? ['USER', user] : ['LOGOUT']), ...option('AUTHAT', authAt)];
   }
 
   /** Reads a session, after moving it from its plain key if it is still there.
    * @param {string} id */
   async load(id) {
-    const read = await this.#find(id);
+    const read = await this.find(id);
     const { oldKeys } = this;
     if (read.handle || !oldKeys) return read;
-    const hadKey = await oldKeys.move(id, async (data) => {
-      // A touch has not changed `expires` in the old key.
-      const idle = this.lifetime(withExpiry({ ...data, cookie: { ...data?.cookie } }));
-      const fields = this.encode(data);
-      const label = this.label(await this.userOf(fields), oldKeys.since);
-      await this.save(id, idle || 1, 'NX', ...label, ...changesTo(read, fields)).catch((error) => {
-        if (!hasCode(error, 'SESSLIMIT')) throw error;
-      });
-    });
-    const moved = await this.#find(id); // also without a key: other workers move it, too
+    const hadKey = await oldKeys.move(id, (data) => this.#move(oldKeys, id, this.encode(data)));
+    const moved = await this.find(id); // also without a key: other workers move it, too
     if (hadKey && !moved.handle) await oldKeys.delete(id);
     return moved;
   }
 
-  /** @param {string} id @param {number} idle @param {...Word} options
-   * @returns {Promise<string | undefined>} the handle, unless a condition or a logout forbids it */
-  async save(id, idle, ...options) {
-    try {
-      return (await this.sessions.onId('SAVE', keyOf(id), 'IDLE', idle, ...options))?.[1];
-    } catch (error) {
-      if (!hasCode(error, 'REVOKED')) throw error;
+  /** Stores the session of an old key, with the time that it has left, unless its login has ended.
+   * @param {OldKeys} oldKeys @param {string} id @param {Fields} fields */
+  async #move(oldKeys, id, fields) {
+    const label = this.label(await this.userOf(fields), oldKeys.since);
+    const words = [...label, ...changesTo(nothing(id), fields)];
+    // A logout deletes the old key first. While that is there, a tombstone is another namespace's.
+    for (const condition of [['NX'], []]) {
+      const idle = Math.min(await oldKeys.secondsLeft(id), SECONDS_MAX);
+      try {
+        if (!idle || await this.save(id, idle, [...condition, ...words])) return;
+      } catch (error) {
+        if (hasCode(error, 'REVOKED', 'SESSLIMIT')) return;
+        throw error;
+      }
+      if ((await this.find(id)).handle) return;
     }
+  }
+
+  /** @param {string} id @param {number} idle @param {Word[]} options
+   * @returns {Promise<string | undefined>} the handle, unless a condition does not hold */
+  async save(id, idle, options) {
+    return (await this.sessions.onId('SAVE', keyOf(id), ['IDLE', idle, ...options]))?.[1];
   }
 
   /** @param {string} id */
@@ -145,11 +152,11 @@ class Records {
 
   /** Whether the session has ended since it was read. @param {Read} read */
   async hasEnded({ id, handle }) {
-    return handle !== undefined && (await this.#find(id)).handle !== handle;
+    return handle !== undefined && (await this.find(id)).handle !== handle;
   }
 
   /** @param {string} id @returns {Promise<Read>} */
-  async #find(id) {
+  async find(id) {
     const read = nothing(id);
     const reply = await this.sessions.onId('LOAD', keyOf(id));
     if (reply === null) return read;

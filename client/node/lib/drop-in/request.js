@@ -1,5 +1,6 @@
 // The writes of one request. Each goes only to the session that the request has read.
 'use strict';
+const { hasCode } = require('../link');
 const { changesTo, nothing } = require('./records');
 
 /** @import { Fields } from '../core/fields' */
@@ -11,6 +12,7 @@ const { changesTo, nothing } = require('./records');
  * @property {Fields} fields
  * @property {number} idle
  * @property {() => Word[]} meta the option that describes the device
+ * @property {boolean} [replaces] nothing merges, although there is a read
  * @property {boolean} [restarts] the session that was read ends, and nothing of it stays
  * @property {boolean} [isOwn] it is the request's session, and not another record
  */
@@ -21,21 +23,18 @@ class Request {
   reads = new Map();
   /** @type {Read[]} sessions that somebody else had ended before this request destroyed them */
   #lost = [];
+  /** @type {Set<string | undefined>} the handles of the sessions that this request has destroyed */
+  #destroyed = new Set();
   /** @type {Set<string>} the users whom this request has logged out everywhere */
   #revoked = new Set();
-  /** @type {string | undefined} */
-  #destroyedUser;
+  /** For whom the request stands after it has destroyed its session. */
+  lastUser = '';
 
   /** @param {Records} records @param {number} [began] @param {any} [req] of express-session */
   constructor(records, began, req) {
     this.#records = records;
     this.began = began;
     this.req = req;
-  }
-
-  /** For whom the request stands when it has destroyed its session. */
-  get lastUser() {
-    return this.#destroyedUser ?? [...this.reads.values()][0]?.user ?? '';
   }
 
   /** Keeps the earlier read of the id if its session has ended. @param {Read} read */
@@ -47,6 +46,11 @@ class Request {
     return read;
   }
 
+  /** @param {Read} read */
+  hasForgotten(read) {
+    return read.handle !== undefined && this.#destroyed.has(read.handle);
+  }
+
   /**
    * Without a read, it replaces the session. Otherwise it updates `read`.
    * @param {string} id @param {Read | undefined} read @param {Write} write
@@ -56,24 +60,31 @@ class Request {
     const records = this.#records;
     const { fields, idle, restarts } = write;
     const user = await records.userOf(fields);
-    let base = read?.isRevoked && user !== read.user ? nothing(id) : read;
-    if (!base?.handle && await this.#continuesEndedLogin(user, write)) return undefined;
-    const replaces = !base || restarts;
-    base ??= nothing(id);
-    const relabels = records.hasUser
-      && (replaces || (user !== base.user && user !== await records.userOf(base.fields)));
-    const words = replaces ? ['REPLACE', ...changesTo({ ...base, fields: new Map() }, fields)]
-      : changesTo(base, fields);
-    // No browser has had the id of a new session, so strict-login need not refuse its login.
-    if (restarts || (relabels && base.isNew)) words.push('RESTART');
+    const base = !read || (read.isRevoked && user !== read.user) ? nothing(id) : read;
+    if (!base.handle && await this.#continuesEndedLogin(user, write)) return undefined;
+    const relabels = records.hasUser && (!read || restarts
+      || (user !== base.user && user !== await records.userOf(base.fields)));
+    const endsLogin = relabels && base.user !== '';
+    const replaces = !read || restarts || write.replaces || endsLogin;
+    /** @type {Word[]} No browser has had the id of a new session, so strict-login may allow it. */
+    const label = restarts || (relabels && base.isNew) ? ['RESTART'] : [];
     if (relabels) {
       const began = this.#revoked.has(user) ? undefined : this.began;
-      words.push(...records.label(user, began), ...(user ? write.meta() : []));
+      label.push(...records.label(user, began), ...(user ? write.meta() : []));
     }
-    if ((replaces && !write.isOwn) || (relabels && base.user)) await records.oldKeys?.delete(id);
-    const handle = await records.save(id, idle, ...words);
+    if (endsLogin || (!read && !write.isOwn)) await records.oldKeys?.delete(id);
+    const save = (/** @type {boolean} */ isWhole) => (
+      records.save(id, idle, [...label, ...changesTo(base, fields, isWhole)]));
+    let handle;
+    try {
+      handle = await save(replaces);
+      // The data of two users never merge, and another one may have logged in meanwhile.
+      if (relabels && !replaces) handle ??= await save(true);
+    } catch (error) {
+      if (!hasCode(error, 'REVOKED')) throw error;
+    }
     if (!handle) return undefined;
-    const isNew = base.isNew || restarts || (!base.handle && (!replaces || write.isOwn));
+    const isNew = base.isNew || restarts || (!base.handle && (Boolean(read) || write.isOwn));
     return Object.assign(read ?? base, {
       handle, user: relabels ? user : base.user, fields, idle: undefined, isNew, isRevoked: false,
     });
@@ -82,13 +93,14 @@ class Request {
   /** Ends sessions, and forgets their reads. @param {string[]} ids
    * @param {() => Promise<unknown>} end */
   async destroy(ids, end) {
-    const own = this.req ? ids.flatMap((id) => this.reads.get(id) ?? []) : [];
-    for (const read of own) if (await this.#isLost(read)) this.#lost.push({ ...read });
+    const found = await Promise.all((this.req ? ids : []).map((id) => this.#records.find(id)));
     await end();
-    for (const read of own) {
-      this.reads.delete(read.id);
-      Object.assign(read, { isForgotten: true, isRevoked: true });
-      this.#destroyedUser = read.user;
+    for (const { id, handle } of found) {
+      const read = this.reads.get(id);
+      if (read?.handle && read.handle !== handle && !read.isRevoked) this.#lost.push({ ...read });
+      this.#destroyed.add(handle).add(read?.handle);
+      this.reads.delete(id);
+      this.lastUser = read?.user ?? this.lastUser;
     }
     return null;
   }
@@ -110,7 +122,7 @@ class Request {
 
   /** Whether somebody else has ended the session. @param {Read} read */
   async #isLost(read) {
-    return !read.isRevoked && this.#records.hasEnded(read);
+    return this.#lost.includes(read) || (!read.isRevoked && this.#records.hasEnded(read));
   }
 
   /** Whether a new session would get the login of a lost one, as after `regenerate`. Without the

@@ -1,17 +1,17 @@
 // The drop-in store, as express-session, @fastify/session and applications call it. index.d.ts
 // describes the calls.
 'use strict';
-const { AsyncLocalStorage } = require('node:async_hooks');
 const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
 const { defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
+const { Origins, reqOf } = require('./origins');
 const { Records, keyOf, nothing } = require('./records');
-const { Request } = require('./request');
 
 /** @import * as api from '../../index' */
 /** @import { Callback } from '../answer' */
 /** @import { Read } from './records' */
+/** @import { Request, Write } from './request' */
 
 /** @type {any} A site with Fastify need not have express-session. */
 let Store = EventEmitter;
@@ -24,20 +24,10 @@ try {
 /** @fastify/session keeps the id at `regenerate`, and replaces this. @param {any} session */
 const generationOf = (session) => session?.__fastifySessionMetadata?.generation;
 
-/** The request of a session. That of @fastify/session has it under a symbol. @param {any} session
- * @returns {any} */
-const requestIn = (session) => Object.getOwnPropertySymbols(session)
-  .map((key) => session[key]).concat(session.req).find((value) => value?.headers);
-
 class DropInStore extends Store {
   #options;
   #records;
-  /** @type {WeakMap<object, Read>} by session object */
-  #reads = new WeakMap();
-  /** @type {WeakMap<object, Request>} by the request of express-session */
-  #requests = new WeakMap();
-  /** @type {AsyncLocalStorage<Request>} tells the request of calls that get only an id or a user */
-  #running = new AsyncLocalStorage();
+  #origins;
   /** @type {Map<string, Promise<unknown>>} by id: the last write that is under way */
   #writing = new Map();
   /** @type {((req: any) => void) | undefined} */
@@ -48,34 +38,33 @@ class DropInStore extends Store {
     super();
     this.#options = options;
     this.#records = new Records(options);
+    this.#origins = new Origins(this.#records);
   }
 
   /** @param {string} sid @param {Callback} [callback] */
   get(sid, callback) {
     const id = String(sid);
-    const getting = async (/** @type {Request | undefined} */ request) => {
+    const getting = async () => {
       await this.#writing.get(id);
       const read = await this.#records.load(id);
-      if (!read.handle) return null;
-      const session = await this.#records.decode(read.fields);
+      const session = read.handle ? await this.#records.decode(read.fields) : null;
       if (read.isManaged && !('expires' in Object(session.cookie))) withExpiry(session);
-      if (Object(session) === session) this.#reads.set(session, read);
-      // @fastify/session copies the session, so only the request leads back to the read.
-      if (request && !request.req && generationOf(session)) request.remember(read);
+      this.#origins.tieWithParts(session, read);
       return session;
     };
-    if (this.#generate || !callback) return answer(getting(undefined), callback);
-    const request = this.#running.getStore() ?? new Request(this.#records, Date.now() + 1);
-    return this.#running.run(request, () => answer(getting(request), callback));
+    return answer(getting(), callback && ((error, session) => {
+      const read = generationOf(session) && this.#origins.sourceOf(session).read;
+      if (read) this.#origins.run(session, read, () => callback(error, session));
+      else callback(error, session);
+    }));
   }
 
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   set(sid, session, callback) {
-    const id = String(sid);
-    return answer(this.#save(id, session, async (request, write) => {
-      const restarts = generationOf(session) !== undefined;
-      return request.write(id, restarts ? undefined : this.#readOf(id, session, request),
-        { ...write, restarts });
+    const [id, generation] = [String(sid), generationOf(session)];
+    return answer(this.#save(id, session, async (request, read, write) => {
+      const restarts = generation !== undefined && !await this.#hasGeneration(read, generation);
+      return request.write(id, read, { ...write, restarts });
     }), callback);
   }
 
@@ -83,13 +72,11 @@ class DropInStore extends Store {
    * @param {Callback} [callback] */
   compareAndSet(sid, expected, session, callback) {
     const id = String(sid);
-    const isExpected = async (/** @type {Read | undefined} */ read) => read?.handle !== undefined
-      && (generationOf(await this.#records.decode(read.fields)) ?? id) === expected;
-    return answer(this.#save(id, session, async (request, write) => {
+    const isExpected = (/** @type {Read=} */ read) => this.#hasGeneration(read, expected);
+    return answer(this.#save(id, session, async (request, known, write) => {
       // A new generation is a new session, so a handle never outlives its generation.
       const restarts = (generationOf(session) ?? id) !== expected;
-      let read = this.#readOf(id, session, request) ?? request.reads.get(id);
-      if (!await isExpected(read)) read = await this.#records.load(id);
+      const read = await isExpected(known) ? known : await this.#records.load(id);
       if (await isExpected(read)) {
         const saved = await request.write(id, read, { ...write, restarts });
         if (saved || (!restarts && await isExpected(await this.#records.load(id)))) return saved;
@@ -100,7 +87,7 @@ class DropInStore extends Store {
 
   /** @param {string} sid @param {any} session @param {Callback} [callback] */
   touch(sid, session, callback) {
-    const [id, request] = [String(sid), this.#requestOf(session)];
+    const [id, request] = [String(sid), this.#origins.requestOf(session)];
     const touching = async () => {
       if (this.#options.disableTouch || this.#options.disableTTL) return null;
       const idle = this.#records.lifetime(session);
@@ -109,7 +96,7 @@ class DropInStore extends Store {
       const read = this.#readOf(id, session, request) ?? await this.#records.load(id);
       if (!read.handle || (idle === read.idle && Date.now() < Number(read.quietUntil))) return null;
       read.idle = undefined;
-      await this.#records.save(id, idle, 'IFHANDLE', read.handle);
+      await this.#records.save(id, idle, ['IFHANDLE', read.handle]);
       return null;
     };
     return answer(touching(), callback);
@@ -117,7 +104,7 @@ class DropInStore extends Store {
 
   /** @param {string} sid @param {Callback} [callback] */
   destroy(sid, callback) {
-    return answer(this.#destroy(String(sid), this.#requestOf()), callback);
+    return answer(this.#destroy(String(sid), this.#origins.requestOf()), callback);
   }
 
   /** @param {Callback} [callback] */
@@ -129,7 +116,7 @@ class DropInStore extends Store {
 
   /** @param {Callback} [callback] */
   clear(callback) {
-    const request = this.#requestOf();
+    const request = this.#origins.requestOf();
     const clearing = async () => {
       await Promise.all(this.#writing.values());
       const { sessions } = this.#records;
@@ -148,7 +135,7 @@ class DropInStore extends Store {
 
   get generate() {
     return (/** @type {any} */ req) => {
-      const [request, unknownId] = [this.#enter(req), req.sessionID];
+      const [request, unknownId] = [this.#origins.enter(req), req.sessionID];
       this.#generate?.(req);
       if (req.sessionID === unknownId) request.remember(nothing(unknownId));
     };
@@ -156,7 +143,7 @@ class DropInStore extends Store {
 
   /** @param {any} req @param {Callback} callback */
   regenerate(req, callback) {
-    answer(this.#destroy(String(req.sessionID), this.#enter(req)), (error) => {
+    answer(this.#destroy(String(req.sessionID), this.#origins.enter(req)), (error) => {
       this.generate(req);
       callback(error);
     });
@@ -164,10 +151,11 @@ class DropInStore extends Store {
 
   /** @param {any} req @param {any} data */
   createSession(req, data) {
-    const [session, read] = [super.createSession(req, data), this.#reads.get(data)];
+    const { read } = this.#origins.sourceOf(data);
+    const session = super.createSession(req, data);
     // `load` has no real request.
-    const own = read && req.headers && this.#enter(req, read.time).remember(read);
-    if (read) this.#reads.set(session, own || read);
+    const own = read && req.headers && this.#origins.enter(req, read.time).remember(read);
+    if (read) this.#origins.tie(session, own || read);
     return session;
   }
 
@@ -204,8 +192,11 @@ class DropInStore extends Store {
   /** @param {any} who a request or a user */
   async #identify(who) {
     if (!this.#records.hasUser) throw new TypeError('the calls for devices need the option `user`');
-    if (!who?.headers) return { user: text(who), request: this.#requestOf() };
-    const [{ session }, request] = [who, this.#requests.get(who) ?? this.#requestOf()];
+    if (!who?.headers) return { user: text(who), request: this.#origins.revoker() };
+    const [{ session }, request] = [who, this.#origins.revoker(who)];
+    if (!session && !request.lastUser && !who.sessionStore) {
+      throw new TypeError('the request has no session of this store: pass the id of the user');
+    }
     const id = session?.sessionStoreId ?? who.sessionID;
     await this.#writing.get(id);
     const fields = session && this.#records.encode(session);
@@ -213,46 +204,38 @@ class DropInStore extends Store {
     return { user, key: id && keyOf(id), request };
   }
 
-  /** Begins or continues the request of express-session. @param {any} req */
-  #enter(req, began = Date.now() + 1) {
-    const request = this.#requests.get(req) ?? new Request(this.#records, began, req);
-    this.#requests.set(req, request);
-    this.#running.enterWith(request);
-    return request;
-  }
-
-  /** The request that a call belongs to, or else one for this call alone. @param {any} [session] */
-  #requestOf(session) {
-    const running = this.#running.getStore();
-    return this.#requests.get(session?.req)
-      // Connections and pools can carry the context of a request beyond its end.
-      ?? (running && !running.req?.res?.writableEnded ? running : undefined)
-      ?? new Request(this.#records, this.#reads.get(session)?.time);
+  /** @param {Read | undefined} read @param {string} generation */
+  async #hasGeneration(read, generation) {
+    if (!read?.handle) return false;
+    return (generationOf(await this.#records.decode(read.fields)) ?? read.id) === generation;
   }
 
   /** @param {string} id @param {any} session @param {Request} request */
   #readOf(id, session, request) {
-    const read = (request.req && request.reads.get(id)) || this.#reads.get(session);
-    return read?.id === id && !read.isForgotten ? read : undefined;
+    const read = request.reads.get(id) ?? this.#origins.sourceOf(session).read;
+    return read?.id === id && !request.hasForgotten(read) ? read : undefined;
   }
 
   /**
    * Stores the session as it is at this moment.
    * @param {string} id @param {any} session
-   * @param {(request: Request, write: import('./request').Write) => Promise<Read | undefined>} send
+   * @param {(request: Request, read: Read | undefined, write: Write) => Promise<Read | undefined>}
+   *   send
    */
   async #save(id, session, send) {
-    const [request, idle] = [this.#requestOf(session), this.#records.lifetime(session)];
+    const [request, idle] = [this.#origins.requestOf(session), this.#records.lifetime(session)];
     if (!idle) return this.#destroy(id, request);
-    const req = requestIn(Object(session));
+    const req = reqOf(session);
     const meta = () => counted('META', /** @type {string[][]} */ (
       Object.entries(req ? (this.#options.meta ?? defaultMeta)(req) : {}).filter(([, v]) => v)));
-    const write = { fields: this.#records.encode(session), idle, meta, isOwn: Boolean(req) };
-    const source = this.#reads.get(session);
-    if (source && source.id !== id && !request.reads.has(source.id)) request.remember(source);
+    const { read: source, isCopy } = this.#origins.sourceOf(session);
+    const fields = this.#records.encode(session);
+    const write = { fields, idle, meta, isOwn: Boolean(req), replaces: isCopy };
+    const isCarried = source && source.id !== id && !request.hasForgotten(source);
+    if (isCarried && !request.reads.has(source.id)) request.remember(source);
     return this.#inTurn(id, async () => {
-      const saved = await send(request, write);
-      if (saved && req) this.#reads.set(session, request.remember(saved));
+      const saved = await send(request, this.#readOf(id, session, request), write);
+      if (saved && req) this.#origins.tie(session, request.remember(saved));
       return null;
     });
   }

@@ -47,10 +47,19 @@ class OldKeys {
     if (!await this.#call('get', markOf(key))) {
       const data = await this.#serializer.parse(String(text));
       await put(data);
-      if (this.#keep) await this.#mark(key, data.cookie?.originalMaxAge ?? 0);
+      if (this.#keep) await this.#mark(key, data?.cookie?.originalMaxAge ?? 0);
     }
     if (!this.#keep) await this.delete(id);
     return true;
+  }
+
+  /** The seconds that a key has left: Infinity without an end, and 0 if it has moved or is gone.
+   * @param {string} id */
+  async secondsLeft(id) {
+    const key = this.#prefix + id;
+    const left = Number(await this.#call('ttl', key));
+    if (left === -2 || await this.#call('get', markOf(key))) return 0;
+    return left < 0 ? Infinity : Math.max(left, 1);
   }
 
   /** @param {string} key @param {number} maxAge of the cookie, in milliseconds */

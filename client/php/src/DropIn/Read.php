@@ -46,15 +46,16 @@ final class Read
      * @param array<string> $fields
      * @return list<string|int> the options of SESSION.SAVE that give these fields to this session, and to no later one
      */
-    public function changesTo(array $fields): array
+    public function changesTo(array $fields, bool $replaces = false): array
     {
-        $gone = array_keys(array_diff_key($this->fields, $fields));
-        $names = array_keys($fields);
-        $keepsOrder = $this->handle === null || $names === array_keys(array_intersect_key($this->fields, $fields));
+        $old = $replaces ? [] : $this->fields;
+        [$names, $gone] = [array_keys($fields), array_keys(array_diff_key($old, $fields))];
+        $keepsOrder = $replaces || $this->handle === null || $names === array_keys(array_intersect_key($old, $fields));
         return [
             ...($this->handle === null ? [] : ['IFHANDLE', $this->handle]),
+            ...($replaces ? ['REPLACE'] : []),
             ...($gone ? ['DEL', count($gone), ...$gone] : []),
-            ...Connection::pairs('FIELDS', array_map(Fields::stored(...), array_diff_assoc($fields, $this->fields))),
+            ...Connection::pairs('FIELDS', array_map(Fields::stored(...), array_diff_assoc($fields, $old))),
             ...($keepsOrder ? [] : ['ORDER', count($names), ...$names]),
         ];
     }

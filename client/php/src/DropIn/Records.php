@@ -12,6 +12,8 @@ use Cloakroom\StoreException;
 /** @internal The sessions of one namespace, by id. Nothing about a request is kept here. */
 final class Records
 {
+    private const MAX_SECONDS = 315360000;
+
     public function __construct(
         public readonly Connection $connection,
         public readonly string $namespace,
@@ -28,7 +30,7 @@ final class Records
     public static function lifetime(): int
     {
         $seconds = (int) ini_get('session.gc_maxlifetime');
-        return $seconds > 0 ? min($seconds, 315360000) : 1440;
+        return $seconds > 0 ? min($seconds, self::MAX_SECONDS) : 1440;
     }
 
     /** Reads a session, after moving it from its plain key if it is still there. */
@@ -39,13 +41,7 @@ final class Records
             return $read;
         }
         if ($fields = $this->oldKeys->read($id)) {
-            $login = $this->label($this->userOf($fields), $this->oldKeys->takeover->since);
-            try {
-                $this->save($id, ['NX', ...$login, ...$read->changesTo($fields)]);
-            } catch (StoreException $e) {
-                $e->is('SESSLIMIT') || throw $e;
-            }
-            $this->oldKeys->moved($id, self::lifetime());
+            $this->move($this->oldKeys, $id, $fields);
         }
         // Also without an old key, which another request may just have moved.
         $read = $this->find($id);
@@ -57,15 +53,11 @@ final class Records
 
     /**
      * @param list<string|int> $options
-     * @return string|null the session's handle, or null if a condition or a logout has prevented the write
+     * @return string|null the session's handle, or null if a condition does not hold
      */
-    public function save(string $id, array $options): ?string
+    public function save(string $id, array $options, ?int $idle = null): ?string
     {
-        try {
-            return $this->call('SESSION.SAVE', $id, ['IDLE', self::lifetime(), ...$options])[1] ?? null;
-        } catch (StoreException $e) {
-            return $e->is('REVOKED') ? null : throw $e;
-        }
+        return $this->call('SESSION.SAVE', $id, ['IDLE', $idle ?? self::lifetime(), ...$options])[1] ?? null;
     }
 
     public function destroy(string $id): void
@@ -99,9 +91,8 @@ final class Records
     /** @return list<string|int> the options of SESSION.SAVE that label a session with `$user` */
     public function label(string $user, ?int $authAt): array
     {
-        return $user === ''
-            ? ['LOGOUT']
-            : ['USER', $user, ...($authAt === null ? [] : ['AUTHAT', $authAt]), ...Users::meta($this->meta)];
+        $words = $user === '' ? ['LOGOUT'] : ['USER', $user, ...Users::meta($this->meta)];
+        return $authAt === null ? $words : [...$words, 'AUTHAT', $authAt];
     }
 
     public function users(): Users
@@ -111,27 +102,50 @@ final class Records
 
     private function find(string $id): Read
     {
-        $reply = $this->call('SESSION.LOAD', $id, []);
+        $reply = $this->call('SESSION.LOAD', $id, ['JOINED']);
         if ($reply === null) {
             return new Read($id);
         }
         [, $idle, $quietMs, $handle, $user] = $reply;
-        return new Read($id, $handle, $user, Fields::ofReply($reply), $idle, $quietMs);
+        return new Read($id, $handle, $user, Fields::ofReply($reply), (int) $idle, (int) $quietMs);
+    }
+
+    /**
+     * Moves the session of an old key, with the time that it has left, unless its login has ended.
+     *
+     * @param array<string> $fields
+     */
+    private function move(OldKeys $old, string $id, array $fields): void
+    {
+        $left = $old->secondsLeft($id);
+        $idle = $left < 0 ? self::lifetime() : max(1, min($left, self::MAX_SECONDS));
+        $words = $this->label($this->userOf($fields), $old->takeover->since);
+        array_push($words, ...(new Read($id))->changesTo($fields));
+        try {
+            $isSettled = $this->save($id, ['NX', ...$words], $idle) || $this->find($id)->handle;
+            // A logout deletes the old key first. While that is there, a tombstone belongs to another namespace.
+            $isSettled || !$old->read($id) || $this->save($id, $words, $idle);
+        } catch (StoreException $e) {
+            $e->is('REVOKED', 'SESSLIMIT') || throw $e;
+        }
+        $old->moved($id, $idle);
     }
 
     /**
      * @param list<string|int> $options
-     * @return list<mixed>|null
+     * @return list<string>|null the elements of the reply, of which the id is the first
      */
     private function call(string $command, string $id, array $options): ?array
     {
-        $expected = static function (mixed $reply) use ($id): ?bool {
-            if (!is_array($reply) || ($reply[0] ?? null) !== $id) {
+        $expected = static function (mixed $reply) use ($id, &$elements): ?bool {
+            $elements = is_string($reply) && $reply !== '' ? explode($reply[0], substr($reply, 1)) : $reply;
+            if (!is_array($elements) || ($elements[0] ?? null) !== $id) {
                 return $reply === null ? null : false;
             }
             // phpredis returns false for the elements that it has not received.
-            return is_string(end($reply)) || throw new StoreException('The reply is incomplete');
+            return is_string(end($elements)) || throw new StoreException('The reply is incomplete');
         };
-        return $this->connection->callWithRetry([$command, $this->namespace, $id, ...$options], $expected);
+        $this->connection->callWithRetry([$command, $this->namespace, $id, ...$options], $expected);
+        return $elements;
     }
 }

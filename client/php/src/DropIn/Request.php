@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace Cloakroom\DropIn;
 
+use Cloakroom\StoreException;
+
 /** @internal The reads and writes of one request. A write goes only to the session that the request has read. */
 final class Request
 {
@@ -54,18 +56,28 @@ final class Request
         if ($read?->handle === null && $this->continuesEndedLogin($id, $user, $fields)) {
             return;
         }
-        $words = $read?->changesTo($fields) ?? ['REPLACE', ...(new Read($id))->changesTo($fields)];
         $relabels = $records->user !== null
             && ($read === null || ($user !== $read->user && $user !== $records->userOf($read->fields)));
+        $replaces = $read === null || ($relabels && $read->user !== '');
+        $label = [];
         if ($relabels) {
             $began = isset($this->revoked[$user]) ? null : $this->began ?? $read?->time;
             // No browser has had the id of a new session, so strict-login need not refuse this login.
-            array_push($words, ...$records->label($user, $began), ...($read?->isNew ? ['RESTART'] : []));
+            $label = [...$records->label($user, $began), ...($read?->isNew ? ['RESTART'] : [])];
         }
-        if ($read === null || ($relabels && $read->user !== '')) {
+        if ($replaces) {
             $records->oldKeys?->delete($id);
         }
-        if (($handle = $records->save($id, $words)) !== null && $read !== null) {
+        try {
+            $handle = $records->save($id, [...$label, ...($read ?? new Read($id))->changesTo($fields, $replaces)]);
+            // The data of two users never merge, and another one may have logged in meanwhile.
+            if ($handle === null && $relabels && !$replaces) {
+                $handle = $records->save($id, [...$label, ...$read->changesTo($fields, true)]);
+            }
+        } catch (StoreException $e) {
+            $handle = $e->is('REVOKED') ? null : throw $e;
+        }
+        if ($handle !== null && $read !== null) {
             $saved = new Read($id, $handle, $relabels ? $user : $read->user, $fields);
             $saved->text = $text;
             $this->remember($saved, isNew: $read->isNew || $read->handle === null);

@@ -32,6 +32,12 @@ final class OldKeys
         return !$text || $this->connection->call(['EXISTS', $this->mark($id)]) ? [] : ($this->decode)($text);
     }
 
+    /** The seconds that the old key has left, or a negative number. */
+    public function secondsLeft(string $id): int
+    {
+        return $this->connection->call(['TTL', $this->takeover->prefix . $id]);
+    }
+
     public function moved(string $id, int $lifetime): void
     {
         if ($this->takeover->keep) {
