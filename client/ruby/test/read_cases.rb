@@ -32,6 +32,13 @@ module ReadCases
     end
   end
 
+  def test_a_change_in_place_does_not_reach_the_loaded_bytes
+    @options[:serializer] = Raw
+    visit { |session| session[:text] = +"a" }
+    visit { |session, cloakroom| (session[:text] << "b").tap { cloakroom.save } << "c" }
+    assert_equal({ "text" => "abc" }, data)
+  end
+
   def test_an_old_server_is_asked_once
     log_in("é" => "\xFF".b)
     site = middleware(nil)

@@ -4,8 +4,16 @@ module Cloakroom
   module Session
     # Turns the top-level keys of a session into fields and back. Integers are stored in decimal, for SESSION.INCR.
     class Codec
+      # Unlike Marshal, another serializer may return text, and may change or keep the strings that pass through it.
+      Copying = Struct.new(:serializer) do
+        def dump(value) = serializer.dump(value).b
+
+        def load(bytes) = serializer.load(bytes.dup)
+      end
+      private_constant :Copying
+
       def initialize(serializer)
-        @serializer = serializer
+        @serializer = serializer == Marshal ? serializer : Copying.new(serializer)
       end
 
       def load(fields)
@@ -14,22 +22,20 @@ module Cloakroom
 
       # A value that equals the one in +stored+ keeps its bytes, though Marshal may write it differently after a load.
       def dump(data, stored = {})
-        fields = data.transform_values { |value| encode(value) }
-        fields.each do |name, bytes|
+        fields = {}
+        data.each do |name, value|
+          bytes = encode(value)
           old = stored[name]
-          fields[name] = old if old && old != bytes && encode(decode(old)) == bytes
+          fields[name] = old && (old == bytes || encode(decode(old)) == bytes) ? old : bytes
         end
+        fields
       end
 
       private
 
-      def encode(value)
-        (value.is_a?(Integer) ? value.to_s : @serializer.dump(value)).b
-      end
+      def encode(value) = value.is_a?(Integer) ? value.to_s.b : @serializer.dump(value)
 
-      def decode(bytes)
-        bytes.match?(/\A-?\d+\z/) ? bytes.to_i : @serializer.load(bytes.dup)
-      end
+      def decode(bytes) = bytes.match?(/\A-?\d+\z/) ? bytes.to_i : @serializer.load(bytes)
     end
   end
 end

@@ -78,7 +78,9 @@ module Cloakroom
       # An unread reply would answer the next command. Timeout and Thread#kill skip +rescue+, so this uses +ensure+.
       def closing_on_failure(redis)
         answered = false
-        yield.tap { answered = true }
+        reply = yield
+        answered = true
+        reply
       rescue Redis::CommandError
         answered = true
         raise

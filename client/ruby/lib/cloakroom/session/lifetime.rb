@@ -22,8 +22,9 @@ module Cloakroom
 
       def initialize(default, field = nil)
         @default = default
-        @due, @chosen = field&.split&.map(&:to_i)
-        @retired = field.to_s.scan(/(?<=:)\h+/)
+        head, chosen = field&.split
+        @due, *@retired = head&.split(":")
+        @chosen = chosen&.to_i
       end
 
       def seconds

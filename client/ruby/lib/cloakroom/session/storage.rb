@@ -45,7 +45,8 @@ module Cloakroom
       end
 
       def update(wanted)
-        record.update(wanted.merge(record.fields.slice(Lifetime::FIELD))) if wanted != fields
+        wanted = with_old_stamp(wanted)
+        record.update(wanted) if wanted != record.fields
       end
 
       # Also stores the terms. Returns false if another request may have replaced the token.
@@ -79,7 +80,7 @@ module Cloakroom
         kept = terms
         @terms = terms.after_login(anonymous: !record.user)
         create(id, record.token && !record.user ? record.rebase(wanted) : wanted, login)
-        record.fields = wanted.merge(record.fields.slice(Lifetime::FIELD))
+        record.fields = with_old_stamp(wanted)
       rescue Redis::BaseError
         @terms = kept
         raise
@@ -127,6 +128,8 @@ module Cloakroom
         lifetime = Lifetime.new(@config.lifetime, record.fields[Lifetime::FIELD])
         @terms = Terms.new(@config, @browser, lifetime, notes: record.notes)
       end
+
+      def with_old_stamp(wanted) = wanted.merge(record.fields.slice(Lifetime::FIELD))
 
       def stamped(wanted, grace = 0) = wanted.except(Lifetime::FIELD).merge(terms.lifetime.stamp(grace))
 

@@ -4,7 +4,7 @@ module Cloakroom
   module Session
     # The session object of a request, as the store reads and corrects it.
     class Contents
-      def self.storable(hash) = hash.compact.transform_keys(&:to_s)
+      def self.storable(hash) = hash.transform_keys(&:to_s).tap(&:compact!)
 
       def initialize(request, users)
         @request = request

@@ -119,7 +119,7 @@ module Cloakroom
         synchronize do
           previous = @stage
           @stage = :committing
-          @cookie = false
+          @cookie = @written = nil
           response.finish(rack_response, &block)
           settle
         ensure
@@ -129,7 +129,7 @@ module Cloakroom
 
       # Returns false if the session has ended meanwhile. Only a login makes that an error.
       def write(data)
-        logins.prepare(data, keep_empty: @shown)
+        logins.prepare(@written = data, keep_empty: @shown)
         return write_without_cookie(data) if response.over? || (contents.options[:defer] &&= !core.new_id?)
 
         @cookie = core.commit(data, seconds: changes.lifetime(@config.lifetime), keep_empty: @shown)
@@ -171,7 +171,7 @@ module Cloakroom
 
       def settle
         @core&.close
-        logins.stored(contents.data) if @loaded
+        logins.stored(@written || contents.data) if @loaded
         contents.forget_renewal
         @stage = :sent
       end

@@ -20,9 +20,9 @@ module Cloakroom
         stored({})
       end
 
-      # Takes +data+ as the state with which later ones are compared.
+      # Takes +data+ as the state with which later ones are compared. The session object has a copy of its own.
       def stored(data)
-        @before = data.dup
+        @before = data
         @names = @users.names(data)
         @assigned = []
       end
