@@ -46,7 +46,8 @@ module Cloakroom
       end
 
       def find_session(request, id)
-        return [id, exchange(request).core.data] if exchange(request)&.own?(id)
+        exchange = exchange(request)
+        return [id, exchange.core.data] if exchange&.own?(id)
 
         data = OtherSession.new(@config, id).data
         data ? [id, data] : [generate_sid, {}]

@@ -19,7 +19,7 @@ module Cloakroom
         return read_named(token) if @refused_at && now < @refused_at + PAUSE
 
         reply = @connection.call("SESSION.GET", token, "JOINED", "NS", @namespace)
-        reply.is_a?(String) ? split(reply.b) : reply&.map(&:b)
+        reply.is_a?(String) ? split(reply.force_encoding(Encoding::BINARY)) : reply&.map(&:b)
       rescue Redis::CommandError => e
         raise unless e.message.start_with?("ERR unknown option 'JOINED'")
 

@@ -13,7 +13,7 @@ module Cloakroom
     class ScopeIndex
       NOTE = "cloakroom.scopes"
 
-      def self.dump(users) = users.map { |user| user.b.dump }.sort.join("\n")
+      def self.dump(users) = users.map { |user| user.b.dump }.sort!.join("\n")
 
       def self.names?(note, user) = note.to_s.split("\n").include?(user.to_s.b.dump)
 

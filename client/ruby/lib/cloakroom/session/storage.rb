@@ -18,7 +18,7 @@ module Cloakroom
       # The application's fields.
       def fields = record.fields.except(Lifetime::FIELD)
 
-      def undelivered? = ![nil, @delivered].include?(record.token)
+      def undelivered? = !record.token.nil? && record.token != @delivered
 
       def parked? = !@parked.nil? && @parked == record.token
 

@@ -36,7 +36,9 @@ module Cloakroom
 
       # Warden can have one name for each scope.
       def names(data)
-        (@rule ? [id(@rule.call(data) || "")] : warden(data)).reject(&:empty?)
+        names = @rule ? [id(@rule.call(data) || "")] : warden(data)
+        names.delete("")
+        names
       end
 
       # The data without the keys that name a user.

@@ -35,7 +35,8 @@ module Cloakroom
       end
 
       def forget_renewal
-        options.then { |set| set[:renew] = set[:reauth] = false if (set[:renew] || set[:reauth]) && !set.frozen? }
+        set = options
+        set[:renew] = set[:reauth] = false if (set[:renew] || set[:reauth]) && !set.frozen?
       end
 
       # Makes Warden read its users from the session again. It caches a user before the session accepts the login, and

@@ -73,7 +73,7 @@ module Cloakroom
         end
       end
 
-      def stored_id = core.record.token&.then { |token| Rack::Session::SessionId.new(token) }
+      def stored_id = (token = core.record.token) && Rack::Session::SessionId.new(token)
 
       # Whether +id+ means this request's session. In the commit, it may be that of another middleware's session object.
       def own?(id) = committing? || id.nil? || core.id?(id.to_s)

@@ -38,9 +38,9 @@ module Cloakroom
       end
 
       # Whether somebody has logged in, which includes another scope and the same user again.
-      def made?(data = @contents.data)
-        options[:reauth] || (@users.names(data) - @names).any? ||
-          data.slice(*@assigned).any? { |key, value| again?(key, data) || dump(value) != dump(@before[key]) }
+      def made?(data = @contents.data, names = @users.names(data))
+        options[:reauth] || (names - @names).any? ||
+          @assigned.any? { |key| data.key?(key) && (again?(key, data) || dump(data[key]) != dump(@before[key])) }
       end
 
       # Tells the core what the session calls for, and returns the user that it is to have. Sends nothing.
@@ -48,7 +48,7 @@ module Cloakroom
         names = @users.names(data)
         owner = names.include?(core.user) ? core.user : names.first
         core.cancel
-        made = made?(data)
+        made = made?(data, names)
         if owner && (owner != core.user || made) then log_in(owner)
         elsif (seconds = grace(owner, data, made)) then core.renew(seconds)
         end
