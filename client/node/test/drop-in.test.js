@@ -178,7 +178,12 @@ test('a reload or a new id undoes no logout, also without a user', async (t) => 
     await call(req.session, 'reload');
     req.session.userId = 'ana';
   };
-  for (const late of [renew, reload]) {
+  const restore = async (req) => {
+    await call(req.session, 'regenerate');
+    await call(req.session, 'save');
+    req.session.userId = 'ana';
+  };
+  for (const late of [renew, reload, restore]) {
     const ana = await after(put({ userId: 'ana' }));
     await ana.run(async (req) => {
       await browser(ana.cookie).run((logout) => call(logout.session, 'destroy').then(() => null));
@@ -186,6 +191,30 @@ test('a reload or a new id undoes no logout, also without a user', async (t) => 
     });
     assert.deepEqual(await ana.run(read), {});
   }
+});
+
+test('a logout holds against a login that the request has read only later', async (t) => {
+  const { store, after, browser } = await site(t, { Store: DropInStore, user });
+  const ana = await after(put({ cart: 1 }));
+  await ana.run(async (req) => {
+    await browser(ana.cookie).run(put({ userId: 'ana' }));
+    const found = await store.get(req.sessionID);
+    delete found.userId;
+    await store.set(req.sessionID, found);
+  });
+  assert.deepEqual(await ana.run(read), { cart: 1 });
+});
+
+test('a socket that reloads its session writes to the present login', async (t) => {
+  const { after, stack: [sessions] } = await site(t, { Store: DropInStore, user });
+  const ana = await after(put({ userId: 'ana' }));
+  const socket = { url: '/', headers: { cookie: ana.cookie } };
+  await new Promise((resolve) => sessions(socket, {}, resolve));
+  for (const userId of ['bob', 'ana']) await ana.run(put({ userId }));
+  await call(socket.session, 'reload');
+  delete socket.session.userId;
+  await call(socket.session, 'save');
+  assert.deepEqual(await ana.run(read), {});
 });
 
 /** Each request runs the page that the browser gives it. */

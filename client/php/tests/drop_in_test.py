@@ -124,6 +124,13 @@ class DropInTest(Pages):
         self.page("begin(user: null); store()->destroy(session_id()); session_regenerate_id(true);")
         self.assertEqual(self.session(), [])
 
+    def test_an_ended_login_is_not_restored_after_a_new_session_was_saved(self):
+        self.page(LOGIN)
+        self.page("""begin(); store()->destroy(session_id()); $_SESSION = [];
+            session_regenerate_id(true); session_write_close();
+            session_start(); $_SESSION['user'] = 'ana';""")
+        self.assertEqual(self.session(), [])
+
     def test_a_worker_forgets_the_read_of_its_last_request(self):
         for mark in ("", "$_SERVER['REQUEST_TIME_FLOAT'] = microtime(true);"):
             self.assertEqual(self.script(f"""

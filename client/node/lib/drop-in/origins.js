@@ -62,6 +62,13 @@ class Origins {
     return request;
   }
 
+  /** Gives a request of express-session its session. On a socket, each reload begins a request.
+   * @param {any} req @param {Read} read */
+  load(req, read) {
+    if (req.upgrade || !req.socket || req.res?.writableEnded) this.#requests.delete(req);
+    return this.enter(req, read.time).remember(read);
+  }
+
   /** Begins a request of Fastify. @param {any} session as `get` returns it @param {Read} read
    * @param {() => void} next */
   run(session, read, next) {

@@ -19,6 +19,7 @@ const { counted, hasCode, option } = require('../link');
  * @property {string} user the label on the server
  * @property {Fields} fields
  * @property {number} time unix milliseconds
+ * @property {number} serial is higher for a later read or write
  * @property {number} [idle] the idle timeout in seconds
  * @property {number} [quietUntil] when a touch would extend the session again
  * @property {boolean} [isManaged] the managed store has made it, and stores no `cookie.expires`
@@ -46,8 +47,11 @@ function fieldsOf(text) {
 /** The managed store pads short ids with dots. Other ids must not meet those. @param {string} id */
 const keyOf = (id) => (id.endsWith('.') ? id + tokenOf('') : tokenOf(id));
 
+let serial = 0;
+
 /** @param {string} id @returns {Read} */
-const nothing = (id) => ({ id, user: '', fields: new Map(), time: Date.now() + 1 });
+const nothing = (id) => (
+  { id, user: '', fields: new Map(), time: Date.now() + 1, serial: ++serial });
 
 /** The options that give these fields to the session of `read`, and to no later one.
  * @param {Read} read @param {Fields} fields @param {boolean} [replaces] @returns {Word[]} */

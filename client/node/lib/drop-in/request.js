@@ -46,6 +46,15 @@ class Request {
     return read;
   }
 
+  /** The read to which a write of the id refers. @param {string} id
+   * @param {Read} [source] that of the object which is written */
+  baseOf(id, source) {
+    const own = this.reads.get(id);
+    if (source?.id !== id || this.hasForgotten(source)) return own;
+    const isLater = own && own.handle === source.handle && own.serial < source.serial;
+    return isLater ? Object.assign(own, source) : own ?? source;
+  }
+
   /** @param {Read} read */
   hasForgotten(read) {
     return read.handle !== undefined && this.#destroyed.has(read.handle);
@@ -61,7 +70,8 @@ class Request {
     const { fields, idle, restarts } = write;
     const user = await records.userOf(fields);
     const base = !read || (read.isRevoked && user !== read.user) ? nothing(id) : read;
-    if (!base.handle && await this.#continuesEndedLogin(user, write)) return undefined;
+    const mayLogIn = !base.handle || base.isNew || user !== base.user;
+    if (mayLogIn && await this.#continuesEndedLogin(base, user, write)) return undefined;
     const relabels = records.hasUser && (!read || restarts
       || (user !== base.user && user !== await records.userOf(base.fields)));
     const endsLogin = relabels && base.user !== '';
@@ -85,7 +95,7 @@ class Request {
     }
     if (!handle) return undefined;
     const isNew = base.isNew || restarts || (!base.handle && (Boolean(read) || write.isOwn));
-    return Object.assign(read ?? base, {
+    return Object.assign(read ?? base, nothing(id), {
       handle, user: relabels ? user : base.user, fields, idle: undefined, isNew, isRevoked: false,
     });
   }
@@ -125,15 +135,15 @@ class Request {
     return this.#lost.includes(read) || (!read.isRevoked && this.#records.hasEnded(read));
   }
 
-  /** Whether a new session would get the login of a lost one, as after `regenerate`. Without the
+  /** Whether `base` would get the login of a lost session, as after `regenerate`. Without the
    * option `user`, any key of that session may be its login.
-   * @param {string} user @param {Write} write */
-  async #continuesEndedLogin(user, { fields, isOwn }) {
+   * @param {Read} base @param {string} user @param {Write} write */
+  async #continuesEndedLogin(base, user, { fields, isOwn }) {
     for (const old of [...this.#lost, ...this.reads.values()]) {
       const continues = this.#records.hasUser
         ? user && user === (old.user || await this.#records.userOf(old.fields))
         : isOwn && [...old.fields.keys()].some((name) => name !== 'cookie' && fields.has(name));
-      if (continues && await this.#isLost(old)) return true;
+      if (continues && old !== base && await this.#isLost(old)) return true;
     }
     return false;
   }

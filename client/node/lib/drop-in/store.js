@@ -93,7 +93,8 @@ class DropInStore extends Store {
       const idle = this.#records.lifetime(session);
       if (!idle) return this.#destroy(id, request);
       await this.#writing.get(id);
-      const read = this.#readOf(id, session, request) ?? await this.#records.load(id);
+      const read = request.baseOf(id, this.#origins.sourceOf(session).read)
+        ?? await this.#records.load(id);
       if (!read.handle || (idle === read.idle && Date.now() < Number(read.quietUntil))) return null;
       read.idle = undefined;
       await this.#records.save(id, idle, ['IFHANDLE', read.handle]);
@@ -154,7 +155,7 @@ class DropInStore extends Store {
     const { read } = this.#origins.sourceOf(data);
     const session = super.createSession(req, data);
     // `load` has no real request.
-    const own = read && req.headers && this.#origins.enter(req, read.time).remember(read);
+    const own = read && req.headers && this.#origins.load(req, read);
     if (read) this.#origins.tie(session, own || read);
     return session;
   }
@@ -210,12 +211,6 @@ class DropInStore extends Store {
     return (generationOf(await this.#records.decode(read.fields)) ?? read.id) === generation;
   }
 
-  /** @param {string} id @param {any} session @param {Request} request */
-  #readOf(id, session, request) {
-    const read = request.reads.get(id) ?? this.#origins.sourceOf(session).read;
-    return read?.id === id && !request.hasForgotten(read) ? read : undefined;
-  }
-
   /**
    * Stores the session as it is at this moment.
    * @param {string} id @param {any} session
@@ -234,7 +229,7 @@ class DropInStore extends Store {
     const isCarried = source && source.id !== id && !request.hasForgotten(source);
     if (isCarried && !request.reads.has(source.id)) request.remember(source);
     return this.#inTurn(id, async () => {
-      const saved = await send(request, this.#readOf(id, session, request), write);
+      const saved = await send(request, request.baseOf(id, source), write);
       if (saved && req) this.#origins.tie(session, request.remember(saved));
       return null;
     });

@@ -53,7 +53,8 @@ final class Request
         if ($read?->isRevoked && $user !== $read->user) {
             $read = new Read($id);
         }
-        if ($read?->handle === null && $this->continuesEndedLogin($id, $user, $fields)) {
+        $mayLogIn = $read?->handle === null || $read->isNew || $user !== $read->user;
+        if ($mayLogIn && $this->continuesEndedLogin($id, $user, $fields)) {
             return;
         }
         $relabels = $records->user !== null
@@ -121,14 +122,14 @@ final class Request
     }
 
     /**
-     * Whether a new session would get the login of a lost one, as after session_regenerate_id(). Without the option
+     * Whether `$id` would get the login of a lost session, as after session_regenerate_id(). Without the option
      * `user`, any key of that session may be its login.
      *
      * @param array<string> $fields
      */
     private function continuesEndedLogin(string $id, string $user, array $fields): bool
     {
-        foreach ([...$this->lost, ...array_values($this->reads)] as $old) {
+        foreach ([...$this->lost, ...array_values(array_diff_key($this->reads, [$id => 0]))] as $old) {
             $continues = $this->records->user === null
                 ? $old->isSession && $id === session_id() && array_intersect_key($old->fields, $fields)
                 : $user !== '' && $user === ($old->user === '' ? $this->records->userOf($old->fields) : $old->user);
