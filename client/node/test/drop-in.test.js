@@ -193,6 +193,16 @@ test('a reload or a new id undoes no logout, also without a user', async (t) => 
   }
 });
 
+test('a request whose login has ended cannot impersonate another user', async (t) => {
+  const { store, after } = await site(t, { Store: DropInStore, user });
+  const ana = await after(put({ userId: 'ana' }), async (req) => {
+    await after(() => store.endAll('ana'));
+    await call(req.session, 'regenerate');
+    Object.assign(req.session, { userId: 'bob', admin: 'ana' });
+  });
+  assert.deepEqual(await ana.run(read), {});
+});
+
 test('a logout holds against a login that the request has read only later', async (t) => {
   const { store, after, browser } = await site(t, { Store: DropInStore, user });
   const ana = await after(put({ cart: 1 }));

@@ -111,7 +111,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
      */
     public function devices(string|int|null $user = null): array
     {
-        return $this->records->users()->devices($this->named($user), session_id() ?: null);
+        return $this->records->users()->devices($this->named($user), $this->records->storedId(session_id()));
     }
 
     /** Returns whether the user had a device with this handle. */
@@ -123,7 +123,7 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /** Returns how many sessions have ended. */
     public function endOtherDevices(): int
     {
-        return $this->request()->revoke($this->named(null), ['ALL', 'EXCEPT', session_id()]);
+        return $this->request()->revoke($this->named(null), ['ALL', 'EXCEPT', $this->records->storedId(session_id())]);
     }
 
     /** Returns how many sessions have ended. */

@@ -131,6 +131,30 @@ class DropInTest(Pages):
             session_start(); $_SESSION['user'] = 'ana';""")
         self.assertEqual(self.session(), [])
 
+    def test_a_request_whose_login_has_ended_cannot_impersonate_another_user(self):
+        self.page(LOGIN)
+        self.page("""begin(); store()->endAllDevices('ana'); session_regenerate_id(true);
+            $_SESSION = ['user' => 'bob', 'admin' => 'ana'];""")
+        self.assertEqual(self.session(), [])
+
+    def test_an_interim_id_of_the_managed_handler_keeps_its_login(self):
+        self.page("start(); $_SESSION['cart'] = 1;")
+        self.page("start(); $_SESSION['user'] = 'ana'; echo 0; ob_flush(); flush();")
+        self.assertEqual(len(self.id()), 47)
+        self.assertTrue(self.page("$_ = begin(); $_SESSION['cart']++; return $_->devices();")[0]
+                        ["current"])
+        self.assertEqual(self.session(), {"cart": 2, "user": "ana"})
+        self.page("begin(); session_destroy();")
+        self.assertEqual(self.place.call("SESSION.LIST", "shop", "ana")[1], [])
+
+    def test_without_php_s_shutdown_function_the_session_is_open_in_destructors(self):
+        late = """session_set_save_handler(store(), false); session_start();
+            $GLOBALS['late'] = new class { public function __destruct() { %s } }; exit('0');"""
+        self.page(late % "session_status() === PHP_SESSION_ACTIVE && $_SESSION['user'] = 'ana';")
+        self.assertEqual(self.session(), {"user": "ana"})
+        self.page(late % "session_destroy();")
+        self.assertEqual(self.session(), [])
+
     def test_a_worker_forgets_the_read_of_its_last_request(self):
         for mark in ("", "$_SERVER['REQUEST_TIME_FLOAT'] = microtime(true);"):
             self.assertEqual(self.script(f"""

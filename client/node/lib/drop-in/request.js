@@ -135,13 +135,14 @@ class Request {
     return this.#lost.includes(read) || (!read.isRevoked && this.#records.hasEnded(read));
   }
 
-  /** Whether `base` would get the login of a lost session, as after `regenerate`. Without the
-   * option `user`, any key of that session may be its login.
+  /** Whether `base` would get the login of a lost session, as after `regenerate`. The
+   * request's own login may also lead to another user, whom it impersonates. Without the option
+   * `user`, any key may be a login.
    * @param {Read} base @param {string} user @param {Write} write */
   async #continuesEndedLogin(base, user, { fields, isOwn }) {
     for (const old of [...this.#lost, ...this.reads.values()]) {
-      const continues = this.#records.hasUser
-        ? user && user === (old.user || await this.#records.userOf(old.fields))
+      const oldUser = user && (old.user || await this.#records.userOf(old.fields));
+      const continues = this.#records.hasUser ? oldUser && (isOwn || user === oldUser)
         : isOwn && [...old.fields.keys()].some((name) => name !== 'cookie' && fields.has(name));
       if (continues && old !== base && await this.#isLost(old)) return true;
     }

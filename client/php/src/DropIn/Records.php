@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\DropIn;
 
 use Cloakroom\Internal\Connection;
+use Cloakroom\Internal\Ids;
 use Cloakroom\Internal\OldKeys;
 use Cloakroom\Internal\Users;
 use Cloakroom\StoreException;
@@ -57,13 +58,14 @@ final class Records
      */
     public function save(string $id, array $options, ?int $idle = null): ?string
     {
-        return $this->call('SESSION.SAVE', $id, ['IDLE', $idle ?? self::lifetime(), ...$options])[1] ?? null;
+        $words = ['IDLE', $idle ?? self::lifetime(), ...$options];
+        return $this->call('SESSION.SAVE', $this->storedId($id), $words)[1] ?? null;
     }
 
     public function destroy(string $id): void
     {
         $this->oldKeys?->delete($id);
-        $this->connection->callWithRetry(['SESSION.DESTROY', $id, 'NS', $this->namespace]);
+        $this->connection->callWithRetry(['SESSION.DESTROY', $this->storedId($id), 'NS', $this->namespace]);
     }
 
     /** Whether the session of `$read` has ended since. */
@@ -95,6 +97,13 @@ final class Records
         return $authAt === null ? $words : [...$words, 'AUTHAT', $authAt];
     }
 
+    /** The managed handler may have left an interim id in a cookie, and moved its session on. */
+    public function storedId(string $id): string
+    {
+        $successor = strlen($id) === 47 ? Ids::successor($id) : null;
+        return $successor === null || $this->call('SESSION.LOAD', $id, []) ? $id : $successor;
+    }
+
     public function users(): Users
     {
         return new Users($this->connection, $this->namespace);
@@ -102,7 +111,7 @@ final class Records
 
     private function find(string $id): Read
     {
-        $reply = $this->call('SESSION.LOAD', $id, ['JOINED']);
+        $reply = $this->call('SESSION.LOAD', $this->storedId($id), ['JOINED']);
         if ($reply === null) {
             return new Read($id);
         }

@@ -122,17 +122,19 @@ final class Request
     }
 
     /**
-     * Whether `$id` would get the login of a lost session, as after session_regenerate_id(). Without the option
-     * `user`, any key of that session may be its login.
+     * Whether `$id` would get the login of a lost session, as after session_regenerate_id(). The request's own
+     * login may also lead to another user, whom it impersonates. Without the option `user`, any key may be a login.
      *
      * @param array<string> $fields
      */
     private function continuesEndedLogin(string $id, string $user, array $fields): bool
     {
         foreach ([...$this->lost, ...array_values(array_diff_key($this->reads, [$id => 0]))] as $old) {
+            $isOwn = $old->isSession && $id === session_id();
+            $oldUser = $user === '' || $old->user !== '' ? $old->user : $this->records->userOf($old->fields);
             $continues = $this->records->user === null
-                ? $old->isSession && $id === session_id() && array_intersect_key($old->fields, $fields)
-                : $user !== '' && $user === ($old->user === '' ? $this->records->userOf($old->fields) : $old->user);
+                ? $isOwn && array_intersect_key($old->fields, $fields)
+                : $user !== '' && $oldUser !== '' && ($isOwn || $user === $oldUser);
             if ($continues && $this->isLost($old)) {
                 return true;
             }
