@@ -180,11 +180,10 @@ Result<SavedSession> Merge(const SessionSpace& space, const ShownToken& id,
 }  // namespace
 
 ShownToken TokenOfId(const SessionSpace& space, ShownToken id, TimeMs now) {
-  const bool is_token = id.text.size() >= kForeignTokenCharsMin;
-  if (is_token && FindSession(space, id.key, now, id.ns).state == TokenState::kLive) [[likely]]
+  if (FindSession(space, id.key, now, id.ns).state == TokenState::kLive) [[likely]]
     return id;
   const SessionKey scoped = ScopedKey(id.key, id.ns);
-  if (!is_token || space.Find(scoped, now).state == TokenState::kLive) id.key = scoped;
+  if (space.Find(scoped, now).state == TokenState::kLive) id.key = scoped;
   return id;
 }
 
