@@ -92,8 +92,7 @@ class Origins {
     return request;
   }
 
-  /** The request that revokes sessions. A wrong one only fails to exempt the right one's login.
-   * @param {any} [req] */
+  /** The request that revokes sessions, in either framework. @param {any} [req] */
   revoker(req) {
     if (req?.session) return this.requestOf(req.session);
     return this.#requests.get(req) ?? this.#running.getStore() ?? this.requestOf();
