@@ -55,6 +55,12 @@ module ByIdCases
     assert_equal 1, data["cart"]
   end
 
+  def test_deleting_the_request_s_own_id_logs_out
+    log_in("cart" => 1)
+    with_store { |store, request, session| store.delete_session(request, session.id, {}) }
+    assert_equal [{}, []], [data, handles]
+  end
+
   def test_a_resumed_session_gets_its_cookie_and_the_earlier_one_stays
     [proc {}, proc { |session| session[:cart] }].each do |first|
       cart = (@cookie = nil) || fill_cart

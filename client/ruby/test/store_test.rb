@@ -9,6 +9,7 @@ require_relative "late_cases"
 require_relative "lifetime_cases"
 require_relative "login_cases"
 require_relative "logout_cases"
+require_relative "nesting_cases"
 require_relative "read_cases"
 require_relative "response_cases"
 require_relative "scope_cases"
@@ -16,8 +17,8 @@ require_relative "user_cases"
 require_relative "devise_test"
 require_relative "cable_test"
 
-CASES = [ByIdCases, DataCases, FaultCases, IdCases, LateCases, LifetimeCases, LoginCases, LogoutCases, ReadCases,
-         ResponseCases, ScopeCases, UserCases].freeze
+CASES = [ByIdCases, DataCases, FaultCases, IdCases, LateCases, LifetimeCases, LoginCases, LogoutCases, NestingCases,
+         ReadCases, ResponseCases, ScopeCases, UserCases].freeze
 
 # The store of Rack.
 class RackTest < Minitest::Test

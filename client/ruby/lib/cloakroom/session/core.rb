@@ -38,6 +38,9 @@ module Cloakroom
         @loaded_mark = mark
       end
 
+      # Another core that begins with what this one knows, or nil if the record may end with this one.
+      def copy(config, browser) = (Core.new(config, record.dup, browser) unless @storage.undelivered?)
+
       def record = @storage.record
 
       def lifetime = terms.lifetime

@@ -25,10 +25,16 @@ module Cloakroom
         super(app, options.except(:meta, *Config::OPTIONS))
         @config = Config.new(options)
         @meta = options.fetch(:meta, Browser::META)
+        @setup = [self.class, options.dup]
       end
 
+      # A request may pass the middleware several times: in mounted applications, or in those of a cascade.
       def context(env, app = @app)
-        exchange = env[Exchange::KEY] = Exchange.new(@config, Browser.new(make_request(env), self, @meta))
+        browser = Browser.new(make_request(env), self, @meta)
+        earlier = env[Exchange::KEY]
+        return app.call(env) if earlier&.serves?(browser)
+
+        exchange = env[Exchange::KEY] = Exchange.new(@config, browser, earlier&.core_for(@config, browser))
         env[Visit::KEY] = Visit.new(exchange)
         Client.reporting_to(exchange.logins) { super }
       ensure
@@ -71,14 +77,22 @@ module Cloakroom
 
       private
 
+      attr_reader :setup
+
+      def namespace = @config.client.namespace
+
       def exchange(request) = request&.get_header(Exchange::KEY)
 
       def prepare_session(request)
-        outer = request.get_header(Rack::RACK_SESSION)&.to_hash
+        outer = request.get_header(Rack::RACK_SESSION)
+        data = outer&.to_hash unless outer.is_a?(SessionHooks) && !outer.loaded?
         session = request.set_header(Rack::RACK_SESSION, session_class.new(self, request))
         options = request.set_header(Rack::RACK_SESSION_OPTIONS, new_options)
         session.exchange = options.exchange = exchange(request)
-        session.update(outer) if outer
+        return unless data
+
+        session.clear if outer.is_a?(SessionHooks) && outer.exchange.browser.same?(exchange(request).browser)
+        session.update(data)
       end
 
       # A cookie that the server does not know counts as none.

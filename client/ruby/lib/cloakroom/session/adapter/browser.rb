@@ -21,6 +21,12 @@ module Cloakroom
 
       def cookie = request.cookies[@store.key]
 
+      # Whether both have the same cookie for the same namespace.
+      def same?(other) = name == other.name
+
+      # Whether both are the same request before stores with the same options.
+      def identical?(other) = request.env.equal?(other.request.env) && setup == other.setup
+
       def takes_cookie?
         options = request.session_options
         !options[:skip] && !options[:drop] && @store.send(:security_matches?, request, options)
@@ -32,6 +38,12 @@ module Cloakroom
         logger = request.get_header("action_dispatch.logger") || request.get_header("rack.logger")
         logger ? logger.warn("cloakroom: #{text}") : request.get_header("rack.errors").puts("cloakroom: #{text}")
       end
+
+      protected
+
+      def name = [@store.send(:namespace), @store.key, cookie]
+
+      def setup = @store.send(:setup)
     end
   end
 end

@@ -47,6 +47,15 @@ module Cloakroom
         @asked == :before_login && seconds < default && logged_in? ? default : seconds
       end
 
+      # Stores a commit that cannot set the cookie. Returns false, so that Rack sets none.
+      def without_cookie(data)
+        core = @exchange.core
+        raise NoCookie if core.new_id?
+
+        core.save(data) if core.record.token
+        false
+      end
+
       private
 
       def logged_in? = @contents.session.loaded? && @logins.made?

@@ -22,10 +22,11 @@ module Cloakroom
 
       def_delegators :@config, :client, :users, :watcher
 
-      def initialize(config, browser)
+      def initialize(config, browser, core = nil)
         @lock = Monitor.new
         @config = config
         @browser = browser
+        @core = core
         @response = Response.new(browser.request)
         @contents = Contents.new(browser.request, config.users)
         @logins = Logins.new(config, self)
@@ -49,6 +50,13 @@ module Cloakroom
 
       # Whether the commit has found that the response must set the cookie.
       def cookie? = @cookie
+
+      # Whether a further middleware with this +browser+ can leave the session to this one.
+      def serves?(browser) = @stage == :open && @browser.identical?(browser)
+
+      # The core for a further middleware, if that must not read the session again: after a logout by somebody else,
+      # the data that it inherits would look like a login.
+      def core_for(config, browser) = (@core&.copy(config, browser) if @browser.same?(browser))
 
       # Runs Rack's load, which returns the id and the data. A further load, or one on a socket, asks the server again.
       # The exception is the load with which Rails ends a reset.
@@ -93,6 +101,7 @@ module Cloakroom
         synchronize do
           next if committing? && !contents.options[:drop]
 
+          contents.restore({}) if contents.session.loaded?
           cookie_possible? ? core.reset : core.destroy
           @shown = false
         end
@@ -130,7 +139,7 @@ module Cloakroom
       # Returns false if the session has ended meanwhile. Only a login makes that an error.
       def write(data)
         logins.prepare(@written = data, keep_empty: @shown)
-        return write_without_cookie(data) if response.over? || (contents.options[:defer] &&= !core.new_id?)
+        return changes.without_cookie(data) if response.over? || (contents.options[:defer] &&= !core.new_id?)
 
         @cookie = core.commit(data, seconds: changes.lifetime(@config.lifetime), keep_empty: @shown)
         true
@@ -174,13 +183,6 @@ module Cloakroom
         logins.stored(@written || contents.data) if @loaded
         contents.forget_renewal
         @stage = :sent
-      end
-
-      def write_without_cookie(data)
-        raise NoCookie if core.new_id?
-
-        core.save(data) if core.record.token
-        false
       end
     end
   end

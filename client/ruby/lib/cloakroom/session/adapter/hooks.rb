@@ -4,7 +4,7 @@ module Cloakroom
   module Session
     # For the subclasses of Rack's and Rails's session objects: reports their changes to the Exchange.
     module SessionHooks
-      attr_writer :exchange
+      attr_accessor :exchange
 
       # The two classes and their versions have different methods.
       def self.included(type)
