@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "redis_client_double" unless defined?(RedisClient)
+
 # Faults beyond the single spoiled reply of tests/stores.
 module FaultCases
   include Browsing
@@ -39,7 +41,6 @@ module FaultCases
   end
 
   def test_a_redis_client_with_its_own_errors
-    skip "needs redis-rb 5" unless defined?(RedisClient)
     @options[:redis] = RedisClient.config(path: Server::PATH).new_pool
     log_in("cart" => 1)
     assert_equal(2, visit { |_, cloakroom| cloakroom.increment(:cart) })
