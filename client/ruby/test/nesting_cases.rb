@@ -44,6 +44,18 @@ module NestingCases
     assert_equal [{ USER => 7 }, 1], [data, handles.size]
   end
 
+  def test_another_session_is_refused_inside_and_works_beside
+    log_in
+    [{ namespace: "other" }, { key: "other" }].each do |options|
+      other = Rack::Session::Cloakroom.new(page(&:clear), @options.merge(options))
+      error = assert_raises(ArgumentError) { visit { |_, _, _, env| other.call(env) } }
+      assert_match(/"other".* is inside/, error.message)
+      beside = Rack::Cascade.new([store(page(404) { nil }), other])
+      Rack::MockRequest.new(beside).get("/", "HTTP_COOKIE" => "sid=#{@cookie}")
+      assert_equal [USER], data.keys
+    end
+  end
+
   def test_a_login_can_follow_the_inner_application
     inner = middleware(page { |session| session[:cart] = 1 })
     visit { |_, _, _, env| inner.call(env) && env["rack.session"][USER] = 7 }

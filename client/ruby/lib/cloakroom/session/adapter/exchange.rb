@@ -52,7 +52,7 @@ module Cloakroom
       def cookie? = @cookie
 
       # Whether a further middleware with this +browser+ can leave the session to this one.
-      def serves?(browser) = @stage == :open && @browser.identical?(browser)
+      def serves?(browser) = @stage == :open && @browser.shares?(browser)
 
       # The core for a further middleware, if that must not read the session again: after a logout by somebody else,
       # the data that it inherits would look like a login.
