@@ -171,7 +171,8 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
         if ($caller !== null && $caller['function'] === 'session_write_close' && !isset($caller['file'])) {
             $this->lastWrite = new AfterDestructors(function () use ($id, $data): void {
                 $isOpen = session_id() === $id && is_array($_SESSION ?? null);
-                if ($isOpen && ($text = (string) @session_encode()) !== $data) {
+                // A __sleep() that changes its object expects to run once, and gives another text each time.
+                if ($isOpen && ($text = (string) @session_encode()) !== $data && $text === (string) @session_encode()) {
                     $this->request->write($id, $text, $_SESSION);
                 }
             });

@@ -155,6 +155,14 @@ class DropInTest(Pages):
         self.page(late % "session_destroy();")
         self.assertEqual(self.session(), [])
 
+    def test_an_object_that_changes_in_its_sleep_is_stored_as_php_has_encoded_it(self) -> None:
+        start = """class Safe { public $text = 'a';
+            function __sleep() { $this->text = base64_encode($this->text); return ['text']; }
+            function __wakeup() { $this->text = base64_decode($this->text); } }
+            session_set_save_handler(store()); session_start();"""
+        self.page(f"{start} $_SESSION['safe'] = new Safe(); exit('null');")
+        self.assertEqual(self.page(f"{start} return $_SESSION['safe']->text;"), "a")
+
     def test_a_worker_forgets_the_read_of_its_last_request(self):
         for mark in ("", "$_SERVER['REQUEST_TIME_FLOAT'] = microtime(true);"):
             self.assertEqual(self.script(f"""
