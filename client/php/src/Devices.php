@@ -74,6 +74,9 @@ trait Devices
             return 0;
         }
         $this->beforeRevoking($user);
+        if (!$exceptOwn && $user === $session->user) {
+            $session->beforeOwnEnd();
+        }
         $count = self::usersOf($session)->revoke($user, $exceptOwn ? [...$which, 'EXCEPT', $session->id] : $which);
         if (!$session->survivesRevocation($user)) {
             $this->clear();

@@ -247,6 +247,9 @@ final class SessionHandler extends HandlerBase implements
     public function destroy(mixed $id): bool
     {
         $visit = $id === session_id() ? $this->request->visits[$id] ?? null : null;
+        if ($visit === null && $id === $this->request->firstLogin?->id) {
+            $this->request->firstLogin->beforeOwnEnd();
+        }
         match (true) {
             $visit === null => $this->site->destroy($id),
             Caller::find()->regenerates() => $visit->leaveId(delete: true),
@@ -302,6 +305,7 @@ final class SessionHandler extends HandlerBase implements
                 $session->endedUser = $request->previousUser;
             }
             $request->visits[$id] = $visit;
+            $request->firstLogin ??= $session->user === '' ? null : $session;
         } catch (StoreException $e) {
             $visit->failure = $e;
         }
@@ -328,19 +332,23 @@ final class SessionHandler extends HandlerBase implements
     private function finish(Caller $caller): void
     {
         $visit = $this->request->visit;
-        if ($visit->open) {
+        if ($visit->open || ($visit->stateAtShutdown !== null && $visit->state() !== $visit->stateAtShutdown)) {
             $this->save($caller === Caller::Shutdown);
             $visit->open = $caller === Caller::Shutdown;
             $visit->stateAtShutdown = $visit->open ? $visit->state() : null;
         }
     }
 
-    /** Pages change `$_SESSION` in destructors, which PHP runs after it has closed a handler like this one. */
+    /**
+     * Pages change `$_SESSION` in destructors. PHP closes the handler either before them, or so late that an error
+     * could not change the status. That last call saves only what output callbacks have changed.
+     */
     private function saveAfterDestructors(): void
     {
         $visit = $this->request->visit;
         if ($visit?->open) {
-            $visit->state() === $visit->stateAtShutdown ? $visit->open = false : $this->save(true);
+            ($state = $visit->state()) === $visit->stateAtShutdown ? $visit->open = false : $this->save(true);
+            $visit->stateAtShutdown = $state;
         }
     }
 
@@ -351,7 +359,8 @@ final class SessionHandler extends HandlerBase implements
 
     private function newVisit(?string $origin): Visit
     {
-        [$session, $bySymfony] = [new Session($this->site, $origin), $this->request->bySymfony];
+        $session = new Session($this->site, $origin, $this->request->firstLogin);
+        $bySymfony = $this->request->bySymfony;
         return new Visit($session, $this->chooseIds && !$bySymfony, $bySymfony, $this->splitBags);
     }
 

@@ -85,9 +85,11 @@ class Cookies(Pages):
                 f"start(); $_SESSION['user'] = ['a' => 1]; header('Location: /'); {end}"), 500)
 
     def test_a_destructor_stores(self) -> None:
-        self.page("""start(); $copy = $late = new class {
-            public function __destruct() { $_SESSION['user'] = 'ana'; } }; exit('null');""")
-        self.assertEqual(self.session(), {"user": "ana"})
+        for user, query in (("ana", {}), ("bob", {"early": "1"})):
+            self.page("""start(); $copy = $late = new class {
+                function __destruct() { $_SESSION['user'] = $_GET['user']; } }; exit('null');""",
+                      user=user, **query)
+            self.assertEqual(self.session(), {"user": user})
 
     def test_the_application_s_buffer_stays_its_own(self) -> None:
         self.assertEqual(self.page("ob_start(); echo 1; start(); echo 2; return ob_get_clean();"),

@@ -256,6 +256,24 @@ class Laravel(Pages):
                     session()->start(); {back}""")
                 self.assertIsNone(self.page("return Auth::id();"))
 
+    def test_only_a_guard_logs_in_after_somebody_else_has_ended_the_login(self) -> None:
+        copy = "session()->invalidate(); session($own);"
+        for end in ("'SESSION.DESTROY', $id", "'SESSION.SET', $id, 'LOGOUT'"):
+            for code, user in (
+                    (copy, None), (f"{copy} session()->regenerate(true);", None),
+                    (f"{copy} auth('admin')->loginUsingId('chief');", None),
+                    ("session()->setId(null); session()->start(); session($own);", None),
+                    ("session([Auth::getName() => 'bob']);", None),
+                    (self.LOGIN, "ana"), ("Auth::loginUsingId('bob');", "bob"),
+                    (f"session()->invalidate(); {self.LOGIN}", "ana")):
+                self.page(self.LOGIN)
+                status = self.status(f"""[$id, $own] = [session()->getId(), session()->all()];
+                    app('redis')->connection()->client()->rawCommand({end}); {code}""")
+                self.assertEqual((status, self.page("return Auth::id();")),
+                                 (200 if user else 500, user), code)
+        self.page(f"$own = session()->all(); {copy}")
+        self.assertEqual(self.page("return Auth::id();"), "ana")
+
     def test_the_latest_lifetime_counts_for_session_and_cookie(self) -> None:
         token = self.page(f"{self.LOGIN} return session()->getId();",
                           config=json.dumps({"session.lifetime": 1}))

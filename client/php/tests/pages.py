@@ -36,7 +36,8 @@ function start(...$options) {
     $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
     $redis->setOption(Redis::OPT_PREFIX, 'ignored:');
     $redis->setOption(Redis::OPT_SERIALIZER, Redis::SERIALIZER_PHP);
-    session_set_save_handler($store = new Cloakroom\\SessionHandler($redis, 'shop', ...$options));
+    session_set_save_handler($store = new Cloakroom\\SessionHandler($redis, 'shop', ...$options),
+        isset($_GET['early']));
     session_start();
     return $store;
 }

@@ -96,6 +96,12 @@ class Symfony(unittest.TestCase):
             self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "HANDLE", 1, *self.handles())
         self.assertEqual((browser.user, self.handles()), (None, []))
 
+    def test_a_login_does_not_need_the_earlier_one(self) -> None:
+        browser = self.login()
+        with browser.slow("/login", user="bob") as status:
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        self.assertEqual((status, browser.user), ([200], "bob"))
+
     def test_the_id_that_the_application_sees_is_the_cookie_s(self) -> None:
         browser = Browser(self.app)
         for call in (["login", "ana"], ["migrate"], ["login", "bob"]):

@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from pages import NAMESPACE, ROOT, Browser, Pages
+from pages import DAY, NAMESPACE, ROOT, Browser, Pages
 
 FLUSH = "echo 'null'; ob_flush(); flush();"
 RENEW = "session_regenerate_id(true);"
@@ -74,6 +74,21 @@ class Users(Pages):
                     self.page(f"start(); {logout}")
                 self.assertEqual((status, self.session()), ([200], []))
 
+    def test_nor_can_it_store_another_login(self) -> None:
+        new = "session_id(session_create_id()); session_start();"
+        for end in ("session_destroy();", "unset($_SESSION['user']);", "$store->endAllDevices();"):
+            for login in (BOB, BOB + RENEW, f"$store->endAllDevices(); {BOB}",
+                          "session_destroy(); session_start(); $_SESSION = $own;",
+                          f"session_destroy(); {new} $_SESSION = $own;",
+                          f"session_commit(); {new} {BOB}",
+                          f"$_SESSION = []; {RENEW} session_destroy(); session_start(); {BOB}"):
+                with self.subTest(end=end, login=login):
+                    self.page(self.LOGIN)
+                    page = f"$store = start(); $own = $_SESSION; {WAIT} {login}"
+                    with self.browser.slow("/", **self.words(page)) as status:
+                        self.page(f"$store = start(); {end}")
+                    self.assertEqual((status, self.session()), ([500], []))
+
     def test_nor_the_data_of_an_ended_anonymous_session(self) -> None:
         self.page(CART)
         self.page("""start(); $own = $_SESSION; session_commit();
@@ -93,6 +108,44 @@ class Users(Pages):
             try {{ session_commit(); }} catch (Cloakroom\\StoreException $e) {{ echo $e->reason; }}
             """], env=os.environ | {"ID": self.id()}, text=True)
         self.assertEqual((said, self.stats()["live"]), ("NOSESSION", 0))
+
+    def test_a_page_that_ends_its_own_login_can_store_another(self) -> None:
+        for end in ("", "session_destroy(); session_start();", "$store->endAllDevices();",
+                    f"$_SESSION = []; {RENEW}",
+                    f"$id = session_id(); {RENEW} $store->destroy($id);",
+                    "session_destroy(); session_id(session_create_id()); session_start();"):
+            self.page(self.LOGIN)
+            self.page(f"$store = start(); {end} {BOB}")
+            self.assertEqual(self.session(), {"user": "bob"}, end)
+
+    def test_a_page_that_cannot_return_to_its_user_does_not_stay_the_other(self) -> None:
+        self.page(self.LOGIN)
+        page = f"""start(); {BOB} session_commit(); {WAIT}
+            session_start(); $_SESSION['user'] = 'ana';"""
+        with self.browser.slow("/", **self.words(page)) as status:
+            self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        self.assertEqual((status, self.session(), self.stats()["live"]), ([500], [], 0))
+
+    def test_after_a_logout_a_renewed_id_takes_a_login_after_the_headers(self) -> None:
+        logout = "unset($_SESSION['user']);"
+        for earlier, now in ((logout, ""), ("", logout)):
+            self.page(f"{self.LOGIN} $_SESSION['cart'] = 3;")
+            self.page(f"start(); {earlier}")
+            old = self.browser.copy()
+            self.page(f"start(); {now} {RENEW} {FLUSH} $_SESSION['user'] = 'ana';")
+            self.assertEqual((self.session(), self.session(old)), ({"user": "ana", "cart": 3}, []))
+            self.assertLess(self.listed()["abs"], self.listed()["created"] + 400 * DAY * 1000)
+
+    def test_the_session_is_open_until_the_very_end(self) -> None:
+        for code, left in (
+                ("$last = new class { function __destruct() { session_destroy(); } };", []),
+                ("register_shutdown_function('register_shutdown_function', 'session_destroy');",
+                 []),
+                ("ob_start(function ($text) { $_SESSION['a'] = 1; return $text; });",
+                 {"user": "ana", "a": 1})):
+            self.page(self.LOGIN)
+            self.page(f"start(); {code} exit('null');")
+            self.assertEqual(self.session(), left)
 
     def test_an_object_is_named_by_its_id_and_never_by_its_string(self) -> None:
         member = """class Member { function __construct(private $id) {}

@@ -42,7 +42,7 @@ if ($mode === 'plain' || $mode === 'usual') {
     $takeover = $mode === 'cloakroom' ? null : new Cloakroom\Takeover((int) getenv('SWITCHED_AT'), $mode === 'keep');
     $handler = getenv('STORE_KIND') === 'drop-in' ? Cloakroom\DropInHandler::class : Cloakroom\SessionHandler::class;
     $store = new $handler(connect($client, $port), getenv('STORE_NAMESPACE'), 'user', $takeover);
-    session_set_save_handler($store);
+    session_set_save_handler($store, false);
 }
 session_start();
 

@@ -42,10 +42,20 @@ final class Session
     private bool $renewed = false;
     /** A login is refused if the user was logged out everywhere after this time. */
     private ?int $began;
+    /** Who was logged in at the first read. */
+    private ?string $userRead = null;
+    /** The result of loginHasEnded(), once the server can no longer tell. */
+    private ?bool $loginEnded = null;
 
-    /** @param string|null $origin the id that came with the request */
-    public function __construct(public readonly Site $site, public readonly ?string $origin = null)
-    {
+    /**
+     * @param string|null $origin the id that came with the request
+     * @param self|null $first the session in which the request was logged in before it turned to this one
+     */
+    public function __construct(
+        public readonly Site $site,
+        public readonly ?string $origin = null,
+        public ?self $first = null,
+    ) {
         $this->began = (int) (microtime(true) * 1000) + 1;
         $this->record = new Record();
         $this->id = $origin === null ? Ids::make() : '';
@@ -67,6 +77,7 @@ final class Session
         $record->fields = $record->grace?->view($id, $record->fields) ?? $record->fields;
         $this->adopt($id, $row['user'], $row['version'], $record);
         $this->times = $row;
+        $this->userRead ??= $this->user;
         return true;
     }
 
@@ -80,6 +91,7 @@ final class Session
         $endedUser = $user === '' ? $this->endedUser : $user;
         if (!$this->open($id) || $lost || !in_array($user, ['', $this->user], true)) {
             [$this->id, $this->stored, $this->lost, $this->endedUser] = [$id, true, true, $endedUser];
+            $this->loginEnded ??= $endedUser === null ? null : true;
         }
     }
 
@@ -179,6 +191,33 @@ final class Session
         }
     }
 
+    /** Whether somebody else has ended the request's login. It then stores no other: that may be a copy of it. */
+    public function loginHasEnded(): bool
+    {
+        if ($this->loginEnded === null && $this->user !== '') {
+            $row = Connection::map($this->site->call('GET', $this->id, ['NODATA', 'NOTOUCH']) ?? []);
+            $this->loginEnded = ($row['user'] ?? '') === $this->user ? null : true;
+        }
+        return $this->loginEnded || $this->first?->loginHasEnded();
+    }
+
+    /** Before the request does something that may end its own login. */
+    public function beforeOwnEnd(): void
+    {
+        try {
+            $this->loginEnded = $this->loginHasEnded();
+        } catch (StoreException) {
+            // The logout must still be tried.
+            $this->loginEnded = true;
+        }
+    }
+
+    /** The framework has authenticated the user, so the next login does not depend on an earlier one. */
+    public function allowLogin(): void
+    {
+        [$this->loginEnded, $this->first] = [false, null];
+    }
+
     /**
      * Logs in under `$id`, and ends all earlier ids. Only a visitor's id that this request has made may be kept.
      *
@@ -186,7 +225,7 @@ final class Session
      */
     public function login(string $user, array $data, string $id): void
     {
-        $this->lost && throw self::ended();
+        ($this->lost || $this->loginHasEnded()) && throw self::ended();
         // Only ROTATE can lift the cap, so such a login starts as a visitor.
         if ($this->replacesDevice && !$this->stored) {
             $this->create(Ids::make($id), '', []);
@@ -203,13 +242,26 @@ final class Session
         if ($continues && $this->rotate($id, $user, $record, $options)) {
             return;
         }
-        // The login is good even if the previous session has ended meanwhile.
         try {
             $this->create($id, $user, $data);
         } finally {
             if ($old !== null && $this->id === $id) {
                 $this->site->destroy($old);
+            } elseif (!in_array($this->user, ['', $user, $this->userRead], true)) {
+                // The browser must not keep a user whom the request has only had for a moment.
+                $this->destroy();
             }
+        }
+    }
+
+    /** Lets a session that was logged out take a login under its id. Returns false with a server before 0.4.0. */
+    public function forgetLogout(): bool
+    {
+        $words = ['SESSION.SAVE', $this->site->namespace, $this->id, 'XX', 'RESTART'];
+        try {
+            return (bool) $this->site->connection->call($words);
+        } catch (StoreException $e) {
+            return $e->is('ERR') ? false : throw $e;
         }
     }
 
@@ -290,7 +342,9 @@ final class Session
     {
         $this->site->oldKeys?->delete($this->id);
         $this->newLifetime = null;
-        $this->update($this->draft($this->id, '', $data), '');
+        if (!$this->update($this->draft($this->id, '', $data), '')) {
+            $this->loginEnded ??= true;
+        }
         $this->user = '';
     }
 
@@ -298,6 +352,7 @@ final class Session
     public function destroy(): void
     {
         if ($this->stored) {
+            $this->beforeOwnEnd();
             $this->site->destroy($this->id);
         }
         $this->reset();
@@ -309,6 +364,7 @@ final class Session
         // A password reset ends all sessions and then logs in.
         $this->began = null;
         if ($user !== $this->user || $this->site->call('GET', $this->id, ['NODATA'])) {
+            $this->loginEnded = $this->loginEnded ?: null;
             return true;
         }
         $this->destroy();
@@ -382,6 +438,7 @@ final class Session
         $this->record = $record;
         $this->stored = true;
         $this->lost = false;
+        $this->loginEnded = $this->loginEnded ?: null;
         $this->newLifetime = null;
         $this->superseded = $record->grace?->has($id) ?? false;
     }

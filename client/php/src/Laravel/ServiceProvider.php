@@ -34,7 +34,7 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         );
         $this->app['events']->listen(
             Login::class,
-            static fn (Login $event) => $event->guard === $guard ? $store()?->forgetEvicted($event->user) : null,
+            static fn (Login $event) => $store()?->afterLogin($event->user, $event->guard === $guard),
         );
     }
 }

@@ -120,10 +120,16 @@ final class Store extends \Illuminate\Session\Store
         }
     }
 
-    /** @internal After a login: a device that the cap has ended must not return by "remember me". */
-    public function forgetEvicted(Authenticatable $user): void
+    /** @internal A guard has logged in. It is the owner if its user is that of the session. */
+    public function afterLogin(Authenticatable $user, bool $isOwner): void
     {
-        $before = $this->visit()?->otherDevices;
+        $visit = $this->visit();
+        if ($visit?->logins) {
+            $isOwner && $visit->session->allowLogin();
+            $this->changeId($visit);
+        }
+        // A device that the cap has ended must not return by "remember me".
+        $before = $isOwner ? $visit?->otherDevices : null;
         if ($before && $evicted = array_diff_key($before, array_column($this->devices(), null, 'handle'))) {
             $this->rememberMe->forget($user, $evicted, keepThisDevice: true);
         }
@@ -226,6 +232,9 @@ final class Store extends \Illuminate\Session\Store
         } elseif (!$this->attributes && ($visit->answered || !($this->serving || $this->started))) {
             // Long-lived workers call flush() and regenerate() between requests.
             $this->detach();
+        } elseif ($visit->logins && $visit->session->loginHasEnded()) {
+            // Only a guard's event tells a new login from a copy of the ended one, see afterLogin().
+            return false;
         } else {
             return $this->changeId($visit);
         }
@@ -245,7 +254,8 @@ final class Store extends \Illuminate\Session\Store
             $this->attributes = $this->visit->session->lost ? [] : $this->attributes;
             return $this->visit->attributes();
         }
-        $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id);
+        $first = $this->serving ? $this->visit?->session->first ?? $this->visit?->session : null;
+        $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id, $first);
         if ($session->origin === null) {
             $session->id = $this->id;
         } elseif (!$session->open($this->id)) {

@@ -4,6 +4,8 @@ declare(strict_types=1);
 
 namespace Cloakroom\Native;
 
+use Cloakroom\Internal\Session;
+
 /** @internal All that the handler knows of one request, and the buffer that holds back its response. */
 final class Request
 {
@@ -13,6 +15,8 @@ final class Request
     public ?Visit $visit = null;
     /** @var array<string, Visit> the sessions of this request, by each id that PHP has had for them */
     public array $visits = [];
+    /** The first of them that had a user. */
+    public ?Session $firstLogin = null;
     /** The last result of session_create_id(). */
     public ?string $createdId = null;
     /** While a session starts: the id with which PHP began, which is empty if it had none. */
@@ -44,7 +48,7 @@ final class Request
     {
         $visit = $this->visit?->phpId === session_id() ? $this->visit : null;
         $this->visits = $visit?->hasPrivateAlias() ? [$visit->phpId => $visit] : [];
-        $this->previousUser = $visit->session->user ?? '';
+        [$this->previousUser, $this->firstLogin] = [$visit->session->user ?? '', null];
     }
 
     /** Buffers output, or enlarges the buffer of `output_buffering`. The application's own buffers are left alone. */

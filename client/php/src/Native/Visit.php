@@ -369,6 +369,10 @@ final class Visit
                 // The server wants a new id under the policy strict-login, and after a logout.
                 $e->is('USERMISMATCH', 'VERCONFLICT') || throw $e;
             }
+            if ($e->is('VERCONFLICT') && $this->cookie->isTooLate() && $session->forgetLogout()) {
+                $session->login($user, $data, $session->id);
+                return;
+            }
         }
         // The browser must not keep a user whom the page has only had for a moment.
         if ($this->undo !== null && $this->cookie->isTooLate() && $session->user !== $this->userOf($this->undo)) {

@@ -83,6 +83,7 @@ final class SecurityListener implements EventSubscriberInterface
     public function onLogin(): void
     {
         $this->store->visit()?->allowLogin();
+        $this->store->visit()?->session->allowLogin();
     }
 
     public function beforeSave(ResponseEvent $event): void
