@@ -44,16 +44,17 @@ module NestingCases
     assert_equal [{ USER => 7 }, 1], [data, handles.size]
   end
 
-  def test_another_session_is_refused_inside_and_works_beside
+  def test_an_outer_session_keeps_its_changes_around_another_session
     log_in
-    [{ namespace: "other" }, { key: "other" }].each do |options|
-      other = Rack::Session::Cloakroom.new(page(&:clear), @options.merge(options))
-      error = assert_raises(ArgumentError) { visit { |_, _, _, env| other.call(env) } }
-      assert_match(/"other".* is inside/, error.message)
-      beside = Rack::Cascade.new([store(page(404) { nil }), other])
-      Rack::MockRequest.new(beside).get("/", "HTTP_COOKIE" => "sid=#{@cookie}")
-      assert_equal [USER], data.keys
+    page = page { |session| session[:inner] = session[USER] }
+    other = Rack::Session::Cloakroom.new(page, @options.merge(namespace: "other", key: "other"))
+    visit do |session, _, _, env|
+      session[:before] = 1
+      @sent = other.call(env)[1]
+      env["rack.session"][:after] = 2
     end
+    assert_equal [USER, "before", "after"], data.keys
+    assert_match(/other=/, @sent.values.join)
   end
 
   def test_a_login_can_follow_the_inner_application

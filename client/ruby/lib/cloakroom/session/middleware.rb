@@ -21,6 +21,9 @@ module Cloakroom
     # Applications also call the public methods themselves: with any id, and with requests that have not passed
     # through the middleware, which have no Exchange.
     module Middleware
+      ENV_KEYS = [Rack::RACK_SESSION, Rack::RACK_SESSION_OPTIONS, Exchange::KEY, Visit::KEY].freeze
+      private_constant :ENV_KEYS
+
       def initialize(app, options = {})
         super(app, options.except(:meta, *Config::OPTIONS))
         @config = Config.new(options)
@@ -34,11 +37,13 @@ module Cloakroom
         earlier = env[Exchange::KEY]
         return app.call(env) if earlier&.serves?(browser)
 
+        outer = env.slice(*ENV_KEYS) if earlier&.surrounds?(browser)
         exchange = env[Exchange::KEY] = Exchange.new(@config, browser, earlier&.core_for(@config, browser))
         env[Visit::KEY] = Visit.new(exchange)
         Client.reporting_to(exchange.logins) { super }
       ensure
         exchange&.close
+        env.update(outer) if outer
       end
 
       def load_session(request)
@@ -85,13 +90,15 @@ module Cloakroom
 
       def prepare_session(request)
         outer = request.get_header(Rack::RACK_SESSION)
-        data = outer&.to_hash unless outer.is_a?(SessionHooks) && !outer.loaded?
+        earlier = outer.exchange if outer.is_a?(SessionHooks)
+        browser = exchange(request).browser
+        data = outer&.to_hash if !earlier || outer.loaded? || earlier.surrounds?(browser)
         session = request.set_header(Rack::RACK_SESSION, session_class.new(self, request))
         options = request.set_header(Rack::RACK_SESSION_OPTIONS, new_options)
         session.exchange = options.exchange = exchange(request)
         return unless data
 
-        session.clear if outer.is_a?(SessionHooks) && outer.exchange.browser.same?(exchange(request).browser)
+        session.clear if earlier&.browser&.same?(browser)
         session.update(data)
       end
 

@@ -22,16 +22,10 @@ module Cloakroom
       def cookie = request.cookies[@store.key]
 
       # Whether both have the same cookie for the same namespace.
-      def same?(other) = name == other.name && cookie == other.cookie
+      def same?(other) = name == other.name
 
-      # Whether a middleware inside this one has the same request and options. Raises if it has another session: Rack
-      # would copy the user between the two, and each copy would undo a logout of the other.
-      def shares?(inner)
-        return request.env.equal?(inner.request.env) && setup == inner.setup if name == inner.name
-
-        raise ArgumentError, "the session middleware with #{inner.name} is inside the one with #{name}: " \
-                             "give both the same namespace and key, or mount the applications side by side"
-      end
+      # Whether both are the same request before stores with the same options.
+      def identical?(other) = request.env.equal?(other.request.env) && setup == other.setup
 
       def takes_cookie?
         options = request.session_options
@@ -47,7 +41,7 @@ module Cloakroom
 
       protected
 
-      def name = { namespace: @store.send(:namespace), key: @store.key }
+      def name = [@store.send(:namespace), @store.key, cookie]
 
       def setup = @store.send(:setup)
     end

@@ -52,7 +52,10 @@ module Cloakroom
       def cookie? = @cookie
 
       # Whether a further middleware with this +browser+ can leave the session to this one.
-      def serves?(browser) = @stage == :open && @browser.shares?(browser)
+      def serves?(browser) = @stage == :open && @browser.identical?(browser)
+
+      # Whether this middleware still has to store its session, and a further one with this +browser+ has another.
+      def surrounds?(browser) = @stage == :open && !@browser.same?(browser)
 
       # The core for a further middleware, if that must not read the session again: after a logout by somebody else,
       # the data that it inherits would look like a login.
