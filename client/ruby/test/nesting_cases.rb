@@ -50,11 +50,10 @@ module NestingCases
     other = Rack::Session::Cloakroom.new(page, @options.merge(namespace: "other", key: "other"))
     visit do |session, _, _, env|
       session[:before] = 1
-      @sent = other.call(env)[1]
+      assert_match(/other=/, other.call(env)[1].values.join)
       env["rack.session"][:after] = 2
     end
     assert_equal [USER, "before", "after"], data.keys
-    assert_match(/other=/, @sent.values.join)
   end
 
   def test_a_login_can_follow_the_inner_application

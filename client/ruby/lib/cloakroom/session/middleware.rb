@@ -90,16 +90,20 @@ module Cloakroom
 
       def prepare_session(request)
         outer = request.get_header(Rack::RACK_SESSION)
+        exchange = exchange(request)
         earlier = outer.exchange if outer.is_a?(SessionHooks)
-        browser = exchange(request).browser
-        data = outer&.to_hash if !earlier || outer.loaded? || earlier.surrounds?(browser)
-        session = request.set_header(Rack::RACK_SESSION, session_class.new(self, request))
-        options = request.set_header(Rack::RACK_SESSION_OPTIONS, new_options)
-        session.exchange = options.exchange = exchange(request)
+        data = outer&.to_hash if !earlier || outer.loaded? || earlier.surrounds?(exchange.browser)
+        session = begin_session(request, exchange)
         return unless data
 
-        session.clear if earlier&.browser&.same?(browser)
+        session.clear if earlier&.browser&.same?(exchange.browser)
         session.update(data)
+      end
+
+      def begin_session(request, exchange)
+        session = request.set_header(Rack::RACK_SESSION, session_class.new(self, request))
+        session.exchange = request.set_header(Rack::RACK_SESSION_OPTIONS, new_options).exchange = exchange
+        session
       end
 
       # A cookie that the server does not know counts as none.
