@@ -69,14 +69,14 @@ class Person:
 
 
 class Site:
-    def use(self, place_type: type[Place], mode: str) -> None:
+    def use(self, place_type: type[Place], mode: str, kind: str = "managed") -> None:
         folder = HERE / "sites" / type(self).__name__.lower()
         needed = os.environ.get("CLOAKROOM_SYSTEM", "") + description(folder).get("needs", "/")
         if not os.path.exists(needed):
             self.skipTest(f"{needed} is not installed")
         steps = runpy.run_path(str(folder / "steps.py"))
         log_in, is_logged_in = steps["log_in"], steps["is_logged_in"]
-        with place_type() as place, App(folder, place.port, mode) as app:
+        with place_type() as place, App(folder, place.port, mode, kind=kind) as app:
             def assert_devices(count: int) -> None:
                 if mode == "cloakroom" and steps["USER"]:
                     listed = place.call("SESSION.LIST", NAMESPACE, steps["USER"])[1]
@@ -113,7 +113,13 @@ class Site:
         self.use(Shards, "cloakroom")
 
 
+class PhpSite(Site):
+    def test_with_the_drop_in_store(self) -> None:
+        self.use(Place, "cloakroom", "drop-in")
+
+
 if __name__ == "__main__":
-    for name in ("Allauth", "Devise", "DokuWiki", "SimpleSAMLphp"):
-        globals()[name] = type(name, (Site, unittest.TestCase), {})
+    for name, base in (("Allauth", Site), ("Devise", Site), ("DokuWiki", PhpSite),
+                       ("SimpleSAMLphp", PhpSite)):
+        globals()[name] = type(name, (base, unittest.TestCase), {})
     unittest.main(verbosity=2)

@@ -2,7 +2,7 @@
 
 declare(strict_types=1);
 
-/** The set-up of the README, or PHP's own files. */
+/** One of the two handlers, or PHP's own files. */
 function useStore(mixed ...$options): void
 {
     if (getenv('STORE_MODE') === 'usual') {
@@ -12,5 +12,11 @@ function useStore(mixed ...$options): void
     require getenv('AUTOLOAD');
     $redis = new Redis();
     $redis->connect('127.0.0.1', (int) getenv('STORE_PORT'));
-    session_set_save_handler(new Cloakroom\SessionHandler($redis, getenv('STORE_NAMESPACE'), ...$options));
+    $handler = Cloakroom\SessionHandler::class;
+    if (getenv('STORE_KIND') === 'drop-in') {
+        $handler = Cloakroom\DropInHandler::class;
+        // DokuWiki's own login cookie works for as long as PHP accepts the id.
+        ini_set('session.use_strict_mode', '1');
+    }
+    session_set_save_handler(new $handler($redis, getenv('STORE_NAMESPACE'), ...$options));
 }
