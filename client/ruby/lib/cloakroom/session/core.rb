@@ -135,8 +135,9 @@ module Cloakroom
         @storage.destroy if parked? && !pending?
         @storage.terms = terms.after_login(anonymous: !user) if new_user?
         terms[Client::REMEMBER] = @remember if @remember
-        chosen = terms.choose(seconds, keep_short: next_user && !@login)
-        index_scopes(data, chosen) if next_user
+        owner = next_user
+        chosen = terms.choose(seconds, keep_short: owner && !@login)
+        index_scopes(owner, data, chosen) if owner
         prolonged = write(dump(data), chosen, keep_empty)
         @storage.deliver || prolonged
       end
@@ -152,13 +153,13 @@ module Cloakroom
       def dump(data) = @config.codec.dump(data, record.fields)
 
       # The entries are stored before the session, and again whenever its absolute end may move.
-      def index_scopes(data, chosen)
-        others = @config.users.names(data) - [next_user]
+      def index_scopes(owner, data, chosen)
+        others = @config.users.names(data) - [owner]
         note = ScopeIndex.dump(others)
         return if note == terms[ScopeIndex::NOTE] && (others.empty? || !(@login || @remember || chosen))
 
         terms[ScopeIndex::NOTE] = note
-        others.each { |other| terms.cover(ScopeIndex.new(@config.client).add(other, next_user)) }
+        others.each { |other| terms.cover(ScopeIndex.new(@config.client).add(other, owner)) }
       end
 
       # Returns whether the cookie has been prolonged.

@@ -137,7 +137,7 @@ module Cloakroom
 
       def deleted(wanted) = fields.keys - wanted.keys
 
-      def changed(wanted) = wanted.reject { |name, value| fields[name] == value }
+      def changed(wanted) = wanted.reject { |name, value| @fields[name] == value }
 
       def difference(wanted)
         names = deleted(wanted)

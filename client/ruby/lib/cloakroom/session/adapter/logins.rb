@@ -46,10 +46,11 @@ module Cloakroom
       # Tells the core what the session calls for, and returns the user that it is to have. Sends nothing.
       def declare(data = @contents.data)
         names = @users.names(data)
-        owner = names.include?(core.user) ? core.user : names.first
+        user = core.user
+        owner = names.include?(user) ? user : names.first
         core.cancel
         made = made?(data, names)
-        if owner && (owner != core.user || made) then log_in(owner)
+        if owner && (owner != user || made) then log_in(owner)
         elsif (seconds = grace(owner, data, made)) then core.renew(seconds)
         end
         owner
