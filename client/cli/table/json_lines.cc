@@ -84,6 +84,12 @@ const Json& ValueAt(const Json& value, std::string_view path) {
              : ValueAt(*member, path.substr(key.size() + 1));
 }
 
+/// As a row, a realm would become one user that holds the secrets of all its clients.
+bool IsKeycloakRealm(const Json& object) {
+  return ValueAt(object, "realm").is_string() &&
+         (ValueAt(object, "users").is_array() || ValueAt(object, "clients").is_array());
+}
+
 /// Adds columns for the ids and emails that Clerk's API and Auth0's export of password hashes nest.
 void AddNestedColumns(const Json& user, JsonRow& row) {
   const auto add = [&](const char* name, const Json& value, const char* prefix) {
@@ -179,6 +185,8 @@ Result<JsonRow> ParseJsonLine(std::string_view line, std::span<const Mapping> ma
   const Json object =
       Json::parse(WithOtherNumbers(line, as_index), nullptr, /*allow_exceptions=*/false);
   if (!object.is_object()) return Fail(Code::kInvalid, "it is not one JSON object");
+  if (IsKeycloakRealm(object))
+    return Fail(Code::kInvalid, "it is a Keycloak realm. Extract its users with: jq .users FILE");
   JsonRow row;
   const auto add = [&](std::string name, const Json& value) {
     row.names.push_back(std::move(name));

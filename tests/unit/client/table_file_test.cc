@@ -264,6 +264,13 @@ TEST(TableFileTest, JsonLinesKeepAnyBytes) {
             "<7 b=true><line 2: it is not one JSON object><line 3: its JSON is nested too deeply>");
 }
 
+TEST(TableFileTest, KeycloakRealmIsNotAUser) {
+  for (const char* const list : {"users", "clients"})
+    EXPECT_EQ(RowsOf(fmt::format(R"({{"id":"r","realm":"shop","{}":[{{"id":"a"}}]}})", list)),
+              "<line 1: it is a Keycloak realm. Extract its users with: jq .users FILE>");
+  EXPECT_EQ(RowsOf(R"({"id":"a","realm":"shop"})"), "<a realm=shop>");
+}
+
 TEST(TableFileTest, RequestsKeepTheirWords) {
   const Words words = {"USER.CREATE", "", "a\r\n$1\r\n"};
   EXPECT_EQ(WordsOf(Request(words)), words);
