@@ -12,8 +12,9 @@ from ._errors import log
 
 Data = dict[str, Any]
 Fields = dict[str, bytes]
-Fingerprints = dict[str, str | bytes | None]
+Fingerprints = dict[str, object]
 
+_IMMUTABLE = {str, int, float, bool}
 _INTEGER = re.compile(rb"-?[0-9]+")
 # Follows each field in one JSON array. No field can contain it, so a malformed one cannot
 # pass off a value as that of its neighbor.
@@ -34,9 +35,9 @@ def _pickled(value: Any) -> bytes | None:
 
 
 def fingerprints(data: Data) -> Fingerprints:
-    """Equal fingerprints mean equal values of equal types, at any depth. They cost a fraction of
-    what a serializer does, and are only compared, never loaded."""
-    return {str(key): value if type(value) is str else _pickled(value)
+    """Fingerprints show a change at any depth. They cost a fraction of what a serializer does,
+    and are only compared, never loaded."""
+    return {str(key): value if type(value) in _IMMUTABLE else _pickled(value)
             for key, value in data.items()}
 
 
@@ -81,7 +82,8 @@ class Codec:
         fields, prints = {}, fingerprints(data)
         for key, value in data.items():
             if (before := old_prints.get(name := str(key))) is not None:
-                is_same = prints[name] == before
+                now = prints[name]  # equal numbers can be written differently: 1, 1.0, True
+                is_same = now is before or (isinstance(now, (str, bytes)) and now == before)
             else:  # a field can change by being loaded and dumped again
                 is_same = name in old and self.encode(value) == self.encode(self.decode(old[name]))
             fields[name] = old[name] if is_same else self.encode(value)

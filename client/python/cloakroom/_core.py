@@ -60,6 +60,9 @@ class _Snapshot:
     lifetime: Lifetime
 
 
+_NOTHING = _Snapshot({}, {}, "", 0)  # shared by all requests without a token, and never changed
+
+
 class RequestSession:
     """What the server had of a session when this request last read or wrote it. The framework owns
     the data, and passes them to each operation. At the end it sends `new_cookie`, if there is one,
@@ -90,7 +93,7 @@ class RequestSession:
         self._reserved: dict[str, str] = {}  # the next token, by its user
         self._version = 0
         self._replaced: list[bytes] = []
-        self._saved = _Snapshot({}, {}, "", 0)
+        self._saved = _NOTHING
 
     @property
     def new_cookie(self) -> str | None:
@@ -125,8 +128,8 @@ class RequestSession:
     def open(self, cookie: str, *, touch: bool = True) -> Plan[Data]:
         """Reads the cookie's session. If it has none, `token` is None."""
         for token in cookie.split(EITHER, 1):
-            get = ("GET", token, "BRIEF") if touch else ("GET", token, "BRIEF", "NOTOUCH")
-            reply = yield from self.store.on(*get, resend=False)
+            words = (token, "BRIEF") if touch else (token, "BRIEF", "NOTOUCH")
+            reply = yield from send("SESSION.GET", *words, "NS", self.store.namespace, resend=False)
             if reply is None and self._switch:
                 reply = yield from self._take_over(token, self._switch)
             if cookie != self.token:  # a reload must not hide that the browser lacks the token
@@ -348,7 +351,10 @@ class RequestSession:
     def _valid_until(self, lifetime: Lifetime, version: int) -> Fields:
         if self._reads_prolong:
             return {}
-        return {VALID_UNTIL: self.store.codec.encode([round(_end(lifetime), 3), version])}
+        end, codec = _end(lifetime), self.store.codec
+        if codec.loads_array:  # JSON, which a serializer takes many times as long to write
+            return {VALID_UNTIL: b"[%.3f,%d]" % (end, version)}
+        return {VALID_UNTIL: codec.encode([round(end, 3), version])}
 
     def _changes(self, new: _Snapshot, notes: Fields) -> list[Word]:
         old = self._saved.fields
@@ -403,7 +409,8 @@ class RequestSession:
                 else:
                     old.delete(token)
                 moved = RequestSession(store, self._lifetime_of)
-                moved.token, moved.user, moved._saved.lifetime = token, user, lifetime
+                moved.token, moved.user = token, user
+                moved._saved = _Snapshot({}, {}, user, lifetime)
                 yield from moved._fit()
         reply = yield from store.on("GET", token, "BRIEF")
         if reply is None and (marked or data is not None):

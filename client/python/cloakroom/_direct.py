@@ -10,6 +10,7 @@ import redis
 from ._redis_py import is_write
 
 _POOL_ARGUMENTS = () if redis.VERSION >= (5, 3) else ("SESSION",)  # older ones need a name
+_REDIS_PY = vars(redis.client)
 
 
 def is_plain(client: Any) -> bool:
@@ -17,7 +18,7 @@ def is_plain(client: Any) -> bool:
     the client has neither a connection of its own nor a cache."""
     method = client.execute_command
     return (type(client) is redis.Redis and type(method) is MethodType
-            and method.__func__.__globals__ is vars(redis.client) and client.connection is None
+            and method.__func__.__globals__ is _REDIS_PY and client.connection is None
             and getattr(client.connection_pool, "cache", None) is None)
 
 
@@ -40,7 +41,7 @@ def execute(pool: Any, command: Sequence[Any]) -> Any:
             if isinstance(word, str):
                 word = word.encode("utf-8", "surrogateescape")
             elif type(word) is not bytes:
-                word = connection.encoder.encode(word)
+                word = b"%d" % word if type(word) is int else connection.encoder.encode(word)
             request.append(b"$%d\r\n%b\r\n" % (len(word), word))
         if is_write(command[0]):
             return attempt()

@@ -74,8 +74,11 @@ def text(word: bytes) -> str:
 
 
 def named(reply: Any) -> dict[str, Any]:
-    pairs = reply.items() if isinstance(reply, dict) else zip(reply[::2], reply[1::2])
-    return {name.decode("utf-8", "surrogateescape"): value for name, value in pairs}
+    keys, items = (reply, reply.values()) if isinstance(reply, dict) else (reply[::2], reply[1::2])
+    try:
+        return dict(zip(map(bytes.decode, keys), items))
+    except UnicodeDecodeError:
+        return dict(zip(map(text, keys), items))
 
 
 def texts(reply: Any) -> dict[str, str]:

@@ -41,16 +41,17 @@ def may_have_run(error: Exception) -> bool:
 def send(*command: Word, resend: bool = True) -> Plan[Any]:
     """Waits up to a second for a session that is on its way to another shard. With `resend`, the
     command is sent once more if its reply is lost."""
-    give_up, lost = time.monotonic() + 1, None
+    give_up, lost = None, None
     while True:
         try:
             return (yield command)
         except LOST as error:
             if lost or not resend:
                 raise
-            give_up, lost = time.monotonic() + 1, error
+            give_up, lost = None, error
         except RedisError as error:
             again = isinstance(error, TryAgainError) or str(error).startswith("TRYAGAIN")
+            give_up = give_up or time.monotonic() + 1
             if not again or time.monotonic() > give_up:
                 raise lost or error  # the first attempt may have run
             yield PAUSE

@@ -138,7 +138,8 @@ class Blocking(Sender, Blocks):
                 else:
                     step = plan.send(reply)
         except StopIteration as stop:
-            return cast(T, stop.value)
+            result: T = stop.value
+            return result
 
 
 class Awaiting(Sender, Awaits):

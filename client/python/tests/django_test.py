@@ -10,7 +10,7 @@ import django
 from clients import later
 from django.contrib import auth
 from django.contrib.sessions.backends import cache
-from django.contrib.sessions.backends.base import CreateError, UpdateError
+from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
 from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpResponse
 from django.test import RequestFactory, override_settings
@@ -106,6 +106,19 @@ class DjangoTest(DjangoCase):
         key = saved(tags={"a", "b"}, count=1).session_key
         self.assertEqual(SessionStore(key).increment("count", 2), 3)
         self.assertEqual(stored(key), {"tags": {"a", "b"}, "count": 3})
+
+    def test_a_new_session_has_the_attributes_of_the_base_class(self):
+        ours = SessionStore("a key of the cookie")
+        for name, value in vars(SessionBase("a key of the cookie")).items():
+            self.assertEqual(getattr(ours, name), value)
+
+    def test_an_equal_number_of_another_type_is_saved(self):
+        key = saved(number=0).session_key
+        for value in (False, 0.0, -0.0, 0, "0"):
+            session = SessionStore(key)
+            session["number"] = value
+            session.save()
+            self.assertEqual(repr(stored(key)), repr({"number": value}))
 
     def test_after_a_renewal_only_running_requests_have_the_old_token(self):
         session = saved(**{auth.SESSION_KEY: "1"})

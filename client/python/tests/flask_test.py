@@ -29,6 +29,12 @@ class FlaskTest(FlaskCase):
         self.visit(lambda: session["cart"]["items"].append(b"2"))
         self.assertEqual(self.visit(lambda: session["cart"]), {"items": [(1, "é"), b"2"]})
 
+    def test_any_float_is_saved(self):
+        numbers = {"a": 0.1, "b": 1e100, "c": -0.0, "d": float("inf"), "e": float("nan")}
+        self.visit(lambda: session.update(numbers))
+        self.assertEqual(self.visit(lambda: repr(sorted(session.items()))),
+                         repr(sorted(numbers.items())))
+
     def test_the_json_provider_of_the_application_reads_the_values(self):
         class Exact(DefaultJSONProvider):
             def loads(self, text, **options):

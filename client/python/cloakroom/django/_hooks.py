@@ -51,9 +51,9 @@ def _store_login(request: Any = None, **_: Any) -> None:
         raise
 
 
-def _send_new_cookie(session: SessionStore, response: Any) -> None:
-    name, value = settings.SESSION_COOKIE_NAME, session._core.new_cookie
-    if value is None or (name in response.cookies and response.cookies[name].value == value):
+def _send_new_cookie(session: SessionStore, response: Any, value: str) -> None:
+    name = settings.SESSION_COOKIE_NAME
+    if name in response.cookies and response.cookies[name].value == value:
         return
     response.cookies.pop(name, None)
     response.set_cookie(
@@ -79,7 +79,8 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
     if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
         with contextlib.suppress(Error, RedisError):  # the response reports a failure already
             session._undo_login()
-    _send_new_cookie(session, response)
+    if cookie := session._core.new_cookie:
+        _send_new_cookie(session, response, cookie)
     # Tests often run this middleware without a view, only to give their request a session.
     if response.streaming or getattr(request, "resolver_match", None):
         session._core.can_send_cookie = False

@@ -11,6 +11,7 @@ from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.contrib.sessions.backends.base import CreateError, SessionBase, UpdateError
 from django.contrib.sessions.exceptions import SessionInterrupted
+from django.utils.module_loading import import_string
 
 from .._calls import Cloakroom
 from .._codec import Data
@@ -19,13 +20,13 @@ from .._devices import Devices
 from .._errors import CookieNotSendable, NoSession, SessionLimit
 from .._wire import P, Plan, T
 from ._old import EXPIRY, storable
-from ._settings import cloakroom, configured
+from ._settings import configured
 
 _ENDED = "The session has ended during the request."
 
 
 def _native(data: Data) -> Data:
-    if django.VERSION < (4, 1) and isinstance(data.get(EXPIRY), str):
+    if isinstance(data.get(EXPIRY), str) and django.VERSION < (4, 1):
         return data | {EXPIRY: datetime.fromisoformat(data[EXPIRY])}
     return data
 
@@ -50,17 +51,24 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     _session_cache: Data
 
     def __init__(self, session_key: str | None = None) -> None:
-        super().__init__(session_key)
+        if type(self) is SessionStore:  # the base class would import the serializer each time
+            self._session_key, self.accessed, self.modified = session_key, False, False
+        else:
+            super().__init__(session_key)
         self._cookie = self._session_key
         self._core = self._new_core()
         self._deleted: str | None = None  # this session's key, after `delete`
         # After a login or `create`: the data that a server error leaves to this session.
         self._fallback: Data | None = None
 
+    @functools.cached_property
+    def serializer(self) -> Any:
+        return import_string(settings.SESSION_SERIALIZER)
+
     @property
     def _room(self) -> Cloakroom:  # type: ignore[override]
         """A session that held the client could be neither copied nor pickled."""
-        return cloakroom()
+        return configured()[0]
 
     @property
     def session_key(self) -> str | None:
@@ -71,12 +79,13 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         return self._session_key
 
     def load(self) -> Data:
-        if self._session_key is None:
+        key, core, user = self._session_key, self._core, self._core.user
+        if key is None:
             return {}
-        user = self._core.user
-        data = _native(self._room._run(self._core.open(self._session_key)))
-        self._session_key = self._core.token
-        if user not in ("", self._core.user):  # saving the cached data would undo the logout
+        data = _native(self._room._run(core.open(key)))
+        if core.token != key:
+            self._session_key = core.token
+        if user not in ("", core.user):  # saving the cached data would undo the logout
             self._session_cache = data
         return data
 
@@ -131,8 +140,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
     def is_empty(self) -> bool:
         # Django deletes the cookie of an empty session. That of an ended one stays: it tells why
         # it has ended, and the browser may have got a newer one from another request.
-        saves = self.modified or settings.SESSION_SAVE_EVERY_REQUEST
-        return bool(super().is_empty() and (saves or not self._cookie))
+        return bool(super().is_empty() and (
+            self.modified or settings.SESSION_SAVE_EVERY_REQUEST or not self._cookie))
 
     @classmethod
     def clear_expired(cls) -> None:

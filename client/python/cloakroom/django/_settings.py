@@ -1,6 +1,7 @@
 """The setting CLOAKROOM."""
 
 import functools
+import json
 from datetime import datetime
 from typing import Any
 
@@ -49,7 +50,10 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
         raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {at!r}")
     serializer = import_string(settings.SESSION_SERIALIZER)()
     is_json = type(serializer).loads is JSONSerializer.loads
-    codec = Codec(serializer.dumps, serializer.loads, plain_json if is_json else None, "latin-1")
+    # Django's JSONSerializer builds this encoder anew for each value.
+    dumps = (json.JSONEncoder(separators=(",", ":")).encode if type(serializer) is JSONSerializer
+             else serializer.dumps)
+    codec = Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
     room = Cloakroom(_client(), option("NAMESPACE"))
     return (room, Store(room.namespace, option("USER"), codec),
             Switch(OldEngines(cloakroom), at, option("KEEP_OLD")) if at else None)

@@ -21,7 +21,7 @@ from ._session import REMEMBER, CloakroomSession, lifetime
 
 
 def _vary_by_cookie(response: Response) -> None:
-    if "Vary" in response.headers:
+    if response.headers.getlist("Vary"):
         response.vary.add("Cookie")
     else:  # `vary` costs several times as much
         response.headers.add("Vary", "Cookie")

@@ -2,6 +2,7 @@
 that cannot change the result."""
 
 import json
+import math
 from typing import Any
 
 from flask import current_app
@@ -30,7 +31,9 @@ def codec(serializer: Any) -> Codec:
 
     def dumps(value: Any) -> Any:
         if type(value) in _SCALARS and serializer.tag(value) is value and _has_default_provider():
-            return json.dumps(value)
+            # For a float, such as a timestamp, json.dumps sets up an encoder only to call repr.
+            is_number = type(value) is float and math.isfinite(value)
+            return repr(value) if is_number else json.dumps(value)
         return serializer.dumps(value)
 
     def loads_array(text: str) -> Any:
