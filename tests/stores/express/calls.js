@@ -47,7 +47,8 @@ const CALLS = {
   },
   storeTouch: (req) => run(req.sessionStore, 'touch', req.sessionID, req.session),
   storeDestroy: (req) => run(req.sessionStore, 'destroy', req.sessionID),
-  storeCopy: (req, key) => run(req.sessionStore, 'set', req.sessionID, { ...req.session, [key]: 0 }),
+  storeCopy: (req, key) => run(req.sessionStore, 'set', req.sessionID,
+    { ...req.session, [key]: 0 }),
   async storeEdit(req, key) {
     const session = await call(req.sessionStore, 'load', req.sessionID);
     await call(Object.assign(session, { [key]: 'edited' }), 'save');
