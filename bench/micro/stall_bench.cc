@@ -27,6 +27,8 @@ constexpr std::string_view kRound[] = {
     "session.create web ana MAX 1000000000 EVICT",
     "session.create web ana MAX 1000 EVICT",
     "session.anon web",
+    "session.save web saved{0} IDLE 100 USER ana FIELDS 1 cart 1",
+    "session.load web saved{0}",
     "session.put web {0} ana",
     "session.get {0}",
     "session.set {0} FIELDS 1 cart 1",
