@@ -106,6 +106,18 @@ class DropInTest(Pages):
                     return [count($a), $b[0] === $b[1], $n];"""), [1, True, 5])
                 self.assertEqual(self.stored()["user"], b"ana")
 
+    def test_a_key_that_refers_to_another_keeps_its_value_when_a_third_is_deleted(self):
+        for name in ("php", "php_serialize", "php_binary"):
+            for value in ("$_SESSION['ana']", "&$_SESSION['ana']"):
+                with self.subTest(name=name, value=value):
+                    self.browser = Browser(self.app)
+                    start = f"ini_set('session.serialize_handler', '{name}'); begin();"
+                    self.page(start + f"""$_SESSION = ['flash' => ['hi'],
+                        'ana' => (object) ['id' => 1], 'bob' => (object) ['id' => 2]];
+                        $_SESSION['current'] = {value};""")
+                    self.place.call("SESSION.SET", self.id(), "DEL", 1, "flash")
+                    self.assertEqual(self.page(start + "return $_SESSION['current']->id;"), 1)
+
     def test_a_late_write_is_dropped_although_the_session_is_started_again(self):
         for ending in ("destroy($id)", "write($id, '')", "endAllDevices('ana')"):
             for after in ("", "store()->write($id, 'next|i:1;');"):

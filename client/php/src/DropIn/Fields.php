@@ -24,7 +24,7 @@ final class Fields
     private const SPLIT_BAGS = '_cloakroom_format';
     private const KEPT = [self::WHOLE => true, self::SPLIT_BAGS => true];
     /** It may also match within a string, which only costs time. */
-    private const REFERENCE = '/[;{][rR]:\d+;/';
+    private const REFERENCE = '/[rR]:\d+;/';
 
     /**
      * @param array<mixed> $reply of SESSION.LOAD
