@@ -142,6 +142,15 @@ test('a user of another type is an error that stores nothing', async (t) => {
   await assert.rejects(dropIn(await connect(t)).endAll('ana'), /need the option `user`/);
 });
 
+test('a mistake in the options is an error', async (t) => {
+  const client = await connect(t);
+  assert.throws(() => dropIn(client, { user: 'userId' }), /`user` must be a function/);
+  assert.throws(() => dropIn(client, { meta: {} }), /`meta` must be a function/);
+  assert.throws(() => dropIn(client, { takeover: { since: 1 } }), /spelled `takeOver`/);
+  const misspelled = () => { throw new ReferenceError('sesion is not defined'); };
+  await assert.rejects(dropIn(client, { user: misspelled }).set('id', { userId: 1 }), /sesion/);
+});
+
 test('the managed store finds a short id', async (t) => {
   const client = await connect(t);
   await dropIn(client, { user }).set('short', { cookie: {}, userId: 'ana' });

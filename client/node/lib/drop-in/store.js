@@ -36,6 +36,12 @@ class DropInStore extends Store {
   /** @param {api.DropInOptions} options */
   constructor(options) {
     super();
+    for (const name of /** @type {const} */ (['user', 'meta'])) {
+      if (options[name] !== undefined && typeof options[name] !== 'function') {
+        throw new TypeError(`the option \`${name}\` must be a function`);
+      }
+    }
+    if ('takeover' in options) throw new TypeError('the option `takeover` is spelled `takeOver`');
     this.#options = options;
     this.#records = new Records(options);
     this.#origins = new Origins(this.#records);

@@ -54,6 +54,7 @@ function callUser(find, data) {
   try {
     return find(data);
   } catch (error) {
+    if (error instanceof ReferenceError) throw error;
     try {
       find({ cookie: data?.cookie });
     } catch {
