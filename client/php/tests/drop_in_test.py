@@ -42,6 +42,32 @@ class DropInTest(Pages):
         return json.loads(subprocess.check_output(
             ["php", "-r", source], env=os.environ | {"STORE_PORT": str(self.place.port)}))
 
+    def test_a_script_that_opens_sessions_by_id_sees_the_same_as_with_phpredis(self):
+        walk = """mt_srand(1);
+            for ($seen = [], $ids = ['a', '0', str_repeat('b', 32)]; count($seen) < 1000;) {
+                session_id($ids[$at = mt_rand(0, 2)]);
+                session_start();
+                $seen[] = [$at, session_encode()];
+                $key = ['user', 'cart', 'flash'][mt_rand(0, 2)];
+                $_SESSION[$key] = ['ana', 'bob', 7, null][mt_rand(0, 3)];
+                match (mt_rand(0, 9)) {
+                    0 => session_destroy(),
+                    1 => session_abort(),
+                    2 => session_reset(),
+                    3 => session_unset(),
+                    4 => session_regenerate_id((bool) mt_rand(0, 1))
+                        && $ids[mt_rand(0, 2)] = session_id(),
+                    5 => $_SESSION = array_diff_key($_SESSION, [$key => 0]),
+                    default => null,
+                };
+                session_write_close();
+            }
+            return $seen;"""
+        usual = self.script(f"""ini_set('session.save_handler', 'redis');
+            ini_set('session.save_path', 'tcp://127.0.0.1:{self.place.port}'); {walk}""")
+        self.assertGreater(len({text for _, text in usual}), 50)
+        self.assertEqual(self.script(f"session_set_save_handler(store()); {walk}"), usual)
+
     def test_any_id_keeps_any_text_in_each_namespace(self):
         self.assertEqual(self.script(r"""
             $texts = ['', 'no session', "\0\xff", 'a|i:1;', 'a|i:01;', 'a|i:1;a|i:2;', 'a|s:99:"',
