@@ -4,6 +4,7 @@ release's cloakroom-server. Without it there is nothing to compare, and the test
 import itertools
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import unittest
@@ -242,5 +243,5 @@ if __name__ == "__main__":
     if not OLD_BUILD:
         sys.exit(77)  # ctest then says that it was skipped
     version = subprocess.check_output([f"{OLD_BUILD}/cloakroom-server", "--version"], text=True)
-    minor = version.partition(" 0.")[2][0]
+    minor = re.findall(r"[ =]0\.(\d+)\.", version)[0]
     unittest.main(defaultTest=["AnyRelease", f"From0{minor}0"])
