@@ -17,6 +17,7 @@
 #include <memory>
 #include <utility>
 
+#include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/uv/line_writer.h"
 #include "store/uv/uv_clock.h"
@@ -89,16 +90,15 @@ void WriteLine(LogLevel level, std::string_view line) {
   localtime_r(&seconds, &local);
   std::array<char, 32> date{};
   std::strftime(date.data(), date.size(), "%d %b %Y %H:%M:%S", &local);
-  fmt::memory_buffer lines;
+  std::string lines;
   const auto append = [&](char mark, std::string_view text) {
-    fmt::format_to(fmt::appender(lines), "{}:M {}.{:03} {} {}\n", getpid(), date.data(),
-                   now_ms % 1000, mark, text);
+    AppendFormat(lines, "{}:M {}.{:03} {} {}\n", getpid(), date.data(), now_ms % 1000, mark, text);
   };
   const size_t dropped = dropped_lines.exchange(0);
   if (dropped > 0) append('#', fmt::format("{} lines were dropped: the log was blocked", dropped));
   append(kMarks[static_cast<size_t>(level)], line);
   std::fflush(stdout);  // what a tool has printed comes first
-  if (!line_writer->Write({lines.data(), lines.size()})) dropped_lines += dropped + 1;
+  if (!line_writer->Write(lines)) dropped_lines += dropped + 1;
 }
 
 /// Each entry is a digit for its LogLevel, then a text that ends with a null byte.
@@ -110,10 +110,9 @@ void SendToSyslog(std::string_view entries) {
 
 void WriteLineAndSyslog(LogLevel level, std::string_view line) {
   WriteLine(level, line);
-  fmt::memory_buffer entry;
-  fmt::format_to(fmt::appender(entry), "{}{}{}", static_cast<int>(level),
-                 line.substr(0, line.find('\0')), '\0');
-  static_cast<void>(syslog_writer->Write({entry.data(), entry.size()}));
+  const std::string entry =
+      fmt::format("{}{}{}", static_cast<int>(level), line.substr(0, line.find('\0')), '\0');
+  static_cast<void>(syslog_writer->Write(entry));
 }
 
 void OpenSyslog(const Settings& settings) {

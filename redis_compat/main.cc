@@ -1,7 +1,6 @@
 // cloakroom-server: connects the machine, the shard and the server.
 
 #include <fcntl.h>
-#include <fmt/ranges.h>
 #include <limits.h>
 #include <sys/file.h>
 #include <sys/resource.h>
@@ -36,6 +35,7 @@
 #include "redis_compat/log_file.h"
 #include "redis_compat/server/assembly.h"
 #include "redis_compat/supervisor.h"
+#include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
 #include "store/uv/core_dump.h"
@@ -218,7 +218,7 @@ std::string Where(const Settings& settings) {
   if (settings.port != 0) places.push_back(fmt::format("port {}", settings.port));
   if (settings.tls.port != 0) places.push_back(fmt::format("tls-port {}", settings.tls.port));
   if (!settings.unix_socket.empty()) places.push_back("the unix socket " + settings.unix_socket);
-  return fmt::format("{}", fmt::join(places, " and "));
+  return JoinText(places, " and ");
 }
 
 /// Listens at admin-port, if there is one.

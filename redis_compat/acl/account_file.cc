@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "redis_compat/command/client_state.h"
+#include "store/base/format.h"
 #include "store/base/text_lines.h"
 
 namespace cloakroom {
@@ -77,7 +78,7 @@ Result<AclUsers> ReadUserLines(std::span<const std::string_view> lines, std::str
                                    read.error().message.ends_with('.') ? "" : "."));
   }
   if (errors.empty()) return users;
-  return Fail(Code::kInvalid, "{}", fmt::join(errors, " "));
+  return Fail(Code::kInvalid, JoinText(errors, " "));
 }
 
 void CompleteUsers(AclUsers& users, std::string_view required) {

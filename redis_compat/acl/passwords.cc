@@ -7,6 +7,7 @@
 #include <array>
 
 #include "store/base/check.h"
+#include "store/base/format.h"
 
 namespace cloakroom {
 
@@ -14,7 +15,7 @@ std::string PasswordHash(std::string_view password) {
   std::array<unsigned char, SHA256_DIGEST_LENGTH> hash{};
   CHECK(SHA256(reinterpret_cast<const unsigned char*>(password.data()), password.size(),
                hash.data()) != nullptr);
-  return fmt::format("{:02x}", fmt::join(hash, ""));
+  return HexText({reinterpret_cast<const char*>(hash.data()), hash.size()});
 }
 
 bool IsPasswordHash(std::string_view text) {

@@ -8,6 +8,7 @@
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/edit_distance.h"
+#include "store/base/format.h"
 #include "store/base/utf8.h"
 
 namespace cloakroom {
@@ -115,7 +116,7 @@ std::vector<std::string_view> AclUser::Flags() const {
 }
 
 std::string AclUser::Rules() const {
-  std::string rules = fmt::format("{}", fmt::join(Flags(), " "));
+  std::string rules = JoinText(Flags(), " ");
   for (const std::string& hash : passwords.hashes) rules += " #" + hash;
   return rules + " " + RightsRules();
 }

@@ -105,10 +105,10 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
   keys.ForEachDatabase([&](uint32_t db) { databases.push_back(db); });
   std::sort(databases.begin(), databases.end());
   text.Begin(kGauge, "keys", "Keys of a database.");
-  for (const uint32_t db : databases) text.Add(keys.OwnSize(db), {{"db", fmt::to_string(db)}});
+  for (const uint32_t db : databases) text.Add(keys.OwnSize(db), {{"db", std::to_string(db)}});
   text.Begin(kGauge, "expiring_keys", "Keys of a database that have a TTL.");
   for (const uint32_t db : databases)
-    text.Add(keys.SizeWithDeadline(db), {{"db", fmt::to_string(db)}});
+    text.Add(keys.SizeWithDeadline(db), {{"db", std::to_string(db)}});
   text.Counter(
       "keys_expired_total", "Keys that expired.",
       keys.counters().expired_keys - source.dispatcher.meter().counters().expired_keys_before);

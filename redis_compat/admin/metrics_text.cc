@@ -84,7 +84,7 @@ void MetricsText::Histogram(std::string_view name, std::string_view help,
   for (size_t i = 0; i < counts.size(); ++i) {
     count += counts[i];
     const bool last = i == bounds_us.size();
-    BeginSample("_bucket", {{"le", last ? "+Inf" : fmt::to_string(SecondsOfUs(bounds_us[i]))}});
+    BeginSample("_bucket", {{"le", last ? "+Inf" : fmt::format("{}", SecondsOfUs(bounds_us[i]))}});
     EndSample(count);
   }
   BeginSample("_sum", {});

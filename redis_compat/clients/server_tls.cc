@@ -1,6 +1,5 @@
 #include "redis_compat/clients/server_tls.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,6 +9,7 @@
 #include "redis_compat/clients/tls_files.h"
 #include "redis_compat/config/tls_settings.h"
 #include "redis_compat/migrate/redis_url.h"
+#include "store/base/format.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -57,12 +57,9 @@ Result<void> CheckValidAt(TimeMs now, const std::optional<CertificateFacts>& cer
   if (!certificate || (certificate->not_before_ms <= now && now < certificate->not_after_ms))
     return {};
   const bool early = now < certificate->not_before_ms;
-  const std::time_t seconds =
-      (early ? certificate->not_before_ms : certificate->not_after_ms) / 1000;
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  return Fail(Code::kInvalid, "{} '{}' {} {:%Y-%m-%d %H:%M:%S} UTC", option, path,
-              early ? "is not valid before" : "has expired at", parts);
+  return Fail(Code::kInvalid, "{} '{}' {} {}", option, path,
+              early ? "is not valid before" : "has expired at",
+              UtcText(early ? certificate->not_before_ms : certificate->not_after_ms));
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "redis_compat/config/config_text.h"
 #include "redis_compat/config/foreign_options.h"
 #include "redis_compat/config/renamed_commands.h"
+#include "store/base/format.h"
 #include "store/base/utf8.h"
 
 namespace cloakroom {
@@ -172,7 +173,7 @@ Result<void> ConfigReader::TakeOption(const Option& option, Words words) {
   if (!done && done.error().code == Code::kUnavailable && (option.flags & kOnlyDefault) != 0) {
     Note(line_, LogLevel::kWarning,
          fmt::format("{} '{}' has no effect: the server behaves as with '{}'", words[0],
-                     fmt::join(words.subspan(1), " "), option.default_text));
+                     JoinText(words.subspan(1), " "), option.default_text));
     return {};
   }
   if (done && (option.flags & kOnlyDefault) != 0)
@@ -225,9 +226,9 @@ Result<AclUser> ConfigReader::ReadUser(const std::string& name, const UserLine& 
   AclUser user = NewUser(context);
   std::string refused;
   if (const Result<void> applied = ApplyRules(rules, context, user, refused); !applied)
-    return Fail(applied.error().code, "Error in user declaration: {}",
-                DescribeRefusal(applied.error(), refused, fmt::format("{}", fmt::join(rules, " ")),
-                                StrayWords::kHidden));
+    return Fail(
+        applied.error().code, "Error in user declaration: {}",
+        DescribeRefusal(applied.error(), refused, JoinText(rules, " "), StrayWords::kHidden));
   if (name != kDefaultUser) return user;
   const bool names_channels = std::any_of(rules.begin(), rules.end(), [](std::string_view rule) {
     return rule.starts_with('&') || EqualsIgnoreCase(rule, "allchannels") ||

@@ -11,6 +11,7 @@
 #include "redis_compat/command/key_events.h"
 #include "redis_compat/config/config_options.h"
 #include "redis_compat/migrate/redis_url.h"
+#include "store/base/format.h"
 #include "store/base/host_name.h"
 #include "store/base/memory_size.h"
 
@@ -283,7 +284,7 @@ Result<OptionValue> ReadOptionValue(const Option& option, std::span<const std::s
   // An unsupported option is refused, whatever the form of its value.
   if ((option.flags & kOnlyDefault) != 0 && option.kind == OptionKind::kText && words.size() > 1)
     return Fail(Code::kUnavailable, "{} '{}' is not supported yet, only '{}'", option.name,
-                fmt::join(words, " "), option.default_text);
+                JoinText(words, " "), option.default_text);
   TRY(OptionValue value, ReadByKind(option, words, current));
   if ((option.flags & kOnlyDefault) != 0 && value.text != option.default_text)
     return Fail(Code::kUnavailable, "{} '{}' is not supported yet, only '{}'", option.name,

@@ -67,7 +67,8 @@ void ForwardedRequests::UpdateTimeout(int64_t now_us) {
     const Request& request = requests_[i];
     if (request.until_us == 0 || request.fate != Fate::kSend) continue;
     const int64_t left_ms = std::max<int64_t>((request.until_us - now_us + 999) / 1000, 1);
-    fmt::format_to(&text_[at + request.timeout_at], "{:0{}}", left_ms, kTimeoutDigits);
+    text_.replace(at + request.timeout_at, kTimeoutDigits,
+                  fmt::format("{:0{}}", left_ms, kTimeoutDigits));
   }
 }
 

@@ -2,12 +2,21 @@
 
 #include <fmt/format.h>
 
-#include <iterator>
+#include <array>
+#include <ctime>
 
 namespace cloakroom {
 
 void AppendFormatted(std::string& out, fmt::string_view format, fmt::format_args args) {
-  fmt::vformat_to(std::back_inserter(out), format, args);
+  out += fmt::vformat(format, args);
+}
+
+std::string UtcText(TimeMs wall_ms) {
+  const auto seconds = static_cast<std::time_t>(wall_ms / 1000);
+  std::tm parts{};
+  gmtime_r(&seconds, &parts);
+  std::array<char, 64> text{};
+  return {text.data(), std::strftime(text.data(), text.size(), "%F %T UTC", &parts)};
 }
 
 std::string HexText(std::string_view bytes) {

@@ -4,6 +4,9 @@
 
 #include <string>
 #include <string_view>
+#include <utility>
+
+#include "store/base/time.h"
 
 namespace cloakroom {
 
@@ -16,6 +19,19 @@ template <typename... T>
 void AppendFormat(std::string& out, fmt::format_string<T...> format, T&&... args) {
   AppendFormatted(out, format, fmt::make_format_args(args...));
 }
+
+/// The texts with `separator` between them. fmt::join would add a second to each unit's
+/// compilation.
+template <typename Texts>
+[[nodiscard]] std::string JoinText(const Texts& texts, std::string_view separator) {
+  std::string joined;
+  std::string_view between;
+  for (const auto& text : texts) joined.append(std::exchange(between, separator)).append(text);
+  return joined;
+}
+
+/// A wall-clock time as "2026-12-31 01:00:05 UTC".
+[[nodiscard]] std::string UtcText(TimeMs wall_ms);
 
 /// `bytes` as two lower-case digits each.
 [[nodiscard]] std::string HexText(std::string_view bytes);

@@ -1,11 +1,9 @@
 #include "store/merge/merge_report.h"
 
-#include <fmt/chrono.h>
-#include <fmt/ranges.h>
-
 #include <algorithm>
 #include <ctime>
 
+#include "store/base/format.h"
 #include "store/merge/merge_dumps.h"
 
 namespace cloakroom {
@@ -25,7 +23,7 @@ std::string KeySlotsText(const SlotSet& slots) {
     ranges.resize(kRangesMax);
     ranges.push_back(fmt::format("and {} more ranges", count - kRangesMax));
   }
-  return fmt::format("{} slots ({})", slots.count(), fmt::join(ranges, ", "));
+  return fmt::format("{} slots ({})", slots.count(), JoinText(ranges, ", "));
 }
 
 /// Describes a set by `text`, which is for key slots. Friend slots are named if they differ.
@@ -48,13 +46,10 @@ std::string MissingText(const Topology& newest, ShardId id, const SlotSet& slots
     nodes.push_back(
         fmt::format("{}:{}", newest.Find(copy.node)->host, newest.Find(copy.node)->port));
   return fmt::format("missing: shard {}{}. Its nodes were {}", id,
-                     slots.any() ? ", " + SlotsText(slots) : "", fmt::join(nodes, ", "));
+                     slots.any() ? ", " + SlotsText(slots) : "", JoinText(nodes, ", "));
 }
 
-std::string EndText(const MergeSource& source) {
-  return fmt::format("{:%F %T} UTC",
-                     fmt::gmtime(static_cast<std::time_t>(source.wall_ms() / 1000)));
-}
+std::string EndText(const MergeSource& source) { return UtcText(source.wall_ms()); }
 
 void ReportDumps(const MergePlan& plan, MergeReport& report) {
   SlotSet used;

@@ -1,7 +1,5 @@
 #include "store/restore/backup_sender.h"
 
-#include <fmt/chrono.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -54,10 +52,10 @@ std::string BackupSender::Name() const {
     headers.append(header.history.begin(), header.history.end());
     AppendFormat(headers, "{} {} {}", header.epoch, header.sequence, header.time_ms);
   }
-  std::string name = fmt::format(
-      "the backup of {:%F %T} UTC ({:08x})",
-      fmt::gmtime(std::clamp<TimeMs>(plan_.parts[0].source->wall_ms(), 0, kDeadlineMax) / 1000),
-      Crc32c(headers));
+  std::string name =
+      fmt::format("the backup of {} ({:08x})",
+                  UtcText(std::clamp<TimeMs>(plan_.parts[0].source->wall_ms(), 0, kDeadlineMax)),
+                  Crc32c(headers));
   if (!options_.with_sessions) name += " --no-sessions";
   if (options_.id_margin != kIdMarginDefault)
     name += fmt::format(" --id-margin {}", options_.id_margin);

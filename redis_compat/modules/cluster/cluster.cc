@@ -153,7 +153,7 @@ constexpr CommandSpec WithSecretArguments(CommandSpec row) {
   return row;
 }
 
-const CommandSpec kClusterSubcommands[] = {
+constexpr CommandSpec kClusterSubcommands[] = {
     Row("abandon", 3, kChange | kNoScript | kNoMulti, "7.0.0",
         "Removes a shard whose nodes and data are permanently lost.", "shard",
         InCluster<ClusterAbandon>),
@@ -240,7 +240,7 @@ const CommandSpec kClusterSubcommands[] = {
         "ns user milliseconds", InCluster<ClusterTransits>),
 };
 
-const CommandSpec kCluster[] = {
+constexpr CommandSpec kCluster[] = {
     ContainerRow("cluster", "cluster", "3.0.0", "Inspects and manages the cluster.",
                  kClusterSubcommands),
     {"readonly",

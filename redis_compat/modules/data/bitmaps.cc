@@ -263,7 +263,7 @@ constexpr uint64_t kWritesBits = kWrite | kDenyOom;
 constexpr KeyRange kFromSecondWord{2, -1, 1};
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kBitmaps[] = {
+constexpr CommandSpec kBitmaps[] = {
     {"bitcount", -2, kReadonly, kFirstKey, "bitmap", "bitmap", "2.6.0",
      "Counts the bits of a string that are set", "key [start end [BYTE | BIT]]", BitCount},
     {"bitfield", -2, kWritesBits, kKeyOfBitField, "bitmap", "bitmap", "3.2.0",

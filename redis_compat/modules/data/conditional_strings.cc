@@ -108,7 +108,7 @@ Result<void> Digest(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kConditionalStrings[] = {
+constexpr CommandSpec kConditionalStrings[] = {
     {"delex", -2, kWrite | kFast, kFirstKey, "string", "string", "8.4.0",
      "Deletes a key, if its value meets a condition",
      "key [IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest]", DelEx},

@@ -53,7 +53,7 @@ Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kDatabases[] = {
+constexpr CommandSpec kDatabases[] = {
     {"dbsize",
      1,
      kReadonly | kFast | kAsksAllShards,

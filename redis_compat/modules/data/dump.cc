@@ -173,7 +173,7 @@ Result<void> Restore(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kDump[] = {
+constexpr CommandSpec kDump[] = {
     {"dump", 2, kReadonly, kFirstKey, "keyspace", "generic", "2.6.0",
      "Serializes a value for RESTORE", "key", Dump, kTipVaries},
     {"restore", -4, kWrite | kDenyOom, kFirstKey.As("OW update"), "keyspace dangerous", "generic",

@@ -116,7 +116,7 @@ Result<void> Persist(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kExpiry[] = {
+constexpr CommandSpec kExpiry[] = {
     {"expire", -3, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "1.0.0",
      "Sets the number of seconds until a key expires", "key seconds [NX | XX | GT | LT]", Expire},
     {"expireat", -3, kWrite | kFast, kFirstKey.As("RW update"), "keyspace", "generic", "1.2.0",

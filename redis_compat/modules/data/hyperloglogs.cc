@@ -148,7 +148,7 @@ Result<void> PfSelfTest(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 constexpr uint64_t kWritesHll = kWrite | kDenyOom | kCopiesValues;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kHyperLogLogs[] = {
+constexpr CommandSpec kHyperLogLogs[] = {
     {"pfadd", -2, kWritesHll | kFast, kFirstKey.As("RW insert"), "hyperloglog", "hyperloglog",
      "2.8.9", "Adds elements to a HyperLogLog", "key [element [element ...]]", PfAdd},
     {"pfcount", -2, kReadonly | kSplitsKeys, KeyRange{1, -1, 1, "RW access"}, "hyperloglog",

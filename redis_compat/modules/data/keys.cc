@@ -186,7 +186,7 @@ constexpr KeyRange kAllKeys{1, -1, 1};
 constexpr std::string_view kTipSum = "request_policy:multi_shard response_policy:agg_sum";
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kKeys[] = {
+constexpr CommandSpec kKeys[] = {
     {.name = "copy",
      .arity = -3,
      .flags = kWrite | kDenyOom | kCopiesValues | kToOtherShards,

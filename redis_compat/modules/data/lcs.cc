@@ -88,7 +88,7 @@ Result<void> Lcs(CommandContext& ctx, Args args, Reply& reply) {
   return reply.NamedInteger("len", length);
 }
 
-const CommandSpec kLcs[] = {
+constexpr CommandSpec kLcs[] = {
     {"lcs", -3, kReadonly, kFirstTwoKeys, "string", "string", "7.0.0",
      "Finds the longest common subsequence of two strings",
      "key key [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]", Lcs},

@@ -71,7 +71,7 @@ Result<void> ObjectHelp(CommandContext&, Args, Reply& reply) {
 constexpr KeyRange kKey{2, 2, 1, "RO"};
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kObjectSubcommands[] = {
+constexpr CommandSpec kObjectSubcommands[] = {
     {"encoding", 3, kReadonly, kKey, "keyspace", "generic", "2.2.3",
      "Returns how a value is encoded", "key", ObjectEncoding, kTipVaries},
     {"freq", 3, kReadonly, kKey, "keyspace", "generic", "4.0.0", "Returns how often a key is used",
@@ -92,7 +92,7 @@ const CommandSpec kObjectSubcommands[] = {
      "Returns how many references a value has", "key", ObjectRefCount, kTipVaries},
 };
 
-const CommandSpec kObject[] = {
+constexpr CommandSpec kObject[] = {
     ContainerRow("object", "generic", "2.2.3", "Shows how a value is stored", kObjectSubcommands),
 };
 

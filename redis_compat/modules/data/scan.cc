@@ -77,7 +77,7 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kScan[] = {
+constexpr CommandSpec kScan[] = {
     {"keys",
      2,
      kReadonly | kAsksAllShards,

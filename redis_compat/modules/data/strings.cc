@@ -305,7 +305,7 @@ constexpr KeyRange kKeyOfSet{1, 1, 1, "RW access update variable_flags", "", Key
 constexpr uint64_t kStore = kWrite | kDenyOom;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kStrings[] = {
+constexpr CommandSpec kStrings[] = {
     {.name = "append",
      .arity = 3,
      .flags = kStore | kFast,

@@ -141,14 +141,14 @@ constexpr CommandSpec CommandRow(std::string_view name, int arity, std::string_v
           .tips = tips};
 }
 
-CommandSpec KeysRow(std::string_view name, std::string_view since, std::string_view summary,
-                    Handler handler) {
+constexpr CommandSpec KeysRow(std::string_view name, std::string_view since,
+                              std::string_view summary, Handler handler) {
   CommandSpec row = CommandRow(name, -4, since, summary, "command [arg ...]", handler);
   row.redact = RedactAskedAbout;
   return row;
 }
 
-const CommandSpec kCommandCommands[] = {
+constexpr CommandSpec kCommandCommands[] = {
     CommandRow("count", 2, "2.8.13", "Counts the commands", "", Count),
     CommandRow("docs", -2, "7.0.0", "Describes commands and their arguments", "[command-name ...]",
                Docs, kTipUnordered),

@@ -96,7 +96,7 @@ constexpr uint64_t kAdmins = kAnytime | kNoScript | kAdmin;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler,
 // subcommands, find_keys, redact.
-const CommandSpec kConfigCommands[] = {
+constexpr CommandSpec kConfigCommands[] = {
     {"get",
      -3,
      kAdmins,

@@ -93,7 +93,7 @@ constexpr uint64_t kCopyAdmin = kAdmin | kNoScript | kNoMulti;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler,
 // subcommands, find_keys, redact.
-const CommandSpec kCopyOutSubcommands[] = {
+constexpr CommandSpec kCopyOutSubcommands[] = {
     {.name = "start",
      .arity = -3,
      .flags = kCopyAdmin | kNoAsyncLoading,
@@ -147,7 +147,7 @@ const CommandSpec kCopyOutSubcommands[] = {
      CopyOutHelp},
 };
 
-const CommandSpec kCopyOut[] = {
+constexpr CommandSpec kCopyOut[] = {
     ContainerRow("copyout", "server", "7.0.0", "Copies all data to a Redis", kCopyOutSubcommands),
 };
 

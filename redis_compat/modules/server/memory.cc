@@ -169,7 +169,7 @@ Result<void> MemoryHelp(CommandContext&, Args, Reply& reply) {
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kMemorySubcommands[] = {
+constexpr CommandSpec kMemorySubcommands[] = {
     {"doctor",
      2,
      0,
@@ -236,7 +236,7 @@ const CommandSpec kMemorySubcommands[] = {
      MemoryUsage},
 };
 
-const CommandSpec kMemoryCommands[] = {
+constexpr CommandSpec kMemoryCommands[] = {
     ContainerRow("memory", "server", "4.0.0", "Shows how memory is used", kMemorySubcommands),
 };
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "redis_compat/modules/server/info.h"
+#include "store/base/format.h"
 
 namespace cloakroom {
 namespace {
@@ -88,7 +89,7 @@ void CheckPacking(const IdleCompressor::Figures& packing, std::string& findings)
     findings += fmt::format(
         " * Compression is ineffective for some idle values, which do not shrink by a fifth: {}. "
         "Encrypted, signed and compressed values are like that. They stay uncompressed.\n\n",
-        fmt::join(names, ", "));
+        JoinText(names, ", "));
   }
   if (packing.overhead_bytes > packing.saved_bytes() && packing.entries > 0)
     findings += fmt::format(

@@ -59,7 +59,7 @@ Result<void> SlowLogHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 }
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
-const CommandSpec kSlowlogCommands[] = {
+constexpr CommandSpec kSlowlogCommands[] = {
     {"get",
      -2,
      kAnytime | kAdmin,
