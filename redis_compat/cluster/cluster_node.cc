@@ -27,7 +27,6 @@ constexpr TimeMs kMoveStepMs = 1;   // between turns while slots wait for anothe
 constexpr TimeMs kRowsSoonMs = 20;  // what is due later waits for any turn
 constexpr int64_t kLeaveMaxUs = 1'700'000;
 constexpr TimeMs kLeaveStepMs = 5;
-constexpr size_t kFailoverVotersMin = 3;
 constexpr TimeMs kStrangerMs = 10'000;  // how long a node of another cluster is remembered
 constexpr std::string_view kKeptOut =
     "This process is rejected because another process with the same node id is running. One of "

@@ -10,13 +10,11 @@
 namespace cloakroom {
 namespace {
 
-using Facts = HealthWatch::Facts;
-
-bool IsHeard(const Facts& facts, NodeId node) {
+bool IsHeard(const HealthWatch::Facts& facts, NodeId node) {
   return node == facts.self || facts.silent_ms(node).value_or(INT64_MAX) <= HealthWatch::kSilentMs;
 }
 
-bool IsInStep(const Facts& facts, const TopologyShard& shard) {
+bool IsInStep(const HealthWatch::Facts& facts, const TopologyShard& shard) {
   // After a restart the topology still tells of the last process.
   if (shard.primary == facts.self) return facts.has_fresh_copy;
   return std::any_of(
@@ -26,7 +24,7 @@ bool IsInStep(const Facts& facts, const TopologyShard& shard) {
 }
 
 /// A shard with a copy on a silent node, or nullptr.
-const TopologyShard* ShardWithSilentCopy(const Facts& facts) {
+const TopologyShard* ShardWithSilentCopy(const HealthWatch::Facts& facts) {
   for (const TopologyShard& shard : facts.topology.shards)
     for (const ShardReplica& copy : shard.replicas)
       if (!IsHeard(facts, copy.node)) return &shard;
@@ -34,7 +32,8 @@ const TopologyShard* ShardWithSilentCopy(const Facts& facts) {
 }
 
 /// A shard that has too few copies in step, though it has more nodes, or nullptr.
-const ClusterHealth::Shard* ShardBehind(const Facts& facts, const ClusterHealth& health) {
+const ClusterHealth::Shard* ShardBehind(const HealthWatch::Facts& facts,
+                                        const ClusterHealth& health) {
   for (const ClusterHealth::Shard& shard : health.shards) {
     const auto nodes = std::count_if(
         facts.topology.nodes.begin(), facts.topology.nodes.end(), [&](const TopologyNode& node) {

@@ -7,7 +7,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kNotFound = std::string_view::npos;
+constexpr size_t kNoPosition = std::string_view::npos;
 
 bool IsLuaLetter(char c) { return c == '_' || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z'); }
 
@@ -19,7 +19,7 @@ std::string_view SkipLuaSpace(std::string_view code) {
 bool EndsInLuaComment(std::string_view before) {
   constexpr size_t kLineMax = 200;
   before.remove_prefix(before.size() - std::min(before.size(), kLineMax));
-  return before.find("--", before.find_last_of("\r\n]'\"") + 1) != kNotFound;
+  return before.find("--", before.find_last_of("\r\n]'\"") + 1) != kNoPosition;
 }
 
 /// Whether `code`, which follows the word `redis`, certainly calls no session command.
@@ -30,7 +30,7 @@ bool AvoidsSessions(std::string_view code, const Registry& registry) {
   if (!code.starts_with('(')) return false;
   code = SkipLuaSpace(code.substr(1));
   const size_t end = code.find_first_of("'\"\\", 1);
-  if (end == kNotFound || code[end] != code[0]) return false;
+  if (end == kNoPosition || code[end] != code[0]) return false;
   const std::string_view name[] = {code.substr(1, end - 1)};
   code = SkipLuaSpace(code.substr(end + 1));
   if (!code.starts_with(',') && !code.starts_with(')')) return false;
@@ -42,7 +42,7 @@ bool AvoidsSessions(std::string_view code, const Registry& registry) {
 bool MayCallSessions(std::string_view text, const Registry& registry) {
   // These are all globals of the sandbox through which a script can reach redis.call.
   for (const std::string_view global : {"redis", "server", "_G", "load", "loadstring"}) {
-    for (size_t at = text.find(global); at != kNotFound; at = text.find(global, at + 1)) {
+    for (size_t at = text.find(global); at != kNoPosition; at = text.find(global, at + 1)) {
       const std::string_view rest = text.substr(at + global.size());
       if ((at > 0 && IsLuaLetter(text[at - 1])) || (!rest.empty() && IsLuaLetter(rest[0])))
         continue;

@@ -73,7 +73,7 @@ constexpr UnsupportedCommand kUnsupported[] = {
     {"cluster|flushslot", kEmptiesSlots},
     {"trimslots", kEmptiesSlots},
 };
-constexpr UnsupportedCommand kNone;
+constexpr UnsupportedCommand kNotListed;
 constexpr UnsupportedCommand kNoFunctions{"function|restore", kNothing};
 constexpr size_t kEmptyPayloadBytes = 10;  // a version and a checksum
 
@@ -104,7 +104,7 @@ const UnsupportedCommand& FindUnsupportedCommand(Args args) {
   const auto* const found =
       std::find_if(std::begin(kUnsupported), std::end(kUnsupported),
                    [&](const UnsupportedCommand& each) { return IsNamed(args, each.name); });
-  return found == std::end(kUnsupported) ? kNone : *found;
+  return found == std::end(kUnsupported) ? kNotListed : *found;
 }
 
 std::optional<std::string_view> WrittenKey(const UnsupportedCommand& command, Args args) {

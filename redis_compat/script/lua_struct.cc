@@ -27,13 +27,14 @@ struct Format {
   bool big_endian = std::endian::native == std::endian::big;
 };
 
-struct Option {
+struct StructOption {
   char letter;
   size_t size;     // bytes in the data; 0 for `s`, `c0`, marks and unknown letters
   size_t padding;  // bytes before them
 };
 
-static_assert(std::is_trivially_destructible_v<Format> && std::is_trivially_destructible_v<Option>);
+static_assert(std::is_trivially_destructible_v<Format> &&
+              std::is_trivially_destructible_v<StructOption>);
 
 bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 
@@ -86,8 +87,8 @@ size_t TakeSize(lua_State* lua, Format& format, char letter) {
 
 /// Takes the next option, whose value is at `position` of the data. Precondition: the format is not
 /// at its end.
-Option TakeOption(lua_State* lua, Format& format, size_t position) {
-  Option option{.letter = *format.rest++, .size = 0, .padding = 0};
+StructOption TakeOption(lua_State* lua, Format& format, size_t position) {
+  StructOption option{.letter = *format.rest++, .size = 0, .padding = 0};
   option.size = TakeSize(lua, format, option.letter);
   const size_t alignment = std::min(option.size, format.alignment);
   // If the size is not a power of two, this is not a proper alignment. Redis pads in the same way.
@@ -155,7 +156,7 @@ int64_t ExtendSign(uint64_t value, size_t size) {
 }
 
 /// Appends argument `arg` for the option `s` or `c`. Returns the number of appended bytes.
-size_t AddString(lua_State* lua, luaL_Buffer* out, const Option& option, int arg) {
+size_t AddString(lua_State* lua, luaL_Buffer* out, const StructOption& option, int arg) {
   size_t length = 0;
   const char* text = luaL_checklstring(lua, arg, &length);
   if (option.letter == 's') {
@@ -181,7 +182,7 @@ int StructPack(lua_State* lua) {
   int arg = 2;
   size_t position = 0;
   while (*format.rest != '\0') {
-    const Option option = TakeOption(lua, format, position);
+    const StructOption option = TakeOption(lua, format, position);
     for (size_t i = 0; i < option.padding; ++i) luaL_addchar(&out, '\0');
     position += option.padding + option.size;
     switch (option.letter) {
@@ -224,7 +225,7 @@ int StructPack(lua_State* lua) {
 /// Pushes the string at `data` for the option `s` or `c`. Returns the number of bytes that it
 /// takes.
 ///   values  the number of values on the stack; `c0` replaces the last one, which is its length
-size_t PushString(lua_State* lua, const Option& option, const char* data, size_t left,
+size_t PushString(lua_State* lua, const StructOption& option, const char* data, size_t left,
                   int& values) {
   if (option.letter == 's') {
     const void* end = std::memchr(data, '\0', left);
@@ -258,7 +259,7 @@ int StructUnpack(lua_State* lua) {
   luaL_argcheck(lua, position != SIZE_MAX, 3, "offset must be 1 or greater");
   int values = 0;
   while (*format.rest != '\0') {
-    const Option option = TakeOption(lua, format, position);
+    const StructOption option = TakeOption(lua, format, position);
     luaL_argcheck(lua, position <= length && option.padding + option.size <= length - position, 2,
                   "data string too short");
     luaL_checkstack(lua, 2, "too many results");  // for the value, and for the position at the end
@@ -314,7 +315,7 @@ int Size(lua_State* lua) {
   Format format{.rest = luaL_checkstring(lua, 1)};
   size_t position = 0;
   while (*format.rest != '\0') {
-    const Option option = TakeOption(lua, format, position);
+    const StructOption option = TakeOption(lua, format, position);
     position += option.padding + option.size;
     if (option.letter == 's') luaL_argerror(lua, 1, "option 's' has no fixed size");
     if (option.letter == 'c' && option.size == 0)

@@ -19,7 +19,7 @@ constexpr std::string_view kTaken = "%Y %m %d %H %M %S %F and %%";
 using Fields = std::array<int64_t, kDateUnits.size()>;
 constexpr Fields kEarliest = {1970, 1, 1, 0, 0, 0};
 
-constexpr size_t WidthOf(char unit) { return unit == 'Y' ? 4 : 2; }
+constexpr size_t DigitsOf(char unit) { return unit == 'Y' ? 4 : 2; }
 
 Fields FieldsOf(TimeMs time) {
   const std::chrono::sys_time<std::chrono::milliseconds> at{std::chrono::milliseconds(time)};
@@ -98,7 +98,7 @@ std::string DatedName::At(TimeMs time) const {
   for (const Part& part : parts_)
     name += part.unit == 0
                 ? part.text
-                : fmt::format("{:0{}}", fields[kDateUnits.find(part.unit)], WidthOf(part.unit));
+                : fmt::format("{:0{}}", fields[kDateUnits.find(part.unit)], DigitsOf(part.unit));
   return name;
 }
 
@@ -108,7 +108,7 @@ std::optional<TimeMs> DatedName::TimeOf(std::string_view name) const {
   Fields fields = kEarliest;
   std::string_view rest = name;
   for (const Part& part : parts_) {
-    const size_t size = part.unit == 0 ? part.text.size() : WidthOf(part.unit);
+    const size_t size = part.unit == 0 ? part.text.size() : DigitsOf(part.unit);
     const std::string_view piece = rest.substr(0, size);
     if (piece.size() < size) return std::nullopt;
     rest.remove_prefix(size);

@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-using Kind = StatePart::Kind;
+using PartKind = StatePart::Kind;
 
 // Above this size, sending a changed part is cheaper than sending the whole value.
 constexpr size_t kLargeBytes = size_t{64} << 10;
@@ -27,8 +27,9 @@ std::string StatePart::Name() const {
   std::string name(1, static_cast<char>(kind));
   AppendVarint(name, db);
   AppendSized(name, key);
-  if (kind == Kind::kElement || kind == Kind::kRevoked || kind == Kind::kHistory) name += element;
-  if (kind == Kind::kBytes) {
+  if (kind == PartKind::kElement || kind == PartKind::kRevoked || kind == PartKind::kHistory)
+    name += element;
+  if (kind == PartKind::kBytes) {
     AppendVarint(name, offset);
     AppendVarint(name, size_bytes);
   }
@@ -37,13 +38,14 @@ std::string StatePart::Name() const {
 
 StatePart StatePart::Of(std::string_view name) {
   StatePart part;
-  part.kind = static_cast<Kind>(name.front());
+  part.kind = static_cast<PartKind>(name.front());
   ByteReader bytes(name.substr(1));
   part.db = static_cast<uint32_t>(bytes.Varint());
   part.key = bytes.Sized();
-  if (part.kind == Kind::kElement || part.kind == Kind::kRevoked || part.kind == Kind::kHistory)
+  if (part.kind == PartKind::kElement || part.kind == PartKind::kRevoked ||
+      part.kind == PartKind::kHistory)
     part.element = bytes.Bytes(bytes.left());
-  if (part.kind == Kind::kBytes) {
+  if (part.kind == PartKind::kBytes) {
     part.offset = bytes.Varint();
     part.size_bytes = bytes.Varint();
   }
@@ -71,9 +73,9 @@ ChangedParts::~ChangedParts() { keys_.RemoveChangeObserver(*this); }
 
 bool ChangedParts::Concerns(const StatePart& part) const {
   if (slots_ == nullptr) return !IsRowDb(part.db);
-  if (part.kind == Kind::kPolicy || part.kind == Kind::kHistory) return true;
-  if (part.kind == Kind::kRevoked && part.key == kEveryUser) return true;
-  if (part.kind == Kind::kSession) return (*slots_)[SessionKey::FromBytes(part.key).slot()];
+  if (part.kind == PartKind::kPolicy || part.kind == PartKind::kHistory) return true;
+  if (part.kind == PartKind::kRevoked && part.key == kEveryUser) return true;
+  if (part.kind == PartKind::kSession) return (*slots_)[SessionKey::FromBytes(part.key).slot()];
   return (*slots_)[SlotIn(part.db, SlotOf(part.key))];
 }
 
@@ -156,21 +158,21 @@ void ChangedParts::NoteValue(const Op& op) {
   if (const std::optional<CollectionOp> edit = CollectionOpOf(op.kind)) {
     if (const NamedType* const type = TypeOf(edit->type).named())
       return type->ReadOp(op, entry, [&](const Element& element) {
-        Add({.kind = Kind::kElement, .db = op.db, .key = op.key, .element = element.name});
+        Add({.kind = PartKind::kElement, .db = op.db, .key = op.key, .element = element.name});
       });
     if (ListMirror* const mirror = FindMirror(part.Name())) {
       mirror->WillApply(op, *entry);
-      part.kind = Kind::kListChanges;
+      part.kind = PartKind::kListChanges;
     }
   }
   switch (op.kind) {
     case OpKind::kSetDeadline:
-      part.kind = Kind::kDeadline;
+      part.kind = PartKind::kDeadline;
       break;
     case OpKind::kAppendString:
     case OpKind::kWriteString:
       if (op.payload.size() > kLargeBytes) break;
-      part.kind = Kind::kBytes;
+      part.kind = PartKind::kBytes;
       part.offset = op.offset;
       part.size_bytes = op.payload.size();
       break;
@@ -181,7 +183,7 @@ void ChangedParts::NoteValue(const Op& op) {
 }
 
 void ChangedParts::NoteSession(const Op& op) {
-  StatePart part{.kind = Kind::kSession, .key = op.key};
+  StatePart part{.kind = PartKind::kSession, .key = op.key};
   if (op.kind == kOpSessionPut || op.kind == kOpSessionSlide || op.kind == kOpSessionMerge ||
       op.kind == kOpSessionPlace || op.kind == kOpSessionLogout)
     return Add(part);
@@ -200,7 +202,7 @@ void ChangedParts::NoteSession(const Op& op) {
   }
   if (SessionForgetOp forget; slots_ != nullptr && op.kind == kOpSessionForget) {
     CHECK(Decode(op, forget));
-    if (!forget.handle) Add({.kind = Kind::kHistory, .key = forget.user, .element = forget.ns});
+    if (!forget.handle) Add({.kind = PartKind::kHistory, .key = forget.user, .element = forget.ns});
   }
   if (op.kind != kOpSessionRotate) return;  // SessionEnded reports the end of sessions
   Add(part);
@@ -212,18 +214,18 @@ void ChangedParts::NoteSession(const Op& op) {
     const SessionView old = sessions.View(*sessions.At(rotate.key));
     const Namespace& ns = sessions.NamespaceOf(old);
     if (!old.anonymous() && sessions.PolicyOf(&ns).history_ms != 0)
-      Add({.kind = Kind::kHistory, .key = old.user, .element = ns.name});
+      Add({.kind = PartKind::kHistory, .key = old.user, .element = ns.name});
   }
   part.key = rotate.next.view();
   Add(part);
 }
 
 void ChangedParts::SessionEnded(const SessionKey& key) {
-  Add({.kind = Kind::kSession, .key = key.view()});
+  Add({.kind = PartKind::kSession, .key = key.view()});
 }
 
 void ChangedParts::TokenChanged(const SessionKey& key) {
-  if (slots_ != nullptr) Add({.kind = Kind::kSession, .key = key.view()});
+  if (slots_ != nullptr) Add({.kind = PartKind::kSession, .key = key.view()});
 }
 
 }  // namespace cloakroom

@@ -48,20 +48,20 @@ enum class Part : char {
 };
 
 /// The bytes that are hashed: numbers and sized texts in a row.
-class Form {
+class Fingerprint {
  public:
-  Form& Begin(Part part) {
+  Fingerprint& Begin(Part part) {
     bytes_.assign(1, static_cast<char>(part));
     return *this;
   }
   /// Adds the sum of the whole that this is a part of.
-  Form& Of(const Sum& whole) { return Number(whole.high).Number(whole.low); }
-  Form& Number(uint64_t value) {
+  Fingerprint& Of(const Sum& whole) { return Number(whole.high).Number(whole.low); }
+  Fingerprint& Number(uint64_t value) {
     AppendVarint(bytes_, value);
     return *this;
   }
-  Form& Time(TimeMs value) { return Number(static_cast<uint64_t>(value)); }
-  Form& Text(std::string_view text) {
+  Fingerprint& Time(TimeMs value) { return Number(static_cast<uint64_t>(value)); }
+  Fingerprint& Text(std::string_view text) {
     AppendSized(bytes_, text);
     return *this;
   }
@@ -77,7 +77,7 @@ class DigestSink final : public CaptureSink {
     Sum all = sum_;
     for (const auto& [user, records] : ended_)
       for (const std::string& record : records)
-        all += Form().Begin(Part::kEnded).Text(record).sum();
+        all += Fingerprint().Begin(Part::kEnded).Text(record).sum();
     return all;
   }
 
@@ -90,14 +90,14 @@ class DigestSink final : public CaptureSink {
     if (policy == nullptr || from_the_start) return;
     std::string bytes;
     AppendPolicy(bytes, *policy);
-    sum_ += form_.Begin(Part::kPolicy).Text(name).Text(bytes).sum();
+    sum_ += fingerprint_.Begin(Part::kPolicy).Text(name).Text(bytes).sum();
   }
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override {
-    sum_ += form_.Begin(Part::kTombstone).Text(key.view()).Time(until).sum();
+    sum_ += fingerprint_.Begin(Part::kTombstone).Text(key.view()).Time(until).sum();
   }
   void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) override {
-    sum_ += form_.Begin(Part::kTombstone)
+    sum_ += fingerprint_.Begin(Part::kTombstone)
                 .Text(key.view())
                 .Time(until)
                 .Text(spent.session.view())
@@ -111,7 +111,8 @@ class DigestSink final : public CaptureSink {
     if (records.size() > SessionHistory::kUserRecordsMax) KeepNewest(records);
   }
   void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override {
-    sum_ += form_.Begin(Part::kMark).Text(names_.at(ns)).Text(user).Time(at).Time(until).sum();
+    sum_ +=
+        fingerprint_.Begin(Part::kMark).Text(names_.at(ns)).Text(user).Time(at).Time(until).sum();
   }
   void OnEntry(uint32_t db, const Entry& entry) override;
   void OnLarge(const LargeEntry& entry) override {
@@ -138,7 +139,7 @@ class DigestSink final : public CaptureSink {
   };
 
   Sum AddKey(uint32_t db, std::string_view key, ValueType type, TimeMs deadline) {
-    const Sum sum = form_.Begin(Part::kKey)
+    const Sum sum = fingerprint_.Begin(Part::kKey)
                         .Number(db)
                         .Number(static_cast<uint64_t>(type))
                         .Text(key)
@@ -148,20 +149,20 @@ class DigestSink final : public CaptureSink {
     return sum;
   }
   void AddBytes(const Sum& key, uint64_t at, std::string_view bytes) {
-    sum_ += form_.Begin(Part::kBytes).Of(key).Number(at).Text(bytes).sum();
+    sum_ += fingerprint_.Begin(Part::kBytes).Of(key).Number(at).Text(bytes).sum();
   }
   void AddElement(const Sum& key, ValueType type, uint64_t index, const Element& element) {
-    form_.Begin(Part::kElement).Of(key).Text(element.name).Text(element.value);
-    if (element.deadline != kNoDeadline) form_.Time(element.deadline);
-    if (TypeOf(type).named() == nullptr) form_.Number(index);
-    sum_ += form_.sum();
+    fingerprint_.Begin(Part::kElement).Of(key).Text(element.name).Text(element.value);
+    if (element.deadline != kNoDeadline) fingerprint_.Time(element.deadline);
+    if (TypeOf(type).named() == nullptr) fingerprint_.Number(index);
+    sum_ += fingerprint_.sum();
   }
   void Done(uint64_t number, Large& large, uint64_t size) {
     large.done += size;
     if (large.done == large.size) large_.erase(number);
   }
   void AddItem(const Sum& session, const SessionItem& item, bool meta) {
-    sum_ += form_.Begin(Part::kItem)
+    sum_ += fingerprint_.Begin(Part::kItem)
                 .Of(session)
                 .Number(meta ? 1 : 0)
                 .Text(item.name)
@@ -172,7 +173,7 @@ class DigestSink final : public CaptureSink {
   }
 
   Sum sum_;
-  Form form_;
+  Fingerprint fingerprint_;
   std::unordered_map<uint32_t, std::string> names_;  // of namespaces
   std::unordered_map<uint64_t, Large> large_;        // by their numbers
   // By namespace and user. Which records count is known only when all have come.
@@ -181,7 +182,7 @@ class DigestSink final : public CaptureSink {
 
 void DigestSink::OnSession(const CapturedSession& session) {
   const SessionView& view = session.view;
-  form_.Begin(Part::kSession)
+  fingerprint_.Begin(Part::kSession)
       .Text(view.key)
       .Text(names_.at(view.ns))
       .Text(view.user)
@@ -198,8 +199,8 @@ void DigestSink::OnSession(const CapturedSession& session) {
       .Time(view.abs_ms)
       .Text(view.spent);
   for (const SpentToken& spent : session.spent)
-    form_.Text(spent.nonce.view()).Time(spent.grace_until).Time(spent.rotated_at);
-  const Sum sum = form_.sum();
+    fingerprint_.Text(spent.nonce.view()).Time(spent.grace_until).Time(spent.rotated_at);
+  const Sum sum = fingerprint_.sum();
   sum_ += sum;
   ForEachMeta(view, session.names, [&](const SessionItem& item) { AddItem(sum, item, true); });
   ForEachField(view, session.names, [&](const SessionItem& item) { AddItem(sum, item, false); });

@@ -21,7 +21,7 @@ namespace {
 
 constexpr size_t kStep = 16;          // blocks come in steps of this, and so do malloc's small ones
 constexpr size_t kIndexBytes = 16;    // an entry's place in a segment that has just split
-constexpr size_t kTimerBytes = 8;     // in the expiry wheel
+constexpr size_t kBytesPerTimer = 8;  // in the expiry wheel
 constexpr size_t kTableBytes = 4096;  // an empty collection
 constexpr size_t kSessionBytes = 256;  // a session without fields, with its user's index
 constexpr size_t kMergeBytes = 64;
@@ -143,11 +143,11 @@ void RoomPlan::Expand(Planned& at) {
 }
 
 void RoomPlan::Arm(Planned& at) {
-  if (!std::exchange(at.armed, true)) bytes_ += kTimerBytes;
+  if (!std::exchange(at.armed, true)) bytes_ += kBytesPerTimer;
 }
 
 void RoomPlan::ArmFields(Planned& at, const KeyRef& key) {
-  if (!std::exchange(at.timed, true)) bytes_ += EntryRoom(key.bytes.size(), 0) + kTimerBytes;
+  if (!std::exchange(at.timed, true)) bytes_ += EntryRoom(key.bytes.size(), 0) + kBytesPerTimer;
 }
 
 void RoomPlan::AddFieldDeadlines(const Op& op, const KeyRef& key) {
@@ -215,7 +215,7 @@ size_t RoomPlan::RoomForElements(const Op& op, const KeyRef& key, ValueType type
   at.members += op.count;
   if (room.may_outgrow) {
     at.is_table = true;
-    return kTableBytes + EntryRoom(key.bytes.size(), sizeof(void*)) + kTimerBytes + 8 * old +
+    return kTableBytes + EntryRoom(key.bytes.size(), sizeof(void*)) + kBytesPerTimer + 8 * old +
            as_table + before.elements * room.element_bytes;
   }
   if (room.known_bytes >= bytes) return 0;

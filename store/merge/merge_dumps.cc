@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "store/base/number.h"
+#include "store/op/session_op.h"
 #include "store/op/session_policy.h"
 #include "store/rdb/dump_loader.h"
 

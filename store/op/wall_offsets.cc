@@ -11,7 +11,7 @@ namespace {
 // No clock shows a time further away than a deadline can express.
 constexpr TimeMs kAheadMax = kDeadlineMax;
 
-bool IsBefore(TimeMs time, const WallOffset& offset) { return time < offset.since; }
+bool PrecedesOffset(TimeMs time, const WallOffset& offset) { return time < offset.since; }
 
 }  // namespace
 
@@ -36,7 +36,7 @@ void WallOffsets::DropLeast() {
 
 /// The index of the offset that holds at `time`. The first one also holds for all times before it.
 size_t WallOffsets::IndexAt(TimeMs time) const {
-  const auto next = std::upper_bound(all_.begin(), all_.end(), time, IsBefore);
+  const auto next = std::upper_bound(all_.begin(), all_.end(), time, PrecedesOffset);
   return next == all_.begin() ? 0 : static_cast<size_t>(next - all_.begin()) - 1;
 }
 
@@ -66,7 +66,7 @@ TimeMs WallOffsets::LastAt(TimeMs wall) const {
 WallOffsets WallOffsets::After(TimeMs after) const {
   WallOffsets later;
   if (all_.empty()) return later;
-  const auto first = std::upper_bound(all_.begin(), all_.end(), after, IsBefore);
+  const auto first = std::upper_bound(all_.begin(), all_.end(), after, PrecedesOffset);
   later.all_.assign(std::min(first, all_.end() - 1), all_.end());
   return later;
 }

@@ -19,7 +19,7 @@ constexpr size_t kSendBytes = size_t{128} << 10;  // of one write to a replica
 constexpr int64_t kImageSliceUs = 100;
 // A replica sends something at least once a second. After a longer silence than this it may be
 // gone, along with the records that it had not synced.
-constexpr int64_t kPresentUs = 3'000'000;
+constexpr int64_t kFeedPresentUs = 3'000'000;
 constexpr int64_t kUnderWayUs = 1'000'000;      // what a dead process has sent may still arrive
 constexpr int64_t kHeartbeatMaxUs = 1'000'000;  // even if records are sent all the time
 
@@ -73,7 +73,7 @@ class ReplicationFeeds::Feed final : public StreamEvents {
   /// greeted, an older connection of the same replica still counts.
   [[nodiscard]] bool Present() const {
     return greeted && feed.state() == PrimaryFeed::State::kRecords && lost.empty() && !doubted_us &&
-           owner_.clock_.MonotonicUs() - heard_us <= kPresentUs;
+           owner_.clock_.MonotonicUs() - heard_us <= kFeedPresentUs;
   }
 
   StreamPtr stream;

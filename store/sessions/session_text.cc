@@ -29,7 +29,7 @@ constexpr size_t kPackedCharsMax = std::tuple_size_v<SessionText>;
 constexpr size_t kUuidBytes = 16;
 constexpr size_t kUuidChars = 36;
 
-constexpr uint8_t kNone = 255;  // the character is not in the alphabet
+constexpr uint8_t kNotInAlphabet = 255;  // the character is not in the alphabet
 
 /// The characters of a form by their bits, and their bits by character.
 template <size_t kSize>
@@ -38,7 +38,7 @@ struct Alphabet {
   std::array<uint8_t, 256> bits;
 
   constexpr explicit Alphabet(const char (&text)[kSize + 1]) : chars(), bits() {
-    bits.fill(kNone);
+    bits.fill(kNotInAlphabet);
     for (size_t i = 0; i < kSize; ++i) {
       chars[i] = text[i];
       bits[static_cast<uint8_t>(text[i])] = static_cast<uint8_t>(i);
@@ -47,7 +47,7 @@ struct Alphabet {
   [[nodiscard]] uint8_t BitsOf(char c) const { return bits[static_cast<uint8_t>(c)]; }
   [[nodiscard]] bool Has(std::string_view text) const {
     for (const char c : text)
-      if (BitsOf(c) == kNone) return false;
+      if (BitsOf(c) == kNotInAlphabet) return false;
     return true;
   }
 };
@@ -89,7 +89,7 @@ bool IsDash(size_t at) { return at == 8 || at == 13 || at == 18 || at == 23; }
 
 char* PutUuid(char* out, std::string_view text) {
   for (size_t i = 0; i < kUuidChars; ++i)
-    if (IsDash(i) ? text[i] != '-' : kHex.BitsOf(text[i]) == kNone) return nullptr;
+    if (IsDash(i) ? text[i] != '-' : kHex.BitsOf(text[i]) == kNotInAlphabet) return nullptr;
   *out++ = static_cast<char>(kUuidCode);
   for (size_t i = 0; i < kUuidChars; i += 2) {
     if (IsDash(i)) ++i;
@@ -214,7 +214,7 @@ std::string_view UuidText(const char* bytes, SessionText& buffer) {
 
 char* Pack(char* out, std::string_view text) {
   const size_t size = text.size();
-  const bool digit = kHex.BitsOf(text[0]) != kNone;
+  const bool digit = kHex.BitsOf(text[0]) != kNotInAlphabet;
   // An integer is never longer than its digits packed as hex, which are shorter than six bits each.
   if ((digit || text[0] == '-') && size <= kIntegerTextMax)
     if (char* const end = PutIntegerBytes(out, text)) return end;

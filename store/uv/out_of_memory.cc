@@ -27,17 +27,17 @@ bool IsMemoryExhausted() {
 }
 
 [[noreturn]] void ExitOutOfMemory() {
-  constexpr std::string_view kLine =
+  constexpr std::string_view kMessage =
       "Out of memory: an allocation failed. Lower maxmemory, or raise the limit of the process\n";
   constexpr unsigned kLogSeconds = 5;
   alarm(kLogSeconds);  // this thread may hold a lock that logging needs
   if (void* const reserve = reserve_for_log.exchange(nullptr)) {
     std::free(reserve);
     flush_queued_lines();  // a full queue would drop the line
-    LogLine(LogLevel::kWarning, kLine.substr(0, kLine.size() - 1));
+    LogLine(LogLevel::kWarning, kMessage.substr(0, kMessage.size() - 1));
     flush_queued_lines();
   } else {  // logging has failed too, or another thread is at it
-    std::ignore = write(STDERR_FILENO, kLine.data(), kLine.size());
+    std::ignore = write(STDERR_FILENO, kMessage.data(), kMessage.size());
     sleep(2);
   }
   _exit(1);

@@ -14,7 +14,7 @@ namespace cloakroom {
 namespace {
 
 // How long to wait after the kernel has refused a huge page.
-constexpr TimeMs kRefusedMs = 5000;
+constexpr TimeMs kRetryAfterRefusalMs = 5000;
 constexpr size_t kSmallPageBytes = 4096;  // the smallest that a kernel or its host has
 
 // Whether the kernel has made a huge page. Then the last small page is present, although only the
@@ -99,7 +99,7 @@ void UvHugePages::Finish() {
   else if (page != nullptr)
     ChunkArena::UnmapHugePage(page);
   busy_ = !is_huge_;
-  if (busy_) timer_->Start(kRefusedMs);
+  if (busy_) timer_->Start(kRetryAfterRefusalMs);
 }
 
 }  // namespace cloakroom

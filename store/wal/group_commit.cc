@@ -15,7 +15,7 @@ constexpr TimeMs kRetryMs = 1000;
 // A record needs more than its ops: its own frame, and that of a marker which may come before it.
 constexpr uint64_t kFramesBytes = 2 * kWalFrameBytes;
 // A huge batch's memory is freed at once. That of a busy time is freed soon after it.
-constexpr size_t kKeepBytesMax = size_t{4} << 20;
+constexpr size_t kKeptCapacityMax = size_t{4} << 20;
 constexpr size_t kKeepBytesMin = size_t{256} << 10;
 constexpr size_t kUsedPartMin = 16;  // a buffer is kept if at least one in so many bytes was used
 
@@ -179,7 +179,7 @@ void GroupCommit::Written(Result<void> result, std::string bytes, bool and_sync)
   batch_bytes_ = 0;
   batch_memory_ = 0;
   if (and_sync) synced_ = written_;
-  const size_t most = std::clamp(bytes.size() * kUsedPartMin, kKeepBytesMin, kKeepBytesMax);
+  const size_t most = std::clamp(bytes.size() * kUsedPartMin, kKeepBytesMin, kKeptCapacityMax);
   if (bytes.capacity() <= most) {
     bytes.clear();
     spare_ = std::move(bytes);

@@ -29,7 +29,6 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kFailoverVotersMin = 3;
 constexpr int64_t kPlannedShardsMax = 1000;
 constexpr size_t kNamedUsersMax = 50;
 

@@ -12,7 +12,7 @@ using Arguments = std::vector<DocArgument>;
 constexpr std::string_view kRepeat = "...";
 constexpr int kDepthMax = 32;
 
-bool IsOneOf(std::string_view word, std::initializer_list<std::string_view> list) {
+bool IsAmong(std::string_view word, std::initializer_list<std::string_view> list) {
   return std::find(list.begin(), list.end(), word) != list.end();
 }
 
@@ -26,12 +26,12 @@ bool IsToken(std::string_view word) {
 
 std::string TypeOf(std::string_view name) {
   if (name.starts_with("unix-time")) return "unix-time";
-  if (IsOneOf(name, {"key", "newkey", "source", "destination"})) return "key";
+  if (IsAmong(name, {"key", "newkey", "source", "destination"})) return "key";
   if (name == "pattern") return "pattern";
   if (name.starts_with("num") || name.ends_with("-slot") || name.ends_with("port") ||
       name.ends_with("-epoch"))
     return "integer";
-  if (IsOneOf(
+  if (IsAmong(
           name,
           {"maxage",    "seconds",  "milliseconds", "count",     "numkeys",   "numfields",
            "n",         "s",        "ms",           "offset",    "increment", "decrement",
@@ -137,7 +137,7 @@ class Parser {
 
   /// Parses a sequence until a bar, a closing bracket or the end.
   void ParseInto(Arguments& flat, int depth) {
-    while (!word_.empty() && !IsOneOf(word_, {"|", "]", ">"})) {
+    while (!word_.empty() && !IsAmong(word_, {"|", "]", ">"})) {
       if (word_ == kRepeat) {
         if (!flat.empty()) flat.back().multiple = true;
         Advance();

@@ -131,7 +131,7 @@ std::string_view LinkWord(Link link) {
 }
 
 /// ROLE -> master, offset, its replicas; or slave, host, port, state, offset
-Result<void> Role(CommandContext& ctx, Args /*args*/, Reply& reply) {
+Result<void> AnswerRole(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const ReplicationStatus status = ctx.server.replication.status();
   if (status.is_replica) {
     reply.Array(5);
@@ -298,7 +298,7 @@ void RegisterReplication(Registry& registry) {
        "2.8.12",
        "Returns the role of this server and its offset",
        "",
-       Role},
+       AnswerRole},
       {"wait",
        3,
        kNoScript | kPrimaryOnly | kAsksAllShards | kAwaitsWrites,

@@ -37,8 +37,8 @@ enum Flaw : uint8_t {
   kMajority,  // one for each tie
   kMiscount = kMajority + static_cast<int>(kTies),
   kDrained,
-  kPairs,  // one for each tie
-  kAloneAndReplica = kPairs + static_cast<int>(kTies),
+  kVoterPairs,  // one for each tie
+  kAloneAndReplica = kVoterPairs + static_cast<int>(kTies),
   kFlaws,
 };
 using Flaws = std::array<size_t, kFlaws>;
@@ -113,7 +113,7 @@ class VoterChoice {
         size_t others = 0;
         for (size_t j = 0; j < i; ++j)
           if (seats[j]->ties[tie] == seat.ties[tie]) ++others;
-        flaws[kPairs + tie] += others;
+        flaws[kVoterPairs + tie] += others;
         if (2 * (others + 1) > count) flaws[kMajority + tie] = 1;
       }
     }

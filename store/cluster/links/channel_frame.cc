@@ -7,7 +7,7 @@ namespace cloakroom {
 namespace {
 
 constexpr unsigned kKindShift = 24;  // the number and the kind share 32 bits
-constexpr size_t kSizeAt = 4;
+constexpr size_t kFrameSizeAt = 4;
 
 }  // namespace
 
@@ -24,7 +24,7 @@ std::optional<ChannelFrame> ReadChannelFrame(std::string_view bytes) {
   const auto first = LoadInt<uint32_t>(bytes.data());
   return ChannelFrame{.number = first % kChannelsMax,
                       .kind = static_cast<ChannelFrameKind>(first >> kKindShift),
-                      .size_bytes = LoadInt<uint16_t>(bytes.data() + kSizeAt)};
+                      .size_bytes = LoadInt<uint16_t>(bytes.data() + kFrameSizeAt)};
 }
 
 }  // namespace cloakroom

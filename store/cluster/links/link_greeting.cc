@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr std::string_view kMagic = "CLKL";
+constexpr std::string_view kGreetingMagic = "CLKL";
 constexpr size_t kGreetingSizeAt = 4;
 constexpr size_t kRefusalBytesMax = 1000;
 constexpr std::string_view kMalformed = "a malformed greeting";
@@ -17,8 +17,8 @@ constexpr std::string_view kNoNodeSpeaks =
     "this port is for nodes of Cloakroom, and they need the same cluster-secret-file";
 
 std::string BeginGreeting(uint8_t version, uint8_t oldest) {
-  std::string out(kMagic);
-  out.append(kLinkGreetingHeadBytes - kMagic.size(), '\0');
+  std::string out(kGreetingMagic);
+  out.append(kLinkGreetingHeadBytes - kGreetingMagic.size(), '\0');
   AppendInt(out, version);
   AppendInt(out, oldest);
   return out;
@@ -64,7 +64,7 @@ std::string EncodeLinkAnswer(const LinkAnswer& answer) {
 
 Result<size_t> LinkGreetingBytes(std::string_view head) {
   CHECK(head.size() == kLinkGreetingHeadBytes);
-  if (!head.starts_with(kMagic)) return Fail(Code::kDamaged, kNoNodeSpeaks);
+  if (!head.starts_with(kGreetingMagic)) return Fail(Code::kDamaged, kNoNodeSpeaks);
   const auto size = LoadInt<uint16_t>(head.data() + kGreetingSizeAt);
   if (size <= kLinkGreetingHeadBytes) return Fail(Code::kDamaged, kMalformed);
   return size;

@@ -16,7 +16,7 @@ constexpr TimeMs kRetryPauseMs = 20;  // after an attempt that has taken longer 
 constexpr int kDoublingsMax = 5;
 
 constexpr int64_t kLastingUs = 1'000'000;  // a connection of this age has succeeded
-constexpr size_t kUnsentMax = 10'000;      // messages
+constexpr size_t kPeerUnsentMax = 10'000;  // messages
 
 }  // namespace
 
@@ -37,8 +37,9 @@ void MessagePeer::Send(std::string message) {
 
 void MessagePeer::DropOld() {
   const int64_t oldest_us = shared_.clock.MonotonicUs() - kWaitMs * 1000;
-  while (!waiting_.empty() && (waiting_bytes_ > kWaitingBytesMax || waiting_.size() > kUnsentMax ||
-                               waiting_.front().since_us < oldest_us)) {
+  while (!waiting_.empty() &&
+         (waiting_bytes_ > kWaitingBytesMax || waiting_.size() > kPeerUnsentMax ||
+          waiting_.front().since_us < oldest_us)) {
     waiting_bytes_ -= waiting_.front().message.size();
     waiting_.pop_front();
   }

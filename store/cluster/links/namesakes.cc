@@ -13,8 +13,9 @@ namespace {
 constexpr int64_t kStartUs = 1'000'000;
 // What a process has sent before its end has arrived after this time.
 constexpr int64_t kLastWordsUs = 200'000;
-constexpr int64_t kSecondUs = 3'000'000;      // the process at home is asked every second
-constexpr int64_t kRememberedUs = 4'000'000;  // a process that is refused tries again each second
+constexpr int64_t kSecondUs = 3'000'000;  // the process at home is asked every second
+constexpr int64_t kNamesakeRememberedUs =
+    4'000'000;  // a process that is refused tries again each second
 
 std::string TwoProcessesOf(NodeId node) {
   return fmt::format(
@@ -87,7 +88,7 @@ std::vector<Namesakes::Namesake> Namesakes::Seen() const {
   std::vector<Namesake> seen;
   for (const auto& [node, refused] : refused_)
     if (refused.is_sure && refused.last_us >= second_until_us_ &&
-        clock_.MonotonicUs() - refused.last_us < kRememberedUs)
+        clock_.MonotonicUs() - refused.last_us < kNamesakeRememberedUs)
       seen.push_back({node, refused.address});
   return seen;
 }

@@ -7,17 +7,12 @@
 
 #include "store/base/coding.h"
 #include "store/base/time.h"
+#include "store/op/op_payload.h"
 #include "store/op/session_key.h"
 
 namespace cloakroom {
 
 // Parts that several messages of this folder have. A part that is malformed makes the reader fail.
-
-inline TimeMs ReadTime(ByteReader& in) {
-  const uint64_t ms = in.Varint();
-  if (ms > static_cast<uint64_t>(kDeadlineMax)) in.Fail();
-  return static_cast<TimeMs>(ms);
-}
 
 inline SessionKey ReadKey(ByteReader& in) {
   const std::string_view bytes = in.Bytes(SessionKey::kBytes);

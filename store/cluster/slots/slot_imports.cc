@@ -18,7 +18,7 @@ constexpr size_t kQueueMax = 64;
 constexpr int64_t kOwnerChangeUs = 1'000'000;
 constexpr int64_t kMeasuredUs = 150'000;  // after that, memory outside of the tables is counted
 // Two wall clocks count as the same if a message that took so long could explain the difference.
-constexpr TimeMs kSameClockMs = 50;
+constexpr TimeMs kSameOffsetMs = 50;
 
 /// The sender deletes its copy afterwards, and that may have been on its disk for years.
 AckLevel ImportLevel() {
@@ -212,7 +212,7 @@ TimeMs SlotImports::ShiftOf(const Import& import, const Queued& message) const {
   if (InjectBug(Bug::kSendsAbsoluteTimes)) return 0;
   const TimeMs by_wall = FromWall(message.wall, shard_.wall_offset_ms()) - message.now;
   const TimeMs way = import.behind - by_wall;
-  return way >= -1 && way <= kSameClockMs ? by_wall : import.behind;
+  return way >= -1 && way <= kSameOffsetMs ? by_wall : import.behind;
 }
 
 bool SlotImports::ApplyOps(const Import& import, const Queued& message, std::string_view ops) {

@@ -153,6 +153,8 @@ struct Topology {
 };
 
 inline constexpr size_t kVotersMax = 7;
+/// With fewer voters, there is no automatic failover.
+inline constexpr size_t kFailoverVotersMin = 3;
 
 inline constexpr size_t kSettingNameMax = 128;
 

@@ -22,7 +22,7 @@ constexpr uint64_t kShardDedicated = 2;
 
 /// The oldest format in which all of `topology` can be said. Builds that know format 1 only know a
 /// single shard.
-uint32_t FormatFor(const Topology& topology) {
+uint32_t DocumentFormatFor(const Topology& topology) {
   if (!topology.friend_slots.empty()) return 3;
   return topology.shards.size() > 1 ? 2 : 1;
 }
@@ -225,7 +225,7 @@ TopologyShard ReadShard(ByteReader& in) {
 Result<TopologyDocumentPtr> EncodeTopology(Topology topology) {
   TRY_VOID(CheckTopology(topology));
   std::string out;
-  AppendInt(out, FormatFor(topology));
+  AppendInt(out, DocumentFormatFor(topology));
   AppendInt(out, topology.cluster);
   AppendVarint(out, topology.version);
   AppendInt(out, topology.author);

@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-using Status = ReplyScanner::Status;
+using Scanned = ReplyScanner::Status;
 
 /// The replies in `bytes`, which arrive in pieces of `piece_bytes`. Pushes begin with "push ". What
 /// is unfinished is left out, and an error ends the list as "error".
@@ -21,14 +21,14 @@ std::vector<std::string> Split(std::string_view bytes, size_t piece_bytes) {
     std::string_view piece = bytes.substr(at, piece_bytes);
     while (!piece.empty()) {
       const ReplyScanner::Step step = scanner.Next(piece);
-      if (step.status == Status::kError) {
+      if (step.status == Scanned::kError) {
         replies.emplace_back("error");
         return replies;
       }
       reply += piece.substr(0, step.consumed);
       piece.remove_prefix(step.consumed);
-      EXPECT_EQ(scanner.unfinished(), step.status == Status::kNeedMore);
-      if (step.status == Status::kNeedMore) break;
+      EXPECT_EQ(scanner.unfinished(), step.status == Scanned::kNeedMore);
+      if (step.status == Scanned::kNeedMore) break;
       replies.push_back((scanner.is_push() ? "push " : "") + reply);
       reply.clear();
     }
@@ -77,7 +77,7 @@ TEST(ReplyScannerTest, PushesAreToldFromReplies) {
 TEST(ReplyScannerTest, TellsWhetherTheReplyHasElements) {
   const auto has_elements = [](std::string_view reply) {
     ReplyScanner scanner;
-    EXPECT_EQ(scanner.Next(reply).status, Status::kEnd) << reply;
+    EXPECT_EQ(scanner.Next(reply).status, Scanned::kEnd) << reply;
     return scanner.has_elements();
   };
   EXPECT_TRUE(has_elements("*1\r\n*0\r\n"));

@@ -13,7 +13,7 @@ namespace {
 using testing::ElementsAre;
 using testing::HasSubstr;
 
-std::vector<std::string>& Lines() {
+std::vector<std::string>& Logged() {
   static auto* const lines = new std::vector<std::string>;
   return *lines;
 }
@@ -21,8 +21,8 @@ std::vector<std::string>& Lines() {
 class FailedLoginsTest : public testing::Test {
  protected:
   FailedLoginsTest() {
-    Lines().clear();
-    SetLogSink([](LogLevel /*level*/, std::string_view line) { Lines().emplace_back(line); });
+    Logged().clear();
+    SetLogSink([](LogLevel /*level*/, std::string_view line) { Logged().emplace_back(line); });
   }
   ~FailedLoginsTest() override { SetLogSink(nullptr); }
 
@@ -31,24 +31,24 @@ class FailedLoginsTest : public testing::Test {
 
 TEST_F(FailedLoginsTest, NamesTheClient) {
   logins.Note("10.0.0.7:50412", 1);
-  EXPECT_THAT(Lines(), ElementsAre("Authentication failed: client 10.0.0.7:50412"));
+  EXPECT_THAT(Logged(), ElementsAre("Authentication failed: client 10.0.0.7:50412"));
   logins.LogSummary(FailedLogins::kSpanUs + 1);
-  EXPECT_EQ(Lines().size(), 1U) << "there were no more";
+  EXPECT_EQ(Logged().size(), 1U) << "there were no more";
 }
 
 // An attacker who tries many passwords must not fill the disk with log lines, but must be noticed.
 TEST_F(FailedLoginsTest, CountsFurtherFailuresInOneLine) {
   int64_t now_us = 5;
   for (int i = 0; i < 1000; ++i) logins.Note("10.0.0.7:" + std::to_string(i), now_us += 10);
-  EXPECT_EQ(Lines().size(), FailedLogins::kNamedMax);
+  EXPECT_EQ(Logged().size(), FailedLogins::kNamedMax);
   logins.LogSummary(now_us);
-  EXPECT_EQ(Lines().size(), FailedLogins::kNamedMax) << "the span is not over";
+  EXPECT_EQ(Logged().size(), FailedLogins::kNamedMax) << "the span is not over";
   logins.LogSummary(now_us += FailedLogins::kSpanUs);
-  ASSERT_EQ(Lines().size(), FailedLogins::kNamedMax + 1);
-  EXPECT_THAT(Lines().back(),
+  ASSERT_EQ(Logged().size(), FailedLogins::kNamedMax + 1);
+  EXPECT_THAT(Logged().back(),
               HasSubstr("995 more times within 60 s, the last: client 10.0.0.7:999"));
   logins.Note("10.0.0.8:1", now_us);
-  EXPECT_THAT(Lines().back(), HasSubstr("10.0.0.8:1"));
+  EXPECT_THAT(Logged().back(), HasSubstr("10.0.0.8:1"));
 }
 
 }  // namespace

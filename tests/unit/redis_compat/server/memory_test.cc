@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kMiB = size_t{1} << 20;
+constexpr size_t kOneMiB = size_t{1} << 20;
 
 class ServerMemoryTest : public ServerTest {
  protected:
@@ -30,13 +30,13 @@ class ServerMemoryTest : public ServerTest {
 };
 
 TEST_F(ServerMemoryTest, CountsWhatIsOutsideTheTables) {
-  process.allocated_bytes = 50 * kMiB;
+  process.allocated_bytes = 50 * kOneMiB;
   Start({{"maxmemory", "60mb"}});
   const SimPeerPtr peer = Connect();
-  EXPECT_GE(std::stoull(Info(peer, "used_memory")), 49 * kMiB);
+  EXPECT_GE(std::stoull(Info(peer, "used_memory")), 49 * kOneMiB);
   EXPECT_EQ(Info(peer, "maxmemory"), "62914560");
   EXPECT_EQ(Ask(peer, "SET k v\r\n"), "+OK\r\n");
-  process.allocated_bytes = 70 * kMiB;
+  process.allocated_bytes = 70 * kOneMiB;
   network.Pass(200);  // housekeeping measures the memory
   EXPECT_EQ(Ask(peer, "SET k v\r\n").substr(0, 5), "-OOM ");
   EXPECT_EQ(Ask(peer, "CONFIG SET maxmemory 0\r\n"), "+OK\r\n");
@@ -44,9 +44,9 @@ TEST_F(ServerMemoryTest, CountsWhatIsOutsideTheTables) {
 }
 
 TEST_F(ServerMemoryTest, TellsTheLimitOfTheControlGroup) {
-  process.cgroup_bytes = 512 * kMiB;
+  process.cgroup_bytes = 512 * kOneMiB;
   Start();
-  EXPECT_EQ(Info(Connect(), "cgroup_memory_limit"), std::to_string(512 * kMiB));
+  EXPECT_EQ(Info(Connect(), "cgroup_memory_limit"), std::to_string(512 * kOneMiB));
 }
 
 // A large value may need many evictions. Meanwhile other clients are served. The reply comes when

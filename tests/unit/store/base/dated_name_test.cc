@@ -10,15 +10,15 @@ using testing::HasSubstr;
 
 constexpr TimeMs kSecond = 1000;
 constexpr TimeMs kDay = 86'400 * kSecond;
-constexpr TimeMs kNow = 1'798'678'805'999;  // 2026-12-31 01:00:05.999 UTC
+constexpr TimeMs kTime = 1'798'678'805'999;  // 2026-12-31 01:00:05.999 UTC
 
 DatedName Name(std::string_view pattern) { return DatedName::Parse(pattern).value(); }
 
 TEST(DatedNameTest, NamesTellTheirTimeInUtc) {
-  EXPECT_EQ(Name("nightly-%Y%m%d.img").At(kNow), "nightly-20261231.img");
-  EXPECT_EQ(Name("%F").At(kNow), "2026-12-31");
-  EXPECT_EQ(Name("100%%-%d.%m.%Y_%H-%M-%S").At(kNow), "100%-31.12.2026_01-00-05");
-  EXPECT_EQ(DatedName::ParseAny("daily-%d.img")->At(kNow), "daily-31.img");
+  EXPECT_EQ(Name("nightly-%Y%m%d.img").At(kTime), "nightly-20261231.img");
+  EXPECT_EQ(Name("%F").At(kTime), "2026-12-31");
+  EXPECT_EQ(Name("100%%-%d.%m.%Y_%H-%M-%S").At(kTime), "100%-31.12.2026_01-00-05");
+  EXPECT_EQ(DatedName::ParseAny("daily-%d.img")->At(kTime), "daily-31.img");
 }
 
 TEST(DatedNameTest, WhatWasWrittenIsReadBack) {

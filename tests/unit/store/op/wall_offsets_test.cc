@@ -9,27 +9,27 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kHour = 3'600'000;
+constexpr TimeMs kOneHour = 3'600'000;
 
 TEST(WallOffsetsTest, WithoutAnOffsetBothTimesAreEqual) {
   const WallOffsets none;
   EXPECT_EQ(none.newest(), 0);
   EXPECT_EQ(none.At(5), 0);
   EXPECT_EQ(none.LastAt(1234), 1234);
-  EXPECT_EQ(WallOffsets(-kHour).LastAt(kHour), 2 * kHour);
+  EXPECT_EQ(WallOffsets(-kOneHour).LastAt(kOneHour), 2 * kOneHour);
 }
 
 // The clock was two hours ahead for a while.
 TEST(WallOffsetsTest, EachSpanOfTimeHasItsOwnOffset) {
   WallOffsets offsets(0);
-  offsets.Set({100 * kHour, 2 * kHour});
-  offsets.Set({101 * kHour, 0});
+  offsets.Set({100 * kOneHour, 2 * kOneHour});
+  offsets.Set({101 * kOneHour, 0});
   EXPECT_EQ(offsets.At(0), 0);
-  EXPECT_EQ(offsets.At(100 * kHour - 1), 0);
-  EXPECT_EQ(offsets.At(100 * kHour), 2 * kHour);
-  EXPECT_EQ(offsets.At(102 * kHour), 0);
-  EXPECT_EQ(offsets.LargestFrom(101 * kHour), 0);
-  EXPECT_EQ(offsets.LargestFrom(101 * kHour - 1), 2 * kHour);
+  EXPECT_EQ(offsets.At(100 * kOneHour - 1), 0);
+  EXPECT_EQ(offsets.At(100 * kOneHour), 2 * kOneHour);
+  EXPECT_EQ(offsets.At(102 * kOneHour), 0);
+  EXPECT_EQ(offsets.LargestFrom(101 * kOneHour), 0);
+  EXPECT_EQ(offsets.LargestFrom(101 * kOneHour - 1), 2 * kOneHour);
 }
 
 // Compares LastAt, which `--recover-until` uses, with a search over all times.
@@ -67,7 +67,7 @@ TEST(WallOffsetsTest, ANewOffsetReplacesAllLaterOnes) {
 
 TEST(WallOffsetsTest, ComeBackAsTheyWereWritten) {
   WallOffsets offsets(7);
-  offsets.Set({1'700'000'000'000, -kHour});
+  offsets.Set({1'700'000'000'000, -kOneHour});
   offsets.Set({1'700'000'000'100, kDeadlineMax});
   std::string bytes;
   offsets.AppendTo(bytes);

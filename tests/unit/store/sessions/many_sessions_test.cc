@@ -20,7 +20,7 @@ SessionHandle HandleOf(uint64_t number) {
   return handle;
 }
 
-SessionKey KeyOf(uint64_t number) {
+SessionKey NumberedKey(uint64_t number) {
   SessionKey key;
   StoreInt(key.bytes.data(), ~number);
   return key;
@@ -35,7 +35,7 @@ class ManySessionsTest : public ::testing::Test {
     for (size_t i = 0; i < count; ++i) {
       const uint64_t number = random();
       const TimeMs seen = static_cast<TimeMs>(random() % 1000);
-      ASSERT_TRUE(many.Add({seen, number, HandleOf(number), KeyOf(number)}));
+      ASSERT_TRUE(many.Add({seen, number, HandleOf(number), NumberedKey(number)}));
       seen_of[number] = seen;
     }
   }
@@ -75,7 +75,7 @@ TEST_F(ManySessionsTest, KeepsThemInTheOrderOfTheirUse) {
   auto oldest = order.begin();
   many.OldestFirst({}, [&](const UserSession& session) {
     EXPECT_EQ(session.order(), oldest->first);
-    EXPECT_EQ(session.key, KeyOf(oldest->second));
+    EXPECT_EQ(session.key, NumberedKey(oldest->second));
     EXPECT_EQ(*many.Find(session.handle), session.key);
     return ++oldest != order.end();
   });
@@ -142,7 +142,7 @@ TEST_F(ManySessionsTest, FiltersAnswerAsAScanWhileItGrowsAndShrinks) {
     const TimeMs deadline = 1 + mostly(step / 700 % 4);
     if (step < 4500) {
       const uint64_t number = numbers.emplace_back(random());
-      SessionKey key = KeyOf(number);
+      SessionKey key = NumberedKey(number);
       StoreInt(key.bytes.data(), static_cast<uint16_t>(mostly(step / 1100 % 2)));
       ASSERT_TRUE(many.Add({step, number, HandleOf(number), key, deadline}));
     }
@@ -158,9 +158,9 @@ TEST_F(ManySessionsTest, FiltersAnswerAsAScanWhileItGrowsAndShrinks) {
 }
 
 TEST_F(ManySessionsTest, RefusesASecondOfTheSameHandleOrOrder) {
-  ASSERT_TRUE(many.Add({10, 1, HandleOf(1), KeyOf(1)}));
-  EXPECT_FALSE(many.Add({20, 2, HandleOf(1), KeyOf(2)}));
-  EXPECT_FALSE(many.Add({10, 1, HandleOf(2), KeyOf(2)}));
+  ASSERT_TRUE(many.Add({10, 1, HandleOf(1), NumberedKey(1)}));
+  EXPECT_FALSE(many.Add({20, 2, HandleOf(1), NumberedKey(2)}));
+  EXPECT_FALSE(many.Add({10, 1, HandleOf(2), NumberedKey(2)}));
   EXPECT_EQ(many.size(), 1U);
   EXPECT_EQ(many.Find(HandleOf(2)), nullptr);
 }

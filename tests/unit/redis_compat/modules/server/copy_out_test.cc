@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-using State = CopyStatus::State;
+using CopyState = CopyStatus::State;
 
 class CopyOutTest : public testing::Test {
  protected:
@@ -18,12 +18,12 @@ TEST_F(CopyOutTest, StartAnswersWhenItIsKnownWhetherItBegins) {
   EXPECT_EQ(h.Run("COPYOUT", "START", "redis://host", "REPLACE"), "");
   EXPECT_TRUE(h.last_outcome.postponed);
   EXPECT_EQ(h.server.copied_to, "redis://host replace");
-  h.server.copy.state = State::kCopying;
+  h.server.copy.state = CopyState::kCopying;
   EXPECT_EQ(h.Run("COPYOUT", "START", "redis://host", "REPLACE"), "+OK\r\n");
   EXPECT_EQ(h.server.copy.job, 1U) << "it was begun once";
 
   EXPECT_EQ(h.Run("COPYOUT", "START", "redis://host"), "");
-  h.server.copy.state = State::kFailed;
+  h.server.copy.state = CopyState::kFailed;
   h.server.copy.target = "host:6379/0";
   h.server.copy.error = "WRONGPASS no";
   EXPECT_EQ(h.Run("COPYOUT", "START", "redis://host"), "-ERR host:6379/0: WRONGPASS no\r\n");
@@ -32,19 +32,19 @@ TEST_F(CopyOutTest, StartAnswersWhenItIsKnownWhetherItBegins) {
 TEST_F(CopyOutTest, StopAnswersWhenAllHasArrived) {
   EXPECT_EQ(h.Run("COPYOUT", "STOP"), "-ERR nothing is being copied out\r\n");
   h.server.copy.job = 5;
-  h.server.copy.state = State::kFollowing;
+  h.server.copy.state = CopyState::kFollowing;
   EXPECT_EQ(h.Run("COPYOUT", "STOP"), "");
-  h.server.copy.state = State::kStopped;
+  h.server.copy.state = CopyState::kStopped;
   EXPECT_EQ(h.Run("COPYOUT", "STOP"), "+OK\r\n");
-  h.server.copy.state = State::kFollowing;
+  h.server.copy.state = CopyState::kFollowing;
   EXPECT_EQ(h.Run("COPYOUT", "STOP", "NOW"), "+OK\r\n");
 }
 
 TEST_F(CopyOutTest, WaitAnswersOnceTheCopyIsUpToDate) {
   EXPECT_EQ(h.Run("COPYOUT", "WAIT"), "-ERR nothing is being copied out\r\n");
-  h.server.copy.state = State::kPaused;
+  h.server.copy.state = CopyState::kPaused;
   EXPECT_EQ(h.Run("COPYOUT", "WAIT"), "");
-  h.server.copy.state = State::kFollowing;
+  h.server.copy.state = CopyState::kFollowing;
   EXPECT_EQ(h.Run("COPYOUT", "WAIT"), "+OK\r\n");
 }
 
