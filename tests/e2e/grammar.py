@@ -270,6 +270,7 @@ class Generator:
             1 if name in RARE else 30 if name in FREQUENT else 6 for name, _ in self.lines))
         self.labels = [self._labels(*line) for line in self.lines]
         self.coverage = {label: 0 for labels in self.labels for label in labels}
+        self.lines_with = {}  # for a set of labels, the lines that have one of them
         self.counted = 0  # how many keys the last # has given
 
     @staticmethod
@@ -286,15 +287,17 @@ class Generator:
 
     def lacking(self, times):
         """Labels seen fewer than `times`."""
-        return {label for label, count in self.coverage.items() if count < times}
+        return frozenset(label for label, count in self.coverage.items() if count < times)
 
     def command(self, lacking=None):
         """One random command; with `lacking`, of a line that has a label in it."""
         rng = self.rng
         if lacking:
-            chosen = [line for line, labels in zip(self.lines, self.labels)
-                      if not lacking.isdisjoint(labels)]
-            name, tokens = rng.choice(chosen or self.lines)
+            key = frozenset(lacking)
+            if key not in self.lines_with:
+                self.lines_with[key] = [line for line, labels in zip(self.lines, self.labels)
+                                        if not key.isdisjoint(labels)]
+            name, tokens = rng.choice(self.lines_with[key] or self.lines)
         else:
             name, tokens = rng.choices(self.lines, cum_weights=self.shares)[0]
         words, labels, options = [name.encode()], [name], []

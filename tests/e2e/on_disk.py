@@ -35,15 +35,16 @@ def info(client, name):
 
 def wait_for(condition, seconds=30):
     """Waits until `condition` returns a true value, and returns that. If the machine stands still,
-    that counts as one second."""
-    before = time.monotonic()
+    that counts as one second. The longer it has waited, the less often it asks."""
+    before, pause = time.monotonic(), 0.002
     while not (value := condition()):
         now = time.monotonic()
         seconds -= min(now - before, 1)
         before = now
         if seconds < 0:
             raise AssertionError("waited in vain")
-        time.sleep(0.01)
+        time.sleep(pause)
+        pause = min(1.2 * pause, 0.05)
     return value
 
 

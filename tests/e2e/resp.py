@@ -51,33 +51,28 @@ class Connection:
         self.buffer = self.buffer[self.at:] + data
         self.at = 0
 
-    def _line(self):
-        while True:
-            end = self.buffer.find(b"\r\n", self.at)
-            if end >= 0:
-                line = self.buffer[self.at:end]
-                self.at = end + 2
-                return line
-            self._fill()
-
-    def _exactly(self, size):
-        while len(self.buffer) - self.at < size:
-            self._fill()
-        data = self.buffer[self.at:self.at + size]
-        self.at += size
-        return data
-
     def read_raw(self):
         """The exact bytes of the next reply."""
-        line = self._line()
-        kind, out = line[:1], line + b"\r\n"
-        if kind in (b"$", b"=", b"!"):
-            size = int(line[1:])
-            return out if size < 0 else out + self._exactly(size + 2)
-        if kind in (b"*", b"~", b">", b"%"):
-            count = max(int(line[1:]), 0) * (2 if kind == b"%" else 1)
-            return out + b"".join(self.read_raw() for _ in range(count))
-        return out
+        parts, values_left = [], 1
+        buffer, start, at = self.buffer, self.at, self.at
+        while values_left or at > len(buffer):
+            end = buffer.find(b"\r\n", at)
+            if end < 0:
+                self.at = min(at, len(buffer))
+                parts.append(buffer[start:self.at])
+                at -= self.at
+                self._fill()
+                buffer, start = self.buffer, 0
+                continue
+            kind = buffer[at]
+            values_left -= 1
+            if kind in b"$=!" and (size := int(buffer[at + 1:end])) >= 0:
+                end += size + 2
+            elif kind in b"*~>%":
+                values_left += max(int(buffer[at + 1:end]), 0) * (2 if kind in b"%" else 1)
+            at = end + 2
+        self.at = at
+        return b"".join([*parts, buffer[start:at]]) if parts else buffer[start:at]
 
     def read(self):
         return decode(self.read_raw())

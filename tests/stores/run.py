@@ -1,8 +1,10 @@
 """usage: run.py APPLICATION [OPTION ...]: runs the tests of the application of that folder.
 The options are those of unittest."""
 
+import concurrent.futures
 import os
 import pathlib
+import subprocess
 import sys
 import unittest
 from collections.abc import Callable
@@ -83,8 +85,28 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     return {name: type(name, (base,), members) for name, (base, members) in found.items()}
 
 
+def all_pass(application: str, names: list[str]) -> bool:
+    """The fault tests mostly wait for timeouts, so other processes run them beside the rest."""
+    def run(name: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([sys.executable, "-B", __file__, application, name], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        others = pool.map(run, [name for name in names if "Faults" in name])
+        passed = unittest.main(defaultTest=[name for name in names if "Faults" not in name],
+                               verbosity=2, exit=False).result.wasSuccessful()
+        for done in others:
+            print(done.stdout, end="", flush=True)
+            passed &= done.returncode == 0
+    return passed
+
+
 if __name__ == "__main__":
     if len(sys.argv) < 2 or not (apps.HERE / sys.argv[1] / "app.json").exists():
         sys.exit(__doc__)
-    globals().update(suites(apps.HERE / sys.argv.pop(1)))
-    unittest.main(verbosity=2)
+    application = sys.argv.pop(1)
+    classes = suites(apps.HERE / application)
+    globals().update(classes)
+    if len(sys.argv) > 1:
+        unittest.main(verbosity=2)
+    sys.exit(0 if all_pass(application, sorted(classes)) else 1)

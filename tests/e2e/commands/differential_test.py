@@ -3,7 +3,7 @@
 replies byte for byte. Prints how often each option of each command was sent. Then users with random
 rights send such commands: see rights.py.
 
-  differential_test.py [--seed N] [--rounds N] [--keep-going]
+  differential_test.py [--seed N] [--rounds N] [--times N] [--keep-going]
 
 CLOAKROOM_TEST_SEEDS multiplies the rounds. A failure prints its seed and the commands before it.
 """
@@ -24,7 +24,6 @@ from isolation import SKIPPED
 from resp import ReplyError, decode, encode
 from rights import Rights
 
-TIMES = 100  # how often each option must have been sent at least
 USERS = 8  # with random rights, for each round
 
 # Replies in any order: those of UNORDERED always, those of the other set only if the value is a
@@ -60,9 +59,23 @@ class Pair:
                 connection.call("HELLO", 3)
 
     def raw(self, *words):
-        for connection in self.both:
-            connection.send(*words)
-        return tuple(connection.read_raw() for connection in self.both)
+        return self.pipeline([words])[0]
+
+    def pipeline(self, commands):
+        """Both replies to each command."""
+        request = b"".join(map(encode, commands))
+        ours, theirs = self.both
+        ours.send_bytes(request)
+        theirs.send_bytes(request)
+        replies = []
+        for _ in commands:
+            model = theirs.read_raw()
+            if ours.buffer.startswith(model, ours.at):  # saves parsing it again
+                ours.at += len(model)
+                replies.append((model, model))
+            else:
+                replies.append((ours.read_raw(), model))
+        return replies
 
     def call(self, *words):
         return tuple(decode(reply) for reply in self.raw(*words))
@@ -256,10 +269,9 @@ def sorted_(pair, words):
 def expire_some(pair, generator):
     """Lets a few keys run out and waits, by the servers' own clocks, until they have."""
     now = max(int(seconds) * 1000 + int(us) // 1000 for seconds, us in pair.call("TIME"))
-    for kind in KEYS:
-        pair.raw("PEXPIREAT", generator.rng.choice(KEYS[kind]), now + 20)
-    time.sleep(0.02)  # saves asking all that time
-    while min(int(s) * 1000 + int(us) // 1000 for s, us in pair.call("TIME")) <= now + 21:
+    pair.pipeline([["PEXPIREAT", generator.rng.choice(KEYS[kind]), now + 4] for kind in KEYS])
+    time.sleep(0.005)  # saves asking all that time
+    while min(int(s) * 1000 + int(us) // 1000 for s, us in pair.call("TIME")) <= now + 5:
         pass
 
 
@@ -319,7 +331,7 @@ APART = set(SPECIAL) | UNORDERED | UNORDERED_TABLES | set(CLOCKS) | SHAPE_ONLY |
     "OBJECT", "MEMORY", "EXEC", "DISCARD", "FLUSHALL", "FLUSHDB", "SELECT", "HELLO", "CLIENT"}
 
 
-def run_round(ours, theirs, seed, keep_going, coverage, failures):
+def run_round(ours, theirs, seed, arguments, coverage, failures):
     rng = random.Random(seed)
     generator = Generator(rng)
     generator.coverage = coverage
@@ -329,7 +341,7 @@ def run_round(ours, theirs, seed, keep_going, coverage, failures):
 
     def failed(mismatch):
         failures.append(str(mismatch))
-        if not keep_going:
+        if not arguments.keep_going:
             print(f"seed {seed}; the commands before:")
             for words in recent:
                 print("  ", words)
@@ -341,7 +353,7 @@ def run_round(ours, theirs, seed, keep_going, coverage, failures):
         connection.call("FLUSHALL")
         connection.call("SELECT", 0)
     for _ in range(60):
-        lacking = generator.lacking(TIMES) if rng.random() < 0.3 else None
+        lacking = generator.lacking(arguments.times) if rng.random() < 0.3 else None
         batch = []
         for _ in range(60):
             words = generator.command(lacking)
@@ -396,11 +408,8 @@ def run_users(ours, theirs, seed, verdicts):
 
 def flush(pair, batch):
     """Sends a pipeline to both and compares the replies in order."""
-    for connection in pair.both:
-        connection.send_bytes(b"".join(encode(words) for words in batch))
-    replies = [tuple(connection.read_raw() for connection in pair.both) for _ in batch]
     is_table = False
-    for words, (ours, theirs) in zip(batch, replies):
+    for words, (ours, theirs) in zip(batch, pair.pipeline(batch)):
         compare(words, ours, theirs, is_table)
         is_table = words[0] == b"OBJECT" and b"hashtable" in theirs
 
@@ -420,6 +429,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--rounds", type=int, default=12)
+    parser.add_argument("--times", type=int, default=100,
+                        help="how often each option must have been sent at least")
     parser.add_argument("--keep-going", action="store_true")
     parser.add_argument("--self-check", action="store_true",
                         help="compare redis-server with itself")
@@ -439,11 +450,11 @@ def main():
     start = redis if arguments.self_check else servers.cloakroom
     with start(*options) as ours, redis(*options) as theirs:
         seed = arguments.seed
-        while seed < arguments.seed + rounds or min(coverage.values()) < TIMES:
+        while seed < arguments.seed + rounds or min(coverage.values()) < arguments.times:
             if seed >= arguments.seed + 10 * rounds:
                 break
             try:
-                run_round(ours, theirs, seed, arguments.keep_going, coverage, failures)
+                run_round(ours, theirs, seed, arguments, coverage, failures)
             except Mismatch as mismatch:
                 print(f"FAILED at seed {seed}: {mismatch}")
                 return 1
@@ -459,9 +470,9 @@ def main():
     print_coverage(coverage)
     for failure, count in collections.Counter(failures).most_common(60):
         print(count, failure)
-    lacking = [label for label, count in coverage.items() if count < TIMES]
+    lacking = [label for label, count in coverage.items() if count < arguments.times]
     if lacking:
-        print(f"FAILED: sent fewer than {TIMES} times: {lacking}")
+        print(f"FAILED: sent fewer than {arguments.times} times: {lacking}")
         return 1
     print(f"{sum(coverage.values())} words of coverage, {seed - arguments.seed} seeds, "
           f"{len(failures)} mismatches")

@@ -3,7 +3,6 @@
 client/README.md describes, and runs it against a server."""
 
 import pathlib
-import shutil
 import subprocess
 import tempfile
 import textwrap
@@ -38,7 +37,7 @@ class Install(TlsCase):
         super().setUpClass()
         build, first = cls.folder / "build", cls.folder / "first"
         run("cmake", "-S", servers.ROOT, "-B", build, "-G", "Ninja", "-DCLOAKROOM_SERVER=OFF",
-            "-DCMAKE_BUILD_TYPE=Debug", f"-DCMAKE_INSTALL_PREFIX={first}")
+            "-DCMAKE_BUILD_TYPE=None", f"-DCMAKE_INSTALL_PREFIX={first}")
         run("cmake", "--build", build)
         run("cmake", "--install", build)
         cls.prefix = first.rename(cls.folder / "prefix")  # what is installed can be moved
@@ -76,11 +75,11 @@ class Install(TlsCase):
     def test_fetch_content(self) -> None:
         """By a git URL. The repository has the present state of the checkout, committed or not."""
         checkout = self.folder / "cloakroom.git"
-        shutil.copytree(servers.ROOT, checkout,
-                        ignore=shutil.ignore_patterns(".git", "build", "corpus"))
-        git = ("git", "-C", checkout, "-c", "user.name=test", "-c", "user.email=test@localhost")
-        run("git", "init", "-q", "-b", "main", checkout)
-        run(*git, "add", "--all")
+        git = ("git", "-C", servers.ROOT, f"--git-dir={checkout}", "--work-tree=.",
+               "-c", "user.name=test", "-c", "user.email=test@localhost",
+               "-c", "core.compression=0", "-c", "gc.auto=0")
+        run("git", "init", "-q", "--bare", "-b", "main", checkout)
+        run(*git, "add", "--all", "--", ":!tests/fuzz/corpus", ":!tests/released")
         run(*git, "commit", "-q", "-m", "all")
         program = self.build_in_cmake(f"""
 include(FetchContent)
