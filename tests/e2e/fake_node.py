@@ -63,7 +63,8 @@ class FakeNode(socketserver.ThreadingTCPServer):
 def main(arguments):
     options = dict(zip(arguments[::2], arguments[1::2]))
     folder = pathlib.Path(options["--dir"])
-    (folder / "pid").write_text(str(os.getpid()))
+    (folder / "new").write_text(str(os.getpid()))
+    (folder / "new").rename(folder / "pid")  # a kill must not leave it empty
     log = folder / options["--logfile"]
     try:
         node = FakeNode(int(options["--port"]))

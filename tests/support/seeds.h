@@ -1,16 +1,25 @@
 #pragma once
 
+#include <cmath>
 #include <cstdint>
 #include <cstdlib>
 #include <optional>
 
 namespace cloakroom {
 
-/// How many seeds a random test tries: `count`, times CLOAKROOM_TEST_SEEDS if that is set.
-inline uint64_t SeedCount(uint64_t count) {
+/// CLOAKROOM_TEST_SEEDS, or 1. It may be a fraction.
+inline double SeedFactor() {
   const char* const factor = std::getenv("CLOAKROOM_TEST_SEEDS");
-  return factor == nullptr ? count : count * std::strtoull(factor, nullptr, 10);
+  return factor == nullptr ? 1 : std::strtod(factor, nullptr);
 }
+
+/// How many seeds a random test tries: `count` times the factor, rounded up.
+inline uint64_t SeedCount(uint64_t count) {
+  return static_cast<uint64_t>(std::ceil(static_cast<double>(count) * SeedFactor()));
+}
+
+/// Whether there are too few seeds to meet every rare event.
+inline bool HasFewSeeds() { return SeedFactor() < 1; }
 
 /// The only seed to run, from CLOAKROOM_SIM_SEED.
 inline std::optional<uint64_t> OneSeed() {

@@ -12,6 +12,7 @@ import servers
 from holdings import named
 from on_disk import wait_for
 from resp import Connection, ReplyError
+from slow import slow
 
 FOREIGN_ID = "an-id-of-a-framework-0123456789"
 
@@ -174,6 +175,7 @@ class FilesTest(AccountsCase):
             self.assertTrue(ana.at_end() and ben.at_end())
             self.assert_refused(self.connect(server, "ana", "pw"), "PING")
 
+    @slow
     def test_a_wrong_file_prevents_the_start(self) -> None:
         for content, said in ((None, "users.acl"), (b"\nuser ana >hunter2 x\n", "users.acl:2"),
                               (b"user ana onn", "users.acl:1: Error in applying operation 'onn'"),

@@ -4,6 +4,7 @@ import unittest
 
 import servers
 from resp import Connection, ReplyError, encode
+from slow import slow
 
 MANY = "local s, t = string.rep('x', 1048576), {} for i = 1, 3000 do t[i] = s end "
 TOO_LARGE = (
@@ -40,6 +41,7 @@ class Bounds(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
+    @slow
     def test_a_script_that_builds_too_much_fails(self) -> None:
         for script in TOO_LARGE:
             with self.subTest(script):
@@ -49,6 +51,7 @@ class Bounds(unittest.TestCase):
                 self.assertEqual(self.client.call("EVAL", MANY + "return #cjson.encode(s)", 0),
                                  2 + (1 << 20))
 
+    @slow
     def test_the_scripts_of_a_transaction_share_the_limit(self) -> None:
         script = "return redis.call('set', 'k', string.rep('x', 4194304))"
         self.client.call("MULTI")
@@ -59,6 +62,7 @@ class Bounds(unittest.TestCase):
         self.assertIn(b"script-memory-max", replies[-1])
         self.assertEqual(self.client.raw("EVAL", script, 0), b"+OK\r\n")
 
+    @slow
     def test_cjson_keeps_nothing_outside_of_the_limit(self) -> None:
         script = "for i = 1, 6000 do t[i] = cjson.new() t[i].encode(s:sub(1, 100000)) end return 1"
         self.assertEqual(self.client.call("EVAL", MANY + script, 0), 1)

@@ -8,6 +8,7 @@ import unittest
 
 import servers
 from resp import encode
+from slow import slow
 
 FEW_SECONDS = 20  # far beyond what a served request takes, so that only a hang fails
 
@@ -35,11 +36,11 @@ class Hostile(unittest.TestCase):
             return int(file.read().split()[1]) * resource.getpagesize()
 
     def test_half_a_command(self):
-        slow = [self.server.connect() for _ in range(50)]
-        for at, client in enumerate(slow):
+        trickling = [self.server.connect() for _ in range(50)]
+        for at, client in enumerate(trickling):
             client.send_bytes(encode(["SET", "k", "v" * 100])[:at + 3])
         self.served()
-        for client in slow:
+        for client in trickling:
             client.close()
 
     def test_one_byte_at_a_time(self):
@@ -90,6 +91,7 @@ class Hostile(unittest.TestCase):
         self.assertLess(self.resident_bytes() - before, 300 << 20)
         deaf.close()
 
+    @slow
     def test_a_pipeline_of_a_million_commands(self):
         flood = self.server.connect()
         flood.socket.setblocking(False)
@@ -115,6 +117,7 @@ class Hostile(unittest.TestCase):
         self.assertLess(worst, FEW_SECONDS)
         flood.close()
 
+    @slow
     def test_ten_thousand_idle_connections(self):
         before = self.resident_bytes()
         idle = [self.server.connect() for _ in range(10_000)]

@@ -13,6 +13,7 @@ from certificates import TlsCase
 from on_disk import wait_for
 from replicas import info
 from resp import Connection, ReplyError
+from slow import slow
 
 CLI = str(servers.BUILD / "cloakroom-cli")
 
@@ -71,6 +72,7 @@ class Replicas(TlsCase):
             wait_for(lambda: said in str(info(admin)))
         self.assertEqual(call(primary, "INFO")["connected_slaves"], "0")
 
+    @slow
     def test_a_sentinel_with_tls_changes_the_roles(self) -> None:
         primary = self.start()
         replica = self.start("--replicaof", "127.0.0.1", primary.port)
@@ -117,6 +119,7 @@ class WithRedis(TlsCase):
 
 
 class Cluster(TlsCase):
+    @slow
     def test_the_addresses_that_nodes_name_are_reached_with_tls(self) -> None:
         """The second node also has a port in the clear."""
         secret = self.folder / "secret"

@@ -17,6 +17,7 @@ from certificates import THIS_MACHINE, Identity, TlsCase, openssl
 from on_disk import wait_for
 from replicas import info
 from resp import Connection, ReplyError, encode
+from slow import slow
 
 VERSIONS = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)
 CLI = servers.BUILD / "cloakroom-cli"
@@ -43,6 +44,7 @@ class ClientsCase(TlsCase):
 
 
 class Clients(ClientsCase):
+    @slow
     def test_tls_auth_clients_says_who_gets_in(self) -> None:
         server = self.start()
         admin = self.connect(server)
@@ -83,6 +85,7 @@ class Clients(ClientsCase):
         unchecked = self.connect(server, tls=self.ca.context(self.stranger.sign("default")))
         self.assertRaisesRegex(ReplyError, "NOAUTH", unchecked.call, "PING")
 
+    @slow
     def test_long_requests_and_replies_arrive_whole(self) -> None:
         server = self.start()
         value = os.urandom(3 << 20)
@@ -143,6 +146,7 @@ class Clients(ClientsCase):
         admin.call("CONFIG", "SET", "tls-session-caching", "no")
         self.assertEqual([resumes(context) for context in contexts], [False] * 3)
 
+    @slow
     def test_an_old_session_is_resumed_after_hundreds_of_newer_ones(self) -> None:
         server = self.start()
         context = self.ca.context(self.ca.client)

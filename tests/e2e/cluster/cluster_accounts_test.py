@@ -6,6 +6,7 @@ import unittest
 from clusters import Node, ShardsCase, nodes_of, shard_of
 from on_disk import wait_for
 from resp import Connection
+from slow import slow
 
 
 class ClusterAccountsTest(ShardsCase):
@@ -14,6 +15,7 @@ class ClusterAccountsTest(ShardsCase):
         wait_for(lambda: client.raw("AUTH", user, "pw") == b"+OK\r\n")
         return client
 
+    @slow
     def test_rights_hold_in_all_shards(self) -> None:
         nodes = self.grow(4, 1)
         replica = nodes_of(nodes, shard_of(nodes[0]))[1]
@@ -45,6 +47,7 @@ class ClusterAccountsTest(ShardsCase):
         self.assertEqual(admin.call("ACL", "DELUSER", "shop"), 1)
         self.assertTrue(all(client.at_end() for client in clients))
 
+    @slow
     def test_no_change_is_lost(self) -> None:
         nodes = self.form(3)
         clients = [self.connect(node) for node in nodes]

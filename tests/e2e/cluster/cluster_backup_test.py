@@ -13,6 +13,7 @@ from clusters import Node, ShardsCase, is_level, nodes_of
 from holdings import Holdings, call_all
 from on_disk import info, tool, wait_for
 from resp import ReplyError
+from slow import slow
 
 
 class ClusterBackupTest(ShardsCase):
@@ -57,6 +58,7 @@ class ClusterBackupTest(ShardsCase):
             nodes[0].call("BACKUP", "taken.img", "CLUSTER")
         self.assertEqual(list(pathlib.Path(nodes[0].folder).glob("backups/*")), [])
 
+    @slow
     def test_the_other_shards_are_saved_while_one_is_down(self) -> None:
         nodes = self.grow(2, 0)
         wait_for(lambda: is_level(nodes[1], 2))
@@ -68,6 +70,7 @@ class ClusterBackupTest(ShardsCase):
         self.assertTrue(pathlib.Path(nodes[0].folder, "backups", "rest.img").exists())
         self.assertFalse(nodes[0].status()["moves_stopped"])
 
+    @slow
     def test_a_backup_during_a_move_has_everything_once(self) -> None:
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])

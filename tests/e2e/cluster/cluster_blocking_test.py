@@ -10,6 +10,7 @@ from commands.blocking_test import send, texts
 from moving_slots import MovesCase
 from on_disk import wait_for
 from resp import Connection
+from slow import slow
 
 
 def await_waiting(node: Node, count: int) -> None:
@@ -66,6 +67,7 @@ class WaitingTest(MovesCase):
             self.assertEqual([texts(waiter.read()) for _ in range(21)], [["k", "a"], *[1] * 20])
             self.client.call("DEL", *keys)
 
+    @slow
     def test_they_go_on_waiting_after_a_planned_failover(self) -> None:
         """It comes later than the 5 s for which a request may look for a primary. A timeout does
         not begin anew."""

@@ -9,6 +9,7 @@ import unittest
 from clusters import ClusterCase, primary_of
 from on_disk import wait_for
 from resp import ReplyError
+from slow import slow
 
 # Matching a pattern is a single step for Lua, so this script never lets the loop run.
 ENDLESS = "return string.find(string.rep('a', 10000), '.-.-.-.-b')"
@@ -27,6 +28,7 @@ class BusyTest(ClusterCase):
     def epoch(self) -> int:
         return self.other.status()["shards"][0]["epoch"]
 
+    @slow
     def test_an_endless_read_costs_one_failover_after_five_seconds(self) -> None:
         self.addCleanup(self.primary.kill)
         epoch, began = self.epoch(), time.monotonic()
@@ -37,6 +39,7 @@ class BusyTest(ClusterCase):
         self.assertEqual(self.client.read(), [])
         self.assertEqual(self.epoch(), epoch + 1)
 
+    @slow
     def test_only_the_transaction_that_has_stalled_the_primary_is_uncertain(self) -> None:
         self.addCleanup(self.primary.kill)
         small = self.other.connect()
@@ -48,6 +51,7 @@ class BusyTest(ClusterCase):
         self.assertIn("UNCERTAIN", str(self.client.read()))
         self.assertEqual(small.read(), [[]])
 
+    @slow
     def test_a_script_of_slow_commands_can_be_killed(self) -> None:
         self.client.call("MSET", *(word for i in range(50_000) for word in (i, "v")))
         self.primary.call("CONFIG", "SET", "busy-reply-threshold", 10)

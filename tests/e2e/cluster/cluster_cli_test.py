@@ -21,6 +21,7 @@ import servers
 from clusters import ClusterCase, Node
 from on_disk import wait_for
 from resp import ReplyError
+from slow import slow
 
 CLI = servers.BUILD / "cloakroom-cli"
 OTHER = "00000000000000b2000000000000000000000000"
@@ -125,6 +126,7 @@ class ToolTest(unittest.TestCase):
         self.assertIn("connect to another one", error)
         self.assertEqual(run("remove", "10.0.0.3:6379", port=node.port)[0], 2)
 
+    @slow
     def test_it_says_what_it_waits_for_and_why_it_is_refused(self):
         node = self.member(60000)
         node.status["slots_to_move"] = 12

@@ -15,6 +15,7 @@ from clusters import Node, ShardsCase, is_level
 from holdings import call_all
 from on_disk import wait_for
 from resp import Connection, ReplyError
+from slow import slow
 
 # The redis-cli of other versions, or valkey-cli, may follow in this variable.
 TOOLS = ["redis-cli", *os.environ.get("CLOAKROOM_OTHER_CLIS", "").split()]
@@ -106,6 +107,7 @@ class ClusterClientsTest(ShardsCase):
                 keys += client.call("KEYS", "*")
         return sorted(keys)
 
+    @slow
     @unittest.skipUnless(shutil.which("redis-cli"), "needs redis-cli")
     def test_the_backup_of_redis_cli_has_each_key_once_while_slots_move(self):
         servers.need_model()

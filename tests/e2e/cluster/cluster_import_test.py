@@ -13,6 +13,7 @@ from holdings import value_of
 from migration.copy_out_test import status
 from on_disk import wait_for
 from resp import Connection, ReplyError
+from slow import slow
 
 MARK = b"cloakroom:copy-out"
 
@@ -83,6 +84,7 @@ class ImportTest(ShardsCase):
         self.assertEqual(holdings(cluster), holdings(self.source))
         self.assertEqual(cluster.call("EXISTS", MARK), 0)
 
+    @slow
     def test_a_redis_is_followed_while_the_cluster_grows_and_fails_over(self) -> None:
         nodes = self.grow(4, 1)
         bridge = self.bridge("--replicaof", "127.0.0.1", self.redis.port,
@@ -116,6 +118,7 @@ class ImportTest(ShardsCase):
         bridge.call("COPYOUT", "STOP")
         self.assertEqual(holdings(self.connect(nodes[0])), holdings(self.source))
 
+    @slow
     def test_a_copy_of_a_cluster_ends_before_slots_leave_it(self) -> None:
         first = self.grow(1, 0)[0]
         client = self.connect(first)

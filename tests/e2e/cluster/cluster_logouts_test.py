@@ -9,6 +9,7 @@ from clusters import ShardsCase, nodes_of, shard_of
 from holdings import named
 from on_disk import wait_for
 from resp import Connection, ReplyError, decode, encode
+from slow import slow
 
 RELAY = "return redis.call(unpack(ARGV))"
 
@@ -38,6 +39,7 @@ class LogoutsTest(ShardsCase):
                 self.client = self.connect(self.nodes[via])
                 getattr(self, name)(f"{name}-{via}")
 
+    @slow
     def test_pages_omit_no_session_when_slots_move(self) -> None:
         nodes = self.grow(2, 0)
         client = self.connect(nodes[0])
@@ -50,6 +52,7 @@ class LogoutsTest(ShardsCase):
             sessions += page
         self.assertEqual(len({named(session)[b"handle"] for session in sessions}), 12)
 
+    @slow
     def test_waits_for_a_stalled_transit_end_with_partial(self) -> None:
         self.start()
         user, old, new = self.id_at(0), self.id_at(0), self.id_at(1)
@@ -64,6 +67,7 @@ class LogoutsTest(ShardsCase):
         self.assertEqual(self.pipeline(f"SESSION.DESTROY {old}", f"SESSION.GET {old}",
                                        f"SESSION.GET {new}"), [0, None, None])
 
+    @slow
     def test_restarts_keep_a_write_to_the_new_id_of_an_interrupted_rotation(self) -> None:
         self.start()
         user, old, new = self.id_at(1), self.id_at(0), self.id_at(1)
@@ -83,6 +87,7 @@ class LogoutsTest(ShardsCase):
         wait_for(lambda: not client.raw("SESSION.GET", old).startswith(b"-"))
         self.assertEqual(client.call("SESSION.INCR", new, "cart", 1), 5)
 
+    @slow
     def test_login_needs_the_replicas_of_the_other_shard(self) -> None:
         self.start(replicas=1)
         self.client.call("SESSION.POLICY", "web", "SET", "ack", "replicas 1", "ack-timeout-ms", 0)
@@ -96,6 +101,7 @@ class LogoutsTest(ShardsCase):
         self.nodes[3].start()
         wait_for(lambda: all(self.client.raw(*login).startswith(b"*") for login in logins))
 
+    @slow
     def test_namespace_stops_being_scattered_during_a_revocation(self) -> None:
         self.start()
         user = self.id_at(0)
@@ -106,6 +112,7 @@ class LogoutsTest(ShardsCase):
         self.nodes[1].call("CLIENT", "UNPAUSE")
         self.assertEqual(revoking.read(), 1)
 
+    @slow
     def test_a_move_during_a_grace_is_no_reuse_and_misses_no_logout(self) -> None:
         self.start()
         self.pipeline("SESSION.POLICY web SET on-reuse revoke grace-ms 600000")
@@ -120,6 +127,7 @@ class LogoutsTest(ShardsCase):
                                 "SESSION.LIST web ana")
         self.assertEqual(replies[-1][1], [])
 
+    @slow
     def test_except_keeps_a_session_that_a_move_has_separated_from_the_id(self) -> None:
         self.start()
         pairs = [(self.id_at(0), self.id_at(0)) for _ in range(40)]
@@ -133,6 +141,7 @@ class LogoutsTest(ShardsCase):
             self.assertEqual(self.pipeline(f"SESSION.REVOKE web {new} ALL EXCEPT {old}"), [count])
             self.assertTrue(self.client.call("SESSION.GET", new))
 
+    @slow
     def test_reuse_is_detected_long_after_the_session_has_left(self) -> None:
         self.start()
         old, new = self.id_at(0), self.id_at(1)

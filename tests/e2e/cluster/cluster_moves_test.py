@@ -18,9 +18,11 @@ from holdings import Holdings, call_all, named, value_of
 from moving_slots import BALLAST, BALLAST_BYTES, MB, PACE, STANDSTILL, MovesCase
 from on_disk import wait_for
 from resp import Connection, ReplyError
+from slow import slow
 
 
 class MovesTest(MovesCase):
+    @slow
     def test_the_bandwidth_is_a_limit_and_progress_is_shown(self) -> None:
         """The limit allows a burst of one second."""
         self.limit(STANDSTILL)
@@ -56,6 +58,7 @@ class MovesTest(MovesCase):
         self.assertEqual(self.slots()[self.target], 16384)
         self.assert_ballast()
 
+    @slow
     def test_a_cancelled_move_brings_no_key_back(self) -> None:
         self.begin_move()
         self.client.call("CLUSTER", "SET", "MOVES", "NO")
@@ -86,6 +89,7 @@ class MovesTest(MovesCase):
         self.assertIn(f"shard {self.source} has 0 slots", shown)
         self.assert_ballast()
 
+    @slow
     def test_shares_follow_maxmemory(self) -> None:
         """The smallest node of a shard counts."""
         for shard, limits in ((self.source, ("1gb", "2gb")), (self.target, ("4gb", "3gb"))):
@@ -104,6 +108,7 @@ class MovesTest(MovesCase):
         before.check(self.client)
         meanwhile.check(self.client)
 
+    @slow
     def test_large_values_change_while_they_move(self) -> None:
         client, draw = self.client, random.Random(1)
         client.call("DEL", *BALLAST)
@@ -142,6 +147,7 @@ class MovesTest(MovesCase):
         self.assertGreater(client.call("TTL", "string"), 80000)
         self.assertEqual(client.call("DBSIZE"), 4)
 
+    @slow
     def test_a_large_queue_and_a_large_sorted_set_move_although_they_are_never_still(self) -> None:
         """A move that sent a whole value again after each change would not end at this pace."""
         client, draw = self.client, random.Random(1)
@@ -178,6 +184,7 @@ class MovesTest(MovesCase):
         client.call("SET", key, value)
         return client.call("EXEC") is not None
 
+    @slow
     def test_a_watch_sees_changes_on_either_side_of_the_move(self) -> None:
         watchers = {(when, node.port): self.connect(node)
                     for when in ("before", "during", "after") for node in self.nodes}
@@ -221,6 +228,7 @@ class MovesTest(MovesCase):
             for thread in threads:
                 thread.join()
 
+    @slow
     def test_transactions_lose_no_increment(self) -> None:
         counted: list[int | Exception] = []
         with self.counting(counted):
@@ -238,6 +246,7 @@ class MovesTest(MovesCase):
     def count_live(self, tokens: list[bytes]) -> int:
         return sum(map(bool, call_all(self.client, [("SESSION.GET", token) for token in tokens])))
 
+    @slow
     def test_flushall_reaches_both_sides(self) -> None:
         self.give_target_slots()
         tokens = self.log_in("web")
@@ -248,6 +257,7 @@ class MovesTest(MovesCase):
         self.assertEqual(self.client.call("KEYS", "*"), [b"later"])
         self.assertEqual(self.count_live(tokens), 0)
 
+    @slow
     def test_revokeall_reaches_both_sides(self) -> None:
         self.give_target_slots()
         revoked, others = self.log_in("web"), self.log_in("blog")
@@ -258,6 +268,7 @@ class MovesTest(MovesCase):
         self.assertEqual([self.count_live(each) for each in (revoked, others, later)],
                          [0, len(others), len(later)])
 
+    @slow
     def test_a_move_ends_although_users_are_revoked_all_the_time(self) -> None:
         """With tokens from elsewhere, each revocation reaches the target too."""
         self.give_target_slots()
@@ -274,6 +285,7 @@ class MovesTest(MovesCase):
         self.end_move()
         self.assert_ballast()
 
+    @slow
     def test_sessions_are_counted_once(self) -> None:
         self.give_target_slots()
         revoked, others = self.log_in("web"), self.log_in("blog")
@@ -282,6 +294,7 @@ class MovesTest(MovesCase):
         self.end_move()
         self.assertEqual(named(self.client.call("SESSION.STATS", "blog"))[b"live"], len(others))
 
+    @slow
     def test_counts_are_exact_while_more_sessions_move_than_a_turn_recounts(self) -> None:
         self.give_target_slots()
         count = 30_000
@@ -297,6 +310,7 @@ class MovesTest(MovesCase):
         self.assertEqual(self.client.call("SESSION.REVOKEALL", "web"), count)
         self.end_move()
 
+    @slow
     def test_a_scan_misses_nothing(self) -> None:
         """One scan begins before the move, and one during it. Both end after it."""
         handles = {reply[3] for reply in call_all(
@@ -320,6 +334,7 @@ class MovesTest(MovesCase):
         for steps, missing in scans:
             self.assertEqual(len(missing.difference(*steps)), 0)
 
+    @slow
     def test_images_and_full_syncs_go_on_beside_a_move(self) -> None:
         """Both replicas lose their disks. In the end each node of the target serves the data: one
         has it from a full sync, and the other from an image."""
@@ -344,6 +359,7 @@ class MovesTest(MovesCase):
             self.assert_ballast()
             self.restart([primary])
 
+    @slow
     def test_a_full_target_evicts_nothing_and_is_named(self) -> None:
         self.give_target_slots()
         for node in nodes_of(self.nodes, self.target):
@@ -359,6 +375,7 @@ class MovesTest(MovesCase):
         self.end_move()
         self.assert_ballast()
 
+    @slow
     def test_what_cannot_fit_is_refused_and_changes_nothing(self) -> None:
         self.give_target_slots()
         primary, replica = nodes_of(self.nodes, self.source)
@@ -379,6 +396,7 @@ class MovesTest(MovesCase):
                 primary.call("CLUSTER", *words)
         self.assertTrue(is_level(primary, 2))
 
+    @slow
     def test_a_session_may_be_larger_than_a_message(self) -> None:
         self.client.call("SESSION.POLICY", "large", "SET", "max-bytes", 8 * MB)
         value = random.Random(1).randbytes(5 * MB)
@@ -410,15 +428,19 @@ class MovesTest(MovesCase):
         self.assert_ballast(others=25)
         holdings.check(self.connect(self.nodes[0]))
 
+    @slow
     def test_the_source_s_primary_dies(self) -> None:
         self.survive_crash(self.source, 1)
 
+    @slow
     def test_the_target_s_primary_dies(self) -> None:
         self.survive_crash(self.target, 1)
 
+    @slow
     def test_all_nodes_of_the_source_die(self) -> None:
         self.survive_crash(self.source, 2)
 
+    @slow
     def test_all_nodes_of_the_target_die(self) -> None:
         self.survive_crash(self.target, 2)
 

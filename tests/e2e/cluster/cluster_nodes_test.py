@@ -10,6 +10,7 @@ from clusters import ClusterCase, Node, ShardsCase, is_level, is_whole, nodes_of
 from holdings import Holdings
 from on_disk import wait_for
 from resp import Connection, ReplyError
+from slow import slow
 
 
 class Writer(threading.Thread):
@@ -80,6 +81,7 @@ class ClusterTest(ClusterCase):
         wait_for(lambda: client.call("GET", "foo") == b"1")
         client.close()
 
+    @slow
     def test_writes_go_on_after_the_death_of_any_node(self) -> None:
         nodes = self.form()
         writers = [Writer(node, f"w{number}") for number, node in enumerate(nodes)]
@@ -102,6 +104,7 @@ class ClusterTest(ClusterCase):
             for error in writer.errors:
                 self.assertTrue(error.startswith(("UNCERTAIN", "CLUSTERDOWN")), error)
 
+    @slow
     def test_no_failover_brings_an_ended_session_back(self) -> None:
         nodes = self.form()
         ended = []
@@ -153,6 +156,7 @@ class ClusterTest(ClusterCase):
         self.assertEqual(client.read(), b"new")
         client.close()
 
+    @slow
     def test_a_long_script_costs_no_failover(self) -> None:
         nodes = self.form()
         primary = primary_of(nodes)
@@ -171,6 +175,7 @@ class ClusterTest(ClusterCase):
         runs.close()
         waits.close()
 
+    @slow
     def test_a_command_over_many_keys_is_answered(self) -> None:
         client = primary_of(self.form()).connect()
         self.addCleanup(client.close)
@@ -179,6 +184,7 @@ class ClusterTest(ClusterCase):
         for _ in range(3):
             self.assertEqual(client.call("KEYS", "7:999*"), [b"7:999"])
 
+    @slow
     def test_a_delayed_copy_never_becomes_the_primary(self) -> None:
         nodes = self.form(2)
         delayed = Node()
@@ -240,6 +246,7 @@ class ClusterTest(ClusterCase):
         wait_for(lambda: is_whole(survivor, 2))
         self.assertEqual(fresh.call("GET", "k"), b"w")
 
+    @slow
     def test_a_new_node_takes_the_place_of_one_that_has_just_died(self) -> None:
         """The two must not both count, as if there were nodes for a second shard."""
         stays, _, dead = self.form()
@@ -254,6 +261,7 @@ class ClusterTest(ClusterCase):
         wait_for(lambda: (tasks_of(fresh), tasks_of(dead)) == ([(True, True)], [(False, False)]))
         self.assertEqual(len(stays.status()["shards"]), 1)
 
+    @slow
     def test_a_node_leaves_while_another_one_is_dead(self) -> None:
         nodes = self.form()
         leaves, dead, stays = nodes
@@ -279,6 +287,7 @@ class ClusterTest(ClusterCase):
                 raise
             return False
 
+    @slow
     def test_all_nodes_may_restart_at_once(self) -> None:
         nodes = self.form()
         self.assertEqual(nodes[0].call("SET", "k", "v"), b"OK")
@@ -291,6 +300,7 @@ class ClusterTest(ClusterCase):
 
 
 class JoinTest(ShardsCase):
+    @slow
     def test_an_added_node_gets_slots_only_with_its_replica(self) -> None:
         """No shard has both its nodes on one host, although they join host by host."""
         nodes = [Node() for _ in range(4)]

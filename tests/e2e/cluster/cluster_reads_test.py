@@ -8,6 +8,7 @@ import unittest
 from clusters import ShardsCase, primary_of
 from on_disk import wait_for
 from resp import Connection, send_all
+from slow import slow
 
 
 class ReplicaReads(ShardsCase):
@@ -36,6 +37,7 @@ class ReplicaReads(ShardsCase):
         client.call("READONLY")
         wait_for(lambda: client.call("SESSION.GET", token) and deadline() > first + 200)
 
+    @slow
     def test_reads_extend_the_session_also_at_a_former_primary(self) -> None:
         token = self.login()
         self.assert_reads_extend(self.connect(self.replicas[0]), token)
@@ -94,6 +96,7 @@ class ReplicaReads(ShardsCase):
         self.assertIsNone(self.replicas[0].call("SESSION.GET", old))
         self.assertIsNone(self.replicas[1].call("SESSION.GET", new))
 
+    @slow
     def test_a_replica_that_wakes_up_admits_nobody_who_has_logged_out(self) -> None:
         client, process = self.connect(self.replicas[0]), self.replicas[0].server.process
         token = self.login()

@@ -10,6 +10,7 @@ import unittest
 from clusters import Node, ShardsCase, is_level, nodes_of
 from holdings import Holdings, call_all
 from on_disk import tool, wait_for
+from slow import slow
 
 KEYS = [f"key:{number}" for number in range(600)]
 
@@ -114,6 +115,7 @@ class ClusterRecoveryTest(ShardsCase):
                        capture_output=True)
         self.assertNotIn("table check", str(node.status()["warnings"]))
 
+    @slow
     def test_ids_skip_and_settings_survive(self) -> None:
         nodes = self.grow(2, 0)
         nodes[0].manage("set", "--multi", "split")
@@ -139,6 +141,7 @@ class ClusterRecoveryTest(ShardsCase):
                            [("MULTI",), ("INCR", "a"), ("INCR", "b"), ("EXEC",)])
         self.assertEqual(replies[-1], [1, 1])
 
+    @slow
     def test_ids_skip_when_a_single_shard_is_recovered(self) -> None:
         first, second = self.form(2)
         self.sign_up(first, 3)
@@ -148,6 +151,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.assertEqual(second.call("ID.NEXT", "web"), 1_000_004)
         self.assertNotIn("table check", str(second.status()["warnings"]))
 
+    @slow
     def test_going_back_in_place_works_unless_slots_have_moved(self) -> None:
         nodes = self.grow(4, 1)
         self.sign_up(nodes[0], 10)
@@ -171,6 +175,7 @@ class ClusterRecoveryTest(ShardsCase):
                          [True] * 10 + [False] * 10)
         self.check_users(nodes[0])
 
+    @slow
     def test_ids_wait_for_a_shard_that_goes_back_later(self) -> None:
         nodes = self.grow(3, 0)
         self.sign_up(nodes[0], 10)
@@ -187,6 +192,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.check_users(nodes[0])
         self.assertGreater(nodes[0].call("ID.NEXT", "web"), 1_000_010)
 
+    @slow
     def test_a_node_that_joined_later_says_how_to_go_back_without_it(self) -> None:
         first, second = self.form(2)
         self.sign_up(first, 1)

@@ -12,6 +12,7 @@ from clusters import Node, ShardsCase, is_level, nodes_of
 from holdings import DAY_S, Holdings, call_all, value_of
 from on_disk import kill, wait_for
 from resp import Connection, ReplyError
+from slow import slow
 from table_rows import Tables
 
 BEGIN, LOAD, OPEN = 1, 4, 8
@@ -98,6 +99,7 @@ class RestoreTest(ShardsCase):
             holdings.check(target)
             target.call("AUTH", "shop", "secret")
 
+    @slow
     def test_settings_and_accounts_come_even_if_they_lock_the_tool_out(self) -> None:
         [source], nodes = self.grow(1, 0), self.grow(2, 0)
         token = source.call("SESSION.CREATE", "web", "ana")[1]
@@ -134,6 +136,7 @@ class RestoreTest(ShardsCase):
             self.assertIn(image.name, self.run_tool([*restore, path], 1))
         self.run_tool([*restore, f"{source.folder}/backups/one.img"])
 
+    @slow
     def test_the_mark_survives_a_failover_and_admits_only_the_same_restore(self) -> None:
         source, client = self.serve()
         call_all(client, [("SET", number, number) for number in range(100)])
@@ -172,6 +175,7 @@ class RestoreTest(ShardsCase):
         self.assertEqual(client.call("DBSIZE"), 0)
         self.assertIn("no unfinished restore", self.run_tool(abort, 1))
 
+    @slow
     def test_no_process_needs_memory_for_all_data(self) -> None:
         source, client = self.serve("--appendonly", "no", "--save", "")
         count, draw = 2400, random.Random(1).randbytes  # 60 MB for each of four shards

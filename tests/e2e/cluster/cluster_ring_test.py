@@ -7,6 +7,7 @@ import unittest
 from clusters import Node, ShardsCase, is_level, nodes_of
 from on_disk import wait_for
 from resp import ReplyError
+from slow import slow
 
 
 def owners(node: Node) -> list[int]:
@@ -74,6 +75,7 @@ class ClusterRingTest(ShardsCase):
             with self.assertRaisesRegex(ReplyError, "no cluster"):
                 node.call("CLUSTER", word, 1)
 
+    @slow
     def test_a_recovery_keeps_the_placement(self) -> None:
         for shards, placement in ((2, "ring"), (1, "ring"), (1, "ranges")):
             nodes = self.grow(shards, 0)

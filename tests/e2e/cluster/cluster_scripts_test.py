@@ -10,6 +10,7 @@ import servers
 from clusters import Node, ShardsCase, is_level, is_whole, nodes_of
 from on_disk import wait_for
 from resp import Connection, ReplyError, encode
+from slow import slow
 
 EVENTS = "notify-keyspace-events"
 KEYS = [f"key:{number}" for number in range(24)]  # some are in each shard
@@ -71,6 +72,7 @@ class TwoShardsTest(ScriptsCase):
                 self.assert_known(caller, sha, number)
                 self.assertEqual(caller.call("SCRIPT", "EXISTS", sha.upper(), "0" * 40), [1, 0])
 
+    @slow
     def test_calls_may_follow_the_text_in_one_pipeline(self):
         """More scripts than are shared at once, so the later ones must be searched."""
         for node in self.primaries[0], self.replicas[0]:
@@ -100,6 +102,7 @@ class TwoShardsTest(ScriptsCase):
             replies = pipeline(self.connect(node), [("MULTI",), *calls, ("EXEC",)])
             self.assertEqual(replies[-1], [number] * len(calls))
 
+    @slow
     def test_a_flush_holds_for_all_and_spares_later_scripts(self):
         for node in self.nodes * 3:
             (old, old_sha, _), (new, new_sha, number) = new_script(), new_script()
@@ -129,6 +132,7 @@ class TwoShardsTest(ScriptsCase):
             self.assertEqual((sum(counts), 0 in counts), (300, False))
             self.assertEqual(client.call("KEYS", "*"), [b"other"])
 
+    @slow
     def test_scripts_may_use_the_slots_that_redis_cluster_allows(self):
         servers.need_model()
         ours = self.aware(self.primaries[0])
@@ -209,6 +213,7 @@ class TwoShardsTest(ScriptsCase):
 
 
 class ChangesTest(ScriptsCase):
+    @slow
     def test_scripts_and_events_outlast_restarts_growth_and_a_failover(self):
         nodes = self.form(3)
         (sent, sent_sha, sent_number), (loaded, loaded_sha, number) = new_script(), new_script()
@@ -235,6 +240,7 @@ class ChangesTest(ScriptsCase):
         primary.kill()
         self.assert_known(replica, sha, number)
 
+    @slow
     def test_nodes_that_are_away_stop_nothing_and_bring_nothing_back(self):
         nodes = self.grow(3, 0)
         first, _, last = nodes

@@ -10,6 +10,7 @@ import unittest
 from clusters import Node, ShardsCase, is_level, is_whole, shard_of
 from on_disk import wait_for
 from resp import Connection, ReplyError, encode
+from slow import slow
 
 
 class Site(threading.Thread):
@@ -96,6 +97,7 @@ class ShardsTest(ShardsCase):
             if cursor >= 1 << 53:
                 raise AssertionError(f"cursor {cursor} is no double")
 
+    @slow
     def test_replies_have_the_order_of_their_requests(self) -> None:
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])
@@ -114,6 +116,7 @@ class ShardsTest(ShardsCase):
         with self.assertRaisesRegex(ReplyError, "wrong number of arguments"):
             client.call("MSET", "key:1", "x", "key:2")
 
+    @slow
     def test_replicas_answer_for_their_own_shard_alone(self) -> None:
         nodes = self.grow(4, 1)
         names = [f"key:{i}" for i in range(50)]
@@ -126,6 +129,7 @@ class ShardsTest(ShardsCase):
             self.assertEqual(client.call("MGET", *names), [name.encode() for name in names])
             self.assertEqual(client.call("DBSIZE"), 50)
 
+    @slow
     def test_a_dead_replica_keeps_nobody_from_logging_in(self) -> None:
         nodes = self.grow(4, 1)
         replica = next(node for node in nodes for each in node.status()["nodes"]
@@ -181,6 +185,7 @@ class ShardsTest(ShardsCase):
             for listener in listeners:
                 self.assertEqual(listener.read(), [b"message", b"news", f"from {i}".encode()])
 
+    @slow
     def test_transactions_and_scripts_publish_to_every_node(self) -> None:
         nodes = self.grow(4, 1)
         listeners = [self.connect(node) for node in nodes]
@@ -287,6 +292,7 @@ class ShardsTest(ShardsCase):
         with self.assertRaisesRegex(ReplyError, "SWAPDB is not allowed"):
             client.call("SWAPDB", 0, 1)
 
+    @slow
     def test_shards_come_and_go_under_load(self) -> None:
         nodes = self.grow(4, 1)
         sites = [Site(node, f"site {i}") for i, node in enumerate(nodes)]
@@ -304,6 +310,7 @@ class ShardsTest(ShardsCase):
             self.assertEqual(site.end(), {})
             self.assertGreater(site.done, 100)
 
+    @slow
     def test_a_shard_joins_while_all_keys_change_all_the_time(self) -> None:
         first = self.grow(1, 0)[0]
         load = subprocess.Popen(["redis-benchmark", "-p", str(first.port), "-c", "10", "-P", "16",
@@ -319,6 +326,7 @@ class ShardsTest(ShardsCase):
         self.assertIsNone(load.poll(), "it ends at the first error")
         self.assertEqual(first.call("DBSIZE"), 50000)
 
+    @slow
     def test_both_nodes_of_a_shard_die_and_return(self) -> None:
         nodes = self.grow(4, 1)
         wait_for(lambda: is_whole(nodes[0], 4))
@@ -354,6 +362,7 @@ class ShardsTest(ShardsCase):
         self.assertEqual(nodes[0].call("DBSIZE"), 200)
         self.assertEqual(nodes[0].call("MGET", *names), [name.encode() for name in names])
 
+    @slow
     def test_a_drained_shard_may_stop_and_a_dead_one_is_given_up(self) -> None:
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])

@@ -17,6 +17,7 @@ from clusters import Node, ShardsCase, is_whole, nodes_of, shard_of
 from holdings import call_all, named
 from on_disk import info, tool, wait_for
 from resp import Connection, ReplyError
+from slow import slow
 from table_rows import Tables, figures, holder, pages
 
 
@@ -127,6 +128,7 @@ class TablesCase(ShardsCase):
 
 
 class ThreeShardsTest(TablesCase):
+    @slow
     def test_three_shards(self) -> None:
         self.nodes = self.grow(3, 0)
         self.clients = [self.connect(node) for node in self.nodes]

@@ -8,6 +8,7 @@ import servers
 from clusters import Node, ShardsCase, is_level, nodes_of
 from on_disk import wait_for
 from resp import Connection, encode
+from slow import slow
 
 KEYS = [f"key:{i}" for i in range(16)]
 COUNT_ALL = [("INCR", key) for key in KEYS]
@@ -122,6 +123,7 @@ class TransactionsTest(ShardsCase):
         self.assertRegex(transact(client, COUNT_ALL), b"^-CLUSTERDOWN")
         self.assertEqual(nodes[0].info("cmdstat_incr"), before)
 
+    @slow
     def test_a_cluster_grows_under_transactions(self):
         nodes = self.form(3)
         primary, replica, _ = nodes_of(nodes, 0)

@@ -11,6 +11,7 @@ import servers
 from on_disk import wait_for
 from replicas import info
 from resp import Connection, ReplyError, encode
+from slow import slow
 
 CROWD = 10_000
 # Each command that can wait, with `{}` for its timeout.
@@ -121,6 +122,7 @@ class BlockingTest(unittest.TestCase):
         waiter.read()
         self.assert_replies([waiter], ["later", "b"])
 
+    @slow
     def test_who_waits_is_not_idle(self) -> None:
         waiter, idle = self.waiter("BLPOP k 0"), self.connect(self.front)
         idle.call("CONFIG", "SET", "timeout", 1)
@@ -224,6 +226,7 @@ class BlockingTest(unittest.TestCase):
         self.do(f"REPLICAOF 127.0.0.1 {servers.free_port()}")
         self.assert_replies([waiter], "UNBLOCKED")
 
+    @slow
     def test_each_of_a_crowd_gets_one_element(self) -> None:
         if resource.getrlimit(resource.RLIMIT_NOFILE)[0] < CROWD + 200:
             self.skipTest("too few open files are allowed")

@@ -9,6 +9,7 @@ from clusters import ShardsCase
 from on_disk import wait_for
 from replicas import ReplicaCase, info
 from resp import send_all
+from slow import slow
 
 STALE_SPARSE = b"HYLL\1" + bytes(10) + b"\x80"
 
@@ -99,6 +100,7 @@ class OneServer(ReplicaCase):
         self.assertEqual([each.call("GET", "k") for each in (client, replica)], [value] * 2)
 
     # Each addition shifts the rest of a sparse value, so together they log far more than it holds.
+    @slow
     def test_a_transaction_may_outgrow_the_reserve_of_the_log(self):
         client = self.enterContext(servers.cloakroom("--appendonly", "yes")).connect()
         self.addCleanup(client.close)

@@ -9,6 +9,7 @@ import unittest
 
 import servers
 from resp import Connection, ReplyError
+from slow import slow
 
 BUSY = b"-BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE."
 FOREVER = "while true do end"
@@ -83,6 +84,7 @@ class LongScripts(unittest.TestCase):
         again = self.start(folder=folder)
         self.assertEqual(self.connect(again).call("KEYS", "*"), [b"before"])
 
+    @slow
     def test_a_signal_waits_for_the_end_of_the_script(self) -> None:
         folder = tempfile.mkdtemp(prefix="cloakroom-test-")
         server = self.start(folder=folder)

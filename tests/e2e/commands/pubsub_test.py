@@ -7,6 +7,7 @@ import unittest
 
 import servers
 from resp import decode, encode
+from slow import slow
 
 FEW_SECONDS = 20
 END = b"the-end-of-a-step"
@@ -235,6 +236,7 @@ class BesideRedis(unittest.TestCase):
             self.assertTrue(side.clients.pop("one").at_end())
         self.step("judge", "PUBLISH", "a", "nobody")
 
+    @slow
     def test_random_scripts(self):
         """Several clients subscribe, leave and publish at random; each gets the same."""
         for seed in range(12):

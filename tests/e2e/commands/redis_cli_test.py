@@ -15,6 +15,7 @@ import unittest
 
 import servers
 from resp import encode
+from slow import slow
 
 WAIT_S = 30
 # Cursor movements, colours and the bell, with which redis-cli draws its line.
@@ -126,6 +127,7 @@ class RedisCli(unittest.TestCase):
         self.assertEqual(ours, redis_cli(self.theirs, *words, stdin=stdin), words)
         return ours
 
+    @slow
     def test_replies_print_alike_in_every_output_format(self):
         script = [("set", "k", "a\x01\"b"), ("get", "k"), ("get", "none"), ("incr", "n"),
                   ("incr", "k"), ("hset", "h", "f", "1", "g", ""), ("hgetall", "h"),

@@ -20,6 +20,7 @@ import script_library_cases
 import script_sandbox_cases
 import servers
 from resp import Connection, encode
+from slow import slow
 
 KEYS = ("s", "h", "i", "t", "n", "none")
 ARGV = ("one", "2", "3.50", "", b"\x00\xff\r\n")
@@ -111,6 +112,7 @@ class Compared(unittest.TestCase):
 
 
 class Scripts(Compared):
+    @slow
     def test_values_convert_alike(self) -> None:
         self.same_scripts(script_cases.CONVERSIONS)
 
@@ -120,9 +122,11 @@ class Scripts(Compared):
     def test_redis_api(self) -> None:
         self.same_scripts(script_cases.REDIS_API)
 
+    @slow
     def test_lua_libraries(self) -> None:
         self.same_scripts(script_library_cases.LUA)
 
+    @slow
     def test_added_libraries(self) -> None:
         self.same_scripts(script_library_cases.ADDED)
 
@@ -160,6 +164,7 @@ class Scripts(Compared):
                        "local t = {} for i = 1, 3000 do t = {t} end return t"):
             self.assertEqual(*(all_of(connection, script) for connection in self.both))
 
+    @slow
     def test_a_script_that_goes_on_for_long(self) -> None:
         """Meanwhile other clients are refused. The script can be killed until it has written."""
         other = (self.ours.connect(), self.theirs.connect())

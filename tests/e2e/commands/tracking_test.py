@@ -10,6 +10,7 @@ import servers
 from clusters import ShardsCase, is_whole, nodes_of, primary_of, shard_of
 from on_disk import wait_for
 from resp import Connection, decode, encode, send_all
+from slow import slow
 
 KEYS = [b"k%d" % number for number in range(12)]
 
@@ -51,6 +52,7 @@ class ServerTest(unittest.TestCase):
     def cache(self, *mode: str | int) -> Cache:
         return Cache(self, self.server.connect(), *mode)
 
+    @slow
     def test_random_commands_get_the_replies_and_messages_of_redis(self) -> None:
         servers.need_model()
         model = self.enterContext(servers.redis())
@@ -204,6 +206,7 @@ class ClusterTest(ShardsCase):
         writer.call("LPUSH", "queue", "x")
         self.assertEqual(cache.read(), [b"queue", b"x"])
 
+    @slow
     def test_a_silent_primary_drops_caches_before_its_link_ends(self) -> None:
         primary, replica = self.form(2)  # the replica cannot take over
         cache = Cache(self, replica.connect())
@@ -224,6 +227,7 @@ class ClusterTest(ShardsCase):
         send_all(self.connect(nodes[1]), [["INCR", key] for key in KEYS])
         self.assert_told(cache, KEYS)
 
+    @slow
     def test_a_failover_drops_caches_and_tracking_goes_on(self) -> None:
         nodes = self.form(3)
         caches = [Cache(self, node.connect(), mode)

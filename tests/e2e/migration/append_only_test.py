@@ -11,6 +11,7 @@ import servers
 from migration.follow_test import Writer, contents, fill
 from on_disk import InFolder, info, kill, tool, wait_for
 from resp import Connection, ReplyError, encode
+from slow import slow
 
 NEWEST = "appendonlydir/appendonly.aof.1.incr.aof"
 # Options with which Redis writes the same data in different ways.
@@ -58,6 +59,7 @@ class AppendOnlyTest(InFolder):
             self.assertIn(reason, said)
         self.assertEqual(files(folder), before)
 
+    @slow
     def test_files_that_went_through_rewrites_and_kills_are_loaded(self) -> None:
         for name, options in WAYS.items():
             with self.subTest(name), tempfile.TemporaryDirectory() as folder:
@@ -207,6 +209,7 @@ class AppendOnlyTest(InFolder):
         os.remove(self.folder + "/appendonlydir/appendonly.aof.manifest")
         self.refused("but no manifest", "Select the file to load")
 
+    @slow
     def test_clients_get_loading_errors_during_the_import(self) -> None:
         commands = b"".join(encode(("SET", f"{n:07}", "v" * 20)) for n in range(10000))
         size = 0

@@ -18,6 +18,7 @@ from holdings import call_all
 from migration import follow_test
 from redis_cluster import MODEL, RedisCluster, call, everything, field, slot_of
 from on_disk import kill, wait_for
+from slow import slow
 
 LEDGER_DB = 15
 TAGS = [f"tag{number}" for number in range(40)]
@@ -194,6 +195,7 @@ class FromClusterTest(ShardsCase):
         self.assertEqual(everything(client, LEDGER_DB), {})
         self.assertIsNotNone(client.call("SESSION.GET", token))
 
+    @slow
     def test_a_redis_cluster_is_followed_through_moves_and_failures(self):
         self.follow_through_everything(MODEL)
 
@@ -266,6 +268,7 @@ class FromOneRedisTest(unittest.TestCase):
             self.assertEqual(everything(self.client, db), everything(self.source, db))
         self.source.call("CLIENT", "UNPAUSE")
 
+    @slow
     def test_a_second_run_deletes_what_was_deleted_meanwhile(self):
         self.source.call("MSET", "stays", 1, "goes", 1, "goes later", 1)
         self.client.call("SET", "of the target", 1)
@@ -278,6 +281,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.copy("--finish").ends(0, "all 1 key ")
         self.assertCountEqual(self.client.call("KEYS", "*"), [b"stays", b"of the target"])
 
+    @slow
     def test_keys_of_the_target_are_overwritten_only_on_request(self):
         self.source.call("SET", "sess:0123456789", "of the source")
         self.client.call("SET", "sess:0123456789", "of the target")
@@ -286,6 +290,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.copy("--finish", "--replace").ends(0, "Finished")
         self.assertEqual(self.client.call("GET", "sess:0123456789"), b"of the source")
 
+    @slow
     def test_streams_are_named_and_left_out_on_request(self):
         self.source.call("SET", "kept", 1)
         copy = self.copy().says("In step")
@@ -299,6 +304,7 @@ class FromOneRedisTest(unittest.TestCase):
         self.assertRegex(copy.text(), r"Left out: re\.\.\. \(db 0, stream\)")
         self.assertEqual(self.client.call("KEYS", "*"), [b"kept"])
 
+    @slow
     def test_what_cannot_work_is_said(self):
         Copy(self, self.redis.port, url_of(self.target)).ends(1, "is not a Cloakroom")
         Copy(self, self.target.port, url_of(self.target)).ends(1, "must be a Redis")
@@ -317,6 +323,7 @@ class FromOneRedisTest(unittest.TestCase):
         copy.ends(1, f"gave up after 1 s: .*{self.redis.port}")
         self.assertEqual(self.client.call("STRLEN", "large"), 3_000_000)
 
+    @slow
     def test_a_terminal_shows_a_bar(self):
         ours, its = pty.openpty()
         for end in ours, its:
@@ -326,6 +333,7 @@ class FromOneRedisTest(unittest.TestCase):
 
 
 class WithTlsTest(TlsCase):
+    @slow
     def test_both_sides_may_have_tls_and_users_with_few_rights(self):
         redis = self.start("--repl-diskless-sync-delay", 0, program="redis-server")
         call(redis, "SET", "sess:1", "ana")

@@ -17,6 +17,7 @@ import servers
 from on_disk import SERVER, info, kill, wait_for
 from replicas import Relay
 from resp import Connection, encode
+from slow import slow
 
 CLI = str(servers.BUILD / "cloakroom-cli")
 TOKENS = [f"a-token-of-an-application-{number}" for number in range(200)]
@@ -159,6 +160,7 @@ class CopyOutTest(unittest.TestCase):
             # The Redis is told what time is left, which it counts from when it hears that.
             self.assertAlmostEqual(found[key][1], value[1], delta=60_000, msg=key)
 
+    @slow
     def test_under_load_the_copy_is_complete_when_writes_stop(self):
         redis, copy = self.redis()
         folder = tempfile.mkdtemp(prefix="cloakroom-test-")
@@ -203,6 +205,7 @@ class CopyOutTest(unittest.TestCase):
         _, client = self.configured(folder, server.port)
         self.assertEqual(status(client)["state"], "none")
 
+    @slow
     def test_what_the_redis_refuses_waits(self):
         redis, copy = self.redis()
         server, client = self.cloakroom()

@@ -10,12 +10,12 @@ import signal
 import struct
 import subprocess
 import tempfile
-import time
 import unittest
 
 import servers
 from on_disk import SERVER, InFolder, info, kill, tool, wait_for
 from resp import ReplyError
+from slow import slow
 
 
 class DumpTest(InFolder):
@@ -112,13 +112,14 @@ class DumpTest(InFolder):
         self.server.stop()
 
     def test_an_import_tells_what_it_brought(self):
-        with servers.redis() as redis:
+        with servers.redis("--enable-debug-command", "yes") as redis:
             theirs = redis.connect()
+            theirs.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
             theirs.call("MSET", "a", "1", "b", "2")
-            theirs.call("SET", "dead", "1", "PX", "200")
+            theirs.call("SET", "dead", "1", "PX", "1")
             theirs.call("SAVE")
             shutil.copy(os.path.join(redis.folder, "dump.rdb"), self.folder)
-        time.sleep(0.3)
+            wait_for(lambda: not theirs.call("EXISTS", "dead"))
         client = self.start()
         self.assertEqual(info(client, "rdb_last_load_keys_loaded"), "2")
         self.assertEqual(info(client, "rdb_last_load_keys_expired"), "1")
@@ -129,6 +130,7 @@ class DumpTest(InFolder):
         pathlib.Path(self.folder, "dump.rdb").write_bytes(
             b"REDIS0009" + words + bytes([255]) + bytes(8))
 
+    @slow
     def test_who_asks_while_a_dump_file_is_imported_is_told_so(self):
         self.write_large_dump()
         self.server = servers.cloakroom("--dir", self.folder, folder=self.folder)
@@ -145,6 +147,7 @@ class DumpTest(InFolder):
         self.assertEqual(client.call("DBSIZE"), 6000000)
         self.assertEqual(info(client, "rdb_saves"), "1")
 
+    @slow
     def test_an_import_ends_when_it_is_told_to(self):
         self.write_large_dump()
         with subprocess.Popen([SERVER, "--dir", self.folder, "--port", str(servers.free_port())],
@@ -157,6 +160,7 @@ class DumpTest(InFolder):
             self.assertNotIn(b"Ready", process.stdout.read())
         self.assertEqual(sorted(os.listdir(self.folder)), ["cloakroom.lock", "dump.rdb"])
 
+    @slow
     def test_an_export_of_an_earlier_state_changes_nothing(self):
         client = self.start("--save", "", "--log-keep", "1gb")
         for number in range(10):
@@ -215,6 +219,7 @@ class DumpTest(InFolder):
         self.assertIn("1 sessions were left out: each would be a hash in database 0 whose name a "
                       "key there has", text)
 
+    @slow
     def test_tools_that_only_read_need_no_more_than_that(self):
         client = self.start()
         client.call("SET", "a", "1")

@@ -16,6 +16,7 @@ import servers
 from clusters import ShardsCase, shard_of
 from on_disk import kill, wait_for
 from resp import Connection
+from slow import slow
 
 ID_MAX = 2**53 - 1
 
@@ -112,9 +113,11 @@ class OneServer(TableCase):
         self.addCleanup(self.client.close)
         self.options = ["-p", str(self.server.port)]
 
+    @slow
     def test_a_killed_import_can_be_run_again(self) -> None:
         self.check_killed_import(100_000)
 
+    @slow
     def test_an_import_outlasts_a_restart_of_the_server(self) -> None:
         tool = self.begin_import(100_000)
         kill(self.server)
@@ -203,6 +206,7 @@ class OneServer(TableCase):
             self.assertEqual(self.user(1), {"a": "new", "c": "z"})
             self.assertEqual(self.client.call("USER.GET", "web", 1)[3], 2)
 
+    @slow
     def test_large_rows_in_both_directions_do_not_block_each_other(self) -> None:
         for letter in "ab":
             self.load("users", "id,v\n" + "".join(f"{i},{letter * 60_000}\n" for i in range(600)),
@@ -239,6 +243,7 @@ class OneServer(TableCase):
                          [["id", "'=a", "b", "c", "#cloakroom"],
                           ["'@1", "'=1+1", "-5", "x;'=2", ""]])
 
+    @slow
     def test_csv_comes_back_unchanged_and_stays_text(self) -> None:
         texts = [b"\xff", b"\0", "", " ", "'", "''=", "-", "-5", "+1", 'a;"=1', "a\n@b", "a;'b",
                  "a\t-b", "\r", "id", "ID", "field:id", "#refused", "#cloakroom", "NULL", "\\N",
@@ -309,6 +314,7 @@ class OneServer(TableCase):
                                   {"name": " Bo "}])
                 self.table("drop", "users", "web", "--yes")
 
+    @slow
     def test_the_options_of_the_connection_apply(self) -> None:
         authority = certificates.Authority(self.folder / "tls")
         port = servers.free_port()
@@ -328,10 +334,12 @@ class Shards(TableCase, ShardsCase):
         self.client = self.connect(self.nodes[0])
         self.options = ["-p", str(self.nodes[0].port)]
 
+    @slow
     def test_import_export_and_drop(self) -> None:
         self.check_killed_import(5000)
         self.check_round_trip_and_drop()
 
+    @slow
     def test_an_import_outlasts_a_restart_of_a_shard(self) -> None:
         tool = self.begin_import(5000)
         self.nodes[2].kill()
@@ -339,6 +347,7 @@ class Shards(TableCase, ShardsCase):
         self.assertEqual(tool.wait(), 0)
         self.assertEqual(len(self.exported("users")), 5000)
 
+    @slow
     def test_a_redirection_names_the_port_to_use(self) -> None:
         self.load("users", users_csv(50))
         self.options = ["-p", str(self.nodes[0].client_port)]

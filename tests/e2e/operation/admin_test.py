@@ -12,6 +12,7 @@ from clusters import ClusterCase, Node
 from on_disk import wait_for
 from replicas import QUIET, ReplicaCase
 from resp import Connection
+from slow import slow
 
 # A line of Prometheus's text format: a name, labels, a value.
 LABEL = r'[a-z_]+="(?:[^"\\\n]|\\["\\n])*"'
@@ -148,6 +149,7 @@ class Http(AdminCase):
 
 
 class InACluster(AdminCase):
+    @slow
     def test_nodes_are_ready_from_its_founding_until_they_are_cut_off(self) -> None:
         first, replica, witness = nodes = [Node() for _ in range(3)]
         ports = {node: servers.free_port() for node in nodes}

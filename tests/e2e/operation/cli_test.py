@@ -16,6 +16,7 @@ import unittest
 
 import certificates
 import servers
+from slow import slow
 
 CLI = str(servers.BUILD / "cloakroom-cli")
 WAIT_S = 60
@@ -125,6 +126,7 @@ class PipeTest(CliCase):
         self.server.stop()
         self.assertEqual(tool.wait(WAIT_S), 1)
 
+    @slow
     def test_no_help_has_the_notation_of_the_parser(self):
         pages = [[]]
         for page in pages:

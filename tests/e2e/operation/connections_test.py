@@ -9,6 +9,7 @@ import servers
 from certificates import TlsCase
 from on_disk import kill, wait_for
 from replicas import info
+from slow import slow
 
 PRELOAD = ("env", f"LD_PRELOAD={servers.BUILD / 'two_addresses.so'}")
 
@@ -38,6 +39,7 @@ class DeadFirstAddressTest(ServersCase):
         with socket.create_server(self.first, backlog=0), socket.create_connection(self.first):
             self.check()
 
+    @slow
     def test_it_accepts_and_never_responds(self):
         with socket.create_server(self.first):
             self.check("--repl-timeout", 2)
@@ -78,6 +80,7 @@ class ReconnectingClientTest(ServersCase):
         kill(self.nodes[0])
         self.assertEqual(self.call("ACL WHOAMI"), "app")
 
+    @slow
     def test_a_read_is_repeated(self):
         self.admins[0].call("CLIENT", "PAUSE", 600_000)
         self.assertEqual(self.call("GET node"), "1")

@@ -16,6 +16,7 @@ from collections.abc import Iterator
 import command_pages
 import examples
 import servers
+from slow import slow
 
 sys.path.insert(0, str(servers.ROOT / "tests" / "tidy"))
 
@@ -167,6 +168,7 @@ class Docs(unittest.TestCase):
                 included = re.sub(r"/\w+\.h$", "", allowed)
                 self.assertGreater(lines[included], line, f"{folder} may include {allowed}")
 
+    @slow
     def test_examples_do_what_the_pages_say(self) -> None:
         for page in self.pages:
             with self.subTest(page.name):

@@ -9,6 +9,7 @@ import servers
 from certificates import TlsCase
 from clusters import ClusterCase, Node
 from on_disk import wait_for
+from slow import slow
 from storage.clock_test import HOUR, Clock
 
 
@@ -70,6 +71,7 @@ class Doctor(TlsCase, ClusterCase):
         node.start()
         self.assertIn("cluster: This node belongs to no cluster", self.findings(node.port))
 
+    @slow
     def test_other_nodes_are_checked_or_reported_as_unchecked(self) -> None:
         first, _, last = self.form(3)
         last.call("CONFIG", "SET", "appendfsync", "no")

@@ -12,6 +12,7 @@ import servers
 from on_disk import wait_for
 from replicas import ReplicaCase, info
 from resp import Connection, ReplyError, encode
+from slow import slow
 
 FILES = 100
 RESERVED = 32  # as Redis has it
@@ -96,6 +97,7 @@ class RefusalsTest(ReplicaCase):
                 return clients
             clients.append(client)
 
+    @slow
     def test_clients_leave_the_server_the_files_that_it_needs(self) -> None:
         redis = servers.redis()
         self.addCleanup(redis.__exit__)
@@ -130,6 +132,7 @@ class RefusalsTest(ReplicaCase):
         files = len(os.listdir(f"/proc/{server.process.pid}/fd"))
         self.assertLess(files, FILES)
 
+    @slow
     def test_a_replica_is_let_in_when_clients_have_every_place(self) -> None:
         server, client = self.limited("--requirepass", "secret", "--save", "")
         client.call("AUTH", "secret")
@@ -150,6 +153,7 @@ class RefusalsTest(ReplicaCase):
         self.wait_level(client, one_more)
         self.assertEqual(self.crowd(server, "secret"), [], "replicas count twice")
 
+    @slow
     def test_who_comes_above_maxclients_is_told_even_without_a_word(self) -> None:
         server, client = self.limited("--maxclients", "3")
         self.crowd(server)
@@ -199,6 +203,7 @@ class RefusalsTest(ReplicaCase):
             self.wait_level(client, replica)
             client.call("FAILOVER", "TO", b"caf\xe9", self.port_of(replica))
 
+    @slow
     def test_a_redis_that_resets_while_it_waits_for_an_answer(self) -> None:
         redis = FakeRedis()
         self.addCleanup(redis.listener.close)

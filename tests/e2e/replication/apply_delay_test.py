@@ -7,6 +7,7 @@ import unittest
 from on_disk import kill, wait_for
 from replicas import ReplicaCase, info
 from resp import ReplyError
+from slow import slow
 
 HOUR = ("--replica-apply-delay", "3600")
 
@@ -75,6 +76,7 @@ class ApplyDelayTest(ReplicaCase):
         self.assertEqual(digest(replica), digest(primary))
         self.assertEqual(info(primary, "stats")["sync_full"], "1")
 
+    @slow
     def test_held_back_records_survive_kills_of_primary_and_replica(self):
         server, primary, replica_server, replica = self.start_pair(*HOUR)
         self.write(primary, 2, 20_000)

@@ -12,6 +12,7 @@ import servers
 from on_disk import kill, wait_for
 from replicas import ReplicaCase, dump, info
 from resp import Connection
+from slow import slow
 
 TOKEN = "ticket-0123456789abcdefghijkl"
 
@@ -57,6 +58,7 @@ class DivergedTest(ReplicaCase):
         self.assert_restored(image, state)
         self.assert_restored(copy, state)
 
+    @slow
     def test_a_primary_reborn_again_and_again_leaves_one_copy(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--replicaof", f"127.0.0.1 {server.port}")
@@ -72,6 +74,7 @@ class DivergedTest(ReplicaCase):
         self.reborn(server)
         wait_for(lambda: len(self.copies(replica_server.folder)) == 2)
 
+    @slow
     def test_reads_go_on_while_a_large_state_is_saved(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--replicaof", f"127.0.0.1 {server.port}")
@@ -87,6 +90,7 @@ class DivergedTest(ReplicaCase):
         self.assertGreater(reads, 0)
         wait_for(lambda: not self.refused(replica, "DBSIZE") and replica.call("DBSIZE") == 0)
 
+    @slow
     def test_a_replica_without_persistence_keeps_a_copy_too(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--appendonly", "no", "--replicaof",
@@ -105,6 +109,7 @@ class DivergedTest(ReplicaCase):
         self.wait_level(primary, replica)
         self.assertEqual(self.copies(replica_server.folder), [])
 
+    @slow
     def test_what_a_delayed_replica_holds_back_is_kept_with_the_rest(self) -> None:
         server, primary = self.start()
         replica_server, replica = self.start("--replica-apply-delay", "3600", "--replicaof",
@@ -121,6 +126,7 @@ class DivergedTest(ReplicaCase):
         copy, = self.copies(replica_server.folder)
         self.assert_restored(copy, state)
 
+    @slow
     def test_a_primary_restored_from_one_backup_each_time_leaves_one_copy(self) -> None:
         server, primary = self.start("--backup-dir", "backups")
         self.fill(primary)
@@ -136,6 +142,7 @@ class DivergedTest(ReplicaCase):
             kill(again)
         self.assertEqual(len(self.copies(replica_server.folder)), 1)
 
+    @slow
     def test_a_redis_reborn_empty_costs_nothing_either(self) -> None:
         redis_server = servers.redis("--repl-diskless-sync-delay", "0")
         self.addCleanup(redis_server.__exit__)
@@ -159,6 +166,7 @@ class DivergedTest(ReplicaCase):
         _, restored = self.start("--restore", kept)
         self.assertEqual(dump(restored), state)
 
+    @slow
     def test_without_space_for_a_copy_nothing_is_replaced(self) -> None:
         mount = tempfile.mkdtemp()
         self.addCleanup(os.rmdir, mount)

@@ -12,6 +12,7 @@ import servers
 from on_disk import kill, wait_for
 from replicas import ReplicaCase, info
 from resp import Connection, ReplyError
+from slow import slow
 
 
 class Writer(threading.Thread):
@@ -65,6 +66,7 @@ class FailoverTest(ReplicaCase):
         state = info(client)
         return state["master_failover_state"] == "no-failover" and state["role"] == role
 
+    @slow
     def test_writers_lose_nothing_while_the_role_goes_round(self):
         servers = [self.start() for _ in range(3)]
         for _, client in servers[1:]:
@@ -133,6 +135,7 @@ class FailoverTest(ReplicaCase):
         wait_for(lambda: self.ended(primary, "slave") and self.ended(other, "master"))
         self.assertEqual(other.call("GET", "a"), b"3")
 
+    @slow
     def test_a_replica_that_does_not_answer(self):
         _, primary, other_server, other = self.pair()
         primary.call("SET", "a", 1)
@@ -217,6 +220,7 @@ class FailoverTest(ReplicaCase):
         self.assertIn(f"127.0.0.1:{other_server.port} was asked to take over", server.log())
         return server, primary, other_server, other
 
+    @slow
     def test_a_primary_that_is_killed_when_it_has_asked(self):
         for arguments in ((), ("--appendonly", "no")):
             _, primary, other_server, other = self.doubtful(*arguments)

@@ -7,6 +7,7 @@ import unittest
 from on_disk import wait_for
 from replicas import Relay, ReplicaCase, info
 from resp import ReplyError
+from slow import slow
 
 
 class ReplicaReadsTest(ReplicaCase):
@@ -20,6 +21,7 @@ class ReplicaReadsTest(ReplicaCase):
         self.wait_level(primary, replica)
         wait_for(lambda: primary.call("DBSIZE") == 1 and replica.call("DBSIZE") == 1)
 
+    @slow
     def test_what_is_past_its_deadline_is_hidden_though_the_primary_says_nothing(self):
         server, primary = self.start()
         _, replica = self.start()

@@ -11,6 +11,7 @@ import servers
 from on_disk import kill, wait_for
 from replicas import Relay, ReplicaCase, dump, info
 from resp import ReplyError
+from slow import slow
 
 
 class ReplicationTest(ReplicaCase):
@@ -44,6 +45,7 @@ class ReplicationTest(ReplicaCase):
         self.assertEqual(replica.call("CONFIG", "GET", "replicaof")[1],
                          f"127.0.0.1 {self.port_of(primary)}".encode())
 
+    @slow
     def test_a_cut_link_goes_on_where_it_ended(self):
         server, primary = self.start("--repl-backlog-size", "100000000")
         relay = Relay(server.port)
@@ -61,6 +63,7 @@ class ReplicationTest(ReplicaCase):
         self.assertEqual(stats["sync_full"], "1")
         self.assertEqual(stats["sync_partial_ok"], "3")
 
+    @slow
     def test_what_memory_has_forgotten_comes_from_the_log_on_disk(self):
         server, primary = self.start("--repl-backlog-size", "20000")
         relay = Relay(server.port)
@@ -86,6 +89,7 @@ class ReplicationTest(ReplicaCase):
             self.assertEqual(replica.call("STRLEN", "large"), size)
         self.assertEqual(info(primary, "stats")["sync_full"], "1")
 
+    @slow
     def test_a_killed_replica_comes_back_with_what_it_has(self):
         _, primary = self.start()
         server, replica = self.start()
@@ -102,6 +106,7 @@ class ReplicationTest(ReplicaCase):
         self.assert_equal(primary, replica)
         self.assertEqual(info(primary, "stats")["sync_full"], "1", again.log())
 
+    @slow
     def test_a_killed_primary_comes_back_and_loses_nobody(self):
         server, primary = self.start()
         relay = Relay(server.port)
@@ -172,6 +177,7 @@ class ReplicationTest(ReplicaCase):
         self.wait_level(first, second, third)
         self.assert_equal(first, third)
 
+    @slow
     def test_two_that_follow_each_other_say_so(self):
         server, one = self.start()
         other_server, other = self.start()
@@ -262,6 +268,7 @@ class ReplicationTest(ReplicaCase):
         replica.call("CONFIG", "SET", "replica-serve-stale-data", "yes")
         self.assertIsNone(replica.call("GET", "a"))
 
+    @slow
     def test_passwords(self):
         server, primary = self.start("--requirepass", "secret")
         primary.call("AUTH", "secret")
@@ -275,6 +282,7 @@ class ReplicationTest(ReplicaCase):
         replica.call("CONFIG", "SET", "masteruser", "default")
         self.wait_level(primary, replica)
 
+    @slow
     def test_writes_go_on_during_a_full_sync(self):
         server, primary = self.start("--repl-backlog-size", "50000")
         for number in range(200):
@@ -304,6 +312,7 @@ class ReplicationTest(ReplicaCase):
         self.wait_level(primary, replica)
         self.assert_equal(primary, replica)
 
+    @slow
     def test_a_server_without_a_log_replicates_too(self):
         server, primary = self.start("--appendonly", "no")
         _, replica = self.start("--appendonly", "no")
@@ -313,6 +322,7 @@ class ReplicationTest(ReplicaCase):
         self.wait_level(primary, replica)
         self.assert_equal(primary, replica)
 
+    @slow
     def test_a_redis_is_followed_until_the_team_turns_over(self):
         redis_server = servers.redis()
         self.addCleanup(redis_server.__exit__)
@@ -405,6 +415,7 @@ class ReplicationTest(ReplicaCase):
         primary.call("SPUBLISH", "orders", "one")
         self.assertEqual(last.read(), [b"smessage", b"orders", b"one"])
 
+    @slow
     def test_connections_of_other_nodes_are_clients_too(self):
         server, primary = self.start()
         _, replica = self.start()

@@ -11,6 +11,7 @@ from holdings import named
 from on_disk import wait_for
 from replicas import ReplicaCase
 from resp import Connection, ReplyError, send_all
+from slow import slow
 
 CHANNEL = "__sessions__:web"
 
@@ -116,6 +117,7 @@ class OneServer(ReplicaCase):
 
 
 class SeveralShards(ShardsCase):
+    @slow
     def test_partial_answers_for_the_shards_that_are_up(self) -> None:
         nodes = self.grow(3, 0)
         client = self.connect(nodes[0])

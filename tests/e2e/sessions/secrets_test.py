@@ -14,6 +14,7 @@ import process_memory
 import servers
 from on_disk import SERVER, wait_for
 from resp import ReplyError
+from slow import slow
 from sessions.login_test import as_map
 
 
@@ -213,6 +214,7 @@ class Secrets(unittest.TestCase):
             for secret in ("my-passwor", "my-user"):
                 self.assertNotIn(secret, log)
 
+    @slow
     def test_logs_shorten_the_keys_of_a_redis(self):
         key = "sess:0123456789abcdef0123456789abcdef"
         with servers.redis() as redis, servers.cloakroom("--import-other-types", "skip") as server:

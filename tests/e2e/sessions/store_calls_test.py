@@ -11,6 +11,7 @@ from clusters import Node, ShardsCase, is_level, nodes_of, shard_of
 from holdings import named
 from on_disk import wait_for
 from resp import Connection, ReplyError
+from slow import slow
 
 NUMBERS = itertools.count()
 ROUNDS = range(8)  # ids fall into any slot, so some of as many are in another shard
@@ -276,6 +277,7 @@ class ThreeShards(Cases, ShardsCase):
         self.put("far", "ana")
         self.assertEqual(len(self.call("LIST", "far", "ana")[1]), 2)
 
+    @slow
     def test_slots_move_with_all_of_it(self) -> None:
         nodes = self.grow(2, 1)
         self.client = self.connect(nodes[0])

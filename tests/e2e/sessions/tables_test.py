@@ -13,6 +13,7 @@ from holdings import call_all, named
 from on_disk import InFolder, wait_for
 from replicas import info
 from resp import Connection, ReplyError
+from slow import slow
 from table_rows import Tables, figures, holder, pages
 
 # One of each command, in an order in which all succeed.
@@ -319,6 +320,7 @@ class KeepingTest(TablesCase):
             tables.check(self.start(folder=other))
             self.server.stop()
 
+    @slow
     def test_a_replica_has_them_packed_or_not(self) -> None:
         primary = self.start("--pack-after", 1)
         copied = Tables(primary, "web", 1000)

@@ -13,6 +13,7 @@ import unittest
 import servers
 from on_disk import info, wait_for
 from resp import ReplyError
+from slow import slow
 
 
 class BackupToolTest(unittest.TestCase):
@@ -66,6 +67,7 @@ class BackupToolTest(unittest.TestCase):
         self.start("--restore", backup / "shard-0.img")
         self.assertEqual(self.client.call("MGET", "k", "big:2"), [b"v", value])
 
+    @slow
     def test_any_damage_is_found(self) -> None:
         self.create()
         backup = self.create()
@@ -121,6 +123,7 @@ class BackupToolTest(unittest.TestCase):
         self.client.close()
         self.assertEqual([self.create()], list(self.dir.iterdir()))
 
+    @slow
     def test_old_values_wait_on_disk_for_a_slow_reader(self) -> None:
         self.client.call("CONFIG", "SET", "rdbcompression", "no", "save", "3600 1")
         self.fill(1600)

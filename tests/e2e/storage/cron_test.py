@@ -15,6 +15,7 @@ import servers
 from on_disk import InFolder, info, tool, wait_for
 from replicas import dump
 from resp import Connection
+from slow import slow
 
 
 def fill(client: Connection) -> None:
@@ -163,6 +164,7 @@ class Cron(InFolder):
             theirs = self.connect(peers.start(program, "--dir", self.copied(self.file)))
             self.assertEqual(peers.differences(peers.contents(client), peers.contents(theirs)), {})
 
+    @slow
     def test_a_file_is_of_its_beginning_and_a_client_that_leaves_holds_nothing_up(self) -> None:
         client = self.start("--appendonly", "no")
         token = client.call("SESSION.CREATE", "web", "ana")[1]

@@ -13,6 +13,7 @@ import unittest
 import servers
 from on_disk import InFolder, info, kill, tool, wait_for
 from resp import ReplyError, encode
+from slow import slow
 
 KILLS = 50
 WINDOW = 64  # commands under way on a connection
@@ -27,6 +28,7 @@ class WaitAofTest(InFolder):
             client.close()
 
 
+@slow
 class KillTest(InFolder):
     """The process is killed at any moment under load; all that was answered is there."""
 
@@ -235,6 +237,7 @@ class ImageTest(InFolder):
             self.assertEqual(code, 1, text)
             self.assertIn("broken.img", text)
 
+    @slow
     def test_two_servers_on_one_directory(self):
         self.start()
         code, text = tool(self.folder, "--port", servers.free_port())
@@ -264,6 +267,7 @@ class ImageTest(InFolder):
         client = self.restart("--save", "")
         self.assertEqual(client.call("EXISTS", "before", "on", "off"), 2)
 
+    @slow
     def test_servers_that_share_a_directory_keep_nothing_there(self):
         nothing = ("--appendonly", "no", "--save", "")
         client = self.start(*nothing)
@@ -290,6 +294,7 @@ class ImageTest(InFolder):
         client = self.start("--save", "", "--appendonly", "no")
         self.assertEqual(client.call("EXISTS", "with-log-yes", "with-log-no"), 2)
 
+    @slow
     def test_a_server_without_persistence_stays_off_a_directory_in_use(self):
         client = self.start("--save", "", "--appendfsync", "always")
         nothing = ("--appendonly", "no", "--save", "")

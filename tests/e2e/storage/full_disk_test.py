@@ -14,6 +14,7 @@ from clusters import ClusterCase, Node, is_whole, primary_of
 from isolation import isolate
 from on_disk import InFolder, info, kill, wait_for
 from resp import ReplyError
+from slow import slow
 
 
 class FullDiskTest(InFolder):
@@ -42,6 +43,7 @@ class FullDiskTest(InFolder):
             self.assertEqual(client.call("SET", "a", "1"), b"OK")
             self.server.stop()
 
+    @slow
     def test_what_is_larger_than_the_disk_is_refused_and_holds_nobody_up(self):
         with self.small_disk() as mount:
             options = ("--save", "", "--auto-aof-rewrite-percentage", "0",
@@ -85,6 +87,7 @@ class FullDiskTest(InFolder):
             self.assertEqual(client.call("STRLEN", "huge"), 30 << 20)
             self.server.stop()
 
+    @slow
     def test_a_server_starts_on_a_full_disk_and_answers_reads(self):
         with self.small_disk() as mount:
             options = ("--save", "", "--auto-aof-rewrite-percentage", "0")
@@ -136,6 +139,7 @@ class FullDiskTest(InFolder):
 
 
 class ClusterTest(ClusterCase):
+    @slow
     def test_a_primary_with_a_full_disk_hands_its_role_over(self) -> None:
         nodes = [Node() for _ in range(3)]
         for node in nodes:

@@ -10,6 +10,7 @@ import servers
 from clusters import Node, ShardsCase, primary_of
 from on_disk import InFolder, info, wait_for
 from resp import ReplyError
+from slow import slow
 
 
 class OneServer(InFolder):
@@ -72,6 +73,7 @@ class Cluster(ShardsCase):
         first.call("BACKUP", "a.img")
         wait_for(lambda: node.info("last_backup_time") != "0")
 
+    @slow
     def test_the_last_node_alive_knows_the_time_and_can_be_backed_up(self) -> None:
         nodes = self.form(3)
         primary = primary_of(nodes)

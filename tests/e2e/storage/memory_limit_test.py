@@ -12,6 +12,7 @@ import servers
 from clusters import Node, ShardsCase, is_level
 from replicas import wait_for
 from resp import Connection, ReplyError, encode, send_all
+from slow import slow
 
 MB = 1 << 20
 LIMIT = 200 * MB
@@ -92,6 +93,7 @@ class DataSegment(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
+    @slow
     def test_a_full_server_refuses_writes_and_evicts_nothing(self) -> None:
         for size in (100_000, 3000):  # from malloc, then from the slabs
             self.client.call("FLUSHALL", "SYNC")
@@ -128,6 +130,7 @@ class AddressSpace(DataSegment):
             call("RPUSH", "list", *[1] * 10000)
             call("SESSION.CREATE", "web", "ana", "FIELDS", 1, "f", VALUE[:30000])
 
+    @slow
     def test_every_command_with_an_unbounded_reply(self) -> None:
         self.write_large_keys()
         for words in REFUSED:
@@ -146,6 +149,7 @@ class AddressSpace(DataSegment):
         self.assertRaisesRegex(ReplyError, "OOM value", self.client.call, "RESTORE", "out", 0,
                                payload + struct.pack("<HQ", 12, 0))
 
+    @slow
     def test_large_requests_and_transactions(self) -> None:
         for words in (("SET", "out", bytes(LIMIT)), ("DEL", *[""] * 1_500_000)):
             self.assertRaisesRegex(ReplyError, "OOM", self.client.call, *words)
@@ -155,6 +159,7 @@ class AddressSpace(DataSegment):
         reply = exchange(self.client, ("MULTI",), *reads, ("INCR", "n"), ("EXEC",))
         self.assertIn(b"memory\r\n:1\r\n", reply[-100:])
 
+    @slow
     def test_many_clients_that_stand_still(self) -> None:
         for _ in range(30):
             self.connect().send_bytes(encode(("GET", "value")) * 100)
@@ -174,12 +179,14 @@ class AddressSpace(DataSegment):
         self.client.call("SET", "a", "b")
         self.assertEqual(self.client.call("GET", "value"), VALUE)
 
+    @slow
     def test_many_small_requests_that_block(self) -> None:
         request = encode(("BLPOP", *range(5000), 0))
         for waiter in [self.connect() for _ in range(400)]:
             waiter.send_bytes(request)
         wait_for(lambda: b"evicted_clients:0" not in self.client.call("INFO", "stats"))
 
+    @slow
     def test_a_transaction_frees_what_it_overwrites(self) -> None:
         self.client.call("SADD", "set", *(os.urandom(2000) for _ in range(500)))
         for key in ("value", "set"):
@@ -223,6 +230,7 @@ class LateLimit(unittest.TestCase):
         wait_for(lambda: f"refused above {90 * MB} bytes" in server.log())
 
 
+@slow
 class Forwarding(ShardsCase):
     def test_neither_the_forwarding_node_nor_the_primaries_run_out(self) -> None:
         nodes = [Node() for _ in range(3)]

@@ -9,6 +9,7 @@ import unittest
 import servers
 from on_disk import wait_for
 from resp import ReplyError, encode, send_all
+from slow import slow
 
 MIB = 1 << 20
 FEW_SECONDS = 20
@@ -193,6 +194,7 @@ class Limits(unittest.TestCase):
                 refused += reply[:4] == b"-OOM"
         return refused
 
+    @slow
     def test_used_memory_stays_within_the_limit(self):
         limit = 32 * MIB
         self.client.call("CONFIG", "SET", "maxmemory", limit)
@@ -208,6 +210,7 @@ class Limits(unittest.TestCase):
         self.assertLess(self.resident_bytes(), limit * 1.3 + 8 * MIB)
         self.assertGreater(self.info("evicted_keys"), 100_000)
 
+    @slow
     def test_no_more_goes_than_must(self):
         """Entries of many sizes leave holes, whose memory has gone back: they count no more."""
         sizes = random.Random(1)
@@ -226,6 +229,7 @@ class Limits(unittest.TestCase):
             self.client.call("SET", "key", "v" * (at % 300))
         self.assertGreater(self.client.call("DBSIZE"), 60_000 * 0.5)
 
+    @slow
     def test_large_values_within_the_limit(self):
         self.client.call("CONFIG", "SET", "maxmemory", 64 * MIB)
         self.client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
@@ -267,6 +271,7 @@ class Limits(unittest.TestCase):
                 self.client.call(*command)
             self.assertEqual(self.client.raw("EXEC"), b"*2\r\n+OK\r\n:1\r\n", at)
 
+    @slow
     def test_transactions_do_not_multiply_what_they_make(self):
         self.fill(1000, 150)
         self.client.call("CONFIG", "SET", "maxmemory", self.info("used_memory") + 8 * MIB)
@@ -300,6 +305,7 @@ class Limits(unittest.TestCase):
         self.assertGreater(kept, len(hot) * 0.9)
         self.assertLess(self.client.call("DBSIZE"), keys * 0.7)
 
+    @slow
     def test_volatile_policies_end_in_refusal(self):
         # Buffers come and go by some hundred kilobytes: what is evicted must be far more.
         self.fill(20_000, 200)
@@ -315,6 +321,7 @@ class Limits(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline)
         self.assertEqual(self.client.call("DBSIZE"), 20_000)
 
+    @slow
     def test_sessions_anonymous_first(self):
         self.client.call("CONFIG", "SET", "maxmemory-policy", "sessions-anonymous-first")
         self.client.call("SET", "key", "stays")
@@ -338,6 +345,7 @@ class Limits(unittest.TestCase):
         for token in users:
             self.assertIsNotNone(self.client.call("SESSION.GET", token))
 
+    @slow
     def test_lowering_the_limit_stops_nobody(self):
         self.client.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
         self.fill(200_000, 150)
@@ -350,6 +358,7 @@ class Limits(unittest.TestCase):
         self.assertLess(self.client.call("DBSIZE"), 50_000)
         self.assertGreater(self.info("total_eviction_exceeded_time"), 0)
 
+    @slow
     def test_a_request_of_many_words_leaves_nothing_behind(self):
         self.client.call("CONFIG", "SET", "maxmemory", 40 * MIB)
         self.client.call("SET", "a", 1)
@@ -374,6 +383,7 @@ class Limits(unittest.TestCase):
         self.assertEqual(self.client.call("COPY", "source", "copy"), 1)
         self.assertEqual(self.client.call("EXISTS", "source", "copy"), 2)
 
+    @slow
     def test_resident_memory_follows_values_of_other_sizes(self):
         limit = 48 * MIB
         self.client.call("CONFIG", "SET", "maxmemory", limit)
@@ -395,6 +405,7 @@ class Limits(unittest.TestCase):
         for client in lazy:
             client.close()
 
+    @slow
     def test_purge_gives_memory_back(self):
         self.fill(200_000, 200)
         full = self.resident_bytes()

@@ -13,6 +13,7 @@ from holdings import call_all, named
 from on_disk import wait_for
 from replicas import info
 from resp import Connection
+from slow import slow
 
 sys.path.insert(0, str(servers.ROOT / "bench" / "rows"))
 
@@ -77,6 +78,7 @@ class PackingTest(unittest.TestCase):
                             *(("HGETALL", words[i]) for i in at)):
                 self.assertEqual(packed.raw(*request), plain.raw(*request), line)
 
+    @slow
     def test_state_and_files_stay_the_same(self) -> None:
         folder = tempfile.mkdtemp(prefix="cloakroom-test-")
         self.addCleanup(shutil.rmtree, folder)
@@ -103,6 +105,7 @@ class PackingTest(unittest.TestCase):
         client.call("FLUSHALL", "SYNC")
         wait_for(lambda: figure(client, "pack_dictionaries") + figure(client, "packed_bytes") == 0)
 
+    @slow
     def test_a_full_server_reads_slides_and_logs_out(self) -> None:
         client = self.start()
         client.call("SESSION.POLICY", "shop", "SET", "quantum-ms", 0)
@@ -126,6 +129,7 @@ class PackingTest(unittest.TestCase):
         call_all(client, [("GET", key), ("SESSION.GET", self.tokens[-1])] * 3)
         wait_for(lambda: figure(client, "packed_entries") <= 3 * COUNT - 12)
 
+    @slow
     def test_a_state_that_fits_only_packed_is_loaded(self) -> None:
         folder = tempfile.mkdtemp(prefix="cloakroom-test-")
         self.addCleanup(shutil.rmtree, folder)
@@ -140,6 +144,7 @@ class PackingTest(unittest.TestCase):
         self.assertLess(figure(client, "used_memory") - figure(client, "mem_not_counted_for_evict"),
                         limit)
 
+    @slow
     def test_a_nearly_full_server_evicts_nothing_for_packing(self) -> None:
         client = self.start("--maxmemory-policy", "allkeys-lru")
         call_all(client, [("SET", f"site{i % 30}:{i}", blobs.express(self.draw)[1])
@@ -149,6 +154,7 @@ class PackingTest(unittest.TestCase):
         self.pack(client, 5 * COUNT)
         self.assertEqual(client.call("DBSIZE"), 5 * COUNT)
 
+    @slow
     def test_what_does_not_shrink_is_left_alone(self) -> None:
         client = self.start("--pack-after", 1)
         call_all(client, [("SET", f"sealed:{i}", self.draw.randbytes(200)) for i in range(COUNT)])

@@ -13,6 +13,7 @@ import servers
 from clusters import Node, ShardsCase, is_level, is_whole, primary_of
 from on_disk import InFolder, info, wait_for
 from resp import ReplyError
+from slow import slow
 
 PRELOAD = ("env", f"LD_PRELOAD={servers.BUILD / 'stalled_disk.so'}")
 
@@ -95,6 +96,7 @@ class OneServerTest(InFolder):
         self.assertEqual(self.server.process.wait(60), 0)
         self.assertEqual(self.restart().call("GET", "key"), b"new")
 
+    @slow
     def test_an_idle_server_reports_a_hung_disk_that_also_has_its_log_lines(self):
         with stalled(self.server, "syncs"), stalled(self.server, "lines") as waiting:
             wait_for(lambda: "cloakroom_disk_hung 1" in self.page("/metrics") and waiting())
@@ -105,6 +107,7 @@ class OneServerTest(InFolder):
         self.assertIn("The disk is hung", self.server.log())
         self.assertEqual(self.page("/readyz"), "ok\n")
 
+    @slow
     def test_the_file_size_limit_is_a_full_disk_and_no_signal(self):
         pid = self.server.process.pid
         limits = resource.prlimit(pid, resource.RLIMIT_FSIZE)
@@ -131,6 +134,7 @@ class ClusterTest(ShardsCase):
         self.join(nodes)
         return nodes
 
+    @slow
     def test_a_new_primary_is_not_deposed_while_it_syncs_its_epoch(self):
         nodes = self.form_preloaded()
         old = primary_of(nodes)
@@ -144,6 +148,7 @@ class ClusterTest(ShardsCase):
         old.insist("SET", "key", "value")
         self.assertEqual(old.status()["shards"][0]["epoch"], epoch)
 
+    @slow
     def test_a_replica_takes_over_from_a_primary_whose_disk_hangs(self):
         nodes = self.form_preloaded()
         hung = primary_of(nodes)

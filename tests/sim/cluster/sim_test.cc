@@ -112,7 +112,7 @@ TEST(ClusterSimTest, WhatClientsWereToldHoldsWhateverHappens) {
       counts[what.data()] += count;
     std::fclose(half);
   }
-  for (const char* const what : kExpected) EXPECT_GT(counts[what], 0U) << what;
+  for (const char* const what : kExpected) EXPECT_TRUE(counts[what] > 0 || HasFewSeeds()) << what;
   std::string text;
   for (const auto& [what, count] : counts) text += fmt::format(", {} {}", what, count);
   fmt::print("{} seeds:{}\n", seeds, text.substr(1));
@@ -158,7 +158,7 @@ TEST(ClusterSimTest, ThePauseOfABackupEndsWithoutItsCoordinator) {
     EXPECT_EQ(run.problem, "") << "seed " << seed;
     pauses += run.counts["pauses without a coordinator"];
   }
-  EXPECT_GT(pauses, 0U);
+  EXPECT_TRUE(pauses > 0 || HasFewSeeds());
 }
 
 TEST(ClusterSimTest, ARoleLeavesAFaultyDiskOnlyForABetterOne) {

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <optional>
 
@@ -28,7 +29,7 @@ TEST(ReplicationSimTest, ReplicasHoldWhatTheirPrimariesHaveExecuted) {
   for (uint64_t first = 0; first < seeds; first += 100) {
     ReplicationCounts hundred;
     int64_t virtual_of_hundred = 0;
-    for (uint64_t seed = first; seed < first + 100; ++seed) {
+    for (uint64_t seed = first; seed < std::min(first + 100, seeds); ++seed) {
       const ReplicationSimulation run = SimulateReplication(seed);
       ASSERT_EQ(run.problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
       hundred.Add(run.counts);
@@ -37,7 +38,8 @@ TEST(ReplicationSimTest, ReplicasHoldWhatTheirPrimariesHaveExecuted) {
     }
     counts.Add(hundred);
     virtual_ms += virtual_of_hundred;
-    if (first >= kCountedSeeds) continue;  // in a long run, some hundred may lack a rare fault
+    // In a long run, some hundred may lack a rare fault.
+    if (first >= kCountedSeeds || first + 100 > seeds) continue;
     EXPECT_GT(hundred.Least(), 0U) << "from " << first << ": " << hundred.Text();
     EXPECT_GE(virtual_of_hundred, kHourMs) << "from " << first;
   }
@@ -49,7 +51,7 @@ TEST(ReplicationSimTest, ReplicasHoldWhatTheirPrimariesHaveExecuted) {
 
 // A failed seed can be examined only if it gives the same run again.
 TEST(ReplicationSimTest, TheSameSeedIsTheSameRun) {
-  for (uint64_t seed = 0; seed < 20; ++seed)
+  for (uint64_t seed = 0; seed < std::min<uint64_t>(SeedCount(20), 20); ++seed)
     EXPECT_EQ(SimulateReplication(seed).hash, SimulateReplication(seed).hash) << seed;
 }
 
