@@ -26,7 +26,6 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
 
 option(CLOAKROOM_FUZZ "Build the libFuzzer targets (needs clang)" OFF)
 option(CLOAKROOM_PLANTED "Build the server so that tests can plant bugs in it, and those tests" OFF)
-option(CLOAKROOM_UNITY "Compile many files as one: a whole build takes a fraction" ON)
 set(CLOAKROOM_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize takes them")
 set(CLOAKROOM_COVERAGE "" CACHE STRING "The folders whose line coverage is measured, as a/|b/")
 set(CLOAKROOM_PROFILE "" CACHE STRING "With g++: the server is to `record` a profile, or to `use` it")
@@ -39,15 +38,11 @@ add_compile_options(-fsigned-char -ffp-contract=off)
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   add_compile_options(-Werror)
 endif()
-if(CLOAKROOM_UNITY AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
-  # g++ takes each file that a unit includes for a header, whose types should have linkage.
-  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)
-endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   # g++ would clear and copy structs of a few hundred bytes with `rep`, which is slow to start.
   add_compile_options(-mstringop-strategy=libcall)
   if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER 13 AND NOT CLOAKROOM_PROFILE)
-    # -O2 implies these. Without them, units with -O1 could not use the precompiled headers.
+    # -O2 implies these. Without them, less optimized units could not use the precompiled headers.
     add_compile_options(-munroll-only-small-loops -mvzeroupper)
   endif()
 endif()
@@ -113,85 +108,35 @@ if(NOT CLOAKROOM_SANITIZE)
   target_link_libraries(cloakroom_malloc INTERFACE PkgConfig::JEMALLOC)
 endif()
 add_compile_definitions(_FILE_OFFSET_BITS=64)  # as hiredis asks for: it must be the same everywhere
-set(CMAKE_UNITY_BUILD ${CLOAKROOM_UNITY})
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+include(.dev/units.cmake)
 
-# What nearly every file includes is compiled once. Each file still names what it includes;
-# `./dev lint all` looks at it without this.
-file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/precompiled.cc CONTENT "")
-function(cloakroom_precompiled name)
-  add_library(${name} OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
-  set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
-  target_link_libraries(${name} PRIVATE cloakroom_dependencies)
-  set(own base/log.h cluster/topology/topology.h env/disk.h env/network.h env/random.h
-      env/scheduler.h image/image_encoder.h keyspace/keyspace_load.h shard/shard.h wal/wal_recovery.h)
-  list(TRANSFORM own PREPEND ${PROJECT_SOURCE_DIR}/store/)
-  target_precompile_headers(${name} PRIVATE
-    <algorithm> <array> <charconv> <chrono> <deque> <functional> <map> <memory> <optional> <set>
-    <span> <string> <string_view> <unordered_map> <unordered_set> <utility> <variant> <vector>
-    <absl/container/btree_map.h> <absl/container/btree_set.h> <fmt/format.h> <tl/expected.hpp>
-    ${own} ${ARGN})
-endfunction()
-cloakroom_precompiled(cloakroom_headers)
-set(store_headers cloakroom_headers)
-set(server_headers cloakroom_headers)
-# Under the sanitizers the server's code runs for seconds, and optimizing it takes minutes.
-if(CLOAKROOM_SANITIZE)
-  set(server_options -O0)
-  set(server_headers cloakroom_unoptimized_headers)
-  cloakroom_precompiled(${server_headers})
-  target_compile_options(${server_headers} PRIVATE -O0)
-endif()
-
-# cloakroom_library(NAME store|server FILE...) makes a static library, with precompiled headers.
-function(cloakroom_library name part)
-  add_library(${name} STATIC ${ARGN})
-  target_link_libraries(${name} PUBLIC cloakroom_dependencies)
-  target_precompile_headers(${name} REUSE_FROM ${${part}_headers})
-endfunction()
-
-# cloakroom_unit(store|server FOLDERS [OPTION...]) compiles the folders that match as one unit, unless
-# an earlier unit has them. Each unit compiles the same templates again, so few large ones are
-# quicker. Within a unit, the names in anonymous namespaces must differ.
-function(cloakroom_unit part folders)
-  set(files ${${part}_files})
-  list(FILTER files INCLUDE REGEX "^[a-z_]+/(${folders})")
-  list(REMOVE_ITEM ${part}_files ${files})
-  set(${part}_files ${${part}_files} PARENT_SCOPE)
-  string(MAKE_C_IDENTIFIER "${part}_${folders}" name)
-  add_library(${name} OBJECT ${files})
-  target_link_libraries(${name} PRIVATE cloakroom_dependencies)
-  target_precompile_headers(${name} REUSE_FROM ${${part}_headers})
-  target_compile_options(${name} PRIVATE ${ARGN} ${${part}_options} ${profile_options})
-  target_sources(cloakroom_${part} PRIVATE $<TARGET_OBJECTS:${name}>)
-endfunction()
-# Code that takes little of a server's time is optimized less, which halves its compilation.
-if(NOT CLOAKROOM_PROFILE)
-  set(cold $<$<CONFIG:Release>:-O1>)
-endif()
-
-add_library(cloakroom_store STATIC)
-target_link_libraries(cloakroom_store PUBLIC cloakroom_dependencies)
 file(GLOB_RECURSE store_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} store/*.cc)
-cloakroom_unit(store "base|tls|uv|cluster/ring")
-cloakroom_unit(store "op|table|wal")
-cloakroom_unit(store "collections|keyspace|sessions")
-cloakroom_unit(store "image|rdb")
-cloakroom_unit(store "persistence|replication|cluster/links" ${cold})
-cloakroom_unit(store "cluster|merge" ${cold})
-cloakroom_unit(store ".")
-
-add_library(cloakroom_server STATIC)
-target_link_libraries(cloakroom_server PUBLIC cloakroom_store)
 file(GLOB_RECURSE server_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} redis_compat/*.cc)
-file(GLOB process CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} redis_compat/*.cc)
-list(REMOVE_ITEM server_files ${process})
-cloakroom_unit(server "resp")
-cloakroom_unit(server "admin|config|modules/cluster|modules/server" ${cold})
-cloakroom_unit(server "cluster|jobs|migrate|server" ${cold})
-cloakroom_unit(server "acl|command|dispatch|script")
-cloakroom_unit(server "modules")
-cloakroom_unit(server ".")
+# The units start in this order, which keeps two cores busy until the end. The first one does not
+# wait for the precompiled headers.
+set(frequent "modules/(data|rows|sessions|server/(connection|pubsub|scripting|transactions))")
+cloakroom_unit(store control cold "(cluster/failover|merge|restore)/")
+set_target_properties(store_control PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+cloakroom_unit(store core hot
+               "(base|cluster/ring|collections|keyspace|op|sessions|shard|table|types|uv|wal)/")
+cloakroom_unit(store files_and_nodes warm ".")
+cloakroom_unit(server control cold "(admin|cluster|config|jobs|migrate|modules)/" "${frequent}")
+cloakroom_unit(server requests hot "(acl|clients|command|dispatch|resp|tracking)/")
+cloakroom_unit(server commands hot "${frequent}")
+cloakroom_unit(server services warm ".*/")
+cloakroom_unit(server process cold ".")
+
+# The linker takes an inline function from the first unit that has it, so hot units come first.
+set(units ${hot_units} ${warm_units} ${cold_units})
+foreach(part store server)
+  set(objects ${units})
+  list(FILTER objects INCLUDE REGEX ^${part}_)
+  list(REMOVE_ITEM objects server_process)
+  list(TRANSFORM objects REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
+  add_library(cloakroom_${part} STATIC ${objects})
+endforeach()
+target_link_libraries(cloakroom_store PUBLIC cloakroom_dependencies)
+target_link_libraries(cloakroom_server PUBLIC cloakroom_store)
 
 # The commit that `--version` names. Without git, the environment may say which it is.
 function(cloakroom_git result)
@@ -213,10 +158,9 @@ const std::string_view cloakroom::kCloakroomCommit = "@commit@";
 add_library(cloakroom_commit STATIC ${PROJECT_BINARY_DIR}/commit.cc)
 target_link_libraries(cloakroom_commit PRIVATE cloakroom_dependencies)
 
-add_executable(cloakroom-server ${process})
-target_precompile_headers(cloakroom-server REUSE_FROM ${server_headers})
-target_compile_options(cloakroom-server PRIVATE ${cold} ${server_options} ${profile_options})
-target_link_libraries(cloakroom-server PRIVATE cloakroom_malloc cloakroom_server cloakroom_commit)
+add_executable(cloakroom-server)
+target_link_libraries(cloakroom-server PRIVATE ${units}
+                      cloakroom_malloc cloakroom_dependencies cloakroom_commit)
 
 add_subdirectory(client)
 if(CLOAKROOM_TESTS)
@@ -229,3 +173,4 @@ endif()
 if(CLOAKROOM_INSTALL)
   add_subdirectory(docker/debian)
 endif()
+cloakroom_separate_edited(${PROJECT_SOURCE_DIR})

@@ -5,7 +5,7 @@ function number(cases) { return cases == "all" ? 1e6 : cases + 0 }
 
 NR == FNR {
   if (/^#/ || !index(" " conditions " ", " " $3 " ")) next
-  pattern[++rules] = "^(" $1 ")$"
+  pattern[++rules] = "^([a-z]+/)?(" $1 ")(_slow)?$"
   limit[rules] = number($2)
   sub(/^[^ ]+ +[^ ]+ +[^ ]+ +/, "")
   reason[rules] = $0

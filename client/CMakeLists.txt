@@ -11,14 +11,15 @@ endif()
 add_library(cloakroom_client STATIC
             dialer.cc link.cc row_client.cc session_client.cc reply_parsers.cc tls_socket.cc)
 # The session and row clients have names that the store has too, so cloakroom-cli must not link them.
-set_source_files_properties(dialer.cc link.cc tls_socket.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(dialer.cc link.cc tls_socket.cc PROPERTIES UNITY_GROUP link)
+set_source_files_properties(row_client.cc session_client.cc reply_parsers.cc
+                            PROPERTIES UNITY_GROUP clients)
 add_library(cloakroom::client ALIAS cloakroom_client)
 target_compile_features(cloakroom_client PUBLIC cxx_std_20)
 target_compile_options(cloakroom_client PRIVATE -fexceptions -frtti)
 set_target_properties(cloakroom_client PROPERTIES
                       POSITION_INDEPENDENT_CODE ON CXX_EXTENSIONS OFF EXPORT_NAME client
-                      UNITY_BUILD ON)
+                      UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
 target_include_directories(cloakroom_client PUBLIC
                            $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>
                            $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/cloakroom>)
@@ -51,47 +52,25 @@ if(NOT CLOAKROOM_SERVER)
   return()
 endif()
 
-# The work of `cloakroom-cli table`, which goes through millions of rows.
+# The work of `cloakroom-cli table` and `copy-in`, which go through millions of rows.
 find_library(CSV csv REQUIRED)
-file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc)
-add_library(cloakroom_tables STATIC ${tables})
+file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc cli/copy_in/*.cc)
+cloakroom_library(cloakroom_tables server ${tables})
 # What is not inlined, the linker takes from the unoptimized rest of the tool.
-target_compile_options(cloakroom_tables PRIVATE ${cold} ${server_options}
+target_compile_options(cloakroom_tables PRIVATE ${warm} ${server_options}
                        $<$<CXX_COMPILER_ID:GNU>:-finline-small-functions>)
 target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_server ${CSV})
 
-# Values as people read them.
-file(GLOB words CONFIGURE_DEPENDS cli/words/*.cc)
-cloakroom_library(cloakroom_words server ${words})
-target_compile_options(cloakroom_words PRIVATE ${cold} ${server_options})
-target_link_libraries(cloakroom_words PUBLIC cloakroom_store)
-
-# Commands that people type, and their replies.
+# The prompt, the web console and backups.
+include(cli/console/pages.cmake)
 find_library(EDIT edit REQUIRED)
-file(GLOB talk CONFIGURE_DEPENDS cli/talk/*.cc)
-cloakroom_library(cloakroom_talk server ${talk})
-target_compile_options(cloakroom_talk PRIVATE ${cold} ${server_options})
-target_link_libraries(cloakroom_talk PUBLIC cloakroom_client cloakroom_server cloakroom_words
-                                     PRIVATE ${EDIT})
-
-# The work of `cloakroom-cli copy-in`.
-file(GLOB copy_in CONFIGURE_DEPENDS cli/copy_in/*.cc)
-cloakroom_library(cloakroom_copy_in server ${copy_in})
-target_compile_options(cloakroom_copy_in PRIVATE ${cold} ${server_options})
-target_link_libraries(cloakroom_copy_in PUBLIC cloakroom_tables cloakroom_server)
-
-# The work of `cloakroom-cli backup`.
-file(GLOB backup CONFIGURE_DEPENDS cli/backup/*.cc)
-cloakroom_library(cloakroom_backup server ${backup})
-target_compile_options(cloakroom_backup PRIVATE ${cold} ${server_options})
-target_link_libraries(cloakroom_backup PUBLIC cloakroom_tables cloakroom_server)
-
-add_subdirectory(cli/console)
+file(GLOB parts CONFIGURE_DEPENDS cli/backup/*.cc cli/console/*.cc cli/talk/*.cc cli/words/*.cc)
+cloakroom_library(cloakroom_tool server ${parts} ${console_pages})
+target_compile_options(cloakroom_tool PRIVATE ${cold} ${server_options})
+target_link_libraries(cloakroom_tool PUBLIC cloakroom_tables PRIVATE ${EDIT})
 
 # The rest of the tool mostly waits for servers, so it is not optimized. CLI11 throws.
 file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
 add_executable(cloakroom-cli ${tool})
 target_compile_options(cloakroom-cli PRIVATE -fexceptions -O0)
-target_link_libraries(cloakroom-cli PRIVATE cloakroom_client cloakroom_server cloakroom_commit
-                                            cloakroom_copy_in cloakroom_tables cloakroom_talk
-                                            cloakroom_backup cloakroom_console CLI11::CLI11)
+target_link_libraries(cloakroom-cli PRIVATE cloakroom_tool cloakroom_commit CLI11::CLI11)

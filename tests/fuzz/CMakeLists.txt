@@ -10,7 +10,8 @@ function(cloakroom_fuzz name)
   add_test(NAME fuzz_${name}
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:${name}_fuzz>
                    ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
-  set_tests_properties(fuzz_${name} PROPERTIES LABELS fuzz PROCESSORS 2)
+  set_tests_properties(fuzz_${name} PROPERTIES PROCESSORS 2)
+  cloakroom_label(fuzz_${name} fuzz NEEDS ${name}_fuzz)
 endfunction()
 
 file(GLOB targets CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_fuzz.cc)
@@ -19,5 +20,5 @@ foreach(target ${targets})
   cloakroom_fuzz(${name})
 endforeach()
 target_link_libraries(table_file_fuzz PRIVATE cloakroom_tables)
-target_link_libraries(cli_text_fuzz PRIVATE cloakroom_talk)
-target_link_libraries(console_request_fuzz PRIVATE cloakroom_console)
+target_link_libraries(cli_text_fuzz PRIVATE cloakroom_tool)
+target_link_libraries(console_request_fuzz PRIVATE cloakroom_tool)

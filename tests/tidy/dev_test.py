@@ -3,13 +3,14 @@
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-
+BUILD = os.environ.get("CLOAKROOM_BUILD", ROOT / "build" / "release")
 
 # As the simulations print them.
 TOLD = ["2000 seeds: records 9, recoveries 5", "100 seeds: 7 entries in images, 3 records",
@@ -18,91 +19,164 @@ TOLD = ["2000 seeds: records 9, recoveries 5", "100 seeds: 7 entries in images, 
         "SyncSkipped: found by seed 1: 39 was promised, 25 is there"]
 
 
-class DevTest(unittest.TestCase):
-    def run_tests(self, *which, clang_version="14.0.6"):
-        """`./dev test` where nothing is installed: what it asked apt for, what it printed."""
-        with tempfile.TemporaryDirectory() as folder:
-            stubs = {"dpkg-query": "exit 1", "sudo": '"$@"', "ccache": "", "cmake": "", "tar": "",
-                     "ctest": 'echo "ctest $* $CLOAKROOM_OLD_BUILD$CLOAKROOM_FUZZ_SECONDS"',
-                     "git": "", "nproc": "echo 2",
-                     "systemctl": "", "service": "", "clang": f"echo {clang_version}",
-                     "env": '[ "$2" != apt-get ] || echo "$@" >>"$APT_LOG"'}
-            stubs["apt-get"] = ""
-            stubs["node"] = ""
-            stubs["npm"] = 'mkdir node_modules; echo "npm $1 $2 in ${PWD##*/}" >&2'
-            stubs["apt-cache"] = ""
-            stubs["ctest"] += '; cp told.log "$2/Testing/Temporary/LastTest.log"'
-            stubs["tests/stores/platforms.py"] = 'echo "ctest on $1"'
-            for name, body in stubs.items():
-                path = pathlib.Path(folder, name)
-                path.parent.mkdir(parents=True, exist_ok=True)
-                path.write_text(f"#!/bin/bash\n{body}\n")
-                path.chmod(0o755)
-            shutil.copy(ROOT / "dev", folder)
-            os.symlink(ROOT / "tests/tidy", f"{folder}/tests/tidy")
-            for preset in ("release", "planted", "fuzz"):
-                os.makedirs(f"{folder}/build/{preset}/Testing/Temporary")
-            pathlib.Path(folder, "told.log").write_text(
+def install(folder, stubs):
+    """Puts ./dev into the folder, and shell scripts with these names and bodies."""
+    shutil.copy(ROOT / "dev", folder)
+    os.symlink(ROOT / ".dev", f"{folder}/.dev")
+    for name, body in stubs.items():
+        path = pathlib.Path(folder, name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(f"#!/bin/bash\n{body}\n")
+        path.chmod(0o755)
+
+
+# It selects among the tests of the real build, and lists them instead of running them.
+CTEST = f"""
+[[ $* != *--print-labels* ]] || exec {shutil.which("ctest")} "$@"
+echo "ctest $* $CLOAKROOM_OLD_BUILD$CLOAKROOM_FUZZ_SECONDS"
+{shutil.which("ctest")} "$@" -N | sed -n "s|^ *Test *#[0-9]*: |ran ${{2#build/}} |p"
+cp told.log "$2/Testing/Temporary/LastTest.log"
+echo "50% tests passed, ${{FAILURES:-0}} tests failed out of 2"
+exit ${{FAILURES:-0}}"""
+STUBS = {"dpkg-query": "exit 1", "sudo": '"$@"', "ctest": CTEST, "nproc": "echo 2",
+         "cmake": 'echo "cmake $*" >&2', "clang": "echo 14.0.6",
+         "env": '[ "$2" != apt-get ] || echo "$@" >>apt.log',
+         "npm": 'mkdir node_modules; echo "npm $1 $2 in ${PWD##*/}" >&2',
+         "tests/stores/platforms.py": 'echo "ctest on $1"',
+         **dict.fromkeys("ccache tar git systemctl service apt-get apt-cache node ln micromamba"
+                         .split(), "")}
+
+
+class Run:
+    """./dev where nothing is installed: what it has asked apt for, printed, built and run."""
+
+    def __init__(self, *words, environment=(), **stubs):
+        with tempfile.TemporaryDirectory() as name:
+            folder = pathlib.Path(name)
+            install(folder, STUBS | stubs)
+            for preset in ("release", "planted", "fuzz", "asan", "tsan"):
+                (folder / "build" / preset).mkdir(parents=True, exist_ok=True)
+                (folder / "build" / preset / "CTestTestfile.cmake").write_text(
+                    f'subdirs("{BUILD}")')
+            (folder / "told.log").write_text(
                 "\n".join(["[ RUN      ] A.Test", *TOLD, "[       OK ] A.Test (3 ms)"]))
-            users = pathlib.Path(folder, "tests/users")
-            users.mkdir(parents=True)
-            for name in ("package.json", "package-lock.json"):
-                (users / name).write_text("{}")
-            for other in ("client/node", "tests/stores/express"):
-                shutil.copytree(users, f"{folder}/{other}")
-            (users / "run.py").write_text("print('The users ran')")
-            log = pathlib.Path(folder, "apt.log")
-            done = subprocess.run(["bash", "./dev", "test", *which], cwd=folder, check=True,
-                                  timeout=60, text=True,
+            for path in ("tests/users", "client/node", "tests/stores/express", *words[1:]):
+                if path == "tests/users" or (ROOT / path).is_dir():
+                    (folder / path).mkdir(parents=True, exist_ok=True)
+                    for file in ("package.json", "package-lock.json"):
+                        (folder / path / file).write_text("{}")
+            (folder / "tests/users/run.py").write_text("print('The users ran')")
+            (folder / "apt.log").touch()
+            done = subprocess.run(["bash", "./dev", *words], cwd=folder, timeout=600, text=True,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                  env={"PATH": f"{folder}:/usr/bin:/bin", "APT_LOG": str(log)})
-            packages = [word for line in log.read_text().splitlines() for word in line.split()]
-            return packages, done.stdout.splitlines()
+                                  env={"PATH": f"{folder}:/usr/bin:/bin", **dict(environment)})
+            self.packages = (folder / "apt.log").read_text().split()
+        self.status, self.output = done.returncode, done.stdout
+        self.lines = self.output.splitlines()
+        self.tests = {line.split()[2] for line in self.lines if line.startswith("ran ")}
+        self.targets = {target for line in self.lines if line.startswith("cmake --build")
+                        for target in line.split()[4:] or ["all"]}
+
+
+class DevTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.quick, cls.all = Run("test"), Run("test", "all")
 
     def test_what_the_simulations_met_is_printed(self):
-        printed = self.run_tests("all")[1]
-        self.assertEqual([line for line in TOLD if line not in printed], [])
-        self.assertNotIn("[ RUN      ] A.Test", printed)
+        self.assertEqual([line for line in TOLD if line not in self.all.lines], [])
+        self.assertNotIn("[ RUN      ] A.Test", self.all.lines)
 
-    def test_the_fuzzer_s_runtime_is_of_the_version_of_clang(self):
+    def test_the_sanitizer_s_runtime_is_of_the_version_of_clang(self):
         for version, number in (("14.0.6", 14), ("19.1.7", 19)):
-            with self.subTest(version):
-                runtimes = [word for word in self.run_tests("all", clang_version=version)[0]
-                            if "clang-rt" in word]
-                self.assertEqual(runtimes, [f"libclang-rt-{number}-dev"])
+            packages = Run("build", "fuzz", clang=f"echo {version}").packages
+            self.assertEqual([word for word in packages if "clang-rt" in word],
+                             [f"libclang-rt-{number}-dev"])
 
-    def test_all_runs_what_the_usual_tests_leave_out(self):
-        runs = "\n".join(line for line in self.run_tests("all")[1] if line.startswith("ctest "))
-        for expected in ("-L planted", "-L upgrade .*/released/[0-9a-f]{8}/build", "-L seeded",
-                         "-L frameworks", "on trixie", "on django5", "on django6", "-L fuzz 120"):
-            self.assertRegex(runs, expected)
+    def test_all_runs_what_the_quick_tests_leave_out(self):
+        self.assertEqual(self.all.status, 0, self.all.output)
+        for expected in (r"-L .planted", r"-L .upgrade.*/released/[0-9a-f]{8}/build", "-L .seeded",
+                         "-L .slow", "-L .frameworks", "on trixie", "on django5", "on django6",
+                         "-L .fuzz. 120"):
+            self.assertRegex(self.all.output, f"(?m)^ctest .*{expected}")
 
     def test_programs_of_others_are_for_all_alone(self):
-        packages, printed = self.run_tests("all")
-        self.assertIn("php-redis", packages)
-        self.assertNotIn("nodejs", packages, "there is a node already")
-        self.assertIn("npm ci --ignore-scripts in users", printed)
-        self.assertIn("The users ran", printed)
-        packages, printed = self.run_tests()
-        self.assertNotIn("php-redis", packages)
-        self.assertNotIn("The users ran", printed)
+        self.assertIn("php-redis", self.all.packages)
+        self.assertNotIn("nodejs", self.all.packages, "there is a node already")
+        self.assertIn("npm ci --ignore-scripts in users", self.all.lines)
+        self.assertIn("The users ran", self.all.lines)
+        self.assertNotIn("The users ran", self.quick.lines)
 
-    def test_the_usual_tests_install_what_express_and_django_need(self):
-        packages, printed = self.run_tests()
-        self.assertIn("python3-django", packages)
-        self.assertIn("npm ci --ignore-scripts in express", printed)
-        self.assertNotIn("ruby-railties", packages)
+    def test_the_quick_tests_need_no_browser_framework_or_benchmark(self):
+        self.assertIn("redis-server", self.quick.packages)
+        self.assertFalse({"chromium", "python3-django", "php-redis"} & {*self.quick.packages})
+        self.assertNotIn("npm", self.quick.output)
+        self.assertEqual([each for each in self.quick.targets if "bench" in each or each == "all"],
+                         [])
+
+    def test_the_last_line_counts_all_runs_and_a_failure_stops_none(self):
+        self.assertEqual((self.quick.status, self.quick.lines[-1]),
+                         (0, "4 passed, 0 failed, 0 skipped"))
+        failing = Run("test", environment={"FAILURES": "1"})
+        self.assertEqual((failing.status, failing.lines[-1]), (1, "2 passed, 2 failed, 0 skipped"))
+
+    def test_a_failed_build_is_a_failure(self):
+        for target in ("cloakroom-server", "store_test"):
+            run = Run("test", cmake=f'[[ $* != *{target}* ]]')
+            self.assertEqual(run.status, 1, target)
+            self.assertIn(" 1 failed", run.lines[-1])
+
+    def test_the_steps_of_ci_run_every_test(self):
+        steps = re.findall(r'(?m)^step "\w+" \./dev (\S+)$', (ROOT / ".ci/run").read_text())
+        self.assertEqual(steps[0], "test")
+        ran = {test for step in steps if step != "lint" for test in Run(step).tests}
+        self.assertEqual(self.all.tests - ran, {"chart_render", "chart_kubernetes",
+                                                "replication_sim_further", "store_sim_further"})
+        known = subprocess.check_output(["grep", "-rhoP", r"^add_test\((\[=\[)?\K[\w/]+",
+                                         "--include=CTestTestfile.cmake", BUILD], text=True)
+        self.assertEqual(self.all.tests, set(known.split()))
+
+    def test_a_folder_builds_and_runs_only_its_own_tests(self):
+        for folder, targets, tests in (
+                ("redis_compat/modules/data", {"server_test"}, {"redis_compat/modules"}),
+                ("tests/unit/store/op/", {"store_test"}, {"store/op"}),
+                ("store/wal", {"store_test", "wal_sim_test"}, {"store/wal", "wal_sim_test"})):
+            run = Run("test", folder)
+            self.assertEqual((run.targets, run.tests), (targets, tests))
+        self.assertIn("python3-django", Run("test", "client/python").packages)
+
+    def test_each_folder_of_the_product_has_tests(self):
+        folders = [str(path.relative_to(ROOT)) for top in ("store", "redis_compat", "client")
+                   for path in (ROOT / top).iterdir() if path.is_dir()]
+        run = Run("test", *folders)
+        self.assertEqual(run.status, 0, run.lines[-2:])
+
+    def test_an_unknown_folder_is_named(self):
+        run = Run("test", "stor")
+        self.assertNotEqual(run.status, 0)
+        self.assertIn("there is no folder stor", run.output)
+
+    def test_a_few_edited_files_leave_their_units(self):
+        for count, expected in ((2, "store/1.cc;store/2.cc"), (9, "")):
+            run = Run("build", git=f"printf ' M store/%s.cc\\n' $(seq {count})")
+            self.assertRegex(run.output, f"-DCLOAKROOM_EDITED={expected} ")
+
+    def test_the_server_starts_without_waiting_for_the_tool(self):
+        run = Run("run", "--port", "7000", **{
+            "cmake": "[[ $* != *cloakroom-cli* ]] || timeout 60 cat serving; echo Linking >&2",
+            "flock": '[ -p serving ] || mkfifo serving; "${@:3}"',
+            "build/release/cloakroom-server": 'echo "serving $*"; timeout 60 cp /dev/null serving'})
+        self.assertEqual(run.status, 0, run.output)
+        self.assertRegex(run.output, "(?s)serving --port 7000.*cloakroom-cli is ready")
 
 
 class WithoutAptTest(unittest.TestCase):
     def dev(self, command, **stubs):
-        """Runs ./dev where PATH has only these programs and dirname."""
+        """Runs ./dev where PATH has only these programs and what every Linux has."""
         with tempfile.TemporaryDirectory() as folder:
-            shutil.copy(ROOT / "dev", folder)
-            os.symlink(shutil.which("dirname"), f"{folder}/dirname")
-            for name, body in stubs.items():
-                pathlib.Path(folder, name).write_text(f"#!/bin/sh\n{body}\n")
-                pathlib.Path(folder, name).chmod(0o755)
+            install(folder, stubs)
+            for name in ("awk", "dirname", "flock", "mkdir", "mktemp", "rm"):
+                os.symlink(shutil.which(name), f"{folder}/{name}")
             return subprocess.run([shutil.which("bash"), "./dev", command], cwd=folder, timeout=60,
                                   env={"PATH": folder}, capture_output=True, text=True)
 
@@ -127,6 +201,7 @@ class CiTest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as name:
             folder = pathlib.Path(name)
             shutil.copytree(ROOT / ".ci", folder / ".ci")
+            os.symlink(ROOT / ".dev", folder / ".dev")
             (folder / ".ci/expected_skips").write_text(expected)
             (folder / "CTestTestfile.cmake").write_text("".join(
                 f"add_test(t{at} sh -c [=[{script}]=])\n"
@@ -134,7 +209,7 @@ class CiTest(unittest.TestCase):
                 for at, script in enumerate(scripts)))
             (folder / "dev").write_text(
                 '#!/bin/sh\n[ "$1" = test ] || exit 0\nctest && awk -f '
-                f"'{ROOT}/tests/tidy/skipped_cases.awk' Testing/Temporary/LastTest.log")
+                f"'{ROOT}/.dev/skipped_cases.awk' Testing/Temporary/LastTest.log")
             (folder / "dev").chmod(0o755)
             done = subprocess.run([folder / ".ci/run"], capture_output=True, text=True, timeout=60)
             return done.returncode, done.stdout.splitlines()[-1]
@@ -149,6 +224,7 @@ class CiTest(unittest.TestCase):
         for script, rule, status in (
                 (two, "tests/t0 2 always", 0), (two, "tests/t0 1 always", 1),
                 (two, "tests/t 2 always", 1), (two, "stores/t0 2 always", 1),
+                (two, "t0 2 always", 0),
                 (two, "tests/t0 2 never", 1), ("exit 77", "tests/t0 2 always", 1),
                 ("exit 77", "tests/t0 all always", 0)):
             with self.subTest(script=script, rule=rule):

@@ -1,0 +1,138 @@
+# What each job needs, and how it is installed. ./dev sources this file.
+# shellcheck shell=bash disable=SC2034
+
+libraries=(libuv1-dev libhiredis-dev libjemalloc-dev libfmt-dev libcli11-dev
+  libboost-dev libboost-context-dev libexpected-dev libabsl-dev libxxhash-dev libssl-dev libzstd-dev
+  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev nlohmann-json3-dev liblzf-dev libutf8proc-dev
+  libcsv-dev libedit-dev)
+server_packages=(g++ cmake ninja-build pkg-config mold "${libraries[@]}")
+# What compiling the tests and the benchmarks needs besides.
+check_packages=(libgtest-dev libgmock-dev libbenchmark-dev)
+test_packages=(redis-server redis-tools python3 curl git iproute2 openssl sqlite3 restic)
+user_packages=(php-cli php-redis python3-redis python3-django-redis prometheus
+  prometheus-redis-exporter ruby-sidekiq python3-kombu python3-channels-redis mediawiki
+  apache2 php-sqlite3)
+# The applications of tests/stores in Python.
+store_packages=(python3-redis python3-django python3-django-redis python3-flask
+  python3-flask-login python3-flask-session python3-blinker python3-hiredis python3-django-channels
+  python3-flask-socketio python3-fastapi python3-uvicorn python3-wsproto)
+site_packages=(python3-redis python3-flask python3-flaskext.wtf python3-argon2 python3-waitress
+  python3-ua-parser)
+browser_packages=(chromium chromium-driver python3-selenium "${site_packages[@]}")
+framework_packages=(php-cli php-redis php-predis php-laravel-framework php-igbinary php-msgpack
+  ruby ruby-redis ruby-rack ruby-warden ruby-webrick ruby-connection-pool ruby-redis-rack
+  ruby-railties ruby-actionpack ruby-redis-actionpack ruby-bundler ruby-devise ruby-activerecord
+  ruby-sqlite3 ruby-actioncable puma php-symfony-framework-bundle php-symfony-security-bundle
+  apache2 dokuwiki simplesamlphp)
+pack_packages=(python3-pip python3-setuptools python3-wheel composer php-zip ruby)
+lint_packages=(clang-format flake8 mypy git python3 python3-flask python3-asgiref php-codesniffer
+  php-xml rubocop shellcheck)
+
+has_apt() {
+  command -v dpkg-query && apt-get --version
+} >/dev/null 2>&1
+
+# Installs those of the named packages that are missing. Without apt it only names them.
+need() {
+  local missing=() sudo=() installed package
+  if ! has_apt; then
+    echo "no apt here; assuming the equivalents of these Debian packages: $*" >&2
+    return
+  fi
+  installed=$(dpkg-query -W -f=' ${Package}=${db:Status-Status} ' "$@" 2>/dev/null) || true
+  for package in "$@"; do
+    [[ $installed == *" $package=installed "* ]] || missing+=("$package")
+  done
+  [ ${#missing[@]} -eq 0 ] && return
+  [ "$(id -u)" -eq 0 ] || sudo=(sudo)
+  say "Installing ${missing[*]}"
+  locked apt "${sudo[@]}" apt-get update -qq >&2
+  locked apt "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq \
+    --no-install-recommends "${missing[@]}" >&2 || return
+  # The tests start servers of their own; the packaged services would only hold their ports.
+  for package in redis-server prometheus prometheus-redis-exporter apache2; do
+    [[ " ${missing[*]} " == *" $package "* ]] || continue
+    "${sudo[@]}" systemctl disable --now "$package" >/dev/null 2>&1 ||
+      "${sudo[@]}" service "$package" stop >/dev/null 2>&1 || true
+  done
+}
+
+# What sanitizers and fuzz targets are built with. The runtime's package has clang's version.
+need_clang() {
+  need clang
+  local version
+  version=$(clang -dumpversion)
+  need "libclang-rt-${version%%.*}-dev"
+}
+
+# What the session stores in Python need.
+need_python_stores() {
+  need "${test_packages[@]}" "${store_packages[@]}" python3-django-allauth debian-archive-keyring
+  # Debian 13's Flask-Session imports msgspec without depending on it. Debian 12 has no such package.
+  [ -z "$(apt-cache show python3-msgspec 2>/dev/null)" ] || need python3-msgspec
+}
+
+# Debian 13 lacks some of the gems. There, the platform `trixie` of tests/stores supplies them.
+has_frameworks() {
+  apt-cache show ruby-warden >/dev/null 2>&1
+}
+
+need_frameworks() {
+  has_frameworks || fail "this system lacks packages for PHP and Ruby; use ./dev stores-test trixie"
+  need "${framework_packages[@]}" "${pack_packages[@]}"
+}
+
+# Node.js and npm, from wherever they have come.
+need_node() {
+  command -v node >/dev/null || need nodejs
+  command -v npm >/dev/null || need npm
+}
+
+# Installs in a folder what its package-lock.json lists, unless that has been done.
+need_modules() {
+  need_node
+  cmp -s "$1"/{package-lock.json,node_modules/.installed} && return
+  (cd "$1" && npm ci --ignore-scripts --no-audit --no-fund) >&2
+  cp "$1"/{package-lock.json,node_modules/.installed}
+}
+
+# Installs a package of conda-forge, or fails: from_conda FOLDER PACKAGE.
+from_conda() {
+  command -v micromamba >/dev/null &&
+    micromamba create -qy -p "$1" --override-channels -c conda-forge "$2" >&2
+}
+
+# Adds a server of conda-forge to `peers`, if micromamba can get it and no argument names another:
+# need_peer NAME VERSION [ARGUMENT ...].
+need_peer() {
+  local home=$PWD/build/peers/$1-$2
+  [[ " ${*:3}" != *[\ =]$1=* ]] || return 0
+  [ -x "$home/bin/$1-server" ] || from_conda "$home" "$1-server=$2" || return 0
+  peers+=(--peer "$1=$home/bin/$1-server")
+}
+
+# From version 22 on, clang-tidy skips the system's headers, which take half of its time.
+need_linters() {
+  need "${lint_packages[@]}"
+  need clang-tidy-22 || need clang-tidy
+  need_modules client/node
+}
+
+# Installs a cross compiler, and unpacks this Debian's arm64 libraries into build/arm64-root. Some of
+# them cannot be installed beside the machine's own.
+need_arm64() {
+  local root=build/arm64-root packages="${libraries[*]} ${check_packages[*]} libc-bin tzdata" link
+  command -v aarch64-linux-gnu-g++ >/dev/null || need g++-aarch64-linux-gnu
+  need qemu-user mmdebstrap debian-archive-keyring
+  [ "$packages" != "$(cat $root/packages 2>/dev/null)" ] || return 0
+  rm -rf $root
+  mkdir -p $root
+  mmdebstrap --mode=chrootless --variant=extract --architectures=arm64 --include="$packages" \
+    "$(. /etc/os-release && echo "$VERSION_CODENAME")" $root </dev/null
+  [ -e $root/lib ] || ln -s usr/lib $root/lib
+  find $root/usr/lib -lname '/*' | while read -r link; do
+    ln -sfnr "$root$(readlink "$link")" "$link"
+  done
+  rm -rf "${root:?}"/{dev,etc,tmp,var}  # qemu would prefer them to those of this machine
+  echo "$packages" >$root/packages
+}

@@ -1,0 +1,242 @@
+# Runs the tests. ctest selects them by their labels, which tests/CMakeLists.txt explains.
+# ./dev sources this file.
+# shellcheck shell=bash disable=SC2154
+
+releases=(8550a00d c870e252 998edde0)  # those with clusters, the newest first
+all_seconds=$((43 * 60))  # how long `./dev test all` may take
+not_quick='slow|frameworks|planted|upgrade|chart|further'  # what `./dev test` leaves out
+tsan_targets=(uv_test cloakroom-server stalled_disk)
+
+# Prints the labels of the tests that ctest's options select: labels PRESET [OPTION ...].
+labels() {
+  ctest --test-dir "build/$1" --print-labels "${@:2}" | sed -n 's/^  //p'
+}
+
+# Installs what the selected tests need, and lists what must be built for them in `targets`:
+# prepare_tests PRESET [OPTION ...].
+prepare_tests() {
+  local label
+  prepare "$1"
+  targets=()
+  for label in $(labels "$@"); do
+    case $label in
+      needs:*) targets+=("${label#needs:}") ;;
+      tidy) need python3 git ;;
+      e2e | frameworks | chart) need "${test_packages[@]}" ;;
+      browser) need "${browser_packages[@]}" ;;
+      python) need_python_stores ;;
+      node) need_modules client/node && need_modules tests/stores/express ;;
+      php | ruby | packages) [ -n "${on_platform:-}" ] || need_frameworks ;;
+    esac
+  done
+}
+
+# Runs tests that are built: run_tests PRESET [OPTION ...]. Most end-to-end tests wait more than
+# they compute, so each core has two places, and one is added.
+run_tests() {
+  local preset=$1
+  shift
+  local status=0 log=build/$preset/Testing/Temporary/LastTest.log
+  # The deepest reply of a script needs more stack in unoptimized code.
+  [[ ! $preset =~ ^(asan|fuzz)$ ]] || ulimit -Ss 65536
+  rm -f "$log"
+  ${on_platform:+tests/stores/platforms.py "$on_platform"} ctest --test-dir "build/$preset" \
+    -j $((2 * $(nproc) + 1)) --output-on-failure --no-tests=error --no-label-summary "$@" |
+    tee -a "${results:-/dev/null}" || status=$?
+  [ -f "$log" ] || return "$status"
+  awk -f .dev/skipped_cases.awk "$log" | tee -a "${results:-/dev/null}"
+  # ctest shows nothing of what passed; but a simulation proves as much as it met.
+  grep -aE '^([0-9]+ seeds[,:]|records |dropped |kills |delays )|: found by seed [0-9]+: ' "$log" |
+    sed '1i What the simulations met, and the seeds that found the planted bugs:' || true
+  return "$status"
+}
+
+# Installs, builds and runs the selected tests. If one fails, the command goes on, and fails at its
+# end: check PRESET [OPTION ...].
+check() {
+  prepare_tests "$@"
+  [ ${#targets[@]} -eq 0 ] || compile "$1" "${targets[@]}"
+  run_tests "$@" || has_failed=1
+}
+
+# Makes ./dev end with the line "N passed, N failed, N skipped", even if a build fails.
+end_with_summary() {
+  results=$(mktemp) has_failed=0
+  trap 'summarize $?' EXIT
+}
+
+summarize() {
+  local passed failed skipped
+  read -r passed failed skipped < <(awk -v status=$(($1 || has_failed)) -f .dev/count_tests.awk "$results")
+  rm -f "$results"
+  echo "$passed passed, $failed failed, $skipped skipped"
+  exit $((failed > 0))
+}
+
+# `./dev test`. The end-to-end tests wait a lot, so the other tests are compiled meanwhile.
+run_quick() {
+  local scripts=(-L '^e2e$' -LE "^($not_quick)$") others=(-LE "^(e2e|$not_quick)$")
+  prepare_tests release "${scripts[@]}"
+  say "Compiling the server and the tool"
+  compile release "${targets[@]}"
+  prepare_tests release "${others[@]}"
+  say "Running the end-to-end tests, and compiling the others"
+  (yield_cores 5 && compile release "${targets[@]}" 2>&1 | cat >&2) &
+  run_tests release "${scripts[@]}" || has_failed=1
+  wait $!
+  say "Running the unit tests and the simulations"
+  run_tests release "${others[@]}" || has_failed=1
+}
+
+# `./dev test FOLDER`: the tests for a folder and for those below it. A folder without tests of its
+# own, or a file, gets those of the nearest folder above it.
+run_folder() {
+  local folder known pattern
+  [ -e "$1" ] || fail "there is no folder $1 in the repository"
+  folder=$(realpath --relative-to=. "$1")
+  prepare release
+  known=$(labels release)$'\n'
+  pattern="$folder(/.*)?"
+  if [[ $known != *"for:$folder"[/$'\n']* ]]; then
+    until [[ $known == *"for:$folder"$'\n'* ]]; do
+      [[ $folder == */* ]] || fail "no test is labelled for $1: see tests/README.md"
+      folder=${folder%/*}
+    done
+    pattern=$folder
+  fi
+  check release -L "^for:$pattern$" -LE '^(upgrade|further|planted)$'
+}
+
+# `./dev test all`
+run_all() {
+  local begun release
+  run_quick
+  begun=$SECONDS
+  check release -L '^slow$'
+  usual_seconds=$((SECONDS - begun))
+  check planted -L '^planted$'
+  run_users
+  run_stores debian trixie django5 django6
+  check release -L '^chart$'
+  build fuzz fuzz_targets
+  for release in "${releases[@]}"; do run_upgrade "$release"; done
+  run_random
+}
+
+# The tests of tests/users, with programs of others from Debian and from npm.
+run_users() {
+  need "${user_packages[@]}"
+  mkdir -p build/users
+  cp tests/users/package{,-lock}.json build/users/
+  need_modules build/users
+  /usr/bin/python3 -B tests/users/run.py || has_failed=1  # Debian's python3 has the packages
+}
+
+# Tests the session stores with the frameworks of each named platform. `debian` is this machine.
+# tests/stores/platforms.py installs the others.
+run_stores() {
+  local platform stores=(release -L '^frameworks$')
+  for platform in "$@"; do
+    say "The session stores on $platform"
+    case $platform in
+      debian)
+        if has_frameworks; then
+          check "${stores[@]}"
+        else
+          check "${stores[@]}" -L '^(node|python)$'
+          run_stores trixie
+        fi
+        ;;
+      trixie | sid)
+        need mmdebstrap debian-archive-keyring uidmap bubblewrap
+        on_platform=$platform check "${stores[@]}" -L '^(php|ruby)$'
+        ;;
+      django5 | django6)
+        if command -v micromamba >/dev/null; then
+          on_platform=$platform check "${stores[@]}" -L '^python$'
+        else
+          echo "$platform needs micromamba" >&2
+        fi
+        ;;
+      *) fail "there is no platform $platform: see ./dev help" ;;
+    esac
+  done
+}
+
+is_shallow() {
+  [ "$(git rev-parse --is-shallow-repository)" = true ]
+}
+
+# Upgrades a cluster of a release: run_upgrade COMMIT. Without the commit, the test skips itself.
+run_upgrade() {
+  local old=''
+  if is_shallow; then
+    echo "a shallow clone skips the upgrade; try: git fetch --unshallow" >&2
+  else
+    build_release "$1"
+    old=$PWD/build/released/$1/build
+  fi
+  CLOAKROOM_OLD_BUILD=$old check release -L '^upgrade$'
+}
+
+# Shares what is left of the time of `./dev test all`. Half goes to seeds: 3 to 20 times the usual
+# ones, which take about as long as the slow tests. Each fuzz target gets its part of the rest, 5 to
+# 120 seconds.
+run_random() {
+  local fuzzers=(tests/fuzz/*_fuzz.cc) factor seconds
+  factor=$(((all_seconds - SECONDS) / 2 / (usual_seconds + 1)))
+  CLOAKROOM_TEST_SEEDS=$((factor < 3 ? 3 : factor > 20 ? 20 : factor)) check release -L '^seeded$'
+  seconds=$(((all_seconds - SECONDS) / (${#fuzzers[@]} / $(nproc) + 1) - 2))
+  CLOAKROOM_FUZZ_SECONDS=$((seconds < 5 ? 5 : seconds > 120 ? 120 : seconds)) check fuzz -L '^fuzz$'
+}
+
+run_asan() {
+  # To record where each block was allocated takes a fifth of the time. Only a failure needs it.
+  ASAN_OPTIONS=malloc_context_size=2 check asan -L '^unit$'
+  [ "$has_failed" = 0 ] || results='' run_tests asan --rerun-failed
+}
+
+# Runs the tests of code with threads under ThreadSanitizer. Its reports go to files, because a test
+# may kill a server without reading its output. I/O does not count as synchronization.
+run_tsan() {
+  local reports=$PWD/build/tsan/report
+  need "${test_packages[@]}"
+  build tsan "${tsan_targets[@]}"
+  build release cloakroom-cli  # the tool has no threads
+  ln -sf ../release/cloakroom-cli build/tsan/
+  rm -f "$reports".*
+  TSAN_OPTIONS="io_sync=0 log_path='$reports'" run_tests tsan -L '^threads$' || has_failed=1
+  ! cat "$reports".* 2>/dev/null || has_failed=1
+}
+
+# Builds for the last steps of .ci/run, on the cores that earlier steps leave idle.
+prebuild() {
+  yield_cores 10
+  is_shallow || build_release "${releases[0]}"
+  build planted planted_tests
+  build asan unit_tests
+  build tsan "${tsan_targets[@]}"
+}
+
+# Runs the cluster simulation with these options of GoogleTest. Prints the lines that it has not
+# reached, then the line coverage of each folder that the preset names.
+run_coverage() {
+  local out=build/coverage status=0 version folders
+  build coverage cluster_sim_test
+  version=$(clang -dumpversion)
+  need gcovr "llvm-${version%%.*}"
+  folders=$(sed -n 's/^CLOAKROOM_COVERAGE:STRING=//p' $out/CMakeCache.txt)
+  find $out -name '*.gcda' -delete
+  $out/cluster_sim_test "$@" || status=$?
+  gcovr $out --gcov-executable "llvm-cov-${version%%.*} gcov" --filter "$folders" \
+    --txt $out/report.txt --csv $out/report.csv
+  cat $out/report.txt
+  awk -F, -v folders="^($folders)" '
+    function add(name) { lines[name] += $2; reached[name] += $3 }
+    match($1, folders) { add(substr($1, 1, RLENGTH - 1)); add("together") }
+    END {
+      for (name in lines)
+        printf "%-24s %5.1f %% of %d lines\n", name, 100 * reached[name] / lines[name], lines[name]
+    }' $out/report.csv | sort | tee -a $out/report.txt
+  return "$status"
+}

@@ -1,0 +1,139 @@
+# The tests that are scripts: rules for the source, end-to-end tests, and the session stores.
+
+# Debian's python3 has Debian's packages.
+find_program(CLOAKROOM_PYTHON3 python3 HINTS /usr/bin)
+if(NOT CLOAKROOM_PYTHON3)
+  set(CLOAKROOM_PYTHON3 python3)
+endif()
+set(programs cloakroom-server cloakroom-cli)
+
+# cloakroom_script(NAME LABELS SCRIPT [ARGUMENT...]) has ctest run a Python script below tests/.
+function(cloakroom_script name labels script)
+  add_test(NAME ${name} COMMAND ${CLOAKROOM_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN}
+           WORKING_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+  set(environment CLOAKROOM_BUILD=${PROJECT_BINARY_DIR} PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+  if(CMAKE_CROSSCOMPILING_EMULATOR)
+    list(JOIN CMAKE_CROSSCOMPILING_EMULATOR "' '" emulator)
+    list(APPEND environment "CLOAKROOM_EMULATOR='${emulator}'")
+  endif()
+  set_tests_properties(${name} PROPERTIES ENVIRONMENT "${environment}" TIMEOUT 900
+                       SKIP_RETURN_CODE 77)
+  get_filename_component(folder tests/${script} DIRECTORY)
+  cloakroom_label(${name} ${labels} FOR ${folder})
+endfunction()
+
+cloakroom_script(sim_binary "sim;slow;needs:sim" sim/replication/sim_test.py)
+foreach(rule includes machine shape sizes circles folders)
+  cloakroom_script(tidy_${rule} "tidy;slow" tidy/tidy.py ${rule})
+endforeach()
+foreach(tool rules lint dev)
+  cloakroom_script(tidy_${tool} "tidy;slow" tidy/${tool}_test.py)
+endforeach()
+cloakroom_label(tidy_dev FOR .ci .dev)
+
+# End to end, with the real redis-cli and redis-server. The cases that a script marks as `@slow` are
+# a second test, NAME_slow.
+file(GLOB_RECURSE scripts CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} e2e/*_test.py)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${scripts})
+foreach(script ${scripts})
+  string(REGEX REPLACE ".*/(.*)_test.py" "e2e_\\1" name ${script})
+  cloakroom_script(${name} e2e ${script})
+  file(STRINGS ${script} marks REGEX "^ *@slow$")
+  if(marks)
+    cloakroom_script(${name}_slow "e2e;slow" ${script})
+    set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT CLOAKROOM_CASES=quick)
+    set_property(TEST ${name}_slow APPEND PROPERTY ENVIRONMENT CLOAKROOM_CASES=slow)
+  endif()
+endforeach()
+
+# cloakroom_e2e(SCRIPTS ARGUMENT...) passes the arguments to cloakroom_label, for both tests of each
+# script in the list.
+function(cloakroom_e2e names)
+  foreach(name ${names})
+    cloakroom_label(e2e_${name} ${ARGN})
+    if(TEST e2e_${name}_slow)
+      cloakroom_label(e2e_${name}_slow ${ARGN})
+    endif()
+  endforeach()
+endfunction()
+list(TRANSFORM scripts REPLACE ".*/(.*)_test.py" "\\1")
+cloakroom_e2e("${scripts}" NEEDS ${programs})
+cloakroom_e2e("differential;field_deadlines;scripting" seeded)
+cloakroom_e2e(released released FOR tests/released)
+cloakroom_e2e(upgrade upgrade)
+cloakroom_e2e("stalled_disk;cluster_busy" threads)
+cloakroom_e2e("console_pages;demo;site" slow browser)
+cloakroom_e2e(tutorial slow node)
+cloakroom_e2e(bench slow node python FOR bench/rows NEEDS cloakroom-bench ok_server)
+cloakroom_e2e("cluster;cluster_cables;differential;follow;install;production" slow)
+cloakroom_e2e("rdb;replica_trouble;same_rights" slow)
+cloakroom_e2e(cluster NEEDS cluster_tool)
+cloakroom_e2e(follow NEEDS follow_tool)
+cloakroom_e2e(rdb NEEDS rdb_tool)
+cloakroom_e2e(connections NEEDS link_tool two_addresses)
+cloakroom_e2e(refusals NEEDS lost_writes)
+cloakroom_e2e(clock NEEDS clock_step)
+cloakroom_e2e(stalled_disk NEEDS stalled_disk)
+cloakroom_e2e(hyperloglog FOR store/hyperloglog)
+cloakroom_e2e(cluster_restore FOR store/restore)
+cloakroom_e2e("accounts;same_rights" FOR redis_compat/acl)
+cloakroom_e2e(tracking FOR redis_compat/tracking)
+cloakroom_e2e("cli;cluster_cli;console;doctor;backup_tool;table_tool;copy_in" FOR client/cli)
+cloakroom_e2e("demo;site" FOR client/examples)
+cloakroom_e2e("docs;guarantees;production;tutorial" FOR docs)
+cloakroom_e2e(service FOR docker)
+set_tests_properties(e2e_differential PROPERTIES TIMEOUT 3600)
+cloakroom_script(e2e_differential_few e2e e2e/commands/differential_test.py --rounds 2 --times 1)
+cloakroom_label(e2e_differential_few NEEDS cloakroom-server)
+
+# The session stores. `./dev stores-test` picks the tests for a platform by their language.
+# cloakroom_store_test(NAME LANGUAGE SCRIPT [ARGUMENT...])
+function(cloakroom_store_test name language)
+  cloakroom_script(${name} "frameworks;${language}" ${ARGN})
+  cloakroom_label(${name} FOR client/${language} NEEDS ${programs})
+endfunction()
+foreach(app express:node fastify:node hono:node django:python flask:python fastapi:python
+        recipe:python php:php laravel:php symfony:php rack:ruby rails:ruby)
+  string(REGEX MATCH "(.*):(.*)" _ ${app})
+  cloakroom_store_test(stores_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/run.py ${CMAKE_MATCH_1})
+endforeach()
+foreach(site Allauth:python Devise:ruby DokuWiki:php SimpleSAMLphp:php)
+  string(REGEX MATCH "(.*):(.*)" _ ${site})
+  cloakroom_store_test(site_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/sites_test.py ${CMAKE_MATCH_1})
+endforeach()
+cloakroom_script(stores_install "frameworks;packages" stores/install_test.py)
+cloakroom_label(stores_install NEEDS ${programs})
+
+# cloakroom_package_test(NAME LANGUAGE COMMAND...) runs a command in the folder of a package.
+function(cloakroom_package_test name language)
+  add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/client/${language})
+  set_tests_properties(${name} PROPERTIES ENVIRONMENT CLOAKROOM_BUILD=${PROJECT_BINARY_DIR}
+                       TIMEOUT 900)
+  cloakroom_label(${name} frameworks ${language} FOR client/${language} NEEDS ${programs})
+endfunction()
+set(python sh -c [[exec "${CLOAKROOM_PYTHON:-/usr/bin/python3}" -B "$@"]] sh)  # the platform's
+cloakroom_package_test(package_node node npm test)
+cloakroom_package_test(package_python python env PYTHONPATH=.:../../tests/e2e ${python} -m unittest
+                       discover -s tests -p *_test.py)
+cloakroom_package_test(upstream_django python ${python}
+                       ${CMAKE_CURRENT_SOURCE_DIR}/stores/django/upstream_test.py)
+cloakroom_package_test(package_php php python3 -B -m unittest discover -s tests -p *_test.py)
+cloakroom_package_test(package_ruby ruby ruby -I lib test/store_test.rb)
+
+# The Helm chart. Without helm and the programs of Kubernetes these are skipped.
+foreach(part render kubernetes)
+  cloakroom_script(chart_${part} "chart;for:docker/chart" chart/${part}_test.py)
+  cloakroom_label(chart_${part} NEEDS ${programs})
+endforeach()
+set_tests_properties(chart_kubernetes PROPERTIES TIMEOUT 1800)
+
+# The longest begin first. Those that compute run beside those that wait, and keep the cores busy.
+set(cost 100)
+foreach(test stores_express stores_php stores_django stores_laravel stores_rack stores_rails
+        e2e_bench e2e_cluster_nodes_slow e2e_differential e2e_demo e2e_dump_file_slow e2e_follow
+        e2e_table_tool_slow e2e_cluster_cables e2e_cluster_shards_slow e2e_copy_in_slow e2e_install
+        e2e_cluster_cli e2e_cluster_nodes e2e_released e2e_cluster_shards e2e_table_tool
+        e2e_cluster_moves cluster_sim_test cluster_sim_few store/cluster table_test)
+  math(EXPR cost "${cost} - 1")
+  set_tests_properties(${test} PROPERTIES COST ${cost})
+endforeach()
