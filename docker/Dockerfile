@@ -2,9 +2,11 @@
 # certificate authorities, and nothing else.
 # `./dev image` builds it; docs/installation.md says how to run it.
 
-FROM debian:bookworm-slim AS build
+ARG BASE=docker.io/library/debian:trixie-slim
+FROM $BASE AS build
 WORKDIR /src
 COPY dev ./
+COPY .dev .dev
 RUN ./dev deps build && apt-get install -y -qq --no-install-recommends ca-certificates \
   python3 redis-tools
 COPY . ./

@@ -80,7 +80,7 @@ services:
   secret:  # generates the cluster secret if needed, and exits
     <<: *confined
     restart: "no"
-    image: debian:bookworm-slim
+    image: debian:trixie-slim
     network_mode: none
     cap_add: [CHOWN]
     volumes: ["secret:/secret"]

@@ -1,12 +1,17 @@
 #!/usr/bin/env python3
 """Runs the images that `./dev image` builds, and logs in through them. The containers share a
-network that has nothing else, so no port of this machine is taken."""
+network that has nothing else, so no port of this machine is taken.
+
+`./dev image-test` sets ENGINE, the command of Docker or Podman, and RUN_OPTIONS for its `run`."""
 
 import json
+import os
 import subprocess
 import time
 import unittest
 
+ENGINE = os.environ.get("ENGINE", "docker").split()
+RUN_OPTIONS = os.environ.get("RUN_OPTIONS", "").split()
 WAIT_S = 300
 PASSWORD = "of the test"
 
@@ -26,19 +31,19 @@ for path in ("cart/hat/add", "signup", "logout-everywhere", "login"):
 SEEN = "Hello, Zoe.*1 × Hat.*\n.*logged out everywhere.*\n.*Hello, Zoe"
 
 
-def docker(*words: str, given: str | None = None) -> str:
-    done = subprocess.run(["docker", *words], input=given, capture_output=True, text=True,
+def engine(*words: str, given: str | None = None) -> str:
+    done = subprocess.run([*ENGINE, *words], input=given, capture_output=True, text=True,
                           timeout=WAIT_S, check=False)
     if done.returncode != 0:
-        raise AssertionError(f"docker {' '.join(words)}: {done.stdout}{done.stderr}")
+        raise AssertionError(f"{' '.join(done.args)}: {done.stdout}{done.stderr}")
     return done.stdout.strip()
 
 
 class Image(unittest.TestCase):
     def run_image(self, image: str, *words: str, options: tuple[str, ...] = ()) -> str:
-        name = docker("run", "--detach", "--read-only", "--cap-drop", "ALL",
-                      "--security-opt", "no-new-privileges", *options, image, *words)
-        self.addCleanup(docker, "rm", "--force", "--volumes", name)
+        name = engine("run", "--detach", "--read-only", "--cap-drop", "ALL",
+                      "--security-opt", "no-new-privileges", *RUN_OPTIONS, *options, image, *words)
+        self.addCleanup(engine, "rm", "--force", "--volumes", name)
         return name
 
     def store(self, *words: str, options: tuple[str, ...] = ("--network", "none")) -> str:
@@ -48,22 +53,25 @@ class Image(unittest.TestCase):
 
     def wait_healthy(self, name: str) -> None:
         deadline = time.monotonic() + WAIT_S
-        while docker("inspect", "--format", "{{.State.Health.Status}}", name) != "healthy":
-            self.assertLess(time.monotonic(), deadline, docker("logs", name))
+        while engine("inspect", "--format", "{{.State.Health.Status}}", name) != "healthy":
+            self.assertLess(time.monotonic(), deadline, engine("logs", name))
+            if ENGINE[0] == "podman":  # without systemd, nothing else starts the check
+                subprocess.run([*ENGINE, "healthcheck", "run", name], capture_output=True,
+                               timeout=WAIT_S, check=False)
             time.sleep(0.1)
 
     def ask(self, name: str, *words: str) -> list[str]:
-        return docker("exec", name, "cloakroom-cli", "--raw", *words).splitlines()
+        return engine("exec", name, "cloakroom-cli", "--raw", *words).splitlines()
 
     def test_a_session_outlives_its_container(self) -> None:
-        volume = docker("volume", "create")
-        self.addCleanup(docker, "volume", "rm", volume)
+        volume = engine("volume", "create")
+        self.addCleanup(engine, "volume", "rm", volume)
         kept = ("--network", "none", "--volume", f"{volume}:/data")
         first = self.store(options=kept)
         self.wait_healthy(first)
         token = self.ask(first, "SESSION.CREATE", "web", "ana")[1]
-        docker("stop", first)
-        self.assertEqual(docker("inspect", "--format", "{{.State.ExitCode}}", first), "0")
+        engine("stop", first)
+        self.assertEqual(engine("inspect", "--format", "{{.State.ExitCode}}", first), "0")
         second = self.store(options=kept)
         self.wait_healthy(second)
         self.assertIn("ana", self.ask(second, "SESSION.GET", token))
@@ -77,7 +85,7 @@ class Image(unittest.TestCase):
                              options=("--network", f"container:{primary}", "--no-healthcheck"))
         deadline = time.monotonic() + WAIT_S
         while self.ask(replica, "-p", "6380", "GET", "k") != ["v"]:
-            self.assertLess(time.monotonic(), deadline, docker("logs", replica))
+            self.assertLess(time.monotonic(), deadline, engine("logs", replica))
             time.sleep(0.1)
 
     def test_a_browser_logs_in_and_out(self) -> None:
@@ -85,11 +93,11 @@ class Image(unittest.TestCase):
         self.wait_healthy(store)
         site = self.run_image("cloakroom-site", options=(
             "--network", f"container:{store}", "--env", f"STORE_PASSWORD={PASSWORD}"))
-        seen = docker("exec", "--interactive", site, "python3", "-", given=BROWSER)
+        seen = engine("exec", "--interactive", site, "python3", "-", given=BROWSER)
         self.assertRegex(seen, SEEN)
 
     def test_it_is_small_and_runs_as_nobody(self) -> None:
-        facts = json.loads(docker("image", "inspect", "cloakroom"))[0]
+        facts = json.loads(engine("image", "inspect", "cloakroom"))[0]
         self.assertLess(facts["Size"], 50_000_000)
         self.assertEqual(facts["Config"]["User"], "10001:10001")
 

@@ -1,5 +1,6 @@
 # The example site. Its context is the root of the repository, which has the package `cloakroom`.
-FROM debian:bookworm-slim
+ARG BASE=docker.io/library/debian:trixie-slim
+FROM $BASE
 RUN apt-get update \
   && apt-get install -y --no-install-recommends python3-redis python3-flask python3-flaskext.wtf \
     python3-argon2 python3-waitress python3-ua-parser \
