@@ -5,7 +5,7 @@ function number(cases) { return cases == "all" ? 1e6 : cases + 0 }
 
 NR == FNR {
   if (/^#/ || !index(" " conditions " ", " " $3 " ")) next
-  pattern[++rules] = "^([a-z]+/)?(" $1 ")(_slow)?$"
+  pattern[++rules] = "^([a-z]+/)?(" $1 ")$"
   limit[rules] = number($2)
   sub(/^[^ ]+ +[^ ]+ +[^ ]+ +/, "")
   reason[rules] = $0
@@ -13,7 +13,12 @@ NR == FNR {
 }
 {
   allowed = 0
+  test = $1
+  sub(/_slow$/, "", test)
+  script = test
+  sub(/^[a-z]+\/e2e_/, "e2e_", script)
+  total[script] += number($2)  # the quick and the slow part of a script share its limit
   for (i = 1; i <= rules; i++)
-    if ($1 ~ pattern[i]) { allowed += limit[i]; why = reason[i] }
-  print "skipped", $2, "in", $1 ":", (number($2) <= allowed ? why : "UNEXPECTED")
+    if (test ~ pattern[i]) { allowed += limit[i]; why = reason[i] }
+  print "skipped", $2, "in", $1 ":", (($2 == "all" ? number($2) : total[script]) <= allowed ? why : "UNEXPECTED")
 }

@@ -25,7 +25,10 @@ prepare_tests() {
       e2e | frameworks | chart) need "${test_packages[@]}" ;;
       browser) need "${browser_packages[@]}" ;;
       python) need_python_stores ;;
-      node) need_modules client/node && need_modules tests/stores/express ;;
+      node)
+        need_modules client/node
+        need_modules tests/stores/express
+        ;;
       php | ruby | packages) [ -n "${on_platform:-}" ] || need_frameworks ;;
     esac
   done
@@ -88,23 +91,25 @@ run_quick() {
   run_tests release "${others[@]}" || has_failed=1
 }
 
-# `./dev test FOLDER`: the tests for a folder and for those below it. A folder without tests of its
-# own, or a file, gets those of the nearest folder above it.
+# `./dev test FOLDER`: the tests for a folder and for those below it. A file, or a folder without
+# tests of its own, stands for the folder above it.
 run_folder() {
-  local folder known pattern
+  local folder known below='(/.*)?'
   [ -e "$1" ] || fail "there is no folder $1 in the repository"
   folder=$(realpath --relative-to=. "$1")
+  case $folder/ in
+    ./) run_quick; return ;;
+    tests/users/*) build release cloakroom-server cloakroom-cli; run_users; return ;;
+    tests/fuzz/*) check fuzz -L '^fuzz$'; return ;;
+  esac
   prepare release
   known=$(labels release)$'\n'
-  pattern="$folder(/.*)?"
-  if [[ $known != *"for:$folder"[/$'\n']* ]]; then
-    until [[ $known == *"for:$folder"$'\n'* ]]; do
-      [[ $folder == */* ]] || fail "no test is labelled for $1: see tests/README.md"
-      folder=${folder%/*}
-    done
-    pattern=$folder
-  fi
-  check release -L "^for:$pattern$" -LE '^(upgrade|further|planted)$'
+  until [[ $known == *"for:$folder"[/$'\n']* ]]; do
+    [[ $folder == */* ]] || fail "no test is labelled for $1; ./dev test runs all quick tests"
+    folder=${folder%/*}
+    [[ $known != *"for:$folder"$'\n'* ]] || below=''  # its own tests are enough
+  done
+  check release -L "^for:$folder$below$" -LE '^(upgrade|further|planted)$'
 }
 
 # `./dev test all`

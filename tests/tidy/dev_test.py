@@ -156,6 +156,15 @@ class DevTest(unittest.TestCase):
         self.assertNotEqual(run.status, 0)
         self.assertIn("there is no folder stor", run.output)
 
+    def test_an_unknown_command_is_no_success(self):
+        run = Run("store-test")
+        self.assertEqual((run.status, run.lines[-1:]),
+                         (2, ["./dev: there is no command store-test: see ./dev help"]))
+
+    def test_a_failed_installation_stops_the_tests(self):
+        run = Run("test", "client/node", npm="mkdir node_modules; [[ $PWD != */node ]]")
+        self.assertEqual((run.status, run.tests), (1, set()))
+
     def test_a_few_edited_files_leave_their_units(self):
         for count, expected in ((2, "store/1.cc;store/2.cc"), (9, "")):
             run = Run("build", git=f"printf ' M store/%s.cc\\n' $(seq {count})")

@@ -141,7 +141,6 @@ class ClusterRecoveryTest(ShardsCase):
                            [("MULTI",), ("INCR", "a"), ("INCR", "b"), ("EXEC",)])
         self.assertEqual(replies[-1], [1, 1])
 
-    @slow
     def test_ids_skip_when_a_single_shard_is_recovered(self) -> None:
         first, second = self.form(2)
         self.sign_up(first, 3)

@@ -333,7 +333,6 @@ class FromOneRedisTest(unittest.TestCase):
 
 
 class WithTlsTest(TlsCase):
-    @slow
     def test_both_sides_may_have_tls_and_users_with_few_rights(self):
         redis = self.start("--repl-diskless-sync-delay", 0, program="redis-server")
         call(redis, "SET", "sess:1", "ana")

@@ -49,6 +49,15 @@ class Cases(unittest.TestCase):
                 with self.subTest(name):
                     getattr(self, name)()
 
+    def check_a_drop_in_store_saves_under_any_id(self) -> None:
+        for short_id in ROUNDS:
+            handle = self.call("SAVE", "wiki", short_id, "USER", "ana", "FIELDS", 1, "cart", 3)[1]
+            self.call("SAVE", "wiki", short_id, "IFHANDLE", handle, "FIELDS", 1, "cart", "hat")
+            loaded = repr(self.call("LOAD", "wiki", short_id))
+            self.assertRegex(loaded, "b'ana'.*b'cart', b'hat'")
+            self.assertEqual(self.call("DESTROY", short_id, "NS", "wiki"), 1)
+            self.assertIsNone(self.call("SAVE", "wiki", short_id, "IFHANDLE", handle))
+
     def check_a_login_is_one_command(self) -> None:
         self.call("POLICY", "login", "SET", "strict-login", "yes", "preset", "aal1")
         for i in range(16):

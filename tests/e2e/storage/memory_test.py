@@ -321,7 +321,6 @@ class Limits(unittest.TestCase):
             self.assertLess(time.monotonic(), deadline)
         self.assertEqual(self.client.call("DBSIZE"), 20_000)
 
-    @slow
     def test_sessions_anonymous_first(self):
         self.client.call("CONFIG", "SET", "maxmemory-policy", "sessions-anonymous-first")
         self.client.call("SET", "key", "stays")
@@ -405,7 +404,6 @@ class Limits(unittest.TestCase):
         for client in lazy:
             client.close()
 
-    @slow
     def test_purge_gives_memory_back(self):
         self.fill(200_000, 200)
         full = self.resident_bytes()
