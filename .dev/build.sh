@@ -68,7 +68,7 @@ prepare() {
   for target in "${@:-all}"; do
     [[ $target =~ ^cloakroom[-_](server|cli|client)$ ]] || checks=ON
   done
-  [ $checks = OFF ] || need "${check_packages[@]}"
+  [ $checks = OFF ] || need "${check_packages[@]}" python3  # CMake looks for Debian's python3
   [[ $cache != *"CLOAKROOM_TESTS:BOOL=$checks"* ||
     $cache != *"CLOAKROOM_EDITED:STRING=$edited"$'\n'* ]] || return 0
   ! command -v ccache >/dev/null || launcher=(-DCMAKE_CXX_COMPILER_LAUNCHER=ccache)

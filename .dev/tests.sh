@@ -141,6 +141,7 @@ run_users() {
 # tests/stores/platforms.py installs the others.
 run_stores() {
   local platform stores=(release -L '^frameworks$')
+  need "${test_packages[@]}"  # on a new machine, this also fetches the lists for has_frameworks
   for platform in "$@"; do
     say "The session stores on $platform"
     case $platform in
