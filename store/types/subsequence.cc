@@ -14,13 +14,13 @@ constexpr size_t kLimbBits = 64;
 class Steps {
  public:
   Steps(std::string_view first, std::string_view second)
-      : words_((second.size() + kLimbBits - 1) / kWordBits),
+      : words_((second.size() + kLimbBits - 1) / kLimbBits),
         rows_((first.size() + 1) * words_, ~uint64_t{0}) {
     std::array<std::vector<uint64_t>, 256> places;  // where each byte of `first` is in `second`
     for (const char c : first) places[static_cast<uint8_t>(c)].resize(words_);
     for (size_t j = 0; j < second.size(); ++j)
       if (auto& of_byte = places[static_cast<uint8_t>(second[j])]; !of_byte.empty())
-        of_byte[j / kLimbBits] |= uint64_t{1} << j % kWordBits;
+        of_byte[j / kLimbBits] |= uint64_t{1} << j % kLimbBits;
     for (size_t i = 0; i < first.size(); ++i) {
       const std::vector<uint64_t>& equal = places[static_cast<uint8_t>(first[i])];
       uint64_t carry = 0;
@@ -35,7 +35,7 @@ class Steps {
   }
 
   [[nodiscard]] bool Lengthens(size_t row, size_t j) const {
-    return (rows_[row * words_ + j / kLimbBits] >> j % kWordBits & 1) == 0;
+    return (rows_[row * words_ + j / kLimbBits] >> j % kLimbBits & 1) == 0;
   }
 
  private:
