@@ -128,7 +128,7 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken&
   // If a session has ended or was rotated, only its own namespace may learn that, and act on it.
   if (found.state != TokenState::kLive && found.entry != nullptr &&
       space.NamespaceOf(found.view).name == request.ns)
-    found = LookUp(space, token.key, true, now, batch);
+    found = LookUp(space, ShownToken(token.text, token.key), true, now, batch);
   if (found.reused_elsewhere) space.NoteReuseElsewhere(*found.elsewhere, request.ns);
   if (found.state == TokenState::kEnded || found.state == TokenState::kSpent) return NoSession();
   const bool exists = found.state == TokenState::kLive;

@@ -97,21 +97,40 @@ bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
   return space.PolicyOf(&ns).on_reuse == OnReuse::kRevoke;
 }
 
-FoundSession LookUp(const SessionSpace& space, const SessionKey& token, bool may_write, TimeMs now,
-                    WriteBatch& batch, std::string_view only_ns) {
-  const FoundSession found = FindSession(space, token, now, only_ns);
+bool Follows(const SessionSpace& space, const ShownToken& token, const SessionSpace::Found& found,
+             TimeMs now) {
+  const SessionView& session = found.view;
+  if (token.if_spent != IfSpent::kFollow || session.anonymous() || IsLeaving(space, found, now))
+    return false;
+  // A rotation without a grace period may have granted rights that older tokens must not get.
+  for (size_t i = session.spent_count(); i-- > 0;) {
+    const std::optional<SpentToken> spent = space.SpentAt(session.spent_key(i), now);
+    if (!spent || spent->grace_until <= spent->rotated_at) return false;
+    if (session.spent_key(i) == token.key) return spent->rotated_at >= session.login_changed_at();
+  }
+  return false;
+}
+
+FoundSession LookUp(const SessionSpace& space, const ShownToken& token, bool may_write, TimeMs now,
+                    WriteBatch& batch) {
+  FoundSession found = FindSession(space, token.key, now, token.ns);
   if (found.state == SessionSpace::TokenState::kLive) [[likely]]
     return found;
   if (found.state == SessionSpace::TokenState::kEnded && found.cut && may_write)
     AddCut(space, found, now, batch);
-  if (found.reused_elsewhere && may_write) space.NoteReuseElsewhere(*found.elsewhere, only_ns);
+  if (found.state == SessionSpace::TokenState::kSpent && Follows(space, token, found, now)) {
+    found.state = SessionSpace::TokenState::kLive;
+    found.old_token = true;
+  }
+  if (token.if_spent != IfSpent::kReuse) return found;
+  if (found.reused_elsewhere && may_write) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
   if (found.state != SessionSpace::TokenState::kSpent || HasUndeliveredToken(space, found, now) ||
       IsLeaving(space, found, now))
     return found;
   const Namespace& ns = space.NamespaceOf(found.view);
   if (!may_write)
     space.CountReuse(ns);
-  else if (NoteReuse(space, found, only_ns))
+  else if (NoteReuse(space, found, token.ns))
     AddEnd(space, ns, found.key, SessionEnd::kReused, now, batch);
   return found;
 }

@@ -39,12 +39,15 @@ namespace cloakroom {
 ///   precondition  found.cut
 void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch);
 
-/// Finds what a token leads to. A spent token counts as reuse, and if the policy says so, the end
+/// Whether `token`, which has found its session as spent, still reaches it: see IfSpent::kFollow.
+[[nodiscard]] bool Follows(const SessionSpace& space, const ShownToken& token,
+                           const SessionSpace::Found& found, TimeMs now);
+
+/// Finds what a token leads to. If a spent token counts as reuse and the policy says so, the end
 /// of its session is added to `batch`. The end of a session that a preset has cut short is added
 /// too. `may_write` false: nothing is added.
-[[nodiscard]] FoundSession LookUp(const SessionSpace& space, const SessionKey& token,
-                                  bool may_write, TimeMs now, WriteBatch& batch,
-                                  std::string_view only_ns = {});
+[[nodiscard]] FoundSession LookUp(const SessionSpace& space, const ShownToken& token,
+                                  bool may_write, TimeMs now, WriteBatch& batch);
 
 /// Checks that `token`, which is in its grace, may use its session. The two may be in different
 /// slots, and what is here may be a copy of a session that is moving.

@@ -148,7 +148,7 @@ Result<std::optional<SessionMergeOp>> MergeOf(const SessionSpace& space,
 
 Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& token, bool slide,
                                   bool may_write, TimeMs now, WriteBatch& batch, bool note_use) {
-  OpenedSession opened{LookUp(space, token.key, may_write, now, batch, token.ns), 0, 0};
+  OpenedSession opened{LookUp(space, token, may_write, now, batch), 0, 0};
   if (opened.found.state != TokenState::kLive) {
     if (IsLeaving(space, opened.found, now))
       return Fail(Code::kVerbatim, "TRYAGAIN The session is migrating to another shard");
@@ -247,15 +247,21 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
     const std::optional<SessionKey> heir = found.state == TokenState::kLive && !found.old_token
                                                ? std::nullopt
                                                : HeirOf(space, token.key, now);
-    if (found.reused_elsewhere && !heir) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
+    const bool may_reuse = token.if_spent == IfSpent::kReuse;
+    if (found.reused_elsewhere && !heir && may_reuse)
+      space.NoteReuseElsewhere(*found.elsewhere, token.ns);
     // The owner of the heir's slot ends the session. What is here may be a copy on its way.
     if (found.entry == nullptr || (heir && !space.IsOpen(heir->slot()))) continue;
+    // An anonymous session may be what the caller's own SET ... LOGOUT has left.
+    const bool is_followed = found.state == TokenState::kSpent && !may_reuse &&
+                             space.IsOpen(found.key.slot()) &&
+                             (found.view.anonymous() || Follows(space, token, found, now));
     const bool live = found.state == TokenState::kLive || HasUndeliveredToken(space, found, now) ||
-                      IsLeaving(space, found, now) ||
+                      IsLeaving(space, found, now) || is_followed ||
                       (found.state == TokenState::kSpent && heir == found.key);
     const bool spent = !live && found.state == TokenState::kSpent;
     const Namespace& ns = space.NamespaceOf(found.view);
-    if (spent && !NoteReuse(space, found, token.ns)) continue;
+    if (spent && !(may_reuse && NoteReuse(space, found, token.ns))) continue;
     if (tokens.size() > 1 && !ended.insert(found.key).second) continue;
     if (!live && !spent) {
       AddCut(space, found, now, batch);

@@ -24,6 +24,13 @@ inline constexpr size_t kForeignTokenCharsMin = 22;
 /// is stored, so it never changes.
 [[nodiscard]] SessionKey ScopedKey(const SessionKey& key, std::string_view ns);
 
+/// What a spent token means to the command that shows it.
+enum class IfSpent : uint8_t {
+  kReuse,   // it may have been stolen
+  kRefuse,  // it is invalid, but does not count as reuse
+  kFollow,  // as kRefuse, but it reaches a user's session through renewals that had a grace period
+};
+
 /// A token that a client has shown, with its key, which is computed only once.
 struct ShownToken {
   std::string_view text;
@@ -31,6 +38,7 @@ struct ShownToken {
   /// The namespace in which the token was shown. A token of another namespace's session is unknown
   /// there. Empty: any namespace.
   std::string_view ns{};
+  IfSpent if_spent = IfSpent::kReuse;
 
   ShownToken(std::string_view token) : text(token), key(KeyOfToken(token)) {}    // NOLINT
   ShownToken(const std::string& token) : ShownToken(std::string_view(token)) {}  // NOLINT

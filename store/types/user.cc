@@ -60,8 +60,7 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
   const bool was_empty = batch.empty();
   ShownToken id(token);
   id.ns = ns;
-  const SessionSpace::Found found =
-      LookUp(space, TokenOfId(space, id, now).key, may_write, now, batch, ns);
+  const SessionSpace::Found found = LookUp(space, TokenOfId(space, id, now), may_write, now, batch);
   if (was_empty && !batch.empty()) named.ended = found.key;
   if (found.state == SessionSpace::TokenState::kLive && found.view.user == user &&
       space.NamespaceOf(found.view).name == ns)

@@ -77,7 +77,7 @@ constexpr CommandSpec DestroyRow() {
   CommandSpec row = TokenRow("session.destroy", -2,
                              kEnd | kUserSessions | kMovableKeys | kSplitsKeys | kEndsWhereBegun,
                              kTokens, "Logs out: ends the sessions of these tokens",
-                             "token [token ...] [NS ns]", SessionDestroy);
+                             "token [token ...] [FOLLOW] [NS ns]", SessionDestroy);
   row.find_keys = FindDestroyed;
   // An old id ends its session in whichever slot ROTATE TO has taken it.
   return row.With(FixedFootprint<Footprint::kTokens, Footprint::kSessions>);
@@ -132,22 +132,22 @@ constexpr CommandSpec kSession[] = {
     TokenRow("session.get", -2, kReadonly | kFast, kFirstKey,
              "Reads a session, and resets its idle timeout",
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
-             "[MAXAUTHAGE seconds | BRIEF | JOINED] [MARK] [NS ns]",
+             "[MAXAUTHAGE seconds | BRIEF | JOINED] [MARK] [NOREUSE] [FOLLOW] [NS ns]",
              SessionGet),
-    TokenRow(
-        "session.set", -2, kShrink | kMayGrow, kFirstKey,
-        "Changes a session's fields, metadata or timeouts; LOGOUT logs its user out",
-        "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
-        "[DEL n field [field ...]] [META n name value [name value ...]] "
-        "[FIELDS n field value [field value ...]] [IDLE seconds] [ABS seconds] [LOGOUT] [NS ns]",
-        Limited<SessionSet>)
+    TokenRow("session.set", -2, kShrink | kMayGrow, kFirstKey,
+             "Changes a session's fields, metadata or timeouts; LOGOUT logs its user out",
+             "token [IFVER version | SINCE version UNCHANGED n field [field ...]] "
+             "[DEL n field [field ...]] [META n name value [name value ...]] "
+             "[FIELDS n field value [field value ...]] [IDLE seconds] [ABS seconds] [LOGOUT] "
+             "[FOLLOW] [NS ns]",
+             Limited<SessionSet>)
         .With(SessionSetFootprint),
     TokenRow("session.incr", -4, kGrow, kFirstKey, "Increments an integer field of a session",
-             "token field increment [NS ns]", Limited<SessionIncr>)
+             "token field increment [FOLLOW] [NS ns]", Limited<SessionIncr>)
         .With(SessionIncrFootprint),
     TokenRow("session.touch", -2, kShrink, kFirstKey,
              "Resets a session's idle timeout, and returns its TTL in milliseconds",
-             "token [IDLE seconds] [NS ns]", SessionTouch),
+             "token [IDLE seconds] [FOLLOW] [NS ns]", SessionTouch),
     TokenRow(
         "session.rotate", -2, kGrow | kEndsSessions | kUserSessions | kEndsWhereBegun, kFirstKey,
         "Replaces a session's token with a new one",
@@ -181,8 +181,8 @@ constexpr CommandSpec kSession[] = {
                          "ns [CURSOR cursor] [COUNT count] [ALL]", SessionScan)),
     SessionRow("session.revoke", -4, kEnd | kUserSessions | kOfUserAnywhere, kSecond,
                "Ends a user's sessions, all or by handle, and counts them",
-               "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token]", SessionRevoke,
-               ReplyMerge::kSumOfAttempts),
+               "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token | EXCEPTHANDLE handle]",
+               SessionRevoke, ReplyMerge::kSumOfAttempts),
     Dangerous(SessionRow("session.revokeall", 2,
                          kEnd | kAsksAllShards | kCountsSessions | kShowsKey, kNoKeys,
                          "Ends all sessions of a namespace", "ns", Limited<SessionRevokeAll>,

@@ -98,11 +98,14 @@ constexpr std::array kRows = {
     OptionRow{"TOUCH", kOptTouch, Form::kFlag},
     OptionRow{"NOCASE", kOptNoCase, Form::kFlag},
     OptionRow{"WITHSCANNED", kOptScanned, Form::kFlag},
-    TextRow("IFHANDLE", kOptIfHandle, &O::if_handle),
+    TextRow("IFHANDLE", kOptIfHandle, &O::handle),
     OptionRow{"REPLACE", kOptReplace, Form::kFlag},
     OptionRow{"RESTART", kOptRestart, Form::kFlag},
     WordsRow("ORDER", kOptOrder, Form::kNames, &O::order),
     OptionRow{"JOINED", kOptJoined, Form::kFlag},
+    OptionRow{"NOREUSE", kOptNoReuse, Form::kFlag},
+    OptionRow{"FOLLOW", kOptFollow, Form::kFlag},
+    TextRow("EXCEPTHANDLE", kOptExceptHandle, &O::handle),
 };
 
 /// The rows by the number of their option's bit.
@@ -140,6 +143,7 @@ constexpr std::array kExclusions = {
     Exclusion{kOptJoined, SessionOption{kOptBrief | kOptNames | kOptMark | kOptMaxAuthAge},
               "JOINED cannot be used with BRIEF, FIELDS, MARK or MAXAUTHAGE"},
     Exclusion{kOptAll, kOptHandle, "ALL and HANDLE cannot be used together"},
+    Exclusion{kOptExcept, kOptExceptHandle, "EXCEPT and EXCEPTHANDLE cannot be used together"},
 };
 
 Result<int64_t> ReadNumber(Args args, size_t i, std::string_view word, int64_t min, int64_t max,
@@ -194,12 +198,13 @@ tl::unexpected<Error> UnknownOption(Args args, size_t i, uint64_t taken, size_t 
   return Fail(Code::kInvalid, "unknown option '{}', must be one of: {}", Shown(args[i]), known);
 }
 
-/// The end of the tokens of SESSION.DESTROY: before the last two words if they are NS and a name.
+/// See DestroyedEnd.
 template <typename Word>
 size_t TokensEnd(std::span<Word> words) {
   constexpr size_t kWordsMin = 4;  // with at least one token
   const bool has_ns = words.size() >= kWordsMin && EqualsIgnoreCase(words[words.size() - 2], "NS");
-  return words.size() - (has_ns ? 2 : 0);
+  const size_t end = words.size() - (has_ns ? 2 : 0);
+  return end > 2 && EqualsIgnoreCase(words[end - 1], "FOLLOW") ? end - 1 : end;
 }
 
 /// Parses the words after args[i], which is an option. Returns their number.
@@ -284,7 +289,7 @@ constexpr ShownWords kShown[] = {
     {"DESTROY", "", kOptNs},  // the tokens before it are hidden
     {"LIST", "oo", kOptCursor},
     {"SCAN", "o", kOptCursor},
-    {"REVOKE", "oo", kOptHandle},
+    {"REVOKE", "oo", kOptHandle | kOptExceptHandle},
     {"REVOKEALL", "o"},
     {"POLICY", "", 0, false},
     {"STATS", "o"},
@@ -371,6 +376,11 @@ Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_nee
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr) return {};
   return CheckSupport(cluster->topology(), feature, what_needs);
+}
+
+Result<SessionHandle> HandleOf(const SessionOptions& options, std::string_view name) {
+  if (const std::optional<SessionHandle> handle = ParseHandle(options.handle)) return *handle;
+  return Fail(Code::kInvalid, "{} needs a handle, which has {} characters", name, kHandleChars);
 }
 
 Result<void> CheckNamespace(std::string_view ns) {

@@ -19,52 +19,55 @@ namespace cloakroom {
 /// The options of the commands on sessions and rows, as bits. Each command names the options that
 /// it takes.
 enum SessionOption : uint64_t {
-  kOptIdle = 1 << 0,          // IDLE seconds
-  kOptAbs = 1 << 1,           // ABS seconds
-  kOptAuthAt = 1 << 2,        // AUTHAT unix milliseconds
-  kOptMax = 1 << 3,           // MAX n EVICT|REJECT
-  kOptMeta = 1 << 4,          // META n name value ...
-  kOptFields = 1 << 5,        // FIELDS n field value ...
-  kOptNames = 1 << 6,         // FIELDS n field ...
-  kOptDel = 1 << 7,           // DEL n field ...
-  kOptUnchanged = 1 << 8,     // UNCHANGED n field ...
-  kOptHandle = 1 << 9,        // HANDLE n handle ...
-  kOptNx = 1 << 10,           // NX
-  kOptXx = 1 << 11,           // XX
-  kOptIfVer = 1 << 12,        // IFVER version
-  kOptSince = 1 << 13,        // SINCE version
-  kOptIfNewer = 1 << 14,      // IFNEWER version
-  kOptMaxAuthAge = 1 << 15,   // MAXAUTHAGE seconds
-  kOptNoData = 1 << 16,       // NODATA
-  kOptNoTouch = 1 << 17,      // NOTOUCH
-  kOptUser = 1 << 18,         // USER user
-  kOptReauth = 1 << 19,       // REAUTH
-  kOptGrace = 1 << 20,        // GRACE milliseconds
-  kOptCursor = 1 << 21,       // CURSOR cursor
-  kOptCount = 1 << 22,        // COUNT n
-  kOptCurrent = 1 << 23,      // CURRENT token
-  kOptExcept = 1 << 24,       // EXCEPT token
-  kOptAll = 1 << 25,          // ALL
-  kOptNs = 1 << 26,           // NS name
-  kOptAbove = 1 << 27,        // ABOVE id
-  kOptAsk = 1 << 28,          // ASK
-  kOptSinceTime = 1 << 29,    // SINCE unix milliseconds
-  kOptState = 1 << 30,        // STATE name
-  kOptTo = 1ULL << 31,        // TO id
-  kOptLogout = 1ULL << 32,    // LOGOUT
-  kOptBrief = 1ULL << 33,     // BRIEF
-  kOptMark = 1ULL << 34,      // MARK
-  kOptTouch = 1ULL << 35,     // TOUCH
-  kOptUsers = 1ULL << 36,     // USERS n user handle ...
-  kOptPartial = 1ULL << 37,   // PARTIAL
-  kOptMatch = 1ULL << 38,     // MATCH field pattern, once or several times in a row
-  kOptNoCase = 1ULL << 39,    // NOCASE
-  kOptScanned = 1ULL << 40,   // WITHSCANNED
-  kOptIfHandle = 1ULL << 41,  // IFHANDLE handle
-  kOptReplace = 1ULL << 42,   // REPLACE
-  kOptRestart = 1ULL << 43,   // RESTART
-  kOptOrder = 1ULL << 44,     // ORDER n field ...
-  kOptJoined = 1ULL << 45,    // JOINED
+  kOptIdle = 1 << 0,              // IDLE seconds
+  kOptAbs = 1 << 1,               // ABS seconds
+  kOptAuthAt = 1 << 2,            // AUTHAT unix milliseconds
+  kOptMax = 1 << 3,               // MAX n EVICT|REJECT
+  kOptMeta = 1 << 4,              // META n name value ...
+  kOptFields = 1 << 5,            // FIELDS n field value ...
+  kOptNames = 1 << 6,             // FIELDS n field ...
+  kOptDel = 1 << 7,               // DEL n field ...
+  kOptUnchanged = 1 << 8,         // UNCHANGED n field ...
+  kOptHandle = 1 << 9,            // HANDLE n handle ...
+  kOptNx = 1 << 10,               // NX
+  kOptXx = 1 << 11,               // XX
+  kOptIfVer = 1 << 12,            // IFVER version
+  kOptSince = 1 << 13,            // SINCE version
+  kOptIfNewer = 1 << 14,          // IFNEWER version
+  kOptMaxAuthAge = 1 << 15,       // MAXAUTHAGE seconds
+  kOptNoData = 1 << 16,           // NODATA
+  kOptNoTouch = 1 << 17,          // NOTOUCH
+  kOptUser = 1 << 18,             // USER user
+  kOptReauth = 1 << 19,           // REAUTH
+  kOptGrace = 1 << 20,            // GRACE milliseconds
+  kOptCursor = 1 << 21,           // CURSOR cursor
+  kOptCount = 1 << 22,            // COUNT n
+  kOptCurrent = 1 << 23,          // CURRENT token
+  kOptExcept = 1 << 24,           // EXCEPT token
+  kOptAll = 1 << 25,              // ALL
+  kOptNs = 1 << 26,               // NS name
+  kOptAbove = 1 << 27,            // ABOVE id
+  kOptAsk = 1 << 28,              // ASK
+  kOptSinceTime = 1 << 29,        // SINCE unix milliseconds
+  kOptState = 1 << 30,            // STATE name
+  kOptTo = 1ULL << 31,            // TO id
+  kOptLogout = 1ULL << 32,        // LOGOUT
+  kOptBrief = 1ULL << 33,         // BRIEF
+  kOptMark = 1ULL << 34,          // MARK
+  kOptTouch = 1ULL << 35,         // TOUCH
+  kOptUsers = 1ULL << 36,         // USERS n user handle ...
+  kOptPartial = 1ULL << 37,       // PARTIAL
+  kOptMatch = 1ULL << 38,         // MATCH field pattern, once or several times in a row
+  kOptNoCase = 1ULL << 39,        // NOCASE
+  kOptScanned = 1ULL << 40,       // WITHSCANNED
+  kOptIfHandle = 1ULL << 41,      // IFHANDLE handle
+  kOptReplace = 1ULL << 42,       // REPLACE
+  kOptRestart = 1ULL << 43,       // RESTART
+  kOptOrder = 1ULL << 44,         // ORDER n field ...
+  kOptJoined = 1ULL << 45,        // JOINED
+  kOptNoReuse = 1ULL << 46,       // NOREUSE
+  kOptFollow = 1ULL << 47,        // FOLLOW
+  kOptExceptHandle = 1ULL << 48,  // EXCEPTHANDLE handle
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.
@@ -87,7 +90,7 @@ struct SessionOptions {
   int64_t since = 0;
   int64_t if_newer = 0;
   int64_t above = 0;
-  std::string_view if_handle;
+  std::string_view handle;  // IFHANDLE, EXCEPTHANDLE
   std::string_view state;
   std::string_view user;
   std::string_view cursor = "0";
@@ -104,6 +107,8 @@ struct SessionOptions {
     return has(option) ? std::optional<T>(value) : std::nullopt;
   }
 };
+
+inline constexpr SessionOptions kNoOptions;
 
 /// Parses the options in `taken`, which begin at args[from]. They may have any order, and each may
 /// occur once. An error names the option, and tells whether it is unknown, repeated, without a
@@ -132,22 +137,27 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token);
 /// Checks that the client may run CONFIG SET. An application must not raise its own quota.
 [[nodiscard]] Result<void> CheckMayChangeQuota(const CommandContext& ctx);
 
-/// args[i] as a token, which must belong to `ns` if that is not empty. Uses the session key that
-/// the turn has computed, if there is one.
+/// args[i] as a token under the options NS, NOREUSE and FOLLOW. Uses the session key that the turn
+/// has computed, if there is one.
 [[nodiscard]] inline ShownToken TokenAt(const CommandContext& ctx, Args args, size_t i,
-                                        std::string_view ns = {}) {
+                                        const SessionOptions& options = kNoOptions) {
   const std::string_view word = args[i];
   const bool known = ctx.first_token != nullptr && word.data() == ctx.first_key.bytes.data();
   ShownToken token = known ? ShownToken(word, *ctx.first_token) : ShownToken(word);
-  token.ns = ns;
+  token.ns = options.ns;
+  if (options.has(kOptNoReuse)) token.if_spent = IfSpent::kRefuse;
+  if (options.has(kOptFollow)) token.if_spent = IfSpent::kFollow;
   if (ctx.client.rights != nullptr) [[unlikely]]
     ConfineToken(ctx, token);
   return token;
 }
 
-/// The end of the tokens of SESSION.DESTROY. All its words are tokens, except a last pair `NS
-/// name`. No token has only two characters.
+/// The end of the tokens of SESSION.DESTROY. All its words are tokens, except a last `NS name` and
+/// a FOLLOW before that. No token is so short.
 [[nodiscard]] size_t DestroyedEnd(Args args);
+
+/// The handle of the option `name`.
+[[nodiscard]] Result<SessionHandle> HandleOf(const SessionOptions& options, std::string_view name);
 
 /// Checks the name of a namespace or a user: it must not be empty or too long.
 [[nodiscard]] Result<void> CheckNamespace(std::string_view ns);

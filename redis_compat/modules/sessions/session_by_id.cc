@@ -36,9 +36,7 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const SessionOption
                          .order = options.order};
   if (options.has(kOptUser) || options.has(kOptLogout)) request.user = options.user;
   if (!options.has(kOptIfHandle)) return request;
-  request.handle = ParseHandle(options.if_handle);
-  if (!request.handle)
-    return Fail(Code::kInvalid, "IFHANDLE needs a handle, which has {} characters", kHandleChars);
+  TRY(request.handle, HandleOf(options, "IFHANDLE"));
   return request;
 }
 

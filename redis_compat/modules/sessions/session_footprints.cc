@@ -109,7 +109,7 @@ Footprint SessionSetFootprint(Args args, const FootprintContext& context) {
 }
 
 Footprint SessionIncrFootprint(Args args, const FootprintContext& context) {
-  return ParseTokenFootprint(args, 4, kOptNs, context);
+  return ParseTokenFootprint(args, 4, kOptNs | kOptFollow, context);
 }
 
 }  // namespace cloakroom

@@ -195,12 +195,13 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.REVOKE ns user ALL | HANDLE n handle ... [EXCEPT token] -> how many ended.
+/// SESSION.REVOKE ns user ALL | HANDLE n handle ... [EXCEPT token | EXCEPTHANDLE handle] -> how
+/// many ended.
 Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
   TRY(const SessionOptions options,
-      ParseSessionOptions(args, 3, kOptAll | kOptHandle | kOptExcept));
+      ParseSessionOptions(args, 3, kOptAll | kOptHandle | kOptExcept | kOptExceptHandle));
   if (!options.has(kOptAll) && !options.has(kOptHandle))
     return Fail(Code::kInvalid, "ALL or HANDLE is required");
   OtherShards others(ctx, options);
@@ -213,6 +214,11 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   if (options.has(kOptAll)) TRY_VOID(CheckRoomToRevoke(ctx, args[1]));
   NamedSession except;
   except.live = separated;
+  if (options.has(kOptExceptHandle)) {
+    TRY(const SessionHandle handle, HandleOf(options, "EXCEPTHANDLE"));
+    if (const Namespace* const ns = space.FindNamespace(args[1]))
+      except.live = space.users().FindHandle(*ns, args[2], handle, ctx.now);
+  }
   if (options.has(kOptExcept) && !separated)
     except = FindNamed(ctx, args[1], args[2], options.token, true);
   WaitAsPolicySays(ctx, args[1]);

@@ -143,7 +143,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   request.login_key = ctx.executor.login_key();
   OtherShards others(ctx, options);
   others.FindEarlierLogin(args[1]);
-  const ShownToken token = TokenAt(ctx, args, 1, options.ns);
+  const ShownToken token = TokenAt(ctx, args, 1, options);
   const UndeliveredToken& undelivered = request.IsLogin() && !request.to ? kLoggedIn : kRotated;
   if (const std::optional<Result<MintedSession>> far = others.LogInFar(token, request)) {
     if (ctx.suspended()) return {};

@@ -25,7 +25,8 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token) {
   const AclUser& rights = *ctx.client.rights;
   if (!found.elsewhere || MayUseNamespace(rights, ctx.command, kNoNamespace)) return;
   const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);
-  if (ctx.client.wait.has_call() || ctx.shard.following()) return;
+  if (ctx.client.wait.has_call() || ctx.shard.following() || token.if_spent != IfSpent::kReuse)
+    return;
   space.namespaces().ForEach([&](const Namespace& ns) {
     if (found.reused_elsewhere && (only_ns.empty() || only_ns == ns.name) &&
         MayUseNamespace(rights, ctx.command, ns.name))

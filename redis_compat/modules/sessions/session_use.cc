@@ -59,15 +59,27 @@ void WriteHead(const CommandContext& ctx, const OpenedSession& opened, const Nam
 }
 
 /// As TokenAt. With a namespace, args[i] may also be an id of SESSION.SAVE.
-ShownToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i, std::string_view ns) {
-  const ShownToken token = TokenAt(ctx, args, i, ns);
-  if (ns.empty()) return token;
+ShownToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
+                       const SessionOptions& options) {
+  const ShownToken token = TokenAt(ctx, args, i, options);
+  if (options.ns.empty()) return token;
   ShownToken id = token;
-  id.ns = ns;
+  id.ns = options.ns;
   id = TokenOfId(ctx.keys.sessions(), id, ctx.now);
   if (id.key == token.key) return token;
   if (ctx.client.rights != nullptr) ConfineToken(ctx, id);
   return id;
+}
+
+/// Fails with REPLACED if `token` is spent and its session lives on, here or in another shard.
+Result<void> CheckNotReplaced(const CommandContext& ctx, const ShownToken& token) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);
+  if (found.state != SessionSpace::TokenState::kSpent && !found.reused_elsewhere) return {};
+  const std::optional<SpentToken> spent = space.SpentAt(token.key, ctx.now);
+  if (!spent) return {};
+  return Fail(Code::kVerbatim, "REPLACED {} milliseconds ago, the session got another token",
+              std::max<TimeMs>(ctx.now - spent->rotated_at, 0));
 }
 
 }  // namespace
@@ -80,13 +92,16 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions& options,
       ParseSessionOptions(args, 2,
                           kOptNames | kOptNoData | kOptNoTouch | kOptIfNewer | kOptMaxAuthAge |
-                              kOptNs | kOptBrief | kOptMark | kOptJoined));
+                              kOptNs | kOptBrief | kOptMark | kOptJoined | kOptNoReuse |
+                              kOptFollow));
   const SessionSpace& space = ctx.keys.sessions();
+  const ShownToken token = TokenAt(ctx, args, 1, options);
   const auto opened =
-      OpenSession(space, TokenAt(ctx, args, 1, options.ns), !options.has(kOptNoTouch),
-                  ctx.executor.gate().MayWrite(), ctx.now, ctx.batch, !ctx.client.no_touch);
+      OpenSession(space, token, !options.has(kOptNoTouch), ctx.executor.gate().MayWrite(), ctx.now,
+                  ctx.batch, !ctx.client.no_touch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
+    if (token.if_spent != IfSpent::kReuse) TRY_VOID(CheckNotReplaced(ctx, token));
     HoldForReuse(ctx);
     return reply.Null();
   }
@@ -129,8 +144,8 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions& options,
       ParseSessionOptions(args, 2,
                           kOptIfVer | kOptSince | kOptUnchanged | kOptDel | kOptMeta | kOptFields |
-                              kOptNs | kOptIdle | kOptAbs | kOptLogout));
-  const ShownToken token = TokenAt(ctx, args, 1, options.ns);
+                              kOptNs | kOptIdle | kOptAbs | kOptLogout | kOptFollow));
+  const ShownToken token = TokenAt(ctx, args, 1, options);
   if (options.has(kOptLogout)) TRY_VOID(CheckNodesKnow(ctx, "LOGOUT needs"));
   const auto version =
       SetSession(ctx.keys.sessions(), token, ChangesOf(options), ctx.now, ctx.batch);
@@ -142,29 +157,29 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(*version);
 }
 
-/// SESSION.INCR token field increment [NS ns] -> the value.
+/// SESSION.INCR token field increment [FOLLOW] [NS ns] -> the value.
 Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t increment, args.Integer(3, "increment is not an integer or out of range"));
-  TRY(const SessionOptions& options, ParseSessionOptions(args, 4, kOptNs));
-  const auto value = IncrementSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options.ns),
-                                      args[2], increment, ctx.now, ctx.batch);
+  TRY(const SessionOptions& options, ParseSessionOptions(args, 4, kOptNs | kOptFollow));
+  const auto value = IncrementSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options), args[2],
+                                      increment, ctx.now, ctx.batch);
   if (!value) return Refuse(ctx, value.error(), reply);
   return reply.Integer(*value);
 }
 
-/// SESSION.TOUCH token [IDLE seconds] [NS ns] -> milliseconds left.
+/// SESSION.TOUCH token [IDLE seconds] [FOLLOW] [NS ns] -> milliseconds left.
 Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const SessionOptions& options, ParseSessionOptions(args, 2, kOptIdle | kOptNs));
-  const auto left = TouchSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options.ns),
+  TRY(const SessionOptions& options, ParseSessionOptions(args, 2, kOptIdle | kOptNs | kOptFollow));
+  const auto left = TouchSession(ctx.keys.sessions(), TokenAt(ctx, args, 1, options),
                                  options.get(kOptIdle, options.idle_ms), ctx.now, ctx.batch);
   if (!left) return Refuse(ctx, left.error(), reply);
   return reply.Integer(*left);
 }
 
-/// SESSION.DESTROY token [token ...] [NS ns] -> how many sessions have ended.
+/// SESSION.DESTROY token [token ...] [FOLLOW] [NS ns] -> how many sessions have ended.
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   const size_t end = DestroyedEnd(args);
-  TRY(const SessionOptions& options, ParseSessionOptions(args, end, kOptNs));
+  TRY(const SessionOptions& options, ParseSessionOptions(args, end, kOptNs | kOptFollow));
   size_t elsewhere = 0;
   bool is_complete = true;
   const bool has_waited = ctx.client.wait.has_call();
@@ -178,7 +193,7 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   }
   std::vector<ShownToken> tokens;
   tokens.reserve(end - 1);
-  for (size_t i = 1; i < end; ++i) tokens.push_back(TokenOrIdAt(ctx, args, i, options.ns));
+  for (size_t i = 1; i < end; ++i) tokens.push_back(TokenOrIdAt(ctx, args, i, options));
   // The namespace of an ended token is not known. If the command names a namespace, all its tokens
   // wait alike. Otherwise the wait would tell something about tokens of other applications.
   if (options.has(kOptNs))

@@ -88,7 +88,7 @@ TEST_F(SessionUseTest, AWrongNameIsRefused) {
   EXPECT_EQ(h.Run("SESSION.GET", token, "NS"), "-ERR NS needs a value\r\n");
   EXPECT_EQ(h.Run("SESSION.INCR", token, "n", "1", "NS"), "-ERR NS needs a value\r\n");
   EXPECT_EQ(h.Run("SESSION.INCR", token, "n", "1", "IN", "shop"),
-            "-ERR unknown option 'IN', must be one of: NS\r\n");
+            "-ERR unknown option 'IN', must be one of: NS, FOLLOW\r\n");
   EXPECT_EQ(h.Run("SESSION.TOUCH", token, "NS", std::string(256, 'x')),
             "-ERR ns has 256 bytes, must be 1 to 255\r\n");
 }
