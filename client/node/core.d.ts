@@ -1,4 +1,4 @@
-import type { Closable, CloseReason, Watch, WatchOptions } from './sockets.js';
+import type { Closable, CloseReason, SocketIoServer, Watch, WatchOptions } from './sockets.js';
 
 export type { CloseReason, Watch };
 
@@ -69,6 +69,8 @@ export interface SessionsOptions extends WatchOptions {
    * for the session, and the cookie lasts 14 days, or with null until the browser closes.
    */
   maxAge?: number | null;
+  /** Finds the user in the data, so that changing them is a login or logout. */
+  user?: (data: SessionData) => Id | null | undefined;
   /** How long a user's old id works after `renew`, for requests under way. Default: 10000. */
   graceMs?: number;
   /** The default is `console.warn`. */
@@ -78,6 +80,8 @@ export interface SessionsOptions extends WatchOptions {
 export interface OpenOptions {
   /** Stored whenever the session gets an id. */
   meta?: Meta | (() => Meta);
+  /** For a handshake: it does not extend the session, counts as no reuse, and sets no cookie. */
+  socket?: boolean;
   /** If it returns false, calls that need a new cookie fail with `NOCOOKIE`. */
   canSetCookie?: () => boolean;
   /** Receives each new cookie at once, even from a call that fails. */
@@ -93,29 +97,44 @@ export class Sessions {
   /** Logs out one device. Resolves to whether it was logged in. */
   endDevice(user: Id, handle: string): Promise<boolean>;
   /** Logs the user out everywhere. Resolves to the number of ended sessions. */
-  endAll(user: Id): Promise<number>;
+  endAllDevices(user: Id): Promise<number>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */
-  ended(user: Id): Promise<EndedLogin[]>;
+  endedDevices(user: Id): Promise<EndedLogin[]>;
   /** Calls `onEnd` once when a stream of this login must close. A visitor is not watched. */
   watch(session: Session, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
-  /** Closes a socket of Socket.IO or `ws` when the session's login ends. */
+  /** Closes a socket when the session's login ends. */
   closeWith(socket: Closable, session: Session): Promise<Watch>;
+  /** Keeps Socket.IO from recovering the events of ended sessions. */
+  guard(io: SocketIoServer): void;
+
+  // The names of version 0.3.0.
+  endAll(user: Id): Promise<number>;
+  ended(user: Id): Promise<EndedLogin[]>;
 }
 
-/** One request's session. Calls run in order. A failed write resets `data` to what is stored. */
-export interface Session {
+type Callback = (error?: any) => void;
+
+/**
+ * One request's session. Calls run in order. A failed write resets `data` to what is stored. Keys of
+ * `data` that are no member's name are also properties of the session.
+ */
+export interface Session extends SessionData {
   /** The secret in the cookie. Null until the session is stored. */
   readonly id: string | null;
-  /** Null for a visitor. */
-  readonly user: string | null;
+  /** As `id`, but a new session gets one, and is stored even if it is empty. */
+  readonly sessionId: string;
+  /** Null for a visitor. An assignment is a login or logout, which the next write stores. */
+  get user(): string | null;
+  set user(user: Id | null | undefined);
   data: SessionData;
   /** Whether `commit` has anything to store, wait for or return. */
   readonly needsCommit: boolean;
   /**
    * Stores the changed keys, or fails with `NOSESSION` if the session has ended.
    * Resolves to the cookie if that has changed since the last successful commit.
+   * Pass `extendCookie: false` for a response that shared caches may keep.
    */
-  commit(): Promise<Cookie | undefined>;
+  commit(options?: { extendCookie?: boolean }): Promise<Cookie | undefined>;
   /** Logs in under a new id, and ends all earlier ids. Clears `data` if it is another user's. */
   login(user: Id, options?: { maxAge?: number | null; meta?: Meta }): Promise<void>;
   /** Like `login` for the present user, but fails with `NOSESSION` if the session has ended. */
@@ -131,12 +150,30 @@ export interface Session {
   /** Logs out one of the user's devices. Resolves to whether it was logged in. */
   endDevice(handle: string): Promise<boolean>;
   /** Logs out the user's other devices. Resolves to their number. */
-  endOthers(): Promise<number>;
+  endOtherDevices(): Promise<number>;
   /** Logs out everywhere, including here. Resolves to the number of ended sessions. */
-  endAll(): Promise<number>;
+  endAllDevices(): Promise<number>;
   /** How the login of the request's cookie has ended. Needs the policy `history`. */
-  why(): Promise<EndedLogin | null>;
+  whyEnded(): Promise<EndedLogin | null>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */
+  endedDevices(): Promise<EndedLogin[]>;
+
+  // As in @fastify/session.
+  get(key: string): any;
+  set(key: string, value: unknown): void;
+  isModified(): boolean;
+  touch(): void;
+  save(callback?: Callback): Promise<void>;
+  reload(callback?: Callback): Promise<void>;
+  destroy(callback?: Callback): Promise<void>;
+  /** Continues with a new id and only these keys. Without `user` among them, it is a logout. */
+  regenerate(keys?: string[], callback?: Callback): Promise<void>;
+  regenerate(callback: Callback): Promise<void>;
+
+  // The names of version 0.3.0.
+  endOthers(): Promise<number>;
+  endAll(): Promise<number>;
+  why(): Promise<EndedLogin | null>;
   ended(): Promise<EndedLogin[]>;
 }
 
@@ -152,11 +189,15 @@ export interface CookieOptions {
   sameSite?: 'lax' | 'strict' | 'none' | 'Lax' | 'Strict' | 'None';
   /** Default: whether the request came over HTTPS, directly or through a proxy. */
   secure?: boolean;
+  /** For a site that other sites embed. It implies `secure`. */
+  partitioned?: boolean;
 }
 
-/** The options of the Fastify plugin and the Hono middleware. */
+/** The options of the adapters for Fastify, Hono and Fetch. */
 export interface AdapterOptions<Request> extends SessionsOptions {
   cookie?: CookieOptions;
   /** The default has `agent` and `ip`. */
   meta?(request: Request): Meta;
+  /** Requests that need no store. Their session is empty, and fails with `SKIPPED` if it is used. */
+  skip?(request: Request): unknown;
 }

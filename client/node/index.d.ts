@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Request } from 'express';
 import { type SessionData, Store } from 'express-session';
 import type { Client, Device, EndedLogin, Id } from './core.js';
-import type { Closable, CloseReason, Watch, WatchOptions } from './sockets.js';
+import type { Closable, CloseReason, SocketIoServer, Watch, WatchOptions } from './sockets.js';
 
 export { CloakroomError } from './core.js';
 export type { Client, Device, EndedLogin, Id, Login } from './core.js';
@@ -59,17 +59,28 @@ export class CloakroomStore extends Store {
   /** Logs out one device. Tells whether it was logged in. */
   endDevice(who: Who, handle: string): Promise<boolean>;
   /** Logs out all other devices. Tells how many. */
-  endOthers(req: IncomingMessage): Promise<number>;
+  endOtherDevices(req: IncomingMessage): Promise<number>;
   /** Logs out everywhere. Tells how many sessions have ended. */
-  endAll(who: Who): Promise<number>;
+  endAllDevices(who: Who): Promise<number>;
   /** How the login of the request's cookie has ended. Needs the policy `history`. */
-  why(req: IncomingMessage): Promise<EndedLogin | null>;
+  whyEnded(req: IncomingMessage): Promise<EndedLogin | null>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */
-  ended(who: Who): Promise<EndedLogin[]>;
+  endedDevices(who: Who): Promise<EndedLogin[]>;
   /** Calls `onEnd` once when the request's stream must close. A visitor is not watched. */
   watch(req: IncomingMessage, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
   /** Closes a socket when its login ends. A socket of `ws` needs its upgrade request. */
   closeWith(socket: Closable, req?: IncomingMessage): Promise<Watch>;
+  /** Wraps the session middleware for handshakes, which then do not extend the session. */
+  forSockets(middleware: (req: any, res: any, next: any) => unknown):
+    (req: IncomingMessage, res: any, next: (error?: any) => void) => void;
+  /** Keeps Socket.IO from extending sessions, and from recovering the events of ended ones. */
+  guard(io: SocketIoServer): void;
+
+  // The names of version 0.3.0.
+  endOthers(req: IncomingMessage): Promise<number>;
+  endAll(who: Who): Promise<number>;
+  why(req: IncomingMessage): Promise<EndedLogin | null>;
+  ended(who: Who): Promise<EndedLogin[]>;
 }
 
 export interface DropInOptions {
@@ -107,6 +118,11 @@ export class DropInStore extends Store {
   /** These five are as in CloakroomStore, and need the option `user`. */
   devices(who: DropInWho): Promise<Device[]>;
   endDevice(who: DropInWho, handle: string): Promise<boolean>;
+  endOtherDevices(req: { headers: object }): Promise<number>;
+  endAllDevices(who: DropInWho): Promise<number>;
+  endedDevices(who: DropInWho): Promise<EndedLogin[]>;
+
+  // The names of version 0.3.0.
   endOthers(req: { headers: object }): Promise<number>;
   endAll(who: DropInWho): Promise<number>;
   ended(who: DropInWho): Promise<EndedLogin[]>;

@@ -10,6 +10,8 @@ export interface WatchOptions {
   checkEvery?: number;
   /** For how many milliseconds checks may fail before a socket closes. Default: 30000. */
   maxOutage?: number;
+  /** Replaces the close codes of WebSockets, from 3000 to 4999. */
+  closeCodes?: Partial<Record<CloseReason, number>>;
 }
 
 export interface Watch {
@@ -21,7 +23,12 @@ export interface Watch {
   stop(): void;
 }
 
-/** A socket of Socket.IO or of `ws`. */
+/** A socket of Socket.IO, or a WebSocket of `ws`, Hono, Bun or Deno. */
 export type Closable =
   | { conn: unknown; disconnect(close?: boolean): unknown }
-  | { close(code?: number, reason?: string): void; terminate(): void };
+  | { close(code?: number, reason?: string): void };
+
+/** A server of Socket.IO. */
+export interface SocketIoServer {
+  of(name: string): unknown;
+}

@@ -1,6 +1,45 @@
-// Rules about response headers that the adapters of all frameworks share.
+// Rules about HTTP headers that the adapters of all frameworks share.
 'use strict';
 const { CloakroomError } = require('./link');
+
+/**
+ * @typedef {object} HeaderMap The part of Fetch's Headers that Node's responses can offer too.
+ * @property {() => Iterable<string>} keys in lower case
+ * @property {(name: string) => unknown} get
+ * @property {(name: string, value: string) => void} set
+ * @property {(name: string) => void} delete
+ */
+
+// The headers that override Cache-Control in a CDN or a reverse proxy.
+const CACHE_OVERRIDE = /cdn-cache-control$|^surrogate-control$|^x-accel-expires$/;
+const CACHE_DIRECTIVE = /[^\s,"](?:[^,"]|"[^"]*")*/g;
+
+/** @param {unknown} cacheControl */
+const directivesOf = (cacheControl) => (String(cacheControl ?? '').match(CACHE_DIRECTIVE) ?? [])
+  .map((directive) => directive.trim());
+
+/** Whether the application lets shared caches keep a response.
+ * @param {Record<string, unknown>} headers by their names in lower case */
+function isShared(headers) {
+  const has = (/** @type {RegExp} */ pattern) => (
+    directivesOf(headers['cache-control']).some((directive) => pattern.test(directive)));
+  if (Object.keys(headers).some((name) => CACHE_OVERRIDE.test(name))) return true;
+  return !has(/^(private|no-store)$/i)
+    && (has(/^(public|s-maxage|max-age="?0*[1-9])/i) || Boolean(headers.expires));
+}
+
+/** Keeps shared caches from giving a response's cookie to everybody. @param {HeaderMap} headers */
+function makePrivate(headers) {
+  for (const name of [...headers.keys()]) if (CACHE_OVERRIDE.test(name)) headers.delete(name);
+  const kept = directivesOf(headers.get('cache-control'))
+    .filter((each) => !/^(public|private|s-maxage)\b/i.test(each));
+  if (!kept.includes('no-store')) kept.push('private');
+  headers.set('cache-control', kept.join(', '));
+}
+
+/** Whether a request comes from an EventSource, which reconnects by itself.
+ * @param {string} method @param {string} [accept] */
+const isEventStream = (method, accept) => method === 'GET' && accept === 'text/event-stream';
 
 /** Whether an error page must not inherit this header from the response that it replaces.
  * @param {string} name in lower case */
@@ -12,4 +51,4 @@ const isPageHeader = (name) => (
 const noCookie = (subject) => new CloakroomError(`NOCOOKIE ${subject} needs a new cookie, so it `
   + 'must be made in a request, before the headers are sent');
 
-module.exports = { isPageHeader, noCookie };
+module.exports = { isEventStream, isPageHeader, isShared, makePrivate, noCookie };

@@ -18,8 +18,9 @@ await session.login(7, { maxAge: 60 });
 (await session.commit()) satisfies Cookie | undefined;
 // @ts-expect-error: a declared key has its type
 session.data.cart = 1;
-// @ts-expect-error: only login sets the user
-session.user = 'ana';
+// @ts-expect-error: a user is an id
+session.user = { name: 'ana' };
+session.cart = ['tea'];
 
 Fastify().register(plugin, { ...options, meta: (request) => ({ ip: request.ip }) })
   .get('/', (request) => request.server.sessions.devices(request.session.user ?? 1));

@@ -43,7 +43,9 @@ test('mistakes are refused', async (t) => {
   const { ana } = await start(t);
   for (const user of [undefined, null, '', {}]) await assert.rejects(ana.login(user), TypeError);
   for (const maxAge of [0, 1.5, '60']) await assert.rejects(ana.login(1, { maxAge }), TypeError);
-  assert.throws(() => { ana.cart = 1; }, TypeError);
+  for (const key of ['id', 'login', 'cookie', 'user']) {
+    assert.throws(() => { ana[key] = {}; }, TypeError);
+  }
   assert.deepEqual([ana.user, ana.data], ['ana', { cart: [1] }]);
 });
 

@@ -29,7 +29,7 @@ const subscribers = (send, count) => until(async () => (
 function watching(client, more) {
   const options = { client, namespace: 'shop', checkEvery: RARELY, maxOutage: Infinity, ...more };
   const sessions = new Sessions(options);
-  const watcher = new Watcher(sessions, options);
+  const watcher = new Watcher(options);
   async function open(user) {
     const session = sessions.blank();
     await session.login(user);
@@ -213,7 +213,8 @@ test('a namespace that is joined after a renewal does not use the old token', as
 test("connection state recovery does not give an old cookie the user's socket", async (t) => {
   const { ana, socket } = await socketIo(t, 'websocket', { connectionStateRecovery: {} });
   await Promise.all([next(socket, 'disconnect'), ana.run(login('ana'))]);
-  assert.equal(await next(socket.connect(), 'session:close'), 'ended');
+  await next(socket.connect(), 'connect_error');
+  assert.deepEqual([socket.connected, socket.recovered], [false, false]);
 });
 
 test('the benchmark runs', async (t) => {

@@ -17,6 +17,7 @@ const {
  * @property {string} user empty for a visitor
  * @property {number} version
  * @property {Fields} fields
+ * @property {string} [handle] known only to a socket
  * @property {string} [newest] the field NEWEST
  * @property {string} [undo] the field UNDO
  * @property {string} [unconfirmedId] may have replaced `id`; the server could not be asked
@@ -26,6 +27,7 @@ const {
 
 const SECONDS_MAX = 315360000;
 const CLOCK_SKEW_MS = 60000; // between workers
+const COOKIE_IN_TRANSIT_MS = 30000;
 
 /** @returns {Stored} */
 const nothing = () => ({ id: '', user: '', version: 0, fields: new Map() });
@@ -39,6 +41,10 @@ class Session {
   lacksMeta = false;
   /** Up to when an id that this request has renewed may be in its grace; else 0. */
   graceUntil = 0;
+  /** Whether a socket or a watched stream holds the session, and so outlives its id. */
+  isHeld = false;
+  /** @type {{id: string, agoMs: number} | undefined} a cookie's id that a newer one has replaced */
+  replaced;
 
   /** @param {Sessions} sessions @param {Stored} [stored] */
   constructor(sessions, stored = nothing()) {
@@ -69,6 +75,43 @@ class Session {
   /** Whether the browser may have a newer cookie, which `id` must not replace. */
   get isStale() {
     return Boolean(this.#stored.isSuperseded) || this.hasEnded;
+  }
+
+  /** Whether the cookie's id was replaced so recently that the new one may be on its way. */
+  get awaitsCookie() {
+    return Number(this.replaced?.agoMs) < COOKIE_IN_TRANSIT_MS;
+  }
+
+  /** Makes this the session of a socket, and asks the server for its login. Fails with REPLACED if
+   * the id no longer reaches it.
+   * @param {...string} options @returns {Promise<Record<string, any>>} empty if it has ended */
+  async hold(id = this.id, ...options) {
+    this.isHeld = true;
+    const found = record(await this.#sessions.follow('GET', id, 'NODATA', 'NOTOUCH', ...options));
+    if (id === this.id && found.user) this.#stored.handle ??= found.handle;
+    return found;
+  }
+
+  /** Makes this the session of a socket. Asks for the handle only if that is needed. */
+  async holdHandle() {
+    this.isHeld = true;
+    if (this.user && !this.#stored.handle) await this.hold();
+    return this.#stored.handle;
+  }
+
+  /** Lets the server count the cookie as reuse, once the request is known to be no socket. */
+  async reportReuse() {
+    const id = this.replaced?.id;
+    this.replaced = undefined;
+    if (id) await this.#sessions.read(id);
+  }
+
+  /** Reads the session again. Fails with NOSESSION if it has ended or is out of reach. */
+  async reload() {
+    const stored = await this.#read();
+    if (!stored) throw new CloakroomError('NOSESSION the session has ended');
+    this.#stored = stored;
+    this.data = decode(stored.fields);
   }
 
   /** The keys in which `data` differs from what is stored. @param {Data} data */
@@ -123,12 +166,12 @@ class Session {
   /** Ends the login. Id and data stay, unless the session has ended already. */
   async logout() {
     if (await this.#ifLive(this.#update('', this.id, ['LOGOUT']))) return;
-    const found = await this.#sessions.read(this.id);
+    const found = await this.#read();
     if (found && !found.user) { // by another request, or by this command before it was repeated
       this.#stored = { ...found, fields: this.#stored.fields };
       return this.commit();
     }
-    await this.#sessions.destroy(this.id); // also reaches a session that was renewed meanwhile
+    await this.#end(); // also reaches a session that was renewed meanwhile
     Object.assign(this.#stored, { user: '', fields: encode(this.data) });
   }
 
@@ -148,21 +191,37 @@ class Session {
     }
   }
 
-  /** Ends the session. A later commit or login begins another one. */
+  /** Ends the session, and resolves to whether it was live. A later commit begins another one. */
   async destroy() {
-    if (this.id) await this.#sessions.destroy(this.id);
+    const wasLive = Boolean(this.id) && await this.#end();
     this.#stored = nothing();
     this.lacksMeta = false;
+    return wasLive;
   }
 
   /** Restarts the idle time. @param {string} id */
   async touch(id = this.id) {
-    await this.#sessions.onToken('TOUCH', id, ...option('IDLE', this.#seconds() || undefined));
+    await this.#onToken('TOUCH', id, ...option('IDLE', this.#seconds() || undefined));
+  }
+
+  /** The user's sessions, with this one as `current`. */
+  async devices() {
+    if (!this.isHeld) return this.#sessions.devices(this.user, this.id);
+    const own = await this.holdHandle();
+    const devices = await this.#sessions.devices(this.user);
+    return devices.map((device) => ({ ...device, current: device.handle === own }));
+  }
+
+  async endOtherDevices() {
+    if (!this.isHeld || !this.user) return this.#sessions.endAll(this.user, this.id);
+    const handle = await this.holdHandle();
+    if (!handle) throw new CloakroomError('NOSESSION the session has ended');
+    return this.#sessions.endAllButHandle(this.user, handle, this.id);
   }
 
   /** @param {string} key @param {number} by */
   async increment(key, by) {
-    const value = Number(await this.#sessions.onToken('INCR', this.id, key, by));
+    const value = Number(await this.#onToken('INCR', this.id, key, by));
     this.#stored.fields.set(key, String(value));
     this.data[key] = value;
     // The counter has counted, so a failure here only withholds a cookie that might be outdated.
@@ -179,6 +238,27 @@ class Session {
     } catch (error) {
       if (!hasCode(error, 'REVOKED', 'NOSESSION', 'SESSLIMIT', 'VERCONFLICT')) throw error;
     }
+  }
+
+  /** @param {string} name @param {string} id @param {...Word} words */
+  #onToken(name, id, ...words) {
+    const follows = this.isHeld && name !== 'ROTATE';
+    return this.#sessions[follows ? 'follow' : 'onToken'](name, id, ...words);
+  }
+
+  async #read() {
+    return this.#sessions.read(this.id, this.isHeld ? 'reload' : 'page').catch((error) => (
+      hasCode(error, 'REPLACED') ? undefined : Promise.reject(error)));
+  }
+
+  async #end() {
+    const { id, user, isHeld } = this;
+    if (await this.#sessions.destroy(id, isHeld)) return true;
+    if (!isHeld) return false;
+    // Without a handle, this fails if the session lives on under an id that is out of reach.
+    if (!this.#stored.handle) await this.hold(id);
+    const { handle } = this.#stored;
+    return handle ? this.#sessions.endDevice(user, handle) : false;
   }
 
   /** Whether a write has found the session. @param {Promise<void>} write */
@@ -239,6 +319,7 @@ class Session {
     const hasEnded = isSuperseded && isLoginOrLogout; // a logout ends the grace
     this.#stored = {
       id, user, version: Number(version), fields, newest, undo, isSuperseded, hasEnded,
+      handle: user === old.user ? old.handle : undefined,
       unconfirmedId: isRotation ? undefined : old.unconfirmedId,
     };
     this.lacksMeta = false;
@@ -253,9 +334,9 @@ class Session {
    */
   async #write(name, ...words) {
     try {
-      return await this.#sessions.onToken(name, this.id, ...words).catch((error) => {
+      return await this.#onToken(name, this.id, ...words).catch((error) => {
         if (!hasCode(error, 'VERCONFLICT')) throw error;
-        return this.#sessions.onToken(name, this.id, ...words, 'IFVER', this.#stored.version);
+        return this.#onToken(name, this.id, ...words, 'IFVER', this.#stored.version);
       });
     } catch (cause) {
       if (!hasCode(cause, 'NOSESSION', 'VERCONFLICT')) throw cause;
@@ -278,12 +359,12 @@ class Session {
   async #dropExpiredUndo() {
     const { id, undo, version } = this.#stored;
     if (!undo || liveUndo(undo).length) return;
-    await this.#sessions.onToken('SET', id, 'IFVER', version, 'DEL', 1, UNDO).catch(() => {});
+    await this.#onToken('SET', id, 'IFVER', version, 'DEL', 1, UNDO).catch(() => {});
   }
 
   /** Finds out whether another request has renewed the id. */
   async #checkNewest() {
-    const reply = await this.#sessions.onToken('GET', this.id, 'FIELDS', 1, NEWEST);
+    const reply = await this.#onToken('GET', this.id, 'FIELDS', 1, NEWEST);
     const newest = reply && (record(record(reply).fields)[NEWEST] ?? tagOf(this.id));
     this.#stored.isSuperseded = newest !== tagOf(this.id);
   }
@@ -311,7 +392,7 @@ class Session {
   async #outlastCookie(leftMs = 0) {
     const seconds = this.#seconds();
     if (!seconds || leftMs >= seconds * 1000) return;
-    const times = async () => record(await this.#sessions.onToken('GET', this.id, 'NODATA'));
+    const times = async () => record(await this.#onToken('GET', this.id, 'NODATA'));
     const isCut = (/** @type {any} */ { deadline, seen }) => deadline - seen < seconds * 1000 - 999;
     const found = await times();
     if (!isCut(found)) return;

@@ -21,6 +21,21 @@ const { Session } = require('./session');
  * @property {(id: string) => Promise<void> | void} [retire] runs before an id or its login ends
  */
 
+/**
+ * @typedef {'page' | 'unknown' | 'cookieless' | 'socket' | 'reload'} Purpose Why a session is read.
+ * An `unknown` or `cookieless` request may be a page or a socket. A `reload` is that of a socket.
+ */
+
+// Without BRIEF the reply has the handle, by which a socket can always log out.
+const READ_OPTIONS = {
+  page: ['BRIEF'],
+  unknown: ['BRIEF', 'NOREUSE'],
+  cookieless: ['NOREUSE'],
+  socket: ['NOTOUCH', 'NOREUSE'],
+  reload: ['NOTOUCH', 'FOLLOW'],
+};
+const REFUSED_OPTION = /^ERR unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE)'/;
+const ASK_AGAIN_MS = 60000; // whether a server before 0.4.0 has been upgraded
 // The commands that have the same effect when they are sent again after a lost reply.
 const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE'];
 const RETRY_FOR_MS = 3000;
@@ -46,6 +61,7 @@ class Sessions {
   #namespace;
   /** @type {Options['warn']} unset after the warning */
   #warn;
+  #lacksSocketOptionsUntil = 0;
 
   /** @param {Options} options */
   constructor({ client, namespace, graceMs, warn = console.warn, lifetime, retire }) {
@@ -63,25 +79,46 @@ class Sessions {
     return new Session(this);
   }
 
-  /** The session of a cookie. An unknown id gives a blank one. @param {string} [cookie] */
-  async open(cookie) {
+  /** The session of a cookie. An unknown id gives a blank one.
+   * @param {string} [cookie] @param {Purpose} [purpose] */
+  async open(cookie, purpose) {
     let stored;
-    for (const id of cookie ? idsOf(cookie) : []) stored ??= await this.read(id);
-    return new Session(this, stored);
+    /** @type {Session['replaced']} */
+    let replaced;
+    for (const id of cookie ? idsOf(cookie) : []) {
+      try {
+        stored ??= await this.read(id, purpose);
+      } catch (error) {
+        if (!hasCode(error, 'REPLACED')) throw error;
+        replaced = { id, agoMs: parseInt(error.message.split(' ')[1]) };
+      }
+    }
+    const session = new Session(this, stored);
+    if (!stored) session.replaced = replaced;
+    return session;
   }
 
-  /** @param {string} id */
-  async read(id) {
+  /** Unless it is for a page, fails with REPLACED if the session has another id by now.
+   * @param {string} id @param {Purpose} purpose */
+  async read(id, purpose = 'page') {
     const token = tokenOf(id);
-    const reply = await this.#call('GET', token, [token, 'BRIEF', 'NS', this.#namespace],
-      (found) => hasTag(found, id));
-    return reply === null ? undefined : { id, ...parseBrief(reply, id) };
+    const options = READ_OPTIONS[purpose];
+    const isBrief = options[0] === 'BRIEF';
+    const get = (/** @type {string[]} */ words) => this.#call('GET', token,
+      [token, ...words, 'NS', this.#namespace], isBrief ? (found) => hasTag(found, id) : undefined);
+    const reply = await (purpose === 'page' ? get(options)
+      : this.#orOnOlderServer(() => get(options), () => get(options.slice(0, -1))));
+    if (reply === null) return undefined;
+    if (isBrief) return { id, ...parseBrief(reply, id) };
+    const { user, version, handle, fields } = record(reply);
+    const brief = [user, version, ...Object.entries(record(fields)).flat()];
+    return { id, handle: String(handle), ...parseBrief(brief, id) };
   }
 
-  /** @param {string} id */
-  async destroy(id) {
+  /** Resolves to whether the id had a session. @param {string} id */
+  async destroy(id, isHeld = false) {
     await this.retire?.(id);
-    await this.onToken('DESTROY', id);
+    return Number(await (isHeld ? this.follow('DESTROY', id) : this.onToken('DESTROY', id))) > 0;
   }
 
   /** @param {string} user @param {string} [currentId] @returns {Promise<api.Device[]>} */
@@ -105,6 +142,17 @@ class Sessions {
   async endAll(user, exceptId) {
     const except = option('EXCEPT', exceptId && tokenOf(exceptId));
     return user ? Number(await this.inNamespace('REVOKE', user, 'ALL', ...except)) : 0;
+  }
+
+  /** As `endAll`, for a socket, whose id may be outdated.
+   * @param {string} user @param {string} handle @param {string} id */
+  endAllButHandle(user, handle, id) {
+    return this.#orOnOlderServer(
+      () => this.inNamespace('REVOKE', user, 'ALL', 'EXCEPTHANDLE', handle).then(Number),
+      async () => {
+        if (!await this.read(id)) throw new CloakroomError('NOSESSION the session has another id');
+        return this.endAll(user, id);
+      });
   }
 
   /** @param {string} [id] */
@@ -144,6 +192,24 @@ class Sessions {
   onToken(name, id, ...words) {
     const token = tokenOf(id);
     return this.#call(name, token, [token, ...words, 'NS', this.#namespace]);
+  }
+
+  /** As `onToken`, for a socket: the id also works after renewals, and never counts as reuse.
+   * @param {string} name @param {string} id @param {...Word} words */
+  follow(name, id, ...words) {
+    return this.#orOnOlderServer(
+      () => this.onToken(name, id, ...words, 'FOLLOW'), () => this.onToken(name, id, ...words));
+  }
+
+  /** @template T @param {() => Promise<T>} call with an option for sockets
+   * @param {() => Promise<T>} fallback */
+  #orOnOlderServer(call, fallback) {
+    if (Date.now() < this.#lacksSocketOptionsUntil) return fallback();
+    return call().catch((error) => {
+      if (!REFUSED_OPTION.test(error?.message)) throw error;
+      this.#lacksSocketOptionsUntil = Date.now() + ASK_AGAIN_MS;
+      return fallback();
+    });
   }
 
   /** @param {string} name @param {Word | undefined} key @param {Word[]} words

@@ -3,7 +3,7 @@
 'use strict';
 const { NEWEST, UNDO, changeOptions, changedNames, encode } = require('../core/fields');
 const { Sessions } = require('../core/sessions');
-const { callUser } = require('../express/data');
+const { callUser } = require('../core/users');
 const { OldKeys } = require('../express/old-keys');
 const { tokenOf } = require('../ids');
 const { counted, hasCode, option } = require('../link');

@@ -5,6 +5,7 @@ const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
 const { defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
+const { addOlderNames } = require('../older-names');
 const { Origins, reqOf } = require('./origins');
 const { Records, keyOf, nothing } = require('./records');
 
@@ -178,21 +179,21 @@ class DropInStore extends Store {
     return request.revoke(user, false, () => this.#records.sessions.endDevice(user, handle));
   }
 
-  /** @type {api.DropInStore['endOthers']} */
-  async endOthers(req) {
+  /** @type {api.DropInStore['endOtherDevices']} */
+  async endOtherDevices(req) {
     const { user, key, request } = await this.#identify(req);
-    if (!key) throw new TypeError('endOthers needs a request with a session');
+    if (!key) throw new TypeError('endOtherDevices needs a request with a session');
     return request.revoke(user, true, () => this.#records.sessions.endAll(user, key));
   }
 
-  /** @type {api.DropInStore['endAll']} */
-  async endAll(who) {
+  /** @type {api.DropInStore['endAllDevices']} */
+  async endAllDevices(who) {
     const { user, request } = await this.#identify(who);
     return request.revoke(user, true, () => this.#records.sessions.endAll(user));
   }
 
-  /** @type {api.DropInStore['ended']} */
-  async ended(who) {
+  /** @type {api.DropInStore['endedDevices']} */
+  async endedDevices(who) {
     return this.#records.sessions.ended((await this.#identify(who)).user);
   }
 
@@ -257,5 +258,7 @@ class DropInStore extends Store {
     return result;
   }
 }
+
+addOlderNames(DropInStore);
 
 module.exports = { DropInStore };

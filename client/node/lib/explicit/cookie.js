@@ -17,7 +17,7 @@ class CookieFormat {
   /** @param {api.CookieOptions} [options] */
   constructor(options = {}) {
     const { name = 'sid', path = '/', domain = '', sameSite = 'lax', httpOnly = true, secure,
-      ...unknown } = options;
+      partitioned = false, ...unknown } = options;
     const site = SAME_SITE[String(sameSite).toLowerCase()];
     const invalid = Object.keys(unknown)[0] ?? Object.entries({
       name: NAME.test(name),
@@ -25,13 +25,25 @@ class CookieFormat {
       domain: ATTRIBUTE_VALUE.test(domain),
       sameSite: site,
       secure: secure === undefined || typeof secure === 'boolean',
+      partitioned: typeof partitioned === 'boolean',
     }).find(([, isValid]) => !isValid)?.[0];
     if (invalid) throw new TypeError(`the option cookie.${invalid} is unknown or invalid`);
+    const needsSecure = partitioned || /^__(Host|Secure|Http)-/i.test(name);
+    const isForHost = /^__Host-/i.test(name);
+    const unmet = Object.entries({
+      'secure: true': needsSecure && secure === false,
+      "path: '/'": isForHost && path !== '/',
+      'no domain': isForHost && domain,
+      'httpOnly: true': /^__(Host-)?Http-/i.test(name) && !httpOnly,
+    }).find(([, isUnmet]) => isUnmet)?.[0];
+    if (unmet) {
+      const kind = partitioned ? 'partitioned cookie' : 'cookie';
+      throw new TypeError(`browsers accept the ${kind} ${name} only with ${unmet}`);
+    }
     this.#prefix = `${name}=`;
-    this.#attributes =
-      [`Path=${path}`, domain && `Domain=${domain}`, httpOnly && 'HttpOnly', `SameSite=${site}`];
-    // Browsers accept these cookies only with Secure.
-    this.#secure = secure ?? (site === 'None' || /^__(Host|Secure)-/i.test(name) || undefined);
+    this.#attributes = [`Path=${path}`, domain && `Domain=${domain}`, httpOnly && 'HttpOnly',
+      `SameSite=${site}`, partitioned && 'Partitioned'];
+    this.#secure = secure ?? (needsSecure || site === 'None' || undefined);
   }
 
   /** The value of the first cookie with this name. @param {string} [header] */

@@ -1,61 +1,89 @@
-// The session of one HTTP request and its response: the part that Fastify and Hono share.
+// The session of one HTTP request and its response: the part that all adapters share.
 'use strict';
-const { hasCode } = require('../link');
+const { isEventStream, isShared, makePrivate } = require('../headers');
+const { hasCode, record } = require('../link');
+const { CookieFormat } = require('./cookie');
+const { Sessions } = require('./sessions');
 
+/** @import { ServerResponse } from 'node:http' */
 /** @import * as api from '../../core' */
-/** @import { CookieFormat } from './cookie' */
-/** @import { Sessions } from './sessions' */
 
 /**
  * @typedef {object} Http
+ * @property {string} method
  * @property {(name: string) => string | undefined} header of the request
  * @property {() => boolean} isHttps
  * @property {() => string | undefined} ip
- * @property {() => api.Meta | undefined} meta replaces the default
- * @property {import('node:http').ServerResponse} [raw] Node's response, if the runtime has one
+ * @property {ServerResponse} [raw] Node's response, if the runtime has one
  */
 
-/** The values of a Set-Cookie header, with `line` in place of `old`.
- * @param {unknown} header @param {string} line */
-const withCookie = (header, line, old = line) => (
-  [...[header ?? []].flat().map(String).filter((each) => each !== old), line]);
-
-/** @param {Sessions} sessions @param {CookieFormat} format @param {Http} http */
-async function openExchange(sessions, format, { header, isHttps, ip, meta, raw }) {
-  const isWebSocket = header('upgrade')?.toLowerCase() === 'websocket';
-  /** @type {string | undefined} */
-  let setCookie;
-  let isFinished = false;
-
-  const session = await sessions.open(format.parse(header('cookie')), {
-    meta: () => meta() ?? { agent: header('user-agent')?.slice(0, 256), ip: ip() },
-    canSetCookie: () => !isFinished && !isWebSocket && !raw?.headersSent,
-    onCookie(cookie) {
-      // These headers need no trusted proxy: a forged one only restricts the sender's own cookie.
-      const isProxiedHttps = /^https\b/i.test(header('x-forwarded-proto') ?? '')
-        || /^[^,]*\bproto="?https\b/i.test(header('forwarded') ?? '');
-      const old = setCookie;
-      setCookie = format.serialize(cookie, isHttps() || isProxiedHttps);
-      // A route that writes to Node's response bypasses the framework's headers.
-      if (raw && !raw.headersSent) {
-        raw.setHeader('set-cookie', withCookie(raw.getHeader('set-cookie'), setCookie, old));
-      }
-    },
-  });
-
-  return {
-    session,
-    /** The Set-Cookie value that the response needs, even if it is an error page. */
-    setCookie: () => setCookie,
-    /** Commits once, before the headers are sent. Returns nothing if there is no need to wait. */
-    finish() {
-      const saving = !isFinished && session.needsCommit ? session.commit() : undefined;
-      isFinished = true;
-      return saving?.catch((error) => {
-        if (!hasCode(error, 'NOSESSION')) throw error; // changes to an ended session are dropped
-      });
-    },
+/** Adds the cookie when the headers leave, so that no later hook can drop it or make it public.
+ * @param {ServerResponse} raw @param {() => string} setCookie */
+function addAtWriteHead(raw, setCookie) {
+  const { writeHead } = raw;
+  raw.writeHead = (/** @type {any[]} */ ...args) => {
+    const given = typeof args.at(-1) === 'object' ? args.pop() : undefined;
+    for (const [name, value] of Object.entries(record(given))) raw.setHeader(name, value);
+    const lines = [raw.getHeader('set-cookie') ?? []].flat().map(String);
+    raw.setHeader('set-cookie', [...lines.filter((line) => line !== setCookie()), setCookie()]);
+    makePrivate({
+      keys: () => raw.getHeaderNames(),
+      get: (name) => raw.getHeader(name),
+      set: (name, value) => raw.setHeader(name, value),
+      delete: (name) => raw.removeHeader(name),
+    });
+    return writeHead.apply(raw, /** @type {any} */ (args));
   };
 }
 
-module.exports = { openExchange, withCookie };
+/** @template Request @param {api.AdapterOptions<Request>} options */
+function exchangesFor(options) {
+  const sessions = new Sessions(options);
+  const format = new CookieFormat(options.cookie);
+  if (options.skip !== undefined && typeof options.skip !== 'function') {
+    throw new TypeError('the option skip must be a function of the request');
+  }
+
+  /** @param {Request} request @param {Http} http */
+  async function open(request, { method, header, isHttps, ip, raw }) {
+    const isWebSocket = header('upgrade')?.toLowerCase() === 'websocket';
+    const isSkipped = Boolean(options.skip?.(request));
+    let setCookie = '';
+    let isFinished = false;
+
+    const session = await sessions.open(isSkipped ? '' : format.parse(header('cookie')), {
+      isSkipped,
+      socket: isWebSocket || isEventStream(method, header('accept')),
+      meta: () => options.meta?.(request)
+        ?? { agent: header('user-agent')?.slice(0, 256), ip: ip() },
+      canSetCookie: () => !isFinished && !isWebSocket && !raw?.headersSent,
+      onCookie(cookie) {
+        // These headers need no trusted proxy: a forged one only restricts the sender's own cookie.
+        const isProxiedHttps = /^https\b/i.test(header('x-forwarded-proto') ?? '')
+          || /^[^,]*\bproto="?https\b/i.test(header('forwarded') ?? '');
+        if (raw && !setCookie) addAtWriteHead(raw, () => setCookie);
+        setCookie = format.serialize(cookie, isHttps() || isProxiedHttps);
+      },
+    });
+
+    return {
+      session,
+      /** The Set-Cookie value that the response needs, even if it is an error page; or ''. */
+      setCookie: () => setCookie,
+      /** Commits once, before the headers are sent. Returns nothing if there is no need to wait.
+       * @param {() => Record<string, unknown>} headers of the response */
+      finish(headers) {
+        const saving = !isFinished && session.needsCommit
+          ? session.commit({ extendCookie: !isShared(headers()) }) : undefined;
+        isFinished = true;
+        return saving?.catch((error) => {
+          if (!hasCode(error, 'NOSESSION')) throw error; // changes to an ended session are dropped
+        });
+      },
+    };
+  }
+
+  return { sessions: /** @type {Sessions & api.Sessions} */ (sessions), open };
+}
+
+module.exports = { exchangesFor };

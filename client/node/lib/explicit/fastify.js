@@ -1,10 +1,9 @@
 // The Fastify plugin. It opens `request.session` in onRequest, and commits it in onSend.
 'use strict';
 const { Stream } = require('node:stream');
+const { passportId } = require('../core/users');
 const { isPageHeader } = require('../headers');
-const { CookieFormat } = require('./cookie');
-const { openExchange, withCookie } = require('./exchange');
-const { Sessions } = require('./sessions');
+const { exchangesFor } = require('./exchange');
 
 /** @import { FastifyInstance, FastifyReply } from 'fastify' */
 /** @import { Options } from '../../fastify' */
@@ -32,39 +31,27 @@ function hold(reply, saving) {
  * @param {FastifyReply} reply @param {any} payload */
 function discard(reply, payload) {
   reply.code(500);
-  for (const name in reply.getHeaders()) if (isPageHeader(name)) removeHeader(reply, name);
+  const names = reply.raw.headersSent ? [] : Object.keys(reply.getHeaders());
+  for (const name of names.filter(isPageHeader)) reply.removeHeader(name).raw.removeHeader(name);
   payload?.destroy?.();
   (payload?.body ?? payload)?.cancel?.().catch(() => {});
 }
 
-/** @param {FastifyReply} reply @param {string} name */
-function removeHeader(reply, name) {
-  if (!reply.raw.headersSent) reply.removeHeader(name).raw.removeHeader(name);
-}
-
-/** @param {FastifyReply} reply @param {string} [line] */
-function addCookie(reply, line) {
-  if (!line) return;
-  const lines = withCookie(reply.getHeader('set-cookie'), line);
-  removeHeader(reply, 'set-cookie');
-  reply.header('set-cookie', lines);
-}
-
 /** @param {FastifyInstance} app @param {Options} options */
 async function cloakroom(app, options) {
-  const sessions = new Sessions(options);
-  const format = new CookieFormat(options.cookie);
-  /** @type {WeakMap<object, Awaited<ReturnType<typeof openExchange>>>} */
+  const { user = (data) => passportId(data.passport) } = options;
+  const { sessions, open } = exchangesFor({ ...options, user });
+  /** @type {WeakMap<object, Awaited<ReturnType<typeof open>>>} */
   const exchanges = new WeakMap();
   app.decorate('sessions', sessions);
   app.decorateRequest('session');
 
   app.addHook('onRequest', async (request, reply) => {
-    const exchange = await openExchange(sessions, format, {
+    const exchange = await open(request, {
+      method: request.method,
       header: (name) => request.headers[name]?.toString(),
       isHttps: () => request.protocol === 'https',
       ip: () => request.ip,
-      meta: () => options.meta?.(request),
       raw: reply.raw,
     });
     exchanges.set(request, exchange);
@@ -73,12 +60,11 @@ async function cloakroom(app, options) {
 
   app.addHook('onSend', (request, reply, payload, done) => {
     const exchange = exchanges.get(request); // none if an earlier hook has replied, or open failed
-    const saving = exchange?.finish();
+    const saving = exchange?.finish(() => reply.getHeaders());
     const release = saving && hold(reply, saving);
     const proceed = (/** @type {Error | null} */ error) => {
       release?.();
       if (error) discard(reply, payload);
-      addCookie(reply, exchange?.setCookie());
       return error ? done(error) : done(null, payload);
     };
     if (!saving) return proceed(null);

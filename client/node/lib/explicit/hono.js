@@ -1,9 +1,7 @@
 // The Hono middleware. It opens `c.var.session` before the route, and commits it afterwards.
 'use strict';
-const { isPageHeader } = require('../headers');
-const { CookieFormat } = require('./cookie');
-const { openExchange } = require('./exchange');
-const { Sessions } = require('./sessions');
+const { isPageHeader, makePrivate } = require('../headers');
+const { exchangesFor } = require('./exchange');
 
 /** @import { Context, MiddlewareHandler } from 'hono' */
 /** @import { Options } from '../../hono' */
@@ -19,28 +17,30 @@ function discard(c) {
 
 /** @param {Options} options @returns {MiddlewareHandler} */
 function cloakroom(options) {
-  const sessions = new Sessions(options);
-  const format = new CookieFormat(options.cookie);
+  const { sessions, open } = exchangesFor(options);
 
   return async (c, next) => {
-    const exchange = await openExchange(sessions, format, {
+    const exchange = await open(c, {
+      method: c.req.method,
       header: (name) => c.req.header(name),
       isHttps: () => c.req.url.startsWith('https:'),
       ip: () => c.env?.incoming?.socket?.remoteAddress, // @hono/node-server sets these bindings
-      meta: () => options.meta?.(c),
       raw: c.env?.outgoing,
     });
     c.set('sessions', sessions);
     c.set('session', exchange.session);
     try {
       await next();
-      await exchange.finish();
+      await exchange.finish(() => Object.fromEntries(c.res.headers));
     } catch (error) {
       discard(c);
       throw error;
     } finally {
       const line = exchange.setCookie();
-      if (line) c.header('set-cookie', line, { append: true });
+      if (line) {
+        c.header('set-cookie', line, { append: true });
+        makePrivate(c.res.headers);
+      }
     }
   };
 }

@@ -1,35 +1,20 @@
 // The session that applications use. It runs their calls on the core's session one at a time, and
 // decides when the browser needs a cookie. core.d.ts describes the calls.
 'use strict';
+const { keysOfOtherUser } = require('../core/users');
 const { noCookie } = require('../headers');
-const { idsOf } = require('../ids');
+const { idsOf, newId, slotOf } = require('../ids');
 const { CloakroomError, option, record, text } = require('../link');
+const { addOlderNames } = require('../older-names');
+const { LIFETIME, checkMaxAge, cookieAgeOf, isAging, startingNow } = require('./lifetime');
 
 /** @import * as api from '../../core' */
 /** @import { Data } from '../core/fields' */
 /** @import * as core from '../core/session' */
 /** @import { Sessions } from '../core/sessions' */
-/** @typedef {{maxAge?: number, sentAt: number}} Lifetime seconds, and unix milliseconds */
+/** @import { UserOf } from '../core/users' */
+/** @typedef {api.OpenOptions & {isSkipped?: boolean}} Options */
 
-// The hidden key for the Lifetime of the cookie, if it has one.
-const LIFETIME = '.lifetime';
-// Without a chosen maxAge, this is the cookie's, and the policy decides how long the session lasts.
-const DEFAULT_COOKIE_AGE = 14 * 86400;
-
-/** @param {Data} data @returns {number | undefined} */
-const maxAgeOf = (data) => data[LIFETIME]?.maxAge;
-
-/** @param {number | null} [maxAge] @returns {Lifetime | undefined} */
-const startingNow = (maxAge) => (maxAge === null ? undefined : { maxAge, sentAt: Date.now() });
-
-/** @param {number | null} [maxAge] */
-function checkMaxAge(maxAge) {
-  if (maxAge === undefined || maxAge === null) return maxAge;
-  if (Number.isSafeInteger(maxAge) && maxAge > 0) return maxAge;
-  throw new TypeError(`maxAge must be a positive whole number of seconds, got ${maxAge}`);
-}
-
-/** @implements {api.Session} */
 class Session {
   #sessions;
   #core;
@@ -41,50 +26,82 @@ class Session {
   /** @type {Promise<unknown>} */
   #lastCall = Promise.resolve();
   #pendingCalls = 0;
+  /** @type {string | undefined} what was assigned to `user`, until the next write stores it */
+  #assignedUser;
+  /** @type {string | undefined} the id that `sessionId` has shown for a session that has none */
+  #nextId;
+  /** Whether the stored data name the user, so that a change of them can be a logout. */
+  #isNamedByData;
+  /** The user whose session `regenerate` has found ended by somebody else. */
+  #loggedOutUser = '';
   /** @type {Data} */
   data = {};
 
   /** @param {Sessions} sessions @param {core.Session} stored
-   * @param {api.OpenOptions & {cookie: string, maxAge?: number | null}} options */
+   * @param {Options & {cookie: string, maxAge?: number | null, userOf?: UserOf}} options */
   constructor(sessions, stored, options) {
     this.#sessions = sessions;
     this.#core = stored;
     this.#options = options;
     this.#value = stored.id && options.cookie;
+    this.#isNamedByData = Boolean(stored.user && options.userOf?.(stored.data));
     this.#show(stored.data);
-    Object.seal(this); // `session.cart = 1` would not be stored
   }
 
-  /** Id and user for a watch. The user stays if the login has ended, so that its sockets close.
-   * @param {api.Session} session */
-  static loginOf(session) {
-    if (!(#core in Object(session))) throw new TypeError('expected a session from Sessions.open');
-    const { id, user } = /** @type {Session} */ (session).#core;
-    return { id, user };
+  /** @param {Session} session */
+  static coreOf(session) {
+    return session.#core;
   }
 
   get id() {
     return this.#core.id || null;
   }
 
+  get sessionId() {
+    return this.id ?? (this.#nextId ??= newId(this.user ?? undefined));
+  }
+
+  /** @returns {string | null} */
   get user() {
-    return (!this.#core.hasEnded && this.#core.user) || null;
+    return (this.#pendingUser() ?? (!this.#core.hasEnded && this.#core.user)) || null;
+  }
+
+  /** @param {unknown} who */
+  set user(who) {
+    if (who && typeof who !== 'string' && typeof who !== 'number') {
+      throw new TypeError("session.user takes only an id: keep the profile under another key");
+    }
+    const user = who || who === 0 ? text(who) : '';
+    if (!this.#canSetCookie()) {
+      throw user ? noCookie('a login') : new CloakroomError(
+        'NOCOOKIE no response would store this logout, so call session.logout()');
+    }
+    this.#assignedUser = user;
   }
 
   get needsCommit() {
     try {
       return this.#pendingCalls > 0 || Boolean(this.#newCookie) || this.#isCookieOutdated()
-        || this.#isCookieAging() || this.#hasChanges();
+        || this.#isCookieAging() || this.isModified();
     } catch {
       return true; // `commit` reports the value that is not JSON
     }
   }
 
+  isModified() {
+    return this.#assignedUser !== undefined || Boolean(this.#nextId && !this.id)
+      || this.#core.changedKeys(this.data).some((key) => key !== LIFETIME);
+  }
+
+  save() {
+    return this.#write((canSetCookie) => this.#save(canSetCookie));
+  }
+
   /** @type {api.Session['commit']} */
-  commit() {
+  commit({ extendCookie = true } = {}) {
     return this.#write(async (canSetCookie) => {
       await this.#save(canSetCookie);
-      if (canSetCookie && this.#isCookieAging()) await this.#extendCookie();
+      if (canSetCookie && extendCookie && this.#isCookieAging()) await this.#extendCookie();
     }).then(() => {
       const cookie = this.#newCookie;
       this.#newCookie = undefined;
@@ -99,12 +116,7 @@ class Session {
       if (!user) throw new TypeError('the user must not be empty');
       if (!canSetCookie) throw noCookie('a login');
       if (this.#core.user && this.#core.user !== user) this.#show({});
-      // A second login would keep the idle time that the first one has set.
-      const idle = !maxAge && this.user === user && this.#lifetime?.maxAge
-        ? record(await this.#sessions.inNamespace('POLICY')).idle : undefined;
-      const staged = this.#stage(meta);
-      staged.data[LIFETIME] = startingNow(checkMaxAge(maxAge));
-      await staged.login(user, undefined, option('IDLE', idle));
+      await this.#login(user, maxAge, meta);
     });
   }
 
@@ -112,15 +124,46 @@ class Session {
     return this.#write(async (canSetCookie) => {
       if (!this.user) throw new CloakroomError('NOSESSION nobody is logged in');
       if (!canSetCookie) throw noCookie('a login');
-      await this.#stage().reauth();
+      await (this.#changesUser() ? this.#save(canSetCookie) : this.#stage().reauth());
     });
   }
 
   renew() {
     return this.#write(async (canSetCookie) => {
       if (!canSetCookie) throw noCookie('a new id');
+      if (this.#changesUser()) await this.#save(canSetCookie);
       await (this.id ? this.#stage().renew() : this.#save(canSetCookie));
     });
+  }
+
+  /** @param {string[]} keys to keep */
+  regenerate(keys = []) {
+    return this.#write(async (canSetCookie) => {
+      const { user } = this.#core;
+      const kept = Object.fromEntries(
+        Object.entries(this.data).filter(([key]) => keys.includes(key)));
+      const keptUser = keys.includes('user') ? this.user : this.#options.userOf?.(kept);
+      if (!canSetCookie && (keptUser || Object.keys(kept).length)) throw noCookie('a new session');
+      if (user && user === keptUser) {
+        this.#show(kept);
+        return this.#stage().renew();
+      }
+      if (!await this.#core.destroy()) this.#loggedOutUser ||= user;
+      this.#clear();
+      this.#show(kept);
+      if (keptUser) this.#assignedUser = keptUser;
+    });
+  }
+
+  reload() {
+    return this.#write(async () => {
+      if (this.id) await this.#core.reload();
+      this.#revert();
+    });
+  }
+
+  touch() {
+    if (this.id) this.#enqueue(() => this.#core.touch()).catch(() => {});
   }
 
   /** @type {api.Session['logout']} */
@@ -129,8 +172,8 @@ class Session {
       if (!keepData) {
         await this.#core.destroy();
         this.#clear();
-      } else if (this.#core.user) {
-        await this.#stage().logout();
+      } else {
+        await this.#logOut();
       }
     });
   }
@@ -147,20 +190,21 @@ class Session {
   }
 
   devices() {
-    return this.#enqueue(() => this.#sessions.devices(this.user ?? '', this.#core.id));
+    return this.#asUser([], () => this.#core.devices());
   }
 
   /** @param {string} handle */
   endDevice(handle) {
-    return this.#enqueue(() => this.#sessions.endDevice(this.user ?? '', handle));
+    return this.#asUser(false, (user) => this.#sessions.endDevice(user, handle));
   }
 
-  endOthers() {
-    return this.#enqueue(() => this.#sessions.endAll(this.user ?? '', this.#core.id));
+  endOtherDevices() {
+    return this.#asUser(0, () => this.#core.endOtherDevices());
   }
 
-  endAll() {
-    return this.#write(async () => {
+  endAllDevices() {
+    return this.#write(async (canSetCookie) => {
+      if (this.user && this.#changesUser()) await this.#save(canSetCookie);
       if (!this.#core.user) return 0;
       const count = await this.#sessions.endAll(this.#core.user);
       this.#clear();
@@ -168,7 +212,7 @@ class Session {
     });
   }
 
-  why() {
+  whyEnded() {
     return this.#enqueue(async () => {
       let ended = null;
       for (const id of idsOf(this.#options.cookie)) ended ??= await this.#sessions.why(id);
@@ -176,12 +220,26 @@ class Session {
     });
   }
 
-  ended() {
-    return this.#enqueue(() => this.#sessions.ended(this.user ?? ''));
+  endedDevices() {
+    return this.#asUser([], (user) => this.#sessions.ended(user));
+  }
+
+  /** Runs a call for the user, after a login that so far is only an assignment.
+   * @template T @param {T} otherwise @param {(user: string) => Promise<T>} call */
+  async #asUser(otherwise, call) {
+    if (this.#changesUser()) await this.save();
+    return this.#enqueue(async () => {
+      // A socket's write can fail although its login lasts.
+      const user = this.#core.isHeld ? this.#core.user : this.user;
+      return user ? call(user) : otherwise;
+    });
   }
 
   /** @template T @param {() => Promise<T>} call */
   async #enqueue(call) {
+    if (this.#options.isSkipped) {
+      throw new CloakroomError('SKIPPED the option skip leaves this request without a session');
+    }
     this.#pendingCalls++;
     const result = this.#lastCall.then(call).finally(() => this.#pendingCalls--);
     this.#lastCall = result.catch(() => {});
@@ -191,19 +249,30 @@ class Session {
   /** Runs a call that may change the data or the id.
    * @template T @param {(canSetCookie: boolean) => Promise<T>} call */
   #write(call) {
-    const canSetCookie = this.#options.canSetCookie?.() ?? true;
+    const canSetCookie = this.#canSetCookie();
     return this.#enqueue(async () => {
       try {
         return await call(canSetCookie);
       } catch (error) {
         // Rights that were meant for a new id must not reach the old one with a later commit.
-        this.#core.data = this.#core.storedData();
-        this.#show(this.#core.data);
+        this.#revert();
         throw error;
       } finally {
         if (canSetCookie && this.#isCookieOutdated()) this.#issueCookie();
+        this.#isNamedByData =
+          Boolean(this.#core.user && this.#options.userOf?.(this.#core.storedData()));
       }
     });
+  }
+
+  #canSetCookie() {
+    return this.#options.canSetCookie?.() ?? true;
+  }
+
+  #revert() {
+    this.#assignedUser = this.#nextId = undefined;
+    this.#core.data = this.#core.storedData();
+    this.#show(this.#core.data);
   }
 
   /** Replaces the contents of `data`, to which the application may hold a reference.
@@ -215,20 +284,49 @@ class Session {
 
   #clear() {
     this.#core = this.#sessions.blank();
-    this.#show({});
+    this.#revert();
   }
 
-  /** @returns {Lifetime | undefined} */
+  /** @returns {import('./lifetime').Lifetime | undefined} */
   get #lifetime() {
     return this.#core.data[LIFETIME];
   }
 
-  get #cookieAge() {
-    return this.#lifetime && (this.#lifetime.maxAge ?? DEFAULT_COOKIE_AGE);
+  /** The user that an assignment has chosen, to `user` or to the data. Undefined without one. */
+  #pendingUser() {
+    const { userOf } = this.#options;
+    if (this.#assignedUser !== undefined || !userOf) return this.#assignedUser;
+    const named = userOf(this.data);
+    if (named) return named === this.#core.user ? undefined : named;
+    return this.#isNamedByData ? '' : undefined;
   }
 
-  #hasChanges() {
-    return this.#core.changedKeys(this.data).some((key) => key !== LIFETIME);
+  #changesUser() {
+    return (this.#pendingUser() ?? this.#core.user) !== this.#core.user;
+  }
+
+  /** @param {string} user @param {number | null} [maxAge] @param {api.Meta} [meta]
+   * @param {string} [id] */
+  async #login(user, maxAge, meta, id) {
+    // A second login would keep the idle time that the first one has set.
+    const idle = !maxAge && this.#core.user === user && this.#lifetime?.maxAge
+      ? record(await this.#sessions.inNamespace('POLICY')).idle : undefined;
+    const staged = this.#stageFor(user, meta);
+    staged.data[LIFETIME] = startingNow(checkMaxAge(maxAge));
+    await staged.login(user, id, option('IDLE', idle));
+  }
+
+  async #logOut() {
+    const staged = this.#stageFor('');
+    if (staged.user) await staged.logout();
+  }
+
+  /** As `#stage`, for a login or logout. @param {string} user @param {api.Meta} [meta] */
+  #stageFor(user, meta) {
+    const { userOf } = this.#options;
+    for (const key of userOf ? keysOfOtherUser(this.data, userOf, user) : []) delete this.data[key];
+    this.#assignedUser = undefined;
+    return this.#stage(meta);
   }
 
   /** Prepares the core's session for a write. @param {api.Meta} [extraMeta] */
@@ -241,9 +339,23 @@ class Session {
 
   /** @param {boolean} canSetCookie */
   async #save(canSetCookie) {
-    if (!this.#hasChanges()) return;
-    if (!this.id && !canSetCookie) throw noCookie('a new session');
-    await this.#stage().commit();
+    if (!this.isModified()) return;
+    const { user } = this;
+    const id = this.id ? undefined : this.#nextId;
+    if (!this.#changesUser()) {
+      if (!this.id && !canSetCookie) throw noCookie('a new session');
+      this.#assignedUser = undefined;
+      if (this.isModified()) await this.#stage().commit(id);
+    } else if (!user) {
+      await this.#logOut();
+    } else {
+      if (!canSetCookie) throw noCookie('a login');
+      // This may be a renewal by hand, which must not undo a logout.
+      if (user === this.#loggedOutUser) throw new CloakroomError('NOSESSION the session has ended');
+      const isAtHome = id && slotOf(id) === slotOf(user);
+      await this.#login(user, this.#options.maxAge, undefined, isAtHome ? id : undefined);
+    }
+    this.#nextId = undefined;
   }
 
   /** An id that another request has replaced must not overwrite that request's cookie. */
@@ -252,10 +364,8 @@ class Session {
     return cookie !== this.#value && !(isStale && idsOf(this.#value).includes(id));
   }
 
-  /** Whether half of the cookie's lifetime has passed. */
   #isCookieAging() {
-    const [maxAge = Infinity, sentAt = 0] = [this.#cookieAge, this.#lifetime?.sentAt];
-    return !this.#core.isStale && Date.now() - sentAt > maxAge * 1000 / 2;
+    return !this.#core.isStale && !this.#options.socket && isAging(this.#lifetime);
   }
 
   /** Sends the cookie again, so that it lasts while the session is in use. The write shows whether
@@ -270,9 +380,11 @@ class Session {
 
   #issueCookie() {
     this.#value = this.#core.cookie;
-    this.#newCookie = { value: this.#value, maxAge: this.#value ? this.#cookieAge : 0 };
+    this.#newCookie = { value: this.#value, maxAge: this.#value ? cookieAgeOf(this.#lifetime) : 0 };
     this.#options.onCookie?.(this.#newCookie);
   }
 }
 
-module.exports = { Session, checkMaxAge, maxAgeOf };
+addOlderNames(Session);
+
+module.exports = { Session };

@@ -1,10 +1,13 @@
 // The class `Sessions` of cloakroom-session/core. core.d.ts describes its calls.
 'use strict';
 const core = require('../core/sessions');
+const { hideFalseUser, userFinder } = require('../core/users');
 const { text } = require('../link');
-const { closeWith } = require('../sockets/close-with');
-const { Watcher } = require('../sockets/watcher');
-const { Session, checkMaxAge, maxAgeOf } = require('./session');
+const { addOlderNames } = require('../older-names');
+const { Sockets } = require('../sockets/sockets');
+const { facadeOf, sessionOf } = require('./facade');
+const { checkMaxAge, maxAgeOf } = require('./lifetime');
+const { Session } = require('./session');
 
 /** @import * as api from '../../core' */
 
@@ -14,20 +17,33 @@ const COOKIE_VALUE = /^[\w.~-]{22,256}$/;
 class Sessions {
   #core;
   #maxAge;
-  #watcher;
+  #userOf;
+  #sockets;
 
   /** @param {api.SessionsOptions} options */
-  constructor({ maxAge, ...options }) {
+  constructor({ maxAge, user, ...options }) {
     this.#core = new core.Sessions({ ...options, lifetime: maxAgeOf });
     this.#maxAge = checkMaxAge(maxAge);
-    this.#watcher = new Watcher(this.#core, options);
+    if (user !== undefined && typeof user !== 'function') {
+      throw new TypeError("the option user must be a function of the session's data");
+    }
+    this.#userOf = user && userFinder(user);
+    this.#sockets = new Sockets(options);
   }
 
-  /** @param {string | null} [value] @param {api.OpenOptions} [options] */
-  async open(value, options) {
+  /** @param {string | null} [value] @param {import('./session').Options} [options] */
+  async open(value, options = {}) {
     const cookie = value && COOKIE_VALUE.test(text(value)) ? value : '';
-    const stored = await this.#core.open(cookie);
-    return new Session(this.#core, stored, { ...options, cookie, maxAge: this.#maxAge });
+    const isCookieless = options.canSetCookie?.() === false;
+    const stored = await this.#core.open(cookie,
+      options.socket ? 'socket' : isCookieless ? 'cookieless' : 'page');
+    stored.isHeld = options.socket || isCookieless;
+    if (stored.replaced && !options.socket) await stored.reportReuse();
+    if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf);
+    return facadeOf(new Session(this.#core, stored, {
+      ...(options.socket && { canSetCookie: () => false }),
+      ...options, cookie, maxAge: this.#maxAge, userOf: this.#userOf,
+    }));
   }
 
   /** @type {api.Sessions['devices']} */
@@ -40,25 +56,32 @@ class Sessions {
     return this.#core.endDevice(text(user), handle);
   }
 
-  /** @type {api.Sessions['endAll']} */
-  async endAll(user) {
+  /** @type {api.Sessions['endAllDevices']} */
+  async endAllDevices(user) {
     return this.#core.endAll(text(user));
   }
 
-  /** @type {api.Sessions['ended']} */
-  async ended(user) {
+  /** @type {api.Sessions['endedDevices']} */
+  async endedDevices(user) {
     return this.#core.ended(text(user));
   }
 
   /** @type {api.Sessions['watch']} */
   watch(session, onEnd) {
-    return this.#watcher.watch(Session.loginOf(session), onEnd);
+    return this.#sockets.watcher.watch(Session.coreOf(sessionOf(session)), onEnd);
   }
 
   /** @type {api.Sessions['closeWith']} */
   closeWith(socket, session) {
-    return closeWith(this.#watcher, socket, Session.loginOf(session));
+    return this.#sockets.closeWith(socket, Session.coreOf(sessionOf(session)));
+  }
+
+  /** @type {api.Sessions['guard']} */
+  guard(io) {
+    this.#sockets.socketIo.guard(io);
   }
 }
+
+addOlderNames(Sessions);
 
 module.exports = { Sessions };

@@ -1,10 +1,7 @@
-// What the data of express-session mean: the cookie's lifetime, and who is logged in.
+// What the data of express-session mean: above all, the cookie's lifetime.
 'use strict';
-const { text } = require('../link');
 
 /** @import { Data } from '../core/fields' */
-/** @import { Session } from '../core/session' */
-/** @typedef {(data: Data) => string} UserOf empty for a visitor */
 
 /** The cookie's lifetime, if it has one. It is rounded up because express-session sometimes loses a
  * millisecond of it. @param {Data} data */
@@ -39,56 +36,10 @@ function withExpiry(data) {
   return data;
 }
 
-/** @param {Data} data */
-function passportUser({ passport }) {
-  const user = passport?.user;
-  if (typeof user !== 'object' || user === null) return user;
-  const id = user.id ?? user._id ?? user.sub ?? user.username ?? user.email;
-  if (id === undefined) throw new TypeError("Passport's user has no id: set the option `user`");
-  return id;
-}
-
-/** The option `user` may throw for anonymous sessions, as `(session) => session.user.id` does.
- * @param {(data: any) => unknown} find @param {Data} data */
-function callUser(find, data) {
-  try {
-    return find(data);
-  } catch (error) {
-    if (error instanceof ReferenceError) throw error;
-    try {
-      find({ cookie: data?.cookie });
-    } catch {
-      return undefined;
-    }
-    throw error;
-  }
-}
-
-/** @param {(data: any) => unknown} find the option `user` @returns {UserOf} */
-function userFinder(find = passportUser) {
-  return (data) => {
-    const user = callUser(find, data);
-    return user || user === 0 ? text(user) : '';
-  };
-}
-
 /** @param {any} req */
 const defaultMeta = (req) => ({
   agent: req.headers['user-agent']?.slice(0, 256),
   ip: req.ip ?? req.socket?.remoteAddress,
 });
 
-/** Hides keys that name a user whom the server has not logged in.
- * @param {Session} session @param {UserOf} userOf */
-function hideFalseUser(session, userOf) {
-  const isFalse = (/** @type {Data} */ part) => ![session.user, ''].includes(userOf(part));
-  if (!isFalse(session.data)) return;
-  const keys = Object.keys(session.data).filter((key) => key !== 'cookie');
-  const naming = keys.filter((key) => isFalse({ [key]: session.data[key] }));
-  for (const key of naming.length ? naming : keys) session.ignore(key);
-}
-
-module.exports = {
-  callUser, defaultMeta, hideFalseUser, isEmpty, isExpired, secondsOf, snapshot, storable,
-  userFinder, withExpiry,
-};
+module.exports = { defaultMeta, isEmpty, isExpired, secondsOf, snapshot, storable, withExpiry };

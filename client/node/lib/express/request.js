@@ -38,7 +38,7 @@ class RequestSession extends Session {
   /** @param {Callback} callback */
   reload(callback) {
     const { req } = this;
-    visitOf(req).idToLoad(this).then((id) => super.reload.call({ req, id }, callback));
+    visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
     return this;
   }
 

@@ -3,15 +3,16 @@
 const { Store } = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
 const { Sessions } = require('../core/sessions');
+const { hideFalseUser, passportId, userFinder } = require('../core/users');
 const { isOwnId } = require('../ids');
 const { CloakroomError, hasCode, record, text } = require('../link');
-const { closeWith, stopOnClose } = require('../sockets/close-with');
-const { Watcher } = require('../sockets/watcher');
-const {
-  defaultMeta, hideFalseUser, isExpired, secondsOf, snapshot, userFinder, withExpiry,
-} = require('./data');
+const { addOlderNames } = require('../older-names');
+const { Sockets } = require('../sockets/sockets');
+const { stopOnClose } = require('../sockets/watcher');
+const { defaultMeta, isExpired, secondsOf, snapshot, withExpiry } = require('./data');
 const { OldKeys } = require('./old-keys');
 const { coreOf, setCore, visitOf } = require('./request');
+const { forSockets } = require('./sockets');
 const { Visit } = require('./visit');
 const { write } = require('./write');
 
@@ -20,11 +21,14 @@ const { write } = require('./write');
 
 class CloakroomStore extends Store {
   #sessions;
-  #watcher;
+  #sockets;
   /** @type {OldKeys | undefined} */
   #oldKeys;
   /** @type {import('./visit').Site} */
   #site;
+  /** @type {import('../core/session').Session | undefined} set only while `get` reports no session.
+   * express-session then calls `generate`, which is the first to see the request. */
+  #missed;
 
   /** @param {api.StoreOptions} options */
   constructor(options) {
@@ -32,10 +36,11 @@ class CloakroomStore extends Store {
     this.#sessions = new Sessions({
       ...options, lifetime: secondsOf, retire: (id) => this.#oldKeys?.delete(id),
     });
-    this.#watcher = new Watcher(this.#sessions, options);
+    this.#sockets = new Sockets(options, (middleware) => this.forSockets(middleware));
     if (options.takeOver) this.#oldKeys = new OldKeys(options.takeOver, options.client);
     this.#site = {
-      userOf: userFinder(options.user),
+      userOf: userFinder(options.user ?? ((data) => passportId(data.passport?.user))),
+      warn: options.warn ?? console.warn,
       meta: options.meta ?? defaultMeta,
       generate() {
         throw new Error('the store is not in use: pass it to express-session as `store`');
@@ -64,8 +69,10 @@ class CloakroomStore extends Store {
   get generate() {
     return (/** @type {any} */ req) => {
       const visit = this.#findVisit(req);
-      if (visit) visit.regenerate().catch(visit.failResponse);
-      else new Visit(this.#site, req, this.#sessions.blank()).begin();
+      if (visit) return void visit.regenerate().catch(visit.failResponse);
+      const core = this.#missed ?? this.#sessions.blank();
+      this.#missed = undefined;
+      new Visit(this.#site, req, core).begin();
     };
   }
 
@@ -87,14 +94,30 @@ class CloakroomStore extends Store {
 
   /** @param {string} sid @param {Callback} [callback] */
   get(sid, callback) {
-    return answer(this.#open(sid).then((core) => (
-      core.id ? setCore(withExpiry(core.data), core) : null)), callback);
+    const purpose = this.#site.purpose ?? (callback ? 'unknown' : 'page');
+    /** @type {import('../core/session').Session | undefined} */
+    let missed;
+    const reading = this.#open(sid, purpose).then((core) => {
+      if (core.replaced) missed = core;
+      return core.id ? setCore(withExpiry(core.data), core) : null;
+    });
+    return answer(reading, callback && ((error, data) => {
+      this.#missed = missed;
+      try {
+        callback(error, data);
+      } finally {
+        if (purpose === 'unknown') this.#missed?.reportReuse().catch(() => {});
+        this.#missed = undefined;
+      }
+    }));
   }
 
-  /** @param {string} id */
-  async #open(id) {
-    let core = await this.#sessions.open(id);
-    if (!core.id && this.#oldKeys && !isOwnId(id)) core = await this.#takeOver(id, this.#oldKeys);
+  /** @param {string} id @param {import('../core/sessions').Purpose} [purpose] */
+  async #open(id, purpose) {
+    let core = await this.#sessions.open(id, purpose);
+    if (!core.id && !core.replaced && this.#oldKeys && !isOwnId(id)) {
+      core = await this.#takeOver(id, this.#oldKeys);
+    }
     if (core.id) hideFalseUser(core, this.#site.userOf);
     return core;
   }
@@ -175,20 +198,21 @@ class CloakroomStore extends Store {
     return this.#visit(req).reauth();
   }
 
-  /** @param {any} who @returns {Promise<{user: string, id?: string}>} */
+  /** @param {any} who
+   * @returns {Promise<{user: string, core?: import('../core/session').Session}>} */
   async #identify(who) {
     if (typeof who !== 'object') return { user: text(who) };
     const visit = this.#visit(who);
     await visit.saveUser();
-    const { user, id } = visit.core;
+    const { core } = visit;
     // After `req.session.destroy()`, the request still stands for its user.
-    return who.session ? { user, id: id || undefined } : { user: visit.lastUser };
+    return who.session ? { user: core.user, core } : { user: visit.lastUser };
   }
 
   /** @type {api.CloakroomStore['devices']} */
   async devices(who) {
-    const { user, id } = await this.#identify(who);
-    return this.#sessions.devices(user, id);
+    const { user, core } = await this.#identify(who);
+    return core ? core.devices() : this.#sessions.devices(user);
   }
 
   /** @type {api.CloakroomStore['endDevice']} */
@@ -196,30 +220,30 @@ class CloakroomStore extends Store {
     return this.#sessions.endDevice((await this.#identify(who)).user, handle);
   }
 
-  /** @type {api.CloakroomStore['endOthers']} */
-  async endOthers(req) {
-    const { user, id } = await this.#identify(req);
-    return this.#sessions.endAll(user, id);
+  /** @type {api.CloakroomStore['endOtherDevices']} */
+  async endOtherDevices(req) {
+    const { user, core } = await this.#identify(req);
+    return core ? core.endOtherDevices() : this.#sessions.endAll(user);
   }
 
-  /** @type {api.CloakroomStore['endAll']} */
-  async endAll(who) {
-    const { user, id } = await this.#identify(who);
+  /** @type {api.CloakroomStore['endAllDevices']} */
+  async endAllDevices(who) {
+    const { user, core } = await this.#identify(who);
     const count = await this.#sessions.endAll(user);
-    if (user && id) {
+    if (user && core) {
       const visit = this.#visit(who);
       await visit.destroy().finally(() => visit.clear());
     }
     return count;
   }
 
-  /** @type {api.CloakroomStore['why']} */
-  async why(req) {
+  /** @type {api.CloakroomStore['whyEnded']} */
+  async whyEnded(req) {
     return this.#sessions.why(this.#findVisit(req)?.cookieId);
   }
 
-  /** @type {api.CloakroomStore['ended']} */
-  async ended(who) {
+  /** @type {api.CloakroomStore['endedDevices']} */
+  async endedDevices(who) {
     return this.#sessions.ended((await this.#identify(who)).user);
   }
 
@@ -227,17 +251,32 @@ class CloakroomStore extends Store {
   async watch(req, onEnd) {
     const visit = this.#visit(req);
     await visit.saveUser();
-    const watching = this.#watcher.watch(visit.core, onEnd);
+    const watching = this.#sockets.watcher.watch(visit.core, onEnd);
     // Socket.IO's first polling request ends long before its socket.
     const { res, _query: isSocketIo } = /** @type {any} */ (req);
-    return res?.once && !isSocketIo ? stopOnClose(watching, res, res.destroyed) : watching;
+    if (!res?.once || isSocketIo) return watching;
+    // A stalled stream stays open after `res.end`, and a write to it would end the process.
+    res.on('error', () => {});
+    return stopOnClose(watching, res, res.destroyed);
   }
 
   /** @type {api.CloakroomStore['closeWith']} */
   closeWith(socket, req = /** @type {any} */ (socket)?.request) {
     if (!req) throw new TypeError('closeWith needs the request of a ws socket');
-    return closeWith(this.#watcher, socket, this.#findVisit(req)?.core);
+    return this.#sockets.closeWith(socket, this.#findVisit(req)?.core);
+  }
+
+  /** @type {api.CloakroomStore['forSockets']} */
+  forSockets(middleware) {
+    return forSockets(this.#site, middleware);
+  }
+
+  /** @type {api.CloakroomStore['guard']} */
+  guard(io) {
+    this.#sockets.socketIo.guard(io);
   }
 }
+
+addOlderNames(CloakroomStore);
 
 module.exports = { CloakroomStore };

@@ -2,12 +2,13 @@
 'use strict';
 const { promisify } = require('node:util');
 const { Cookie } = /** @type {any} */ (require('express-session'));
-const { noCookie } = require('../headers');
+const { isEventStream, noCookie } = require('../headers');
 const { idsOf, newId } = require('../ids');
 const { hasCode } = require('../link');
 const { isEmpty, secondsOf, snapshot, storable, withExpiry } = require('./data');
 const { attachSession, attachVisit, coreOf, setCore } = require('./request');
 const { canSetCookie, responseOf, saveBeforeSending } = require('./response');
+const { isPoll, isSocket, readFor } = require('./sockets');
 const { write } = require('./write');
 
 /** @import { Data } from '../core/fields' */
@@ -17,16 +18,19 @@ const { write } = require('./write');
 
 /**
  * @typedef {object} Site What the visits of a store share.
- * @property {import('./data').UserOf} userOf
+ * @property {import('../core/users').UserOf} userOf
+ * @property {(message: string) => void} warn
  * @property {(req: any) => Record<string, string | undefined>} meta
  * @property {(req: any) => void} generate express-session's way to begin a session
  * @property {{req: any, isSaved: boolean}} [ending] set only during the synchronous `res.end` of
  *   express-session, to tell its calls of the store from the application's
+ * @property {import('../core/sessions').Purpose} [purpose] of the `get` that is about to be called
  */
 
 class Visit {
   #req;
   #res;
+  #isSocket;
   /** @type {Promise<unknown> | undefined} the last step, until it is done */
   #pending;
   /** @type {Set<Data>} the data of the writes that wait for their turn */
@@ -61,6 +65,7 @@ class Visit {
     if (core.id && idsOf(String(req.sessionID)).length > 1) this.#firstId = req.sessionID;
     this.#req = req;
     this.#res = responseOf(req);
+    this.#isSocket = isSocket(req, this.#res);
     attachVisit(req, this);
     if (this.#res) saveBeforeSending(req, this.#res, this);
   }
@@ -68,11 +73,13 @@ class Visit {
   /** Goes on with a session that was loaded. @param {Session} core @param {Data} data */
   load(core, data) {
     core.graceUntil = this.core.graceUntil;
+    core.isHeld = this.core.isHeld;
     if (core.id !== this.core.id) this.#nextId = this.#draftId = undefined;
     this.core = core;
     this.lastUser = core.user || this.lastUser;
     this.#isRegenerated = false;
     this.assigned = undefined;
+    this.#settleKind();
     return attachSession(this.#req, data, core);
   }
 
@@ -81,6 +88,18 @@ class Visit {
     this.clear();
     this.#isRegenerated = false;
     this.#firstId = this.#draftId = newId();
+    this.#settleKind();
+  }
+
+  /** Makes up for the fact that the session was read before the request was known. */
+  #settleKind() {
+    const { core } = this;
+    // A long poll can end after the browser has got a newer cookie, so it must set none.
+    if (isPoll(this.#req) || (this.#isSocket && core.replaced)) this.assigned = { id: undefined };
+    else if (this.#isSocket) core.holdHandle().catch(() => {}); // a logout asks again
+    else if (core.replaced && !isEventStream(this.#req.method, this.#req.headers?.accept)) {
+      this.#enqueue(() => core.reportReuse()).catch(() => {});
+    }
   }
 
   /** Gives the request an empty session object. The old one keeps its id, and cannot be saved. */
@@ -144,10 +163,11 @@ class Visit {
     return session === this.#req.session ? this.#chooseId() ?? this.core.id : session.id;
   }
 
-  /** @param {any} session @returns {Promise<string>} */
-  async idToLoad(session) {
+  /** @param {any} session @param {(id: string) => void} load express-session's way to reload */
+  async reload(session, load) {
     await this.#pending;
-    return (!this.#isRegenerated && coreOf(session)?.id) || session.id;
+    const id = (!this.#isRegenerated && coreOf(session)?.id) || session.id;
+    readFor(this.site, this.core.isHeld ? 'reload' : 'page', () => load(id));
   }
 
   /** Runs the steps of a request in order, also if it does not wait for each.
@@ -165,7 +185,9 @@ class Visit {
 
   /** The callback for calls that have none. @type {Callback} */
   failResponse = (error) => {
-    if (!hasCode(error, 'NOSESSION')) this.#unreported ??= error;
+    if (!error) return;
+    if (this.#isSocket) this.site.warn(`cloakroom-session: a socket's call has failed: ${error}`);
+    else if (!hasCode(error, 'NOSESSION')) this.#unreported ??= error;
   };
 
   /** Stores the session as it is at this moment. @param {boolean} [isImplicit] */

@@ -6,25 +6,26 @@
 'use strict';
 const { setTimeout: sleep } = require('node:timers/promises');
 const { sendToNode } = require('../clients');
-const { hasCode, record, sender } = require('../link');
+const { hasCode, sender } = require('../link');
 const { SideConnection } = require('./side-connection');
 const { Subscription } = require('./subscription');
 
 /** @import { CloseReason, Watch, WatchOptions } from '../../sockets' */
-/** @import { Options, Sessions } from '../core/sessions' */
+/** @import { Session } from '../core/session' */
+/** @import { Options } from '../core/sessions' */
 /**
- * @typedef {object} Entry One watch. It keeps no token, because a renewal replaces that.
+ * @typedef {object} Login It has no token, because a renewal replaces that.
  * @property {string} user
  * @property {string} handle empty until the server has told it
  * @property {number} mark changes with each password check
- * @property {(reason: CloseReason) => void} [onEnd] unset when the watch is over
  */
+/** @typedef {Login & {onEnd?: (reason: CloseReason) => void}} Entry `onEnd` is unset at its end */
 
 const PAIRS_MAX = 1000;
 const TICK_MS = 250;
 const PROBES_PER_OUTAGE = 60;
 const TIMER_MS_MAX = 2 ** 31 - 1;
-const OPEN_RETRY_MS = 3000; // well within the grace of a renewed token
+const OPEN_RETRY_MS = 3000;
 
 /** Removes as many entries as one check can name. @param {Set<Entry>} entries */
 function takeBatch(entries) {
@@ -36,8 +37,15 @@ function takeBatch(entries) {
   return batch;
 }
 
+/** @param {Promise<Watch>} watching @param {any} emitter @param {boolean} isClosed */
+function stopOnClose(watching, emitter, isClosed) {
+  const stop = () => watching.then((watch) => watch.stop());
+  if (isClosed) stop();
+  else emitter.once('close', stop);
+  return watching;
+}
+
 class Watcher {
-  #sessions;
   #options;
   #send;
   #connection;
@@ -58,15 +66,11 @@ class Watcher {
   /** @type {Set<string>} */
   #warnings = new Set();
 
-  /** @param {Sessions} sessions
-   * @param {Pick<Options, 'client' | 'namespace' | 'warn'> & WatchOptions} options */
-  constructor(sessions, {
-    client, namespace, warn = console.warn, checkEvery = 10000, maxOutage = 30000,
-  }) {
+  /** @param {Pick<Options, 'client' | 'namespace' | 'warn'> & WatchOptions} options */
+  constructor({ client, namespace, warn = console.warn, checkEvery = 10000, maxOutage = 30000 }) {
     if (!(checkEvery > 0 && checkEvery <= TIMER_MS_MAX && maxOutage > 0)) {
       throw new RangeError('checkEvery and maxOutage must be positive numbers of milliseconds');
     }
-    this.#sessions = sessions;
     this.#options = { namespace, warn, checkEvery, maxOutage };
     this.#send = sender(client);
     const timeoutMs = Math.min(Math.max(maxOutage / 2, 1000), 15000);
@@ -82,10 +86,11 @@ class Watcher {
   /**
    * Calls `onEnd` at most once, and only after the promise has resolved. It never rejects.
    * A visitor is not watched, because a login would make the handle a user's.
-   * @param {{id: string, user: string} | undefined} session undefined if it could not be loaded
-   * @param {(reason: CloseReason) => unknown} onEnd @returns {Promise<Watch>}
+   * @param {Session | undefined} session undefined if it could not be loaded
+   * @param {(reason: CloseReason) => unknown} onEnd
+   * @param {(login: Login) => void} [onOpen] @returns {Promise<Watch>}
    */
-  watch(session, onEnd) {
+  watch(session, onEnd, onOpen) {
     if (typeof onEnd !== 'function') throw new TypeError('watch needs a callback');
     return new Promise((resolve) => {
       /** @type {Entry} */
@@ -95,29 +100,47 @@ class Watcher {
         touch: () => this.#touch(entry),
         stop: () => this.#remove(entry),
       };
-      if (session && !session.user) return resolve(watch);
+      if (session && !session.user && !session.awaitsCookie) return resolve(watch);
       entry.onEnd = (reason) => {
         watch.reason = reason;
         resolve(watch);
         setImmediate(() => Promise.resolve(reason).then(onEnd).catch((error) => (
           this.#options.warn(`cloakroom-session: closing a socket has failed: ${error?.stack}`))));
       };
-      if (session) return this.#open(entry, session.id).then(() => resolve(watch));
-      this.#warnOnce('the session middleware has not run for a socket');
-      this.#end(entry, 'unavailable');
+      if (!session) {
+        this.#warnOnce('the session middleware has failed or has not run for a socket');
+        this.#end(entry, 'unavailable');
+      } else if (session.user) {
+        this.#open(entry, session).then(() => {
+          onOpen?.({ user: entry.user, handle: entry.handle, mark: entry.mark });
+          resolve(watch);
+        });
+      } else { // the pause slows down a client that reconnects at once
+        setTimeout(() => this.#end(entry, 'reauth'), TICK_MS);
+      }
     });
   }
 
-  /** @param {Entry} entry @param {string} id */
-  async #open(entry, id) {
+  /** Whether a login has neither ended nor had a password check. In doubt it is false.
+   * @param {Login} login */
+  async confirms({ user, handle, mark }) {
+    const words = ['SESSION.CHECK', this.#options.namespace, 'USERS', 1, user, handle];
+    const marks = await this.#send(user, words).catch(() => []);
+    return mark > 0 && Number(marks[0]) === mark;
+  }
+
+  /** @param {Entry} entry @param {Session} session */
+  async #open(entry, session) {
+    const { id } = session;
     this.#expectAnswer(entry);
     this.#start();
     const giveUp = performance.now() + OPEN_RETRY_MS;
     let found;
     while (entry.onEnd && !found) {
       try {
-        found = record(await this.#sessions.onToken('GET', id, 'NODATA', 'NOTOUCH', 'MARK'));
+        found = await session.hold(id, 'MARK');
       } catch (error) {
+        if (hasCode(error, 'REPLACED')) return this.#end(entry, 'reauth');
         this.#warnIfRefused(error);
         if (!hasCode(error, 'ERR', 'NOPERM') && performance.now() < giveUp) await sleep(TICK_MS);
         else this.#end(entry, 'unavailable');
@@ -291,4 +314,4 @@ class Watcher {
   }
 }
 
-module.exports = { Watcher };
+module.exports = { Watcher, stopOnClose };

@@ -1,0 +1,14 @@
+import type { Client } from './core.js';
+
+/** The plugin: `betterAuth({ database, plugins: [cloakroom({ client, namespace })] })`. */
+declare function cloakroom(options: cloakroom.Options): { id: 'cloakroom' };
+
+declare namespace cloakroom {
+  export interface Options {
+    client: Client;
+    namespace: string;
+  }
+  export { cloakroom, cloakroom as default };
+}
+
+export = cloakroom;

@@ -1,0 +1,163 @@
+// Answers the queries of a database adapter that concern the model `session`.
+'use strict';
+const { hasCode } = require('../link');
+const { parseReference } = require('./rows');
+
+/** @import { Row, Rows } from './rows' */
+/** @typedef {{field: string, value: any, operator?: string, connector?: string}} Clause */
+/** @typedef {Record<string, any> & {where?: Clause[]}} Query */
+
+/** @param {any} value */
+const plain = (value) => (value instanceof Date ? value.getTime() : value);
+
+/** @param {any} a @param {any} b */
+const equal = (a, b) => a === b || (a !== null && b !== null && String(a) === String(b));
+
+/** @type {Record<string, ((value: any, wanted: any) => boolean) | undefined>} */
+const OPERATORS = {
+  eq: equal,
+  ne: (value, wanted) => !equal(value, wanted),
+  in: (value, wanted) => wanted.some((/** @type {any} */ each) => equal(value, each)),
+  not_in: (value, wanted) => !OPERATORS.in?.(value, wanted),
+  lt: (value, wanted) => value !== null && value < wanted,
+  lte: (value, wanted) => value !== null && value <= wanted,
+  gt: (value, wanted) => value !== null && value > wanted,
+  gte: (value, wanted) => value !== null && value >= wanted,
+};
+
+/** @param {string} what */
+const unsupported = (what) => new Error(`cloakroom-session cannot ${what} for sessions`);
+
+/** @param {Clause[]} where @returns {(row: Row) => boolean} */
+function matcher(where) {
+  const tests = where.map(({ field, value, operator = 'eq', connector }) => {
+    const holds = OPERATORS[operator];
+    if (!holds || connector === 'OR') throw unsupported(`use ${holds ? 'OR' : operator}`);
+    return (/** @type {Row} */ row) => holds(plain(row[field]), plain(value));
+  });
+  return (row) => tests.every((test) => test(row));
+}
+
+/** The values to which the query limits a column. @param {Clause[]} where @param {string} name */
+function valuesOf(where, name) {
+  const clause = where.find(({ field, operator = 'eq' }) => (
+    field === name && ['eq', 'in'].includes(operator)));
+  return clause && [...new Set([clause.value].flat())];
+}
+
+/** Better Auth knows its errors by their name. @param {any} error @returns {never} */
+function explainLimit(error) {
+  if (!hasCode(error, 'SESSLIMIT')) throw error;
+  const message = 'You are logged in on too many devices';
+  throw Object.assign(new Error(message, { cause: error }), {
+    name: 'APIError', status: 'FORBIDDEN', statusCode: 403, headers: {},
+    body: { code: 'SESSION_LIMIT', message },
+  });
+}
+
+class SessionModel {
+  #rows;
+  /** @type {WeakSet<object>} */
+  #adapters = new WeakSet();
+  /** @type {Map<string, Promise<Row[]>>} in flight, and shared by concurrent deletions */
+  #listings = new Map();
+
+  /** @param {Rows} rows */
+  constructor(rows) {
+    this.#rows = rows;
+  }
+
+  /** Changes the adapter in place, because Better Auth keeps its schema checks by its identity.
+   * @param {any} adapter */
+  takeOver(adapter) {
+    if (this.#adapters.has(adapter)) return adapter;
+    this.#adapters.add(adapter);
+    for (const [name, call] of Object.entries(this.#calls(adapter))) {
+      const original = adapter[name]?.bind(adapter);
+      adapter[name] = async (/** @type {Query} */ query) => (
+        query.model === 'session' ? call(query) : original(query));
+    }
+    const transaction = adapter.transaction?.bind(adapter);
+    if (transaction) {
+      adapter.transaction = (/** @type {(inner: any) => any} */ work) => (
+        transaction((/** @type {any} */ inner) => work(this.takeOver(inner))));
+    }
+    return adapter;
+  }
+
+  /** @param {any} adapter @returns {Record<string, (query: Query) => Promise<unknown>>} */
+  #calls(adapter) {
+    const rows = this.#rows;
+    const present = async (/** @type {Row} */ row, /** @type {Query} */ { select, join }) => ({
+      ...(select?.length ? Object.fromEntries(select.map((/** @type {string} */ name) => (
+        [name, row[name]]))) : row),
+      ...(join?.user && {
+        user: await adapter.findOne({ model: 'user', where: [{ field: 'id', value: row.userId }] }),
+      }),
+    });
+    const update = async (/** @type {Query} */ query) => {
+      if (!valuesOf(query.where ?? [], 'token')) throw unsupported('update without a token');
+      const found = await this.#find(query);
+      return (await Promise.all(found.map(({ token }) => rows.update(token, query.update))))
+        .filter(Boolean);
+    };
+    const remove = async (/** @type {Row[]} */ found) => (
+      (await Promise.all(found.map((row) => rows.delete(row)))).filter(Boolean).length);
+    const refuse = (/** @type {string} */ name) => () => Promise.reject(unsupported(`run ${name}`));
+
+    return {
+      create: async (query) => present(await rows.create(query.data).catch(explainLimit), query),
+      findOne: async (query) => {
+        const [row] = await this.#find(query);
+        return row ? present(row, query) : null;
+      },
+      findMany: async (query) => {
+        const { sortBy, offset = 0, limit = Infinity, join } = query;
+        // Better Auth reads a row in this way before it deletes it. A login has the join.
+        const found = await this.#find(query, !join);
+        const sign = sortBy?.direction === 'desc' ? -1 : 1;
+        const isAfter = (/** @type {Row} */ a, /** @type {Row} */ b) => (
+          Number(a[sortBy.field] > b[sortBy.field]));
+        if (sortBy) found.sort((a, b) => sign * (isAfter(a, b) - isAfter(b, a)));
+        return Promise.all(found.slice(offset, offset + limit).map((row) => present(row, query)));
+      },
+      count: async (query) => (await this.#find(query)).length,
+      update: async (query) => (await update(query))[0] ?? null,
+      updateMany: async (query) => (await update(query)).length,
+      delete: async (query) => void await remove((await this.#find(query, true)).slice(0, 1)),
+      deleteMany: async (query) => {
+        const users = query.where?.length === 1 && valuesOf(query.where, 'userId');
+        if (!users) return remove(await this.#find(query, true));
+        const counts = await Promise.all(users.map((user) => rows.deleteOfUser(user)));
+        return counts.reduce((sum, count) => sum + count, 0);
+      },
+      consumeOne: refuse('consumeOne'),
+      incrementOne: refuse('incrementOne'),
+    };
+  }
+
+  /** @param {Query} query @param {boolean} takesReferences in place of tokens */
+  async #find({ where = [] }, takesReferences = false) {
+    const matches = matcher(where);
+    const [tokens, ids, users] = ['token', 'id', 'userId'].map((name) => valuesOf(where, name));
+    /** @type {Promise<Row | Row[] | undefined>[]} */
+    const reads = tokens?.map((token) => (takesReferences && parseReference(token)
+      ? this.#withReference(token) : this.#rows.withToken(token)))
+      ?? ids?.map((id) => this.#withReference(id))
+      ?? users?.map((user) => this.#rows.ofUser(user))
+      ?? [this.#rows.all()];
+    return (await Promise.all(reads)).flatMap((found) => found ?? []).filter(matches);
+  }
+
+  /** @param {unknown} id */
+  async #withReference(id) {
+    const user = parseReference(id)?.user;
+    if (!user) return undefined;
+    const listing = this.#listings.get(user)
+      ?? this.#rows.ofUser(user).finally(() => this.#listings.delete(user));
+    this.#listings.set(user, listing);
+    return (await listing).find((row) => row.id === id);
+  }
+}
+
+module.exports = { SessionModel };

@@ -1,0 +1,72 @@
+// The plugin for Better Auth. It takes the model `session` from the database adapter, and lets the
+// routes that revoke sessions understand the references in lists.
+'use strict';
+const { Sessions } = require('../core/sessions');
+const { SessionModel } = require('./adapter');
+const { Rows, parseReference } = require('./rows');
+
+/** @import * as api from '../../better-auth' */
+
+const REVOKING_PATHS = ['/revoke-session', '/revoke-other-sessions', '/admin/revoke-user-session'];
+
+/** For one request, lets `findSession` take a reference, but only after the caller's own session
+ * has been found. These routes recognize that session by its token, so it gets its reference too.
+ * @param {any} context Better Auth's, for this request */
+function acceptReferences(context) {
+  const { internalAdapter: internal } = context;
+  const referToOwn = () => {
+    const { session } = context.session;
+    context.session.session = { ...session, token: session.id };
+  };
+  context.internalAdapter = {
+    ...internal,
+    listSessions(/** @type {unknown[]} */ ...args) {
+      if (context.session) referToOwn();
+      return internal.listSessions(...args);
+    },
+    async findSession(/** @type {string} */ token) {
+      const user = context.session && parseReference(token)?.user;
+      if (!user) return internal.findSession(token);
+      referToOwn();
+      const session = (await internal.listSessions(user)).find((/** @type {any} */ { id }) => (
+        id === token));
+      return session ? { session, user: await internal.findUserById(user) } : null;
+    },
+  };
+}
+
+/** Signing out needs no login, and a session's id is no secret. @param {any} context */
+function ignoreReferences(context) {
+  const { internalAdapter: internal } = context;
+  context.internalAdapter = {
+    ...internal,
+    deleteSession: async (/** @type {string} */ token) => (
+      parseReference(token) ? undefined : internal.deleteSession(token)),
+  };
+}
+
+/** @param {string[]} paths @param {(context: any) => void} prepare */
+const before = (paths, prepare) => ({
+  matcher: (/** @type {any} */ { path }) => paths.includes(path),
+  handler: async (/** @type {any} */ { context }) => prepare(context),
+});
+
+/** @param {api.Options} options @returns {any} */
+function cloakroom({ client, namespace }) {
+  const sessions = new Sessions({ client, namespace });
+  return {
+    id: 'cloakroom',
+    init(/** @type {any} */ { adapter, options, tables }) {
+      if (!options.database || options.secondaryStorage) {
+        throw new TypeError('cloakroom-session needs Better Auth with a database and without '
+          + 'secondaryStorage. Otherwise it keeps sessions where a logout does not end them');
+      }
+      new SessionModel(new Rows(sessions, tables.session.fields)).takeOver(adapter);
+    },
+    hooks: {
+      before: [before(REVOKING_PATHS, acceptReferences), before(['/sign-out'], ignoreReferences)],
+    },
+  };
+}
+
+module.exports = { cloakroom };

@@ -1,0 +1,159 @@
+// The rows of Better Auth's model `session` as sessions. Lists return only meta, so the columns are
+// meta too, except for those that Better Auth never returns: they are fields.
+//
+// The server keeps no tokens. So a row's id is a reference, which names its user and handle, and a
+// row in a list has that reference as its token.
+'use strict';
+const { isOwnId, newId } = require('../ids');
+const { counted, hasCode, pages, record, text } = require('../link');
+
+/** @import { Sessions } from '../core/sessions' */
+/** @typedef {Record<string, any>} Row */
+/** @typedef {Record<string, any>} Columns Better Auth's attributes of each column */
+
+const SECONDS_MAX = 315360000;
+const DERIVED = ['id', 'token', 'userId'];
+/** @type {Record<string, string | undefined>} the plain text that lists of devices show */
+const DEVICE_META = { userAgent: 'agent', ipAddress: 'ip' };
+const REFERENCE = /^ref-([\w-]{16})([\w-]+)$/;
+
+/** @param {string} user @param {string} handle */
+const referenceTo = (user, handle) => `ref-${handle}${Buffer.from(user).toString('base64url')}`;
+
+/** @param {unknown} value */
+function parseReference(value) {
+  const [, handle, user] = REFERENCE.exec(String(value)) ?? [];
+  return handle ? { handle, user: Buffer.from(user, 'base64url').toString() } : undefined;
+}
+
+/** @param {Date} expiresAt @param {number} since unix milliseconds */
+const secondsUntil = (expiresAt, since) => (
+  Math.min(Math.max(Math.ceil((Number(new Date(expiresAt)) - since) / 1000), 1), SECONDS_MAX));
+
+/** @param {any} given a value, or a function that makes it */
+const valueOf = (given) => (typeof given === 'function' ? given() : given);
+
+class Rows {
+  #sessions;
+  #columns;
+
+  /** @param {Sessions} sessions @param {Columns} columns */
+  constructor(sessions, columns) {
+    this.#sessions = sessions;
+    this.#columns = Object.entries(columns).filter(([name]) => !DERIVED.includes(name));
+  }
+
+  /** The token is new, because it must be in the slot of the user. @param {Row} data */
+  async create(data) {
+    const user = text(data.userId);
+    const token = newId(user);
+    const values = await this.#encode(data, (value, { required, defaultValue }) => (
+      value === undefined || (required && value === null) ? valueOf(defaultValue) : value));
+    await this.#sessions.inNamespace('PUT', token, user, 'NX', 'IDLE', SECONDS_MAX,
+      'ABS', secondsUntil(data.expiresAt, Date.now()), ...values);
+    const row = await this.withToken(token);
+    if (!row) throw new Error('the session has ended right after its login');
+    return row;
+  }
+
+  /** Resolves to the changed row, or to undefined if it has ended.
+   * @param {string} token @param {Row} changes */
+  async update(token, changes) {
+    const found = await this.#read(token);
+    if (!found) return undefined;
+    const values = await this.#encode(changes, (value, { onUpdate }) => (
+      value === undefined ? valueOf(onUpdate) : value));
+    const end = changes.expiresAt ? ['ABS', secondsUntil(changes.expiresAt, found.created)] : [];
+    try {
+      await this.#sessions.onToken('SET', token, ...values, ...end);
+    } catch (error) {
+      if (hasCode(error, 'NOSESSION', 'VERCONFLICT')) return undefined;
+      throw error;
+    }
+    const row = await this.withToken(token);
+    const hasExpired = changes.expiresAt && new Date(changes.expiresAt) <= new Date();
+    return row ?? (hasExpired ? { ...await this.#decode(found, token), ...changes } : undefined);
+  }
+
+  /** Resolves to whether the row was there. @param {Row} row */
+  async delete({ id, token }) {
+    const { user = '', handle = '' } = parseReference(id) ?? {};
+    return token === id ? this.#sessions.endDevice(user, handle) : this.#sessions.destroy(token);
+  }
+
+  /** @param {unknown} user */
+  deleteOfUser(user) {
+    return this.#sessions.endAll(text(user));
+  }
+
+  /** @param {unknown} token a reference finds nothing */
+  async withToken(token) {
+    const found = await this.#read(token);
+    return found && this.#decode(found, String(token));
+  }
+
+  /** @param {unknown} who */
+  async ofUser(who) {
+    const user = text(who);
+    return user ? this.#list('LIST', [user], user) : [];
+  }
+
+  all() {
+    return this.#list('SCAN', ['ALL']);
+  }
+
+  /** @param {string} name @param {string[]} words @param {string} [user] */
+  async #list(name, words, user) {
+    /** @type {Map<string, Row>} pages can repeat a session */
+    const rows = new Map();
+    const page = (/** @type {string} */ cursor) => (
+      this.#sessions.inNamespace(name, ...words, 'CURSOR', cursor, 'COUNT', 1000));
+    for await (const reply of pages(page)) {
+      const row = await this.#decode({ user, ...record(reply) });
+      if (row) rows.set(row.id, row);
+    }
+    return [...rows.values()].sort((a, b) => a.createdAt - b.createdAt);
+  }
+
+  /** @param {unknown} token */
+  async #read(token) {
+    const isToken = typeof token === 'string' && isOwnId(token);
+    const reply = isToken && await this.#sessions.onToken('GET', token);
+    return reply ? record(reply) : undefined;
+  }
+
+  /** The options META and FIELDS.
+   * @param {Row} row @param {(value: any, column: any) => any} complete adds default values */
+  async #encode(row, complete) {
+    /** @type {[string[][], string[][]]} */
+    const [meta, fields] = [[], []];
+    for (const [name, column] of this.#columns) {
+      let value = complete(row[name], column);
+      if (value === undefined) continue;
+      if (column.transform?.input) value = await column.transform.input(value);
+      const pair = DEVICE_META[name] ? [DEVICE_META[name], value ?? '']
+        : [`auth.${name}`, JSON.stringify(value ?? null)];
+      (column.returned === false ? fields : meta).push(pair);
+    }
+    return [...counted('META', meta), ...counted('FIELDS', fields)];
+  }
+
+  /** Undefined for a session that another store has made.
+   * @param {any} found @param {string} [token] @returns {Promise<Row | undefined>} */
+  async #decode({ user, handle, meta, fields }, token) {
+    const stored = { ...record(meta), ...record(fields) };
+    if (!user || !stored['auth.expiresAt']) return undefined;
+    const id = referenceTo(user, handle);
+    /** @type {Row} */
+    const row = { id, token: token ?? id, userId: user };
+    for (const [name, { type, transform }] of this.#columns) {
+      const plain = DEVICE_META[name];
+      let value = plain ? stored[plain] ?? null : JSON.parse(stored[`auth.${name}`] ?? 'null');
+      if (transform?.output) value = await transform.output(value);
+      row[name] = type === 'date' && value !== null ? new Date(value) : value;
+    }
+    return row;
+  }
+}
+
+module.exports = { Rows, parseReference };

@@ -1,0 +1,57 @@
+// Finds out whom the data of a session name as its user.
+'use strict';
+const { text } = require('../link');
+
+/** @import { Data } from './fields' */
+/** @import { Session } from './session' */
+/** @typedef {(data: Data) => string} UserOf empty for an anonymous session */
+
+/** The id in what Passport's serializer has returned. @param {any} user */
+function passportId(user) {
+  if (typeof user !== 'object' || user === null) return user;
+  const id = user.id ?? user._id ?? user.sub ?? user.username ?? user.email;
+  if (id === undefined) throw new TypeError("Passport's user has no id: set the option `user`");
+  return id;
+}
+
+/** The option `user` may throw for anonymous sessions, as `(session) => session.user.id` does.
+ * @param {(data: any) => unknown} find @param {Data} data */
+function callUser(find, data) {
+  try {
+    return find(data);
+  } catch (error) {
+    if (error instanceof ReferenceError) throw error;
+    try {
+      find({ cookie: data?.cookie });
+    } catch {
+      return undefined;
+    }
+    throw error;
+  }
+}
+
+/** @param {(data: any) => unknown} find the option `user` @returns {UserOf} */
+function userFinder(find) {
+  return (data) => {
+    const user = callUser(find, data);
+    return user || user === 0 ? text(user) : '';
+  };
+}
+
+/** The keys without which `data` name nobody but `user`.
+ * @param {Data} data @param {UserOf} userOf @param {string} user */
+function keysOfOtherUser(data, userOf, user) {
+  const namesOther = (/** @type {Data} */ part) => ![user, ''].includes(userOf(part));
+  if (!namesOther(data)) return [];
+  const keys = Object.keys(data).filter((key) => key !== 'cookie');
+  const naming = keys.filter((key) => namesOther({ [key]: data[key] }));
+  return naming.length ? naming : keys;
+}
+
+/** Hides keys that name a user whom the server has not logged in.
+ * @param {Session} session @param {UserOf} userOf */
+function hideFalseUser(session, userOf) {
+  for (const key of keysOfOtherUser(session.data, userOf, session.user)) session.ignore(key);
+}
+
+module.exports = { callUser, hideFalseUser, keysOfOtherUser, passportId, userFinder };

@@ -1,0 +1,34 @@
+// The lifetime of a cookie. The session keeps it under a hidden key.
+'use strict';
+
+/** @typedef {{maxAge?: number, sentAt: number}} Lifetime seconds, and unix milliseconds */
+
+const LIFETIME = '.lifetime';
+// Without a chosen maxAge, this is the cookie's, and the policy decides how long the session lasts.
+const DEFAULT_COOKIE_AGE = 14 * 86400;
+const BROWSER_AGE_MAX = 400 * 86400; // whatever Max-Age says (RFC 6265bis)
+
+/** @param {import('../core/fields').Data} data @returns {number | undefined} */
+const maxAgeOf = (data) => data[LIFETIME]?.maxAge;
+
+/** @param {number | null} [maxAge] @returns {Lifetime | undefined} */
+const startingNow = (maxAge) => (maxAge === null ? undefined : { maxAge, sentAt: Date.now() });
+
+/** @param {Lifetime} [lifetime] */
+const cookieAgeOf = (lifetime) => lifetime && (lifetime.maxAge ?? DEFAULT_COOKIE_AGE);
+
+/** Whether half of the time for which browsers keep the cookie has passed.
+ * @param {Lifetime} [lifetime] */
+function isAging(lifetime) {
+  const seconds = Math.min(cookieAgeOf(lifetime) ?? 0, BROWSER_AGE_MAX);
+  return lifetime !== undefined && Date.now() - lifetime.sentAt > seconds * 1000 / 2;
+}
+
+/** @param {number | null} [maxAge] */
+function checkMaxAge(maxAge) {
+  if (maxAge === undefined || maxAge === null) return maxAge;
+  if (Number.isSafeInteger(maxAge) && maxAge > 0) return maxAge;
+  throw new TypeError(`maxAge must be a positive whole number of seconds, got ${maxAge}`);
+}
+
+module.exports = { LIFETIME, checkMaxAge, cookieAgeOf, isAging, maxAgeOf, startingNow };

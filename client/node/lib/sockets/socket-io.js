@@ -1,0 +1,121 @@
+// What Socket.IO adds to a WebSocket: namespaces, long polling and connection state recovery.
+'use strict';
+const { stopOnClose } = require('./watcher');
+
+/** @import { CloseReason, Watch } from '../../sockets' */
+/** @import { Session } from '../core/session' */
+/** @import { Login, Watcher } from './watcher' */
+/** @typedef {{sockets: Set<any>, watching: Promise<Watch>, login?: Login}} Connection */
+
+/** @param {any} conn @param {any[]} sockets @param {CloseReason} reason */
+function close(conn, sockets, reason) {
+  for (const socket of sockets) socket.emit('session:close', reason);
+  // After `disconnect` the client stays away. If only the transport closes, it reconnects.
+  if (reason === 'ended') sockets[0]?.disconnect(true);
+  conn.close();
+}
+
+/** Delays the events to a client. @param {any} client
+ * @returns {(isConfirmed: boolean) => void} sends or drops them */
+function holdEvents(client) {
+  const { writeToEngine } = client;
+  /** @type {unknown[][]} */
+  const held = [];
+  client.writeToEngine = (/** @type {unknown[]} */ ...args) => held.push(args);
+  return (isConfirmed) => {
+    client.writeToEngine = writeToEngine;
+    if (isConfirmed) for (const args of held) writeToEngine.apply(client, args);
+  };
+}
+
+class SocketIo {
+  #watcher;
+  #forSockets;
+  /** @type {WeakSet<object>} servers, adapters and middlewares */
+  #guarded = new WeakSet();
+  /** @type {WeakMap<object, Connection>} the namespaces of a connection share its watch */
+  #connections = new WeakMap();
+
+  /** @param {Watcher} watcher
+   * @param {(middleware: any) => any} [forSockets] wraps a middleware that may read the session */
+  constructor(watcher, forSockets) {
+    this.#watcher = watcher;
+    this.#forSockets = forSockets;
+  }
+
+  /** Keeps a server from extending sessions, and from recovering ended ones. @param {any} io */
+  guard(io) {
+    if (typeof io?.of !== 'function') throw new TypeError('guard needs a server of Socket.IO');
+    const middlewares = (this.#forSockets && io.engine?.middlewares) ?? [];
+    middlewares.forEach((/** @type {any} */ middleware, /** @type {number} */ at) => {
+      if (this.#guarded.has(middleware)) return;
+      middlewares[at] = this.#forSockets?.(middleware);
+      this.#guarded.add(middlewares[at]);
+    });
+    if (this.#guarded.has(io)) return;
+    this.#guarded.add(io);
+    for (const namespace of io._nsps.values()) this.#guardRecovery(namespace);
+    io.on('new_namespace', (/** @type {any} */ namespace) => this.#guardRecovery(namespace));
+  }
+
+  /** @param {any} socket @param {Session | undefined} session */
+  closeWith(socket, session) {
+    const { conn, data, nsp } = socket;
+    this.guard(nsp.server);
+    this.#guardRecovery(nsp); // the adapter may have been replaced
+    // Connection state recovery restores a socket's rooms and data, whatever cookie it brings.
+    if (socket.pid && session) {
+      data.cloakroomUser ||= session.user;
+      if (data.cloakroomUser !== session.user) {
+        close(conn, [socket], session.awaitsCookie ? 'reauth' : 'ended');
+      }
+    }
+    const connection = this.#connections.get(conn) ?? this.#watch(socket, session);
+    const { sockets, watching } = connection;
+    sockets.add(socket);
+    socket.once('disconnect', () => sockets.delete(socket));
+    // A client can join long after its handshake, so events wait until the session is confirmed.
+    socket.use((/** @type {unknown} */ _, /** @type {() => void} */ next) => {
+      watching.then((watch) => watch.reason || process.nextTick(next));
+    });
+    if (socket.pid && data.cloakroomUser === session?.user) {
+      watching.then(() => { data.cloakroomLogin = connection.login; });
+    }
+    return watching;
+  }
+
+  /** @param {any} socket @param {Session | undefined} session @returns {Connection} */
+  #watch(socket, session) {
+    const { conn } = socket;
+    const sockets = new Set();
+    const watching = this.#watcher.watch(session, (reason) => close(conn, [...sockets], reason),
+      (login) => Object.assign(connection, { login }));
+    const connection = { sockets, watching };
+    this.#connections.set(conn, connection);
+    const release = holdEvents(socket.client);
+    watching.then(({ reason }) => {
+      release(!reason);
+      if (reason) close(conn, [...sockets], reason);
+    });
+    stopOnClose(watching, conn, conn.readyState === 'closed');
+    return connection;
+  }
+
+  /** Socket.IO sends the missed events before any middleware or handler runs. @param {any} nsp */
+  #guardRecovery({ adapter }) {
+    if (this.#guarded.has(adapter)) return;
+    this.#guarded.add(adapter);
+    const { restoreSession } = adapter;
+    adapter.restoreSession = async (/** @type {unknown[]} */ ...args) => {
+      const restore = async () => restoreSession.apply(adapter, args);
+      const state = await restore();
+      const { cloakroomUser, cloakroomLogin: login } = state?.data ?? {};
+      if (!cloakroomUser) return state;
+      if (!login || !await this.#watcher.confirms(login)) return null;
+      // Events may have been sent during the check. Some adapters give the state only once.
+      return await restore().catch(() => {}) ?? state;
+    };
+  }
+}
+
+module.exports = { SocketIo };
