@@ -10,14 +10,15 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from dataclasses import dataclass
 from typing import Any, Literal
 
-import redis
-import redis.asyncio
-
 from ._errors import log
+from ._own_clients import copy_client
+from ._redis_py import NO_PERMISSION
 from ._replies import VALID_UNTIL, named
-from ._wire import Awaiting, Word, is_asyncio, without_blocking
+from ._wire import Awaiting, Word, without_blocking
 
 Reason = Literal["ended", "reauth", "unavailable"]
+# A framework's own check of many sessions. For each, it returns a reason to close, or None.
+Audit = Callable[[list[Any]], Coroutine[Any, Any, list[Reason | None]]]
 
 _PAIRS_MAX = 1000  # of one SESSION.CHECK
 _UNKNOWN = 0  # the mark of a session whose shard has not answered
@@ -35,6 +36,7 @@ class Watched:
     mark: int  # changes with each password check
     on_end: Callable[[Reason], object]
     valid_until: float | None  # the end by Django's count, which reads do not move
+    audit: tuple[Audit, object] | None  # with the session
     batch: object = None  # the latest that has checked it, and the only one that may retry
     outage: asyncio.TimerHandle | None = None  # runs while a check is unanswered
 
@@ -50,21 +52,15 @@ def check_command(namespace: str, batch: list[Watched], option: Word) -> list[Wo
 
 
 @contextlib.asynccontextmanager
-async def _private_client(client: Any) -> AsyncIterator[Any]:
-    """A client for any one node. Its connections never return to the application's pool, where
-    a request could read what an abandoned call has left."""
-    module, model = redis.asyncio if is_asyncio(client) else redis, client
-    if hasattr(client, "get_random_node"):
-        node = client.get_random_node()
-        model = node if is_asyncio(client) else client.get_redis_connection(node)
-    model = getattr(model, "connection_pool", model)
-    pool = module.ConnectionPool(connection_class=model.connection_class, **(
-        model.connection_kwargs | {"socket_timeout": _REPLY_S, "decode_responses": False}))
+async def _private_client(model: Any) -> AsyncIterator[Any]:
+    """Its connections never return to the application's pool, where a request could read what an
+    abandoned call has left."""
+    client = copy_client(model, socket_timeout=_REPLY_S, decode_responses=False)
     try:
-        yield module.Redis(connection_pool=pool)
+        yield client
     finally:
         with contextlib.suppress(Exception):  # it must not replace a cancellation
-            await without_blocking(client, pool.disconnect)
+            await without_blocking(client, client.connection_pool.disconnect)
 
 
 class Checker:
@@ -84,6 +80,7 @@ class Checker:
         self._spawn(self._poll())
         self._spawn(self._probe())
         self._spawn(self._expire())
+        self._spawn(self._audit())
         self._spawn(self._stay_subscribed())
 
     def add(self, watched: Watched) -> None:
@@ -160,6 +157,21 @@ class Checker:
                 if watched.valid_until < now:
                     self._end(watched, "ended")
 
+    async def _audit(self) -> None:
+        while self.running:
+            await asyncio.sleep(self._check_every)
+            groups: dict[Audit, dict[Watched, object]] = {}
+            for each in self._all():
+                if each.audit:
+                    groups.setdefault(each.audit[0], {})[each] = each.audit[1]
+            for audit, group in groups.items():
+                try:
+                    for each, reason in zip(group, await audit(list(group.values()))):
+                        if reason:
+                            self._end(each, reason)
+                except Exception as error:
+                    self._warn_once("The check of passwords", error)
+
     def _check_soon(self, watched: Iterable[Watched]) -> None:
         was_idle = not self._due
         self._due.update(watched)
@@ -208,7 +220,7 @@ class Checker:
                     await self._listen(client, client.pubsub())
             except Exception as error:
                 self._warn_once("SUBSCRIBE", error)
-                if isinstance(error, redis.exceptions.NoPermissionError):
+                if isinstance(error, NO_PERMISSION):
                     pause = _REPLY_S
             if self._subscribed:
                 self._subscribed = False
@@ -222,7 +234,7 @@ class Checker:
         while self.running:
             if time.monotonic() > asked_at + _REPLY_S:
                 if not confirmed:
-                    raise redis.TimeoutError(f"No reply within {_REPLY_S} s")
+                    raise TimeoutError(f"No reply within {_REPLY_S} s")
                 asked_at, confirmed = time.monotonic(), False
                 await without_blocking(client, pubsub.subscribe,
                                        f"__sessions__:{self._room.namespace}")

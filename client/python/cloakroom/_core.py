@@ -14,6 +14,7 @@ from typing import Any
 from ._codec import Data, Fields, Fingerprints, fingerprints
 from ._errors import (CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
                       VersionConflict, log)
+from ._hold import Hold
 from ._replies import VALID_UNTIL, named, text
 from ._store import Store, Switch, may_have_run, new_token, send
 from ._wire import Plan, Word, listed, option, paired
@@ -78,6 +79,8 @@ class RequestSession:
         self.meta: Mapping[str, str] = {}
         self.auth_at: int | None = None  # when the password of the next login was read
         self.can_send_cookie = True
+        self.is_skipped = False  # by the option `skip`
+        self.hold: Hold | None = None  # for a socket or a watched stream
         self._lifetime_of, self._reads_prolong, self._switch = lifetime, reads_prolong, switch
         self._cookie: str | None = None
         self.detach()
@@ -102,7 +105,12 @@ class RequestSession:
             value = f"{value}{EITHER}{self.unconfirmed}" if value else self.unconfirmed
         return None if value == self._cookie or self.overtaken else value
 
+    def require_store(self) -> None:
+        if self.is_skipped:
+            raise RuntimeError("The option skip leaves this request without a session")
+
     def require_cookie(self) -> None:
+        self.require_store()
         if not self.can_send_cookie:
             raise CookieNotSendable("A new session, a login or a renewal needs a new cookie, which "
                                     "cannot be sent on a WebSocket or after the response's headers")
@@ -115,6 +123,11 @@ class RequestSession:
 
     def has_changed(self, data: Data) -> bool:
         return self._snapshot(data).fields != self._saved.fields
+
+    def changes_key(self, key: str, data: Data) -> bool:
+        part, saved = {key: data[key]} if key in data else {}, self._saved
+        fields, _ = self.store.codec.fields(part, saved.fields, saved.prints)
+        return fields.get(key) != saved.fields.get(key)
 
     def names_new_user(self, data: Data) -> bool:
         return self.store.user_of(data) not in ("", self._saved.named)
@@ -129,8 +142,9 @@ class RequestSession:
         """Reads the cookie's session. If it has none, `token` is None."""
         for token in cookie.split(EITHER, 1):
             words = (token, "BRIEF") if touch else (token, "BRIEF", "NOTOUCH")
-            reply = yield from send("SESSION.GET", *words, "NS", self.store.namespace, resend=False)
-            if reply is None and self._switch:
+            reply = yield from (self.hold.read(token) if self.hold else send(
+                "SESSION.GET", *words, "NS", self.store.namespace, resend=False))
+            if reply is None and self._switch and not (self.hold and self.hold.is_replaced):
                 reply = yield from self._take_over(token, self._switch)
             if cookie != self.token:  # a reload must not hide that the browser lacks the token
                 self._cookie = cookie
@@ -181,31 +195,43 @@ class RequestSession:
                 return (yield from self._fit())
         yield from self.login(self.user, data)
 
-    def renew(self, data: Data) -> Plan[None]:
-        """Commits under a new token. Raises NoSession if the user's login has ended meanwhile."""
+    def renew(self, data: Data, *, has_grace: bool = True, is_reauth: bool = False,
+              is_login: bool = False) -> Plan[None]:
+        """Commits under a new token. Raises NoSession if the user's login has ended meanwhile.
+
+        is_reauth  a password was checked, so there is no grace and the session's sockets close
+        is_login   an anonymous session counts as a login too
+        """
         if self.names_new_user(data):
             return (yield from self.login(self.store.user_of(data), data))
         old, new = self._saved, self._snapshot(data)
         if self.token is None or new.named != old.named:
             return (yield from self._create("", new))
         replaced = [*self._replaced[-7:], _digest(self.token)]
-        notes, grace = ({REPLACED: b" ".join(replaced)}, GRACE_MS) if self.user else ({}, 0)
+        grace = GRACE_MS if self.user and has_grace and not is_reauth else 0
+        notes = {REPLACED: b" ".join(replaced)} if grace else {}
         try:
-            yield from self._rotate(self.user, new, notes, "GRACE", grace, *_limits(new.lifetime))
+            how: list[Word] = ["REAUTH"] if is_reauth and self.user else ["GRACE", grace]
+            yield from self._rotate(self.user, new, notes, *how, *_limits(new.lifetime))
         except NoSession:
-            if self.user:  # this succeeds only if another request has renewed the token first
+            if grace:  # this succeeds only if another request has renewed the token first
                 return (yield from self._set(new))
+            if self.user or is_login:
+                raise
             self.detach()
             return (yield from self._create("", new))
         self._replaced = replaced
-        if new.lifetime != old.lifetime:
+        if new.lifetime != old.lifetime or is_reauth:
             yield from self._fit()
 
     def logout(self, keep: Data | None = None) -> Plan[None]:
         """Ends the session. With `keep`, it goes on as a visitor's with these data; NoSession then
         tells that it has ended as a whole."""
+        self.require_store()
         if self._stale:  # such a token gets nobody in, but its logout must count
             yield from self.destroy(self._stale)
+        if self.hold and not self.token:  # a reload may have failed to reach the session
+            yield from self.hold.revoke()
         if keep is None:
             for token in filter(None, (self.token, self.unconfirmed)):
                 yield from self.destroy(token)
@@ -229,7 +255,10 @@ class RequestSession:
         """Ends the session of any cookie."""
         for token in cookie.split(EITHER, 1):
             self._forget_old(token)
-            yield from self.store.on("DESTROY", token)
+            if self.hold and token in (self.token, self._stale):
+                yield from self.hold.destroy(token)
+            else:
+                yield from self.store.on("DESTROY", token)
 
     def increment(self, key: str, by: int) -> Plan[int]:
         """Needs a committed session."""
@@ -264,7 +293,7 @@ class RequestSession:
         """Takes the session from a brief GET, unless its notes say that the token is invalid."""
         user, version, fields = text(reply[0]), reply[1], named(reply[2:])
         replaced = fields.pop(REPLACED, b"").split()
-        if replaced and _digest(token) in replaced:
+        if replaced and _digest(token) in replaced and not (self.hold and self.hold.follows(token)):
             self._stale = token
             return None
         data = self.store.data(fields, user)
@@ -274,12 +303,14 @@ class RequestSession:
             end = _end(lifetime)
         if end <= time.time():
             with contextlib.suppress(NoSession, VersionConflict):
-                yield from self.store.on("SET", token, "IFVER", version, "ABS", 1)
+                yield from (self.hold or self.store).on("SET", token, "IFVER", version, "ABS", 1)
             return None
         fields.pop(VALID_UNTIL, None)
         self.valid_until = None if self._reads_prolong else end
         self.token, self.user, self._version = token, user, version
         self._replaced = replaced
+        if self.hold:
+            self.hold.token = token
         self._saved = _Snapshot(fields, fingerprints(self.store.storable(data)),
                                 self.store.user_of(data), lifetime)
         return data
@@ -292,7 +323,8 @@ class RequestSession:
         expected, lifetime = self._version + bool(changes), self._saved.lifetime
         version = yield from self._write("SET", *_limits(new.lifetime), *changes)
         yield from self._wrote(self.token, self.user, new, version)
-        if self.user and not self.unconfirmed and version != expected:
+        may_need_cookie = self.can_send_cookie or not self.hold
+        if self.user and not self.unconfirmed and version != expected and may_need_cookie:
             fields = named((yield from self._read("FIELDS", 1, REPLACED))["fields"])
             self.overtaken = _digest(self.token) in fields.get(REPLACED, b"").split()
         if new.lifetime != lifetime:
@@ -370,7 +402,7 @@ class RequestSession:
 
     def _on(self, command: str, *words: Word, resend: bool = True) -> Plan[Any]:
         assert self.token is not None
-        return self.store.on(command, self.token, *words, resend=resend)
+        return (self.hold or self.store).on(command, self.token, *words, resend=resend)
 
     def _read(self, *words: Word) -> Plan[Data]:
         if (reply := (yield from self._on("GET", *words))) is None:

@@ -1,9 +1,11 @@
 """The calls for a page of devices, as methods of a framework's session object."""
 
+import dataclasses
 from collections.abc import Mapping
 from typing import Any
 
 from ._calls import Cloakroom, SessionPlans
+from ._checker import Audit
 from ._core import RequestSession
 from ._replies import Device, Ended
 from ._wire import Blocks, Plan, Sender, T, call
@@ -28,9 +30,13 @@ class DeviceCalls:
     def _opened(self) -> RequestSession:
         return self._core
 
-    def _logged_in(self) -> RequestSession:
+    def _logged_in(self) -> Plan[RequestSession]:
         """First stores a login that the application has made by setting the user's key."""
-        return self._opened()
+        raise NotImplementedError
+
+    def _audit(self) -> Audit | None:
+        """What else the framework asks of a watched session."""
+        return None
 
     def _drop(self) -> None:
         """Empties the request's session, which has ended."""
@@ -39,39 +45,52 @@ class DeviceCalls:
     @call
     def devices(self) -> Plan[list[Device]]:
         """The sessions of the user; this one is `current`."""
-        own = self._logged_in()
-        return (yield from self._plans.devices(own.user, own.token)) if own.user else []
+        own = yield from self._logged_in()
+        if not own.user:
+            return []
+        if not own.hold:
+            return (yield from self._plans.devices(own.user, own.token))
+        return [dataclasses.replace(each, current=each.handle == own.hold.handle)
+                for each in (yield from self._plans.devices(own.user))]
 
     @call
     def end_device(self, handle: str) -> Plan[bool]:
         """Logs out one device. False if the user has none with that handle."""
-        own = self._logged_in()
+        own = yield from self._logged_in()
         if not (own.user and own.token and (yield from self._plans.end_device(own.user, handle))):
             return False
-        if (yield from self._plans.get_session(own.token)) is None:
+        if (handle == own.hold.handle if own.hold
+                else (yield from self._plans.get_session(own.token)) is None):
             self._drop()
         return True
 
     @call
     def end_other_devices(self) -> Plan[int]:
         """Logs out all devices but this one, and returns how many."""
-        own = self._logged_in()
-        return (yield from self._plans.end_all_devices(own.user, own.token)) if own.user else 0
+        own = yield from self._logged_in()
+        if not own.user:
+            return 0
+        by_token = self._plans.end_all_devices(own.user, own.token)
+        return (yield from own.hold.end_other_devices(by_token) if own.hold else by_token)
 
     @call
     def end_all_devices(self) -> Plan[int]:
         """Logs out everywhere, also here, and returns on how many devices."""
-        own = self._logged_in()
-        if not own.user:
+        own = yield from self._logged_in()
+        own.require_store()
+        user = own.user
+        if not user and own.hold and (yield from own.hold.is_live()):  # but out of reach
+            user = own.hold.user
+        if not user:
             return 0
-        count = yield from self._plans.end_all_devices(own.user)
+        count = yield from self._plans.end_all_devices(user)
         self._drop()
         return count
 
     @call
     def ended_devices(self) -> Plan[list[Ended]]:
         """The user's sessions that have ended, the newest first."""
-        own = self._logged_in()
+        own = yield from self._logged_in()
         return (yield from self._plans.ended_devices(own.user)) if own.user else []
 
     @call
@@ -83,6 +102,14 @@ class DeviceCalls:
 
 class Devices(DeviceCalls, Blocks):
     _room: Cloakroom
+
+    def _store_login(self) -> None:
+        raise NotImplementedError
+
+    def _logged_in(self) -> Plan[RequestSession]:
+        self._store_login()
+        yield from ()
+        return self._core
 
     def _run(self, plan: Plan[T]) -> T:
         return self._room._run(plan)

@@ -1,4 +1,4 @@
-"""The errors of Cloakroom and its session stores. All others stay those of redis-py."""
+"""The errors of Cloakroom and its session stores. All others stay the Redis client's."""
 
 import logging
 
@@ -17,6 +17,14 @@ class Error(Exception):
 
 class NoSession(Error):
     """The token is unknown, or its session has ended."""
+
+
+class Replaced(NoSession):
+    """The session has another token by now."""
+
+    @property
+    def seconds_ago(self) -> float:
+        return int(self._word(1)) / 1000
 
 
 class SessionLimit(Error):
@@ -80,8 +88,10 @@ class CookieNotSendable(RuntimeError):
     is unchanged."""
 
 
+NoCookie = CookieNotSendable  # the name in the manual, and in the packages of other languages
+
 BY_CODE: dict[str, type[Error]] = {
     "NOSESSION": NoSession, "SESSLIMIT": SessionLimit, "VERCONFLICT": VersionConflict,
     "TAKEN": Taken, "REVOKED": Revoked, "USERMISMATCH": UserMismatch, "EXISTS": Exists,
-    "NOUSER": NoUser, "TOOBIG": TooBig, "QUOTA": Quota, "PARTIAL": Partial,
+    "NOUSER": NoUser, "TOOBIG": TooBig, "QUOTA": Quota, "PARTIAL": Partial, "REPLACED": Replaced,
 }

@@ -1,16 +1,38 @@
-"""Two corrections to redis-py: writes are not resent, and NEVER_DECODE works with hiredis."""
+"""The errors of redis-py and of its fork valkey-py, and two corrections: writes are not resent, and
+NEVER_DECODE works with hiredis."""
 
 import functools
+import importlib
+import importlib.util
 from types import SimpleNamespace
 from typing import Any
 
 import redis
 import redis.asyncio
 
-LOST = redis.ConnectionError, redis.TimeoutError
+_LIBRARIES = {name: importlib.import_module(name) for name in ("redis", "valkey")
+              if importlib.util.find_spec(name)}
+
+
+def _errors(*names: str) -> tuple[type[Exception], ...]:
+    return tuple(getattr(library.exceptions, name) for library in _LIBRARIES.values()
+                 for name in names if hasattr(library.exceptions, name))
+
+
+LOST = _errors("ConnectionError", "TimeoutError")
+CLIENT_ERRORS = _errors("RedisError", "ValkeyError")
+ERROR_REPLIES = _errors("ResponseError")
+TRY_AGAIN = _errors("TryAgainError")
+NO_PERMISSION = _errors("NoPermissionError")
 READS = {"SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED", "USER.GET", "USER.FIND",
          "USER.SCAN", "FRIEND.CHECK", "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN", "SESSION.CHECK",
          "USER.COUNT"}
+
+
+def library_of(client: object) -> Any:
+    """The package of a client, or of the class from which it derives."""
+    names = (each.__module__.partition(".")[0] for each in type(client).__mro__)
+    return next((_LIBRARIES[name] for name in names if name in _LIBRARIES), redis)
 
 
 class Resent(Exception):

@@ -3,6 +3,7 @@ are sent."""
 
 import binascii
 import itertools
+import re
 import secrets
 import string
 import time
@@ -12,14 +13,15 @@ from datetime import datetime
 from typing import Any, Protocol
 
 from redis.crc import REDIS_CLUSTER_HASH_SLOTS, key_slot
-from redis.exceptions import RedisError, TryAgainError
 
 from ._codec import Codec, Data, Fields
-from ._redis_py import LOST
-from ._wire import PAUSE, Plan, Word
+from ._redis_py import CLIENT_ERRORS, ERROR_REPLIES, LOST, TRY_AGAIN
+from ._wire import PAUSE, Plan, T, Word
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
 
+_REFUSED_OPTION = re.compile("unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE)'")
+_ASK_AGAIN_S = 60  # whether a server before 0.4.0 has been upgraded
 MARK = "cloakroom.moved."  # begins the plain keys that the switch writes
 _SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair).decode()
              for pair in itertools.product(string.ascii_letters.encode(), repeat=2)}
@@ -49,8 +51,8 @@ def send(*command: Word, resend: bool = True) -> Plan[Any]:
             if lost or not resend:
                 raise
             give_up, lost = None, error
-        except RedisError as error:
-            again = isinstance(error, TryAgainError) or str(error).startswith("TRYAGAIN")
+        except CLIENT_ERRORS as error:
+            again = isinstance(error, TRY_AGAIN) or str(error).startswith("TRYAGAIN")
             give_up = give_up or time.monotonic() + 1
             if not again or time.monotonic() > give_up:
                 raise lost or error  # the first attempt may have run
@@ -78,15 +80,42 @@ class Switch:
     keep: bool
 
 
+def switch_options(take_over: Mapping[str, Any] | None, since: datetime | None,
+                   keep: bool) -> tuple[datetime | None, bool]:
+    """`since` and `keep` from the option `take_over`, or else from its two older forms."""
+    if take_over is None:
+        return since, keep
+    if not isinstance(take_over.get("since"), datetime) or take_over.keys() - {"since", "keep"}:
+        raise ValueError(f"take_over must have the datetime since, and may have keep: {take_over}")
+    return take_over["since"], bool(take_over.get("keep"))
+
+
 @dataclass
 class Store:
     namespace: str
     user: FindUser
     codec: Codec
     warned: bool = False  # that a preset cuts lifetimes
+    lacks_socket_options_until = 0.0
 
     def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
         return send(f"SESSION.{command}", token, *words, "NS", self.namespace, resend=resend)
+
+    def for_socket(self, option: str, command: str, token: str, *words: Word,
+                   resend: bool = True) -> Plan[Any]:
+        """As `on`, with NOREUSE or FOLLOW if the server knows them."""
+        return self.or_on_older_server(self.on(command, token, *words, option, resend=resend),
+                                       self.on(command, token, *words, resend=resend))
+
+    def or_on_older_server(self, plan: Plan[T], fallback: Plan[T]) -> Plan[T]:
+        if time.monotonic() >= self.lacks_socket_options_until:
+            try:
+                return (yield from plan)
+            except ERROR_REPLIES as error:
+                if not _REFUSED_OPTION.search(str(error)):
+                    raise
+                self.lacks_socket_options_until = time.monotonic() + _ASK_AGAIN_S
+        return (yield from fallback)
 
     def user_of(self, data: Mapping[str, Any]) -> str:
         found = data.get(self.user) if isinstance(self.user, str) else self.user(data)

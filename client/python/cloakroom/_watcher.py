@@ -12,12 +12,14 @@ from collections.abc import Callable
 
 from ._checker import Checker, Reason, Watched, check_command
 from ._devices import DeviceCalls, Devices
-from ._errors import log
-from ._replies import named, text
+from ._errors import Replaced, log
+from ._hold import Hold
+from ._replies import text
 from ._store import send
 from ._wire import Awaiting, Blocking, Plan, Sender, call
 
 OnEnd = Callable[[Reason], object]
+_RECONNECT_PAUSE_S = 0.25  # slows down a client that reconnects at once, with the same cookie
 _callbacks: set["asyncio.Future[object]"] = set()  # the loop keeps only weak references to tasks
 
 
@@ -75,19 +77,25 @@ class _Watcher:
         """Trades the token for the handle, which outlasts renewals."""
         core, room = session._core, Awaiting(watch.client, watch.namespace)
         user, token = core.user, core.token
+        if not user and core.hold and core.hold.awaits_cookie:
+            await asyncio.sleep(_RECONNECT_PAUSE_S)
+            return watch._end(on_end, "reauth")
         if not user or not token:
             return
+        hold = core.hold or Hold(core.store)
         try:
-            found = named(await asyncio.wait_for(room._run(core.store.on(
-                "GET", token, "NODATA", "NOTOUCH", "MARK")), self._limits[1]) or ())
+            found = await asyncio.wait_for(room._run(hold.describe(token)), self._limits[1])
+        except Replaced:
+            return watch._end(on_end, "reauth")
         except Exception as error:
             log().warning("A session cannot be watched: %r", error)
             return watch._end(on_end, "unavailable")
         if text(found.get("user", b"")) != user:
             return watch._end(on_end, "ended")
+        core.hold, audit = hold, session._audit()
         watched = Watched(found["user"], found["handle"], found["mark"],
                           lambda reason: watch._end(on_end, reason) if watch._active else None,
-                          core.valid_until)
+                          core.valid_until, (audit, session) if audit else None)
         checker = self._checker(room)
         watch._active, watch._lifetime_s = (checker, watched), core.seconds()
         checker.add(watched)

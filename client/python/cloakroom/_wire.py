@@ -12,11 +12,10 @@ from collections.abc import Callable, Collection, Coroutine, Generator, Mapping,
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Concatenate, Generic, NoReturn, ParamSpec, Protocol, TypeVar, cast, overload
 
-import redis
-
 from . import _direct
 from ._errors import BY_CODE
-from ._redis_py import Resent, fix_asyncio_hiredis, without_retries
+from ._own_clients import client_for_loop
+from ._redis_py import ERROR_REPLIES, Resent, fix_asyncio_hiredis, library_of, without_retries
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -24,11 +23,12 @@ Word = str | bytes | int
 Plan = Generator[Sequence[Word], Any, T]
 PAUSE = ()  # a plan yields this in place of a command to wait a moment
 _PAUSE_S = 0.02
+_REFUSALS: tuple[type[Exception], ...] = (Resent, *ERROR_REPLIES)
 _FOR_ANY_NODE = ("ID.UUID", "SESSION.ANON", "SESSION.CHECK")  # a RedisCluster must be told a node
 
 
 class Client(Protocol):
-    """A client of redis-py."""
+    """A client of redis-py or valkey-py."""
 
     @property
     def execute_command(self) -> Callable[..., Any]: ...
@@ -48,9 +48,9 @@ def paired(name: str, pairs: Mapping[str, Word] | None) -> list[Word]:
     return [name, len(pairs), *itertools.chain(*pairs.items())] if pairs else []
 
 
-def _raise_typed(error: Exception) -> NoReturn:
+def _raise_typed(error: Exception, client: Client) -> NoReturn:
     if isinstance(error, Resent):
-        raise redis.ConnectionError(str(error)) from None
+        raise library_of(client).ConnectionError(str(error)) from None
     if kind := BY_CODE.get(str(error).partition(" ")[0]):
         raise kind(str(error)) from None
     raise error
@@ -74,6 +74,20 @@ async def without_blocking(client: Client, function: Callable[..., Any], *args: 
     return await result if inspect.isawaitable(result) else result
 
 
+def _execute(client: Any, name: Word, *words: Word) -> Any:
+    # Bytes go out and come back, whatever the client's encoding and decode_responses are.
+    encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str) else word
+               for word in words]
+    options: dict[str, object] = {}
+    if name not in getattr(client, "response_callbacks", ()):  # old ones fail on options
+        options["NEVER_DECODE"] = True
+    if name in _FOR_ANY_NODE and hasattr(client, "get_random_node"):
+        options["target_nodes"] = client.get_random_node()
+    if isinstance(name, str):
+        name = without_retries(name, client)
+    return client.execute_command(name, *encoded, **options)
+
+
 class Blocks:
     """Tells type checkers that each `call` of a class returns its result."""
 
@@ -87,19 +101,6 @@ class Sender:
         self.client = client
         self.namespace = namespace
 
-    def _execute(self, name: Word, *words: Word) -> Any:
-        # Bytes go out and come back, whatever the client's encoding and decode_responses are.
-        encoded = [word.encode("utf-8", "surrogateescape") if isinstance(word, str) else word
-                   for word in words]
-        options: dict[str, object] = {}
-        if name not in getattr(self.client, "response_callbacks", ()):  # old ones fail on options
-            options["NEVER_DECODE"] = True
-        if name in _FOR_ANY_NODE and hasattr(self.client, "get_random_node"):
-            options["target_nodes"] = self.client.get_random_node()
-        if isinstance(name, str):
-            name = without_retries(name, self.client)
-        return self.client.execute_command(name, *encoded, **options)
-
 
 class Planning(Sender):
     """Its calls return their plans, for use within other plans."""
@@ -112,9 +113,9 @@ class Blocking(Sender, Blocks):
     def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
         try:
-            return self._execute(*command)
-        except (Resent, redis.ResponseError) as error:
-            _raise_typed(error)
+            return _execute(self.client, *command)
+        except _REFUSALS as error:
+            _raise_typed(error, self.client)
 
     def _send_step(self, command: Sequence[Word]) -> Any:
         client: Any = self.client
@@ -122,8 +123,8 @@ class Blocking(Sender, Blocks):
             return self.send(*command)
         try:
             return _direct.execute(client.connection_pool, command)
-        except redis.ResponseError as error:
-            _raise_typed(error)
+        except ERROR_REPLIES as error:
+            _raise_typed(error, self.client)
 
     def _run(self, plan: Plan[T]) -> T:
         try:
@@ -146,12 +147,13 @@ class Awaiting(Sender, Awaits):
     async def send(self, *command: Word) -> Any:
         """Sends any command. Strings in the reply are bytes, unless redis-py parses it."""
         fix_asyncio_hiredis()
-        if hasattr(self.client, "get_random_node") and hasattr(self.client, "initialize"):
-            await self.client.initialize()  # a RedisCluster knows no nodes before
+        client = client_for_loop(self.client) if is_asyncio(self.client) else self.client
+        if hasattr(client, "get_random_node") and hasattr(client, "initialize"):
+            await client.initialize()  # a RedisCluster knows no nodes before
         try:
-            return await without_blocking(self.client, self._execute, *command)
-        except (Resent, redis.ResponseError) as error:
-            _raise_typed(error)
+            return await without_blocking(client, _execute, client, *command)
+        except _REFUSALS as error:
+            _raise_typed(error, self.client)
 
     async def _run(self, plan: Plan[T]) -> T:
         try:

@@ -5,7 +5,7 @@ import asyncio
 import contextlib
 import json
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from types import EllipsisType
 from typing import Any
@@ -15,7 +15,8 @@ from ._codec import Codec, Data, Fields, plain_json
 from ._core import EXPIRES, LONGEST_S, RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
-from ._store import Store
+from ._hold import Hold
+from ._store import FindUser, Store
 from ._wire import Awaits, Client, Plan, Sender, T, call, is_asyncio
 
 __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
@@ -38,11 +39,29 @@ class Cookie:
 class _Store(Store):
     """Takes the user from the server, and from no field."""
 
+    naming: Store | None = None  # finds the user in the data, under the option `user`
+
     def storable(self, data: Data) -> Data:
         return {key: value for key, value in data.items() if key != _USER}
 
     def data(self, fields: Fields, user: str) -> Data:
-        return super().data(fields, user) | {_USER: user}
+        return Store.data(self.naming or self, fields, user) | {_USER: user}
+
+
+class _Naming(Store):
+    """The key of the option `user` may hold a profile, such as the claims of an ID token."""
+
+    def user_of(self, data: Mapping[str, Any]) -> str:
+        try:
+            found = data[self.user] if isinstance(self.user, str) else self.user(data)
+        except KeyError:
+            return ""
+        if isinstance(found, Mapping) and found:
+            found = next((found[key] for key in ("id", "sub", "username", "email")
+                          if found.get(key) is not None), found)
+        if found and isinstance(found, bool | Collection) and not isinstance(found, str):
+            raise TypeError(f"The option user must find an id, not a {type(found).__name__}")
+        return str(found) if found or type(found) is int else ""
 
 
 def _checked(max_age: int | None) -> int | None:
@@ -56,12 +75,14 @@ class _Sessions:
     _calls: type[Sender]
 
     def __init__(self, client: Client, namespace: str, *, max_age: MaxAge = ...,
-                 serializer: Any = json) -> None:
+                 serializer: Any = json, user: FindUser | None = None) -> None:
         """
         max_age     seconds that a cookie and its session last without use. By default the policy
                     decides for the session, and the cookie lasts two weeks, or with None until
                     the browser closes
         serializer  has `dumps` and `loads` for each value
+        user        the key of the data that names the user, or a function of the data. A change of
+                    it is a login or a logout
         """
         if self._calls is Cloakroom and is_asyncio(client):
             raise TypeError("Sessions needs a blocking client; use AsyncSessions")
@@ -70,6 +91,11 @@ class _Sessions:
         self._max_age = _TWO_WEEKS if max_age is ... else self._idle
         self._store = _Store(namespace, _USER, Codec(serializer.dumps, serializer.loads,
                                                      plain_json if serializer is json else None))
+        if user is not None:
+            self._store.naming = _Naming(namespace, user, self._store.codec)
+
+    def _user_in(self, data: Data) -> str:
+        return self._store.naming.user_of(data) if self._store.naming else ""
 
     def _lifetime(self, data: Data) -> int | None:
         return data.get(_MAX_AGE) or self._idle
@@ -81,11 +107,13 @@ class _Session(DeviceCalls):
         self._sessions, self._room = sessions, sessions.cloakroom
         self._core = RequestSession(sessions._store, sessions._lifetime)
         self._notes: Data = {}  # the stored _MAX_AGE and EXPIRES
+        self._named = ""  # the user that the stored data name
         self._prolonged = self._ended = False
 
     @property
     def user(self) -> str | None:
-        return self._core.user or None
+        named = self._sessions._user_in(self.data)
+        return (self._core.user if named == self._named else named) or None
 
     @property
     def id(self) -> str | None:
@@ -117,15 +145,18 @@ class _Session(DeviceCalls):
     @call
     def renew(self) -> Plan[None]:
         """Saves under a new id. Raises NoSession if the user has been logged out meanwhile."""
-        if self._core.token or self.data:
-            yield from self._replace_id(self._core.renew, self._core.user, self._notes)
+        if not (yield from self._save_user()) and (self._core.token or self.data):
+            yield from self._renew()
 
     @call
     def logout(self, *, keep_data: bool = False) -> Plan[None]:
         """Ends the session. With `keep_data`, it goes on as a visitor's."""
         if keep_data:
             with contextlib.suppress(NoSession):
-                return (yield from self._write(self._core.logout, "", self._notes))
+                yield from self._write(self._core.logout, "", self._notes)
+                if self._named:  # without a user on the server, reading drops the user's key
+                    self._show(self._core.stored())
+                return
         yield from self._core.logout()
         self._drop()
 
@@ -142,11 +173,11 @@ class _Session(DeviceCalls):
         return self._save()
 
     @call
-    def commit(self) -> Plan[Cookie | None]:
-        """Saves as `save` does, and returns the cookie to set, if any.
-        Afterwards, a call that needs another cookie raises CookieNotSendable."""
+    def commit(self, *, extend_cookie: bool = True) -> Plan[Cookie | None]:
+        """Saves as `save` does, and returns the cookie to set, if any. Afterwards, a call that
+        needs another cookie raises NoCookie. Pass False if shared caches may keep the response."""
         try:
-            yield from self._save()
+            yield from self._save(extend=extend_cookie)
         except NoSession:
             if self._core.has_changed(self.data | self._notes):  # not merely a prolongation
                 self._show(self._core.stored())
@@ -158,18 +189,40 @@ class _Session(DeviceCalls):
               can_set_cookie: bool) -> Plan[None]:
         self._cookie, self._core.meta = cookie, meta or {}
         self._core.can_send_cookie = can_set_cookie
+        if not can_set_cookie:
+            self._core.hold = Hold(self._core.store)
         if cookie:
             self._show((yield from self._core.open(cookie)))
 
-    def _save(self, create: bool = False) -> Plan[None]:
+    def _logged_in(self) -> Plan[RequestSession]:
+        if self.user:
+            yield from self._save_user()
+        return self._core
+
+    def _save_user(self) -> Plan[bool]:
+        """Stores a login or logout that the data show. Returns whether it has replaced the id."""
+        core, named = self._core, self._sessions._user_in(self.data)
+        if named == self._named or named == core.user:
+            return False
+        if named:
+            yield from self._replace_id(lambda data: core.login(named, data), named, {})
+        else:
+            yield from self._write(core.logout, "", self._notes)
+        return bool(named)
+
+    def _renew(self) -> Plan[None]:
+        return self._replace_id(self._core.renew, self._core.user, self._notes)
+
+    def _save(self, extend: bool = True, create: bool = False) -> Plan[None]:
         """A cookie is prolonged only by a write, which shows that its id is still the newest."""
+        yield from self._save_user()
         core, dated = self._core, self._dated(self._notes)
         age = dated.get(EXPIRES, 0) - self._notes.get(EXPIRES, float("inf"))
         if core.token is None:
             if self.data or create:
                 yield from self._write(core.commit, "", dated)
         elif (age > 1 + (self._sessions._lifetime(dated) or _TWO_WEEKS) // 100
-              and core.can_send_cookie and not core.unconfirmed):
+              and extend and core.can_send_cookie and not core.unconfirmed):
             yield from self._write(core.commit, core.user, dated)
             self._prolonged = True
         elif core.has_changed(self.data | self._notes):
@@ -181,8 +234,9 @@ class _Session(DeviceCalls):
         return notes | {EXPIRES: int(time.time()) + max_age} if max_age else notes
 
     def _write(self, operation: Callable[[Data], Plan[None]], user: str, notes: Data) -> Plan[None]:
-        yield from operation(self.data | notes | {_USER: user})
-        self._notes = notes
+        data = self.data | notes | {_USER: user}
+        yield from operation(data)
+        self._notes, self._named = notes, self._sessions._user_in(data)
 
     def _replace_id(self, operation: Callable[[Data], Plan[None]], user: str,
                     notes: Data) -> Plan[None]:
@@ -199,6 +253,7 @@ class _Session(DeviceCalls):
         for key in list(self.data):  # `clear` of an ASGI session is a logout
             del self.data[key]
         self.data.update(stored)
+        self._named = self._sessions._user_in(stored)
 
     def _drop(self) -> None:
         self._core.detach()

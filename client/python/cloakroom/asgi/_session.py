@@ -1,42 +1,18 @@
-"""Opens the session of an ASGI request, commits it, and sets its cookie."""
+"""The object behind `request.session`."""
 
-import contextlib
-import json
-import re
-from collections.abc import Callable, Mapping
-from typing import Any, Literal
+import functools
+from typing import Any
 
-from .._devices import device_meta
 from .._errors import NoSession
-from .._wire import Client, Plan, T
-from ..core import AsyncSession, AsyncSessions, Cookie, MaxAge
-from ._sockets import App, Message, Receive, Scope, Send, watch_session
+from .._wire import Plan, T
+from ..core import AsyncSession, AsyncSessions, Cookie
 
-
-def _header(scope: Scope, name: bytes) -> str:
-    return "; ".join(value.decode("latin-1") for key, value in scope["headers"] if key == name)
-
-
-def _cookie(scope: Scope, name: str) -> str | None:
-    """Of several cookies with this name the last counts, as in Starlette and Django."""
-    pairs = (each.partition("=") for each in _header(scope, b"cookie").split(";"))
-    return {key.strip(): value.strip().strip('"') for key, _, value in pairs}.get(name)
-
-
-def _is_https(scope: Scope) -> bool:
-    """These headers need no trusted proxy: a forged one only restricts the sender's own cookie."""
-    return bool(scope.get("scheme") == "https"
-                or re.match(r"(?i)https\b", _header(scope, b"x-forwarded-proto"))
-                or re.match(r'(?i)[^,]*\bproto="?https\b', _header(scope, b"forwarded")))
-
-
-def _device(scope: Scope) -> Mapping[str, str]:
-    return device_meta({"HTTP_USER_AGENT": _header(scope, b"user-agent"),
-                        "REMOTE_ADDR": (scope.get("client") or [""])[0]})
+# Starlette's guides log in by writing this key. Without the option `user`, it names nobody.
+_LOGIN_KEY = "user"
 
 
 class Session(AsyncSession, dict[str, Any]):
-    """`request.session`: the dict that Starlette expects, with the calls of AsyncSession."""
+    """The dict that Starlette expects, with the calls of AsyncSession."""
 
     def __init__(self, sessions: AsyncSessions) -> None:
         super().__init__(sessions)
@@ -49,7 +25,7 @@ class Session(AsyncSession, dict[str, Any]):
 
     @property
     def user(self) -> str | None:
-        return None if self._cleared else super().user
+        return (self._sessions._user_in(self) or None) if self._cleared else super().user
 
     @property
     def id(self) -> str | None:
@@ -59,15 +35,53 @@ class Session(AsyncSession, dict[str, Any]):
         """Starlette calls this from version 1 on."""
         self.accessed = True
 
+    mark_modified = mark_accessed  # changes are found at any depth
+
     def clear(self) -> None:
         """Starlette's way to log out. The stored session ends with the next call or the commit."""
         self._show({})
         self._cleared = True
 
-    async def _finish(self) -> Cookie | None:
+    def _has_logged_out(self) -> bool:
+        """Whether the data show a logout that is not stored yet."""
+        if self._sessions._store.naming:
+            return self._cleared or bool(self._named and not self.user)
+        return self._cleared or (not self.get(_LOGIN_KEY) and self._changes_login_key())
+
+    def _changes_login_key(self) -> bool:
+        return (not self._sessions._store.naming and self._core.token is not None
+                and self._core.changes_key(_LOGIN_KEY, self))
+
+    def _save_user(self) -> Plan[bool]:
+        """A signed cookie from before a login stays logged out, so the old id must end at once."""
+        if not self._changes_login_key():
+            return (yield from super()._save_user())
+        is_logout = not self.get(_LOGIN_KEY)
+        try:
+            if is_logout and not self._core.can_send_cookie:
+                yield from self._write(self._core.commit, self._core.user, self._notes)
+            else:
+                yield from self._renew(has_grace=False)
+        except NoSession:
+            if not is_logout:
+                raise
+            yield from self._core.logout()  # this reaches a session that has another id by now
+            self._drop()
+        return True
+
+    def _renew(self, has_grace: bool = True) -> Plan[None]:
+        core = self._core
+        is_login = not self._sessions._store.naming and bool(core.stored().get(_LOGIN_KEY))
+        renew = functools.partial(core.renew, has_grace=has_grace, is_login=is_login)
+        return self._replace_id(renew, core.user, self._notes)
+
+    async def _finish(self, extend_cookie: bool = False) -> Cookie | None:
         """The middleware's commit, which drops the changes to a session that has ended."""
-        with contextlib.suppress(NoSession):
-            await self.commit()
+        try:
+            await self.commit(extend_cookie=extend_cookie)
+        except NoSession:
+            if self._core.hold is not None and await self._run(self._core.hold.is_live()):
+                raise
         self._core.can_send_cookie = False
         return self.cookie
 
@@ -78,69 +92,3 @@ class Session(AsyncSession, dict[str, Any]):
                 self._cleared, self._ended = False, True
             return (yield from plan)
         return await super()._run(after_clearing())
-
-
-class SessionMiddleware:
-    """Replaces Starlette's middleware of this name, and has its options for the cookie.
-
-    https_only  whether the cookie is Secure; by default, if the request has come over HTTPS
-    meta        a function of the scope that describes the device
-    """
-
-    def __init__(self, app: App, client: Client, namespace: str, *, session_cookie: str = "session",
-                 max_age: MaxAge = ..., path: str = "/", domain: str | None = None,
-                 same_site: Literal["lax", "strict", "none"] = "lax",
-                 https_only: bool | None = None, serializer: Any = json,
-                 meta: Callable[[Scope], Mapping[str, str]] = _device) -> None:
-        if same_site.lower() not in ("lax", "strict", "none"):
-            raise ValueError(f"same_site is {same_site!r}, must be 'lax', 'strict' or 'none'")
-        if https_only is None and (same_site.lower() == "none"
-                                   or session_cookie.startswith(("__Host-", "__Secure-"))):
-            https_only = True  # browsers refuse such a cookie otherwise
-        self.app, self._name, self._https_only, self._meta = app, session_cookie, https_only, meta
-        self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer)
-        self._flags = [f"Path={path}", *([f"Domain={domain}"] if domain else []), "HttpOnly",
-                       f"SameSite={same_site.title()}"]
-
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] not in ("http", "websocket"):
-            return await self.app(scope, receive, send)
-        session, before_headers = Session(self._sessions), scope["type"] == "http"
-        await session._run(
-            session._open(_cookie(scope, self._name), self._meta(scope), before_headers))
-        scope["session"] = session
-        await watch_session(scope)
-
-        async def commit_and_send(message: Message) -> None:
-            nonlocal before_headers
-            if message["type"] == "http.response.start":
-                headers = list(message.get("headers", ()))
-                if cookie := await session._finish():
-                    headers.append(self._set_cookie(scope, cookie))
-                if cookie or session.accessed:
-                    headers.append((b"vary", b"Cookie"))
-                message, before_headers = {**message, "headers": headers}, False
-            await send(message)
-
-        try:
-            await self.app(scope, receive, commit_and_send)
-        except Exception:
-            # The framework's error page is made further out, and would lack the new id.
-            if before_headers and (cookie := session.cookie) and cookie.value:
-                await send({"type": "http.response.start", "status": 500, "headers": [
-                    (b"content-type", b"text/plain"), self._set_cookie(scope, cookie)]})
-                await send({"type": "http.response.body", "body": b"Internal Server Error"})
-            if session._cleared:
-                await session.logout()
-            raise
-        finally:
-            session._core.can_send_cookie = False
-        await session._finish()  # the changes of a stream, a background task or a WebSocket
-
-    def _set_cookie(self, scope: Scope, cookie: Cookie) -> tuple[bytes, bytes]:
-        parts = [f"{self._name}={cookie.value}", *self._flags]
-        if cookie.max_age is not None:
-            parts.append(f"Max-Age={cookie.max_age}")
-        if _is_https(scope) if self._https_only is None else self._https_only:
-            parts.append("Secure")
-        return b"set-cookie", "; ".join(parts).encode("latin-1")

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable, Callable, MutableMapping
+from collections.abc import Awaitable, Callable, Mapping, MutableMapping
 from typing import Any
 
 from .._checker import Reason
@@ -17,6 +17,8 @@ Send = Callable[[Message], Awaitable[None]]
 App = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 _CODES = {"ended": 4401, "reauth": 4409, "unavailable": 4503}
+# To a client of graphql-ws, 4409 is a fatal protocol error. After 4403 it reconnects.
+_GRAPHQL_CODES = _CODES | {"reauth": 4403}
 SOCKET = "cloakroom.socket"
 _CLEANUP_S = 5  # after which an application that ignores the disconnect is cancelled
 
@@ -39,8 +41,11 @@ async def watch_session(scope: Scope) -> None:
 class _Socket:
     """Passes messages on until the watch ends, and none afterwards."""
 
-    def __init__(self, watcher: AsyncWatcher, receive: Receive, send: Send) -> None:
-        self.watcher, self._receive, self._send = watcher, receive, send
+    def __init__(self, watcher: AsyncWatcher, codes: Mapping[str, int], scope: Scope,
+                 receive: Receive, send: Send) -> None:
+        self.watcher, self._codes, self._receive, self._send = watcher, codes, receive, send
+        # Browsers fail a handshake that accepts none of the subprotocols that they have offered.
+        self._subprotocol = next(iter(scope.get("subprotocols") or ()), None)
         self.watch: AsyncWatch | None = None
         self.ended: asyncio.Future[Reason] = asyncio.Future()
         self.accepted = False
@@ -62,7 +67,8 @@ class _Socket:
     async def send(self, message: Message) -> None:
         if self.ended.done():  # an error would make Channels skip the consumer's `disconnect`
             return await asyncio.sleep(0)
-        self.accepted |= message["type"] == "websocket.accept"
+        if message["type"] == "websocket.accept":
+            self.accepted, self._subprotocol = True, message.get("subprotocol")
         await self._send(message)
 
     async def until_ended_or(self, other: "asyncio.Future[Any]") -> None:
@@ -71,7 +77,8 @@ class _Socket:
     async def close(self) -> None:
         with contextlib.suppress(Exception):  # each server has its own error for a closed socket
             if not self.accepted:  # a refused handshake would tell the browser no reason
-                await self._send({"type": "websocket.accept"})
+                chosen = {"subprotocol": self._subprotocol} if self._subprotocol else {}
+                await self._send({"type": "websocket.accept", **chosen})
             await self._send(self._closing("websocket.close"))
 
     def stop(self) -> None:
@@ -81,21 +88,29 @@ class _Socket:
             self._incoming.cancel()
 
     def _closing(self, kind: str) -> Message:
-        return {"type": kind, "code": _CODES[self.ended.result()], "reason": self.ended.result()}
+        usual = _GRAPHQL_CODES if self._subprotocol == "graphql-transport-ws" else _CODES
+        reason = self.ended.result()
+        return {"type": kind, "code": self._codes.get(reason, usual[reason]), "reason": reason}
 
 
 class CloakroomSocketMiddleware:
     """Goes outside or inside of the session middleware: that of Channels, or that of this package.
-    The options are those of AsyncWatcher. The socket's watch is `scope["cloakroom.watch"]`."""
+    The socket's watch is `scope["cloakroom.watch"]`. `close_codes` replaces the codes of some
+    reasons, and the other options are those of AsyncWatcher."""
 
-    def __init__(self, app: App, *, check_every: float = 10, max_outage: float = 30) -> None:
-        self.app, self._warned = app, False
+    def __init__(self, app: App, *, check_every: float = 10, max_outage: float = 30,
+                 close_codes: Mapping[str, int] | None = None) -> None:
+        self.app, self._warned, self._codes = app, False, dict(close_codes or {})
+        for reason, code in self._codes.items():
+            if reason not in _CODES or code not in range(3000, 5000):
+                raise ValueError(f"close_codes has {reason!r}: {code!r}, must map some of "
+                                 f"{', '.join(_CODES)} to codes from 3000 to 4999")
         self._watcher = AsyncWatcher(check_every=check_every, max_outage=max_outage)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "websocket":
             return await self.app(scope, receive, send)
-        socket = _Socket(self._watcher, receive, send)
+        socket = _Socket(self._watcher, self._codes, scope, receive, send)
         serving = asyncio.create_task(self._serve({**scope, SOCKET: socket}, socket))
         try:
             await socket.until_ended_or(serving)

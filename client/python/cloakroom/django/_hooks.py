@@ -11,10 +11,11 @@ from django.contrib.sessions.exceptions import SessionInterrupted
 from django.core.handlers.exception import response_for_exception
 from django.http.response import HttpResponseBase
 from django.utils.cache import patch_vary_headers
-from redis import RedisError
 
 from .._devices import device_meta
 from .._errors import Error
+from .._hold import Hold
+from .._redis_py import CLIENT_ERRORS
 from ..asgi._sockets import SOCKET, watch_session
 from ._session import SessionStore
 from ._settings import option
@@ -77,7 +78,7 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
         elif not (isinstance(error, SessionInterrupted) and session._core.overtaken):
             raise
     if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
-        with contextlib.suppress(Error, RedisError):  # the response reports a failure already
+        with contextlib.suppress(Error, *CLIENT_ERRORS):  # the response reports a failure already
             session._undo_login()
     if cookie := session._core.new_cookie:
         _send_new_cookie(session, response, cookie)
@@ -99,7 +100,8 @@ async def _resolve_session(self: Any) -> None:
             session._core.can_send_cookie = False
         await send(message)
 
-    session._core.can_send_cookie = self.scope["type"] != "websocket"
+    if self.scope["type"] == "websocket":
+        session._core.can_send_cookie, session._core.hold = False, Hold(session._core.store)
     self.real_send = note_headers
     if SOCKET in self.scope:
         await database_sync_to_async(session._opened)()  # the switch may query the database

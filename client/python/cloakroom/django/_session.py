@@ -14,11 +14,13 @@ from django.contrib.sessions.exceptions import SessionInterrupted
 from django.utils.module_loading import import_string
 
 from .._calls import Cloakroom
+from .._checker import Audit
 from .._codec import Data
 from .._core import Lifetime, RequestSession
 from .._devices import Devices
 from .._errors import CookieNotSendable, NoSession, SessionLimit
 from .._wire import P, Plan, T
+from . import _passwords
 from ._old import EXPIRY, storable
 from ._settings import configured
 
@@ -60,6 +62,8 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._deleted: str | None = None  # this session's key, after `delete`
         # After a login or `create`: the data that a server error leaves to this session.
         self._fallback: Data | None = None
+        self._has_new_password = False  # saved by this request
+        _passwords.note_session(self)
 
     @functools.cached_property
     def serializer(self) -> Any:
@@ -131,8 +135,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         self._drop()
 
     def cycle_key(self) -> None:
+        # After a password change, the sockets of a copy of the cookie must close too.
+        is_reauth, self._has_new_password = self._has_new_password, False
         try:
-            self._write(self._core.renew, revert=True)
+            self._write(functools.partial(self._core.renew, is_reauth=is_reauth), revert=True)
         except NoSession as error:
             raise SessionInterrupted(_ENDED) from error
         self.modified = True
@@ -220,10 +226,12 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             self.load()  # `clear` fills the cache without a load
         return self._core
 
-    def _logged_in(self) -> RequestSession:
+    def _store_login(self) -> None:
         if self._opened().names_new_user(self._session):
             self._login()
-        return self._core
+
+    def _audit(self) -> Audit | None:
+        return _passwords.audit
 
     def _drop(self) -> None:
         self.clear()

@@ -16,12 +16,12 @@ from django.utils.module_loading import import_string
 
 from .._calls import Cloakroom
 from .._codec import Codec, plain_json
-from .._store import Store, Switch
+from .._store import Store, Switch, switch_options
 from ._old import OldEngines
 
 _DEFAULTS: dict[str, Any] = {
     "CLIENT": None, "NAMESPACE": "django", "USER": auth.SESSION_KEY, "META": None,
-    "SWITCHED_AT": None, "KEEP_OLD": False,
+    "TAKE_OVER": None, "SWITCHED_AT": None, "KEEP_OLD": False,
 }
 
 
@@ -45,7 +45,10 @@ def _client() -> Any:
 def configured() -> tuple[Cloakroom, Store, Switch | None]:
     if unknown := getattr(settings, "CLOAKROOM", {}).keys() - _DEFAULTS.keys():
         raise ImproperlyConfigured(f"CLOAKROOM has no option {min(unknown)}: {list(_DEFAULTS)}")
-    at = option("SWITCHED_AT")
+    try:
+        at, keep = switch_options(option("TAKE_OVER"), option("SWITCHED_AT"), option("KEEP_OLD"))
+    except ValueError as error:
+        raise ImproperlyConfigured(f"In CLOAKROOM, {error}") from None
     if not isinstance(at, datetime | None):
         raise ImproperlyConfigured(f"SWITCHED_AT of CLOAKROOM must be a datetime, not {at!r}")
     serializer = import_string(settings.SESSION_SERIALIZER)()
@@ -56,7 +59,7 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
     codec = Codec(dumps, serializer.loads, plain_json if is_json else None, "latin-1")
     room = Cloakroom(_client(), option("NAMESPACE"))
     return (room, Store(room.namespace, option("USER"), codec),
-            Switch(OldEngines(cloakroom), at, option("KEEP_OLD")) if at else None)
+            Switch(OldEngines(cloakroom), at, keep) if at else None)
 
 
 def cloakroom() -> Cloakroom:

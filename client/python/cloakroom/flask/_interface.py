@@ -9,15 +9,27 @@ from flask import Flask, Request, Response, after_this_request, has_request_cont
 from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
 
 from .._calls import Cloakroom
+from .._cookies import made_private, needs_secure
 from .._core import RequestSession
 from .._devices import device_meta
 from .._errors import NoSession
-from .._store import FindUser, Store, Switch
+from .._hold import Hold
+from .._store import FindUser, Store, Switch, switch_options
 from .._wire import Client
 from ._json import codec
-from ._login import RememberMe
+from ._login import SOCKET_SESSION, RememberMe
 from ._old import FlaskSessionKeys
 from ._session import REMEMBER, CloakroomSession, lifetime
+
+# Flask-SocketIO opens the session for each event, always with the environ of the handshake.
+_HOLD = "cloakroom.hold"
+
+
+def _is_socket(request: Request) -> bool:
+    environ = request.environ
+    is_socket_io = "flask.app" in environ and (
+        b"EIO=" in request.query_string or request.path.startswith("/socket.io"))
+    return bool(is_socket_io or environ.get("HTTP_UPGRADE", "").lower() == "websocket")
 
 
 def _vary_by_cookie(response: Response) -> None:
@@ -34,18 +46,22 @@ class CloakroomInterface(SessionInterface):
     meta             a function of the request that gives the meta of a device
     serializer       has `dumps` and `loads` for each value
     remember_cookie  lets Flask-Login's second cookie log users in, though no logout can end it
-    switched_at      when the application has left Flask-Session, whose sessions are taken over
-    keep_old         leaves their keys to workers that still run Flask-Session
+    skip             a function of the request that tells whether it needs no session
+    take_over        migrates the sessions of Flask-Session: `since` is the time of the switch, and
+                     `keep` leaves their keys to old workers. `switched_at` and `keep_old` are
+                     their older names
     """
 
     def __init__(self, client: Client, namespace: str = "flask", *, user: FindUser = "_user_id",
                  meta: Callable[[Request], Mapping[str, str]] | None = None,
                  serializer: Any = session_json_serializer, remember_cookie: bool = False,
+                 skip: Callable[[Request], object] | None = None,
+                 take_over: Mapping[str, Any] | None = None,
                  switched_at: datetime | None = None, keep_old: bool = False) -> None:
         self.cloakroom = Cloakroom(client, namespace)
         self._meta = meta or (lambda request: device_meta(request.environ))
-        self._remember_cookie = remember_cookie
-        self._switched_at, self._keep_old = switched_at, keep_old
+        self._remember_cookie, self._skip = remember_cookie, skip
+        self._switched_at, self._keep_old = switch_options(take_over, switched_at, keep_old)
         self._store = Store(namespace, user, codec(serializer))
 
     def open_session(self, app: Flask, request: Request) -> CloakroomSession:
@@ -56,7 +72,17 @@ class CloakroomInterface(SessionInterface):
         core = RequestSession(self._store, functools.partial(lifetime, app), switch=switch,
                               reads_prolong=app.config["SESSION_REFRESH_EACH_REQUEST"])
         core.meta = self._meta(request)
-        session = CloakroomSession(app, request, self.cloakroom, core, request.cookies.get(name))
+        cookie = request.cookies.get(name)
+        if name.startswith("__"):
+            self._flags(app)  # fails before a login can replace the id
+        if self._skip and self._skip(request):
+            cookie, core.is_skipped, core.can_send_cookie = None, True, False
+        elif _is_socket(request):
+            core.hold = request.environ.setdefault(_HOLD, Hold(self._store))
+            core.can_send_cookie = False
+        session = CloakroomSession(app, request, self.cloakroom, core, cookie)
+        if core.hold:
+            setattr(request, SOCKET_SESSION, session)
         if hasattr(app, "login_manager") and has_request_context():
             session._remember_me = RememberMe(session, f"{name}_fresh", self._remember_cookie,
                                               self._switched_at)
@@ -78,13 +104,14 @@ class CloakroomInterface(SessionInterface):
             return
         if session.accessed or session.modified:
             _vary_by_cookie(response)
-        core = session._core
+        core, session._response = session._core, response
         try:
             if session._is_worth_storing() and not core.unconfirmed:
                 session._commit(
                     force=session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"])
         except NoSession:  # a logout or a login has come first
-            pass
+            if core.hold and self.cloakroom._run(core.hold.is_live()):
+                raise
         finally:  # an error page needs the new id too
             if not core.overtaken:
                 self._send_cookies(app, session, response)
@@ -92,16 +119,20 @@ class CloakroomInterface(SessionInterface):
 
     def _send_cookies(self, app: Flask, session: CloakroomSession, response: Response) -> None:
         core, name = session._core, self.get_cookie_name(app)
-        if session._remember_me and (proof := session._remember_me.new_proof()):
+        proof = session._remember_me and session._remember_me.new_proof()
+        if session._remember_me and proof:
             response.set_cookie(session._remember_me.proof_name, proof, **self._flags(app))
         prolonged = core.token if session._expires != session._sent_expires else None
         if value := core.new_cookie or prolonged:
             response.set_cookie(name, value, expires=session._expires, **self._flags(app))
         elif core.token is None and session._ended and session._cookie:
             response.delete_cookie(name, **self._flags(app))
-        else:
+        elif not proof:
             return
         _vary_by_cookie(response)
+        headers = made_private(response.headers.items())
+        response.headers.clear()
+        response.headers.extend(headers)
 
     def _flags(self, app: Flask) -> dict[str, Any]:
         flags: dict[str, Any] = {
@@ -110,4 +141,5 @@ class CloakroomInterface(SessionInterface):
             "samesite": self.get_cookie_samesite(app)}
         if app.config.get("SESSION_COOKIE_PARTITIONED"):
             flags["partitioned"] = True
+        flags["secure"] = needs_secure(self.get_cookie_name(app), flags) or flags["secure"]
         return flags

@@ -16,6 +16,9 @@ from .._errors import Revoked, SessionLimit
 from .._store import MARK
 from ._session import REMEMBER, CloakroomSession, seconds
 
+# The request's attribute with a socket's session. By default, Flask-SocketIO shows only a copy.
+SOCKET_SESSION = "_cloakroom_session"
+
 
 def _needs_proof(data: Mapping[str, Any]) -> bool:
     """Whether only "remember me" lets the session outlive the browser."""
@@ -36,8 +39,12 @@ class RememberMe:
         self._switched_at = switched_at
         cookies = session._request.cookies
         self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
-        self._old_cookie = None if own_cookie else cookies.get(
-            self._config.get("REMEMBER_COOKIE_NAME", "remember_token"))
+        cookie_name = self._config.get("REMEMBER_COOKIE_NAME", "remember_token")
+        self._old_cookie = None if own_cookie else cookies.get(cookie_name)
+        if REMEMBER in session and not own_cookie and cookie_name not in cookies:
+            # Flask-Security asks whether the cookie is there. An empty one logs nobody in.
+            pairs = [*cookies.items(multi=True), (cookie_name, "")]
+            session._request.cookies = type(cookies)(pairs)
         self._reopened = bool(
             _needs_proof(session) and session.get("_fresh")
             and not hmac.compare_digest(want_bytes(self._shown_proof), self._proof().encode()))
@@ -75,7 +82,8 @@ class RememberMe:
         self._take_wish()
         if REMEMBER in session and "_user_id" not in session:
             del session[REMEMBER]
-        if not self._own_cookie and (self._old_cookie or self._refreshes()):
+        if not self._own_cookie and (self._old_cookie or self._refreshes()
+                                     or "_remember" in session):
             session["_remember"] = "clear" if self._old_cookie and not self._claim_at else None
         return response
 
@@ -170,10 +178,17 @@ def _connect(signal: Any, method: Callable[[RememberMe], None]) -> None:
     signal.connect(receiver, weak=False)
 
 
+def _log_out_socket(app: flask.Flask, **_: Any) -> None:
+    session = getattr(flask.request, SOCKET_SESSION, None)
+    if session is not None and not isinstance(flask.session, CloakroomSession):
+        session._room._run(session._core.logout())
+
+
 # Flask-Login is optional, and before Flask 2.3 so are signals.
 with contextlib.suppress(ImportError, RuntimeError):
     import flask_login
     _connect(flask_login.user_logged_in, RememberMe.logged_in)
     _connect(flask_login.user_login_confirmed, RememberMe.logged_in)
     _connect(flask_login.user_logged_out, RememberMe.logged_out)
+    flask_login.user_logged_out.connect(_log_out_socket)
     _connect(flask_login.user_accessed, RememberMe.claim)

@@ -4,11 +4,12 @@ from collections.abc import Callable, Mapping
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
-from flask import Flask, Request, g, has_app_context
+from flask import Flask, Request, Response, g, has_app_context
 from flask.sessions import SecureCookieSession
 
 from .._calls import Cloakroom
 from .._codec import Data
+from .._cookies import BROWSER_AGE_MAX_S, is_shared
 from .._core import EXPIRES, RequestSession
 from .._devices import Devices
 from .._errors import CookieNotSendable, NoSession, Revoked, SessionLimit
@@ -35,6 +36,7 @@ class CloakroomSession(Devices, SecureCookieSession):
     # if the user has been deleted or logged out everywhere since.
     auth_at: int | None = None
     _remember_me: "RememberMe | None" = None  # if the application has Flask-Login
+    _response: Response | None = None  # once the view has made it
 
     def __init__(self, app: Flask, request: Request, room: Cloakroom, core: RequestSession,
                  cookie: str | None) -> None:
@@ -135,9 +137,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             end = app.session_interface.get_expiration_time(app, self)
             if end is None:
                 expires = None
-            elif new_cookie or not expires or (
-                    app.session_interface.should_set_cookie(app, self)
-                    and abs(end.timestamp() - expires) > 1 + lifetime(app, self) / 100):
+            elif new_cookie or not expires or self._needs_extension(end.timestamp() - expires):
                 expires = int(end.timestamp())
         core.auth_at = self.auth_at
         try:
@@ -151,6 +151,12 @@ class CloakroomSession(Devices, SecureCookieSession):
             raise
         self._expires = expires
 
+    def _needs_extension(self, gain_s: float) -> bool:
+        app, response = self._app, self._response
+        return (app.session_interface.should_set_cookie(app, self)
+                and abs(gain_s) > 1 + min(lifetime(app, self), BROWSER_AGE_MAX_S) / 100
+                and not (response and is_shared(response.headers.items())))
+
     def _replace(self, data: Data) -> None:
         super().clear()
         self.update(data)
@@ -160,15 +166,13 @@ class CloakroomSession(Devices, SecureCookieSession):
     def _opened(self) -> RequestSession:
         self.accessed = True
         # Flask-SocketIO adds these attributes after the session is opened, with any transport.
-        if ({"sid", "namespace"} <= vars(self._request).keys()
-                or self._request.environ.get("HTTP_UPGRADE", "").lower() == "websocket"):
+        if {"sid", "namespace"} <= vars(self._request).keys():
             self._core.can_send_cookie = False
         return self._core
 
-    def _logged_in(self) -> RequestSession:
+    def _store_login(self) -> None:
         if self._opened().names_new_user(self):
             self._commit()
-        return self._core
 
     def _drop(self) -> None:
         self._core.detach()

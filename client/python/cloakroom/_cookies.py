@@ -1,0 +1,52 @@
+"""What browsers demand of a cookie (RFC 6265bis), and how it is kept from shared caches."""
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+Headers = Iterable[tuple[str, str]]
+
+BROWSER_AGE_MAX_S = 400 * 86400  # whatever Max-Age says
+# The headers that override Cache-Control in a CDN or a reverse proxy.
+_OVERRIDE = re.compile(r"(?i).*cdn-cache-control|surrogate-control|x-accel-expires")
+_DIRECTIVE = re.compile(r'[^\s,"](?:[^,"]|"[^"]*")*')
+
+
+def needs_secure(name: str, attributes: Mapping[str, Any]) -> bool:
+    """Raises ValueError if browsers would refuse the cookie even with Secure."""
+    lower = name.lower()
+    for is_unmet, demand in (
+            (lower.startswith("__host-") and attributes["path"] != "/", 'the path "/"'),
+            (lower.startswith("__host-") and attributes["domain"], "no domain"),
+            (lower.startswith(("__http-", "__host-http-")) and not attributes["httponly"],
+             "HttpOnly")):
+        if is_unmet:
+            raise ValueError(f"Browsers accept the cookie {name} only with {demand}")
+    return lower.startswith(("__host-", "__secure-", "__http-")) or "partitioned" in attributes
+
+
+def _directives(headers: Headers) -> list[str]:
+    return [each.strip() for name, value in headers if name.lower() == "cache-control"
+            for each in _DIRECTIVE.findall(value)]
+
+
+def is_shared(headers: Headers) -> bool:
+    """Whether the application lets shared caches keep the response."""
+    headers = list(headers)
+    names, directives = [name.lower() for name, _ in headers], _directives(headers)
+    if any(map(_OVERRIDE.fullmatch, names)):
+        return True
+    if {"private", "no-store"} & {each.lower() for each in directives}:
+        return False
+    return "expires" in names or any(
+        re.match(r'(?i)public|s-maxage|max-age="?0*[1-9]', each) for each in directives)
+
+
+def made_private(headers: Headers) -> list[tuple[str, str]]:
+    """The headers for a response with the cookie, which a shared cache would give to everybody."""
+    headers = list(headers)
+    kept = [each for each in _directives(headers)
+            if not re.match(r"(?i)(public|private|s-maxage)\b", each)]
+    return [*((name, value) for name, value in headers
+              if name.lower() != "cache-control" and not _OVERRIDE.fullmatch(name)),
+            ("cache-control", ", ".join(kept if "no-store" in kept else [*kept, "private"]))]

@@ -1,0 +1,83 @@
+"""The link between a socket and its session. The socket keeps the token of its handshake, which a
+renewal may replace, so none of these commands counts as token reuse."""
+
+import itertools
+from typing import Any
+
+from ._errors import NoSession, Replaced
+from ._replies import named, text
+from ._store import Store, send
+from ._wire import Plan, Word
+
+_COOKIE_IN_TRANSIT_S = 30
+
+
+class Hold:
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self.token: str | None = None  # once it has opened the session
+        self.user = self.handle = ""  # by which a logout reaches a login after any renewal
+        self.is_replaced = False  # whether the session had another token at the last read
+        self.awaits_cookie = False  # whether the handshake has overtaken a new cookie
+
+    def follows(self, token: str) -> bool:
+        return token == self.token
+
+    def on(self, command: str, token: str, *words: Word, resend: bool = True) -> Plan[Any]:
+        """As `Store.on`. A watched stream may still rotate its token before the headers."""
+        if command == "ROTATE":
+            return self._store.on(command, token, *words, resend=resend)
+        return self._store.for_socket("FOLLOW", command, token, *words, resend=resend)
+
+    def read(self, token: str) -> Plan[Any]:
+        """Replies as GET BRIEF does, and does not extend the session."""
+        option, self.is_replaced = "FOLLOW" if self.follows(token) else "NOREUSE", False
+        try:
+            reply = yield from self._store.for_socket(option, "GET", token, "NOTOUCH", resend=False)
+        except Replaced as replaced:
+            self.is_replaced = True
+            self.awaits_cookie = replaced.seconds_ago < _COOKIE_IN_TRANSIT_S
+            return None
+        if reply is None:
+            return None
+        found = self._note(reply)
+        fields = found["fields"]
+        return [found["user"], found["version"],
+                *(itertools.chain(*fields.items()) if isinstance(fields, dict) else fields)]
+
+    def describe(self, token: str) -> Plan[dict[str, Any]]:
+        """The session's head with its mark, or nothing if it has ended. Raises Replaced."""
+        reply = yield from self.on("GET", token, "NODATA", "NOTOUCH", "MARK")
+        self.token = token
+        return {} if reply is None else self._note(reply)
+
+    def destroy(self, token: str) -> Plan[None]:
+        """Raises Replaced if an anonymous socket cannot reach the login that its browser has."""
+        if (yield from self.on("DESTROY", token)):
+            return
+        yield from self.revoke() if self.user else self.on("GET", token, "NODATA", "NOTOUCH")
+
+    def revoke(self) -> Plan[None]:
+        if self.user:
+            yield from send("SESSION.REVOKE", self._store.namespace, self.user,
+                            "HANDLE", 1, self.handle)
+
+    def end_other_devices(self, by_token: Plan[int]) -> Plan[int]:
+        def if_token_is_valid() -> Plan[int]:
+            if not self.token or not (yield from self.on("GET", self.token, "NODATA", "NOTOUCH")):
+                raise NoSession("NOSESSION the session has ended, or has another id")
+            return (yield from by_token)
+
+        return self._store.or_on_older_server(
+            send("SESSION.REVOKE", self._store.namespace, self.user, "ALL",
+                 "EXCEPTHANDLE", self.handle, resend=False), if_token_is_valid())
+
+    def is_live(self) -> Plan[bool]:
+        """Whether the login lasts, even if the token no longer reaches it."""
+        return bool(self.token and self.user and (yield from send(
+            "SESSION.CHECK", self._store.namespace, "USERS", 1, self.user, self.handle))[0])
+
+    def _note(self, reply: Any) -> dict[str, Any]:
+        found = named(reply)
+        self.user, self.handle = text(found["user"]), text(found["handle"])
+        return found

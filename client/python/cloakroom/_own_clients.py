@@ -1,0 +1,50 @@
+"""Clients with the settings of the application's, and with connections of their own."""
+
+import asyncio
+import contextlib
+import importlib
+import inspect
+import weakref
+from typing import Any
+
+from ._redis_py import library_of
+
+# For each asyncio client: the loop that has used it first, and its copies for other loops.
+_loops: "weakref.WeakKeyDictionary[Any, tuple[object, dict[object, tuple[Any, object]]]]" = (
+    weakref.WeakKeyDictionary())
+
+
+def copy_client(client: Any, **options: Any) -> Any:
+    """For a cluster, it connects to any one node."""
+    library, model = library_of(client), client
+    is_asyncio = inspect.iscoroutinefunction(client.execute_command)
+    module = importlib.import_module(f"{library.__name__}.asyncio") if is_asyncio else library
+    if hasattr(client, "get_random_node"):
+        node = client.get_random_node()
+        model = node if is_asyncio else getattr(client, f"get_{library.__name__}_connection")(node)
+    model = getattr(model, "connection_pool", model)
+    pool = module.ConnectionPool(connection_class=model.connection_class,
+                                 **(model.connection_kwargs | options))
+    return getattr(module, library.__name__.title())(connection_pool=pool)
+
+
+def client_for_loop(client: Any) -> Any:
+    """The connections of an asyncio client work only in the loop that has opened them, and
+    Starlette's TestClient runs each request in a new one. A copy closes with its loop."""
+    loop = asyncio.get_running_loop()
+    first, copies = _loops.get(client) or _loops.setdefault(client, (loop, {}))
+    if loop is first:
+        return client
+
+    async def close_with_loop(copy: Any) -> None:
+        try:
+            await loop.create_future()
+        finally:
+            del copies[loop]
+            with contextlib.suppress(Exception):
+                await copy.connection_pool.disconnect()
+
+    if loop not in copies:
+        copy = copy_client(client)
+        copies[loop] = copy, loop.create_task(close_with_loop(copy))
+    return copies[loop][0]

@@ -1,0 +1,73 @@
+"""The session cookie in the headers of an ASGI request and its response."""
+
+import re
+from typing import Any
+
+from .._cookies import needs_secure
+from ..core import Cookie
+from ._sockets import Scope
+
+Headers = list[tuple[str, str]]
+
+
+def header(scope: Scope, name: bytes) -> str:
+    return "; ".join(value.decode("latin-1") for key, value in scope["headers"] if key == name)
+
+
+def _is_https(scope: Scope) -> bool:
+    """These headers need no trusted proxy: a forged one only restricts the sender's own cookie."""
+    return bool(scope.get("scheme") == "https"
+                or re.match(r"(?i)https\b", header(scope, b"x-forwarded-proto"))
+                or re.match(r'(?i)[^,]*\bproto="?https\b', header(scope, b"forwarded")))
+
+
+class CookieFormat:
+    """A mounted application, such as SQLAdmin, may have a session middleware of its own with the
+    same cookie name. The browser keeps that cookie under another name, so neither replaces the
+    other."""
+
+    def __init__(self, name: str, path: str, domain: str | None, same_site: str,
+                 https_only: bool | None, partitioned: bool) -> None:
+        if same_site.lower() not in ("lax", "strict", "none"):
+            raise ValueError(f"same_site is {same_site!r}, must be 'lax', 'strict' or 'none'")
+        attributes: dict[str, Any] = {"path": path, "domain": domain, "httponly": True}
+        if needs_secure(name, attributes | ({"partitioned": True} if partitioned else {})):
+            if https_only is False:
+                raise ValueError(f"Browsers accept the {'partitioned ' * partitioned}cookie {name} "
+                                 "only with https_only")
+            https_only = True
+        elif https_only is None and same_site.lower() == "none":
+            https_only = True
+        self._name, self._inner_name, self._https_only = name, f"{name}-inner", https_only
+        self._flags = [f"Path={path}", *([f"Domain={domain}"] if domain else []), "HttpOnly",
+                       f"SameSite={same_site.title()}", *(["Partitioned"] if partitioned else [])]
+
+    def take(self, scope: Scope) -> str | None:
+        """Reads the cookie, and shows an inner middleware its own. Of several cookies with one
+        name the last counts, as in Starlette and Django."""
+        line = header(scope, b"cookie")
+        pairs = (each.partition("=") for each in line.split(";"))
+        cookies = {key.strip(): value.strip() for key, _, value in pairs}
+        if inner := cookies.get(self._inner_name):
+            scope["headers"] = [*(each for each in scope["headers"] if each[0] != b"cookie"),
+                                (b"cookie", f"{line}; {self._name}={inner}".encode("latin-1"))]
+        return cookies.get(self._name, "").strip('"') or None
+
+    def rename_inner(self, headers: Headers) -> Headers:
+        return [(name, self._inner_name + value[len(self._name):] if self._sets(name, value)
+                 else value) for name, value in headers]
+
+    def is_deleted_by(self, headers: Headers) -> bool:
+        return any(self._sets(name, value) and re.search(r"(?i);\s*max-age=0\s*(;|$)", value)
+                   for name, value in headers)
+
+    def line(self, scope: Scope, cookie: Cookie) -> tuple[str, str]:
+        parts = [f"{self._name}={cookie.value}", *self._flags]
+        if cookie.max_age is not None:
+            parts.append(f"Max-Age={cookie.max_age}")
+        if _is_https(scope) if self._https_only is None else self._https_only:
+            parts.append("Secure")
+        return "set-cookie", "; ".join(parts)
+
+    def _sets(self, name: str, value: str) -> bool:
+        return name.lower() == "set-cookie" and value.startswith(f"{self._name}=")

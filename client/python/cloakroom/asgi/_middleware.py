@@ -1,0 +1,115 @@
+"""Opens the session of an ASGI request, commits it, and sets its cookie."""
+
+import json
+from collections.abc import Callable, Mapping
+from typing import Any, Literal
+
+from .._cookies import is_shared, made_private
+from .._devices import device_meta
+from .._hold import Hold
+from .._store import FindUser
+from .._wire import Client
+from ..core import AsyncSessions, MaxAge
+from ._cookie import CookieFormat, Headers, header
+from ._session import Session
+from ._sockets import App, Message, Receive, Scope, Send, watch_session
+
+
+def _device(scope: Scope) -> Mapping[str, str]:
+    return device_meta({"HTTP_USER_AGENT": header(scope, b"user-agent"),
+                        "REMOTE_ADDR": (scope.get("client") or [""])[0]})
+
+
+def _is_event_stream(scope: Scope) -> bool:
+    """An EventSource reconnects by itself, so its request is no use of the session."""
+    return scope.get("method") == "GET" and header(scope, b"accept") == "text/event-stream"
+
+
+def _encoded(headers: Headers) -> list[tuple[bytes, bytes]]:
+    return [(name.encode("latin-1"), value.encode("latin-1")) for name, value in headers]
+
+
+class SessionMiddleware:
+    """Replaces Starlette's middleware of this name, and has its options for the cookie.
+
+    https_only  whether the cookie is Secure; by default, if the request has come over HTTPS
+    user        the key of the session that names the user, or a function of the session
+    meta        a function of the scope that describes the device
+    skip        a function of the scope that tells whether the request needs no session
+    """
+
+    def __init__(self, app: App, client: Client, namespace: str, *, session_cookie: str = "session",
+                 max_age: MaxAge = ..., path: str = "/", domain: str | None = None,
+                 same_site: Literal["lax", "strict", "none"] = "lax",
+                 https_only: bool | None = None, partitioned: bool = False, serializer: Any = json,
+                 user: FindUser | None = None,
+                 meta: Callable[[Scope], Mapping[str, str]] = _device,
+                 skip: Callable[[Scope], object] | None = None) -> None:
+        self.app, self._meta, self._skip = app, meta, skip
+        self._cookie = CookieFormat(session_cookie, path, domain, same_site, https_only,
+                                    partitioned)
+        self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer,
+                                       user=user)
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] not in ("http", "websocket"):
+            return await self.app(scope, receive, send)
+        session, before_headers = await self._open(scope), scope["type"] == "http"
+
+        async def store_logout() -> None:
+            """A socket or stream can last long, so its logout does not wait for the end."""
+            if not before_headers and session._has_logged_out():
+                await session.save()
+
+        async def commit_and_send(message: Message) -> None:
+            nonlocal before_headers
+            await store_logout()
+            if message["type"] == "http.response.start":
+                message, before_headers = await self._commit(scope, session, message), False
+            await send(message)
+
+        async def log_out_and_receive() -> Message:
+            await store_logout()
+            return await receive()
+
+        try:
+            await self.app(scope, receive if before_headers else log_out_and_receive,
+                           commit_and_send)
+        except Exception:
+            # The framework's error page is made further out, and would lack the new id.
+            if before_headers and (cookie := session.cookie) and cookie.value:
+                headers = [("content-type", "text/plain"), self._cookie.line(scope, cookie)]
+                await send({"type": "http.response.start", "status": 500,
+                            "headers": _encoded(made_private(headers))})
+                await send({"type": "http.response.body", "body": b"Internal Server Error"})
+            if session._cleared:
+                await session.logout()
+            raise
+        finally:
+            session._core.can_send_cookie = False
+        await session._finish()  # the changes of a stream, a background task or a WebSocket
+
+    async def _open(self, scope: Scope) -> Session:
+        session, cookie = Session(self._sessions), self._cookie.take(scope)
+        if self._skip and self._skip(scope):
+            cookie, session._core.is_skipped = None, True
+        elif _is_event_stream(scope):
+            session._core.hold = Hold(session._core.store)
+        await session._run(session._open(cookie, self._meta(scope), scope["type"] == "http"))
+        scope["session"] = session
+        await watch_session(scope)
+        return session
+
+    async def _commit(self, scope: Scope, session: Session, start: Message) -> Message:
+        headers = [(name.decode("latin-1"), value.decode("latin-1"))
+                   for name, value in start.get("headers", ())]
+        if scope.get("session") is not session:
+            headers = self._cookie.rename_inner(headers)
+        elif self._cookie.is_deleted_by(headers):  # with a signed cookie, that is a logout
+            session.clear()
+        cookie = await session._finish(not session._core.hold and not is_shared(headers))
+        if cookie:
+            headers = made_private([*headers, self._cookie.line(scope, cookie)])
+        if cookie or session.accessed:
+            headers.append(("vary", "Cookie"))
+        return {**start, "headers": _encoded(headers)}

@@ -1,0 +1,109 @@
+"""A new password logs a user's other devices out. Django notices that only at their next request,
+which a socket never makes."""
+
+import asyncio
+import contextvars
+import weakref
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+from asgiref.sync import sync_to_async
+from django.conf import settings
+from django.contrib import auth
+from django.db import close_old_connections, transaction
+from django.db.models.signals import post_save
+
+from .._checker import Reason
+from .._errors import Error, log
+from .._redis_py import CLIENT_ERRORS
+from ._settings import cloakroom, option
+
+if TYPE_CHECKING:
+    from ._session import SessionStore
+
+_STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
+_SETTLE_S = 1  # for the request that changes the password to update its own session
+_SESSIONS_MAX = 8  # that one request is known by
+_sessions: contextvars.ContextVar[tuple["weakref.ref[SessionStore]", ...]] = (
+    contextvars.ContextVar("cloakroom_sessions", default=()))
+
+
+def note_session(session: "SessionStore") -> None:
+    """Saving a user has no request, so this finds the device that must stay logged in."""
+    _sessions.set((weakref.ref(session), *_sessions.get()[:_SESSIONS_MAX - 1]))
+
+
+def _end_other_devices(user: str) -> None:
+    own = next((session for ref in _sessions.get() if (session := ref()) is not None
+                and session._core.user == user and session._core.can_send_cookie), None)
+    try:
+        cloakroom().end_all_devices(user, keep=None if own is None else own._core.token)
+    except _STORE_ERRORS as error:  # Django still refuses their cookies
+        log().warning("The devices of a user with a new password stay in the list: %r", error)
+
+
+def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **_: Any) -> None:
+    """Acts only where it is certain that Django will refuse the user's other sessions."""
+    if created or getattr(instance, "_password", None) is None:
+        return
+    from django.contrib.auth.base_user import AbstractBaseUser  # needs the loaded applications
+    if not (isinstance(instance, auth.get_user_model())
+            and type(instance).get_session_auth_hash is AbstractBaseUser.get_session_auth_hash
+            and (update_fields is None or "password" in update_fields)
+            and option("USER") == auth.SESSION_KEY and _is_engine()):
+        return
+    user = instance._meta.pk.value_to_string(instance)
+    for ref in _sessions.get():
+        if (session := ref()) is not None and session._core.user == user:
+            session._has_new_password = True
+    transaction.on_commit(lambda: _end_other_devices(user), using)
+
+
+def _is_engine() -> bool:
+    from ._session import SessionStore  # which imports this module
+    return issubclass(import_module(settings.SESSION_ENGINE).SessionStore, SessionStore)
+
+
+def _valid_hashes(sessions: list["SessionStore"]) -> list[set[str] | None]:
+    """For each session, the hashes that Django accepts now; None if its user is unknown."""
+    model = auth.get_user_model()
+    ids = [model._meta.pk.to_python(session.get(auth.SESSION_KEY)) for session in sessions]
+    close_old_connections()
+    try:
+        users = model._base_manager.in_bulk({each for each in ids if each is not None})
+    finally:
+        close_old_connections()
+    hashes = {id: {user.get_session_auth_hash(),
+                   *getattr(user, "get_session_auth_fallback_hash", tuple)()}
+              for id, user in users.items() if hasattr(user, "get_session_auth_hash")}
+    return [hashes.get(each) for each in ids]
+
+
+def _outdated(sessions: list["SessionStore"]) -> dict[int, set[str]]:
+    if not (hashed := [session for session in sessions if session.get(auth.HASH_SESSION_KEY)]):
+        return {}
+    return {id(session): valid for session, valid in zip(hashed, _valid_hashes(hashed))
+            if valid and session.get(auth.HASH_SESSION_KEY) not in valid}
+
+
+def _settle(session: "SessionStore", valid: set[str]) -> Reason:
+    """Ends the session, unless its own request has given it the new hash."""
+    core, current = session._core, session._new_core()
+    current.hold = core.hold
+    data = session._room._run(current.open(core.token)) if core.token else {}
+    if data.get(auth.HASH_SESSION_KEY) in valid or (core.hold and core.hold.is_replaced):
+        return "reauth"
+    session._room._run(current.logout())
+    return "ended"
+
+
+async def audit(sessions: list["SessionStore"]) -> list[Reason | None]:
+    """Finds the passwords that have changed without a signal, as in another program."""
+    outdated = await sync_to_async(_outdated)(sessions)
+    if outdated:
+        await asyncio.sleep(_SETTLE_S)
+    return [await sync_to_async(_settle)(session, outdated[id(session)])
+            if id(session) in outdated else None for session in sessions]
+
+
+post_save.connect(_user_saved)
