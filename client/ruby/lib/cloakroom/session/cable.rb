@@ -13,7 +13,12 @@ module Cloakroom
 
       # The record is the one from which the application takes its user.
       def handle_open
-        start_watch { |watcher, on_end| watcher.watch(cloakroom_exchange.core.record, &on_end) }
+        start_watch do |watcher, on_end|
+          record = cloakroom_exchange.core.record
+          next watcher.watch(record, &on_end) unless cloakroom_exchange.browser.awaits_cookie?
+
+          on_end.call("reauth").then { nil }
+        end
         websocket.alive? ? super : unwatch_session
       end
 

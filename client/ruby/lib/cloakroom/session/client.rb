@@ -64,10 +64,12 @@ module Cloakroom
         ended
       end
 
-      # Returns how many sessions have ended. +except+ is the token of one that stays.
-      def end_all(user, except: nil)
+      # Returns how many sessions have ended. +except+ is the token of one that stays. A socket also passes its
+      # +handle+, because that token may be outdated.
+      def end_all_devices(user, except: nil, handle: nil)
         user = Users.name_of(user)
         kept = except ? ["EXCEPT", stored(except)] : []
+        kept = ["EXCEPTHANDLE", handle] if handle
         owned = call("SESSION.REVOKE", namespace, user, "ALL", *kept)
         shared = ScopeIndex.new(self).find(user).sum do |owner, handles|
           call("SESSION.REVOKE", namespace, owner, "HANDLE", handles.size, *handles, *kept)
@@ -76,15 +78,20 @@ module Cloakroom
         owned + shared
       end
 
-      def why(token)
+      def why_ended(token)
         reply = connection.call("SESSION.WHY", token, "NS", namespace)
         build(Ending, reply) if reply
       end
 
-      def ended(user)
+      def ended_devices(user)
         endings = connection.call("SESSION.ENDED", namespace, Users.name_of(user))
         endings.map { |reply| build(Ending, reply) }.reject { |ending| ending.meta.key?(PROBE) }
       end
+
+      # The names of version 0.3.0.
+      alias end_all end_all_devices
+      alias why why_ended
+      alias ended ended_devices
 
       # Sends any command, at most once.
       def call(*words) = connection.once(*words)

@@ -20,7 +20,12 @@ module Cloakroom
 
       # The session of an id, or nil.
       def find(id, browser)
-        Record.find(client, id) || take_over(id, browser) if Ids::FORMAT.match?(id.b)
+        return unless Ids::FORMAT.match?(id.b)
+
+        (browser.socket? ? HeldRecord : Record).find(client, id) || take_over(id, browser)
+      rescue Replaced => e
+        browser.replaced(e.seconds_ago)
+        nil
       end
 
       # Deletes the plain key from which a session was taken over.

@@ -11,9 +11,18 @@ module Cloakroom
     # The session has ended, or its user was logged out, since the request began.
     class Gone < Redis::CommandError; end
 
+    # The session has another token by now.
+    class Replaced < Gone
+      def seconds_ago = message[/\d+/].to_i / 1000.0
+    end
+
+    # The names in the manual, and in the packages of other languages.
+    SessionLimit = LimitReached
+    NoSession = Gone
+
     # Sends commands through a Redis or a pool, and decides whether they are resent when a reply is lost.
     class Connection
-      ERRORS = { "SESSLIMIT" => LimitReached, "NOSESSION" => Gone, "REVOKED" => Gone }.freeze
+      ERRORS = { "SESSLIMIT" => LimitReached, "NOSESSION" => Gone, "REVOKED" => Gone, "REPLACED" => Replaced }.freeze
       # Seconds between attempts while a login moves the session to another shard.
       PAUSES = [0.01, 0.05, 0.25].freeze
       # Seconds for which #insist goes on after the first lost reply.

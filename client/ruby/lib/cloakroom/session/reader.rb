@@ -14,18 +14,22 @@ module Cloakroom
       end
 
       # Returns nil, or binary strings: the user, the version, the handle, the number of pairs in the meta, these
-      # pairs, and the names and values of the fields.
-      def read(token)
-        return read_named(token) if @refused_at && now < @refused_at + PAUSE
+      # pairs, and the names and values of the fields. +for_socket+ is NOREUSE or FOLLOW, and extends no session.
+      def read(token, for_socket = nil)
+        options = for_socket ? ["NOTOUCH"] : []
+        return read_named(token, options) if older_server?
 
-        reply = @connection.call("SESSION.GET", token, "JOINED", "NS", @namespace)
+        reply = @connection.call("SESSION.GET", token, "JOINED", *options, *for_socket, "NS", @namespace)
         reply.is_a?(String) ? split(reply.force_encoding(Encoding::BINARY)) : reply&.map(&:b)
       rescue Redis::CommandError => e
         raise unless e.message.start_with?("ERR unknown option 'JOINED'")
 
         @refused_at = now
-        read_named(token)
+        read_named(token, options)
       end
+
+      # Whether the server lacks JOINED, and so the options for sockets too.
+      def older_server? = !@refused_at.nil? && now < @refused_at + PAUSE
 
       private
 
@@ -35,8 +39,8 @@ module Cloakroom
       def split(joined) = joined.split(joined.start_with?(" ") ? / / : joined[0], -1).drop(1)
 
       # For servers before version 0.4.0.
-      def read_named(token)
-        reply = @connection.call("SESSION.GET", token, "NS", @namespace) or return
+      def read_named(token, options)
+        reply = @connection.call("SESSION.GET", token, *options, "NS", @namespace) or return
         *head, meta, fields = Client.pairs(reply).values_at("user", "version", "handle", "meta", "fields")
         meta = meta.to_a.flatten
         [*head, meta.size / 2, *meta, *fields.to_a.flatten].map { |element| element.to_s.b }

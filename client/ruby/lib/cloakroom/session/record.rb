@@ -33,7 +33,7 @@ module Cloakroom
 
       # Returns nil if the session has ended.
       def reload
-        elements = @client.reader.read(token) or return
+        elements = read or return
         user, @version, handle, meta_size = elements.shift(4)
         @user = (user.force_encoding(Encoding::UTF_8) unless user.empty?)
         @handle = handle.force_encoding(Encoding::UTF_8)
@@ -41,6 +41,11 @@ module Cloakroom
         @fields = named(elements)
         self
       end
+
+      # The session as the server has it now, or nil.
+      def current = Record.find(@client, token)
+
+      def held? = false
 
       # The id is random, so a reply of nil means that an earlier attempt has stored the session.
       def create(id, user, fields, *options)
@@ -99,8 +104,8 @@ module Cloakroom
 
       # Applies the difference between the loaded fields and +wanted+ to the fields that the server has by now.
       def rebase(wanted)
-        current = Record.find(@client, token) or return wanted
-        current.fields.except(*deleted(wanted)).merge(changed(wanted))
+        found = current or return wanted
+        found.fields.except(*deleted(wanted)).merge(changed(wanted))
       end
 
       # Moves the absolute end if it comes within +seconds+. Returns false if a preset does not let the session live so
@@ -114,7 +119,11 @@ module Cloakroom
         call("TOUCH") >= enough
       end
 
+      def command(name, *words) = ["SESSION.#{name}", token, *words, "NS", @client.namespace]
+
       private
+
+      def read = @client.reader.read(token)
 
       # Makes a hash of names and values, and uses up +elements+.
       def named(elements)
@@ -158,8 +167,6 @@ module Cloakroom
       def head = call("GET", "NODATA")&.then { |reply| Client.pairs(reply) }
 
       def call(*words) = @connection.call(*command(*words))
-
-      def command(name, *words) = ["SESSION.#{name}", token, *words, "NS", @client.namespace]
     end
   end
 end

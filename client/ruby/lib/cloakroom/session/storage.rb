@@ -27,7 +27,7 @@ module Cloakroom
       def refresh(insist:)
         return false if record.token.nil? || parked?
 
-        found = Record.find(@config.client, record.token)
+        found = record.current
         return insist && raise(Gone, "the session has another id") if !found && record.device?
 
         @ended_elsewhere = true unless found

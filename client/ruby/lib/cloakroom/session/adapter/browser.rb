@@ -8,6 +8,10 @@ module Cloakroom
         { agent: request.user_agent, ip: request.respond_to?(:remote_ip) ? request.remote_ip : request.ip }
       end
 
+      # Seconds for which a new cookie may be on its way to the browser.
+      COOKIE_IN_TRANSIT = 30
+      private_constant :COOKIE_IN_TRANSIT
+
       attr_reader :request
 
       def initialize(request, store, meta)
@@ -20,6 +24,14 @@ module Cloakroom
       def id = @store.send(:extract_session_id, request).to_s
 
       def cookie = request.cookies[@store.key]
+
+      def socket? = request.get_header("HTTP_UPGRADE").to_s.casecmp?("websocket")
+
+      # Notes that the cookie's id was replaced so many seconds ago.
+      def replaced(seconds) = @awaits_cookie = seconds < COOKIE_IN_TRANSIT
+
+      # Whether a handshake has overtaken the response with the new cookie.
+      def awaits_cookie? = @awaits_cookie == true
 
       # Whether both have the same cookie for the same namespace.
       def same?(other) = name == other.name

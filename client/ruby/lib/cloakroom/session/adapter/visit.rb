@@ -21,29 +21,44 @@ module Cloakroom
       # Who is logged in according to the server, or nil.
       def user = (core.user unless core.parked? && !@exchange.logins.declare)
 
-      def devices = as_user([]) { client.devices(user, current: core.record.token) }
+      def devices
+        as_user([]) do
+          record = core.record
+          next client.devices(user, current: record.token) unless record.held?
 
-      def end_device(handle) = as_user(false) { client.end_device(user, handle) }
-
-      def end_others
-        as_user(0) do
-          # With a token that has been replaced, this device would count as one of the others.
-          raise Gone, "the session has ended, or has another id" unless core.record.live?
-
-          client.end_all(user, except: core.record.token)
+          client.devices(user).each { |device| device.current = device.handle == record.handle }
         end
       end
 
-      def end_all = as_user(0) { client.end_all(user) }
+      def end_device(handle) = as_user(false) { client.end_device(user, handle) }
+
+      def end_other_devices
+        as_user(0) do
+          record = core.record
+          handle = record.handle if record.held? && !client.reader.older_server?
+          # With a token that has been replaced, this device would count as one of the others.
+          raise Gone, "the session has ended, or has another id" unless handle || record.live?
+
+          client.end_all_devices(user, except: record.token, handle: handle)
+        end
+      end
+
+      def end_all_devices = as_user(0) { client.end_all_devices(user) }
 
       # Why the session of the request's cookie has ended, or nil.
-      def why
+      def why_ended
         id = @exchange.browser.id
-        client.why(id) if Ids::FORMAT.match?(id.b)
+        client.why_ended(id) if Ids::FORMAT.match?(id.b)
       end
 
       # The user's sessions that have ended, the newest first.
-      def ended = as_user([]) { client.ended(user) }
+      def ended_devices = as_user([]) { client.ended_devices(user) }
+
+      # The names of version 0.3.0.
+      alias end_others end_other_devices
+      alias end_all end_all_devices
+      alias why why_ended
+      alias ended ended_devices
 
       # Adds to an integer in the server, so that requests at the same time all count.
       def increment(key, step = 1)

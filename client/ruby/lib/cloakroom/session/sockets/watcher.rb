@@ -30,9 +30,11 @@ module Cloakroom
       def watch(record, &on_end)
         return unless record.user
 
-        reply = insist("SESSION.GET", record.token, "NODATA", "NOTOUCH", "MARK", "NS", @client.namespace)
+        reply = insist(*record.command("GET", "NODATA", "NOTOUCH", "MARK"))
         user, handle, mark = Client.pairs(reply || []).values_at("user", "handle", "mark")
         add(user, handle, (mark if user&.b == record.user.b), on_end)
+      rescue Replaced
+        on_end.call("reauth").then { nil }
       end
 
       # Like #watch, for a socket that has no token.

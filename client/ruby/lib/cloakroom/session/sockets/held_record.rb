@@ -1,0 +1,30 @@
+# frozen_string_literal: true
+
+module Cloakroom
+  module Session
+    # The record of a socket, which keeps the token of its handshake. That token follows renewals, and never counts as
+    # reuse. Reading does not extend the session, and raises Replaced if the token no longer reaches it.
+    class HeldRecord < Record
+      def held? = true
+
+      def current
+        dup.reload
+      rescue Replaced
+        nil
+      end
+
+      def live? = !current.nil?
+
+      # Raises Replaced if an anonymous socket cannot reach the login that its browser has by now.
+      def destroy = super || (!user && !head.nil?)
+
+      def command(name, *words)
+        name == "ROTATE" || @client.reader.older_server? ? super : super(name, *words, "FOLLOW")
+      end
+
+      private
+
+      def read = @client.reader.read(token, @version ? "FOLLOW" : "NOREUSE")
+    end
+  end
+end
