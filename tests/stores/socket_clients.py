@@ -18,10 +18,18 @@ class Closed(AssertionError):
 
 class WebSocket(contextlib.ExitStack):
     path = "/socket"
+    refusal = b""  # the status of a handshake after which the protocol's client tries again
 
     def __init__(self, browser: Browser) -> None:
         super().__init__()
         self.app = browser.app
+        try:
+            self.open(browser)
+        except BaseException:
+            self.close()
+            raise
+
+    def open(self, browser: Browser) -> None:
         self.socket = self.enter_context(
             socket.create_connection(("127.0.0.1", self.app.port), PATIENCE))
         self.stream = self.enter_context(self.socket.makefile("rb"))
@@ -32,6 +40,8 @@ class WebSocket(contextlib.ExitStack):
             f"Sec-WebSocket-Key: {base64.b64encode(bytes(16)).decode()}\r\n"
             "Sec-WebSocket-Version: 13\r\n\r\n".encode())
         status = self.stream.readline()
+        if self.refusal and self.refusal in status:
+            raise Closed("reauth")
         if b" 101" not in status:
             raise Unexpected(f"{status!r}\n{self.app.log()[-3000:]}")
         while self.stream.readline().strip():
@@ -76,6 +86,7 @@ class WebSocket(contextlib.ExitStack):
 
 class SocketIo(WebSocket):
     path = "/socket.io/?EIO=4&transport=websocket"
+    refusal = b" 400"
 
     def send(self, word: str) -> None:
         super().send("42" + json.dumps(["message", word]))

@@ -11,7 +11,7 @@ from apps import NAMESPACE, App, Browser
 from cases import POLICY, named
 from on_disk import wait_for
 from places import Place, Shards
-from socket_clients import PROTOCOLS, WebSocket
+from socket_clients import PROTOCOLS, Closed, WebSocket
 
 HOUR_MS = 3_600_000
 
@@ -57,6 +57,37 @@ class SocketCase(unittest.TestCase):
     def token(self) -> bytes:
         """The token with which the last socket was opened. Cookies may hide it."""
         return self.polling.tap.last[b"SESSION.GET"][1]
+
+    def renew(self, token: bytes, times: int = 1) -> bytes:
+        """Returns the new token, when the grace period of the old one is over."""
+        for _ in range(times):
+            token = named(self.place.call("SESSION.ROTATE", token, "GRACE", 1))["token"]
+        self.await_checks()
+        return token
+
+    def assert_acts_after_renewals(self) -> None:
+        self.policy({"history": 60})
+        for protocol in self.polling.about["protocols"]:
+            for renewals in (8, 9):  # the server remembers 8 tokens
+                name = self.place.new_user()
+                browser, other = Browser(self.polling), Browser(self.polling)
+                for each in (other, browser):
+                    each.get("/login", user=name)
+                socket = self.enterContext(PROTOCOLS[protocol](browser))
+                token = self.renew(self.token(), renewals)
+                socket.ask("write" if renewals == 8 else "me")
+                socket.ask("end-others")
+                session = named(self.place.call("SESSION.GET", token))
+                self.assertEqual(("cart" in named(session["fields"]), other.user),
+                                 (renewals == 8, None))
+                socket.send("logout")
+                wait_for(lambda: not self.place.call("SESSION.LIST", NAMESPACE, name)[1])
+                ended = self.place.call("SESSION.ENDED", NAMESPACE, name)
+                self.assertEqual(named(ended[0])["reason"],
+                                 b"logout" if renewals == 8 else b"revoked")
+
+    def deadline(self) -> int:
+        return named(self.place.call("SESSION.LIST", NAMESPACE, self.name)[1][0])["deadline"]
 
     def revoke(self, name: str) -> None:
         self.place.call("SESSION.REVOKE", NAMESPACE, name, "ALL")
@@ -118,17 +149,14 @@ class Sockets(SocketCase):
         self.assert_closed(sockets)
 
     def test_touch_prolongs_the_session_also_after_a_renewal(self) -> None:
-        def deadline() -> int:
-            return named(self.place.call("SESSION.LIST", NAMESPACE, self.name)[1][0])["deadline"]
-
         self.policy({"quantum-ms": 0})
         _, sockets = self.login(self.name, self.polling)
         self.place.call("SESSION.ROTATE", self.token(), "GRACE", 0, "IDLE", 600)
-        before = deadline()
+        before = self.deadline()
         self.assert_open(sockets)
-        self.assertEqual(deadline(), before)
+        self.assertEqual(self.deadline(), before)
         sockets[0].ask("touch")
-        wait_for(lambda: deadline() > before)
+        wait_for(lambda: self.deadline() > before)
 
     def test_renewals_close_nothing(self) -> None:
         browser, sockets = self.login(self.name)
@@ -143,6 +171,25 @@ class Sockets(SocketCase):
         _, sockets = self.login(self.name)
         self.place.call("SESSION.ROTATE", self.token(), "REAUTH")
         self.assert_closed(sockets, "reauth")
+
+    def test_a_socket_writes_and_logs_out_after_renewals(self) -> None:
+        self.assert_acts_after_renewals()
+
+    def test_a_reconnect_before_the_new_cookie_is_told_to_try_again(self) -> None:
+        browser, _ = self.login(self.name, self.polling)
+        token = named(self.place.call("SESSION.ROTATE", self.token(), "REAUTH"))["token"]
+        for protocol in self.polling.about["protocols"]:
+            with self.assertRaisesRegex(Closed, "^reauth$"):
+                self.enterContext(PROTOCOLS[protocol](browser.copy(self.polling)))
+        self.assertIsNotNone(self.place.call("SESSION.GET", token))
+
+    def test_a_handshake_does_not_prolong_the_session(self) -> None:
+        self.policy({"quantum-ms": 0})
+        browser, _ = self.login(self.name, self.polling)
+        before = self.deadline()
+        self.await_checks()
+        self.connect(browser)
+        self.assertEqual(self.deadline(), before)
 
     def test_a_visitor_s_socket_never_becomes_the_user_s(self) -> None:
         browser = Browser(self.listening)
@@ -212,6 +259,9 @@ class SocketsInShards(SocketCase):
             self.assert_closed(sockets)
         self.place.mend()
         self.assert_open_until_revoked()
+
+    def test_a_socket_writes_and_logs_out_after_renewals(self) -> None:
+        self.assert_acts_after_renewals()
 
     def test_moving_slots_close_nothing(self) -> None:
         shard = self.place.shard_of(self.name)

@@ -3,12 +3,23 @@
 import os
 
 import uvicorn
+from asgiref.sync import sync_to_async
 from channels.auth import AuthMiddlewareStack
 from channels.generic.websocket import AsyncJsonWebsocketConsumer
 from channels.routing import ProtocolTypeRouter
 from django.core.asgi import get_asgi_application
 
 from cloakroom.django import CloakroomSocketMiddleware
+
+
+def write(session):
+    session.load()
+    session["cart"] = "socket"
+    session.save()
+
+
+ACTIONS = {"write": write, "end-others": lambda session: session.end_other_devices(),
+           "logout": lambda session: session.flush()}
 
 
 class Consumer(AsyncJsonWebsocketConsumer):
@@ -19,6 +30,8 @@ class Consumer(AsyncJsonWebsocketConsumer):
     async def receive(self, text_data):
         if text_data == "touch":
             await self.scope["cloakroom.watch"].touch()
+        elif text_data in ACTIONS:
+            await sync_to_async(ACTIONS[text_data])(self.scope["session"])
         await self.send_json({"user": self.scope["user"].pk})
 
 

@@ -96,5 +96,5 @@ connect().then((client) => {
     else res.status(error.code === 'SESSLIMIT' ? 409 : 503).json({ error: error.message });
   });
   const server = app.listen(PORT, '127.0.0.1');
-  if (CHECK_EVERY_MS) require('./sockets').serveSockets(server, store, sessions);
+  if (CHECK_EVERY_MS) require('./sockets').serveSockets(server, store, sessions, passport);
 });

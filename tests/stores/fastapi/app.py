@@ -82,8 +82,16 @@ async def socket(websocket: WebSocket):
     await websocket.accept()
     await websocket.send_json({"user": websocket.session.user})
     async for text in websocket.iter_text():
-        if text == "touch":
-            await websocket.scope["cloakroom.watch"].touch()
+        match text:
+            case "touch":
+                await websocket.scope["cloakroom.watch"].touch()
+            case "write":
+                websocket.session["cart"] = "socket"
+                await websocket.session.save()
+            case "end-others":
+                await websocket.session.end_other_devices()
+            case "logout":
+                websocket.session.clear()
         await websocket.send_json({"user": websocket.session.user})
 
 

@@ -25,6 +25,15 @@ class UserChannel < ActionCable::Channel::Base
     connection.touch_session
     me
   end
+
+  def write
+    connection.env["rack.session"]["cart"] = "socket"
+    me
+  end
+
+  define_method("end-others") { connection.env["cloakroom"].end_other_devices.then { me } }
+
+  def logout = connection.env["warden"].logout
 end
 
 ActionCable.server.config.cable = { "adapter" => "async" }
