@@ -96,6 +96,15 @@ need_modules() {
   cp "$1"/{package-lock.json,node_modules/.installed}
 }
 
+# Makes a virtual environment, unless that has been done: need_requirements FOLDER FILE.
+need_requirements() {
+  cmp -s "$2" "$1/.installed" && return
+  need python3-venv
+  /usr/bin/python3 -m venv --clear "$1"
+  "$1/bin/pip" install --quiet --disable-pip-version-check --no-compile -r "$2" >&2
+  cp "$2" "$1/.installed"
+}
+
 # Installs a package of conda-forge, or fails: from_conda FOLDER PACKAGE.
 from_conda() {
   command -v micromamba >/dev/null &&

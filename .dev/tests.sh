@@ -25,6 +25,7 @@ prepare_tests() {
       e2e | frameworks | chart) need "${test_packages[@]}" ;;
       browser) need "${browser_packages[@]}" ;;
       python) need_python_stores ;;
+      pypi) need_requirements build/python client/python/tests/current/requirements.txt ;;
       node)
         need_modules client/node
         need_modules tests/stores/express

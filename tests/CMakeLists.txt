@@ -14,6 +14,7 @@ endif()
 #   planted     runs in `./dev planted`
 #   slow        runs in `./dev slow-test`, not in `./dev test`
 #   frameworks  runs in `./dev stores-test`, not in `./dev test`
+#   pypi        needs build/python, which has current libraries
 #   further     runs only in `./dev test all`
 function(cloakroom_label test)
   cmake_parse_arguments(PARSE_ARGV 1 is "" "" "FOR;NEEDS")

@@ -117,6 +117,10 @@ set(python sh -c [[exec "${CLOAKROOM_PYTHON:-/usr/bin/python3}" -B "$@"]] sh)  #
 cloakroom_package_test(package_node node npm test)
 cloakroom_package_test(package_python python env PYTHONPATH=.:../../tests/e2e ${python} -m unittest
                        discover -s tests -p *_test.py)
+cloakroom_package_test(package_python_current python env PYTHONPATH=.:tests:../../tests/e2e
+                       ${PROJECT_SOURCE_DIR}/build/python/bin/python -B -m unittest discover
+                       -s tests/current -p *_test.py)
+cloakroom_label(package_python_current pypi)
 cloakroom_package_test(upstream_django python ${python}
                        ${CMAKE_CURRENT_SOURCE_DIR}/stores/django/upstream_test.py)
 cloakroom_package_test(package_php php python3 -B -m unittest discover -s tests -p *_test.py)

@@ -1,4 +1,4 @@
-// What the Fastify plugin and the Hono middleware add to the core: cookies, errors and streams.
+// What the adapters for Fastify, Hono and Fetch add to the core: cookies, errors and streams.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { get } from 'node:http';
@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { serve } from '@hono/node-server';
 import plugin from 'cloakroom-session/fastify';
+import wrapper from 'cloakroom-session/fetch';
 import { cloakroom } from 'cloakroom-session/hono';
 import { Hono } from 'hono';
 import { WebSocket, WebSocketServer } from 'ws';
@@ -29,13 +30,24 @@ async function hono(options, route) {
   const app = new Hono().use(cloakroom(options));
   app.onError((error, c) => c.text(error.code ?? error.name));
   app.get('/', (c) => route(c.var.session, c));
-  const server = serve({ fetch: app.fetch, hostname: host, port: 0, overrideGlobalObjects: false });
+  return listen(app.fetch);
+}
+
+async function fetchHandler(options, route) {
+  const withSession = wrapper({ ...options, warn() {} });
+  return listen((request) => withSession(request, (session) => route(session, { var: withSession }))
+    .catch((error) => (error instanceof Response ? error : new Response(error.code))));
+}
+
+async function listen(fetch) {
+  const server = serve({ fetch, hostname: host, port: 0, overrideGlobalObjects: false });
   await once(server, 'listening');
   return server;
 }
 
 const FRAMEWORKS = {
   Hono: hono,
+  Fetch: fetchHandler,
   'Fastify 4': fastify('fastify-4'),
   ...(parseInt(process.versions.node) >= 20 && { 'Fastify 5': fastify('fastify') }),
 };
@@ -95,9 +107,55 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     }
   });
 
+  test(`${name}: a cookie that browsers would refuse is an error`, async (t) => {
+    const visit = await start(t, listen, { cookie: { partitioned: true } });
+    assert.deepEqual((await visit(login)).cookies, [`${COOKIE}; Partitioned; Secure`]);
+    for (const cookie of [{ name: '__Host-s', path: '/a' }, { name: '__host-s', domain: 'a.b' },
+      { name: '__Secure-s', secure: false }, { partitioned: true, secure: false }]) {
+      await assert.rejects(start(t, listen, { cookie }), /browsers accept/);
+    }
+  });
+
+  test(`${name}: no shared cache gets the cookie, and it is renewed in 400 days`, async (t) => {
+    const visit = await start(t, listen, { maxAge: 5 * 365 * 86400 });
+    const shared = { 'cache-control': 'public, max-age=60', 'cdn-cache-control': 'max-age=9' };
+    const caching = async (route) => {
+      const { cookies, headers } = await visit(async (session, context) => {
+        await route(session);
+        if (!context.header) return new Response('', { headers: shared });
+        for (const pair of Object.entries(shared)) context.header(...pair);
+        return context.text?.('') ?? '';
+      });
+      return [cookies.length, headers['cache-control'], headers['cdn-cache-control']];
+    };
+    assert.deepEqual(await caching(login), [1, 'max-age=60, private', undefined]);
+    const later = Date.now() + 201 * 86400000;
+    t.mock.method(Date, 'now', () => later);
+    assert.deepEqual(await caching(me), [0, ...Object.values(shared)]);
+    const { cookies, headers } = await visit(me);
+    assert.deepEqual([cookies.length, headers['cache-control']], [1, 'private']);
+  });
+
+  test(`${name}: a skipped request sends no command, and cannot log out`, async (t) => {
+    const client = await connect(t);
+    let isSkipped = false;
+    const visit = await start(t, listen, { client, skip: () => isSkipped });
+    await visit(login);
+    isSkipped = true;
+    const sent = t.mock.method(client, 'sendCommand');
+    assert.equal((await visit(me)).body, 'null {}');
+    assert.equal((await visit((session) => session.logout())).body, 'SKIPPED');
+    assert.equal((await visit((session) => me(Object.assign(session, { n: 1 })))).body, 'SKIPPED');
+    assert.equal(sent.mock.callCount(), 0);
+    isSkipped = false;
+    assert.equal((await visit(me)).body, 'ana {}');
+    assert.equal(sent.mock.callCount(), 1);
+  });
+
   test(`${name}: an error page replaces the response, and keeps a new id`, async (t) => {
     const visit = await start(t, listen);
-    for (const [value, error] of [['x'.repeat(2 ** 21), 'TOOBIG'], [1n, 'TypeError']]) {
+    const failures = [['x'.repeat(2 ** 21), 'TOOBIG'], [1n, 'TypeError']];
+    for (const [value, error] of listen === fetchHandler ? [] : failures) {
       const { status, body, headers } = await visit(async (session, context) => {
         await session.login('ana');
         session.data.value = value;
@@ -143,7 +201,7 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     assert.equal(body, 'open, ended');
   });
 
-  if (listen === hono) continue;
+  if (!name.startsWith('Fastify')) continue;
 
   test(`${name}: a WebSocket closes with its login`, async (t) => {
     const visit = await start(t, listen);
@@ -180,3 +238,13 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     }
   });
 }
+
+test('Fetch: a thrown redirect and a failed save keep the new cookie', async (t) => {
+  const visit = await start(t, fetchHandler);
+  const thrown = await visit((session) => session.login('ana')
+    .then(() => Promise.reject(Response.redirect(`http://${host}/`))));
+  assert.deepEqual([thrown.status, thrown.cookies], [302, [COOKIE]]);
+  const failed = await visit((session) => session.login('bob')
+    .then(() => new Response(Object.assign(session, { n: 1n }).user)));
+  assert.deepEqual([failed.status, (await visit(me)).body], [500, 'bob {}']);
+});

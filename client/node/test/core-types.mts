@@ -1,6 +1,9 @@
-// Only tsc reads this: the types of the core, the Fastify plugin and the Hono middleware.
+// Only tsc reads this: the types of the core and its adapters.
+import { betterAuth } from 'better-auth';
+import authPlugin from 'cloakroom-session/better-auth';
 import { type Cookie, Sessions } from 'cloakroom-session/core';
 import plugin, { cloakroom as namedPlugin } from 'cloakroom-session/fastify';
+import wrapper from 'cloakroom-session/fetch';
 import middleware, { cloakroom as namedMiddleware } from 'cloakroom-session/hono';
 import Fastify from 'fastify';
 import { Hono } from 'hono';
@@ -27,6 +30,9 @@ Fastify().register(plugin, { ...options, meta: (request) => ({ ip: request.ip })
 Fastify({ http2: true }).register(namedPlugin, options);
 // @ts-expect-error: the namespace is required
 Fastify().register(plugin, { client: options.client });
+
+betterAuth({ plugins: [authPlugin(options)] });
+await wrapper(options)(new Request('/'), ({ user }) => new Response(user), { ip: '::1' });
 
 const hono = new Hono();
 hono.use(middleware({ ...options, meta: (c) => ({ ip: c.req.header('x-real-ip') }) }));

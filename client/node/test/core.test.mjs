@@ -127,3 +127,9 @@ test('a cookie in use is extended, unless its id has been replaced', async (t) =
   await ana.renew();
   assert.equal(await slow.commit(), undefined);
 });
+
+test('the older names of the calls for devices still work', async (t) => {
+  const { sessions, ana } = await start(t);
+  assert.deepEqual([await ana.why(), await ana.ended()], [null, []]);
+  assert.deepEqual([await ana.endOthers(), await sessions.endAll('ana')], [0, 1]);
+});

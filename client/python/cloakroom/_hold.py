@@ -17,6 +17,7 @@ class Hold:
         self._store = store
         self.token: str | None = None  # once it has opened the session
         self.user = self.handle = ""  # by which a logout reaches a login after any renewal
+        self.is_unnamed_login = False  # the data have a login that the server does not know of
         self.is_replaced = False  # whether the session had another token at the last read
         self.awaits_cookie = False  # whether the handshake has overtaken a new cookie
 
@@ -52,15 +53,28 @@ class Hold:
         return {} if reply is None else self._note(reply)
 
     def destroy(self, token: str) -> Plan[None]:
-        """Raises Replaced if an anonymous socket cannot reach the login that its browser has."""
-        if (yield from self.on("DESTROY", token)):
-            return
-        yield from self.revoke() if self.user else self.on("GET", token, "NODATA", "NOTOUCH")
+        if not (yield from self.on("DESTROY", token)):
+            yield from self.revoke()
+        self.is_unnamed_login = False
 
     def revoke(self) -> Plan[None]:
+        """Raises NoSession if an anonymous socket cannot reach its browser's login."""
         if self.user:
             yield from send("SESSION.REVOKE", self._store.namespace, self.user,
                             "HANDLE", 1, self.handle)
+        elif (yield from self.may_live_on()):
+            raise NoSession("NOSESSION the socket's id no longer reaches the session")
+
+    def may_live_on(self) -> Plan[bool]:
+        """After a write has failed: whether it was lost, and not merely too late."""
+        if self.is_unnamed_login or self.is_replaced or (yield from self.is_live()):
+            return True
+        try:
+            if self.token:
+                yield from self.on("GET", self.token, "NODATA", "NOTOUCH")
+        except Replaced:
+            return True
+        return False
 
     def end_other_devices(self, by_token: Plan[int]) -> Plan[int]:
         def if_token_is_valid() -> Plan[int]:

@@ -113,7 +113,8 @@ class _Session(DeviceCalls):
     @property
     def user(self) -> str | None:
         named = self._sessions._user_in(self.data)
-        return (self._core.user if named == self._named else named) or None
+        is_stored = named == self._named or (named and not self._core.can_send_cookie)
+        return (self._core.user if is_stored else named) or None
 
     @property
     def id(self) -> str | None:
@@ -207,7 +208,10 @@ class _Session(DeviceCalls):
         if named:
             yield from self._replace_id(lambda data: core.login(named, data), named, {})
         else:
-            yield from self._write(core.logout, "", self._notes)
+            try:
+                yield from self._write(core.logout, "", self._notes)
+            except NoSession:  # it has ended as a whole
+                self._drop()
         return bool(named)
 
     def _renew(self) -> Plan[None]:

@@ -9,14 +9,15 @@ import unittest
 import redis
 from clients import StoreCase, result
 from starlette.applications import Starlette
-from starlette.responses import JSONResponse, StreamingResponse
+from starlette.datastructures import Headers
+from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Route
 
 from cloakroom import CookieNotSendable, Sessions
 from cloakroom.asgi import SessionMiddleware
 
 
-class AsgiTest(StoreCase, unittest.IsolatedAsyncioTestCase):
+class AsgiCase(StoreCase):
     async def asyncSetUp(self):
         asyncio.get_running_loop().set_debug(False)
         self.jar = http.cookies.SimpleCookie("session=unknown")
@@ -27,8 +28,10 @@ class AsgiTest(StoreCase, unittest.IsolatedAsyncioTestCase):
             return await result(action(request.session)) or JSONResponse(request.session)
 
         async def send(message):
-            if line := dict(message.get("headers", ())).get(b"set-cookie"):
-                self.line, self.jar = line.decode(), http.cookies.SimpleCookie(line.decode())
+            if "headers" in message:
+                self.headers = Headers(raw=message["headers"])
+                if line := self.headers.get("set-cookie"):
+                    self.line, self.jar = line, http.cookies.SimpleCookie(line.split(";")[0])
 
         app = Starlette(routes=[Route("/", view)])
         app.add_middleware(SessionMiddleware, client=self.client, namespace=self._testMethodName,
@@ -45,6 +48,8 @@ class AsgiTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         session = Sessions(self.client, self._testMethodName).open(cookie)
         return session.user, session.data
 
+
+class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
     async def test_the_attributes_of_the_cookie(self):
         usual = "Path=/; HttpOnly; SameSite=Lax; Max-Age=1209600"
         for options, attributes in (
@@ -64,6 +69,45 @@ class AsgiTest(StoreCase, unittest.IsolatedAsyncioTestCase):
         self.assertEqual(self.sees(self.cookie), (None, {"flash": "bye"}))
         await self.visit(lambda session: session.clear())
         self.assertEqual(self.cookie, "")
+
+    async def test_deleting_the_cookie_logs_out(self):
+        old, response = self.cookie, Response()
+        response.delete_cookie("session")
+        await self.visit(lambda _: response)
+        self.assertEqual(self.sees(old), (None, {}))
+
+    async def test_a_change_of_the_key_user_ends_the_earlier_cookie(self):
+        for options, user in (({}, None), ({"user": "user"}, "bob")):
+            await self.visit(lambda session: session.clear() or session.update(cart=1), **options)
+            old = self.cookie
+            await self.visit(lambda session: session.update(user={"sub": "bob"}), **options)
+            self.assertEqual(self.sees(old), (None, {}))
+            self.assertEqual(self.sees(self.cookie), (user, {"cart": 1, "user": {"sub": "bob"}}))
+            await self.visit(lambda session: session.pop("user") and None, **options)
+            self.assertEqual(self.sees(self.cookie), (None, {"cart": 1}))
+
+    async def test_a_slow_change_of_the_key_user_does_not_undo_a_logout(self):
+        for options in ({}, {"user": "user"}):
+            async def refresh(session):
+                await self.visit(lambda other: other.clear(), **options)
+                session["user"]["token"] = "newer"
+
+            await self.visit(lambda session: session.clear() or session.update(user={"id": 1}),
+                             **options)
+            await self.visit(refresh, **options)
+            self.assertEqual(self.cookie, "")
+
+    async def test_a_second_middleware_shares_the_session(self):
+        async def log_in(scope, receive, send):
+            await scope["session"].login("bob")
+            await Response()(scope, receive, send)
+
+        await self.visit(lambda _: SessionMiddleware(log_in, self.client, self._testMethodName))
+        self.assertEqual(self.sees(self.cookie), ("bob", {}))
+
+    async def test_the_option_user_needs_an_id(self):
+        with self.assertRaisesRegex(TypeError, "must find an id"):
+            await self.visit(lambda session: session.update(user={"name": "Bob"}), user="user")
 
     async def test_an_error_page_has_the_new_cookie(self):
         async def fail(session):

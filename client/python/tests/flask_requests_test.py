@@ -143,6 +143,31 @@ class Failures(FlaskCase):
             socket.emit(event)
             self.assertEqual(self.visit(sees), (None, cart))
 
+    @unittest.skipUnless(importlib.util.find_spec("flask_socketio"), "needs Flask-SocketIO")
+    def test_a_socket_logs_out_after_renewals(self):
+        from flask_socketio import SocketIO
+        self.policy("on-reuse", "revoke")
+        sockets = SocketIO(self.app)
+        sockets.on_event("who", who)
+        sockets.on_event("only logout", logout_user)
+        sockets.on_event("logout", lambda: (logout_user(), session.clear()))
+        for sockets.manage_session, renewals in ((False, 1), (False, 9), (True, 1)):
+            sid = self.visit(lambda: (log_in(), session.update(cart=3), session.sid))[2]
+            socket = sockets.test_client(self.app, headers={"Cookie": f"session={sid}"})
+            socket.emit("who")
+            for _ in range(renewals):
+                self.visit(lambda: session.renew())
+            self.assertEqual(socket.emit("who", callback=True) == "ana", renewals == 1)
+            self.assertEqual(self.visit(who), "ana")
+            socket.emit("logout")
+            self.assertEqual(self.visit(sees), (None, None))
+        old = self.visit(lambda: (log_in(), session.sid))[1]
+        socket = sockets.test_client(self.app, headers={"Cookie": f"session={old}"})
+        self.visit(confirm_login)
+        for sockets.manage_session in (False, True):  # connecting has read nothing
+            self.assertRaises(NoSession, socket.emit, "only logout")
+        self.assertEqual(self.visit(who), "ana")
+
 
 class RememberMe(FlaskCase):
     def test_the_login_is_fresh_until_the_browser_closes(self):

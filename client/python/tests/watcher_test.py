@@ -9,7 +9,7 @@ from unittest import mock
 import redis.asyncio.cluster
 from clients import KINDS, Shards, StoreCase, result
 
-from cloakroom import AsyncSessions, AsyncWatcher, Sessions, Watcher
+from cloakroom import AsyncSessions, AsyncWatcher, NoSession, Sessions, Watcher
 from cloakroom.asgi import CloakroomSocketMiddleware, SessionMiddleware
 
 PATIENCE = 30
@@ -73,15 +73,48 @@ class WatcherTest(StoreCase, unittest.IsolatedAsyncioTestCase):
                 os._exit(1)
         self.assertEqual((os.waitpid(child, 0)[1], reasons.empty()), (0, True))
 
-    def connect(self, app):
-        app = SessionMiddleware(CloakroomSocketMiddleware(app), self.client, self._testMethodName)
-        scope = {"type": "websocket", "headers": [(b"cookie", f"session={self.token}".encode())]}
+    def connect(self, app, subprotocols=(), **options):
+        app = SessionMiddleware(CloakroomSocketMiddleware(app, **options), self.client,
+                                self._testMethodName)
+        scope = {"type": "websocket", "subprotocols": subprotocols,
+                 "headers": [(b"cookie", f"session={self.token}".encode())]}
         return asyncio.create_task(app(scope, self.incoming.get, self.outgoing.put))
 
-    async def assert_closed(self, code, reason):
+    async def assert_closed(self, code, reason, **accepted):
         self.assertEqual([await taken(self.outgoing) for _ in range(2)], [
-            {"type": "websocket.accept"},
+            {"type": "websocket.accept", **accepted},
             {"type": "websocket.close", "code": code, "reason": reason}])
+
+    async def test_the_close_code_suits_the_subprotocol(self):
+        self.room.send("SESSION.ROTATE", self.token, "REAUTH")
+        for protocol, codes, code in (("chat", {}, 4409), ("graphql-transport-ws", {}, 4403),
+                                      ("chat", {"reauth": 4205}, 4205)):
+            await self.connect(None, [protocol], close_codes=codes)
+            await self.assert_closed(code, "reauth", subprotocol=protocol)
+
+    async def test_a_logout_that_cannot_reach_the_browser_s_login_raises(self):
+        self.room.send("SESSION.ROTATE", self.token, "REAUTH")
+        with self.assertRaises(NoSession):
+            self.sessions.open(self.token, can_set_cookie=False).logout()
+
+        async def app(scope, receive, send):
+            for _ in range(9):  # the server remembers 8 tokens
+                page.renew()
+            await scope["session"].logout()
+
+        page = self.sessions.open(None)
+        page.data["user"] = "bob"
+        self.token = page.commit().value
+        page = self.sessions.open(self.token)
+        with self.assertRaises(NoSession):
+            await self.connect(app)
+
+    async def test_an_older_server_gets_no_options_for_sockets(self):
+        refusals = [b"-ERR unknown option 'NOREUSE', must be one of: NS\r\n"]
+        with self.tap.calling(lambda _: refusals.pop() if refusals else None):
+            session = self.sessions.open(self.token, can_set_cookie=False)
+        self.assertEqual((session.increment("n"), session.end_other_devices()), (1, 0))
+        self.assertNotIn(b"FOLLOW", self.tap.last[b"SESSION.INCR"])
 
     async def test_nothing_passes_after_the_close(self):
         closed = asyncio.Event()

@@ -1,7 +1,7 @@
 // Answers the queries of a database adapter that concern the model `session`.
 'use strict';
 const { hasCode } = require('../link');
-const { parseReference } = require('./rows');
+const { USER_SINCE, parseReference } = require('./rows');
 
 /** @import { Row, Rows } from './rows' */
 /** @typedef {{field: string, value: any, operator?: string, connector?: string}} Clause */
@@ -44,6 +44,13 @@ function valuesOf(where, name) {
     field === name && ['eq', 'in'].includes(operator)));
   return clause && [...new Set([clause.value].flat())];
 }
+
+/** @param {Row} row @param {string[]} [names] */
+const selected = (row, names) => (
+  names?.length ? Object.fromEntries(names.map((name) => [name, row[name]])) : row);
+
+/** @param {any} user */
+const sinceOf = (user) => user?.createdAt && String(Number(new Date(user.createdAt)));
 
 /** Better Auth knows its errors by their name. @param {any} error @returns {never} */
 function explainLimit(error) {
@@ -88,13 +95,21 @@ class SessionModel {
   /** @param {any} adapter @returns {Record<string, (query: Query) => Promise<unknown>>} */
   #calls(adapter) {
     const rows = this.#rows;
-    const present = async (/** @type {Row} */ row, /** @type {Query} */ { select, join }) => ({
-      ...(select?.length ? Object.fromEntries(select.map((/** @type {string} */ name) => (
-        [name, row[name]]))) : row),
-      ...(join?.user && {
-        user: await adapter.findOne({ model: 'user', where: [{ field: 'id', value: row.userId }] }),
-      }),
-    });
+    const findUser = (/** @type {unknown} */ value) => (
+      adapter.findOne({ model: 'user', where: [{ field: 'id', value }] }));
+    /** Leaves out what the deletion of a user would have removed from a table.
+     * @param {Query} query @param {boolean} [takesReferences] @returns {Promise<Row[]>} */
+    const find = async (query, takesReferences) => {
+      const found = await this.#find(query, takesReferences);
+      const ids = [...new Set(found.map(({ userId }) => userId))];
+      const users = new Map();
+      for (const id of ids) users.set(id, await findUser(id));
+      return found.flatMap((row) => {
+        const user = users.get(row.userId);
+        if (!user || (row[USER_SINCE] && row[USER_SINCE] !== sinceOf(user))) return [];
+        return query.join?.user ? { ...row, user } : row;
+      });
+    };
     const update = async (/** @type {Query} */ query) => {
       if (!valuesOf(query.where ?? [], 'token')) throw unsupported('update without a token');
       const found = await this.#find(query);
@@ -106,22 +121,25 @@ class SessionModel {
     const refuse = (/** @type {string} */ name) => () => Promise.reject(unsupported(`run ${name}`));
 
     return {
-      create: async (query) => present(await rows.create(query.data).catch(explainLimit), query),
+      create: async ({ data, select }) => {
+        const bound = { ...data, [USER_SINCE]: sinceOf(await findUser(data.userId)) };
+        return selected(await rows.create(bound).catch(explainLimit), select);
+      },
       findOne: async (query) => {
-        const [row] = await this.#find(query);
-        return row ? present(row, query) : null;
+        const [row] = await find(query);
+        return row ? selected(row, query.select) : null;
       },
       findMany: async (query) => {
         const { sortBy, offset = 0, limit = Infinity, join } = query;
         // Better Auth reads a row in this way before it deletes it. A login has the join.
-        const found = await this.#find(query, !join);
+        const found = await find(query, !join);
         const sign = sortBy?.direction === 'desc' ? -1 : 1;
         const isAfter = (/** @type {Row} */ a, /** @type {Row} */ b) => (
           Number(a[sortBy.field] > b[sortBy.field]));
         if (sortBy) found.sort((a, b) => sign * (isAfter(a, b) - isAfter(b, a)));
-        return Promise.all(found.slice(offset, offset + limit).map((row) => present(row, query)));
+        return found.slice(offset, offset + limit).map((row) => selected(row, query.select));
       },
-      count: async (query) => (await this.#find(query)).length,
+      count: async (query) => (await find(query)).length,
       update: async (query) => (await update(query))[0] ?? null,
       updateMany: async (query) => (await update(query)).length,
       delete: async (query) => void await remove((await this.#find(query, true)).slice(0, 1)),

@@ -3,7 +3,7 @@
 'use strict';
 const { Sessions } = require('../core/sessions');
 const { SessionModel } = require('./adapter');
-const { Rows, parseReference } = require('./rows');
+const { Rows, UNLIMITED, parseReference } = require('./rows');
 
 /** @import * as api from '../../better-auth' */
 
@@ -45,11 +45,34 @@ function ignoreReferences(context) {
   };
 }
 
-/** @param {string[]} paths @param {(context: any) => void} prepare */
-const before = (paths, prepare) => ({
-  matcher: (/** @type {any} */ { path }) => paths.includes(path),
-  handler: async (/** @type {any} */ { context }) => prepare(context),
-});
+/** Whether the two-factor plugin may delete a session right after this request has created one.
+ * @param {any} request */
+const concernsTwoFactor = (request) => Boolean(request.path?.startsWith('/two-factor/'))
+  || (request.context.options.plugins.find((/** @type {any} */ { id }) => id === 'two-factor')
+    ?.hooks.after.some((/** @type {any} */ { matcher }) => matcher(request)) ?? false);
+
+/** The two-factor plugin replaces the caller's session, and creates one for a moment after the
+ * password. Neither is another device, so neither may evict one or be refused.
+ * @param {any} context @param {any} request */
+function exemptFromLimit(context, { path, headers }) {
+  const { internalAdapter: internal } = context;
+  const trustCookie = context.createAuthCookie('trust_device').name;
+  const mayBeTrusted = headers?.get('cookie')?.includes(trustCookie);
+  const isExempt = async (/** @type {string} */ user) => (path.startsWith('/two-factor/')
+    ? context.session?.user.id === user
+    : !mayBeTrusted && (await internal.findUserById(user))?.twoFactorEnabled);
+  context.internalAdapter = {
+    ...internal,
+    /** @param {string} user @param {unknown} forget @param {object} data @param {unknown[]} rest */
+    createSession: async (user, forget, data, ...rest) => internal.createSession(
+      user, forget, { ...data, [UNLIMITED]: await isExempt(user) }, ...rest),
+  };
+}
+
+/** @param {(request: any) => boolean} matcher
+ * @param {(context: any, request: any) => void} prepare */
+const before = (matcher, prepare) => (
+  { matcher, handler: async (/** @type {any} */ request) => prepare(request.context, request) });
 
 /** @param {api.Options} options @returns {any} */
 function cloakroom({ client, namespace }) {
@@ -64,7 +87,11 @@ function cloakroom({ client, namespace }) {
       new SessionModel(new Rows(sessions, tables.session.fields)).takeOver(adapter);
     },
     hooks: {
-      before: [before(REVOKING_PATHS, acceptReferences), before(['/sign-out'], ignoreReferences)],
+      before: [
+        before(({ path }) => REVOKING_PATHS.includes(path), acceptReferences),
+        before(({ path }) => path === '/sign-out', ignoreReferences),
+        before(concernsTwoFactor, exemptFromLimit),
+      ],
     },
   };
 }

@@ -4,21 +4,26 @@
 // The server keeps no tokens. So a row's id is a reference, which names its user and handle, and a
 // row in a list has that reference as its token.
 'use strict';
-const { isOwnId, newId } = require('../ids');
+const { newId } = require('../ids');
 const { counted, hasCode, pages, record, text } = require('../link');
 
 /** @import { Sessions } from '../core/sessions' */
-/** @typedef {Record<string, any>} Row */
+/** @typedef {Record<string | symbol, any>} Row */
 /** @typedef {Record<string, any>} Columns Better Auth's attributes of each column */
 
 const SECONDS_MAX = 315360000;
 const DERIVED = ['id', 'token', 'userId'];
 /** @type {Record<string, string | undefined>} the plain text that lists of devices show */
 const DEVICE_META = { userAgent: 'agent', ipAddress: 'ip' };
-const REFERENCE = /^ref-([\w-]{16})([\w-]+)$/;
+const REFERENCE = /^ref~([\w-]{16})([\w-]+)$/;
+const TOKEN = /^[\w-]{35,38}$/;
+/** A key of a row: the `createdAt` of its user, whose id the database may reuse. */
+const USER_SINCE = Symbol('user since');
+/** A key of the data of a new row, which then does not count toward the session limit. */
+const UNLIMITED = Symbol('unlimited');
 
 /** @param {string} user @param {string} handle */
-const referenceTo = (user, handle) => `ref-${handle}${Buffer.from(user).toString('base64url')}`;
+const referenceTo = (user, handle) => `ref~${handle}${Buffer.from(user).toString('base64url')}`;
 
 /** @param {unknown} value */
 function parseReference(value) {
@@ -46,11 +51,16 @@ class Rows {
   /** The token is new, because it must be in the slot of the user. @param {Row} data */
   async create(data) {
     const user = text(data.userId);
-    const token = newId(user);
     const values = await this.#encode(data, (value, { required, defaultValue }) => (
       value === undefined || (required && value === null) ? valueOf(defaultValue) : value));
-    await this.#sessions.inNamespace('PUT', token, user, 'NX', 'IDLE', SECONDS_MAX,
-      'ABS', secondsUntil(data.expiresAt, Date.now()), ...values);
+    values.push('IDLE', SECONDS_MAX, 'ABS', secondsUntil(data.expiresAt, Date.now()));
+    let token = newId(user);
+    if (data[UNLIMITED]) { // only CREATE has this option, and only PUT can be retried
+      ({ token } = record(
+        await this.#sessions.inNamespace('CREATE', user, 'MAX', 0, 'EVICT', ...values)));
+    } else {
+      await this.#sessions.inNamespace('PUT', token, user, 'NX', ...values);
+    }
     const row = await this.withToken(token);
     if (!row) throw new Error('the session has ended right after its login');
     return row;
@@ -117,7 +127,7 @@ class Rows {
 
   /** @param {unknown} token */
   async #read(token) {
-    const isToken = typeof token === 'string' && isOwnId(token);
+    const isToken = typeof token === 'string' && TOKEN.test(token);
     const reply = isToken && await this.#sessions.onToken('GET', token);
     return reply ? record(reply) : undefined;
   }
@@ -127,6 +137,7 @@ class Rows {
   async #encode(row, complete) {
     /** @type {[string[][], string[][]]} */
     const [meta, fields] = [[], []];
+    if (row[USER_SINCE]) meta.push(['auth.user.createdAt', row[USER_SINCE]]);
     for (const [name, column] of this.#columns) {
       let value = complete(row[name], column);
       if (value === undefined) continue;
@@ -146,6 +157,7 @@ class Rows {
     const id = referenceTo(user, handle);
     /** @type {Row} */
     const row = { id, token: token ?? id, userId: user };
+    Object.defineProperty(row, USER_SINCE, { value: stored['auth.user.createdAt'] });
     for (const [name, { type, transform }] of this.#columns) {
       const plain = DEVICE_META[name];
       let value = plain ? stored[plain] ?? null : JSON.parse(stored[`auth.${name}`] ?? 'null');
@@ -156,4 +168,4 @@ class Rows {
   }
 }
 
-module.exports = { Rows, parseReference };
+module.exports = { Rows, UNLIMITED, USER_SINCE, parseReference };

@@ -47,7 +47,7 @@ function exchangesFor(options) {
   /** @param {Request} request @param {Http} http */
   async function open(request, { method, header, isHttps, ip, raw }) {
     const isWebSocket = header('upgrade')?.toLowerCase() === 'websocket';
-    const isSkipped = Boolean(options.skip?.(request));
+    const isSkipped = Boolean(options.skip && await options.skip(request));
     let setCookie = '';
     let isFinished = false;
 

@@ -18,11 +18,6 @@ const withCallback = (call) => (/** @type {Session} */ session, /** @type {any[]
 const CALLS = Object.assign(Object.create(null), {
   get: (/** @type {Session} */ session, /** @type {string} */ key) => (
     key === 'user' ? session.user ?? undefined : session.data[key]),
-  set(/** @type {Session} */ session, /** @type {string} */ key, /** @type {any} */ value) {
-    if (key === 'user') session.user = value;
-    else if (value === undefined) delete session.data[key];
-    else session.data[key] = value;
-  },
   destroy: withCallback((session) => session.logout()),
   regenerate: withCallback((session, keys) => session.regenerate(keys)),
   reload: withCallback((session) => session.reload()),
@@ -43,7 +38,7 @@ function assign(session, key, value) {
   } else if (key === 'cookie') {
     throw new TypeError("session.cookie does not exist: use the options, or login's maxAge");
   } else if (key === 'user' || isDataKey(session, key)) {
-    CALLS.set(session, key, value);
+    session.set(String(key), value);
   } else {
     throw new TypeError(`session.${String(key)} cannot be changed: use session.data for this key`);
   }

@@ -26,12 +26,14 @@ class Session {
   /** @type {Promise<unknown>} */
   #lastCall = Promise.resolve();
   #pendingCalls = 0;
-  /** @type {string | undefined} what was assigned to `user`, until the next write stores it */
+  /** @type {string | undefined} a login or logout by assignment, until the next write stores it */
   #assignedUser;
   /** @type {string | undefined} the id that `sessionId` has shown for a session that has none */
   #nextId;
   /** Whether the stored data name the user, so that a change of them can be a logout. */
   #isNamedByData;
+  /** Whether `regenerate` has kept the user, who logs in again by being assigned once more. */
+  #isRegenerated = false;
   /** The user whose session `regenerate` has found ended by somebody else. */
   #loggedOutUser = '';
   /** @type {Data} */
@@ -76,7 +78,18 @@ class Session {
       throw user ? noCookie('a login') : new CloakroomError(
         'NOCOOKIE no response would store this logout, so call session.logout()');
     }
-    this.#assignedUser = user;
+    const isChange = user !== this.#core.user || this.#isRegenerated;
+    this.#assignedUser = isChange ? user : undefined;
+  }
+
+  /** @param {string} key @param {unknown} value */
+  set(key, value) {
+    if (key === 'user') this.user = value;
+    else if (value === undefined) delete this.data[key];
+    else this.data[key] = value;
+    if (this.#isRegenerated && this.#options.userOf?.({ [key]: value }) === this.#core.user) {
+      this.#assignedUser = this.#core.user;
+    }
   }
 
   get needsCommit() {
@@ -146,7 +159,9 @@ class Session {
       if (!canSetCookie && (keptUser || Object.keys(kept).length)) throw noCookie('a new session');
       if (user && user === keptUser) {
         this.#show(kept);
-        return this.#stage().renew();
+        await this.#stage().renew();
+        this.#isRegenerated = true;
+        return;
       }
       if (!await this.#core.destroy()) this.#loggedOutUser ||= user;
       this.#clear();
@@ -271,6 +286,7 @@ class Session {
 
   #revert() {
     this.#assignedUser = this.#nextId = undefined;
+    this.#isRegenerated = false;
     this.#core.data = this.#core.storedData();
     this.#show(this.#core.data);
   }
@@ -302,7 +318,7 @@ class Session {
   }
 
   #changesUser() {
-    return (this.#pendingUser() ?? this.#core.user) !== this.#core.user;
+    return this.#pendingUser() !== undefined;
   }
 
   /** @param {string} user @param {number | null} [maxAge] @param {api.Meta} [meta]
@@ -326,6 +342,7 @@ class Session {
     const { userOf } = this.#options;
     for (const key of userOf ? keysOfOtherUser(this.data, userOf, user) : []) delete this.data[key];
     this.#assignedUser = undefined;
+    this.#isRegenerated = false;
     return this.#stage(meta);
   }
 
@@ -344,8 +361,7 @@ class Session {
     const id = this.id ? undefined : this.#nextId;
     if (!this.#changesUser()) {
       if (!this.id && !canSetCookie) throw noCookie('a new session');
-      this.#assignedUser = undefined;
-      if (this.isModified()) await this.#stage().commit(id);
+      await this.#stage().commit(id);
     } else if (!user) {
       await this.#logOut();
     } else {

@@ -58,8 +58,8 @@ class SessionMiddleware:
 
         async def store_logout() -> None:
             """A socket or stream can last long, so its logout does not wait for the end."""
-            if not before_headers and session._has_logged_out():
-                await session.save()
+            if not before_headers:
+                await session._store_user()
 
         async def commit_and_send(message: Message) -> None:
             nonlocal before_headers
@@ -103,10 +103,11 @@ class SessionMiddleware:
     async def _commit(self, scope: Scope, session: Session, start: Message) -> Message:
         headers = [(name.decode("latin-1"), value.decode("latin-1"))
                    for name, value in start.get("headers", ())]
-        if scope.get("session") is not session:
+        inner = scope.get("session")
+        if not isinstance(inner, Session) or inner._room.namespace != session._room.namespace:
             headers = self._cookie.rename_inner(headers)
-        elif self._cookie.is_deleted_by(headers):  # with a signed cookie, that is a logout
-            session.clear()
+        elif inner is session and self._cookie.is_deleted_by(headers):
+            session.clear()  # with a signed cookie, that is a logout
         cookie = await session._finish(not session._core.hold and not is_shared(headers))
         if cookie:
             headers = made_private([*headers, self._cookie.line(scope, cookie)])

@@ -3,6 +3,7 @@
 import functools
 from typing import Any
 
+from .._codec import Data
 from .._errors import NoSession
 from .._wire import Plan, T
 from ..core import AsyncSession, AsyncSessions, Cookie
@@ -42,11 +43,16 @@ class Session(AsyncSession, dict[str, Any]):
         self._show({})
         self._cleared = True
 
-    def _has_logged_out(self) -> bool:
-        """Whether the data show a logout that is not stored yet."""
-        if self._sessions._store.naming:
-            return self._cleared or bool(self._named and not self.user)
-        return self._cleared or (not self.get(_LOGIN_KEY) and self._changes_login_key())
+    async def _store_user(self) -> None:
+        """Stores a logout that so far is only in the data, or refuses such a login."""
+        if (self._cleared or self._sessions._user_in(self) != self._named
+                or self._changes_login_key()):
+            await self._run(self._save_user())
+
+    def _show(self, stored: Data) -> None:
+        super()._show(stored)
+        if self._core.hold and self.get(_LOGIN_KEY) and not self._core.user:
+            self._core.hold.is_unnamed_login = True
 
     def _changes_login_key(self) -> bool:
         return (not self._sessions._store.naming and self._core.token is not None
@@ -80,7 +86,7 @@ class Session(AsyncSession, dict[str, Any]):
         try:
             await self.commit(extend_cookie=extend_cookie)
         except NoSession:
-            if self._core.hold is not None and await self._run(self._core.hold.is_live()):
+            if self._core.hold is not None and await self._run(self._core.hold.may_live_on()):
                 raise
         self._core.can_send_cookie = False
         return self.cookie

@@ -110,7 +110,7 @@ class CloakroomInterface(SessionInterface):
                 session._commit(
                     force=session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"])
         except NoSession:  # a logout or a login has come first
-            if core.hold and self.cloakroom._run(core.hold.is_live()):
+            if core.hold and self.cloakroom._run(core.hold.may_live_on()):
                 raise
         finally:  # an error page needs the new id too
             if not core.overtaken:

@@ -81,7 +81,11 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._drop()
         else:
             self._replace({})
-            self.save()
+            try:
+                self.save()
+            except NoSession:  # a logout reaches further than a write
+                self._room._run(core.logout())
+                self._drop()
 
     def save(self) -> None:
         """Saves at once, so that the view can catch SessionLimit, Revoked or NoSession."""
@@ -113,6 +117,9 @@ class CloakroomSession(Devices, SecureCookieSession):
             if self._core.token:
                 self._commit()
         except NoSession:
+            hold = self._core.hold
+            if hold and hold.is_replaced and not hold.user:  # the logout has had no effect
+                raise
             self._drop()
 
     def _is_worth_storing(self) -> bool:

@@ -1,0 +1,232 @@
+// The plugin for Better Auth, beside the same application with its sessions in the database.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { betterAuth } from 'better-auth';
+import { memoryAdapter } from 'better-auth/adapters/memory';
+import { admin, bearer, multiSession, twoFactor } from 'better-auth/plugins';
+import { cloakroom } from 'cloakroom-session/better-auth';
+import { connect } from './server.js';
+
+globalThis.crypto ??= (await import('node:crypto')).webcrypto; // Node 18
+const ORIGIN = 'http://127.0.0.1';
+const USERS = ['ana', 'bob', 'root'];
+const DAY_MS = 86400000;
+
+/** Without a client, the sessions are in the database. */
+async function application(client, options) {
+  const tables = { user: [], session: [], account: [], verification: [], twoFactor: [] };
+  const deleted = [];
+  const auth = betterAuth({
+    baseURL: ORIGIN, secret: 'made up for the tests, and long enough', logger: { disabled: true },
+    telemetry: { enabled: false }, database: memoryAdapter(tables),
+    emailAndPassword: {
+      enabled: true, autoSignIn: false,
+      password: { hash: async (text) => text, verify: async (it) => it.hash === it.password },
+    },
+    session: {
+      additionalFields: {
+        theme: { type: 'string', required: false, defaultValue: 'light' },
+        secret: { type: 'string', required: false, defaultValue: 'hidden', returned: false },
+      },
+    },
+    databaseHooks: {
+      user: { create: { before: async (user) => ({ data: { id: user.name } }) } },
+      session: { delete: { after: async ({ userId }) => void deleted.push(userId) } },
+    },
+    plugins: [admin({ adminUserIds: ['root'] }), bearer(), multiSession(),
+      twoFactor({ skipVerificationOnEnable: true }),
+      ...(client ? [cloakroom({ client, namespace: 'shop' })] : [])],
+    ...options,
+  });
+  const account = (name) => ({ name, email: `${name}@example.org`, password: 'for the tests' });
+  for (const name of USERS) await auth.api.signUpEmail({ body: account(name) });
+
+  function browser(agent) {
+    const jar = new Map();
+    const call = async (path, body, headers) => {
+      const cookie = [...jar].map((pair) => pair.join('=')).join('; ');
+      const response = await auth.handler(new Request(`${ORIGIN}/api/auth${path}`, {
+        ...(body && { method: 'POST', body: JSON.stringify(body) }),
+        headers: {
+          cookie, origin: ORIGIN, 'content-type': 'application/json', 'user-agent': agent,
+          ...headers,
+        },
+      }));
+      for (const line of response.headers.getSetCookie()) {
+        const [, name, value] = /^([^=]+)=([^;]*)/.exec(line);
+        if (value) jar.set(name, value);
+        else jar.delete(name);
+      }
+      return { status: response.status, body: await response.json().catch(() => null) };
+    };
+    return Object.assign(call, {
+      jar,
+      login: (name, more) => call('/sign-in/email', { ...account(name), ...more }),
+      session: async () => (await call('/get-session')).body?.session,
+      list: async (path = '/list-sessions') => [(await call(path)).body].flat().filter(Boolean),
+    });
+  }
+  return { auth, tables, deleted, browser };
+}
+
+const nth = (list, n) => list[n % list.length] ?? {};
+const byAge = (sessions) => sessions.sort((a, b) => a.createdAt?.localeCompare(b.createdAt));
+
+/** Some calls lack the login, and are refused. */
+const asAdmin = (step) => async (call, user, n) => {
+  if (n % 4) await call.login('root');
+  return step(call, user, n);
+};
+
+// Each takes a browser, a user and a number.
+const STEPS = [
+  ...Array(4).fill((call, user, n) => call.login(user, { rememberMe: n % 3 > 0 })),
+  (call) => call('/sign-out', {}),
+  (call) => call('/revoke-other-sessions', {}),
+  (call) => call('/revoke-sessions', {}),
+  (call, user, n) => call('/update-session', { theme: `theme ${n}` }),
+  (call) => call('/change-password',
+    { currentPassword: 'for the tests', newPassword: 'for the tests', revokeOtherSessions: true }),
+  async (call, user, n) => (
+    call('/revoke-session', { token: nth(byAge(await call.list()), n).token ?? '' })),
+  async (call) => call('/get-session', undefined,
+    { cookie: '', authorization: `Bearer ${(await call.session())?.token}` }),
+  ...['set-active', 'revoke'].map((name) => async (call, user, n) => {
+    const { session } = nth(await call.list('/multi-session/list-device-sessions'), n);
+    return call(`/multi-session/${name}`, { sessionToken: session?.token ?? '' });
+  }),
+  ...['impersonate-user', 'revoke-user-sessions', 'ban-user', 'unban-user']
+    .map((name) => asAdmin((call, userId) => call(`/admin/${name}`, { userId }))),
+  asAdmin(async (call, userId) => {
+    await call('/admin/impersonate-user', { userId });
+    return call('/admin/stop-impersonating', {});
+  }),
+  asAdmin(async (call, userId, n) => {
+    const { sessions = [] } = (await call('/admin/list-user-sessions', { userId })).body ?? {};
+    const sessionToken = nth(byAge(sessions), n).token ?? '';
+    return call('/admin/revoke-user-session', { sessionToken });
+  }),
+];
+
+/** Leaves out what is random. SQL has null where the memory adapter has nothing. */
+const comparable = (value) => JSON.parse(JSON.stringify(value, (key, each) => (
+  ['id', 'token'].includes(key) ? typeof each : each ?? undefined)));
+
+test('random calls give the same results as with database sessions', async (t) => {
+  let seed = Number(process.env.CLOAKROOM_SIM_SEED ?? 1);
+  const draw = (count) => (seed = (seed * 48271) % 2147483647) % count;
+  const apps = [await application(), await application(await connect(t))];
+  const browsers = apps.map((app) => ['a', 'b', 'c'].map(app.browser));
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  const succeeded = new Set();
+  for (let i = 0; i < 200; i++) {
+    const [at, step, user, n] = [draw(3), STEPS[draw(STEPS.length)], USERS[draw(3)], draw(60)];
+    t.mock.timers.tick(n ? 1 : DAY_MS); // after a day, Better Auth extends a session
+    const [usual, ours] = await Promise.all(browsers.map(async (all, side) => {
+      const result = await step(all[at], user, n);
+      delete result.body?.user?.createdAt;
+      const seen = [byAge(await all[at].list())];
+      for (const call of all) seen.push(await call.session());
+      const cookies = [...all[at].jar.keys()].map((name) => name.split('_multi')[0]).sort();
+      return comparable({ status: result.status, code: result.body?.code, seen, cookies,
+        deleted: apps[side].deleted.splice(0).sort() });
+    }));
+    assert.deepEqual(ours, usual, `step ${i}: ${step}`);
+    if (ours.status === 200) succeeded.add(step);
+  }
+  assert.deepEqual(STEPS.filter((step) => !succeeded.has(step)).map(String), []);
+  assert.deepEqual(apps[1].tables.session, []);
+});
+
+test('concurrent logins are all listed, and all revoked', async (t) => {
+  const { browser } = await application(await connect(t));
+  const [own, ...others] = Array.from({ length: 11 }, (_, n) => browser(`device ${n}`));
+  await Promise.all([own, ...others].map((call) => call.login('ana')));
+  assert.equal((await own.list()).length, 11);
+  await own('/revoke-other-sessions', {});
+  assert.deepEqual((await own.list()).map(({ id }) => id), [(await own.session()).id]);
+  for (const call of others) assert.equal(await call.session(), undefined);
+});
+
+test('a late refresh does not undo a sign-out', async (t) => {
+  let beforeUpdate = () => {};
+  const { browser } = await application(await connect(t), {
+    session: { updateAge: 0 },
+    databaseHooks: { session: { update: { before: async () => void await beforeUpdate() } } },
+  });
+  const [call, copy] = [browser('a'), browser('a')];
+  const { token } = (await call.login('ana')).body;
+  beforeUpdate = () => call('/sign-out', {});
+  const asBearer = () => copy('/get-session', undefined, { authorization: `Bearer ${token}` });
+  assert.equal((await asBearer()).status, 401);
+  assert.deepEqual(await asBearer(), { status: 200, body: null });
+});
+
+test("a listed token logs nobody in, and only its user's request can end it", async (t) => {
+  const { browser } = await application(await connect(t));
+  const [ana, bob, stranger] = ['a', 'b', 'c'].map(browser);
+  await Promise.all([ana.login('ana'), bob.login('bob')]);
+  const [{ token }] = await ana.list();
+  const headers = { authorization: `Bearer ${token}` };
+  assert.equal((await stranger('/get-session', undefined, headers)).body, null);
+  assert.equal((await stranger('/revoke-session', { token }, headers)).status, 401);
+  await stranger('/sign-out', {}, headers);
+  await bob('/revoke-session', { token });
+  assert.equal((await ana.session()).userId, 'ana');
+  await ana('/revoke-session', { token });
+  assert.equal(await ana.session(), undefined);
+});
+
+test('a session limit evicts a device, or refuses the login with a code', async (t) => {
+  const client = await connect(t);
+  const [first, second] = ['a', 'b'].map((await application(client)).browser);
+  await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1']);
+  for (const call of [first, second]) await call.login('ana');
+  assert.equal(await first.session(), undefined);
+  await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'on-limit', 'reject']);
+  const { status, body } = await first.login('ana');
+  assert.deepEqual([status, body.code], [403, 'SESSION_LIMIT']);
+  assert.equal((await second.session()).userId, 'ana');
+});
+
+test('the passing sessions of the two-factor plugin do not count toward the limit', async (t) => {
+  const client = await connect(t);
+  const { browser } = await application(client);
+  for (const [user, onLimit] of [['ana', 'evict'], ['bob', 'reject']]) {
+    await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '2', 'on-limit', onLimit]);
+    const [first, second, third] = ['a', 'b', 'c'].map(browser);
+    for (const call of [first, second]) await call.login(user);
+    const { body } = await second('/two-factor/enable', { password: 'for the tests' });
+    assert.equal((await third.login(user)).body.twoFactorRedirect, true);
+    assert.equal((await first.list()).length, 2);
+    const { status } = await third('/two-factor/verify-backup-code', { code: body.backupCodes[0] });
+    assert.deepEqual([status, (await second.list()).length], [onLimit === 'evict' ? 200 : 403, 2]);
+  }
+});
+
+test("a user who gets a deleted user's id does not get that user's sessions", async (t) => {
+  const { browser, tables } = await application(await connect(t));
+  const [earlier, later] = ['a', 'b'].map(browser);
+  await earlier.login('ana');
+  tables.user.find(({ id }) => id === 'ana').createdAt = new Date(Date.now() + 1);
+  await later.login('ana');
+  assert.deepEqual([await earlier.session(), (await later.list()).length], [undefined, 1]);
+});
+
+test("a session lasts until its expiresAt, and the server's lists show no secret", async (t) => {
+  const client = await connect(t);
+  const { auth, browser } = await application(client);
+  const { token } = (await browser('Tablet').login('ana')).body;
+  const expiresAt = new Date(Date.now() + 90 * DAY_MS);
+  const row = await (await auth.$context).internalAdapter.updateSession(token, { expiresAt });
+  assert.equal(row.secret, 'hidden');
+  const [, [listed]] = await client.sendCommand(['SESSION.LIST', 'shop', 'ana']);
+  assert.ok(Math.abs(listed[listed.indexOf('deadline') + 1] - expiresAt) <= 1000);
+  assert.match(listed.join(), /agent,Tablet/);
+  assert.doesNotMatch(listed.join(), /hidden/);
+});
+
+test('secondaryStorage is refused', async (t) => {
+  const secondaryStorage = { get() {}, set() {}, delete() {} };
+  await assert.rejects(application(await connect(t), { secondaryStorage }), /secondaryStorage/);
+});

@@ -1,0 +1,35 @@
+"""The recipe of docs/sockets.md, as it stands there."""
+
+import json
+import re
+
+from pages import ROOT, Pages
+
+RECIPE = re.search(r"```php\n(.*?)```", (ROOT / "docs/sockets.md").read_text(), re.S)[1]
+
+
+class SocketRecipe(Pages):
+    def run_recipe(self, code: str) -> object:
+        return self.page(f"""{RECIPE} $redis = new Redis();
+            $redis->connect('127.0.0.1', {self.place.port}); {code}""")
+
+    def test_it_closes_the_sockets_of_ended_and_reauthenticated_sessions(self) -> None:
+        self.policy("on-reuse", "revoke")
+        tokens = [self.place.call("SESSION.CREATE", "shop", user)[1].decode() for user in "abc"]
+        self.assertEqual(self.run_recipe(f"""$tokens = {json.dumps(tokens)}; $closed = [];
+            $watches = array_map(fn ($token) => watch($redis, $token), $tokens);
+            $redis->rawCommand('SESSION.DESTROY', $tokens[0]);
+            $redis->rawCommand('SESSION.ROTATE', $tokens[1], 'REAUTH');
+            $early = watch($redis, $tokens[1]);
+            check($redis, $watches, function ($watch, $reason) use (&$closed) {{
+                $closed[$watch->user] = $reason;
+            }});
+            return [$early, $closed];"""), [None, {"a": "ended", "b": "reauth"}])
+
+    def test_a_stalled_store_throws_nothing(self) -> None:
+        self.assertEqual(self.run_recipe("""$stalled = stream_socket_server('tcp://127.0.0.1:0');
+            $port = (int) explode(':', stream_socket_get_name($stalled, false))[1];
+            $redis->connect('127.0.0.1', $port, 30, null, 0, 0.05);
+            $old = (object) ['user' => 'a', 'handle' => 'h', 'mark' => 1, 'confirmed' => 0];
+            check($redis, [$old], function ($watch, $why) use (&$reason) { $reason = $why; });
+            return [watch($redis, 'token'), $reason];"""), [None, "unavailable"])

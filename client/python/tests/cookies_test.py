@@ -1,0 +1,81 @@
+"""What Flask and Starlette have in common: caches, the rules of browsers, and skipped routes."""
+
+import unittest
+
+import flask
+import flask_login
+from asgi_test import AsgiCase
+from clients import later
+from flask_site import FlaskCase, User, who
+from starlette.responses import Response
+
+DAY = 86400
+SHARED = {"Cache-Control": "public, max-age=60", "CDN-Cache-Control": "max-age=9"}
+
+
+def caching(headers):
+    return "set-cookie" in headers, headers.get("cache-control"), headers.get("cdn-cache-control")
+
+
+class FlaskCookies(FlaskCase):
+    def log_in(self):
+        flask_login.login_user(User("ana"), remember=True)
+
+    def test_no_shared_cache_gets_the_cookie_and_it_is_renewed_in_400_days(self):
+        self.app.config["REMEMBER_COOKIE_DURATION"] = 200 * 365 * DAY
+        response = self.visit(lambda: self.log_in() or flask.Response(headers=SHARED))
+        self.assertEqual(caching(response.headers), (True, "max-age=60, private", None))
+        self.visit(lambda: flask.session.update(_permanent=True))
+        self.room.send("SESSION.INCR", self.cookies["session"], "_cookie_expires", -300 * DAY)
+        response = self.visit(lambda: flask.Response(headers=SHARED))
+        self.assertEqual(caching(response.headers), (False, *SHARED.values()))
+        self.assertEqual(caching(self.visit(flask.Response).headers), (True, "private", None))
+
+    def test_a_prefix_is_checked(self):
+        self.app.config["SESSION_COOKIE_NAME"] = "__Host-s"
+        self.visit(self.log_in)
+        self.assertEqual(["; Secure" in line for line in self.sent], [True, True])
+        self.app.config["SESSION_COOKIE_PATH"] = "/shop"
+        with self.assertRaisesRegex(ValueError, "path"):
+            self.visit(who)
+
+    def test_a_skipped_request_sends_no_command_and_cannot_log_out(self):
+        self.visit(self.log_in)
+        self.configure(skip=lambda request: True)
+        with self.tap.calling(self.fail):
+            self.assertEqual((self.visit(who), self.sent), (None, []))
+            for action in (flask_login.logout_user, lambda: flask.session.update(n=1)):
+                with self.assertRaisesRegex(RuntimeError, "skip"):
+                    self.visit(action)
+
+
+class AsgiCookies(AsgiCase, unittest.IsolatedAsyncioTestCase):
+    async def test_no_shared_cache_gets_the_cookie(self):
+        async def log_in(session):
+            await session.login("ana")
+            return Response(headers=SHARED)
+
+        await self.visit(log_in)
+        self.assertEqual(caching(self.headers), (True, "max-age=60, private", None))
+        with later(DAY):
+            await self.visit(lambda _: Response(headers=SHARED))
+            self.assertEqual(caching(self.headers), (False, *SHARED.values()))
+            await self.visit(lambda _: None)
+            self.assertEqual(caching(self.headers), (True, "private", None))
+
+    async def test_a_cookie_that_browsers_would_refuse_is_an_error(self):
+        await self.visit(lambda session: session.renew(), partitioned=True)
+        self.assertRegex(self.line, "Partitioned.*Secure")
+        for options in ({"session_cookie": "__Host-s", "path": "/a"},
+                        {"session_cookie": "__host-s", "domain": "a.example"},
+                        {"session_cookie": "__Secure-s", "https_only": False},
+                        {"partitioned": True, "https_only": False}):
+            with self.assertRaisesRegex(ValueError, "Browsers accept"):
+                await self.visit(lambda _: None, **options)
+
+    async def test_a_skipped_request_sends_no_command_and_cannot_log_out(self):
+        with self.tap.calling(self.fail):
+            await self.visit(lambda session: self.assertIsNone(session.user), skip=bool)
+            for action in (lambda session: session.clear(), lambda session: session.update(n=1)):
+                with self.assertRaisesRegex(RuntimeError, "skip"):
+                    await self.visit(action, skip=bool)
