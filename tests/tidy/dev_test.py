@@ -65,6 +65,9 @@ class Run:
                     (folder / path).mkdir(parents=True, exist_ok=True)
                     for file in ("package.json", "package-lock.json"):
                         (folder / path / file).write_text("{}")
+            for path in ("client/python/tests/current/requirements.txt", "build/python/.installed"):
+                (folder / path).parent.mkdir(parents=True, exist_ok=True)
+                (folder / path).touch()
             (folder / "tests/users/run.py").write_text("print('The users ran')")
             (folder / "apt.log").touch()
             done = subprocess.run(["bash", "./dev", *words], cwd=folder, timeout=600, text=True,

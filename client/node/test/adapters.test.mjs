@@ -36,7 +36,7 @@ async function hono(options, route) {
 async function fetchHandler(options, route) {
   const withSession = wrapper({ ...options, warn() {} });
   return listen((request) => withSession(request, (session) => route(session, { var: withSession }))
-    .catch((error) => (error instanceof Response ? error : new Response(error.code))));
+    .catch((error) => new Response(error.code)));
 }
 
 async function listen(fetch) {

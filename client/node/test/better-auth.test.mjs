@@ -204,13 +204,36 @@ test('the passing sessions of the two-factor plugin do not count toward the limi
   }
 });
 
-test("a user who gets a deleted user's id does not get that user's sessions", async (t) => {
-  const { browser, tables } = await application(await connect(t));
-  const [earlier, later] = ['a', 'b'].map(browser);
-  await earlier.login('ana');
-  tables.user.find(({ id }) => id === 'ana').createdAt = new Date(Date.now() + 1);
-  await later.login('ana');
-  assert.deepEqual([await earlier.session(), (await later.list()).length], [undefined, 1]);
+test('a trusted device counts toward the limit only while it is trusted', async (t) => {
+  const client = await connect(t);
+  const { browser, tables } = await application(client);
+  await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', '1']);
+  const [phone, laptop] = ['a', 'b'].map(browser);
+  await phone.login('ana');
+  const { backupCodes } = (await phone('/two-factor/enable', { password: 'for the tests' })).body;
+  for (const call of [laptop, phone]) {
+    await call.login('ana');
+    await call('/two-factor/verify-backup-code', { code: backupCodes.pop(), trustDevice: true });
+  }
+  await laptop.login('ana');
+  assert.equal(await phone.session(), undefined);
+  tables.verification.length = 0;
+  assert.equal((await phone.login('ana')).body.twoFactorRedirect, true);
+  assert.equal((await laptop.session()).userId, 'ana');
+});
+
+test("a deleted user's sessions end when a new user gets the id", async (t) => {
+  const client = await connect(t);
+  const { browser, tables } = await application(client);
+  for (const [user, max] of [['ana', '0'], ['bob', '1']]) {
+    await client.sendCommand(['SESSION.POLICY', 'shop', 'SET', 'max', max, 'on-limit', 'reject']);
+    const [earlier, later] = ['a', 'b'].map(browser);
+    await earlier.login(user);
+    tables.user.find(({ id }) => id === user).createdAt = new Date(Date.now() + 1);
+    assert.equal((await later.login(user)).status, 200);
+    assert.deepEqual([await earlier.session(), (await later.list()).length], [undefined, 1]);
+    assert.equal((await client.sendCommand(['SESSION.LIST', 'shop', user]))[1].length, 1);
+  }
 });
 
 test("a session lasts until its expiresAt, and the server's lists show no secret", async (t) => {

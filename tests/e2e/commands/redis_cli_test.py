@@ -275,7 +275,7 @@ class RedisCli(unittest.TestCase):
                 self.assertIn(f"{name.upper()} ", printed)
                 self.assertRegex(printed, r"summary: \w+")
                 self.assertRegex(printed, r"since: \d")
-        self.assertIn(b"token [token ...] [NS ns]", CONTROL.sub(
+        self.assertIn(b"token [token ...] [FOLLOW] [NS ns]", CONTROL.sub(
             b"", redis_cli(self.ours, "--no-raw", stdin=b"help session.destroy\n").encode()))
 
     def test_authentication_and_its_warning(self):

@@ -140,7 +140,7 @@ class PipeTest(CliCase):
         self.assertIn(["table", "import"], pages)
 
     def test_help_is_that_of_the_server_or_else_the_tools(self):
-        self.assertIn("user <ALL | HANDLE n handle [handle ...]> [EXCEPT token]\n",
+        self.assertIn("user <ALL | HANDLE n handle [handle ...]> [EXCEPT token |\n",
                       self.cli("help", "session.revoke"))
         self.assertIn("HGETALL key\n", self.cli("help", "@hash"))
         self.cli("help", "xlen", code=1)

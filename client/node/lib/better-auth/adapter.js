@@ -97,16 +97,21 @@ class SessionModel {
     const rows = this.#rows;
     const findUser = (/** @type {unknown} */ value) => (
       adapter.findOne({ model: 'user', where: [{ field: 'id', value }] }));
-    /** Leaves out what the deletion of a user would have removed from a table.
+    const remove = async (/** @type {Row[]} */ found) => (
+      (await Promise.all(found.map((row) => rows.delete(row)))).filter(Boolean).length);
+    /** Leaves out the sessions of deleted users. Those whose user id has been reused are ended.
      * @param {Query} query @param {boolean} [takesReferences] @returns {Promise<Row[]>} */
     const find = async (query, takesReferences) => {
       const found = await this.#find(query, takesReferences);
       const ids = [...new Set(found.map(({ userId }) => userId))];
       const users = new Map();
       for (const id of ids) users.set(id, await findUser(id));
+      const isOutdated = (/** @type {Row} */ { userId, [USER_SINCE]: since }) => (
+        since && users.get(userId) && since !== sinceOf(users.get(userId)));
+      await remove(found.filter(isOutdated));
       return found.flatMap((row) => {
         const user = users.get(row.userId);
-        if (!user || (row[USER_SINCE] && row[USER_SINCE] !== sinceOf(user))) return [];
+        if (!user || isOutdated(row)) return [];
         return query.join?.user ? { ...row, user } : row;
       });
     };
@@ -116,14 +121,17 @@ class SessionModel {
       return (await Promise.all(found.map(({ token }) => rows.update(token, query.update))))
         .filter(Boolean);
     };
-    const remove = async (/** @type {Row[]} */ found) => (
-      (await Promise.all(found.map((row) => rows.delete(row)))).filter(Boolean).length);
     const refuse = (/** @type {string} */ name) => () => Promise.reject(unsupported(`run ${name}`));
 
     return {
       create: async ({ data, select }) => {
         const bound = { ...data, [USER_SINCE]: sinceOf(await findUser(data.userId)) };
-        return selected(await rows.create(bound).catch(explainLimit), select);
+        const retry = async (/** @type {unknown} */ error) => {
+          if (!hasCode(error, 'SESSLIMIT')) throw error;
+          await find({ where: [{ field: 'userId', value: data.userId }] }); // ends outdated rows
+          return rows.create(bound).catch(explainLimit);
+        };
+        return selected(await rows.create(bound).catch(retry), select);
       },
       findOne: async (query) => {
         const [row] = await find(query);

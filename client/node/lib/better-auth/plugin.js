@@ -1,6 +1,7 @@
 // The plugin for Better Auth. It takes the model `session` from the database adapter, and lets the
 // routes that revoke sessions understand the references in lists.
 'use strict';
+const { unescape } = require('node:querystring');
 const { Sessions } = require('../core/sessions');
 const { SessionModel } = require('./adapter');
 const { Rows, UNLIMITED, parseReference } = require('./rows');
@@ -51,16 +52,25 @@ const concernsTwoFactor = (request) => Boolean(request.path?.startsWith('/two-fa
   || (request.context.options.plugins.find((/** @type {any} */ { id }) => id === 'two-factor')
     ?.hooks.after.some((/** @type {any} */ { matcher }) => matcher(request)) ?? false);
 
+/** Whether the cookies name a device on which the user may skip the second factor.
+ * @param {any} internal @param {string} cookies @param {string} user */
+async function isTrusted(internal, cookies, user) {
+  for (const [identifier] of unescape(cookies).matchAll(/trust-device-[\w-]+/g)) {
+    const trust = await internal.findVerificationValue(identifier);
+    if (trust?.value === user && trust.expiresAt > new Date()) return true;
+  }
+  return false;
+}
+
 /** The two-factor plugin replaces the caller's session, and creates one for a moment after the
  * password. Neither is another device, so neither may evict one or be refused.
  * @param {any} context @param {any} request */
 function exemptFromLimit(context, { path, headers }) {
   const { internalAdapter: internal } = context;
-  const trustCookie = context.createAuthCookie('trust_device').name;
-  const mayBeTrusted = headers?.get('cookie')?.includes(trustCookie);
   const isExempt = async (/** @type {string} */ user) => (path.startsWith('/two-factor/')
     ? context.session?.user.id === user
-    : !mayBeTrusted && (await internal.findUserById(user))?.twoFactorEnabled);
+    : (await internal.findUserById(user))?.twoFactorEnabled
+      && !await isTrusted(internal, headers?.get('cookie') ?? '', user));
   context.internalAdapter = {
     ...internal,
     /** @param {string} user @param {unknown} forget @param {object} data @param {unknown[]} rest */

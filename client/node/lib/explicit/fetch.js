@@ -46,15 +46,14 @@ function cloakroom(options) {
     const { id } = session;
     try {
       return await (async () => handler(session))().then(respond, async (thrown) => {
-        // Some frameworks throw their redirects.
-        if (thrown instanceof Response) throw await respond(thrown);
+        // Some frameworks throw their redirects. Bun and Deno would make an error page of that.
+        if (thrown instanceof Response) return respond(thrown);
         if (session.id) await finish(() => ({}))?.catch(() => {});
         throw thrown;
       });
     } catch (error) {
       // The framework's error page would lack the cookie, and the browser would lose its session.
-      const hasNewId = setCookie() && session.id && session.id !== id;
-      if (error instanceof Response || !hasNewId) throw error;
+      if (!setCookie() || !session.id || session.id === id) throw error;
       warn(`cloakroom-session: a request with a new id has failed: ${Object(error).stack}`);
       return withCookie(new Response('Internal Server Error', { status: 500 }), setCookie());
     }
