@@ -6,7 +6,7 @@ import hashlib
 import math
 import secrets
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -80,7 +80,7 @@ class RequestSession:
         self.auth_at: int | None = None  # when the password of the next login was read
         self.can_send_cookie = True
         self.is_skipped = False  # by the option `skip`
-        self.hold: Hold | None = None  # for a socket or a watched stream
+        self.hold: Hold | None = None  # for a socket, a watched stream, or after the headers
         self._lifetime_of, self._reads_prolong, self._switch = lifetime, reads_prolong, switch
         self._cookie: str | None = None
         self.detach()
@@ -114,6 +114,12 @@ class RequestSession:
         if not self.can_send_cookie:
             raise CookieNotSendable("A new session, a login or a renewal needs a new cookie, which "
                                     "cannot be sent on a WebSocket or after the response's headers")
+
+    def end_headers(self) -> None:
+        """A stream may go on for long, and like a socket it has only the token of its start."""
+        self.can_send_cookie = False
+        if self.token and not self.hold:
+            self.hold = Hold(self.store, self.token)
 
     def stored(self) -> Data:
         return self.store.data(self._saved.fields, self.user)
@@ -153,10 +159,12 @@ class RequestSession:
                 return data
         return {}
 
-    def commit(self, data: Data, *, force: bool = False) -> Plan[None]:
+    def commit(self, data: Data, *, force: bool = False,
+               unassigned: Iterable[str] = ()) -> Plan[None]:
         """Sends what has changed; with `force` it writes in any case. Data that name another user
         or have lost theirs are a login or a logout. Raises NoSession if the session or its login
-        has ended meanwhile."""
+        has ended meanwhile. A change within the value of an `unassigned` key gives way to another
+        request's change of that key: some libraries change a value whenever they read it."""
         user = self.store.user_of(data)
         if user != self._saved.named:
             return (yield from self.login(user, data) if user else self.logout(data))
@@ -164,7 +172,9 @@ class RequestSession:
         if self.token is None:
             yield from self._create("", new)
         elif force or new.fields != self._saved.fields:
-            yield from self._set(new)
+            old = self._saved.fields
+            yield from self._set(new, [key for key in unassigned
+                                       if key in new.fields and new.fields[key] != old.get(key)])
 
     def login(self, user: str, data: Data) -> Plan[None]:
         """Replaces the token, without a grace. A refusal, such as SessionLimit, changes nothing."""
@@ -315,13 +325,15 @@ class RequestSession:
                                 self.store.user_of(data), lifetime)
         return data
 
-    def _set(self, new: _Snapshot, /, **meta: str) -> Plan[None]:
+    def _set(self, new: _Snapshot, in_place: Sequence[str] = (), /, **meta: str) -> Plan[None]:
         assert self.token is not None
         if self.user and not self._reads_prolong:
             meta[VALID_UNTIL] = f"{_end(new.lifetime):.3f}"
         changes = paired("META", meta) + self._changes(new, {})
         expected, lifetime = self._version + bool(changes), self._saved.lifetime
-        version = yield from self._write("SET", *_limits(new.lifetime), *changes)
+        version = yield from (
+            self._merge(new, in_place, *_limits(new.lifetime), *paired("META", meta)) if in_place
+            else self._write("SET", *_limits(new.lifetime), *changes))
         yield from self._wrote(self.token, self.user, new, version)
         may_need_cookie = self.can_send_cookie or not self.hold
         if self.user and not self.unconfirmed and version != expected and may_need_cookie:
@@ -329,6 +341,19 @@ class RequestSession:
             self.overtaken = _digest(self.token) in fields.get(REPLACED, b"").split()
         if new.lifetime != lifetime:
             yield from self._fit()
+
+    def _merge(self, new: _Snapshot, keys: Sequence[str], *words: Word) -> Plan[Any]:
+        """Writes the changes, except to those of `keys` that another request has changed."""
+        version, saved = self._version, self._saved.fields
+        while True:
+            with contextlib.suppress(VersionConflict):
+                changes = self._changes(new, {})
+                return (yield from self._on("SET", "IFVER", version, *words, *changes))
+            found = yield from self._read("FIELDS", len(keys), *keys)
+            if text(found["user"]) != self.user:
+                raise NoSession("NOSESSION the user has logged out meanwhile")
+            version, now = found["version"], named(found["fields"])
+            saved.update({key: new.fields[key] for key in keys if now.get(key) != saved.get(key)})
 
     def _rotate(self, user: str, new: _Snapshot, notes: Fields, *words: Word) -> Plan[None]:
         assert self.token is not None

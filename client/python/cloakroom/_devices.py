@@ -34,6 +34,12 @@ class DeviceCalls:
         """First stores a login that the application has made by setting the user's key."""
         raise NotImplementedError
 
+    def _identified(self) -> Plan[RequestSession]:
+        own = yield from self._logged_in()
+        if own.user and own.hold:
+            yield from own.hold.identify()
+        return own
+
     def _audit(self) -> Audit | None:
         """What else the framework asks of a watched session."""
         return None
@@ -45,7 +51,7 @@ class DeviceCalls:
     @call
     def devices(self) -> Plan[list[Device]]:
         """The sessions of the user; this one is `current`."""
-        own = yield from self._logged_in()
+        own = yield from self._identified()
         if not own.user:
             return []
         if not own.hold:
@@ -56,7 +62,8 @@ class DeviceCalls:
     @call
     def end_device(self, handle: str) -> Plan[bool]:
         """Logs out one device. False if the user has none with that handle."""
-        own = yield from self._logged_in()
+        own = yield from self._identified()
+        own.require_store()
         if not (own.user and own.token and (yield from self._plans.end_device(own.user, handle))):
             return False
         if (handle == own.hold.handle if own.hold
@@ -67,7 +74,8 @@ class DeviceCalls:
     @call
     def end_other_devices(self) -> Plan[int]:
         """Logs out all devices but this one, and returns how many."""
-        own = yield from self._logged_in()
+        own = yield from self._identified()
+        own.require_store()
         if not own.user:
             return 0
         by_token = self._plans.end_all_devices(own.user, own.token)

@@ -1,6 +1,7 @@
 """The link between a socket and its session. The socket keeps the token of its handshake, which a
 renewal may replace, so none of these commands counts as token reuse."""
 
+import contextlib
 import itertools
 from typing import Any
 
@@ -13,9 +14,9 @@ _COOKIE_IN_TRANSIT_S = 30
 
 
 class Hold:
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: Store, token: str | None = None) -> None:
         self._store = store
-        self.token: str | None = None  # once it has opened the session
+        self.token = token  # once it has opened the session
         self.user = self.handle = ""  # by which a logout reaches a login after any renewal
         self.is_unnamed_login = False  # the data have a login that the server does not know of
         self.is_replaced = False  # whether the session had another token at the last read
@@ -52,6 +53,12 @@ class Hold:
         self.token = token
         return {} if reply is None else self._note(reply)
 
+    def identify(self) -> Plan[None]:
+        """Finds out the handle, which a request has not read before its headers."""
+        if self.token and not self.handle:
+            with contextlib.suppress(Replaced):
+                yield from self.describe(self.token)
+
     def destroy(self, token: str) -> Plan[None]:
         if not (yield from self.on("DESTROY", token)):
             yield from self.revoke()
@@ -73,8 +80,8 @@ class Hold:
             if self.token:
                 yield from self.on("GET", self.token, "NODATA", "NOTOUCH")
         except Replaced:
-            return True
-        return False
+            self.is_replaced = True
+        return self.is_replaced
 
     def end_other_devices(self, by_token: Plan[int]) -> Plan[int]:
         def if_token_is_valid() -> Plan[int]:
@@ -82,6 +89,8 @@ class Hold:
                 raise NoSession("NOSESSION the session has ended, or has another id")
             return (yield from by_token)
 
+        if not self.handle:
+            raise NoSession("NOSESSION the session has ended, or has another id")
         return self._store.or_on_older_server(
             send("SESSION.REVOKE", self._store.namespace, self.user, "ALL",
                  "EXCEPTHANDLE", self.handle, resend=False), if_token_is_valid())

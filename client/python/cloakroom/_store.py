@@ -36,6 +36,17 @@ def new_token(beside: str) -> str:
             return prefix + suffix
 
 
+def id_in(profile: Mapping[str, object]) -> object:
+    """The user of a profile, such as the claims of an ID token. None if it is empty."""
+    for key in ("id", "sub", "username", "email"):
+        if profile.get(key) is not None:
+            return profile[key]
+    if profile:
+        raise TypeError("The option user must find an id, or a dict that has id, sub, username "
+                        "or email")
+    return None
+
+
 def may_have_run(error: Exception) -> bool:
     return isinstance(error, LOST) or str(error).startswith(("UNCERTAIN", "NOREPLICAS"))
 
@@ -119,6 +130,8 @@ class Store:
 
     def user_of(self, data: Mapping[str, Any]) -> str:
         found = data.get(self.user) if isinstance(self.user, str) else self.user(data)
+        if isinstance(found, dict):
+            found = id_in(found)
         return "" if found is None else str(found)
 
     def data(self, fields: Fields, user: str) -> Data:

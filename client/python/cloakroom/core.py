@@ -16,7 +16,7 @@ from ._core import EXPIRES, LONGEST_S, RequestSession
 from ._devices import DeviceCalls, Devices
 from ._errors import NoSession
 from ._hold import Hold
-from ._store import FindUser, Store
+from ._store import FindUser, Store, id_in
 from ._wire import Awaits, Client, Plan, Sender, T, call, is_asyncio
 
 __all__ = ["AsyncSession", "AsyncSessions", "Cookie", "Session", "Sessions"]
@@ -49,16 +49,15 @@ class _Store(Store):
 
 
 class _Naming(Store):
-    """The key of the option `user` may hold a profile, such as the claims of an ID token."""
+    """Finds the user under the option `user`, which must be an id or a profile."""
 
     def user_of(self, data: Mapping[str, Any]) -> str:
         try:
             found = data[self.user] if isinstance(self.user, str) else self.user(data)
         except KeyError:
             return ""
-        if isinstance(found, Mapping) and found:
-            found = next((found[key] for key in ("id", "sub", "username", "email")
-                          if found.get(key) is not None), found)
+        if isinstance(found, Mapping):
+            found = id_in(found)
         if found and isinstance(found, bool | Collection) and not isinstance(found, str):
             raise TypeError(f"The option user must find an id, not a {type(found).__name__}")
         return str(found) if found or type(found) is int else ""
@@ -146,6 +145,7 @@ class _Session(DeviceCalls):
     @call
     def renew(self) -> Plan[None]:
         """Saves under a new id. Raises NoSession if the user has been logged out meanwhile."""
+        self._core.require_store()
         if not (yield from self._save_user()) and (self._core.token or self.data):
             yield from self._renew()
 
@@ -183,7 +183,7 @@ class _Session(DeviceCalls):
             if self._core.has_changed(self.data | self._notes):  # not merely a prolongation
                 self._show(self._core.stored())
                 raise
-        self._core.can_send_cookie = False
+        self._core.end_headers()
         return self.cookie
 
     def _open(self, cookie: str | None, meta: Mapping[str, str] | None,

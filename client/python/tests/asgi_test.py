@@ -5,6 +5,7 @@ import contextlib
 import http.cookies
 import threading
 import unittest
+from unittest import mock
 
 import redis
 from clients import StoreCase, result
@@ -132,6 +133,27 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
 
         await self.visit(lambda session: StreamingResponse(body(session)))
         self.assertEqual(self.sees(self.cookie), ("ana", {"sent": True}))
+
+    async def test_a_stream_follows_a_renewal_and_raises_after_another_login(self):
+        async def body(session, meanwhile):
+            yield "begun"
+            other = Sessions(self.client, self._testMethodName).open(self.cookie)
+            meanwhile(other)
+            self.jar["session"] = other.id
+            if await session.end_other_devices() == 1:
+                await session.logout()
+
+        def stream(meanwhile):
+            return self.visit(lambda session: StreamingResponse(body(session, meanwhile)))
+
+        with self.assertRaises(Exception) as raised:  # some versions of Starlette wrap it
+            await stream(lambda other: other.login("ana"))
+        self.assertIn("NOSESSION", repr(raised.exception))
+        self.assertEqual(self.sees(self.cookie)[0], "ana")
+        (room := Sessions(self.client, self._testMethodName).cloakroom).login("ana")
+        self.enterContext(mock.patch("cloakroom._core.GRACE_MS", 1))
+        await stream(lambda other: (other.renew(), other.renew()))
+        self.assertEqual(room.devices("ana"), [])
 
     async def test_the_loop_runs_while_a_blocking_client_waits(self):
         loop, turns = asyncio.get_running_loop(), []

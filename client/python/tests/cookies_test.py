@@ -44,9 +44,17 @@ class FlaskCookies(FlaskCase):
         self.configure(skip=lambda request: True)
         with self.tap.calling(self.fail):
             self.assertEqual((self.visit(who), self.sent), (None, []))
-            for action in (flask_login.logout_user, lambda: flask.session.update(n=1)):
+            for action in (flask_login.logout_user, lambda: flask.session.update(n=1),
+                           lambda: flask.session.end_other_devices(),
+                           lambda: flask.session.renew()):
                 with self.assertRaisesRegex(RuntimeError, "skip"):
                     self.visit(action)
+
+    def test_flask_login_s_cookie_logs_nobody_in_on_a_skipped_route(self):
+        self.configure(remember_cookie=True)
+        self.visit(self.log_in)
+        self.configure(remember_cookie=True, skip=lambda request: True)
+        self.assertEqual((self.visit(who), self.sent), (None, []))
 
 
 class AsgiCookies(AsgiCase, unittest.IsolatedAsyncioTestCase):

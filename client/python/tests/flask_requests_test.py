@@ -76,6 +76,38 @@ class Ids(FlaskCase):
         self.visit(lambda: session["cart"]["tea"].append(2))
         self.assertEqual(self.visit(sees), (None, {"tea": [1, 2]}))
 
+    def test_a_change_inside_a_value_does_not_undo_another_request_s_change(self):
+        def view(meanwhile, assigns):
+            session["token"]["expires_in"] = session["cart"]["tea"] = 1
+            if assigns:
+                session["token"] = session["token"]
+            self.room.send("SESSION.SET", session.sid, *meanwhile)
+
+        for meanwhile, assigns, token in ((["DEL", 1, "token"], False, None),
+                                          (["FIELDS", 1, "token", 2], False, 2),
+                                          (["FIELDS", 1, "other", 2], False, {"expires_in": 1}),
+                                          (["DEL", 1, "token"], True, {"expires_in": 1})):
+            self.visit(lambda: session.update(token={}, cart={}))
+            self.visit(lambda: view(meanwhile, assigns))
+            self.assertEqual(self.visit(lambda: (session.get("token"), session["cart"])),
+                             (token, {"tea": 1}))
+
+    def test_the_user_of_a_profile_is_its_id(self):
+        self.configure(user="profile")
+        self.visit(lambda: session.update(profile={"sub": "ana", "access_token": "secret"}))
+        self.assertEqual(self.visit(lambda: session["profile"]["sub"]), "ana")
+        self.assertEqual(len(self.room.devices("ana")), 1)
+
+    def test_a_logout_in_a_stream_raises_if_it_cannot_reach_the_login(self):
+        def body():
+            yield "begun"
+            self.room.send("SESSION.ROTATE", session.sid, "REAUTH")
+            logout_user()
+
+        self.visit(log_in)
+        with self.assertRaises(NoSession):
+            self.visit(lambda: Response(stream_with_context(body())))
+
     def test_without_refreshing_reads_do_not_prolong(self):
         self.app.config["SESSION_REFRESH_EACH_REQUEST"] = False
         self.visit(log_in)

@@ -88,7 +88,7 @@ class Session(AsyncSession, dict[str, Any]):
         except NoSession:
             if self._core.hold is not None and await self._run(self._core.hold.may_live_on()):
                 raise
-        self._core.can_send_cookie = False
+        self._core.end_headers()
         return self.cookie
 
     async def _run(self, plan: Plan[T]) -> T:

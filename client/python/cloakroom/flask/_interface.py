@@ -108,14 +108,15 @@ class CloakroomInterface(SessionInterface):
         try:
             if session._is_worth_storing() and not core.unconfirmed:
                 session._commit(
-                    force=session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"])
+                    session.modified and not app.config["SESSION_REFRESH_EACH_REQUEST"],
+                    session._unassigned_keys())
         except NoSession:  # a logout or a login has come first
             if core.hold and self.cloakroom._run(core.hold.may_live_on()):
                 raise
         finally:  # an error page needs the new id too
             if not core.overtaken:
                 self._send_cookies(app, session, response)
-        core.can_send_cookie = False
+        core.end_headers()
 
     def _send_cookies(self, app: Flask, session: CloakroomSession, response: Response) -> None:
         core, name = session._core, self.get_cookie_name(app)

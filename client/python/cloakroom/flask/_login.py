@@ -40,6 +40,9 @@ class RememberMe:
         cookies = session._request.cookies
         self.proof_name, self._shown_proof = proof_name, cookies.get(proof_name, "")
         cookie_name = self._config.get("REMEMBER_COOKIE_NAME", "remember_token")
+        if session._core.is_skipped:  # Flask-Login would log the user in, which is a write
+            pairs = [pair for pair in cookies.items(multi=True) if pair[0] != cookie_name]
+            cookies = session._request.cookies = type(cookies)(pairs)
         self._old_cookie = None if own_cookie else cookies.get(cookie_name)
         if REMEMBER in session and not own_cookie and cookie_name not in cookies:
             # Flask-Security asks whether the cookie is there. An empty one logs nobody in.

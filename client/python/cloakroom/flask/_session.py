@@ -1,6 +1,6 @@
 """The object behind `flask.session`."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
@@ -46,11 +46,13 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._expires: int | None = data.pop(EXPIRES, None)
         self._sent_expires = self._expires
         self._ended = self._logging_in = False
+        self._loaded = data  # without the keys that have been assigned since
         super().__init__(data)
         self.new = core.token is None
 
     def __setitem__(self, key: str, value: Any) -> None:
         super().__setitem__(key, value)
+        self._loaded.pop(key, None)
         # Flask-Login sets this key just before its signal, whose receivers run in any order.
         self._logging_in |= key == "_id" and self._remember_me is not None
 
@@ -68,6 +70,7 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def renew(self) -> None:
         """Saves the session under a new id. A login does that by itself."""
+        self._core.require_store()
         if self._core.token is None:
             self._core.detach()
         if self._is_worth_storing():
@@ -98,8 +101,11 @@ class CloakroomSession(Devices, SecureCookieSession):
         self[key] = value = self._room._run(self._core.increment(key, by))
         return value
 
-    def _commit(self, force: bool = False) -> None:
-        self._write(lambda data: self._core.commit(data, force=force),
+    def _unassigned_keys(self) -> Iterable[str]:
+        return (key for key, value in self._loaded.items() if dict.get(self, key) is value)
+
+    def _commit(self, force: bool = False, unassigned: Iterable[str] = ()) -> None:
+        self._write(lambda data: self._core.commit(data, force=force, unassigned=unassigned),
                     new_cookie=self._core.names_new_user(self),
                     revert_on=(SessionLimit, Revoked, CookieNotSendable))
 
