@@ -12,30 +12,45 @@ const { CloakroomError } = require('./link');
 
 // The headers that override Cache-Control in a CDN or a reverse proxy.
 const CACHE_OVERRIDE = /cdn-cache-control$|^surrogate-control$|^x-accel-expires$/;
+const ALLOWING = /^(public|(s-maxage|max-age)="?0*[1-9])/i;
+const FORBIDDING = /^(private|no-store|no-cache|0)$/i;
 const CACHE_DIRECTIVE = /[^\s,"](?:[^,"]|"[^"]*")*/g;
 
 /** @param {unknown} cacheControl */
 const directivesOf = (cacheControl) => (String(cacheControl ?? '').match(CACHE_DIRECTIVE) ?? [])
   .map((directive) => directive.trim());
 
+/** @param {unknown} value of Cache-Control or of an override */
+const forbidsSharing = (value) => directivesOf(value).some((each) => FORBIDDING.test(each));
+
 /** Whether the application lets shared caches keep a response.
  * @param {Record<string, unknown>} headers by their names in lower case */
 function isShared(headers) {
-  const has = (/** @type {RegExp} */ pattern) => (
-    directivesOf(headers['cache-control']).some((directive) => pattern.test(directive)));
-  if (Object.keys(headers).some((name) => CACHE_OVERRIDE.test(name))) return true;
-  return !has(/^(private|no-store)$/i)
-    && (has(/^(public|s-maxage|max-age="?0*[1-9])/i) || Boolean(headers.expires));
+  const isOverridden = Object.entries(headers).some(([name, value]) => (
+    CACHE_OVERRIDE.test(name) && !forbidsSharing(value)));
+  if (isOverridden || forbidsSharing(headers['cache-control'])) return isOverridden;
+  return directivesOf(headers['cache-control']).some((each) => ALLOWING.test(each))
+    || Date.parse(String(headers.expires)) > Date.now();
 }
 
 /** Keeps shared caches from giving a response's cookie to everybody. @param {HeaderMap} headers */
 function makePrivate(headers) {
-  for (const name of [...headers.keys()]) if (CACHE_OVERRIDE.test(name)) headers.delete(name);
+  for (const name of [...headers.keys()]) {
+    if (CACHE_OVERRIDE.test(name) && !forbidsSharing(headers.get(name))) headers.delete(name);
+  }
   const kept = directivesOf(headers.get('cache-control'))
     .filter((each) => !/^(public|private|s-maxage)\b/i.test(each));
   if (!kept.includes('no-store')) kept.push('private');
   headers.set('cache-control', kept.join(', '));
 }
+
+/** @param {import('node:http').ServerResponse} res @returns {HeaderMap} */
+const headersOf = (res) => ({
+  keys: () => res.getHeaderNames(),
+  get: (name) => res.getHeader(name),
+  set: (name, value) => res.setHeader(name, value),
+  delete: (name) => res.removeHeader(name),
+});
 
 /** Whether a request comes from an EventSource, which reconnects by itself.
  * @param {string} method @param {string} [accept] */
@@ -51,4 +66,4 @@ const isPageHeader = (name) => (
 const noCookie = (subject) => new CloakroomError(`NOCOOKIE ${subject} needs a new cookie, so it `
   + 'must be made in a request, before the headers are sent');
 
-module.exports = { isEventStream, isPageHeader, isShared, makePrivate, noCookie };
+module.exports = { headersOf, isEventStream, isPageHeader, isShared, makePrivate, noCookie };

@@ -132,8 +132,9 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     const later = Date.now() + 201 * 86400000;
     t.mock.method(Date, 'now', () => later);
     assert.deepEqual(await caching(me), [0, ...Object.values(shared)]);
-    const { cookies, headers } = await visit(me);
-    assert.deepEqual([cookies.length, headers['cache-control']], [1, 'private']);
+    Object.assign(shared, { 'cache-control': 'no-cache', 'cdn-cache-control': 'no-store' });
+    shared.expires = '0';
+    assert.deepEqual(await caching(me), [1, 'no-cache, private', 'no-store']);
   });
 
   test(`${name}: a skipped request sends no command, and cannot log out`, async (t) => {

@@ -17,7 +17,7 @@ import { Server } from 'socket.io';
 import { io as connectIo } from 'socket.io-client';
 import { WebSocket, WebSocketServer } from 'ws';
 import { FaultProxy } from './proxy.js';
-import { login, read, site } from './site.js';
+import { call, login, read, renew, site } from './site.js';
 
 const MANUAL = readFileSync(new URL('../../../docs/sockets.md', import.meta.url), 'utf8');
 const UPGRADE = 'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n'
@@ -51,7 +51,7 @@ function stalled(t, server, path, cookie, headers = UPGRADE) {
   return Object.assign(link, { started: once(link, 'readable').catch(() => {}) });
 }
 
-/** One client resets while its session is being read, and another sends an invalid frame. */
+/** One client resets while its session is being read. Others send an invalid frame and URL. */
 async function misbehave(t, { server, proxy }, path, cookie) {
   const first = stalled(t, server, path, cookie);
   const closed = once(server, 'upgrade').then(([, tcp]) => {
@@ -63,6 +63,9 @@ async function misbehave(t, { server, proxy }, path, cookie) {
   const second = stalled(t, server, path, cookie);
   await second.started;
   await next(second.resume().end(Buffer.from([0xff, 0xff, 0xff, 0xff])), 'close');
+  const third = stalled(t, server, `http://[x${path}`, cookie);
+  await third.started;
+  third.destroy();
 }
 
 /** Confirms the password. The browser gets the new cookie only after `meanwhile`. */
@@ -92,6 +95,32 @@ test('ws: clients reset, stall and reconnect', async (t) => {
   assert.deepEqual(await Promise.all([next(second, 'close'), store.endAllDevices('ana')]),
     [4401, 1]);
   await until(() => !wss.clients.size);
+});
+
+test("the store's calls by id reach a socket's session after renewals", async (t) => {
+  const { names, url, store, ana } = await start(t, { graceMs: 1 });
+  const wss = new WebSocketServer({ noServer: true });
+  run('ws', { ...names, wss });
+  const socket = new WebSocket(url, { headers: { cookie: ana.cookie } });
+  const [[req], id] = [await once(names.server, 'upgrade'), ana.id, await once(socket, 'open')];
+  for (let i = 0; i < 9; i++) await ana.run(renew);
+  await Promise.all([store.get(id), call(store, 'get', id), store.touch(id, req.session)]);
+  assert.equal((await store.devices('ana')).length, 1);
+  await Promise.all([next(socket, 'close'), store.destroy(id)]);
+  assert.deepEqual(await store.devices('ana'), []);
+});
+
+test("a stream's logout follows a renewal, and no shared cache gets a cookie", async (t) => {
+  const { store, ana, browser } = await start(t, { graceMs: 1 });
+  await ana.run((req, res) => renew(req).then(() => void res.set('cache-control', 'public')));
+  assert.equal(ana.headers.get('cache-control'), 'private');
+  await ana.run(async (req, res) => {
+    res.flushHeaders();
+    const copy = browser(ana.cookie);
+    for (let i = 0; i < 2; i++) await copy.run(renew);
+    await call(req.session, 'destroy');
+  });
+  assert.deepEqual(await store.devices('ana'), []);
 });
 
 test('closeCodes replaces a code, and refuses invalid ones', async (t) => {
@@ -145,19 +174,21 @@ for (const transport of ['websocket', 'polling']) {
 test('Socket.IO recovers missed events only while the login lasts', async (t) => {
   const { io, open, store, after, extraHeaders } =
     await startSocketIo(t, 'websocket', { connectionStateRecovery: {} });
-  const [socket, heard] = [open({ reconnection: false }), []];
-  socket.on('news', (text) => heard.push(text));
-  const [served] = await once(io, 'connection');
+  const [main, chat] = [open({ reconnection: false }), io.of('/chat')]; // `/chat` has no closeWith
+  const [socket, heard] = [main.io.socket('/chat').on('news', (text) => heard.push(text)), []];
+  const [served] = await once(chat, 'connection');
+  served.data = {};
   served.join('ana');
-  io.to('ana').emit('news', 'first');
-  await until(() => heard.length && served.data.cloakroomLogin);
+  chat.to('ana').emit('news', 'first');
+  await until(() => heard.length);
   const missNews = async (meanwhile) => {
-    const [current] = io.of('/').sockets.values();
+    const [current] = chat.sockets.values();
+    await until(() => main.connected);
     socket.io.engine.close();
     await once(current, 'disconnect');
     await meanwhile();
-    io.to('ana').emit('news', 'missed');
-    await next(socket.connect(), 'connect');
+    chat.to('ana').emit('news', 'missed');
+    await Promise.all([main, socket].map((each) => next(each.connect(), 'connect')));
     return socket.recovered;
   };
   assert.equal(await missNews(() => {}), true);

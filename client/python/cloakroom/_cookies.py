@@ -1,6 +1,8 @@
 """What browsers demand of a cookie (RFC 6265bis), and how it is kept from shared caches."""
 
+import email.utils
 import re
+import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -30,16 +32,30 @@ def _directives(headers: Headers) -> list[str]:
             for each in _DIRECTIVE.findall(value)]
 
 
+def _forbids_sharing(directives: list[str]) -> bool:
+    return bool({"private", "no-store", "no-cache", "0"} & {each.lower() for each in directives})
+
+
+def _allows_sharing(name: str, value: str) -> bool:
+    """Whether this is an override that lets a CDN keep the response."""
+    return bool(_OVERRIDE.fullmatch(name)) and not _forbids_sharing(
+        [each.strip() for each in _DIRECTIVE.findall(value)])
+
+
+def _is_future(date: str) -> bool:
+    parsed = email.utils.parsedate(date)
+    return parsed is not None and parsed[:6] > time.gmtime()[:6]
+
+
 def is_shared(headers: Headers) -> bool:
     """Whether the application lets shared caches keep the response."""
     headers = list(headers)
-    names, directives = [name.lower() for name, _ in headers], _directives(headers)
-    if any(map(_OVERRIDE.fullmatch, names)):
+    if any(_allows_sharing(name, value) for name, value in headers):
         return True
-    if {"private", "no-store"} & {each.lower() for each in directives}:
+    if _forbids_sharing(directives := _directives(headers)):
         return False
-    return "expires" in names or any(
-        re.match(r'(?i)public|s-maxage|max-age="?0*[1-9]', each) for each in directives)
+    return any(name.lower() == "expires" and _is_future(value) for name, value in headers) or any(
+        re.match(r'(?i)public|(s-maxage|max-age)="?0*[1-9]', each) for each in directives)
 
 
 def made_private(headers: Headers) -> list[tuple[str, str]]:
@@ -48,5 +64,5 @@ def made_private(headers: Headers) -> list[tuple[str, str]]:
     kept = [each for each in _directives(headers)
             if not re.match(r"(?i)(public|private|s-maxage)\b", each)]
     return [*((name, value) for name, value in headers
-              if name.lower() != "cache-control" and not _OVERRIDE.fullmatch(name)),
+              if name.lower() != "cache-control" and not _allows_sharing(name, value)),
             ("cache-control", ", ".join(kept if "no-store" in kept else [*kept, "private"]))]

@@ -155,6 +155,11 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await stream(lambda other: (other.renew(), other.renew()))
         self.assertEqual(room.devices("ana"), [])
 
+    async def test_a_logout_that_keeps_data_removes_a_login_by_the_key_user(self):
+        await self.visit(lambda session: session.clear() or session.update(user="ana", cart=1))
+        await self.visit(lambda session: session.logout(keep_data=True))
+        self.assertEqual(self.sees(self.cookie), (None, {"cart": 1}))
+
     async def test_the_loop_runs_while_a_blocking_client_waits(self):
         loop, turns = asyncio.get_running_loop(), []
 

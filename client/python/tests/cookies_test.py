@@ -11,6 +11,7 @@ from starlette.responses import Response
 
 DAY = 86400
 SHARED = {"Cache-Control": "public, max-age=60", "CDN-Cache-Control": "max-age=9"}
+NOT_SHARED = {"Cache-Control": "no-cache", "CDN-Cache-Control": "no-store", "Expires": "0"}
 
 
 def caching(headers):
@@ -29,7 +30,16 @@ class FlaskCookies(FlaskCase):
         self.room.send("SESSION.INCR", self.cookies["session"], "_cookie_expires", -300 * DAY)
         response = self.visit(lambda: flask.Response(headers=SHARED))
         self.assertEqual(caching(response.headers), (False, *SHARED.values()))
-        self.assertEqual(caching(self.visit(flask.Response).headers), (True, "private", None))
+        response = self.visit(lambda: flask.Response(headers=NOT_SHARED))
+        self.assertEqual(caching(response.headers), (True, "no-cache, private", "no-store"))
+
+    def test_an_event_source_does_not_extend_the_session(self):
+        self.room.send("SESSION.POLICY", self.room.namespace, "SET", "quantum-ms", 0)
+        self.visit(self.log_in)
+        before, self.action = self.room.devices("ana"), who
+        self.app.test_client(use_cookies=False).get("/", headers={
+            "accept": "text/event-stream", "cookie": f"session={self.cookies['session']}"})
+        self.assertEqual((self.found, self.room.devices("ana")), ("ana", before))
 
     def test_a_prefix_is_checked(self):
         self.app.config["SESSION_COOKIE_NAME"] = "__Host-s"

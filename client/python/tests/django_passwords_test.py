@@ -62,6 +62,11 @@ class Passwords(DjangoCase):
         self.assertEqual(await self.reasons_after(update, 0.05), ["ended"] * 2)
         self.assertEqual(self.devices(), 0)
 
+    async def test_an_inactive_user_s_sockets_close(self):
+        users = type(self.user).objects.filter(pk=self.user.pk)
+        self.assertEqual(await self.reasons_after(lambda: users.update(is_active=False), 0.05),
+                         ["ended"] * 2)
+
     def test_other_saves_and_a_rollback_end_nothing(self):
         self.user.save()
         with transaction.atomic():

@@ -41,7 +41,7 @@ class Session {
   lacksMeta = false;
   /** Up to when an id that this request has renewed may be in its grace; else 0. */
   graceUntil = 0;
-  /** Whether a socket or a watched stream holds the session, and so outlives its id. */
+  /** Whether a socket or a stream holds the session, and so outlives its id. */
   isHeld = false;
   /** @type {{id: string, agoMs: number} | undefined} a cookie's id that a newer one has replaced */
   replaced;
@@ -171,7 +171,7 @@ class Session {
       this.#stored = { ...found, fields: this.#stored.fields };
       return this.commit();
     }
-    await this.#end(); // also reaches a session that was renewed meanwhile
+    await this.end(); // also reaches a session that was renewed meanwhile
     Object.assign(this.#stored, { user: '', fields: encode(this.data) });
   }
 
@@ -193,7 +193,7 @@ class Session {
 
   /** Ends the session, and resolves to whether it was live. A later commit begins another one. */
   async destroy() {
-    const wasLive = Boolean(this.id) && await this.#end();
+    const wasLive = Boolean(this.id) && await this.end();
     this.#stored = nothing();
     this.lacksMeta = false;
     return wasLive;
@@ -251,7 +251,8 @@ class Session {
       hasCode(error, 'REPLACED') ? undefined : Promise.reject(error)));
   }
 
-  async #end() {
+  /** As `destroy`, but this object keeps the id and the data. */
+  async end() {
     const { id, user, isHeld } = this;
     if (await this.#sessions.destroy(id, isHeld)) return true;
     if (!isHeld) return false;

@@ -1,6 +1,6 @@
 // The session of one HTTP request and its response: the part that all adapters share.
 'use strict';
-const { isEventStream, isShared, makePrivate } = require('../headers');
+const { headersOf, isEventStream, isShared, makePrivate } = require('../headers');
 const { hasCode, record } = require('../link');
 const { CookieFormat } = require('./cookie');
 const { Sessions } = require('./sessions');
@@ -26,12 +26,7 @@ function addAtWriteHead(raw, setCookie) {
     for (const [name, value] of Object.entries(record(given))) raw.setHeader(name, value);
     const lines = [raw.getHeader('set-cookie') ?? []].flat().map(String);
     raw.setHeader('set-cookie', [...lines.filter((line) => line !== setCookie()), setCookie()]);
-    makePrivate({
-      keys: () => raw.getHeaderNames(),
-      get: (name) => raw.getHeader(name),
-      set: (name, value) => raw.setHeader(name, value),
-      delete: (name) => raw.removeHeader(name),
-    });
+    makePrivate(headersOf(raw));
     return writeHead.apply(raw, /** @type {any} */ (args));
   };
 }

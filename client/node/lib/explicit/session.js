@@ -266,6 +266,7 @@ class Session {
   #write(call) {
     const canSetCookie = this.#canSetCookie();
     return this.#enqueue(async () => {
+      this.#core.isHeld ||= !canSetCookie;
       try {
         return await call(canSetCookie);
       } catch (error) {

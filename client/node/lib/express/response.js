@@ -2,7 +2,7 @@
 // failed save would look like a success, and a refused login would cost the cookie. So a response
 // with unsaved changes waits here, sealed as if it had been sent.
 'use strict';
-const { isPageHeader } = require('../headers');
+const { headersOf, isPageHeader, isShared, makePrivate } = require('../headers');
 
 /** @import { Visit } from './visit' */
 
@@ -83,13 +83,29 @@ function responseOf(req) {
  * has only its stream. @param {any} req @param {any} res */
 const canSetCookie = (req, res = req.stream) => Boolean(res) && !res.headersSent;
 
+/** express-session sets its signed cookie within `writeHead`, also on a response that shared caches
+ * would give to everybody. @param {any} res @param {() => unknown} writeHead */
+function keepCookiePrivate(res, writeHead) {
+  const { setHeader } = res;
+  res.setHeader = (/** @type {string} */ name, /** @type {unknown} */ value) => {
+    const isCookie = /^set-cookie$/i.test(name) && String(value).includes('=s%3A');
+    if (isCookie && isShared(res.getHeaders())) makePrivate(headersOf(res));
+    return setHeader.call(res, name, value);
+  };
+  try {
+    return writeHead();
+  } finally {
+    res.setHeader = setHeader;
+  }
+}
+
 /** @param {any} req @param {any} res @param {Visit} visit */
 function saveBeforeSending(req, res, visit) {
   const { end, writeHead } = res;
   /** @type {'open' | 'waiting' | 'failed' | 'ended'} */
   let state = 'open';
   res.writeHead = (/** @type {unknown[]} */ ...args) => (
-    visit.sendHeaders(() => writeHead.apply(res, args)));
+    visit.sendHeaders(() => keepCookiePrivate(res, () => writeHead.apply(res, args))));
   res.end = (/** @type {unknown[]} */ ...args) => {
     if (state === 'waiting') return res;
     if (state === 'ended') return end.apply(res, args);

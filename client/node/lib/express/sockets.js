@@ -33,13 +33,20 @@ function forSockets(site, middleware) {
   return (/** @type {any} */ req, /** @type {any} */ res, /** @type {Function} */ next) => {
     // Node removes its own error listener at an upgrade, so a reset would end the process.
     if (req.upgrade && !req.socket.listenerCount('error')) req.socket.on('error', () => {});
+    let hasProceeded = false;
     const proceed = (/** @type {unknown} */ error) => {
+      hasProceeded = true;
       // A client of Socket.IO retries after this error, but not after the application's refusal.
       const isEarly = req._query && !isPoll(req) && visitOf(req)?.core.awaitsCookie;
       next(error ?? (isEarly ? new CloakroomError('REPLACED the cookie is outdated') : undefined));
     };
-    return readFor(site, 'socket', () => middleware(req, res, (error) => (
-      readFor(site, undefined, () => proceed(error)))));
+    try {
+      return readFor(site, 'socket', () => middleware(req, res, (error) => (
+        readFor(site, undefined, () => proceed(error)))));
+    } catch (error) { // express-session throws at an invalid URL, and no router catches that
+      if (hasProceeded) throw error;
+      return proceed(error);
+    }
   };
 }
 

@@ -10,6 +10,7 @@ const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
 const { stopOnClose } = require('../sockets/watcher');
 const { defaultMeta, isExpired, secondsOf, snapshot, withExpiry } = require('./data');
+const { HeldIds } = require('./held-ids');
 const { OldKeys } = require('./old-keys');
 const { coreOf, setCore, visitOf } = require('./request');
 const { forSockets } = require('./sockets');
@@ -22,6 +23,7 @@ const { write } = require('./write');
 class CloakroomStore extends Store {
   #sessions;
   #sockets;
+  #held = new HeldIds();
   /** @type {OldKeys | undefined} */
   #oldKeys;
   /** @type {import('./visit').Site} */
@@ -89,12 +91,14 @@ class CloakroomStore extends Store {
     const core = coreOf(data) ?? known?.core;
     if (!core) return super.createSession(req, data);
     super.createSession({}, data); // turns `data.cookie` into a Cookie
-    return (known ?? new Visit(this.#site, req, core)).load(core, data);
+    const session = (known ?? new Visit(this.#site, req, core)).load(core, data);
+    if (core.isHeld) this.#held.add(req, core);
+    return session;
   }
 
   /** @param {string} sid @param {Callback} [callback] */
   get(sid, callback) {
-    const purpose = this.#site.purpose ?? (callback ? 'unknown' : 'page');
+    const purpose = this.#site.purpose ?? (callback ? 'unknown' : undefined);
     /** @type {import('../core/session').Session | undefined} */
     let missed;
     const reading = this.#open(sid, purpose).then((core) => {
@@ -106,14 +110,16 @@ class CloakroomStore extends Store {
       try {
         callback(error, data);
       } finally {
-        if (purpose === 'unknown') this.#missed?.reportReuse().catch(() => {});
+        if (purpose === 'unknown' && this.#missed && !this.#held.get(sid)) {
+          this.#missed.reportReuse().catch(() => {});
+        }
         this.#missed = undefined;
       }
     }));
   }
 
   /** @param {string} id @param {import('../core/sessions').Purpose} [purpose] */
-  async #open(id, purpose) {
+  async #open(id, purpose = this.#held.get(id) ? 'unknown' : 'page') {
     let core = await this.#sessions.open(id, purpose);
     if (!core.id && !core.replaced && this.#oldKeys && !isOwnId(id)) {
       core = await this.#takeOver(id, this.#oldKeys);
@@ -160,14 +166,16 @@ class CloakroomStore extends Store {
     if (this.#site.ending?.req.sessionID === sid) return callback?.();
     const data = { cookie: session?.cookie };
     if (isExpired(data)) return this.destroy(sid, callback);
-    return answer(Object.assign(this.#sessions.blank(), { data }).touch(sid).catch((error) => {
+    const isHeld = Boolean(this.#held.get(sid));
+    const core = Object.assign(this.#sessions.blank(), { data, isHeld });
+    return answer(core.touch(sid).catch((error) => {
       if (!hasCode(error, 'NOSESSION')) throw error;
     }), callback);
   }
 
   /** @param {string} sid @param {Callback} [callback] */
   destroy(sid, callback) {
-    const destroying = this.#sessions.destroy(sid);
+    const destroying = this.#held.get(sid)?.end() ?? this.#sessions.destroy(sid);
     // With `unset: 'destroy'`, express-session writes the response without waiting. It stays in the
     // socket's buffer until `res.end`, so that a failed logout cannot look like a success.
     const req = this.#site.ending?.req;
@@ -252,6 +260,7 @@ class CloakroomStore extends Store {
     const visit = this.#visit(req);
     await visit.saveUser();
     const watching = this.#sockets.watcher.watch(visit.core, onEnd);
+    if (visit.core.isHeld) this.#held.add(req, visit.core);
     // Socket.IO's first polling request ends long before its socket.
     const { res, _query: isSocketIo } = /** @type {any} */ (req);
     if (!res?.once || isSocketIo) return watching;

@@ -173,6 +173,7 @@ class Visit {
   /** Runs the steps of a request in order, also if it does not wait for each.
    * @template T @param {() => Promise<T>} step */
   #enqueue(step) {
+    this.core.isHeld ||= Boolean(this.#res?.headersSent);
     if (this.#req.headers) this.core.meta = () => this.site.meta(this.#req);
     const result = (this.#pending ? this.#pending.then(step) : step()).finally(() => {
       if (this.#pending === pending) this.#pending = undefined;

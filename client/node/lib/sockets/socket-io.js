@@ -5,7 +5,8 @@ const { stopOnClose } = require('./watcher');
 /** @import { CloseReason, Watch } from '../../sockets' */
 /** @import { Session } from '../core/session' */
 /** @import { Login, Watcher } from './watcher' */
-/** @typedef {{sockets: Set<any>, watching: Promise<Watch>, login?: Login}} Connection */
+/** @typedef {{sockets: Set<any>, watching: Promise<Watch>, user?: string, login?: Login}}
+ * Connection */
 
 /** @param {any} conn @param {any[]} sockets @param {CloseReason} reason */
 function close(conn, sockets, reason) {
@@ -78,9 +79,6 @@ class SocketIo {
     socket.use((/** @type {unknown} */ _, /** @type {() => void} */ next) => {
       watching.then((watch) => watch.reason || process.nextTick(next));
     });
-    if (socket.pid && data.cloakroomUser === session?.user) {
-      watching.then(() => { data.cloakroomLogin = connection.login; });
-    }
     return watching;
   }
 
@@ -90,7 +88,7 @@ class SocketIo {
     const sockets = new Set();
     const watching = this.#watcher.watch(session, (reason) => close(conn, [...sockets], reason),
       (login) => Object.assign(connection, { login }));
-    const connection = { sockets, watching };
+    const connection = { sockets, watching, user: session?.user };
     this.#connections.set(conn, connection);
     const release = holdEvents(socket.client);
     watching.then(({ reason }) => {
@@ -102,10 +100,18 @@ class SocketIo {
   }
 
   /** Socket.IO sends the missed events before any middleware or handler runs. @param {any} nsp */
-  #guardRecovery({ adapter }) {
+  #guardRecovery({ adapter, sockets }) {
     if (this.#guarded.has(adapter)) return;
     this.#guarded.add(adapter);
-    const { restoreSession } = adapter;
+    const { persistSession, restoreSession } = adapter;
+    adapter.persistSession = (/** @type {any} */ state) => {
+      const { user, login } = this.#connections.get(sockets.get(state.sid)?.conn) ?? {};
+      if (!user) return persistSession.call(adapter, state);
+      const cloakroomUser = state.data?.cloakroomUser || user;
+      const cloakroomLogin = cloakroomUser === user ? login : undefined;
+      return persistSession.call(adapter,
+        { ...state, data: { ...state.data, cloakroomUser, cloakroomLogin } });
+    };
     adapter.restoreSession = async (/** @type {unknown[]} */ ...args) => {
       const restore = async () => restoreSession.apply(adapter, args);
       const state = await restore();

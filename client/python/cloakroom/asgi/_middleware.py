@@ -20,9 +20,10 @@ def _device(scope: Scope) -> Mapping[str, str]:
                         "REMOTE_ADDR": (scope.get("client") or [""])[0]})
 
 
-def _is_event_stream(scope: Scope) -> bool:
-    """An EventSource reconnects by itself, so its request is no use of the session."""
-    return scope.get("method") == "GET" and header(scope, b"accept") == "text/event-stream"
+def _is_automatic(scope: Scope) -> bool:
+    """Socket.IO polls and an EventSource reconnects by itself, which is no use of the session."""
+    return b"EIO=" in scope.get("query_string", b"") or (
+        scope.get("method") == "GET" and header(scope, b"accept") == "text/event-stream")
 
 
 def _encoded(headers: Headers) -> list[tuple[bytes, bytes]]:
@@ -93,7 +94,7 @@ class SessionMiddleware:
         session, cookie = Session(self._sessions), self._cookie.take(scope)
         if self._skip and self._skip(scope):
             cookie, session._core.is_skipped = None, True
-        elif _is_event_stream(scope):
+        elif _is_automatic(scope):
             session._core.hold = Hold(session._core.store)
         await session._run(session._open(cookie, self._meta(scope), scope["type"] == "http"))
         scope["session"] = session

@@ -43,6 +43,12 @@ class Session(AsyncSession, dict[str, Any]):
         self._show({})
         self._cleared = True
 
+    async def logout(self, *, keep_data: bool = False) -> None:  # type: ignore[override]
+        if keep_data and not self._core.user and not self._sessions._store.naming:
+            self.pop(_LOGIN_KEY, None)  # the server does not know of this login
+            await self._store_user()
+        await super().logout(keep_data=keep_data)
+
     async def _store_user(self) -> None:
         """Stores a logout that so far is only in the data, or refuses such a login."""
         if (self._cleared or self._sessions._user_in(self) != self._named

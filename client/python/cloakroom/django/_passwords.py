@@ -64,8 +64,18 @@ def _is_engine() -> bool:
     return issubclass(import_module(settings.SESSION_ENGINE).SessionStore, SessionStore)
 
 
+def _is_refused(session: "SessionStore", user: Any) -> bool:
+    """Whether pages see an anonymous user. Only Django's own way to find users is known."""
+    from django.contrib.auth.backends import ModelBackend  # needs the loaded applications
+    path = session.get(auth.BACKEND_SESSION_KEY)
+    backend = auth.load_backend(path) if path in settings.AUTHENTICATION_BACKENDS else None
+    return (isinstance(backend, ModelBackend) and type(backend).get_user is ModelBackend.get_user
+            and not (user and backend.user_can_authenticate(user)))
+
+
 def _valid_hashes(sessions: list["SessionStore"]) -> list[set[str] | None]:
-    """For each session, the hashes that Django accepts now; None if its user is unknown."""
+    """For each session, the hashes that Django accepts now; None if its user is unknown. It accepts
+    none of a deleted or inactive user."""
     model = auth.get_user_model()
     ids = [model._meta.pk.to_python(session.get(auth.SESSION_KEY)) for session in sessions]
     close_old_connections()
@@ -76,14 +86,15 @@ def _valid_hashes(sessions: list["SessionStore"]) -> list[set[str] | None]:
     hashes = {id: {user.get_session_auth_hash(),
                    *getattr(user, "get_session_auth_fallback_hash", tuple)()}
               for id, user in users.items() if hasattr(user, "get_session_auth_hash")}
-    return [hashes.get(each) for each in ids]
+    return [set() if id is not None and _is_refused(session, users.get(id)) else hashes.get(id)
+            for session, id in zip(sessions, ids)]
 
 
 def _outdated(sessions: list["SessionStore"]) -> dict[int, set[str]]:
     if not (hashed := [session for session in sessions if session.get(auth.HASH_SESSION_KEY)]):
         return {}
     return {id(session): valid for session, valid in zip(hashed, _valid_hashes(hashed))
-            if valid and session.get(auth.HASH_SESSION_KEY) not in valid}
+            if valid is not None and session.get(auth.HASH_SESSION_KEY) not in valid}
 
 
 def _settle(session: "SessionStore", valid: set[str]) -> Reason:
@@ -98,7 +109,7 @@ def _settle(session: "SessionStore", valid: set[str]) -> Reason:
 
 
 async def audit(sessions: list["SessionStore"]) -> list[Reason | None]:
-    """Finds the passwords that have changed without a signal, as in another program."""
+    """Finds deleted and inactive users, and passwords that have changed without a signal."""
     outdated = await sync_to_async(_outdated)(sessions)
     if outdated:
         await asyncio.sleep(_SETTLE_S)

@@ -80,6 +80,8 @@ class CloakroomInterface(SessionInterface):
         elif _is_socket(request):
             core.hold = request.environ.setdefault(_HOLD, Hold(self._store))
             core.can_send_cookie = False
+        elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
+            core.hold = Hold(self._store)  # an EventSource reconnects by itself
         session = CloakroomSession(app, request, self.cloakroom, core, cookie)
         if core.hold:
             setattr(request, SOCKET_SESSION, session)

@@ -56,6 +56,13 @@ class CloakroomSession(Devices, SecureCookieSession):
         # Flask-Login sets this key just before its signal, whose receivers run in any order.
         self._logging_in |= key == "_id" and self._remember_me is not None
 
+    def pop(self, key: str, *default: Any) -> Any:
+        """A socket finds its session empty if that is out of reach, but it can still log out."""
+        core = self._core
+        if key == core.store.user and core.hold and core.hold.is_replaced:
+            self._room._run(core.logout())
+        return super().pop(key, *default)
+
     def __reduce__(self) -> tuple[Any, ...]:
         """A copy or a pickle has only the data."""
         return SecureCookieSession, (dict(self),)
@@ -166,7 +173,7 @@ class CloakroomSession(Devices, SecureCookieSession):
 
     def _needs_extension(self, gain_s: float) -> bool:
         app, response = self._app, self._response
-        return (app.session_interface.should_set_cookie(app, self)
+        return (not self._core.hold and app.session_interface.should_set_cookie(app, self)
                 and abs(gain_s) > 1 + min(lifetime(app, self), BROWSER_AGE_MAX_S) / 100
                 and not (response and is_shared(response.headers.items())))
 
