@@ -11,14 +11,13 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/cluster/prepare_rollback.h"
 #include "redis_compat/merge_backups.h"
 #include "redis_compat/migrate/aof_files.h"
 #include "store/base/log.h"
 #include "store/cluster/topology/vote_file.h"
 #include "store/image/image_files.h"
 #include "store/image/recovery.h"
-#include "store/persistence/read_state.h"
 #include "store/rdb/dump_file.h"
 
 namespace cloakroom {
@@ -192,43 +191,12 @@ Result<FirstState> RecoverFirstState(Disk& disk, const Settings& settings,
   return first;
 }
 
-/// Refuses to take a cluster node back to a time at which slots had other owners. The topology
-/// does not go back, so their data would be lost. Changes nothing.
-Result<void> CheckSlotsStayed(Disk& disk, const Settings& settings, const RecoverUntil& until) {
-  if (!until.sequence && !until.time_ms) return {};
-  const Persistence::Options& kept = settings.persistence;
-  TRY(const std::optional<Vote> vote, VoteFile::Peek(disk, kept.directory));
-  if (!vote || vote->document == nullptr) return {};
-  const Topology& now = vote->document->topology;
-  Keyspace keys(settings.databases, /*hash_seed=*/1);
-  Result<StateEnd> read =
-      ReadState(disk, kept.directory, kept.directory + "/" + kept.log_name, until, keys);
-  if (!read && read.error().code == Code::kOutOfRange && until.time_ms &&
-      now.ShardWith(vote->node) != nullptr)
-    return Fail(Code::kOutOfRange,
-                "{}. If other nodes of its shard were rolled back, this node's data would undo "
-                "that: start it with an empty --dir, and run `cluster forget {}`",
-                read.error().message, NodeIdText(vote->node));
-  TRY(const StateEnd end, std::move(read));
-  const Result<TopologyDocumentPtr> then = DecodeTopology(std::string(keys.origin()));
-  const auto has_stayed = [&](const TopologyShard& shard) {
-    return SlotsOwnedBy((*then)->topology, shard.id) == SlotsOwnedBy(now, shard.id);
-  };
-  if (then ? std::ranges::all_of(now.shards, has_stayed)
-           : SlotsOwnedBy(now, ShardOfEpoch(end.newest.epoch)).all())
-    return {};
-  return Fail(Code::kInvalid,
-              "--recover-until: slots have moved between shards since then, so rolling back this "
-              "node would lose their data. Nothing was changed. Start one node with an empty "
-              "--dir, --recover-until TIME, and --recover-from with the directories of all nodes");
-}
-
 }  // namespace
 
 Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
                                   const DataRequest& request) {
   if (!request.recover_from.empty()) return RecoverFirstState(disk, settings, request);
-  TRY_VOID(CheckSlotsStayed(disk, settings, request.until));
+  TRY_VOID(PrepareRollback(disk, settings, request.until));
   TRY(FirstState first, ChooseFiles(disk, settings, request));
   first.skips_ids = settings.cluster.enabled;
   TRY_VOID(KeepOwnSlots(disk, settings, first));

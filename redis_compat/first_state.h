@@ -11,6 +11,7 @@ namespace cloakroom {
 /// Finds what to import into an empty data directory: the file that `request` names, or what a
 /// Redis or BGSAVE has left there. If there are a dump file and an append-only file, it is the
 /// newer one. An empty result means that the server starts with the directory as it is.
+/// For a cluster node with --recover-until, it also sets the rollback mark.
 ///   errors  kInvalid  a file is named, but the directory is not empty; or the append-only file in
 ///                     it is incomplete
 ///           those of the disk

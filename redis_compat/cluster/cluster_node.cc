@@ -208,7 +208,7 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
                 "a witness keeps no data, and this node has some. Start it without "
                 "cluster-witness, or with an empty directory");
   copy_ = std::make_unique<ClusterReplica>(
-      shard, replication,
+      env_.disk, shard, replication,
       ClusterReplica::Events{.wake = [this] { env_.scheduler.RequestTurn(); },
                              .is_busy = [this] { return events_.is_busy(); },
                              .appointed = [this] { ConfigureWatchdog(); },
@@ -226,7 +226,8 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
     return rows_->leaving().KeepsSlots(slots) || logins_->IsUnderWay(slots) ||
            rows_->skipper().is_due();
   });
-  if (member_->has_cluster() && replication.persistence()->state_given())
+  if (member_->has_cluster() &&
+      (replication.persistence()->state_given() || copy_->rollback() == Rollback::kDone))
     rows_->skipper().NoteRollback(replication.persistence()->options().id_margin);
   member_->Begin(*copy_, state_is_whole);
   LearnSlots();

@@ -122,6 +122,12 @@ enum class Bug : uint8_t {
   kPipelineOvertakes,        // a command overtakes an earlier one whose effect it can observe
   kDeleteNeedsMemory,        // a logout or delete is refused at maxmemory
   kServesAbandonedLink,      // a request of an abandoned link runs after its repetition
+  kRunsLateRevocation,       // a delayed revocation runs after its repetition through another node
+  kEvictsForRefusedLogin,    // a login that was refused evicts a session in another shard
+  kEvictionIsAsynchronous,   // a login is answered before the replicas have its eviction
+  kRevokesWithoutSync,       // a revocation is answered before fsync
+  kScansByToken,             // a scan misses a session whose token moves behind its cursor
+  kEndsSparedDevice,         // EXCEPT spares nothing if the shard of its token cannot be asked
   // Clusters beyond a full mesh.
   kIgnoresVoterReports,  // a node takes all for dead that it does not hear itself
   kBatchesNoChanges,     // each join and each change of a shard needs its own topology
@@ -142,6 +148,7 @@ enum class Bug : uint8_t {
   kRestoreAnswersEarly,    // a step is confirmed before it is safe
   kRestoreSettlesEarly,    // outboxes and locks are processed on partial data
   kRestoreLetsSlotsMove,   // slots move during a restore
+  kUndoesRollback,         // a replica that was not rolled back wins against one that was
   // Session reads at replicas.
   kDropsReaderEarly,        // replies stop waiting for a lagging replica before its lease is over
   kHandsOverWithoutRecall,  // a primary gives up its role while read leases still hold

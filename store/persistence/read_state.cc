@@ -34,7 +34,7 @@ Result<StateEnd> ReadState(Disk& disk, const std::string& directory,
     static_cast<void>(keys.Sweep(recovery.newest().time_ms, kFreedInStep));
   }
   clock.Complete(recovery.offsets(), recovery.clock_skew_ms());
-  return StateEnd{recovery.newest(), std::move(clock)};
+  return StateEnd{recovery.newest(), std::move(clock), recovery.goes_back()};
 }
 
 }  // namespace cloakroom

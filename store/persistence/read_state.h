@@ -14,6 +14,7 @@ namespace cloakroom {
 struct StateEnd {
   RecordHeader newest;  // sequence 0: there is no state
   StoreClock::State clock;
+  bool has_later = false;  // there are records or images after `until`
 };
 
 /// Loads the state of a data directory into the empty `keys`, for a tool. Changes nothing on disk.

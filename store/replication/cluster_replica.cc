@@ -5,6 +5,7 @@
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/topology/topology.h"
+#include "store/persistence/rollback_mark.h"
 
 namespace cloakroom {
 
@@ -15,6 +16,12 @@ Result<void> ClusterReplica::Begin(ClusterMember& member) {
   TRY(std::optional<ReplicationState> stored, lineage.Read());
   if (stored) stored->role.reset();  // only the topology gives a role
   lineage.Resume(stored, /*whatever_files=*/false);
+  TRY(const std::optional<RecordHeader> mark,
+      LoadRollbackMark(disk_, replication_.persistence()->options().directory));
+  if (mark)
+    rollback_ = mark->sequence > 0 && newest() == Position{mark->epoch, mark->sequence}
+                    ? Rollback::kDone
+                    : Rollback::kMissed;
   replication_.KeepBacklog();
   replication_.feeds().AwaitDiskForImages();
   LeaveRole();
@@ -54,6 +61,19 @@ void ClusterReplica::LeaveRole() {
   role_ = Role::kReplica;
 }
 
+/// Removes the rollback mark once the shard has a primary whose state wins elections without it.
+void ClusterReplica::EndRollback() {
+  const ReplicaLink* const link = replication_.primary_link();
+  const bool follows = replication_.syncing() || (link != nullptr && link->online());
+  const bool has_led = first_own_ && (!shard_.durability().has_journal() ||
+                                      shard_.HasReached(AckLevel::kDisk, *first_own_));
+  if ((!follows && !has_led) || HasHungDisk()) return;
+  rollback_ = Rollback::kNone;
+  const std::string& directory = replication_.persistence()->options().directory;
+  if (const Result<void> removed = RemoveRollbackMark(disk_, directory); !removed)
+    Log(LogLevel::kWarning, "The rollback mark cannot be removed: {}", removed.error().message);
+}
+
 // As the primary
 
 bool ClusterReplica::Lead(uint64_t epoch) {
@@ -88,6 +108,10 @@ void ClusterReplica::SetServing(bool serves) {
   if (!shard_.blank() && shard_.newest().epoch >= epoch) return;  // it has only paused
   if (shard_.blank()) shard_.BeginState();
   shard_.BeginEpoch(epoch);
+  if (rollback_ != Rollback::kNone) {
+    first_own_ = shard_.newest().sequence;
+    shard_.durability().NeedDisk(*first_own_, SyncFor::kReply);
+  }
   Log(LogLevel::kNotice, "Serving in epoch {} from record {} on", EpochNumber(epoch),
       shard_.newest().sequence);
 }
@@ -98,6 +122,7 @@ bool ClusterReplica::FeedsReplicas() const {
 }
 
 void ClusterReplica::HandOnConfirmations() {
+  if (rollback_ != Rollback::kNone) EndRollback();
   if (!member_->leads()) return;
   replication_.feeds().ForEach([this](const ReplicationFeeds::Replica& replica) {
     if (replica.member != 0 && replica.present)

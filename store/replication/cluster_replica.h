@@ -8,6 +8,7 @@
 
 #include "store/cluster/failover/cluster_member.h"
 #include "store/cluster/failover/shard_host.h"
+#include "store/env/disk.h"
 #include "store/env/network.h"
 #include "store/replication/replication.h"
 #include "store/replication/role_director.h"
@@ -27,8 +28,8 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
     /// The state has been given up, and cannot be loaded again. The process must stop.
     std::function<void(const Error& error)> failed = [](const Error& /*error*/) {};
   };
-  ClusterReplica(Shard& shard, Replication& replication, Events events)
-      : shard_(shard), replication_(replication), events_(std::move(events)) {}
+  ClusterReplica(Disk& disk, Shard& shard, Replication& replication, Events events)
+      : disk_(disk), shard_(shard), replication_(replication), events_(std::move(events)) {}
 
   /// Begins without a role. `member` will direct this object, and outlives it.
   ///   precondition  the state is loaded
@@ -59,6 +60,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   [[nodiscard]] std::string_view origin() const override { return shard_.keys().origin(); }
   [[nodiscard]] bool IsBusy() const override { return events_.is_busy(); }
   [[nodiscard]] bool WasCurrent() const override { return was_fresh_; }
+  [[nodiscard]] Rollback rollback() const override { return rollback_; }
   [[nodiscard]] bool CanWrite() const override {
     return !shard_.durability().Refuses() && !HasHungDisk();
   }
@@ -81,11 +83,13 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
 
   [[nodiscard]] Result<void> BeginHistory(uint64_t epoch);
   void LeaveRole();
+  void EndRollback();
   [[nodiscard]] bool HasHungDisk() const;
   [[nodiscard]] bool IsOfAnotherShard(uint64_t epoch) const;
   [[nodiscard]] bool MayGiveUpRecords();
   [[nodiscard]] Result<void> RewindInstead(const Welcome& welcome);
 
+  Disk& disk_;
   Shard& shard_;
   Replication& replication_;
   const Events events_;
@@ -97,6 +101,8 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   uint64_t given_up_incarnation_ = 0;  // in which the records may be replaced
   std::optional<int64_t> level_us_;    // when the replica was last level with a primary
   bool was_fresh_ = false;             // IsFresh has said yes
+  Rollback rollback_ = Rollback::kNone;
+  std::optional<uint64_t> first_own_;  // the first record that it has made after a rollback
 };
 
 }  // namespace cloakroom

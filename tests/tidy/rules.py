@@ -110,7 +110,7 @@ MAY_INCLUDE = {
                             "redis_compat/acl", "store/persistence", "store/shard", "store/env"],
     "redis_compat/cluster": ["redis_compat/config", "redis_compat/command",
                              "redis_compat/script/sha1_text.h",
-                             "store/persistence/persistence_status.h",
+                             "store/persistence", "store/image/recover_until.h",
                              "store/cluster/failover", "store/cluster/links",
                              "store/cluster/logins", "store/cluster/rows", "store/cluster/slots",
                              "store/cluster/topology", "store/replication", "store/shard",
@@ -154,7 +154,8 @@ MAY_INCLUDE = {
     "client/cli": ["client", "client/cli/table", "store/cluster/ring", "redis_compat/resp",
                    "client/cli/copy_in", "redis_compat/migrate/redis_url.h",
                    "client/cli/talk", "client/cli/words", "client/cli/console",
-                   "client/cli/backup", "store/restore", "store/uv"],
+                   "client/cli/backup", "store/restore", "store/uv", "redis_compat/command",
+                   "store/cluster/topology/topology.h"],
     "client/cli/backup": ["client", "client/cli/table", "store/image", "store/uv", "store/env"],
     "client/cli/console": ["client", "client/cli/words", "redis_compat/admin", "store/tls",
                            "store/uv", "store/env"],
@@ -166,7 +167,7 @@ MAY_INCLUDE = {
     "client/cli/words": [],
     "client/cli/table": ["client", "redis_compat/resp", "redis_compat/migrate/command_text.h",
                          "store/rows/folding.h", "store/rows/unique_value.h",
-                         "store/uv/uv_clock.h"],
+                         "store/rows/user_row.h", "store/uv/uv_clock.h"],
 }
 # The one place where uv and the server meet.
 ASSEMBLY = ["redis_compat/main.cc", "redis_compat/command_line.h", "redis_compat/command_line.cc",

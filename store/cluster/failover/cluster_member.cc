@@ -388,13 +388,15 @@ void ClusterMember::OnFence(NodeId from, const PeerAddress& address, const Shard
   const ShardHost::Position position = PositionHere();
   const bool is_fit = host_->CanWrite() && env_.clock.BootUs() >= unfit_until_us_;
   ShardMessage answer{.kind = NodeMessageKind::kFenced, .run = run()};
-  answer.shards.push_back({.id = shard_,
-                           .epoch = asked.epoch,
-                           .span_ms = host_->WasCurrent() ? 0 : kRestartedMs,
-                           .yes = ended_epoch_ + 1 == asked.epoch || !is_fit,
-                           .incarnation = mark_.incarnation,
-                           .last_epoch = position.epoch,
-                           .last_sequence = position.sequence});
+  answer.shards.push_back(
+      {.id = shard_,
+       .epoch = asked.epoch,
+       .span_ms = host_->WasCurrent() ? 0 : kRestartedMs,
+       .yes = ended_epoch_ + 1 == asked.epoch || !is_fit,
+       .incarnation = mark_.incarnation,
+       .last_epoch = position.epoch,
+       .last_sequence = position.sequence,
+       .rollback = position.sequence > 0 ? host_->rollback() : Rollback::kNone});
   mark_.fenced_epoch = asked.epoch;
   if (InjectBug(Bug::kForgetsFence)) return Answer(from, address, answer);
   register_->KeepReplica(mark_, [=, this] { Answer(from, address, answer); });

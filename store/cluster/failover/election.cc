@@ -109,8 +109,20 @@ void Election::OnFenced(NodeId node, const ShardMessage& answer) {
                            .last_epoch = entry.last_epoch,
                            .last_sequence = entry.last_sequence,
                            .doubt_ms = InjectBug(Bug::kHurriesAfterRestart) ? 0 : entry.span_ms,
-                           .led = entry.yes};
+                           .led = entry.yes,
+                           .rollback = entry.rollback};
   }
+}
+
+/// How far the replicas that have answered have got with a rollback. It does not count if one of
+/// them has run alongside a primary: then the operator has not stopped the shard.
+Rollback Election::RollbackOf(const Shard& state) {
+  Rollback furthest = Rollback::kNone;
+  for (const auto& [node, report] : state.reports) {
+    if (report.doubt_ms == 0) return Rollback::kNone;
+    furthest = std::max(furthest, report.rollback);
+  }
+  return InjectBug(Bug::kUndoesRollback) ? Rollback::kNone : furthest;
 }
 
 /// Names the next primary, if enough replicas have answered.
@@ -135,6 +147,7 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
     return std::tuple(report.last_epoch, report.last_sequence, !is_delayed,
                       replica.node == shard.wanted, !report.led, !avoids(replica));
   };
+  const Rollback rollback = RollbackOf(state);
   // A replica in step that has kept its incarnation has every promised record.
   bool sure = false;
   bool lacks_in_step = false;
@@ -147,7 +160,9 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
       lacks_in_step = lacks_in_step || replica.in_step;
       continue;
     }
+    if (rollback == Rollback::kDone && report->rollback != rollback) continue;
     if (best == nullptr || rank_of(*best) < rank_of(replica)) best = &replica;
+    if (rollback != Rollback::kNone) continue;  // the promises are withdrawn
     if (!replica.in_step && !InjectBug(Bug::kAppointsStruckOut)) continue;
     if (report->incarnation == replica.incarnation || InjectBug(Bug::kCountsLostLog)) {
       sure = true;
@@ -178,13 +193,14 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
   } else {
     // Any replica may have records that were promised and that others have lost. One that was
     // struck out cannot have any if the best one has what there was at that moment. People end the
-    // wait for a node that is gone by having it forgotten.
+    // wait for a node that is gone by having it forgotten. After a missed rollback, any replica may
+    // be one that was rolled back.
     const Report& most = *report_of(*best);
     const bool is_late = clock_.BootUs() - state.since_us >= kForgottenUs;
     for (const ShardReplica& replica : shard.replicas) {
-      const bool needed =
-          replica.out_epoch == 0 || std::tuple(replica.out_epoch, replica.out_sequence) >
-                                        std::tuple(most.last_epoch, most.last_sequence);
+      const bool needed = rollback == Rollback::kMissed || replica.out_epoch == 0 ||
+                          std::tuple(replica.out_epoch, replica.out_sequence) >
+                              std::tuple(most.last_epoch, most.last_sequence);
       const TopologyNode* const node = topology.Find(replica.node);
       const bool is_forgotten = is_late && node != nullptr && node->leaves;
       if (report_of(replica) == nullptr && needed && !is_forgotten) return false;

@@ -55,6 +55,7 @@ class Election {
     uint64_t last_sequence = 0;
     TimeMs doubt_ms = 0;  // how long the others in step are awaited if it alone is complete
     bool led = false;     // it was the primary of the epoch before
+    Rollback rollback = Rollback::kNone;
   };
   struct Shard {
     // While there is a primary.
@@ -70,6 +71,7 @@ class Election {
 
   [[nodiscard]] bool IsGone(const Topology& topology, const TopologyShard& shard);
   [[nodiscard]] bool Appoint(const Topology& topology, TopologyShard& shard, TimeMs waited_ms);
+  [[nodiscard]] static Rollback RollbackOf(const Shard& state);
   void Fence(Shard& state, const TopologyShard& shard);
 
   Clock& clock_;

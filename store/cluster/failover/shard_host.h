@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "store/cluster/failover/shard_message.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/network.h"
 
@@ -31,6 +32,8 @@ class ShardHost {
 
   /// Whether this process has had all that a primary had, at some moment.
   [[nodiscard]] virtual bool WasCurrent() const { return true; }
+
+  [[nodiscard]] virtual Rollback rollback() const { return Rollback::kNone; }
 
   /// Whether the replica could make records. If it cannot, another one should lead.
   [[nodiscard]] virtual bool CanWrite() const { return true; }

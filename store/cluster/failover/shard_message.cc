@@ -17,6 +17,7 @@ void AppendEntry(std::string& out, const ShardEntry& entry) {
   AppendInt(part, entry.incarnation);
   AppendVarint(part, entry.last_epoch);
   AppendInt(part, entry.last_sequence);
+  if (entry.rollback != Rollback::kNone) AppendInt(part, static_cast<uint8_t>(entry.rollback));
   AppendSized(out, part);
 }
 
@@ -30,6 +31,10 @@ ShardEntry ReadEntry(std::string_view part, ByteReader& all) {
   entry.incarnation = in.Int<uint64_t>();
   entry.last_epoch = in.Varint();
   entry.last_sequence = in.Int<uint64_t>();
+  if (in.ok() && in.left() > 0) {
+    const auto rollback = static_cast<Rollback>(in.Int<uint8_t>());
+    if (rollback <= Rollback::kDone) entry.rollback = rollback;
+  }
   if (!in.ok() || id >= kNoShard || entry.epoch == 0 || span_ms > uint64_t{kSpanMsMax}) all.Fail();
   entry.id = static_cast<ShardId>(id);
   entry.span_ms = static_cast<TimeMs>(span_ms);

@@ -12,6 +12,13 @@
 
 namespace cloakroom {
 
+/// How a replica stands to a rollback in place. See PROTOCOL.md, "Rollbacks".
+enum class Rollback : uint8_t {
+  kNone,
+  kMissed,  // it was asked to roll back, and still has its later records
+  kDone,
+};
+
 /// What a message says about one shard. Each kind of message uses some of the fields.
 struct ShardEntry {
   ShardId id = kNoShard;
@@ -21,6 +28,7 @@ struct ShardEntry {
   uint64_t incarnation = 0;
   uint64_t last_epoch = 0;
   uint64_t last_sequence = 0;
+  Rollback rollback = Rollback::kNone;
 };
 
 /// A message about who serves the shards. All kinds have one form:
@@ -37,7 +45,8 @@ struct ShardEntry {
 ///   kFence     asks a replica to refuse records of earlier epochs. For each shard: the epoch
 ///   kFenced    answer to kFence. run of the replica's process; for each shard: the epoch, the
 ///              replica's incarnation and newest record, and yes, if it led the epoch before;
-///              span_ms: how long other replicas in step are awaited before this one is trusted
+///              span_ms: how long other replicas in step are awaited before this one is trusted;
+///              rollback
 ///   kBusy      the sender's loop is busy. run; round: the fingerprint of the request that it
 ///              executes, or 0; for a shard that it leads: epoch
 struct ShardMessage {

@@ -192,7 +192,7 @@ class ClusterRecoveryTest(ShardsCase):
         self.assertGreater(nodes[0].call("ID.NEXT", "web"), 1_000_010)
 
     @slow
-    def test_a_node_that_joined_later_says_how_to_go_back_without_it(self) -> None:
+    def test_a_node_that_joined_later_does_not_undo_a_rollback(self) -> None:
         first, second = self.form(2)
         self.sign_up(first, 1)
         before = moment()
@@ -201,11 +201,17 @@ class ClusterRecoveryTest(ShardsCase):
         self.addCleanup(self.end, late)
         self.add(first, [late])
         wait_for(lambda: sum(each["in_step"] for each in first.status()["nodes"]) == 3)
-        late_id = late.status()["self"]
         for node in (first, second, late):
             node.kill()
-        with self.assertRaisesRegex(RuntimeError, f"cluster forget {late_id}"):
+        with self.assertRaisesRegex(RuntimeError, "without --recover-until"):
             late.start("--recover-until", before)
+        late.start()
+        for node in (first, second):
+            node.start("--recover-until", before)
+        for node in (first, second, late):
+            wait_for(lambda: not os.path.exists(f"{node.folder}/rollback"))
+        self.assertEqual([bool(first.call("USER.GET", "web", user)) for user in (1, 2)],
+                         [True, False])
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "redis_compat/clients/server_env.h"
+#include "redis_compat/cluster/prepare_rollback.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/server_setup.h"
@@ -33,10 +34,12 @@ Result<void> Host::Start(const std::vector<Words>& options) {
   for (const Words& line : options) TRY_VOID(config.Direct(line));
   has_stopped_ = false;
   failure.clear();
-  TRY(assembly_,
-      Assembly::Make(
-          {machine.clock, random_, machine, machine, process_, &disk, nullptr, &side_loop_},
-          {std::move(config), "", "/bin/server", "/"}, AllCommands(), {.stamp = directory_stamp_}));
+  const RecoverUntil point = std::exchange(until, {});
+  TRY_VOID(PrepareRollback(disk, config.settings(), point));
+  TRY(assembly_, Assembly::Make({machine.clock, random_, machine, machine, process_, &disk, nullptr,
+                                 &side_loop_},
+                                {std::move(config), "", "/bin/server", "/"}, AllCommands(),
+                                {.until = point, .stamp = directory_stamp_}));
   id = server().control().cluster->self();
   server().OnFailed([this](const Error& error) { failure = error.message; });
   server().OnStopped([this] { has_stopped_ = true; });

@@ -68,6 +68,7 @@ class Host {
   int64_t hangs_until_ms = 0;
   bool is_busy = false;                   // the main loop stands still, and the side loop runs
   std::function<void()> started = [] {};  // called before a new server does anything
+  RecoverUntil until;                     // --recover-until, for the next start only
   int drift = 0;  // its clock gains a millisecond in so many, or loses one if this is negative
 
  private:

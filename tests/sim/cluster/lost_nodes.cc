@@ -1,7 +1,9 @@
 #include "tests/sim/cluster/lost_nodes.h"
 
+#include <algorithm>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "tests/sim/cluster/resp_client.h"
 
@@ -98,7 +100,107 @@ void AddReplacementNode(World& world) {
   AwaitLevelShards(world, 2);
 }
 
+void StartAndWait(World& world, Host& host, uint64_t span_ms) {
+  host.starts_ms = 0;
+  world.Sleep(2);
+  world.SleepUpTo(span_ms);
+}
+
+void RestartAll(World& world) {
+  for (Host* const host : world.Members()) world.Chance(50) ? host->Kill() : host->CutPower();
+  for (Host* const host : world.Members()) StartAndWait(world, *host, 1500);
+  AwaitLevelShards(world, 1);
+}
+
+void ExpectValue(World& world, std::string_view wanted) {
+  const std::string found = RespClient(world).Insist({"GET", "key"}).text;
+  if (found != wanted) world.Problem("the key is \"{}\" instead of \"{}\"", found, wanted);
+}
+
+/// Makes a shard of three nodes, in which the key is "good" and then "bad". Returns the last record
+/// before that mistake.
+uint64_t MakeMistake(World& world) {
+  Bootstrap(world, 3);
+  RespClient client(world);
+  client.Insist({"CLUSTER", "SET", "SHARDS", "1"});
+  client.Insist({"CLUSTER", "SET", "REPLICAS", "4"});
+  world.Await(30'000, [&] { return world.topology().shards.front().replicas.size() == 3; });
+  AwaitLevelShards(world, 1);
+  world.Sleep(1500);
+  client.Insist({"SET", "key", "good"});
+  Host* const primary = world.PrimaryOf("key");
+  const uint64_t before = primary == nullptr ? 0 : primary->shard().newest().sequence;
+  client.Insist({"SET", "key", "bad"});
+  world.Sleep(2500);  // until all disks have it
+  return before;
+}
+
+void RollBackShard(World& world) {
+  const uint64_t before = MakeMistake(world);
+  const std::vector<Host*> old = world.Members();
+  // With two further nodes, the later ones can have a quorum with a single old one.
+  std::vector<Host*> later;
+  for (size_t count = 1 + world.random().Below(2); later.size() < count;) {
+    later.push_back(world.Unused());
+    later.back()->use = Host::Use::kNode;
+    later.back()->starts_ms = 0;
+  }
+  world.Await(30'000, [&] {
+    return world.topology().shards.front().replicas.size() == old.size() + later.size();
+  });
+  AwaitLevelShards(world, 1);
+  world.Sleep(2500);
+  // The nodes stop one by one, so the shard may fail over, and drop those that have stopped.
+  std::vector<Host*> order = world.Members();
+  for (size_t i = 0; i < order.size(); ++i) {
+    std::swap(order[i], order[i + world.random().Below(order.size() - i)]);
+    order[i]->Kill();
+    world.SleepUpTo(1500);
+  }
+  if (world.Chance(50)) std::ranges::reverse(order);
+  for (Host* const host : order) {
+    host->until.sequence = before;
+    StartAndWait(world, *host, 3000);
+    if (host->runs() && world.Chance(30)) world.Chance(50) ? host->Kill() : host->CutPower();
+    if (!host->runs() && world.Chance(70)) StartAndWait(world, *host, 3000);
+  }
+  if (world.count("rollback refused") != later.size()) world.Problem("a later node rolls back");
+  world.Heal();
+  AwaitLevelShards(world, 1);
+  ExpectValue(world, "good");
+  // The rollback is over, so it takes no later write with it.
+  RespClient(world).Insist({"SET", "key", "new"});
+  world.Sleep(2500);
+  RestartAll(world);
+  ExpectValue(world, "new");
+}
+
+void RollBackOneReplica(World& world) {
+  const uint64_t before = MakeMistake(world);
+  Host* const primary = world.PrimaryOf("key");
+  if (primary == nullptr) return world.Problem("the shard has no primary");
+  Host* replica = primary;
+  for (const std::vector<Host*> members = world.Members(); replica == primary;)
+    replica = world.Any(members);
+  replica->Kill();
+  replica->until.sequence = before;
+  if (world.Chance(50)) primary->Kill();
+  StartAndWait(world, *replica, 4000);
+  world.Heal();
+  AwaitLevelShards(world, 1);
+  ExpectValue(world, "bad");
+  // Stopping all nodes before the replica has reached a primary would complete a rollback.
+  world.Await(5000, [&] { return replica->shard().newest().sequence > before; });
+  RestartAll(world);
+  ExpectValue(world, "bad");
+}
+
 }  // namespace
+
+ClusterSimulation SimulateRollback(uint64_t seed, bool trace) {
+  World world(seed, World::Weather::kFaults, World::Outages::kSyncEverySecond, trace);
+  return world.Run([&] { seed % 4 == 3 ? RollBackOneReplica(world) : RollBackShard(world); });
+}
 
 ClusterSimulation SimulateLostNodes(uint64_t seed, bool trace) {
   World world(seed, World::Weather::kFaults, World::Outages::kNone, trace);

@@ -11,4 +11,9 @@ namespace cloakroom {
 /// must not split while clients need a single shard.
 [[nodiscard]] ClusterSimulation SimulateLostNodes(uint64_t seed, bool trace = false);
 
+/// The operator rolls a shard back in place after a replica has joined that cannot roll back. The
+/// rollback must hold in whichever order the nodes start and restart. With every fourth seed, one
+/// replica of a running shard is rolled back instead, which must lose nothing.
+[[nodiscard]] ClusterSimulation SimulateRollback(uint64_t seed, bool trace = false);
+
 }  // namespace cloakroom

@@ -260,6 +260,15 @@ INSTANTIATE_TEST_SUITE_P(LostNodes, LostNodesPlantedTest,
                                                    "SplitsDespiteRefusals")),
                          kName);
 
+using RollbackPlantedTest = PlantSearch;
+
+TEST_P(RollbackPlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) { return SimulateRollback(seed).problem; });
+}
+
+INSTANTIATE_TEST_SUITE_P(Rollbacks, RollbackPlantedTest,
+                         testing::Values(std::pair(Bug::kUndoesRollback, "UndoesRollback")), kName);
+
 using HistoryPlantedTest = PlantSearch;
 
 // The histories of the shared keys suffice to show that a move has lost a write.

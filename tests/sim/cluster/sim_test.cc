@@ -182,6 +182,13 @@ TEST(ClusterSimTest, LostNodesCauseNeitherRepeatedIdsNorASplit) {
     EXPECT_EQ(SimulateLostNodes(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 
+TEST(ClusterSimTest, ARollbackHoldsIfTheWholeShardWasStopped) {
+  const std::optional<uint64_t> one = OneSeed();
+  const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(12)); ++seed)
+    EXPECT_EQ(SimulateRollback(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
+}
+
 // Beyond a full mesh, nodes hear of each other through the voters, and connect on demand.
 TEST(ManyNodesTest, PromisesHoldWithoutAFullMesh) {
   const std::optional<uint64_t> one = OneSeed();

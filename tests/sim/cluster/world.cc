@@ -153,7 +153,11 @@ void World::StepHost(Host& host) {
   TraceAs(host.number);
   if (!host.runs() && host.starts_ms <= now_ms_) {
     host.starts_ms = Host::kNever;
-    if (const Result<void> started = host.Start(OptionsOf(host)); !started)
+    const bool rolls_back = host.until.sequence.has_value();
+    const Result<void> started = host.Start(OptionsOf(host));
+    if (!started && rolls_back && started.error().code == Code::kOutOfRange)
+      return Count("rollback refused");
+    if (!started)
       return Problem("host {} does not start: {}", host.number, started.error().message);
     Trace("host {} starts as node {:016x} at {}", host.number, host.id, host.address);
   }

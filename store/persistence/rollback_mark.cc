@@ -1,0 +1,40 @@
+#include "store/persistence/rollback_mark.h"
+
+#include "store/base/coding.h"
+#include "store/persistence/state_file.h"
+
+namespace cloakroom {
+namespace {
+
+StateFile RollbackFile(const std::string& directory) {
+  return {.path = directory + "/rollback", .magic = "CLOAKRBK"};
+}
+
+}  // namespace
+
+Result<void> SaveRollbackMark(Disk& disk, const std::string& directory, const RecordHeader& last) {
+  std::string bytes;
+  AppendInt(bytes, last.epoch);
+  AppendInt(bytes, last.sequence);
+  return RollbackFile(directory).SaveNow(disk, bytes);
+}
+
+Result<std::optional<RecordHeader>> LoadRollbackMark(Disk& disk, const std::string& directory) {
+  const StateFile file = RollbackFile(directory);
+  TRY(const std::optional<std::string> bytes, file.Load(disk));
+  if (!bytes) return std::nullopt;
+  ByteReader in(*bytes);
+  RecordHeader last;
+  last.epoch = in.Int<uint64_t>();
+  last.sequence = in.Int<uint64_t>();
+  if (!in.ok()) return Fail(Code::kDamaged, "{} is damaged", file.path);
+  return last;
+}
+
+Result<void> RemoveRollbackMark(Disk& disk, const std::string& directory) {
+  Result<void> removed = disk.RemoveNow(RollbackFile(directory).path);
+  if (!removed && removed.error().code != Code::kNotFound) return removed;
+  return disk.SyncDirectoryNow(directory);
+}
+
+}  // namespace cloakroom
