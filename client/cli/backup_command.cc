@@ -112,6 +112,8 @@ int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& w
   restore->add_flag(
       "--no-sessions", restoring.no_sessions,
       "Skip sessions; otherwise sessions that ended after the backup become valid again");
+  restore->add_flag("--restore-passwords", restoring.restore_passwords,
+                    "Give existing accounts the backup's passwords; otherwise they keep their own");
   restore
       ->add_option("--id-margin", restoring.id_margin,
                    "Number of ids that each sequence skips (default: 1000000)")

@@ -86,9 +86,18 @@ Result<void> AccountKeeper::Start(ClusterControl* cluster) {
       config_.settings().acl_file.empty() ? config_.FirstUsers() : ReadFile());
   Apply(users);
   if (cluster_ == nullptr) return {};
+  first_users_ = users;
   TRY_VOID(LoadShared());
   FollowCluster();
-  for (const auto& [name, user] : users) {
+  if (!shared_.empty()) WarnOfOverrides();
+  return {};
+}
+
+/// Warns once, when the cluster's accounts are first known. For a node that joins, or that creates
+/// a cluster from a backup, that is after its start.
+void AccountKeeper::WarnOfOverrides() {
+  for (const auto& [name, user] : std::exchange(first_users_, {})) {
+    if (user == nullptr) continue;
     const bool is_own = name != kDefaultUser || config_.users().contains(name) ||
                         !config_.settings().required_password.empty();
     if (is_own && IsShared(name) && shared_.find(name)->second != user->Rules())
@@ -97,7 +106,6 @@ Result<void> AccountKeeper::Start(ClusterControl* cluster) {
           "SETUSER, ACL DELUSER or ACL LOAD to change it on all nodes",
           name);
   }
-  return {};
 }
 
 // The job of the cluster ends after the commands of a turn, and FollowCluster is called before
@@ -204,6 +212,7 @@ void AccountKeeper::FollowCluster() {
     Learn(news);
     is_unsaved_ = true;
   }
+  WarnOfOverrides();
   // Saving blocks, which would freeze a node whose disk is hung.
   if (is_unsaved_ && server_.persistence.status().disk_state != DiskState::kHung) StoreShared();
   Offer(*topology);

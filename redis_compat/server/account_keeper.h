@@ -71,6 +71,7 @@ class AccountKeeper final : public UserControl {
   void Apply(const AclUsers& changes, const ClientState& self = {});
   [[nodiscard]] Rules News(const Topology& topology) const;
   void Learn(const Rules& rules);
+  void WarnOfOverrides();
   void Offer(const Topology& topology);
   [[nodiscard]] Result<void> LoadShared();
   void StoreShared();
@@ -85,6 +86,7 @@ class AccountKeeper final : public UserControl {
   Accounts accounts_;
   FailedLogins failed_logins_;
   ClusterControl* cluster_ = nullptr;
+  AclUsers first_users_;  // those of the files, until WarnOfOverrides
   Rules shared_;
   ClusterId shared_by_ = kNoCluster;  // the topology from which `shared_` is
   uint64_t shared_version_ = 0;

@@ -24,6 +24,10 @@ struct RestoreOptions {
   int64_t id_margin = kIdMarginDefault;
   size_t piece_blocks = 16;          // see ForEachPiece
   size_t request_bytes = 256 << 10;  // about how many bytes of ops are sent at once
+  /// Adapts the backup's accounts to those of the target. Called before anything is changed, and
+  /// again just before the accounts are applied.
+  std::function<Result<void>(std::map<std::string, std::string>& settings)> merge_accounts =
+      [](auto&) { return Result<void>(); };
   /// `done` is the share of the stage, from 0 to 1.
   std::function<void(std::string_view stage, double done)> progress = [](auto, auto) {};
 };

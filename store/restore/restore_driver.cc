@@ -68,7 +68,8 @@ Result<RestoreReport> RestoreBackup(Disk& disk, const RestoreOptions& options,
   RestoreReport report{backup.Name()};
   TRY_VOID(CheckRestorable(target, report.name));
   TRY_VOID(backup.Check());
-  const auto settings = backup.Settings();
+  auto settings = backup.Settings();
+  TRY_VOID(options.merge_accounts(settings));
 
   TRY_VOID(TakeOverMarks(target));
   if (!IsFullyLoaded(target)) {
@@ -86,6 +87,8 @@ Result<RestoreReport> RestoreBackup(Disk& disk, const RestoreOptions& options,
   }
   TRY_VOID(SendToMarked(target, {RestoreVerb::kSettle}));
   TRY_VOID(SendToMarked(target, {.verb = RestoreVerb::kPrepare, .settings = settings}));
+  settings = backup.Settings();
+  TRY_VOID(options.merge_accounts(settings));  // a password may have changed meanwhile
   TRY_VOID(SendToMarked(target, {.verb = RestoreVerb::kOpen, .settings = settings}));
   for (const TargetShard& shard : target.all()) report.warning += shard.status.warning;
   return report;

@@ -117,6 +117,32 @@ class RestoreTest(ShardsCase):
         call_all(client, [("MULTI",), ("SET", "a", 1), ("SET", "b", 1), ("EXEC",)])
         self.assertEqual(len(client.call("CLUSTER", "SHARDS")), 2)
 
+    def test_accounts_keep_their_passwords_unless_the_option_is_given(self) -> None:
+        def logs_in(node: Node | servers.Server, name: str, password: str) -> bool:
+            command = self.command(node, "--user", name, "-a", password, "ACL", "WHOAMI")
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            return done.stdout.strip() == name
+
+        source, client = self.serve()
+        names = ("shop", "fired", "new", "default")
+        for name in names:
+            client.call("ACL", "SETUSER", name, "on", ">leaked", "~*", "+@all")
+        self.run_tool(self.command(source, "-a", "leaked", "backup", "create", self.backups))
+        [node], (server, _), (other, _) = self.grow(1, 0), self.serve(), self.serve()
+        for target, options, working in (
+                (server, [], {"shop fresh", "default fresh", "new leaked"}),
+                (node, [], {"shop fresh", "default fresh", "new leaked"}),
+                (other, ["--restore-passwords"], {f"{name} leaked" for name in names})):
+            for rules in ("shop on >fresh", "fired off >leaked ~* +@all", "default >fresh"):
+                self.run_tool(self.command(target, "ACL", "SETUSER", *rules.split()))
+            said = self.run_tool(self.command(target, "-a", "fresh", "backup", "restore",
+                                              self.backups, *options))
+            self.assertIn("Account new: added", said)
+            self.assertRegex(said, f"shop: {'.*replaced' if options else 'kept'}.*permissions")
+            self.assertEqual({f"{name} {password}"
+                              for name in names for password in ("leaked", "fresh")
+                              if logs_in(target, name, password)}, working)
+
     def test_a_refusal_changes_nothing(self) -> None:
         source, client = self.serve()
         call_all(client, [("SELECT", 3), ("SET", "key", 1), ("BACKUP", "one.img")])
