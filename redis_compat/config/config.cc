@@ -28,7 +28,8 @@ std::vector<std::string> SplitAtBlanks(const std::string& text) {
 bool TakesWords(const Option& option) {
   return option.kind == OptionKind::kWords || option.kind == OptionKind::kOutputLimits ||
          option.kind == OptionKind::kSaveRules || option.kind == OptionKind::kKeep ||
-         option.kind == OptionKind::kPeer || option.kind == OptionKind::kPeers;
+         option.kind == OptionKind::kPeer || option.kind == OptionKind::kPeers ||
+         option.kind == OptionKind::kPercentiles;
 }
 
 /// Splits the value of an option that was given as one text, as for CONFIG SET.
@@ -120,6 +121,13 @@ Result<void> Config::Set(const std::vector<std::pair<std::string, std::string>>&
   }
   for (size_t i = 0; i < options.size(); ++i) Change(*options[i], std::move(read[i]));
   return {};
+}
+
+void Config::NoteIncluded(const Option& option, bool is_included) {
+  if (is_included)
+    included_.insert(&option);
+  else
+    included_.erase(&option);
 }
 
 void Config::NoteReplicaOf(std::string_view host, uint16_t port) {

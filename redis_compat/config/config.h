@@ -56,6 +56,12 @@ class Config {
   [[nodiscard]] const OptionValue& value(const Option& option) const;
   /// Whether a command has changed the option since the start.
   [[nodiscard]] bool changed(const Option& option) const { return changed_.contains(&option); }
+  /// Notes whether an included file has a say in the option. The command line ends that.
+  void NoteIncluded(const Option& option, bool is_included);
+  /// Whether an included file has set the option, and neither the command line nor a command has.
+  [[nodiscard]] bool IsLeftToFiles(const Option& option) const {
+    return included_.contains(&option) && !changed(option);
+  }
 
  private:
   void Assign(const Option& option, OptionValue value);
@@ -64,6 +70,7 @@ class Config {
   std::vector<OptionValue> values_;  // one for each of AllOptions()
   Settings settings_;
   std::set<const Option*> changed_;
+  std::set<const Option*> included_;
   AclUsers users_;
   bool save_given_ = false;  // whether a config file has set `save`
 };

@@ -237,7 +237,7 @@ constexpr Option kOptions[] = {
     {"latency-monitor-threshold", "", kInteger, 0, "0", 0, kInt64Max, "",
      Number<&Settings::latency_threshold_ms>},
     {"latency-tracking", "", kBool, kNoEffect, "yes"},
-    {"latency-tracking-info-percentiles", "", kWords, 0, "50 99 99.9"},
+    {"latency-tracking-info-percentiles", "", kPercentiles, 0, "50 99 99.9"},
     {"lazyfree-lazy-eviction", "", kBool, kNoEffect, "no"},
     {"lazyfree-lazy-expire", "", kBool, kNoEffect, "no"},
     {"lazyfree-lazy-server-del", "", kBool, kNoEffect, "no"},

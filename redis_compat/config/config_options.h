@@ -22,6 +22,7 @@ enum class OptionKind : uint8_t {
   kText,           // one word, unchanged
   kChoice,         // one of `choices`
   kWords,          // any number of words
+  kPercentiles,    // any number of values from 0 to 100
   kOutputLimits,   // class, hard, soft and seconds for each class
   kSaveRules,      // pairs of seconds and changes
   kHost,           // an address or a name; may be empty
@@ -44,7 +45,7 @@ enum OptionFlag : uint32_t {
 struct OptionValue {
   std::string text;
   int64_t number = 0;               // all other kinds; kChoice: the index; kPeer: the port
-  std::vector<std::string> words;   // kWords, kPeers; kPeer: the host, or none
+  std::vector<std::string> words;   // kWords, kPercentiles, kPeers; kPeer: the host, or none
   std::vector<OutputLimit> limits;  // kOutputLimits: normal, replica, pubsub
   std::vector<int64_t> numbers;     // kSaveRules: seconds, changes, ...; kKeep: bytes, milliseconds
 };

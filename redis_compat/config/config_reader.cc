@@ -146,8 +146,12 @@ Result<void> ConfigReader::TakeLine(std::string_view text, int depth,
     return TakeOther(words);
   // An option with several values would take the words of a comment for values.
   if (HasCommentBehind(text, 2)) return Fail(Code::kInvalid, kNoComment);
-  if (option != nullptr) return TakeOption(*option, words);
-  if (is("user")) return TakeUser(words);
+  if (option != nullptr) {
+    TRY_VOID(TakeOption(*option, words));
+    NoteSource(*option, depth);
+    return {};
+  }
+  if (is("user")) return TakeUser(words, depth);
   if (!is("include")) {
     Note(line_, LogLevel::kNotice,
          fmt::format("{} has no effect: {}", words[0], WhyForeign(words[0])));
@@ -184,13 +188,32 @@ Result<void> ConfigReader::TakeOption(const Option& option, Words words) {
   return done;
 }
 
-Result<void> ConfigReader::TakeUser(Words words) {
+void ConfigReader::NoteSource(const Option& option, int depth) {
+  if (depth > 0)
+    included_[&option] = {line_, config_.value(option).text};
+  else if (line_.path.empty())
+    included_.erase(&option);
+  else if (const auto found = included_.find(&option); found != included_.end())
+    found->second.overrider = line_;
+  config_.NoteIncluded(option, included_.contains(&option));
+}
+
+/// CONFIG REWRITE may have added the line, so somebody who edits the included file may not know it.
+void ConfigReader::NoteOverride(const Line& line, std::string_view what, const Line& included) {
+  Note(line, LogLevel::kWarning,
+       fmt::format("this line overrides {} in {}, line {}", what, included.path, included.number));
+}
+
+Result<void> ConfigReader::TakeUser(Words words, int depth) {
   TRY_VOID(CheckUserName(words[1]));
   // A line may overrule that of another file. Its rules wait for options that may follow.
   const auto earlier = user_lines_.find(words[1]);
   if (earlier != user_lines_.end() && earlier->second.part == part_)
     return Fail(Code::kInvalid,
                 "Duplicate user found. An account can only be defined once in a file");
+  if (earlier != user_lines_.end() && depth == 0 && !line_.path.empty() &&
+      earlier->second.line.path != line_.path)
+    NoteOverride(line_, "the account " + words[1], earlier->second.line);
   user_lines_[words[1]] = {line_, {words.begin() + 2, words.end()}, part_};
   return {};
 }
@@ -265,6 +288,13 @@ Result<void> ConfigReader::ReadUsers() {
 Result<std::vector<ConfigReader::Remark>> ConfigReader::Finish() {
   if (needs_module_ && !loads_module_) return tl::unexpected(*needs_module_);
   TRY_VOID(ReadUsers());
+  for (const auto& [option, included] : included_) {
+    const std::string& text = config_.value(*option).text;
+    const bool adds_rules = option->kind == OptionKind::kSaveRules &&
+                            (included.text.empty() || text.starts_with(included.text + " "));
+    if (included.overrider && text != included.text && !adds_rules)
+      NoteOverride(*included.overrider, option->name, included.line);
+  }
   if (replicate_renamed_ && config_.settings().cluster.enabled)
     return tl::unexpected(
         At(*replicate_renamed_, {Code::kUnavailable,

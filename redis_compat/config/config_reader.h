@@ -57,15 +57,23 @@ class ConfigReader {
     std::vector<std::string> rules;
     int part = 0;  // see part_
   };
+  /// An option that an included file has set.
+  struct Included {
+    Line line;
+    std::string text;                 // the value after that line
+    std::optional<Line> overrider{};  // a later line of the main file
+  };
   using Words = std::span<const std::string>;
 
   [[nodiscard]] Result<void> ReadFile(const ConfigFile& file, int depth);
   [[nodiscard]] Result<void> TakeLine(std::string_view text, int depth,
                                       std::vector<ConfigFile>& included);
   [[nodiscard]] Result<void> TakeOption(const Option& option, Words words);
-  [[nodiscard]] Result<void> TakeUser(Words words);
+  [[nodiscard]] Result<void> TakeUser(Words words, int depth);
   [[nodiscard]] Result<void> TakeRename(Words words);
   [[nodiscard]] Result<void> TakeOther(Words words);
+  void NoteSource(const Option& option, int depth);
+  void NoteOverride(const Line& line, std::string_view what, const Line& included);
   [[nodiscard]] Result<void> ReadUsers();
   [[nodiscard]] Result<AclUser> ReadUser(const std::string& name, const UserLine& declared);
   void Note(const Line& line, LogLevel level, const std::string& text);
@@ -84,6 +92,7 @@ class ConfigReader {
   std::map<std::string, UserLine> user_lines_;  // the last one of each user
   int part_ = 0;                                // changes wherever a file begins or goes on
   std::optional<Line> replicate_renamed_;
+  std::map<const Option*, Included> included_;
 };
 
 }  // namespace cloakroom

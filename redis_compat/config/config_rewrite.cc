@@ -45,8 +45,7 @@ std::vector<std::string> LinesOf(const Option& option, const OptionValue& value)
     return lines;
   }
   std::string line(option.name);
-  const bool has_words = option.kind == OptionKind::kWords || option.kind == OptionKind::kPeers;
-  if (has_words && !value.words.empty()) {
+  if (option.kind != OptionKind::kPeer && !value.words.empty()) {
     for (const std::string& word : value.words) AppendConfigWord(line, word);
   } else if (option.kind == OptionKind::kPeer && value.text.empty()) {
     line += " no one";
@@ -74,6 +73,15 @@ std::string LineOfUser(std::string_view name, const AclUser* user) {
   return line;
 }
 
+bool HasIncludeLine(std::string_view text) {
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  while (!text.empty()) {
+    const std::optional<std::vector<std::string>> words = SplitWords(Trimmed(NextLine(text)));
+    if (words && !words->empty() && EqualsIgnoreCase(words->front(), "include")) return true;
+  }
+  return false;
+}
+
 /// Builds the new text from the old lines.
 class Rewriter {
  public:
@@ -81,6 +89,7 @@ class Rewriter {
       : config_(config),
         users_(users),
         line_end_(old_text.find("\r\n") != old_text.npos ? "\r\n" : "\n"),
+        has_include_(HasIncludeLine(old_text)),
         text_(old_text.starts_with(kByteOrderMark) ? kByteOrderMark : "") {}
 
   void Take(std::string_view raw) {
@@ -97,6 +106,7 @@ class Rewriter {
 
   [[nodiscard]] std::string Finish() {
     for (const Option& option : AllOptions()) {
+      if (IsLeftToFiles(option)) continue;
       const OptionValue& value = config_.value(option);
       const size_t written = written_[&option];
       const bool is_said = before_include_.contains(&option) || value.text == option.default_text;
@@ -112,7 +122,11 @@ class Rewriter {
   void TakeUser(const std::string& name) {
     const auto at = users_.find(name);
     if (at == users_.end() || !users_written_.insert(name).second) return;
-    Write(LineOfUser(name, at->second.get()));
+    // The default user's line must not get a copy of an included requirepass either.
+    const bool is_as_declared = name == kDefaultUser && config_.users().contains(name) &&
+                                IsLeftToFiles(*FindOption("requirepass")) &&
+                                config_.FirstUsers().at(name)->Rules() == at->second->Rules();
+    Write(LineOfUser(name, (is_as_declared ? config_.users().at(name) : at->second).get()));
   }
 
   /// Writes the users that have no line behind the last `include`. One who is as at the start needs
@@ -133,7 +147,7 @@ class Rewriter {
 
   void TakeOption(const Option& option, const std::vector<std::string>& words,
                   std::string_view raw) {
-    if ((option.flags & kOnlyDefault) != 0) return Write(raw);
+    if ((option.flags & kOnlyDefault) != 0 || IsLeftToFiles(option)) return Write(raw);
     const OptionValue& value = config_.value(option);
     // Tools take any such line for the sign of a replica.
     if (option.kind == OptionKind::kPeer && value.text.empty() && !includes_) return;
@@ -162,6 +176,11 @@ class Rewriter {
     users_written_.clear();
   }
 
+  /// A copy of an included value would override later edits of its file.
+  [[nodiscard]] bool IsLeftToFiles(const Option& option) const {
+    return has_include_ && config_.IsLeftToFiles(option);
+  }
+
   [[nodiscard]] bool MustOverrule(const Option& option) const {
     return includes_ && config_.changed(option);
   }
@@ -184,6 +203,7 @@ class Rewriter {
   const Config& config_;
   const AclUsers& users_;
   const std::string_view line_end_;
+  const bool has_include_;
   std::string text_;
   bool includes_ = false;                    // whether an `include` was among the lines so far
   std::map<const Option*, size_t> written_;  // how many lines each option has since the last one

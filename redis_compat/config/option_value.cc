@@ -14,6 +14,7 @@
 #include "store/base/format.h"
 #include "store/base/host_name.h"
 #include "store/base/memory_size.h"
+#include "store/base/number.h"
 
 namespace cloakroom {
 namespace {
@@ -130,6 +131,23 @@ Result<OptionValue> ReadWords(std::span<const std::string> words) {
   return value;
 }
 
+/// As in Redis, each is written with up to six decimals, and without trailing zeros.
+Result<OptionValue> ReadPercentiles(const Option& option, std::span<const std::string> words) {
+  if (words.size() == 1 && words[0].empty()) return OptionValue();
+  std::vector<std::string> names;
+  for (const std::string& word : words) {
+    double percent = 0;
+    if (!ParseDouble(word, percent))
+      return Fail(Code::kInvalid, "Invalid {} parameters", option.name);
+    if (percent < 0 || percent > 100)
+      return Fail(Code::kInvalid, "{} parameters should sit between [0.0,100.0]", option.name);
+    std::string& name = names.emplace_back(fmt::format("{:f}", percent));
+    name.erase(name.find_last_not_of('0') + 1);
+    if (name.ends_with('.')) name.pop_back();
+  }
+  return ReadWords(names);
+}
+
 /// The index of a class: 0 normal, 1 replica, 2 pubsub. -1: there is no such class.
 int OutputClass(std::string_view name) {
   if (EqualsIgnoreCase(name, "normal")) return 0;
@@ -244,6 +262,7 @@ Result<OptionValue> ReadRedisUrl(const std::string& word) {
 Result<OptionValue> ReadByKind(const Option& option, std::span<const std::string> words,
                                const OptionValue& current) {
   if (option.kind == OptionKind::kWords) return ReadWords(words);
+  if (option.kind == OptionKind::kPercentiles) return ReadPercentiles(option, words);
   if (option.kind == OptionKind::kOutputLimits) return ReadOutputLimits(words, current);
   if (option.kind == OptionKind::kSaveRules) return ReadSaveRules(words);
   if (option.kind == OptionKind::kKeep) return ReadKeep(words);

@@ -205,13 +205,13 @@ void InfoLatencyStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& inf
     std::string line;
     ForEachWord(option, [&](std::string_view word) {
       long double percent = 0;
-      if (!ParseLongDouble(word, percent) || percent < 0 || percent > 100) return;
+      if (!ParseLongDouble(word, percent)) return;
       const auto calls = static_cast<uint64_t>(std::llround(percent * command->stats.calls / 100));
       const auto step = std::find_if(steps.begin(), steps.end() - 1,
                                      [calls](const auto& each) { return each.calls >= calls; });
       AppendFormat(line, "{}p{}={}.000", line.empty() ? "" : ",", word, step->within_us);
     });
-    if (!line.empty()) info.Field("latency_percentiles_usec_" + command->full_name, line);
+    info.Field("latency_percentiles_usec_" + command->full_name, line);
   }
 }
 

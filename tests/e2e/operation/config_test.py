@@ -5,6 +5,7 @@ commands, and CONFIG REWRITE on files that cannot be replaced."""
 import grp
 import os
 import pathlib
+import re
 import shlex
 import subprocess
 import tempfile
@@ -60,6 +61,26 @@ class Files(FileCase):
             server.stop()
             if program == SERVER:
                 self.assertIn("redis.conf, line 1: io-threads '2' has no effect", server.log())
+
+    def test_percentiles_are_named_and_refused_as_in_redis(self) -> None:
+        def answers(program: str, *arguments: str) -> list[object]:
+            self.file.write_text(f"{option} 50.0 099.90\n")
+            client = self.connect(server := self.start(*arguments, program=program))
+            found: list[object] = [client.call("PING")]
+            for value in ("1e1 .5 +7 0x10 100.0", "99.9999999 33.3333333 -0", "", "101", "-1",
+                          "inf", "nan", "p50", "50  99", "50,99", "0"):
+                stats = client.call("INFO", "latencystats")
+                found += [re.sub(rb"=[\d.]+", b"", re.findall(rb"usec_ping:.*", stats)[0]),
+                          client.call("CONFIG", "GET", option), client.call("CONFIG", "REWRITE"),
+                          re.findall(f"{option}.*", self.file.read_text()),
+                          client.raw("CONFIG", "SET", option, value)]
+            server.stop()
+            return found
+
+        servers.need_model()
+        option = "latency-tracking-info-percentiles"
+        for arguments in ([], [f"--{option}", "25.50", "75.0"], [f"--{option}", "25.50 75.0"]):
+            self.assertEqual(answers(SERVER, *arguments), answers("redis-server", *arguments))
 
     def test_an_error_names_the_included_file_or_the_command_line(self) -> None:
         self.file.write_text("\n\nsentinel monitor a 10.0.0.1 6379 2\n")
