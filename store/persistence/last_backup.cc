@@ -21,9 +21,16 @@ void LastBackup::Set(TimeMs time_ms, std::function<void()> done) {
   time_ms_ = time_ms;
   if (!options_.keeps()) return done();
   waiting_.push_back(std::move(done));
+  if (saving_ == nullptr) Save();
+}
+
+/// Two writes at once would share their temporary file, so a newer time waits for this one.
+void LastBackup::Save() {
   std::string bytes;
-  AppendInt(bytes, time_ms);
-  saving_ = File().Save(disk_, bytes, [this](const Result<void>& saved) {
+  AppendInt(bytes, time_ms_);
+  saving_ = File().Save(disk_, bytes, [this, written_ms = time_ms_](const Result<void>& saved) {
+    if (written_ms != time_ms_) return Save();
+    saving_ = nullptr;
     if (!saved)
       Log(LogLevel::kWarning, "Cannot save the time of the backup: {}", saved.error().message);
     for (const auto& each : std::exchange(waiting_, {})) each();

@@ -29,6 +29,7 @@ class LastBackup {
 
  private:
   [[nodiscard]] StateFile File() const;
+  void Save();
 
   Clock& clock_;
   Disk& disk_;

@@ -100,10 +100,11 @@ bool StateDirectory::EndReplacing() {
 Result<void> StateDirectory::RemoveAll() {
   // Unfinished images are removed first. An ImageSaver may be about to rename one, and can no
   // longer do so then.
+  TRY(const ImageList before, ListImages(disk_, path()));
+  for (const std::string& unfinished : before.unfinished) TRY_VOID(disk_.RemoveNow(unfinished));
   TRY(const std::vector<std::string> files, disk_.ListNow(path()));
   for (const std::string& name : files)
-    if (name.ends_with(kUnfinishedSuffix) || ParseLooseLogMark(name))
-      TRY_VOID(disk_.RemoveNow(path() + "/" + name));
+    if (ParseLooseLogMark(name)) TRY_VOID(disk_.RemoveNow(path() + "/" + name));
   TRY(const ImageList images, ListImages(disk_, path()));
   for (const ImageFile& image : images.images) TRY_VOID(disk_.RemoveNow(image.path));
   TRY_VOID(RemoveSegments(0, UINT64_MAX));

@@ -48,6 +48,22 @@ TEST_F(ReplacingTest, NoImageIsTakenDuringAFullSync) {
   EXPECT_THAT(node.Files(), Contains(EndsWith(".img")));
 }
 
+// A replica hears of the last backup while it joins, from its primary and in quick succession.
+TEST_F(ReplacingTest, TheTimeOfTheLastBackupIsSavedDuringAFullSync) {
+  for (TimeMs time_ms = 100; time_ms < 110; ++time_ms) {
+    Begin();
+    node.persistence->last_backup().Set(1, [] {});
+    for (TimeMs step = 100; step < time_ms; ++step) static_cast<void>(node.machine.disk.Poll());
+    node.persistence->last_backup().Set(time_ms, [] {});
+    static_cast<void>(node.machine.disk.Poll());
+    End();
+    node.Pass(500);
+    node.End();
+    ASSERT_TRUE(node.Start());
+    EXPECT_EQ(node.persistence->last_backup().time_ms(), time_ms);
+  }
+}
+
 // A start that finds the marker begins with an empty state. So the log counts only once the marker
 // is removed.
 TEST_F(ReplacingTest, NothingCountsAsOnDiskBeforeTheFirstImageIsSafe) {
