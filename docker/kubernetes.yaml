@@ -55,12 +55,12 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: "OnRootMismatch"
+        runAsGroup: 10001
         runAsNonRoot: true
         runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch  # after a change of owner, a node assumes its files were copied
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile: {"type":"RuntimeDefault"}
       terminationGracePeriodSeconds: 65
       topologySpreadConstraints:
         - maxSkew: 1
@@ -137,7 +137,7 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: cloakroom-apply-e9e29c7a  # a Job cannot be changed, or run again
+  name: cloakroom-apply-e3fd308d  # a Job cannot be changed, or run again
 spec:
   backoffLimit: 3
   template:
@@ -149,12 +149,12 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: "OnRootMismatch"
+        runAsGroup: 10001
         runAsNonRoot: true
         runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch  # after a change of owner, a node assumes its files were copied
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile: {"type":"RuntimeDefault"}
       containers:
         - name: apply
           command: ["cloakroom-cli","cluster","apply"]

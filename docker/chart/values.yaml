@@ -54,6 +54,10 @@ monitoring:
   rules: false
   labels: {}  # the labels that your Prometheus selects on
 
+# Overrides fields of the pods' securityContext. runAsUser, runAsGroup and fsGroup are 10001 by default.
+podSecurityContext: {}
+openshift: false  # leave out those three, so that the platform assigns them
+
 drainSeconds: 5  # how long a terminating pod keeps serving, so that the Service removes it first
 clusterDomain: cluster.local
 fullnameOverride: ""

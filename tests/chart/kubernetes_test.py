@@ -338,6 +338,40 @@ class Chart(ReleaseCase):
         with contextlib.closing(self.connect()) as client:
             self.assertEqual(self.visitor.lost(client, range(len(self.visitor.tokens))), [])
 
+    def change_secret(self, name: str, key: str, value: str) -> None:
+        self.kubectl("patch", "secret", name, "-p", json.dumps({"stringData": {key: value}}))
+
+    def test_a_new_password_restarts_the_pods_one_by_one(self) -> None:
+        self.helm("install", "--set=shards=1,drainSeconds=0,podSecurityContext.runAsUser=12345,"
+                             "podSecurityContext.runAsGroup=12345,podSecurityContext.fsGroup=12345")
+        self.visit(3)
+        self.visitor.ends.set()
+        self.visitor.join()
+        self.password = "another"
+        self.change_secret("cloakroom", "password", self.password)
+        with self.one_pod_at_a_time(3):
+            self.helm("upgrade", "--wait")
+        self.await_pods(3)
+        for name in self.running():
+            with contextlib.closing(self.connect(f"{name}.cloakroom")) as client:
+                self.assertEqual(self.visitor.lost(client, range(len(self.visitor.tokens))), [])
+
+    def test_only_a_key_that_the_pods_read_changes_their_template(self) -> None:
+        def changes(*words: str) -> bool:
+            before = self.get("statefulset")["spec"]["template"]
+            self.helm("upgrade", "--no-hooks", *words)
+            return self.get("statefulset")["spec"]["template"] != before
+
+        # The namespace rejects such pods, so none runs with the nonsense below.
+        self.helm("install", "--no-hooks",
+                  "--set=tls.enabled=true,podSecurityContext.runAsNonRoot=false")
+        for values in ("shards=3", "existingSecret=cloakroom,tls.existingSecret=cloakroom-tls"):
+            self.assertFalse(changes("--set", values))
+            for name, key in (("cloakroom", "password"), ("cloakroom", "cluster"),
+                              ("cloakroom-tls", "tls.crt"), ("cloakroom", "unrelated")):
+                self.change_secret(name, key, values)
+                self.assertEqual(changes(), key != "unrelated", (values, key))
+
     def test_the_monitor_and_the_rules_are_accepted(self) -> None:
         for kind in ("PodMonitor", "PrometheusRule"):
             plural, group = kind.lower() + "s", "monitoring.coreos.com"

@@ -36,6 +36,8 @@ REFUSED = {
     "config.tls-cluster=true": "needs tls.enabled", "config.replica-apply-delay=9": "all pods",
     "tls.enabled=true,config.tls-auth-clients-user=CN": "needs tls.authClients",
     "config.min-replicas-to-write=2": "all writes would fail",
+    "podSecurityContext.runAsUser=0": "runAsNonRoot", "podSecurityContext.fsGroup=web": "fsGroup",
+    "podSecurityContext.runAsUsr=5": "runAsUsr",
 }
 
 
@@ -100,6 +102,18 @@ class Render(unittest.TestCase):
                               ("resources.requests.memory=3Gi", "3Gi")):
             text = self.render("--show-only=templates/statefulset.yaml", "--set", values)
             self.assertEqual(re.findall(r'"memory":"(\w+)"', text), [limit, limit])
+
+    def test_the_ids_of_all_pods_can_be_set_or_left_to_the_platform(self) -> None:
+        def ids(values: str) -> set[str]:
+            text = self.render("--set=backup.enabled=true," + values)
+            return set(re.findall(r"(?:runAsUser|runAsGroup|fsGroup): .*", text))
+        usual = {"runAsUser: 10001", "runAsGroup: 10001", "fsGroup: 10001"}
+        self.assertEqual(ids("podSecurityContext=null,openshift=null"), usual)
+        self.assertEqual(ids("openshift=true"), set())
+        self.assertEqual(ids("openshift=true,podSecurityContext.fsGroup=7"), {"fsGroup: 7"})
+        self.assertEqual(ids("podSecurityContext.runAsUser=1000680000,"
+                             "podSecurityContext.runAsGroup=0,podSecurityContext.fsGroup=null"),
+                         {"runAsUser: 1000680000", "runAsGroup: 0"})
 
     def test_the_page_has_every_value(self) -> None:
         page = (servers.ROOT / "docs" / "kubernetes.md").read_text("utf-8")

@@ -22,6 +22,52 @@
 {{- if not (lookup "v1" "Secret" .Release.Namespace "") }}true{{ end -}}
 {{- end -}}
 
+{{/* The data of the Secrets as JSON, under `main` and `tls`. The chart's own are generated if they
+     do not exist yet, once for all templates. Another one that Helm cannot see has no keys. */}}
+{{- define "cloakroom.secretData" -}}
+{{- if not .Values.secretData -}}
+{{- $name := include "cloakroom.name" . -}}
+{{- $main := (lookup "v1" "Secret" .Release.Namespace (include "cloakroom.secret" .)).data | default dict -}}
+{{- if not (or $main .Values.existingSecret) -}}
+{{- $main = dict "password" (randAlphaNum 32 | b64enc) "cluster" (randAlphaNum 48 | b64enc) -}}
+{{- end -}}
+{{- $tls := dict -}}
+{{- if .Values.tls.enabled -}}
+{{- $tls = (lookup "v1" "Secret" .Release.Namespace (include "cloakroom.tlsSecret" .)).data | default dict -}}
+{{- if not (or $tls .Values.tls.existingSecret) -}}
+{{- $hosts := list "localhost" -}}
+{{- range $host := list (printf "*.%s" $name) (printf "%s-clients" $name) -}}
+{{- $full := printf "%s.%s" $host $.Release.Namespace -}}
+{{- $hosts = concat $hosts (list $host $full (printf "%s.svc" $full) (printf "%s.svc.%s" $full $.Values.clusterDomain)) -}}
+{{- end -}}
+{{- $authority := genCA (printf "%s authority" $name) 3650 -}}
+{{- $own := genSignedCert $name (list "127.0.0.1") $hosts 3650 $authority -}}
+{{- $tls = dict "ca.crt" (b64enc $authority.Cert) "tls.crt" (b64enc $own.Cert) "tls.key" (b64enc $own.Key) -}}
+{{- end -}}
+{{- end -}}
+{{- $_ := set .Values "secretData" (dict "main" $main "tls" $tls) -}}
+{{- end -}}
+{{- toJson .Values.secretData -}}
+{{- end -}}
+
+{{/* A checksum of the keys that the pods read. It includes the cluster secret, so it is of no use
+     for guessing the password. Empty under `helm template`, which would draw another one each time. */}}
+{{- define "cloakroom.checksum" -}}
+{{- if not (include "cloakroom.offline" .) -}}
+{{- $data := include "cloakroom.secretData" . | fromJson -}}
+{{- list (pick $data.main "password" "cluster") (pick $data.tls "ca.crt" "tls.crt" "tls.key") | toJson | sha256sum -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Not empty if the pods of a running StatefulSet may have other Secrets. One that Helm adopts has
+     no checksum, and is assumed to have the present ones. */}}
+{{- define "cloakroom.secretsChanged" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "cloakroom.name" .) -}}
+{{- $checksum := include "cloakroom.checksum" $ -}}
+{{- if ne $checksum (dig "metadata" "annotations" "checksum/secrets" (ternary $checksum "" $.Release.IsInstall) .) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Ends the metadata of a generated Secret. Protects it from being replaced, and from being pruned
      once `existingSecret` names it. */}}
 {{- define "cloakroom.keepSecret" }}
@@ -59,13 +105,20 @@ immutable: true
 {{- define "cloakroom.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
+{{- /* OnRootMismatch: after a change of owner, a node assumes that its files were copied. */}}
+{{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- if not .Values.openshift }}
+{{- $context = merge $context (dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001) }}
+{{- end }}
+{{- range $key, $value := .Values.podSecurityContext }}
+{{- $_ := set $context $key $value }}
+{{- end }}
 securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch  # after a change of owner, a node assumes its files were copied
-  seccompProfile: {type: RuntimeDefault}
+{{- range $key, $value := $context }}
+{{- if not (kindIs "invalid" $value) }}
+  {{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
 {{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
 {{- if $value }}
 {{ $key }}: {{ toJson $value }}
@@ -136,6 +189,7 @@ template:
 {{- range $rule, $value := .root.Values.clients }}{{ $args = append $args (printf "--%s=%v" $rule $value) }}{{ end -}}
 {{- end -}}
 {{- range until (include "cloakroom.pods" .root | int) }}{{ $args = append $args (printf "%s-%d.%s" $name . $name) }}{{ end -}}
-backoffLimit: {{ ternary 0 3 (eq .verb "shrink") }}
+{{- /* A new password is refused until all pods have restarted. 15 retries take about an hour. */ -}}
+backoffLimit: {{ ternary 0 (include "cloakroom.secretsChanged" .root | empty | ternary 3 15) (eq .verb "shrink") }}
 {{ include "cloakroom.cliPod" (dict "root" .root "name" .verb "command" (printf "cluster %s" .verb) "args" $args "mayLackSecrets" $may_be_first) }}
 {{- end -}}

@@ -17,6 +17,10 @@
 {{- if and .Values.zones.enabled (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
 {{- fail (printf "zones.enabled: Kubernetes %s does not expose zones to pods; upgrade to 1.35 or disable zones" .Capabilities.KubeVersion.Version) }}
 {{- end }}
+{{- $context := .Values.podSecurityContext | default dict }}
+{{- if and (eq (toString $context.runAsUser) "0") (ne (toString $context.runAsNonRoot) "false") }}
+{{- fail "podSecurityContext.runAsUser 0 needs podSecurityContext.runAsNonRoot false" }}
+{{- end }}
 {{- if hasKey .Values.podLabels "app" }}
 {{- fail "podLabels.app: this label is reserved for the chart's selectors; use another name" }}
 {{- end }}

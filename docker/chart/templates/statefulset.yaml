@@ -8,6 +8,16 @@
 {{- $scrape := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9121" -}}
 {{- if $tls }}{{ $_ := set $scrape "prometheus.io/scheme" "https" }}{{ end -}}
 
+{{- /* A changed Secret changes the pod's template. Until then, adopted pods keep one without a checksum. */ -}}
+{{- $checksum := include "cloakroom.checksum" . -}}
+{{- $secrets := empty $checksum | ternary dict (dict "checksum/secrets" $checksum) -}}
+{{- $annotations := merge (deepCopy $secrets) .Values.podAnnotations $scrape -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- if not (or (include "cloakroom.secretsChanged" $) (dig "spec" "template" "metadata" "annotations" "checksum/secrets" "" .)) -}}
+{{- $annotations = merge (deepCopy $.Values.podAnnotations) $scrape -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* The kubelet has no certificate, so with TLS the probes ask at the unix socket. */ -}}
 {{- $alive := "httpGet: {path: /healthz, port: admin}" -}}
 {{- $ready := "httpGet: {path: /readyz, port: admin}" -}}
@@ -18,7 +28,7 @@
 
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: {{ $name }}}
+metadata: {name: {{ $name }}{{ with $secrets }}, annotations: {{ toJson . }}{{ end }}}
 spec:
   serviceName: {{ $name }}
   replicas: {{ include "cloakroom.pods" . }}
@@ -29,7 +39,7 @@ spec:
   template:
     metadata:
       labels: {{ merge (dict "app" $name) .Values.podLabels | toJson }}
-      annotations: {{ merge (deepCopy .Values.podAnnotations) $scrape | toJson }}
+      annotations: {{ toJson $annotations }}
     spec:
       {{- include "cloakroom.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add 60 .Values.drainSeconds }}
