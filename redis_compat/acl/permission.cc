@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/pubsub.h"
 
 namespace cloakroom {
 namespace {
@@ -20,6 +21,33 @@ template <typename Allows>
 bool AnySelector(const AclUser& user, const Allows& allows) {
   return std::ranges::any_of(user.selectors, allows) &&
          (user.ceiling == nullptr || AnySelector(*user.ceiling, allows));
+}
+
+/// As AnySelector, but also true for a user with neither namespaces nor keys.
+template <typename Allows>
+bool MayWatch(const AclUser& user, const Allows& allows) {
+  const auto has_data = [](const Selector& selector) {
+    return selector.AllowsAnyNamespace() || selector.has_key_patterns() || selector.has_all_keys();
+  };
+  return (std::ranges::none_of(user.selectors, has_data) ||
+          std::ranges::any_of(user.selectors, allows)) &&
+         (user.ceiling == nullptr || MayWatch(*user.ceiling, allows));
+}
+
+bool MayWatchKey(const AclUser& user, std::string_view key) {
+  return MayWatch(user, [key](const Selector& selector) { return selector.AllowsKey(key, 0); });
+}
+
+/// Whether `user` may learn of a keyspace notification. A session's `name` is namespace:handle.
+bool MayWatchEvent(const AclUser& user, std::string_view event, std::string_view name) {
+  return event.starts_with("session.") ? MayWatchNamespace(user, name.substr(0, name.rfind(':')))
+                                       : MayWatchKey(user, name);
+}
+
+/// What follows the database in a channel like __keyspace@0__:name. No value: it is another one.
+std::optional<std::string_view> NameInChannel(std::string_view channel, std::string_view prefix) {
+  const size_t end = channel.starts_with(prefix) ? channel.find("__:") : channel.npos;
+  return end == channel.npos ? std::nullopt : std::optional(channel.substr(end + 3));
 }
 
 }  // namespace
@@ -91,6 +119,9 @@ std::optional<Denial> Permissions::Check(const AclUser& user, const Command& com
   Denial nearest;
   for (const Selector& selector : user.selectors) {
     const std::optional<Denial> denial = Check(selector, command, args);
+    if (!denial && (command.spec->flags & kNamesChannel) != 0 &&
+        !MayWatchMessage(user, args[1], args[2]))
+      return Denial{DenialReason::kChannel, 1};
     if (!denial)
       return user.ceiling == nullptr ? std::nullopt : Check(*user.ceiling, command, args);
     if (std::tie(denial->reason, denial->word) > std::tie(nearest.reason, nearest.word))
@@ -125,18 +156,34 @@ bool MayReadKey(const AclUser& user, std::string_view key) {
 }
 
 bool MayListChannel(const AclUser& user, std::string_view channel) {
+  const std::optional<std::string_view> name = NameInChannel(channel, "__keyspace@");
+  if (name && !MayWatchKey(user, *name) && !MayWatchEvent(user, "session.", *name)) return false;
   return AnySelector(
       user, [&](const Selector& selector) { return selector.AllowsChannel(channel, false); });
 }
 
+bool MayListPattern(const AclUser& user, std::string_view pattern) {
+  return AnySelector(
+      user, [&](const Selector& selector) { return selector.AllowsChannel(pattern, true); });
+}
+
 bool MayWatchNamespace(const AclUser& user, std::string_view ns) {
-  const auto allows = [ns](const Selector& selector) { return selector.AllowsNamespace(ns); };
-  const auto is_confined = [](const Selector& selector) {
-    return selector.AllowsAnyNamespace() || selector.has_key_patterns();
-  };
-  return (std::ranges::none_of(user.selectors, is_confined) ||
-          std::ranges::any_of(user.selectors, allows)) &&
-         (user.ceiling == nullptr || MayWatchNamespace(*user.ceiling, ns));
+  return MayWatch(user, [ns](const Selector& selector) { return selector.AllowsNamespace(ns); });
+}
+
+bool MayWatchMessage(const AclUser& user, std::string_view channel, std::string_view payload) {
+  if (channel.starts_with(kSessionChannel)) return MayListChannel(user, channel);
+  if (const auto name = NameInChannel(channel, "__keyspace@"))
+    return MayWatchEvent(user, payload, *name);
+  if (const auto event = NameInChannel(channel, "__keyevent@"))
+    return MayWatchEvent(user, *event, payload);
+  return channel != "__redis__:invalidate" || MayWatchKey(user, payload);
+}
+
+bool IsTenant(const ClientState& client) {
+  return client.rights != nullptr && !MayWatch(*client.rights, [](const Selector& selector) {
+           return selector.has_all_keys() && selector.has_all_namespaces();
+         });
 }
 
 }  // namespace cloakroom

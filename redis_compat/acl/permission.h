@@ -64,9 +64,20 @@ class Permissions {
 [[nodiscard]] bool MayReadAllKeys(const AclUser& user, const Command& command, Args args);
 /// Whether a key pattern lets `user` read `key`. The ceiling is left to the forwarding node.
 [[nodiscard]] bool MayReadKey(const AclUser& user, std::string_view key);
+/// Whether PUBSUB shows `user` the subscribers of a channel, or of a pattern.
 [[nodiscard]] bool MayListChannel(const AclUser& user, std::string_view channel);
-/// Whether INFO shows `user` the figures of `ns`. A user with neither namespaces nor keys is one
-/// for monitoring, and sees all.
+[[nodiscard]] bool MayListPattern(const AclUser& user, std::string_view pattern);
+
+// A user with neither namespaces nor keys is one for monitoring, and passes the following checks.
+
+/// Whether INFO and events show `user` anything about `ns`.
 [[nodiscard]] bool MayWatchNamespace(const AclUser& user, std::string_view ns);
+/// Whether `user` may receive or publish a message, as far as the key or namespace goes that it
+/// reports. That concerns session channels, keyspace notifications and invalidations.
+[[nodiscard]] bool MayWatchMessage(const AclUser& user, std::string_view channel,
+                                   std::string_view payload);
+/// Whether the client's account has only some of the keys or namespaces. What all accounts share is
+/// then not for it to change.
+[[nodiscard]] bool IsTenant(const ClientState& client);
 
 }  // namespace cloakroom

@@ -9,6 +9,7 @@
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/foreign_commands.h"
 #include "redis_compat/command/pubsub.h"
+#include "store/base/format.h"
 
 namespace cloakroom {
 namespace {
@@ -32,18 +33,34 @@ std::string InLowerCase(std::string_view text) {
   return lower;
 }
 
-void AddOnce(std::vector<std::string>& globs, std::string_view glob) {
-  if (std::find(globs.begin(), globs.end(), glob) == globs.end()) globs.emplace_back(glob);
+}  // namespace
+
+uint8_t Selector::Patterns::Add(std::string_view text, uint8_t use) {
+  const auto [at, is_new] = indexes_.emplace(text, all_.size());
+  if (is_new) all_.push_back({std::string(text), Glob(text)});
+  return all_[at->second].use |= use;
 }
 
-std::string EachWith(std::string_view prefix, const std::vector<std::string>& globs) {
+uint8_t Selector::Patterns::UseOf(std::string_view text) const {
+  const auto at = indexes_.find(text);
+  return at == indexes_.end() ? 0 : all_[at->second].use;
+}
+
+bool Selector::Patterns::Match(std::string_view name, uint8_t use) const {
+  return std::ranges::any_of(all_, [&](const Pattern& each) {
+    return (each.use & use) == use && each.glob.Matches(name);
+  });
+}
+
+std::string Selector::Patterns::Rules(std::string_view prefix) const {
   std::string rules;
-  for (const std::string& glob : globs)
-    rules.append(rules.empty() ? "" : " ").append(prefix) += glob;
+  for (const Pattern& each : all_) {
+    if (!rules.empty()) rules += ' ';
+    rules += each.use == kReadsKey ? "%R" : each.use == kWritesKey ? "%W" : "";
+    rules.append(prefix) += each.text;
+  }
   return rules;
 }
-
-}  // namespace
 
 bool IsOneWord(std::string_view text) {
   return std::none_of(text.begin(), text.end(), [](char c) {
@@ -63,14 +80,15 @@ Result<void> Selector::Apply(std::string_view rule, const Registry& registry) {
   if (rule.empty() || !IsOneWord(rule)) return RuleSyntaxError();
   if (is("allkeys") || is("~*") || is("resetkeys")) {
     all_keys_ = !is("resetkeys");
-    keys_.clear();
+    keys_ = {};
   } else if (is("allchannels") || is("&*") || is("resetchannels")) {
     all_channels_ = !is("resetchannels");
-    channels_.clear();
+    channels_ = {};
   } else if (is("allnamespaces") || is("ns:*")) {
-    namespaces_ = std::vector<std::string>{"*"};
+    namespaces_ = Patterns();
+    namespaces_->Add("*");
   } else if (is("resetnamespaces")) {
-    namespaces_ = std::vector<std::string>();
+    namespaces_ = Patterns();
   } else if (is("allcommands") || is("+@all") || is("nocommands") || is("-@all")) {
     ResetCommands(is("allcommands") || is("+@all"));
   } else if (rule[0] == '~' || rule[0] == '%') {
@@ -93,7 +111,7 @@ Result<void> Selector::Apply(std::string_view rule, const Registry& registry) {
 
 void Selector::AllowAllChannels() {
   all_channels_ = true;
-  channels_.clear();
+  channels_ = {};
 }
 
 /// `rule` is ~glob, %R~glob, %W~glob or %RW~glob.
@@ -107,29 +125,25 @@ Result<void> Selector::AddKeys(std::string_view rule) {
                                                              : 0;
   if (use == 0 || tilde == std::string_view::npos) return RuleSyntaxError();
   const std::string_view glob = rule.substr(tilde + 1);
-  auto at = std::find_if(keys_.begin(), keys_.end(),
-                         [glob](const KeyPattern& each) { return each.glob == glob; });
-  if (at == keys_.end()) at = keys_.insert(at, {std::string(glob), 0});
-  at->use |= use;
   // Its rule would be ~*, which stands for all keys.
-  if (glob == "*" && at->use == (kReadsKey | kWritesKey)) {
+  if (keys_.Add(glob, use) == (kReadsKey | kWritesKey) && glob == "*") {
     all_keys_ = true;
-    keys_.clear();
+    keys_ = {};
   }
   return {};
 }
 
 Result<void> Selector::AddChannels(std::string_view glob) {
   if (all_channels_) return PatternAfterAll("channels", "channels");
-  AddOnce(channels_, glob);
+  channels_.Add(glob);
   return {};
 }
 
 Result<void> Selector::AddNamespaces(std::string_view glob) {
   if (glob.empty()) return RuleSyntaxError();
-  if (!namespaces_) namespaces_.emplace();
+  if (!namespaces_) namespaces_ = Patterns();
   if (has_all_namespaces()) return PatternAfterAll("namespaces", "namespaces");
-  AddOnce(*namespaces_, glob);
+  namespaces_->Add(glob);
   return {};
 }
 
@@ -215,37 +229,27 @@ bool Selector::AllowsCommand(const Command& command, std::string_view first_word
 }
 
 bool Selector::AllowsKey(std::string_view key, uint8_t use) const {
-  return all_keys_ || std::any_of(keys_.begin(), keys_.end(), [&](const KeyPattern& each) {
-           return (each.use & use) == use && GlobMatch(each.glob, key, false);
-         });
+  return all_keys_ || keys_.Match(key, use);
 }
 
-bool Selector::ReadsAllKeys() const {
-  return all_keys_ || std::any_of(keys_.begin(), keys_.end(), [](const KeyPattern& each) {
-           return (each.use & kReadsKey) != 0 && each.glob == "*";
-         });
-}
+bool Selector::ReadsAllKeys() const { return all_keys_ || (keys_.UseOf("*") & kReadsKey) != 0; }
 
 bool Selector::AllowsChannel(std::string_view channel, bool is_pattern) const {
   if (!is_pattern && channel.starts_with(kSessionChannel))
     return AllowsNamespace(channel.substr(kSessionChannel.size()));
-  return all_channels_ || std::any_of(channels_.begin(), channels_.end(), [&](const auto& glob) {
-           return is_pattern ? glob == channel : GlobMatch(glob, channel, false);
-         });
+  return all_channels_ || (is_pattern ? channels_.UseOf(channel) != 0 : channels_.Match(channel));
 }
 
 bool Selector::AllowsNamespace(std::string_view ns) const {
-  if (has_all_namespaces()) return true;
-  return namespaces_ && std::any_of(namespaces_->begin(), namespaces_->end(),
-                                    [ns](const auto& glob) { return GlobMatch(glob, ns, false); });
+  return has_all_namespaces() || (namespaces_ && namespaces_->Match(ns));
 }
 
 bool Selector::AllowsAnyNamespace() const {
-  return namespaces_ ? !namespaces_->empty() : all_keys_;
+  return namespaces_ ? namespaces_->size() > 0 : all_keys_;
 }
 
 bool Selector::has_all_namespaces() const {
-  return namespaces_ ? namespaces_->size() == 1 && namespaces_->front() == "*" : all_keys_;
+  return namespaces_ ? namespaces_->size() == 1 && namespaces_->UseOf("*") != 0 : all_keys_;
 }
 
 bool Selector::AllowsEverything() const {
@@ -258,32 +262,20 @@ std::string Selector::CommandRules() const {
   return rules;
 }
 
-std::string Selector::KeyRules() const {
-  if (all_keys_) return "~*";
-  std::vector<std::string> rules;
-  rules.reserve(keys_.size());
-  for (const KeyPattern& each : keys_)
-    rules.push_back((each.use == kReadsKey    ? "%R~"
-                     : each.use == kWritesKey ? "%W~"
-                                              : "~") +
-                    each.glob);
-  return EachWith("", rules);
-}
+std::string Selector::KeyRules() const { return all_keys_ ? "~*" : keys_.Rules("~"); }
 
-std::string Selector::ChannelRules() const {
-  return all_channels_ ? "&*" : EachWith("&", channels_);
-}
+std::string Selector::ChannelRules() const { return all_channels_ ? "&*" : channels_.Rules("&"); }
 
 std::string Selector::NamespaceRules() const {
   if (!namespaces_) return {};
-  return namespaces_->empty() ? "resetnamespaces" : EachWith(kNamespacePrefix, *namespaces_);
+  return namespaces_->size() == 0 ? "resetnamespaces" : namespaces_->Rules(kNamespacePrefix);
 }
 
 std::string Selector::Rules() const {
   std::vector<std::string> parts = {KeyRules(), all_channels_ ? "" : "resetchannels",
                                     ChannelRules(), NamespaceRules(), CommandRules()};
   std::erase(parts, "");
-  return EachWith("", parts);
+  return JoinText(parts, " ");
 }
 
 }  // namespace cloakroom

@@ -2,6 +2,7 @@
 
 #include <bitset>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "redis_compat/command/registry.h"
+#include "store/base/glob.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -42,7 +44,7 @@ class Selector {
   [[nodiscard]] bool AllowsAnyNamespace() const;
 
   [[nodiscard]] bool has_all_keys() const { return all_keys_; }
-  [[nodiscard]] bool has_key_patterns() const { return !keys_.empty(); }
+  [[nodiscard]] bool has_key_patterns() const { return keys_.size() > 0; }
   [[nodiscard]] bool has_all_channels() const { return all_channels_; }
   /// A selector without a rule about namespaces has all of them if it has all keys.
   [[nodiscard]] bool has_all_namespaces() const;
@@ -59,9 +61,25 @@ class Selector {
   [[nodiscard]] std::string Rules() const;
 
  private:
-  struct KeyPattern {
-    std::string glob;
-    uint8_t use = 0;
+  /// Distinct patterns, in the order of their rules.
+  class Patterns {
+   public:
+    /// Returns all uses that the pattern now has.
+    uint8_t Add(std::string_view text, uint8_t use = kReadsKey | kWritesKey);
+    /// The uses of the pattern with exactly this text. 0: there is none.
+    [[nodiscard]] uint8_t UseOf(std::string_view text) const;
+    [[nodiscard]] bool Match(std::string_view name, uint8_t use = 0) const;
+    [[nodiscard]] std::string Rules(std::string_view prefix) const;
+    [[nodiscard]] size_t size() const { return all_.size(); }
+
+   private:
+    struct Pattern {
+      std::string text;
+      Glob glob;
+      uint8_t use = 0;
+    };
+    std::vector<Pattern> all_;
+    std::map<std::string, size_t, std::less<>> indexes_;
   };
 
   [[nodiscard]] Result<void> AddKeys(std::string_view rule);
@@ -80,10 +98,10 @@ class Selector {
   bool from_all_commands_ = false;                             // command_rules_ follow +@all
   std::vector<std::string> command_rules_;
   bool all_keys_ = false;
-  std::vector<KeyPattern> keys_;
+  Patterns keys_;
   bool all_channels_ = false;
-  std::vector<std::string> channels_;
-  std::optional<std::vector<std::string>> namespaces_;  // no value: no rule has named any
+  Patterns channels_;
+  std::optional<Patterns> namespaces_;  // no value: no rule has named any
 };
 
 /// Whether `text` may be a name or a pattern: it has no blank and no NUL.

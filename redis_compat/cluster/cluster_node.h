@@ -154,7 +154,11 @@ class ClusterNode final : public ClusterControl {
   void BeginBusyTurn() {
     copy_->HandOnConfirmations();
     read_grants_->Advance();
+    if (member_->topology() != nullptr && events_.has_subscribers())
+      event_relay_.Announce(*member_->topology(), self(), events_.has_session_listeners());
   }
+  /// Whether a shard has lost or got a primary since BeginTurn.
+  [[nodiscard]] bool has_new_primary() const { return !with_new_primary_.empty(); }
   /// Called after the commands of each turn. Moves slots for about `slice_us`.
   ///   served   how many requests the turn has taken
   ///   returns  whether the next turn should begin at once

@@ -41,10 +41,4 @@ class Args {
 /// Compares two strings, and ignores the case of ASCII letters.
 [[nodiscard]] bool EqualsIgnoreCase(std::string_view a, std::string_view b);
 
-/// Matches a glob of KEYS, SCAN, CONFIG GET or PSUBSCRIBE: * ? [a-z] [^x] and backslash. An empty
-/// text matches only an empty pattern.
-[[nodiscard]] bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case);
-/// GlobMatch in which `?` and a set match a code point, not a byte.
-[[nodiscard]] bool GlobMatch(std::u32string_view pattern, std::u32string_view text);
-
 }  // namespace cloakroom

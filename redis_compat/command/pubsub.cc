@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "redis_compat/command/args.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
 #include "store/base/check.h"
@@ -15,8 +14,6 @@ namespace {
 constexpr size_t kSubscriptionBytes = 256;
 // Larger buffers, which a huge message has left, are freed.
 constexpr size_t kKeepBytesMax = size_t{64} << 10;
-
-size_t BytesOf(std::string_view name) { return kSubscriptionBytes + name.size(); }
 
 /// The number of subscriptions that a confirmation reports. Sharded channels are counted apart.
 uint32_t CountFor(const ClientState& client, Topic topic) {
@@ -33,6 +30,10 @@ bool MayMatchSessionChannel(Topic topic, std::string_view name) {
 
 }  // namespace
 
+size_t PubSub::Subject::bytes() const {
+  return kSubscriptionBytes + name.size() + (pattern == nullptr ? 0 : pattern->memory_bytes());
+}
+
 PubSub::PubSub(ServerControl& server, const Keyspace& keys)
     : server_(server),
       subjects_{Subjects(0, Hash{&keys}), Subjects(0, Hash{&keys}), Subjects(0, Hash{&keys})} {}
@@ -43,6 +44,7 @@ void PubSub::Subscribe(ClientState& client, Topic topic, std::string_view name) 
   if (it == subjects.end()) {
     it = subjects.try_emplace(std::string(name)).first;
     it->second.name = it->first;
+    if (topic == Topic::kPattern) it->second.pattern = std::make_unique<Glob>(name);
     if (MayMatchSessionChannel(topic, name)) ++session_subjects_;
   }
   Subject& subject = it->second;
@@ -51,7 +53,7 @@ void PubSub::Subscribe(ClientState& client, Topic topic, std::string_view name) 
     mine->second = {subject.subscribers.size(), ++serial_};
     subject.subscribers.push_back(&client);
     ++client.subscriptions[static_cast<size_t>(topic)];
-    client.subscription_memory_bytes += BytesOf(name);
+    client.subscription_memory_bytes += subject.bytes();
   }
   Confirm(client, topic, true, &name);
 }
@@ -104,7 +106,7 @@ void PubSub::Drop(ClientState& client, Topic topic, Subject& subject) {
 
   mine->second[which].erase(at);
   --client.subscriptions[which];
-  client.subscription_memory_bytes -= BytesOf(subject.name);
+  client.subscription_memory_bytes -= subject.bytes();
   if (!client.subscribed()) clients_.erase(mine);
   if (!subject.subscribers.empty()) return;
   if (MayMatchSessionChannel(topic, subject.name)) --session_subjects_;
@@ -141,11 +143,11 @@ size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool 
     static_cast<void>(message.Bulk(channel));
     static_cast<void>(message.Bulk(payload));
     message.Flush();
-    receivers += Send(it->second, channel, audience);
+    receivers += Send(it->second, channel, payload, audience);
   }
   if (!sharded) {
     for (const auto& [pattern, subject] : Of(Topic::kPattern)) {
-      if (!GlobMatch(pattern, channel, false)) continue;
+      if (!subject.pattern->Matches(channel)) continue;
       message_.clear();
       Reply message(message_, 3);
       static_cast<void>(message.Push(4));
@@ -154,7 +156,7 @@ size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool 
       static_cast<void>(message.Bulk(channel));
       static_cast<void>(message.Bulk(payload));
       message.Flush();
-      receivers += Send(subject, channel, audience);
+      receivers += Send(subject, channel, payload, audience);
     }
   }
   ClearBuffer(message_, kKeepBytesMax);
@@ -162,12 +164,13 @@ size_t PubSub::Deliver(std::string_view channel, std::string_view payload, bool 
 }
 
 /// Sends message_ to the subscribers. Only its first byte depends on the protocol.
-size_t PubSub::Send(const Subject& subject, std::string_view channel, Audience audience) {
-  const bool is_guarded = may_receive_ != nullptr && channel.starts_with(kSessionChannel);
+size_t PubSub::Send(const Subject& subject, std::string_view channel, std::string_view payload,
+                    Audience audience) {
+  const bool is_guarded = may_receive_ != nullptr && channel.starts_with("__");
   size_t receivers = 0;
   for (ClientState* const client : subject.subscribers) {
     if (audience == Audience::kPlainClients && client->cluster_aware) continue;
-    if (is_guarded && client->rights != nullptr && !may_receive_(*client->rights, channel))
+    if (is_guarded && client->rights != nullptr && !may_receive_(*client->rights, channel, payload))
       continue;
     ++receivers;
     message_[0] = client->protocol == 2 ? '*' : '>';

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -12,6 +13,7 @@
 
 #include "redis_compat/command/client_state.h"
 #include "store/base/function_ref.h"
+#include "store/base/glob.h"
 #include "store/keyspace/keyspace.h"
 
 namespace cloakroom {
@@ -65,8 +67,9 @@ class PubSub {
   size_t Deliver(std::string_view channel, std::string_view payload, bool sharded,
                  Audience audience = Audience::kAll);
   void set_observer(PublishObserver* observer) { observer_ = observer; }
-  /// Sets the check of rights for each message of a session channel, which any pattern may match.
-  using MayReceive = bool (*)(const AclUser& user, std::string_view channel);
+  /// Sets the check of rights for each message of the server's own channels, which begin with `__`.
+  using MayReceive = bool (*)(const AclUser& user, std::string_view channel,
+                              std::string_view payload);
   void set_may_receive(MayReceive may_receive) { may_receive_ = may_receive; }
 
   /// Whether anybody is subscribed to a channel or pattern. Sharded channels do not count.
@@ -113,6 +116,10 @@ class PubSub {
   struct Subject {
     std::string_view name;
     std::vector<ClientState*> subscribers;
+    std::unique_ptr<const Glob> pattern;  // nullptr: it is a channel
+
+    /// About the memory that each subscription is charged.
+    [[nodiscard]] size_t bytes() const;
   };
   // Hashes with the keyspace's secret, because clients choose the names.
   struct Hash {
@@ -136,7 +143,8 @@ class PubSub {
   void Drop(ClientState& client, Topic topic, Subject& subject);
   void Confirm(const ClientState& client, Topic topic, bool subscribed,
                const std::string_view* name);
-  size_t Send(const Subject& subject, std::string_view channel, Audience audience);
+  size_t Send(const Subject& subject, std::string_view channel, std::string_view payload,
+              Audience audience);
   void Finish(std::string& out);
 
   ServerControl& server_;

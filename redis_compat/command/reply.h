@@ -65,6 +65,9 @@ class Reply {
   Result<void> Verbatim(std::string_view text);       // =n txt:, or a bulk string in RESP2
   Result<void> Error(const cloakroom::Error& error);  // -WORD message
 
+  /// Appends bytes that are encoded already.
+  void Put(std::string_view bytes);
+
   /// DeferArray and SettleArray write an array whose size is not known before its elements are
   /// written. DeferArray returns where the array begins. SettleArray inserts the header there,
   /// which moves the elements once. Inner arrays are settled first.
@@ -107,8 +110,6 @@ class Reply {
     return text_ + used_;
   }
   void Wrote(const char* end) { used_ = static_cast<size_t>(end - text_); }
-  /// Appends raw bytes.
-  void Put(std::string_view bytes);
   /// Appends `type`, `n` and CRLF.
   void Header(char type, int64_t n);
 

@@ -84,7 +84,8 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
   }
   if (!shard_.following()) return std::nullopt;
   const RoleLimits::Lag& lag = role_limits_.lag;
-  if (lag.cut_off && (command.spec->flags & kStale) == 0) return Error{Code::kPrimaryLost, ""};
+  if (lag.cut_off && (command.spec->flags & (kStale | kAllowBusy)) == 0)
+    return Error{Code::kPrimaryLost, ""};
   const TimeMs lag_max_ms = client.lag_max_ms.value_or(lag.max_ms);
   if (lag_max_ms > 0 && lag.behind_ms > lag_max_ms &&
       (command.spec->flags & (kReadonly | kRunsQueue)) != 0)

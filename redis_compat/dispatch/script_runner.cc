@@ -174,6 +174,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   crosses_slots_ = caller.cluster_aware && (!says.given || says.Has(Shebang::kAllowCrossSlotKeys));
   arguments_ = call.arguments;
   names_sessions_.reset();
+  engine_.SetAccount(caller.user);
   client_.user = caller.user;
   client_.rights = caller.rights;
   client_.db = caller.db;

@@ -64,6 +64,7 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] bool busy() const { return fiber_.paused(); }
   /// Whether the command on the fiber has taken longer than busy-reply-threshold.
   [[nodiscard]] bool slow() const { return told_; }
+  [[nodiscard]] int64_t began_us() const { return began_us_; }
   /// Appends the reply of the command on the fiber to `out`, and forgets it.
   void MoveOutputTo(std::string& out);
   /// The client that has sent the command on the fiber. It must exist until the command has ended.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "redis_compat/script/lua_wrap.h"
+#include "redis_compat/script/protected_tables.h"
 #include "redis_compat/script/script_state.h"
 
 // The library has buffers outside of Lua's memory. It ends the process if it cannot get one, and
@@ -25,6 +26,7 @@ constexpr uint64_t kBufferBytesMax = 500'000'000;
 constexpr lua_Integer kFirstKeepsBytes = 1 << 20;
 constexpr lua_Integer kOthersKeepBytes = 1 << 10;
 constexpr int kUsualDepthMax = 1000;
+constexpr const char* kNewInstance = "new cjson";  // a function in the registry
 
 /// The upvalues of Encode.
 enum Upvalue : int { kOriginal = 1, kKeepBuffer, kSparseArray, kMaxDepth, kKeepsBytes };
@@ -181,10 +183,11 @@ int Decode(lua_State* lua) {
 
 void Limit(lua_State* lua, lua_Integer keeps_bytes);
 
+template <lua_Integer kKeptBytes>
 int New(lua_State* lua) {
   lua_pushvalue(lua, lua_upvalueindex(kOriginal));
   lua_call(lua, 0, 1);
-  Limit(lua, kOthersKeepBytes);
+  Limit(lua, kKeptBytes);
   return 1;
 }
 
@@ -198,15 +201,32 @@ void Limit(lua_State* lua, lua_Integer keeps_bytes) {
   lua_pushcclosure(lua, Encode, kKeepsBytes);
   lua_setfield(lua, instance, "encode");
   Wrap(lua, "decode", Decode);
-  Wrap(lua, "new", New);
+  Wrap(lua, "new", New<kOthersKeepBytes>);
 }
 
 }  // namespace
 
 void LimitJsonSize(lua_State* lua) {
   lua_getglobal(lua, "cjson");
+  lua_getfield(lua, -1, "new");
+  lua_pushcclosure(lua, New<kFirstKeepsBytes>, 1);
+  lua_setfield(lua, LUA_REGISTRYINDEX, kNewInstance);
   Limit(lua, kFirstKeepsBytes);
   lua_pop(lua, 1);
+}
+
+void PushJsonOf(lua_State* lua, const char* account) {
+  const char* const name = lua_pushfstring(lua, "cjson of %s", account);
+  lua_getfield(lua, LUA_REGISTRYINDEX, name);
+  if (lua_isnil(lua, -1)) {
+    lua_pop(lua, 1);
+    lua_getfield(lua, LUA_REGISTRYINDEX, kNewInstance);
+    lua_call(lua, 0, 1);
+    Protect(lua);
+    lua_pushvalue(lua, -1);
+    lua_setfield(lua, LUA_REGISTRYINDEX, name);
+  }
+  lua_remove(lua, -2);
 }
 
 }  // namespace cloakroom

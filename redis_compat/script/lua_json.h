@@ -10,4 +10,8 @@ namespace cloakroom {
 ///   precondition  the library `cjson` is open, and not protected yet
 void LimitJsonSize(lua_State* lua);
 
+/// Pushes the account's own read-only `cjson`, whose settings last from script to script.
+///   precondition  LimitJsonSize was called
+void PushJsonOf(lua_State* lua, const char* account);
+
 }  // namespace cloakroom

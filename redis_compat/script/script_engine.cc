@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "redis_compat/script/lua_compile.h"
+#include "redis_compat/script/lua_json.h"
 #include "redis_compat/script/protected_tables.h"
 #include "redis_compat/script/reply_value.h"
 #include "redis_compat/script/script_libraries.h"
@@ -145,11 +146,18 @@ struct Run {
   std::span<const std::string_view> arguments;
   int protocol;
   std::string& out;
+  const std::string& account;
+  bool& has_its_json;
 };
 
 /// Runs a script in protected mode. The arguments are a Run, the globals and the error handler.
 int RunProtected(lua_State* lua) {
   const Run& run = *static_cast<const Run*>(lua_touserdata(lua, 1));
+  if (!run.has_its_json) {
+    PushJsonOf(lua, run.account.c_str());
+    lua_setfield(lua, 2, "cjson");
+    run.has_its_json = true;
+  }
   PushArray(lua, run.keys);
   lua_setfield(lua, 2, "KEYS");
   PushArray(lua, run.arguments);
@@ -222,6 +230,10 @@ struct ScriptEngine::Impl {
   size_t living_bytes = 0;  // used memory after the last collection
   bool collects = false;
 
+  std::string account;
+  bool has_its_json = false;                          // the global `cjson` is that of `account`
+  absl::flat_hash_map<std::string, uint64_t> random;  // ScriptState::random of the other accounts
+
   void Open();
   void Collect();
   void Close();
@@ -253,7 +265,7 @@ void ScriptEngine::Impl::Open() {
   state.memory_bytes_max = most;
   state.lua = lua;
   living_bytes = state.memory_bytes;
-  collects = false;
+  collects = has_its_json = false;
 }
 
 void ScriptEngine::Impl::Close() {
@@ -362,7 +374,7 @@ void ScriptEngine::Run(const Script& script, std::span<const std::string_view> k
   impl.state.protocol = 2;
   impl.state.out_bytes_max = out_bytes_max;
   struct Run run {
-    script, keys, arguments, protocol, out
+    script, keys, arguments, protocol, out, impl.account, impl.has_its_json
   };
   lua_sethook(lua, Interrupt, LUA_MASKCOUNT, kHookInstructions);
   impl.state.killed = impl.state.error_was_counted = false;
@@ -385,6 +397,15 @@ void ScriptEngine::Run(const Script& script, std::span<const std::string_view> k
   impl.state.built_bytes = 0;
   ClearBuffer(impl.state.reply, ScriptHost::kKeptBytesMax);
   impl.Collect();
+}
+
+void ScriptEngine::SetAccount(const std::string& name) {
+  Impl& impl = *impl_;
+  if (name == impl.account) return;
+  impl.random[impl.account] = impl.state.random;
+  impl.state.random = impl.random.try_emplace(name, ScriptState::kFirstRandom).first->second;
+  impl.account = name;
+  impl.has_its_json = false;
 }
 
 void ScriptEngine::set_memory_bytes_max(size_t bytes) { impl_->state.memory_bytes_max = bytes; }

@@ -69,6 +69,9 @@ class ScriptEngine {
   /// been counted already.
   [[nodiscard]] bool error_was_counted() const;
 
+  /// Sets whose scripts run from now on. Each account has its own settings of `cjson`, and its own
+  /// sequence of `math.random`.
+  void SetAccount(const std::string& name);
   void set_memory_bytes_max(size_t bytes);
   /// The memory that Lua has allocated.
   [[nodiscard]] size_t memory_bytes() const;

@@ -31,7 +31,8 @@ struct ScriptState {
   bool error_was_counted = false;  // its last error came from a command, and has been counted
 
   // The generator draws the numbers that a new redis-server draws.
-  uint64_t random = 0x1234ABCD330E;
+  static constexpr uint64_t kFirstRandom = 0x1234ABCD330E;
+  uint64_t random = kFirstRandom;
 
   SmallBlocks small;
   size_t memory_bytes = 0;  // memory that Lua has allocated

@@ -192,7 +192,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
   options_.config().NoteDirectory(directory_);
   ApplyOptions();
   shard_.BeginTurn();
-  dispatcher_.pubsub().set_may_receive(MayListChannel);
+  dispatcher_.pubsub().set_may_receive(MayWatchMessage);
   if (persistence_ != nullptr) WirePersistence();
   if (cluster_ != nullptr) WireCluster();
   turn_.replies().SetBeforeSending([this] { role_.SendRecords(); });

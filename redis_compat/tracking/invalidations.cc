@@ -147,7 +147,7 @@ void Invalidations::Deliver(ClientState& client, std::string* out, bool in_order
 
 void Invalidations::Redirect(Tracker& tracker, Queue& queue, std::string* out) {
   ClientState* const target = server_.clients.Find(tracker.redirect);
-  if (target == nullptr) {
+  if (!MayRedirect(*tracker.client, target)) {  // either may have changed its account since
     tracker.is_redirect_broken = true;
     if (TakesPushes(*tracker.client))
       queue.encoded +=

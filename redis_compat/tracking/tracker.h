@@ -40,6 +40,12 @@ struct Tracker : TrackingMode {
   return client.cluster_aware || client.is_forwarded ? nullptr : TrackerOf(client);
 }
 
+/// Whether `client` may have its invalidations sent to `target`, which may be nullptr.
+[[nodiscard]] inline bool MayRedirect(const ClientState& client, const ClientState* target) {
+  return target != nullptr && !target->is_forwarded &&
+         (client.rights == nullptr || client.user == target->user);
+}
+
 /// What tracking needs from the forwarding of a cluster node.
 class TrackingRoutes {
  public:

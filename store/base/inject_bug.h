@@ -133,13 +133,15 @@ enum class Bug : uint8_t {
   kBatchesNoChanges,     // each join and each change of a shard needs its own topology
   kProbesOnlyInTurn,     // a primary is probed slowly although requests wait for it
   // Busy and stuck nodes.
-  kIgnoresBusyNotice,    // voters replace a primary that has reported a long command
-  kBusyForever,          // a primary whose loop has stopped is never replaced
-  kCountsOwnStall,       // a node takes its own stall for the silence of others
-  kResendsFatalRequest,  // a request that may have brought a primary down goes to each successor
-  kIgnoresHungDisk,      // a primary with a hung disk keeps its role
-  kFlapsOnSlowDisks,     // the role goes to a replica whose disk is no better
-  kIgnoresClientBudget,  // client buffers grow without a limit
+  kIgnoresBusyNotice,       // voters replace a primary that has reported a long command
+  kBusyForever,             // a primary whose loop has stopped is never replaced
+  kCountsOwnStall,          // a node takes its own stall for the silence of others
+  kResendsFatalRequest,     // a request that may have brought a primary down goes to each successor
+  kIgnoresHungDisk,         // a primary with a hung disk keeps its role
+  kFlapsOnSlowDisks,        // the role goes to a replica whose disk is no better
+  kIgnoresClientBudget,     // client buffers grow without a limit
+  kScriptStarvesListeners,  // subscribers wait for the end of a slow script at their replica
+  kScriptBlocksFailover,    // a replica with a slow script ignores changes of the cluster
   // Restores.
   kBackupSkipsPause,       // primaries go on writing while a backup is cut
   kBackupMixesTopologies,  // primaries with different topologies contribute to one backup

@@ -3,8 +3,11 @@
 #include <absl/strings/ascii.h>
 #include <utf8proc.h>
 #include <algorithm>
-#include <cstdlib>
-#include <memory>
+#include <array>
+#include <boost/locale/utf.hpp>
+#include <iterator>
+#include <vector>
+#include "store/base/check.h"
 #include "store/rows/unicode_15.h"
 
 namespace cloakroom {
@@ -12,17 +15,46 @@ namespace {
 
 bool IsAsciiText(std::string_view text) { return std::ranges::all_of(text, absl::ascii_isascii); }
 
-/// The error is that of utf8proc_map.
-tl::expected<std::string, utf8proc_ssize_t> FoldWith(int options, std::string_view text) {
-  options |=
-      UTF8PROC_STABLE | UTF8PROC_COMPOSE | UTF8PROC_COMPAT | UTF8PROC_CASEFOLD | UTF8PROC_IGNORE;
-  utf8proc_uint8_t* mapped = nullptr;
-  const utf8proc_ssize_t size =
-      utf8proc_map(reinterpret_cast<const utf8proc_uint8_t*>(text.data()), std::ssize(text),
-                   &mapped, static_cast<utf8proc_option_t>(options));
-  const std::unique_ptr<utf8proc_uint8_t, decltype(&std::free)> owner(mapped, std::free);
+constexpr int kFoldOptions =
+    UTF8PROC_STABLE | UTF8PROC_COMPOSE | UTF8PROC_COMPAT | UTF8PROC_CASEFOLD | UTF8PROC_IGNORE;
+
+/// Sorts each run of combining marks by their classes. utf8proc_map takes quadratic time for that.
+void OrderMarks(std::vector<int32_t>& codes) {
+  constexpr int kCodeBits = 21;  // the class is kept above them meanwhile
+  const auto class_of = [](int32_t code) { return code >> kCodeBits; };
+  for (int32_t& code : codes) code |= utf8proc_get_property(code)->combining_class << kCodeBits;
+  for (auto end = codes.begin(); end != codes.end();) {
+    const auto begin = std::find_if(end, codes.end(), class_of);
+    end = std::find_if_not(begin, codes.end(), class_of);
+    if (!std::ranges::is_sorted(begin, end, {}, class_of))
+      std::ranges::stable_sort(begin, end, {}, class_of);
+    for (auto mark = begin; mark != end; ++mark) *mark &= (1 << kCodeBits) - 1;
+  }
+}
+
+/// The code points that utf8proc_map would return, or its error.
+tl::expected<std::u32string, utf8proc_ssize_t> FoldWith(int more_options, std::string_view text) {
+  const auto options = static_cast<utf8proc_option_t>(kFoldOptions | more_options);
+  std::vector<int32_t> codes;
+  codes.reserve(text.size());
+  std::array<int32_t, 32> decomposed{};  // Unicode expands no character to more than 18
+  while (!text.empty()) {
+    utf8proc_int32_t code = 0;
+    const auto read = utf8proc_iterate(reinterpret_cast<const utf8proc_uint8_t*>(text.data()),
+                                       std::ssize(text), &code);
+    if (read < 0) return tl::unexpected(read);
+    text.remove_prefix(static_cast<size_t>(read));
+    int unused_class = 0;
+    const auto count = utf8proc_decompose_char(code, decomposed.data(), std::ssize(decomposed),
+                                               options, &unused_class);
+    if (count < 0) return tl::unexpected(count);
+    CHECK(count <= std::ssize(decomposed));
+    codes.insert(codes.end(), decomposed.begin(), decomposed.begin() + count);
+  }
+  OrderMarks(codes);
+  const auto size = utf8proc_normalize_utf32(codes.data(), std::ssize(codes), options);
   if (size < 0) return tl::unexpected(size);
-  return std::string(reinterpret_cast<const char*>(mapped), static_cast<size_t>(size));
+  return std::u32string(codes.begin(), codes.begin() + size);
 }
 
 bool IsInUnicode15(int32_t code) {
@@ -53,10 +85,23 @@ std::optional<std::string> FoldAsUnicode15(std::string_view text) {
 
 }  // namespace
 
-std::optional<std::string> FoldText(std::string_view text) {
-  if (IsAsciiText(text)) return absl::AsciiStrToLower({text.data(), text.size()});
+std::optional<std::u32string> FoldToCodePoints(std::string_view text) {
+  if (IsAsciiText(text)) {
+    const std::string lower = absl::AsciiStrToLower({text.data(), text.size()});
+    return std::u32string(lower.begin(), lower.end());
+  }
   auto folded = FoldWith(0, text);
   return folded ? std::optional(*std::move(folded)) : std::nullopt;
+}
+
+std::optional<std::string> FoldText(std::string_view text) {
+  if (IsAsciiText(text)) return absl::AsciiStrToLower({text.data(), text.size()});
+  const auto codes = FoldWith(0, text);
+  if (!codes) return std::nullopt;
+  std::string folded;
+  for (const char32_t code : *codes)
+    boost::locale::utf::utf_traits<char>::encode(code, std::back_inserter(folded));
+  return folded;
 }
 
 bool HasUnknownFolding(std::string_view field, std::string_view value) {

@@ -18,6 +18,8 @@ inline constexpr std::string_view kFoldedFields[] = {"email", "username"};
 /// Unicode's NFKC case folding. Characters that this build does not know stay as they are. No
 /// value: `text` is not UTF-8.
 [[nodiscard]] std::optional<std::string> FoldText(std::string_view text);
+/// FoldText, decoded.
+[[nodiscard]] std::optional<std::u32string> FoldToCodePoints(std::string_view text);
 
 /// Whether the field is folded, and a later version of Unicode may fold `value` differently.
 [[nodiscard]] bool HasUnknownFolding(std::string_view field, std::string_view value);

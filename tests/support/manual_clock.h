@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <utility>
 
 #include "store/env/clock.h"
 
@@ -44,6 +45,12 @@ class ManualClock final : public Clock {
   /// From now on each reading advances the monotonic clock by `us`, as if the work between two
   /// readings took that long.
   void Tick(int64_t us) { tick_us_ = us; }
+  /// Ends Tick, and takes back the time that it has added. Returns that time.
+  int64_t Untick() {
+    tick_us_ = 0;
+    monotonic_us_ -= ticked_us_;
+    return std::exchange(ticked_us_, 0);
+  }
 
  private:
   int64_t tick_us_ = 0;

@@ -27,7 +27,17 @@ Result<void> KeySlot(CommandContext&, Args args, Reply& reply) {
 Result<void> CountKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t slot, args.Integer(2));
   if (slot < 0 || slot >= int64_t{kSlotCount}) return Fail(Code::kOutOfRange, "Invalid slot");
-  return reply.Integer(ctx.keys.SlotSize(ctx.db(), static_cast<uint32_t>(slot)));
+  const auto number = static_cast<uint32_t>(slot);
+  if (!IsTenant(ctx.client)) return reply.Integer(ctx.keys.SlotSize(ctx.db(), number));
+  // The count of a slot would tell whether a key of another account exists.
+  int64_t count = 0;
+  uint64_t cursor = 0;
+  do {
+    cursor = ctx.keys.ScanSlot(ctx.db(), number, cursor, ctx.now, [&](const Entry& entry) {
+      if (MayListKey(*ctx.client.rights, ctx.command, args, entry.key())) ++count;
+    });
+  } while (cursor != 0);
+  return reply.Integer(count);
 }
 
 constexpr std::string_view kListAll[][2] = {{"keys", "*"}, {"scan", "0"}};

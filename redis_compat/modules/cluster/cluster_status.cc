@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster_health.h"
 #include "redis_compat/command/cluster_names.h"
 #include "redis_compat/command/server_control.h"
@@ -244,7 +245,7 @@ void WarnOfUserFile(ServerControl& server, std::vector<std::string>& warnings) {
 }
 
 std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& health,
-                                  ServerControl& server) {
+                                  const CommandContext& ctx) {
   std::vector<std::string> warnings = view.control().Warnings();
   // A node outside of the cluster is not talked to, so it would take all others for silent.
   const NodeId self = view.control().self();
@@ -255,8 +256,9 @@ std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& 
   WarnOfNodes(view, warnings);
   WarnOfDisks(view, health, warnings);
   WarnOfShards(view, health, warnings);
+  if (IsTenant(ctx.client)) return warnings;  // the others name namespaces and accounts
   WarnOfLostData(view.topology(), warnings);
-  WarnOfUserFile(server, warnings);
+  WarnOfUserFile(ctx.server, warnings);
   return warnings;
 }
 
@@ -404,9 +406,12 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
                                               {"reason", row.reason},
                                               {"calls", row.calls},
                                               {"remedy", row.remedy}});
-  for (const auto& [name, value] : topology.settings)
-    if (name.starts_with(kScatteredSetting))
-      status["scattered"].push_back(JsonText(name.substr(kScatteredSetting.size())));
+  for (const auto& [name, value] : topology.settings) {
+    if (!name.starts_with(kScatteredSetting)) continue;
+    const std::string ns = name.substr(kScatteredSetting.size());
+    if (ctx.client.rights == nullptr || MayWatchNamespace(*ctx.client.rights, ns))
+      status["scattered"].push_back(JsonText(ns));
+  }
   for (const NodeId id : topology.voters) status["voters"].push_back(JsonId(id));
   for (const TopologyNode& node : topology.nodes)
     status["nodes"].push_back(NodeJson(view, health, node));
@@ -419,7 +424,7 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
     status["warnings"].push_back(
         JsonText("Clients get LOADING during the restore of " + mark.name +
                  ". If it was interrupted, run it again, or `backup restore --abort`"));
-  for (const std::string& warning : Warnings(view, health, ctx.server))
+  for (const std::string& warning : Warnings(view, health, ctx))
     status["warnings"].push_back(JsonText(warning));
   return reply.Bulk(JsonBytes(status));
 }

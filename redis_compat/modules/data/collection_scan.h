@@ -33,7 +33,7 @@ Result<ScanOptions> ScanCollection(CommandContext& ctx, Args args, ValueType typ
     int64_t steps = options.count > kMax / kStepsEach ? kMax : options.count * kStepsEach;
     int64_t visited = 0;
     const auto matches = [&](std::string_view name) {
-      ++visited;
+      visited += options.CountOf(name);
       return options.Matches(name);
     };
     do {

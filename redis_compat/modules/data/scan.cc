@@ -14,14 +14,14 @@ namespace {
 
 /// KEYS pattern -> the matching keys, in no order. O(keys of the database).
 Result<void> Keys(CommandContext& ctx, Args args, Reply& reply) {
-  const std::string_view pattern = args[1];
-  const bool all = pattern == "*";
+  TRY(const Glob pattern, Glob::Parse(args[1]));
+  const bool all = args[1] == "*";
   size_t count = 0;
   const size_t place = reply.DeferArray();
   uint64_t cursor = 0;
   do {
     cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, [&](const Entry& entry) {
-      if (!all && !GlobMatch(pattern, entry.key(), false)) return;
+      if (!all && !pattern.Matches(entry.key())) return;
       if (!IsListed(ctx, args, entry.key())) return;
       static_cast<void>(reply.Bulk(entry.key()));
       ++count;
@@ -57,7 +57,7 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
   int64_t seen = 0;
   if (cursor >= kScanCursorEnd) buckets_left = cursor = 0;
   const auto show = [&](const Entry& entry) {
-    ++seen;
+    seen += options.CountOf(entry.key());
     if (!Shows(options, entry) || !IsListed(ctx, args, entry.key())) return;
     static_cast<void>(keys.Bulk(entry.key()));
     ++shown;

@@ -17,13 +17,14 @@ Result<uint64_t> ParseScanCursor(std::string_view text) {
 
 Result<ScanOptions> ParseScanOptions(Args args, size_t from, Scanned scanned) {
   ScanOptions options;
+  std::string_view pattern = "*";
   for (size_t i = from; i < args.size(); i += 2) {
     const bool has_value = i + 1 < args.size();
     if (has_value && args.Is(i, "COUNT")) {
       TRY(options.count, args.Integer(i + 1));
       if (options.count < 1) return Fail(Code::kInvalid, "syntax error");
     } else if (has_value && args.Is(i, "MATCH")) {
-      options.pattern = args[i + 1];
+      pattern = args[i + 1];
     } else if (has_value && scanned == Scanned::kKeys && args.Is(i, "TYPE")) {
       options.type = args[i + 1];
     } else if ((scanned == Scanned::kFields && args.Is(i, "NOVALUES")) ||
@@ -34,7 +35,8 @@ Result<ScanOptions> ParseScanOptions(Args args, size_t from, Scanned scanned) {
       return Fail(Code::kInvalid, "syntax error");
     }
   }
-  if (options.pattern == "*") options.pattern.reset();
+  if (pattern == "*") return options;
+  TRY(options.pattern, Glob::Parse(pattern));
   return options;
 }
 

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "redis_compat/command/args.h"
+#include "store/base/glob.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -13,11 +14,16 @@ namespace cloakroom {
 struct ScanOptions {
   int64_t count = 10;                    // at least 1
   std::optional<std::string_view> type;  // SCAN only
-  std::optional<std::string_view> pattern;
+  std::optional<Glob> pattern;
   bool no_values = false;  // NOVALUES of HSCAN, NOSCORES of ZSCAN
 
   [[nodiscard]] bool Matches(std::string_view text) const {
-    return !pattern || *pattern == "*" || GlobMatch(*pattern, text, false);
+    return !pattern || pattern->Matches(text);
+  }
+  /// How much of COUNT it takes to examine `text`. A long one that must be matched counts as many.
+  [[nodiscard]] int64_t CountOf(std::string_view text) const {
+    constexpr size_t kStepsEach = 4096;
+    return 1 + (pattern ? static_cast<int64_t>(text.size() * pattern->cost() / kStepsEach) : 0);
   }
 };
 

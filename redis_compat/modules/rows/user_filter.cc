@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <boost/locale/utf.hpp>
 
-#include "redis_compat/command/args.h"
+#include "store/base/glob.h"
 #include "store/base/utf8.h"
 #include "store/rows/folding.h"
 
@@ -80,8 +80,9 @@ bool UserFilter::Clause::Matches(std::string_view value) const {
     value = *folded;
   }
   if (value.empty()) return pattern.find_first_not_of('*') == pattern.npos;
-  if (folded && !code_points.empty()) return GlobMatch(code_points, CodePointsOf(value));
-  return GlobMatch(pattern, value, /*ignore_case=*/folds && !folded);
+  if (folded && !code_points.empty()) return Glob(code_points).Matches(CodePointsOf(value));
+  if (folds) return Glob(pattern).Matches(absl::AsciiStrToLower({value.data(), value.size()}));
+  return Glob(pattern).Matches(value);
 }
 
 bool UserFilter::Passes(std::string_view id, const UserRow& row) const {

@@ -30,8 +30,8 @@ Result<TrackingRequest> ParseTracking(CommandContext& ctx, Args args) {
         return Fail(Code::kInvalid, "A client can only redirect to a single other client");
       TRY(const int64_t id, args.Integer(++i));
       mode.redirect = static_cast<uint64_t>(id);
-      const ClientState* const target = ctx.server.clients.Find(mode.redirect);
-      if ((target == nullptr || target->is_forwarded) && !ctx.client.is_forwarded)
+      if (!ctx.client.is_forwarded &&
+          !MayRedirect(ctx.client, ctx.server.clients.Find(mode.redirect)))
         return Fail(Code::kInvalid, "The client ID you want redirect to does not exist");
     } else if (args.Is(i, "PREFIX") && has_value) {
       request.prefixes.push_back(args[++i]);

@@ -2,6 +2,8 @@
 
 #include "redis_compat/modules/server/command.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <vector>
 
@@ -11,6 +13,7 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
+#include "store/base/glob.h"
 
 namespace cloakroom {
 namespace {
@@ -60,14 +63,14 @@ Result<void> Docs(CommandContext& ctx, Args args, Reply& reply) {
 
 enum class Filter { kNone, kModule, kCategory, kPattern };
 
-bool Matches(const Command& command, Filter filter, std::string_view word) {
+bool Matches(const Command& command, Filter filter, std::string_view word, const Glob& pattern) {
   switch (filter) {
     case Filter::kNone:
       return true;
     case Filter::kModule:
       return false;  // there are no modules
     case Filter::kPattern:
-      return GlobMatch(word, command.full_name, true);
+      return pattern.Matches(command.full_name);
     case Filter::kCategory:
       break;
   }
@@ -90,10 +93,11 @@ Result<void> List(CommandContext& ctx, Args args, Reply& reply) {
   else if (args.size() != 2)
     return Fail(Code::kInvalid, "syntax error");
   const std::string_view word = filter == Filter::kNone ? std::string_view() : args[4];
+  TRY(const Glob pattern, Glob::Parse(absl::AsciiStrToLower({word.data(), word.size()})));
   const size_t place = reply.DeferArray();
   size_t count = 0;
   const auto add = [&](const Command& command) {
-    if (!Matches(command, filter, word)) return;
+    if (!Matches(command, filter, word, pattern)) return;
     static_cast<void>(reply.Bulk(command.full_name));
     ++count;
   };

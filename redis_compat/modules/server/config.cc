@@ -14,6 +14,7 @@
 #include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/server.h"
+#include "store/base/glob.h"
 
 namespace cloakroom {
 namespace {
@@ -22,6 +23,7 @@ using Setting = std::pair<std::string, std::string>;
 
 /// CONFIG GET parameter [parameter ...] -> names and values, each name once.
 Result<void> ConfigGet(CommandContext& ctx, Args args, Reply& reply) {
+  std::vector<Setting> all;
   std::vector<Setting> found;
   std::set<std::string, std::less<>> names;
   for (const std::string_view pattern : args.From(2)) {
@@ -34,10 +36,12 @@ Result<void> ConfigGet(CommandContext& ctx, Args args, Reply& reply) {
       if (value && names.insert(folded).second) found.emplace_back(pattern, std::move(*value));
       continue;
     }
-    ctx.server.options.ForEach([&](std::string_view name, const std::string& value) {
-      if (GlobMatch(folded, name, true) && names.emplace(name).second)
-        found.emplace_back(name, value);
-    });
+    TRY(const Glob glob, Glob::Parse(folded));
+    if (all.empty())
+      ctx.server.options.ForEach(
+          [&](std::string_view name, const std::string& value) { all.emplace_back(name, value); });
+    for (const auto& [name, value] : all)
+      if (glob.Matches(name) && names.insert(name).second) found.emplace_back(name, value);
   }
   static_cast<void>(reply.Map(found.size()));
   for (const auto& [name, value] : found) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "redis_compat/acl/permission.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
@@ -142,7 +143,9 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
 
 /// MEMORY DOCTOR -> a text with problems and remedies.
 Result<void> MemoryDoctor(CommandContext& ctx, Args, Reply& reply) {
-  return reply.Verbatim(DiagnoseMemory(MeasureMemory(ctx), ctx.server.process.metrics()));
+  MemoryFigures figures = MeasureMemory(ctx);
+  if (IsTenant(ctx.client)) figures.packing.incompressible.clear();  // prefixes and namespaces
+  return reply.Verbatim(DiagnoseMemory(figures, ctx.server.process.metrics()));
 }
 
 /// MEMORY PURGE -> OK when all free memory has been returned to the kernel.

@@ -34,6 +34,7 @@ Result<void> Subscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
 
 /// PSUBSCRIBE pattern [pattern ...] -> a confirmation for each.
 Result<void> PSubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
+  for (const std::string_view pattern : args.From(1)) TRY_VOID(Glob::Parse(pattern));
   return SubscribeTo(ctx, args, Topic::kPattern);
 }
 
@@ -79,13 +80,17 @@ Result<void> SPublish(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(ctx.executor.pubsub().Publish(args[1], args[2], true)));
 }
 
+bool MaySee(const CommandContext& ctx, std::string_view channel) {
+  return ctx.client.rights == nullptr || MayListChannel(*ctx.client.rights, channel);
+}
+
 Result<void> ListChannels(CommandContext& ctx, Args args, Topic topic, Reply& reply) {
   if (args.size() > 3) return SubcommandSyntaxError("PUBSUB", args[1]);
+  TRY(const Glob pattern, Glob::Parse(args.size() == 3 ? args[2] : ""));
   size_t count = 0;
   const size_t place = reply.DeferArray();
   ctx.executor.pubsub().ForEach(topic, [&](std::string_view name) {
-    if (args.size() == 3 && !GlobMatch(args[2], name, false)) return;
-    if (ctx.client.rights != nullptr && !MayListChannel(*ctx.client.rights, name)) return;
+    if ((args.size() == 3 && !pattern.Matches(name)) || !MaySee(ctx, name)) return;
     static_cast<void>(reply.Bulk(name));
     ++count;
   });
@@ -97,7 +102,8 @@ Result<void> CountSubscribers(CommandContext& ctx, Args args, Topic topic, Reply
   TRY_VOID(reply.Array((args.size() - 2) * 2));
   for (const std::string_view name : args.From(2)) {
     TRY_VOID(reply.Bulk(name));
-    TRY_VOID(reply.Integer(static_cast<int64_t>(ctx.executor.pubsub().SubscribersOf(topic, name))));
+    const size_t count = MaySee(ctx, name) ? ctx.executor.pubsub().SubscribersOf(topic, name) : 0;
+    TRY_VOID(reply.Integer(static_cast<int64_t>(count)));
   }
   return {};
 }
@@ -124,7 +130,11 @@ Result<void> PubSubShardNumSub(CommandContext& ctx, Args args, Reply& reply) {
 
 /// PUBSUB NUMPAT -> the number of patterns with subscribers.
 Result<void> PubSubNumPat(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return reply.Integer(static_cast<int64_t>(ctx.executor.pubsub().Count(Topic::kPattern)));
+  int64_t count = 0;
+  ctx.executor.pubsub().ForEach(Topic::kPattern, [&](std::string_view pattern) {
+    if (ctx.client.rights == nullptr || MayListPattern(*ctx.client.rights, pattern)) ++count;
+  });
+  return reply.Integer(count);
 }
 
 Result<void> PubSubHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "redis_compat/acl/permission.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/shared_scripts.h"
@@ -136,6 +137,10 @@ Result<void> ScriptExists(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3 || (args.size() == 3 && !args.Is(2, "ASYNC") && !args.Is(2, "SYNC")))
     return Fail(Code::kInvalid, "SCRIPT FLUSH only support SYNC|ASYNC option");
+  if (IsTenant(ctx.client))
+    return Fail(Code::kVerbatim,
+                "NOPERM this user has no permissions to flush the scripts of all accounts, which "
+                "needs access to all keys and namespaces");
   const auto flush = [&ctx]() -> Result<JobId> {
     ctx.executor.scripts().engine().Flush();
     SharedScripts* const shared = SharedScriptsOf(ctx);
@@ -148,7 +153,11 @@ Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SCRIPT KILL -> OK. Ends the slow script that is under way, if it has changed nothing.
 Result<void> ScriptKill(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY_VOID(ctx.executor.scripts().Kill());
+  ScriptRunner& scripts = ctx.executor.scripts();
+  if (scripts.busy() && scripts.caller().user != ctx.client.user && IsTenant(ctx.client))
+    return Fail(Code::kVerbatim,
+                "NOPERM this user has no permissions to kill the script of another account");
+  TRY_VOID(scripts.Kill());
   return reply.Ok();
 }
 

@@ -52,56 +52,5 @@ TEST(ArgsTest, AnInvalidIntegerGetsTheErrorOfRedis) {
   EXPECT_EQ(args.Integer(2, "own words").error().message, "own words");
 }
 
-struct GlobCase {
-  std::string_view pattern;
-  std::string_view text;
-  bool match;
-};
-
-// The corners of the pattern language as Redis has it: an open set ends with the pattern, a
-// backslash at the end is itself, ranges may be written backwards.
-TEST(GlobTest, MatchesAsRedisDoes) {
-  constexpr GlobCase kCases[] = {
-      {"*", "", false},
-      {"**", "", false},
-      {"", "", true},
-      {"", "a", false},
-      {"a*c", "abbc", true},
-      {"a*c", "abbd", false},
-      {"a**c", "ac", true},
-      {"?", "", false},
-      {"?", "x", true},
-      {"h?llo", "hello", true},
-      {"h[ae]llo", "hallo", true},
-      {"h[ae]llo", "hillo", false},
-      {"h[^e]llo", "hello", false},
-      {"h[^e]llo", "hallo", true},
-      {"h[a-c]", "hb", true},
-      {"h[c-a]", "hb", true},
-      {"h[a-c]", "hd", false},
-      {"[abc", "a", true},
-      {"[abc", "d", false},
-      {"\\*", "*", true},
-      {"\\*", "a", false},
-      {"a\\", "a\\", true},
-      {"[\\]]", "]", true},
-      {"[", "", false},
-      {"*[^a]", "ba", false},
-      {"*a*b*c*", "xxaxxbxxcxx", true},
-  };
-  for (const GlobCase& c : kCases)
-    EXPECT_EQ(GlobMatch(c.pattern, c.text, false), c.match) << c.pattern << " on " << c.text;
-  EXPECT_TRUE(GlobMatch("MAX[A-Z]em*", "maxmemory", true));
-  EXPECT_FALSE(GlobMatch("MAX*", "maxmemory", false));
-}
-
-// A pattern of many stars must not take exponential time: anybody may send KEYS.
-TEST(GlobTest, ManyStarsStayCheap) {
-  std::string pattern;
-  for (int i = 0; i < 50; ++i) pattern += "*a";
-  pattern += "b";
-  EXPECT_FALSE(GlobMatch(pattern, std::string(2000, 'a'), false));
-}
-
 }  // namespace
 }  // namespace cloakroom

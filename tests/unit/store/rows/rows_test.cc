@@ -1,4 +1,5 @@
 #include <gtest/gtest.h>
+#include <utf8proc.h>
 
 #include <algorithm>
 #include <set>
@@ -61,6 +62,45 @@ TEST_F(RowsTest, EmailsAreFoldedAndOtherUniqueFieldsAreNot) {
   EXPECT_EQ(CheckPortable("email", "\u0378").error().message,
             "email has a character that Unicode has not assigned");
   EXPECT_EQ(IndexKey("web", "unique:x", std::string(1025, 'x')).error().code, Code::kOutOfRange);
+}
+
+// Stored index entries were computed with utf8proc_map.
+TEST_F(RowsTest, FoldingGivesWhatTheLibraryGives) {
+  const auto expect_same = [](const std::u32string& codes) {
+    std::string text;
+    for (const char32_t code : codes) {
+      utf8proc_uint8_t bytes[4];
+      text.append(bytes, bytes + utf8proc_encode_char(static_cast<int32_t>(code), bytes));
+    }
+    utf8proc_uint8_t* const folded =
+        utf8proc_NFKC_Casefold(reinterpret_cast<const utf8proc_uint8_t*>(text.c_str()));
+    EXPECT_EQ(FoldText(text), std::string(reinterpret_cast<const char*>(folded))) << text;
+    std::free(folded);
+  };
+  std::u32string pool = U"aAsoI\u00ad\u034f\u0344\u0345\u0f73\u1100\u1161\u11a8\u1fb7\uac00\uff9e";
+  const size_t special = pool.size();
+  for (char32_t code = 1; code < 0x30000; code = code == 0xD7FF ? 0xE000 : code + 1) {
+    expect_same({code});
+    if (utf8proc_get_property(static_cast<int32_t>(code))->combining_class != 0) pool += code;
+  }
+  SeededRandom random(1);
+  for (int round = 0; round < 20'000; ++round) {
+    std::u32string codes;
+    for (uint64_t left = random.Below(30); left > 0; --left)
+      codes += pool[random.Below(round % 2 == 0 ? pool.size() : 3 * special)];
+    expect_same(codes);
+  }
+}
+
+// Swapping neighbours would take an hour.
+TEST_F(RowsTest, ManyAccentsAreSorted) {
+  std::string above;
+  std::string below;
+  for (int i = 0; i < 400'000; ++i) {
+    above += "\u0301";
+    below += "\u0316";
+  }
+  EXPECT_TRUE(FoldText("Q" + above + below) == "q" + below + above);
 }
 
 // U+50000 stands for a character that only the writer's utf8proc knows.
