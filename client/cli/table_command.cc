@@ -17,6 +17,7 @@
 #include "client/cli/table/columns.h"
 #include "client/cli/table/commands.h"
 #include "client/cli/table/friend_columns.h"
+#include "client/cli/table/values.h"
 
 namespace cloakroom {
 namespace {
@@ -30,7 +31,7 @@ struct TableArguments {
   int patience_s = 60;
   size_t connections = 0;
   tables::ImportOptions in;
-  std::string separator, quotes, escapes, old_export, dates, time_unit, zone;
+  std::string separator, quotes, escapes, old_export, dates, time_unit, zone, default_state;
   std::vector<std::string> map;
   tables::ExportOptions out;
   bool is_confirmed = false;
@@ -95,6 +96,8 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
           "--null", [&file](const std::string& word) { file.null_word = word; },
           "The text that marks a missing value, besides \\N; '': none")
       ->group("File format (detected where possible)");
+  add("--default-state", a.default_state, "The state of friendship rows that have none")
+      ->check(CLI::IsMember({"friends", "sent", "received"}));
   add("--dates", a.dates, "What 01/02/2024 means")
       ->check(CLI::IsMember({"day-first", "month-first"}));
   add("--time-unit", a.time_unit, "The unit of numbers in `since`; days: as in a spreadsheet")
@@ -128,7 +131,8 @@ void NoteUnusedOptions(const CLI::App& command, const TableArguments& a) {
       if (const CLI::Option* option = command.get_option_no_throw(name); option && !option->empty())
         fmt::print(stderr, "cloakroom-cli: note: {} has no effect {}\n", name, where);
   };
-  if (a.kind == "users") note({"--dates", "--time-unit", "--zone", "--rows"}, "on users");
+  if (a.kind == "users")
+    note({"--default-state", "--dates", "--time-unit", "--zone", "--rows"}, "on users");
   if (a.kind == "friends") note({"--keep-case"}, "on friends");
   if (a.in.only_checks) note({"--refused", "--connections", "--retry-timeout"}, "with --dry-run");
 }
@@ -137,6 +141,8 @@ void NoteUnusedOptions(const CLI::App& command, const TableArguments& a) {
 Result<void> ReadFileWords(TableArguments& a, tables::Kind kind) {
   tables::FileOptions& file = a.in.file;
   file.kind = kind;
+  file.name = a.in.path.substr(a.in.path.rfind('/') + 1);
+  if (kind == tables::Kind::kFriends) file.default_state = tables::ParseState(a.default_state);
   TRY_VOID(ReadMappings(a.map, file));
   if (a.in.updates && kind == tables::Kind::kFriends)
     return Fail(Code::kInvalid, "--update is only for users");

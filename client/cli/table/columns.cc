@@ -62,10 +62,10 @@ Result<void> ApplyServiceNames(const std::vector<bool>& is_mapped, Writer writer
                                Columns& columns) {
   std::vector<std::string>& names = columns.names;
   std::vector<size_t> ids;
+  bool has_email = IndexOfName(names, "email") != Columns::kNone;
   for (size_t i = 0; i < names.size(); ++i) {
     if (is_mapped[i]) continue;
-    if (names[i] == "primary_email_address" && IndexOfName(names, "email") == Columns::kNone)
-      names[i] = "email";
+    if (names[i] == "primary_email_address" && !std::exchange(has_email, true)) names[i] = "email";
     if (IsAmong(Squeezed(names[i]),
                 writer == Writer::kDjango ? " pk " : " userid localid pk id uid uuid "))
       ids.push_back(i);
@@ -133,7 +133,10 @@ std::string Squeezed(std::string_view name) {
 }
 
 bool IsAmong(std::string_view word, std::string_view list) {
-  return word.find(' ') == word.npos && list.find(fmt::format(" {} ", word)) != list.npos;
+  if (word.empty() || word.find(' ') != word.npos) return false;
+  for (size_t at = list.find(word); at != list.npos; at = list.find(word, at + 1))
+    if (list[at - 1] == ' ' && list[at + word.size()] == ' ') return true;
+  return false;
 }
 
 std::string MapOption(std::string_view source, std::string_view field) {

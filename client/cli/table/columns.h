@@ -43,7 +43,7 @@ struct Columns {
 
 /// The ASCII letters and digits of `name`, in lower case.
 [[nodiscard]] std::string Squeezed(std::string_view name);
-/// Whether `list` has `word` between two spaces.
+/// Whether `list`, which begins and ends with a space, has `word` between two spaces.
 [[nodiscard]] bool IsAmong(std::string_view word, std::string_view list);
 /// "--map source=field", for a message.
 [[nodiscard]] std::string MapOption(std::string_view source, std::string_view field);

@@ -1,10 +1,9 @@
-#include "client/cli/table/dialect.h"
-
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
 #include <set>
 
+#include "client/cli/table/header.h"
 #include "client/cli/table/json_lines.h"
 #include "client/cli/table/records.h"
 
@@ -24,6 +23,7 @@ struct Place {
 
 /// What a reading of the whole file in one dialect has met.
 struct Evidence {
+  uint64_t rows = 0;
   uint64_t faults = 0;  // rows of the wrong width, and quotes that enclose nothing
   Place null_mark;      // \N
   Place null_word;      // NULL
@@ -94,6 +94,8 @@ class Judge {
       TRY(found_, Weigh(dialect_.quotes, /*escapes=*/false));
     }
     if (!options_.quotes && !is_csv && !layout_.has_quoted_header) TRY_VOID(SettleQuotes());
+    layout_.may_have_stray_quotes =
+        !options_.quotes && !layout_.has_quoted_header && (!is_csv || layout_.header_line == 0);
     if (!options_.escapes) {
       TRY(dialect_.escapes, HasEscapes());
     }
@@ -114,7 +116,8 @@ class Judge {
     Evidence found;
     const size_t width = layout_.columns.names.size();
     TRY_VOID(ForEachRecord(file_, dialect, layout_.first_line, [&](Record& record) -> Result<bool> {
-      if (record.cells.size() < width || record.Width() > width) ++found.faults;
+      ++found.rows;
+      if (record.cells.size() < width || record.width > width) ++found.faults;
       for (size_t i = 0; i < record.cells.size(); ++i)
         WeighCell(record.cells[i], dialect.separator, {record.line, i}, found);
       return true;
@@ -132,7 +135,9 @@ class Judge {
     TRY(const Evidence bare, Weigh(/*quotes=*/false, /*escapes=*/false));
     const bool may_escape =
         (bare.mysql_escape || bare.common_escape) && !bare.no_escape && !bare.path;
-    if (!bare.null_mark && found_.faults <= bare.faults &&
+    // If the lines within quotes are rows themselves, two stray quotes have joined them.
+    const bool joins_rows = found_.rows < bare.rows && found_.faults == bare.faults;
+    if (!bare.null_mark && !joins_rows && found_.faults <= bare.faults &&
         (!found_.stray_quote || layout_.has_crlf))
       dialect_.quotes =
           found_.needed_quotes || (found_.quoted_comma && (layout_.has_crlf || !may_escape));
@@ -144,7 +149,7 @@ class Judge {
     if (!dialect_.quotes) {
       if (found_.quoted) Tell(found_.quoted, "quotes are read as text; --quotes yes removes them");
       found_ = bare;
-    } else if (bare.faults == 0 && !layout_.has_crlf) {
+    } else if (!layout_.has_crlf) {
       Tell(found_.quoted, "quotes are assumed to enclose the cell; --quotes no keeps them");
     }
     return {};

@@ -57,6 +57,10 @@ struct Sheet {
   }
 };
 
+Result<void> WriteJsonLine(OutputFile& file, const std::string& line) {
+  return file.is_terminal() ? file.Write(WithPrintableJson(line)) : file.Write(line);
+}
+
 Result<Sheet> SheetOfUsers(const Target& target, Meter& meter) {
   meter.Begin("finding the columns");
   Sheet sheet;
@@ -100,7 +104,7 @@ Result<uint64_t> ExportUsers(const Target& target, bool as_csv, OutputFile& file
         line.clear();
         if (!as_csv) {
           AppendJsonUser(line, id, fields);
-          return file.Write(line);
+          return WriteJsonLine(file, line);
         }
         cells.assign(names.size() + 1, std::nullopt);
         cells[0] = id;
@@ -147,7 +151,7 @@ Result<uint64_t> ExportFriends(const Target& target, const ExportOptions& option
     for (size_t i = 0; i < fields.size(); ++i) fields[i] = {names[i], cells[i].value_or("")};
     line.clear();
     AppendJsonLine(line, fields);
-    return file.Write(line);
+    return WriteJsonLine(file, line);
   }));
   return count;
 }
@@ -161,7 +165,8 @@ Result<Outcome> Export(const Target& target, Kind kind, const ExportOptions& opt
   TRY(const uint64_t count, kind == Kind::kUsers ? ExportUsers(target, options.as_csv, file, meter)
                                                  : ExportFriends(target, options, file, meter));
   TRY_VOID(file.Close());
-  return Outcome{"exported " + Counted(count, kind == Kind::kUsers ? "user" : "friendship")};
+  return Outcome{"exported " + Counted(count, kind == Kind::kUsers ? "user" : "friendship") +
+                 (file.has_escaped() ? ", with control characters escaped for the terminal" : "")};
 }
 
 }  // namespace cloakroom::tables

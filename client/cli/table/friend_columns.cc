@@ -183,10 +183,18 @@ Result<void> AssignFriendColumns(std::vector<size_t> left, Columns& columns) {
   const auto is_user = [&](size_t i) {
     return std::ranges::all_of(WordsOfName(Spelling(columns, i)), IsUserWord);
   };
+  const bool are_users = is_user(columns.id) && is_user(columns.other);
   for (const size_t i : columns.unknown)
-    if (!is_user(columns.id) || !is_user(columns.other) || SuggestsMeaning(Spelling(columns, i)))
+    if (!are_users || SuggestsMeaning(Spelling(columns, i)))
       return Fail(Code::kInvalid, "{} {}", columns.Describe(i), UnknownColumnAdvice(columns));
   return {};
+}
+
+bool SuggestsRequests(std::string_view name) {
+  constexpr std::string_view kStems[] = {"request",   "invit",   "sender", "receiver", "recipient",
+                                         "addressee", "pending", "follow", "block"};
+  const std::string letters = Squeezed(name);
+  return std::ranges::any_of(kStems, [&](auto stem) { return letters.find(stem) != letters.npos; });
 }
 
 bool MayChangeFriendship(std::string_view value) {
@@ -201,8 +209,8 @@ bool MayChangeFriendship(std::string_view value) {
 
 std::string UnknownColumnAdvice(const Columns& columns) {
   std::string advice =
-      "may change the direction, state or date of a row. Map it to a, b, state or since, or leave "
-      "it out with";
+      "may change the direction, state or date of a row. Map it to a, b, state or since, or "
+      "filter the rows by it and then leave it out with";
   for (const size_t i : columns.unknown) advice += " " + MapOption(columns.sources[i], "-");
   return advice;
 }

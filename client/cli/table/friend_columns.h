@@ -17,6 +17,8 @@ namespace cloakroom::tables {
 ///   errors  kNotFound  the names do not look like a header
 ///           kInvalid   the users are ambiguous, or a remaining column may change what a row means
 [[nodiscard]] Result<void> AssignFriendColumns(std::vector<size_t> left, Columns& columns);
+/// Whether the name of a column or table suggests a relation to which only one user has agreed.
+[[nodiscard]] bool SuggestsRequests(std::string_view name);
 /// Whether a value in an unknown column looks like a flag, code, date, state or direction.
 [[nodiscard]] bool MayChangeFriendship(std::string_view value);
 /// The end of a message about such a column or value. It names the options that decide.

@@ -1,6 +1,5 @@
 #include "client/cli/table/header.h"
 
-#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -13,6 +12,7 @@
 #include "client/cli/table/friend_columns.h"
 #include "client/cli/table/json_lines.h"
 #include "client/cli/table/records.h"
+#include "client/cli/table/row_shape.h"
 #include "client/cli/table/values.h"
 
 namespace cloakroom::tables {
@@ -39,19 +39,11 @@ Result<Sample> TakeSample(TextFile& file, const Dialect& dialect, uint64_t first
   Sample sample{dialect, {}};
   size_t bytes = 0;
   TRY_VOID(ForEachRecord(file, dialect, first_line, [&](Record& record) -> Result<bool> {
-    sample.records.push_back({record.cells, {}, record.line});
+    sample.records.push_back({record.cells, {}, record.line, record.width});
     bytes += record.text.size();
     return sample.records.size() < kSampleRecords && bytes < kSampleBytes;
   }));
   return sample;
-}
-
-/// Whether the text is a number or a UUID, and so hardly the name of a column.
-bool LooksLikeId(std::string_view text) {
-  text = Trimmed(text);
-  const auto is_of_uuid = [](char c) { return absl::ascii_isxdigit(c) || c == '-'; };
-  return (!text.empty() && std::ranges::all_of(text, absl::ascii_isdigit)) ||
-         (text.size() >= 24 && std::ranges::all_of(text, is_of_uuid));
 }
 
 std::vector<std::string> NamesIn(const Record& record) {
@@ -84,7 +76,7 @@ Result<Columns> ReadExportHeader(Record header, const FileOptions& options) {
 /// than unknown ones.
 void Rank(Reading& reading, size_t width, std::span<const Record> rows) {
   const auto fitting = static_cast<size_t>(std::ranges::count_if(rows, [width](const Record& row) {
-    return row.cells.size() >= width && row.Width() <= width;
+    return row.cells.size() >= width && row.width <= width;
   }));
   reading.rank = {width > 1 && (fitting > 0 || rows.empty()),
                   reading.header != nullptr && (!reading.columns || reading.columns->is_sure),
@@ -126,7 +118,7 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
       // Unknown names are a header if ids of another look stand right below them.
       const auto has_ids = [&](const Record& record) {
         const auto has = [&](size_t i) {
-          return i < record.Width() && LooksLikeId(record.cells[i].text);
+          return i < record.width && LooksLikeId(record.cells[i].text);
         };
         return has(reading.columns->id) && has(reading.columns->other);
       };
@@ -138,17 +130,17 @@ std::optional<Reading> WithHeader(const Sample& sample, size_t at, const FileOpt
   if (!options.columns.empty()) reading.columns = ReadColumns(options.columns, options);
   if (!options.columns.empty() && !is_stated && !rows.empty() && AreNumberedAlike(header, rows[0]))
     reading.columns = HeaderOrRow(header.line);
-  Rank(reading, header.Width(), rows);
+  Rank(reading, header.width, rows);
   if (is_export && at == 0) reading.rank = {true, true, SIZE_MAX, 0};
   return reading;
 }
 
 /// Names for the columns of friendships without a header: two ids, then a state or a time.
 std::vector<std::string> NamesByValues(const Record& row) {
-  if (row.Width() < 2 || !LooksLikeId(row.cells[0].text) || !LooksLikeId(row.cells[1].text))
+  if (row.width < 2 || !LooksLikeId(row.cells[0].text) || !LooksLikeId(row.cells[1].text))
     return {};
   std::vector<std::string> names = {"a", "b"};
-  for (const Cell& cell : std::span(row.cells).first(row.Width()).subspan(2)) {
+  for (const Cell& cell : std::span(row.cells).first(row.width).subspan(2)) {
     // A number might be an id, behind the number of the row.
     constexpr size_t kDigitsOfTime = 9;
     const bool may_be_id = LooksLikeId(cell.text) && (cell.text.size() < kDigitsOfTime ||
@@ -163,33 +155,13 @@ std::vector<std::string> NamesByValues(const Record& row) {
   return names;
 }
 
-/// The columns of `firebase auth:export`, named as in its JSON, if `row` looks like its CSV.
-std::vector<std::string> NamesOfFirebase(const Record& row) {
-  constexpr size_t kColumnsMin = 23;
-  constexpr size_t kColumnsMax = 29;  // with the comma that ends a line
-  if (row.cells.size() < kColumnsMin || row.Width() > kColumnsMax ||
-      !IsAmong(Folded(row.cells[2].text), " true false "))
-    return {};
-  const std::string_view email = Trimmed(row.cells[1].text);
-  if (!email.empty() && email.find('@') == email.npos) return {};
-  std::vector<std::string> names = {"localId", "email",       "emailVerified", "passwordHash",
-                                    "salt",    "displayName", "photoUrl"};
-  for (const char* const provider : {"google", "facebook", "twitter", "github"})
-    for (const char* const part : {"rawId", "email", "displayName", "photoUrl"})
-      names.push_back(fmt::format("{}.{}", provider, part));
-  names.insert(names.end(),
-               {"createdAt", "lastSignedInAt", "phoneNumber", "disabled", "customAttributes"});
-  names.resize(std::min(names.size(), row.cells.size()));
-  return names;
-}
-
 std::optional<Reading> WithoutHeader(const Sample& sample, const FileOptions& options) {
   std::vector<std::string> names = options.columns;
   if (names.empty() && options.kind == Kind::kFriends && !sample.records.empty() &&
       LooksLikeId(sample.records[0].cells[0].text))
-    names = NamesByValues(*std::ranges::max_element(sample.records, {}, &Record::Width));
-  if (names.empty() && options.kind == Kind::kUsers && !sample.records.empty())
-    names = NamesOfFirebase(sample.records[0]);
+    names = NamesByValues(*std::ranges::max_element(sample.records, {}, &Record::width));
+  if (names.empty() && options.kind == Kind::kUsers)
+    names = NamesOfFirebase(CellsOfFirebase(sample.records));
   if (names.empty()) return std::nullopt;
   Reading reading{&sample, nullptr, ReadColumns(names, options), {}};
   Rank(reading, names.size(), sample.records);
@@ -211,9 +183,9 @@ std::optional<Reading> BestReading(const std::vector<Sample>& samples, const Fil
 
 /// Whether a space follows each separator of the header.
 bool IsPadded(const Record& header) {
-  return header.Width() > 1 &&
+  return header.width > 1 &&
          std::ranges::all_of(
-             std::span(header.cells).first(header.Width()).subspan(1), [](const Cell& cell) {
+             std::span(header.cells).first(header.width).subspan(1), [](const Cell& cell) {
                return cell.form != Cell::Form::kQuoted && cell.text.starts_with(' ');
              });
 }
@@ -222,9 +194,11 @@ bool IsPadded(const Record& header) {
 void ReadHead(std::string_view head, bool is_all, Layout& layout, std::string& separators) {
   const size_t end = std::min(head.find_first_of("\r\n"), head.size());
   layout.has_crlf = head.substr(end, 2) == "\r\n";
-  // MySQL writes the line break CR LF within a value as CR, backslash, LF.
-  layout.has_only_cr =
-      head.substr(end, 1) == "\r" && !layout.has_crlf && head.substr(end, 3) != "\r\\\n";
+  // MySQL does not escape CR, so it writes CR LF within a value as CR, backslash, LF. Where CR ends
+  // lines, LF occurs only in quotes.
+  layout.has_only_cr = head.substr(end, 1) == "\r" && !layout.has_crlf &&
+                       head.substr(end, 3) != "\r\\\n" &&
+                       (head.find('\n') == head.npos || head.find('"') != head.npos);
   const std::string_view text = Trimmed(head);
   layout.is_json = text.starts_with('{') ||
                    (text.starts_with('[') && Trimmed(text.substr(1)).find_first_of("{]") == 0) ||
@@ -274,18 +248,31 @@ bool MayBeHeader(const std::vector<Record>& records, const Columns& columns) {
   return false;
 }
 
-/// Auth0 puts an apostrophe before every string, and its ids begin with a provider: 'auth0|5f7c.
+/// Auth0 puts an apostrophe before every string, and most ids begin with a provider: 'auth0|5f7c.
 bool HasAuth0Ids(const Reading& reading, const Columns& columns) {
   const std::span<const Record> rows(reading.header + 1, &reading.sample->records.back() + 1);
+  const auto is_escaped_email = [](const Cell& cell) {
+    return cell.text.starts_with('\'') && cell.text.find('@') != cell.text.npos;
+  };
   for (size_t i = 0; i < columns.sources.size() && !rows.empty(); ++i) {
     if (i != columns.id && columns.sources[i] != "user_id") continue;
-    const auto has_id = [i](const Record& row) {
+    const auto has_id = [&](const Record& row) {
       return i < row.cells.size() && row.cells[i].text.starts_with('\'') &&
-             row.cells[i].text.find('|') != std::string::npos;
+             (row.cells[i].text.find('|') != std::string::npos ||
+              (row.cells[i].form == Cell::Form::kQuoted &&
+               std::ranges::any_of(row.cells, is_escaped_email)));
     };
     if (2 * std::ranges::count_if(rows, has_id) >= std::ssize(rows)) return true;
   }
   return false;
+}
+
+/// The fewest cells of a complete row. Some programs end every row with a separator.
+size_t UsualCells(std::span<const Record> rows, const Columns& columns) {
+  size_t cells = SIZE_MAX;
+  for (const Record& row : rows)
+    if (row.cells.size() >= columns.names.size()) cells = std::min(cells, row.cells.size());
+  return cells == SIZE_MAX ? columns.names.size() : cells;
 }
 
 void UseHeader(const Reading& reading, const FileOptions& options, Layout& layout) {
@@ -309,10 +296,18 @@ void UseHeader(const Reading& reading, const FileOptions& options, Layout& layou
   }
   layout.is_plain_csv =
       layout.apostrophes != Apostrophes::kNone || layout.columns.names.front() == kReasonColumn;
+  layout.cells_max = header.cells.size();
+  const std::span<const Record> rows(&header + 1, &reading.sample->records.back() + 1);
+  const size_t usual = UsualCells(rows, layout.columns);
+  if (usual <= layout.cells_max || layout.columns.names.front() == kReasonColumn) return;
+  layout.cells_max = usual;
+  if (usual > layout.columns.names.size())
+    layout.notes.emplace_back("the rows have more cells than the header; these must be empty");
 }
 
 Result<void> UseNoHeader(const std::vector<Record>& records, const FileOptions& options,
                          Layout& layout) {
+  layout.cells_max = UsualCells(records, layout.columns);
   if (records.empty()) return {};
   const uint64_t line = records.front().line;
   if (!options.has_no_header && !options.columns.empty() && MayBeHeader(records, layout.columns))
@@ -320,7 +315,8 @@ Result<void> UseNoHeader(const std::vector<Record>& records, const FileOptions& 
   layout.notes.push_back(fmt::format("there is no header; line {} is the first row", line));
   if (options.columns.empty() && options.kind == Kind::kUsers) {
     layout.notes.emplace_back("it is read as a Firebase export; --columns names other columns");
-    layout.is_plain_csv = true;
+    layout.is_plain_csv = layout.is_firebase = true;
+    layout.cells_max = CellsOfFirebase(records);
     layout.dialect.padded = records.front().cells[2].text.starts_with(' ');
   }
   return {};

@@ -29,14 +29,23 @@ struct JsonRow {
   std::string model;  // of Django
 };
 
+/// Whether values are nested so deeply that a recursive walk through them could overflow the stack.
+[[nodiscard]] bool IsJsonTooDeep(std::string_view json);
+[[nodiscard]] bool IsJson(std::string_view text);
+/// Whether a member of this name may be the list of rows, as in {"users": [...]}.
+[[nodiscard]] bool NamesRows(std::string_view member);
 /// Sets where the rows are in a JSON file that begins with `head`.
 void FindJsonRows(std::string_view head, Dialect& dialect);
 
 /// Sources in `map` such as `profile.email` become columns too.
-///   errors  kInvalid  the line is not a JSON object
+///   is_in_array  the file is an array of such objects; for the advice in an error
+///   errors       kInvalid  the line is not a JSON object, or one that holds many users
 [[nodiscard]] Result<JsonRow> ParseJsonLine(std::string_view line,
-                                            std::span<const Mapping> map = {});
+                                            std::span<const Mapping> map = {},
+                                            bool is_in_array = false);
 
+/// The same JSON, with \u escapes for all characters that could control a terminal.
+[[nodiscard]] std::string WithPrintableJson(std::string_view line);
 /// Appends a user as a line that ParseJsonLine reads back byte for byte.
 void AppendJsonUser(std::string& out, std::string_view id, std::span<const Field> fields);
 /// Appends a flat line. The names must be UTF-8.

@@ -9,6 +9,9 @@ namespace cloakroom::tables {
 
 enum class Kind : uint8_t { kUsers, kFriends };
 
+/// What the first user of a pair is to the second.
+enum class State : uint8_t { kFriends, kSent, kReceived };
+
 /// What 01/02/2024 means.
 enum class DateOrder : uint8_t { kUnknown, kDayFirst, kMonthFirst };
 /// What a time counts that is a plain number. kDays are those of a spreadsheet, from 1899-12-30.
@@ -43,6 +46,8 @@ struct FileOptions {
   bool keeps_case = false;  // of the names of fields
   bool any_ids = false;     // also those that look damaged
   TimeOptions times{};
+  std::optional<State> default_state{};  // of pairs without a state
+  std::string name{};                    // of the file; it may show that its rows are requests
 };
 
 }  // namespace cloakroom::tables

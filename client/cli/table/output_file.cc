@@ -7,9 +7,13 @@
 #include <cerrno>
 #include <cstring>
 
+#include "store/base/utf8.h"
+
 namespace cloakroom::tables {
 
+// A network share may refuse to remove or rename an open file.
 OutputFile::~OutputFile() {
+  file_.reset();
   if (!partial_path_.empty()) unlink(partial_path_.c_str());
 }
 
@@ -32,21 +36,29 @@ Result<void> OutputFile::Open() {
   }
   if (fd >= 0) file_.reset(fdopen(fd, "w"));
   if (file_ == nullptr) return Failed();
+  is_terminal_ = isatty(fd) != 0;
   return {};
 }
 
-Result<void> OutputFile::Write(std::string_view bytes) {
-  if (std::fwrite(bytes.data(), 1, bytes.size(), file_.get()) != bytes.size()) return Failed();
+Result<void> OutputFile::Write(std::string_view row) {
+  std::string printable;
+  if (is_terminal_) {
+    AppendPrintable(printable, row.substr(0, row.size() - 1));
+    printable += '\n';
+    has_escaped_ |= printable != row;
+    row = printable;
+  }
+  if (std::fwrite(row.data(), 1, row.size(), file_.get()) != row.size()) return Failed();
   return {};
 }
 
 Result<void> OutputFile::Close() {
-  if (std::fflush(file_.get()) != 0) return Failed();
-  if (!partial_path_.empty() &&
-      (fsync(fileno(file_.get())) != 0 || std::rename(partial_path_.c_str(), path_.c_str()) != 0))
+  const bool is_partial = !partial_path_.empty();
+  if (std::fflush(file_.get()) != 0 || (is_partial && fsync(fileno(file_.get())) != 0) ||
+      std::fclose(file_.release()) != 0 ||
+      (is_partial && std::rename(partial_path_.c_str(), path_.c_str()) != 0))
     return Failed();
   partial_path_.clear();
-  file_.reset();
   return {};
 }
 

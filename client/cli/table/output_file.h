@@ -18,10 +18,14 @@ class OutputFile {
 
   // The errors of these name the file.
   [[nodiscard]] Result<void> Open();
-  [[nodiscard]] Result<void> Write(std::string_view bytes);
+  /// Writes a row that ends with a line feed. A terminal gets other control characters as \xHH.
+  [[nodiscard]] Result<void> Write(std::string_view row);
   [[nodiscard]] Result<void> Close();
 
   [[nodiscard]] bool is_open() const { return file_ != nullptr; }
+  [[nodiscard]] bool is_terminal() const { return is_terminal_; }
+  /// Whether a terminal has got a row that differs from what a file would have.
+  [[nodiscard]] bool has_escaped() const { return has_escaped_; }
   [[nodiscard]] const std::string& path() const { return path_; }
 
  private:
@@ -30,6 +34,8 @@ class OutputFile {
   const std::string path_;
   std::string partial_path_;  // empty: nothing is to be renamed
   FilePtr file_;
+  bool is_terminal_ = false;
+  bool has_escaped_ = false;
 };
 
 }  // namespace cloakroom::tables

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/cli/table/row_shape.h"
 #include "store/base/utf8.h"
 
 namespace cloakroom::tables {
@@ -42,8 +43,10 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
     if (const Result<void> opened = file_.Open(); !opened)
       return Fail(Code::kIo, "{}; --refused selects another file", opened.error().message);
   }
-  if (layout_.is_json)
-    return file_.Write(fmt::format("{} {}\n{}\n", kReasonColumn, printable, text));
+  if (layout_.is_json) {
+    TRY_VOID(file_.Write(fmt::format("{} {}\n", kReasonColumn, printable)));
+    return file_.Write(fmt::format("{}\n", text));
+  }
 
   // The new reason replaces that of an earlier import.
   const std::vector<std::string>& names = layout_.columns.names;
@@ -62,12 +65,17 @@ Result<void> RefusedRows::Add(std::string_view text, std::string_view reason) {
       AppendCsvCell(out += ',', name);
     }
     if (is_export) AppendCsvCell(out += ',', kExportColumn);
-    out += '\n';
+    TRY_VOID(file_.Write(out += '\n'));
+    out.clear();
   }
   AppendCsvCell(out, printable);
   Record record;
   (void)splitter_.Split(text, /*is_all=*/true, record);
+  if (layout_.is_firebase) RestoreFirebaseQuotes(record);
   if (!is_export) UnescapeCells(layout_.apostrophes, record);
+  // A row with surplus cells keeps them, so that it is refused again until it is corrected.
+  if (record.cells.size() <= layout_.cells_max && record.width <= names.size())
+    record.cells.resize(std::min(record.cells.size(), names.size()));
   for (size_t i = first; i < record.cells.size(); ++i)
     AppendCsvCell(out += ',', record.cells[i].text);
   return file_.Write(out += '\n');

@@ -22,12 +22,6 @@ void TakeQuotedCell(void* bytes, size_t size, void* taker) {
 
 }  // namespace
 
-size_t Record::Width() const {
-  size_t width = cells.size();
-  while (width > 0 && Trimmed(cells[width - 1].text).empty()) --width;
-  return width;
-}
-
 std::string_view Trimmed(std::string_view text) {
   constexpr std::string_view kNoBreakSpace = "\xC2\xA0";
   const auto is_blank = [](char c) { return c == ' ' || c == '\t' || c == '\r' || c == '\n'; };
@@ -77,6 +71,8 @@ std::optional<size_t> Splitter::Split(std::string_view text, bool is_all, Record
   const std::string_view rest = text.substr(at);
   if (!is_all && (rest.empty() || rest == "\r")) return std::nullopt;
   record.cells.resize(count);
+  while (count > 0 && Trimmed(record.cells[count - 1].text).empty()) --count;
+  record.width = count;
   record.text = text.substr(0, at);
   return at + (rest.starts_with("\r\n") ? 2 : std::min<size_t>(rest.size(), 1));
 }

@@ -43,9 +43,10 @@ struct Record {
   std::vector<Cell> cells;
   std::string_view text;  // as in the file, without its line end
   uint64_t line = 0;      // on which it begins, from 1
-
-  /// The number of cells up to the last one that is not blank.
-  [[nodiscard]] size_t Width() const;
+  size_t width = 0;       // the number of cells up to the last one that is not blank
+  // Without quotes and escapes, a line break in a value leaves a line that is no row.
+  bool precedes_fragment = false;
+  bool follows_fragment = false;
 };
 
 /// `text` without the spaces, tabs, line ends and no-break spaces at its ends.

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/cli/table/dialect.h"
 #include "client/cli/table/friend_columns.h"
 #include "client/cli/table/records.h"
+#include "client/cli/table/row_shape.h"
 #include "store/base/utf8.h"
+#include "store/rows/user_row.h"
 
 namespace cloakroom::tables {
 namespace {
@@ -43,6 +44,7 @@ Result<void> TableFile::Check(Take take) {
       return Fail(Code::kInvalid, "{}: there is no such column among {}",
                   MapOption(options_.map[i].source, options_.map[i].field), mapping_);
   if (has_rows_) AddNotes();
+  TRY_VOID(SettleMissingStates());
   return options_.times.order == DateOrder::kUnknown ? SettleDateOrder() : Result<void>();
 }
 
@@ -111,6 +113,28 @@ void TableFile::AddNotes() {
       "no row has a time, so --dates, --time-unit and --zone have no effect");
 }
 
+/// A request that is read as a friendship shows private data to somebody who was never accepted.
+Result<void> TableFile::SettleMissingStates() {
+  if (options_.default_state && first_stateless_line_ == 0 && has_rows_)
+    layout_.notes.emplace_back("no row lacks a state, so --default-state has no effect");
+  if (options_.default_state || first_stateless_line_ == 0) return {};
+  std::string doubt = has_stated_friends_ ? "other rows say that they are friendships" : "";
+  std::vector<std::string_view> names(sources_.begin(), sources_.end());
+  names.insert(names.end(), {layout_.model, options_.name});
+  if (const auto found = std::ranges::find_if(names, SuggestsRequests); found != names.end())
+    doubt = fmt::format("the name {} suggests requests", Quoted(*found));
+  if (!doubt.empty())
+    return Fail(Code::kInvalid,
+                "line {} has no state, and {}; specify what such rows are with --default-state "
+                "sent or --default-state friends",
+                first_stateless_line_, doubt);
+  layout_.notes.push_back(
+      fmt::format("rows without a state, such as line {}, are read as accepted friendships; for "
+                  "open requests, use --default-state sent",
+                  first_stateless_line_));
+  return {};
+}
+
 Result<void> TableFile::SettleDateOrder() {
   const auto first = [this](OrderShown shown) -> const std::string& {
     return first_dates_[static_cast<size_t>(shown)];
@@ -163,12 +187,11 @@ Result<void> TableFile::Read(Take take) {
 /// Files that were joined have their header more than once.
 bool TableFile::RepeatsHeader(const Record& record) const {
   const std::vector<std::string>& names = layout_.columns.sources;
-  const size_t id = layout_.columns.id;
-  if (layout_.header_line == 0 || record.cells.size() < names.size() ||
-      Trimmed(record.cells[id].text).size() != names[id].size())
-    return false;
+  if (layout_.header_line == 0 || record.cells.size() < names.size()) return false;
   for (size_t i = 0; i < names.size(); ++i)
-    if (Folded(record.cells[i].text) != Folded(names[i])) return false;
+    if (Trimmed(record.cells[i].text).size() != names[i].size() ||
+        Folded(record.cells[i].text) != Folded(names[i]))
+      return false;
   return true;
 }
 
@@ -176,36 +199,22 @@ tl::unexpected<Error> TableFile::Fault(size_t column, std::string_view what) con
   return Fail(Code::kInvalid, ", {}: {}", layout_.columns.Describe(column), what);
 }
 
-Result<void> TableFile::CheckCells(const Record& record) const {
-  const std::vector<std::string>& names = layout_.columns.sources;
-  for (size_t i = 0; i < record.cells.size(); ++i)
-    if (record.cells[i].form == Cell::Form::kUnclosed)
-      return Fault(
-          i, "its quote is not closed, as if the file was truncated; --quotes no reads it as text");
-  if (record.cells.size() < names.size())
-    return Fault(record.cells.size(), fmt::format("the row ends after {} of {} columns",
-                                                  record.cells.size(), names.size()));
-  const bool is_valid = !text_.marks().invalid || IsUtf8(record.text);
-  for (size_t i = 0; i < record.cells.size(); ++i) {
-    const std::string& text = record.cells[i].text;
-    if ((i >= names.size() || names[i].empty()) && !Trimmed(text).empty())
-      return Fault(i, "there is a value, but the header has no name for it");
-    if (!is_valid && !IsUtf8(text))
-      return Fault(i, fmt::format("it is not valid {}; try --encoding", text_.encoding()));
-  }
-  return {};
-}
-
 Result<bool> TableFile::ReadCells(Record& record) {
   if (RepeatsHeader(record)) return false;
-  TRY_VOID(CheckCells(record));
+  if (const auto misfit = FindMisfit(record, layout_)) return Fault(misfit->column, misfit->what);
+  const bool is_valid = !text_.marks().invalid || IsUtf8(record.text);
+  for (size_t i = 0; !is_valid && i < record.cells.size(); ++i)
+    if (!IsUtf8(record.cells[i].text))
+      return Fault(i, fmt::format("it is not valid {}; try --encoding", text_.encoding()));
+  if (layout_.is_firebase) RestoreFirebaseQuotes(record);
   UnescapeCells(layout_.apostrophes, record);
   return true;
 }
 
 Result<bool> TableFile::ReadJsonCells(Record& record) {
   if (record.text.starts_with(kReasonColumn)) return false;
-  Result<JsonRow> json = ParseJsonLine(record.text, options_.map);
+  Result<JsonRow> json =
+      ParseJsonLine(record.text, options_.map, layout_.dialect.json_depth == size_t{1});
   if (!json) return Fail(Code::kInvalid, ": {}", json.error().message);
   if (json->model.empty() != layout_.model.empty())
     return Fail(Code::kInvalid, ": the file mixes Django's objects with others");
@@ -245,6 +254,13 @@ Result<void> TableFile::ReadRow(const Record& record, Row& row) {
     else
       row.fields.emplace_back(columns.names[column], cell.text);
   }
+  // No stored field has a longer name, and a header may be far larger than its rows.
+  std::erase_if(row.absent, [](std::string_view name) { return name.size() > kUserRowBytesMax; });
+  size_t bytes = 0;
+  for (const auto& [name, value] : row.fields) bytes += name.size() + value.size();
+  if (bytes > kUserRowBytesMax)
+    return Fail(Code::kInvalid, ": TOOBIG its fields have {} bytes, the limit is {}", bytes,
+                kUserRowBytesMax);
   return {};
 }
 
@@ -280,18 +296,21 @@ Result<void> TableFile::ReadPair(const Record& record, Row& row) {
     if (is_ambiguous_) return Fault(column, Quoted(value) + " " + UnknownColumnAdvice(columns));
   }
   const std::string_view word = KnownValue(record, columns.state);
-  const std::optional<State> state = ParseState(word);
+  const std::optional<State> state =
+      word.empty() ? options_.default_state.value_or(State::kFriends) : ParseState(word);
   if (!state)
     return Fault(columns.state,
                  Quoted(word) + " is not a state, must be friends, sent or received");
-  if (*state == State::kSent && !columns.shows_sender && Folded(word) != "sent") {
+  if (*state != State::kFriends && !columns.shows_sender && Folded(word) != NameOf(*state)) {
     is_ambiguous_ = true;
-    return Fault(columns.state,
+    return Fault(word.empty() ? columns.id : columns.state,
                  fmt::format("the sender of this request is unknown; specify it with {} or {}",
                              MapOption(columns.sources[columns.id], "a"),
                              MapOption(columns.sources[columns.other], "a")));
   }
   row.state = *state;
+  if (word.empty() && first_stateless_line_ == 0) first_stateless_line_ = row.line;
+  has_stated_friends_ |= !word.empty() && row.state == State::kFriends;
   row.since.reset();
   const std::string_view written = KnownValue(record, columns.since);
   if (written.empty()) return {};

@@ -44,8 +44,8 @@ class TableFile {
   [[nodiscard]] static Result<TableFile> Open(TextFile text, FileOptions options);
 
   /// The first pass. It decides the order of day and month, so its rows may have a wrong `since`.
-  ///   errors  kInvalid  the dates do not show that order, a mapping is ambiguous, or --map names
-  ///   no column
+  ///   errors  kInvalid  the dates do not show that order, a mapping or a missing state is
+  ///                     ambiguous, or --map names no column
   [[nodiscard]] Result<void> Check(Take take);
   /// A later pass. A row is valid during its call of `take`.
   [[nodiscard]] Result<void> Read(Take take);
@@ -63,12 +63,12 @@ class TableFile {
   // ReadCells and ReadJsonCells return whether the record is a row.
   [[nodiscard]] Result<bool> ReadCells(Record& record);
   [[nodiscard]] Result<bool> ReadJsonCells(Record& record);
-  [[nodiscard]] Result<void> CheckCells(const Record& record) const;
   [[nodiscard]] Result<void> ReadRow(const Record& record, Row& row);
   [[nodiscard]] Result<void> ReadPair(const Record& record, Row& row);
   [[nodiscard]] Result<std::string_view> ReadId(const Record& record, size_t column);
   [[nodiscard]] tl::unexpected<Error> Fault(size_t column, std::string_view what) const;
   [[nodiscard]] bool RepeatsHeader(const Record& record) const;
+  [[nodiscard]] Result<void> SettleMissingStates();
   [[nodiscard]] Result<void> SettleDateOrder();
   void NoteColumns();
   void NoteValues(const Row& row);
@@ -90,6 +90,8 @@ class TableFile {
   bool has_email_ = false;
   bool has_username_ = false;
   bool has_since_ = false;
+  bool has_stated_friends_ = false;
+  uint64_t first_stateless_line_ = 0;  // 0: every pair has a state
   // What this pass has met.
   std::array<std::string, 5> first_dates_;  // place and text, by OrderShown
   uint64_t numbers_ = 0;                    // among the ids

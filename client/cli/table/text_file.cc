@@ -1,6 +1,7 @@
 #include "client/cli/table/text_file.h"
 
 #include <absl/strings/ascii.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -46,8 +47,11 @@ std::string EncodingOfHead(std::string_view head) {
 }  // namespace
 
 Result<FilePtr> TemporaryFile() {
-  const char* const folder = std::getenv("TMPDIR");
-  std::string path = fmt::format("{}/cloakroom-XXXXXX", folder == nullptr ? "/tmp" : folder);
+  const char* const variable = std::getenv("TMPDIR");
+  const char* const folder = variable == nullptr ? "/tmp" : variable;
+  if (const int fd = open(folder, O_TMPFILE | O_RDWR, 0600); fd >= 0)
+    return FilePtr(fdopen(fd, "w+"));
+  std::string path = fmt::format("{}/cloakroom-XXXXXX", folder);  // for other file systems
   const int fd = mkstemp(path.data());
   if (fd < 0) return Fail(Code::kIo, "cannot create {}: {}", path, std::strerror(errno));
   unlink(path.c_str());
@@ -156,10 +160,11 @@ Result<bool> TextFile::Read(std::string& out) {
   const size_t before = out.size();
   TRY(const bool has_more, ReadBytes(converter_ == nullptr ? out : unconverted_));
   if (converter_ != nullptr) Convert(!has_more, out);
-  while (is_first && std::string_view(out).substr(before).starts_with(kUtf8Mark)) {
-    out.erase(before, kUtf8Mark.size());
-    has_byte_order_mark_ = true;
-  }
+  size_t end = before;
+  while (is_first && std::string_view(out).substr(end).starts_with(kUtf8Mark))
+    end += kUtf8Mark.size();
+  has_byte_order_mark_ |= end > before;
+  out.erase(before, end - before);
   return has_more;
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "client/cli/table/columns.h"
+#include "client/cli/table/splitter.h"
 #include "store/base/number.h"
 
 namespace cloakroom::tables {
@@ -60,10 +61,16 @@ std::string_view NameOf(State state) {
 
 std::optional<State> ParseState(std::string_view text) {
   const std::string word = Folded(text);
-  if (IsOneOf(word, {"", "friends", "friend", "accepted", "confirmed"})) return State::kFriends;
+  if (IsOneOf(word, {"friends", "friend", "accepted", "confirmed"})) return State::kFriends;
   if (IsOneOf(word, {"sent", "pending", "requested", "asked"})) return State::kSent;
   if (word == "received") return State::kReceived;
   return std::nullopt;
+}
+
+bool LooksLikeId(std::string_view text) {
+  text = Trimmed(text);
+  const auto is_of_uuid = [](char c) { return absl::ascii_isxdigit(c) || c == '-'; };
+  return IsDigits(text) || (text.size() >= 24 && std::ranges::all_of(text, is_of_uuid));
 }
 
 int64_t SequenceValueOf(std::string_view id) {

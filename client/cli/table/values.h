@@ -4,16 +4,17 @@
 #include <optional>
 #include <string_view>
 
-namespace cloakroom::tables {
+#include "client/cli/table/options.h"
 
-/// What the first user of a pair is to the second.
-enum class State : uint8_t { kFriends, kSent, kReceived };
+namespace cloakroom::tables {
 
 /// The word of the server.
 [[nodiscard]] std::string_view NameOf(State state);
-/// Reads the server's words, and those that other tables have for them. Empty means friends.
+/// Reads the server's words, and those that other tables have for them.
 [[nodiscard]] std::optional<State> ParseState(std::string_view text);
 
+/// Whether the text is a number or a UUID, and so hardly the name of a column.
+[[nodiscard]] bool LooksLikeId(std::string_view text);
 /// The value of an id that a sequence could hand out, or 0.
 [[nodiscard]] int64_t SequenceValueOf(std::string_view id);
 

@@ -5,7 +5,9 @@ and over shards."""
 import csv
 import io
 import json
+import os
 import pathlib
+import pty
 import shutil
 import subprocess
 import tempfile
@@ -226,6 +228,32 @@ class OneServer(TableCase):
         self.assertRegex(said, "line 5, column 3(.|\n)*refused 1 row")
         self.assertEqual(self.client.call("FRIEND.CHECK", "web", 1, 2, 3, 4),
                          [b"sent", b"sent", b"friends"])
+
+    def test_requests_without_a_state_do_not_become_friendships(self) -> None:
+        text = "id,sender_id,receiver_id\n7,1,2\n"
+        self.assertIn("--default-state", self.load("friends", text, code=1))
+        self.load("friends", text, "--default-state", "sent")
+        self.assertEqual(self.client.call("FRIEND.CHECK", "web", 1, 2), [b"sent"])
+        self.assertIn("as accepted friendships", self.load("friends", "a,b\n1,3\n"))
+
+    def test_a_shifted_row_is_refused_until_it_is_corrected(self) -> None:
+        self.load("users", "id,name,bio\n1,a,,\n2,b,c,,\n1,x,,\n", code=1)
+        refused = (self.folder / "in.csv.refused").read_text(encoding="utf-8")
+        self.assertIn("imported 1 user", self.load("users", refused.replace(",1,x", ",3,x"), code=1))
+        self.assertEqual([self.user(2), self.user(3)], [None, {"name": "x"}])
+
+    def test_only_a_terminal_gets_control_characters_escaped(self) -> None:
+        value = "é\x1b[2J\x7f\x9b\u202e"
+        self.client.call("USER.CREATE", "web", 1, "FIELDS", 1, "v", value)
+        self.assertIn(value, self.table("export", "users", "web", "--csv"))
+        for words, shown in (((), r"é\u001b[2J\u007f\u009b\u202e"),
+                             (("--csv",), r"é\x1b[2J\x7f\xc2\x9b\xe2\x80\xae")):
+            screen, terminal = pty.openpty()
+            self.addCleanup(os.close, terminal)
+            subprocess.run(self.command("export", "users", "web", *words), stdout=terminal,
+                           stderr=subprocess.DEVNULL, timeout=300, check=True)
+            with open(screen, encoding="utf-8") as lines:
+                self.assertIn(shown, next(line for line in lines if "é" in line))
 
     def test_an_ambiguous_date_stops_the_import_before_it_writes(self) -> None:
         text = "a,b,since\n1,2,2024-01-01\n1,3,07/01/2024\n"

@@ -1,5 +1,6 @@
 #include "client/cli/table/table_file.h"
 
+#include <fmt/ranges.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -269,6 +270,84 @@ TEST(TableFileTest, KeycloakRealmIsNotAUser) {
     EXPECT_EQ(RowsOf(fmt::format(R"({{"id":"r","realm":"shop","{}":[{{"id":"a"}}]}})", list)),
               "<line 1: it is a Keycloak realm. Extract its users with: jq .users FILE>");
   EXPECT_EQ(RowsOf(R"({"id":"a","realm":"shop"})"), "<a realm=shop>");
+}
+
+TEST(TableFileTest, AnObjectThatListsUsersIsNotAUser) {
+  EXPECT_THAT(RowsOf(R"([{"id":"r","realm":"shop","sslRequired":"all"}])"),
+              HasSubstr("jq '.[].users' FILE"));
+  for (const char* const file :
+       {R"({"id":1,"users":[{"id":2}]})", R"({"id":1,"members":[{"id":2,"email":"a"}]})",
+        "{\"id\":1,\"users\":[\n{\"id\":2}\n]}"})
+    EXPECT_THAT(RowsOf(file), HasSubstr("it holds a list of users")) << file;
+  EXPECT_EQ(RowsOf(R"({"id":1,"users":[{}]})", {.map = {{"users", "users"}}}), "<1 users=[{}]>");
+  EXPECT_THAT(RowsOf(R"({"users":[{"id":1}]} {"id":2})"), HasSubstr("not all rows are in"));
+  // SQLite repeats a name for a join.
+  EXPECT_THAT(RowsOf(R"([{"id":1,"id":2}])"), HasSubstr("has the name of column 1"));
+}
+
+/// A line as firebase-tools joins it, with `text` in one column.
+std::string FirebaseLine(size_t columns, std::string id, size_t column, std::string text) {
+  std::vector<std::string> cells(columns);
+  cells[0] = std::move(id);
+  cells[2] = "true";
+  cells[23] = "5";
+  cells[column] = std::move(text);
+  return fmt::format("{},\n", fmt::join(cells, ","));
+}
+
+TEST(TableFileTest, FirebaseRowsAreReadExactlyOrRefused) {
+  EXPECT_EQ(RowsOf(FirebaseLine(52, "x", 28, "7") + FirebaseLine(52, "y", 50, "\"a,\nb\"")),
+            "<x emailverified=true createdat=5 apple.rawid=7>"
+            "<y emailverified=true createdat=5 yahoo.displayname=a,\nb>");
+  EXPECT_THAT(RowsOf(FirebaseLine(28, "x", 5, R"("Bo")")), HasSubstr(R"(displayname="Bo" )"));
+  const std::vector<std::pair<size_t, const char*>> damages = {
+      {5, "a\nb"},     {5, R"("a", b")"},        {6, "data:image/png;base64,AA"},
+      {22, "w_1,100"}, {27, R"({"a":1,"b":2})"}, {27, R"("{""a"":""\"""}")"}};
+  for (const size_t columns : {28, 52})
+    for (const auto& [column, text] : damages) {
+      const std::string rows =
+          RowsOf(FirebaseLine(columns, "x", column, text) + FirebaseLine(columns, "y", 1, ""));
+      EXPECT_THAT(rows, StartsWith("<line 1, ")) << text;
+      EXPECT_THAT(rows, testing::EndsWith("as JSON><y emailverified=true createdat=5>")) << text;
+    }
+  EXPECT_THAT(RowsOf(FirebaseLine(52, "x", 31, "a,b")), StartsWith("<line 1, "));
+  EXPECT_THAT(RowsOf(FirebaseLine(28, "x", 5, "\"Bo") + FirebaseLine(28, "y", 5, "Al\"")),
+              StartsWith("<line 1, column 6"));
+}
+
+// SQLite's lists neither quote nor escape.
+TEST(TableFileTest, ShiftedAndMergedCellsAreReadExactlyOrRefused) {
+  EXPECT_THAT(RowsOf("id|v|w\n1|a|b|\n2|c|\n"), StartsWith("<line 2, column 4: the row has 4"));
+  EXPECT_EQ(RowsOf("id,v\n1,a,\n2,b,\n"), "<1 v=a><2 v=b>");
+  for (const char* const rest : {"b", "\nb", "b|c"})
+    EXPECT_THAT(RowsOf(fmt::format("id|v|w\n1|x|a\n{}\n2|y|z\n", rest)),
+                testing::MatchesRegex("<line 2, column 3 .*line break.*<2 v=y w=z>"));
+  EXPECT_THAT(RowsOf("v|id\na\nb|1\n"), HasSubstr("<line 3, column 1 (v): the previous line"));
+  EXPECT_EQ(RowsOf("id|v\n1|\"a\n2|b\"\n"), "<1 v=\"a><2 v=b\">");
+  EXPECT_THAT(RowsOf("1,\"a\n2,b\"\n", {.columns = {"id", "v"}}), HasSubstr("enclose other rows"));
+  EXPECT_EQ(RowsOf("id,v\n1,\"a\n2,b\"\n"), "<1 v=a\n2,b>");
+  EXPECT_EQ(RowsOf("1\ta\rb\n2\tc\n", {.columns = {"id", "v"}}), "<1 v=a\rb><2 v=c>");
+}
+
+TEST(TableFileTest, AMissingStateIsNotGuessedIfRowsMayBeRequests) {
+  for (const char* const file :
+       {"senderId,receiverId\n1,2\n", "request_id,a,b\n9,1,2\n", "a,b,status\n1,2,\n3,4,accepted\n",
+        R"([{"a":1,"b":2},{"a":3,"b":4,"state":"friends"}])",
+        R"({"model":"app.friendrequest","pk":9,"fields":{"from_user":1,"to_user":2}})"}) {
+    EXPECT_THAT(PairsOf(file), HasSubstr("--default-state")) << file;
+    EXPECT_THAT(RowsOf(file, {.kind = Kind::kFriends, .default_state = State::kSent}),
+                StartsWith("<1 2 sent>"));
+  }
+  EXPECT_THAT(RowsOf("a,b\n1,2\n", {.kind = Kind::kFriends, .name = "invitations.csv"}),
+              HasSubstr("--default-state"));
+}
+
+// If any step were quadratic, these rows would take minutes.
+TEST(TableFileTest, WideRowsTakeLinearTime) {
+  std::string members;
+  for (int i = 0; i < 100'000; ++i) members += fmt::format(R"("m{}":{{}},)", i);
+  EXPECT_THAT(RowsOf(R"({"id":1,"v":{)" + members + R"("z":0}})"), HasSubstr("TOOBIG"));
+  EXPECT_THAT(RowsOf("{" + members + R"("id":1})"), HasSubstr("TOOBIG"));
 }
 
 TEST(TableFileTest, RequestsKeepTheirWords) {
