@@ -194,8 +194,8 @@ endforeach()
 target_link_libraries(follow_tool PRIVATE cloakroom_malloc)
 add_executable(link_tool e2e/link_tool.cc)
 target_link_libraries(link_tool PRIVATE cloakroom_client)
-# What tests preload into a server: a wall clock that they set, faulty disks, and a host name.
-foreach(stand_in clock_step lost_writes stalled_disk two_addresses)
+# What tests preload: a wall clock that they set, faulty disks, an SMB share, and a host name.
+foreach(stand_in clock_step lost_writes network_share stalled_disk two_addresses)
   add_library(${stand_in} MODULE e2e/${stand_in}.cc)
   target_compile_options(${stand_in} PRIVATE -fno-sanitize=thread)
   set_target_properties(${stand_in} PROPERTIES

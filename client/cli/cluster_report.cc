@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "client/cli/table/json_lines.h"
 #include "client/cli/words/text_layout.h"
 #include "store/base/hash.h"
 
@@ -16,6 +17,11 @@ using nlohmann::json;
 
 constexpr uint64_t kDefaultFailoverTimeoutMs = 500;
 constexpr size_t kShownIdDigits = 16;  // the others are 0
+
+/// Values are copied recursively, so a reply that is nested too deeply counts as null.
+json ParseReply(std::string_view text) {
+  return tables::IsJsonTooDeep(text) ? json() : json::parse(text, nullptr, false);
+}
 
 /// The member `name` of an object, or null if there is none.
 json Member(const json& object, const char* name) {
@@ -142,7 +148,7 @@ bool ClusterReport::SeparatesFriends() const {
 }
 
 Result<ClusterReport> ReadClusterReport(std::string_view text) {
-  const json object = json::parse(text, nullptr, false);
+  const json object = ParseReply(text);
   if (!object.is_object())
     return Fail(Code::kUnavailable, "CLUSTER STATUS did not return a JSON object");
   ClusterReport report;
@@ -230,7 +236,7 @@ std::string ClusterTables(const ClusterReport& report) {
 }
 
 std::string LocationText(std::string_view reply) {
-  const json location = json::parse(reply, nullptr, false);
+  const json location = ParseReply(reply);
   const uint64_t slot = Number(location, "slot");
   std::vector<TextRow> rows = {
       {"slot", std::to_string(slot)},
@@ -250,7 +256,7 @@ std::string LocationText(std::string_view reply) {
 }
 
 std::string PlanText(std::string_view reply) {
-  const json plan = json::parse(reply, nullptr, false);
+  const json plan = ParseReply(reply);
   const auto cell = [](const json& object, const char* name) {
     return std::to_string(Number(object, name));
   };

@@ -9,6 +9,7 @@
 #include <memory>
 #include <numeric>
 #include <optional>
+#include <set>
 
 #include "client/cli/backup/staging_folder.h"
 #include "client/cli/table/text_file.h"
@@ -83,17 +84,27 @@ Result<void> VerifyFile(const std::string& path, const Manifest::File& file, Dep
   return {};
 }
 
+Result<void> VerifyFiles(const Backup& backup, Depth depth) {
+  if (!backup.manifest) return tl::unexpected(backup.manifest.error());
+  std::string damage;
+  for (const Manifest::File& file : backup.manifest->files)
+    if (const Result<void> intact = VerifyFile(backup.PathOf(file), file, depth); !intact)
+      damage.append(damage.empty() ? "" : "; ").append(intact.error().message);
+  if (!damage.empty()) return Fail(Code::kDamaged, "{}", damage);
+  return {};
+}
+
 /// Whether the folder is as `backup create` has named it, and nobody has added to it.
 bool IsPrunable(const Backup& backup) {
   std::error_code error;
   if (!backup.manifest || fs::path(backup.path).filename() != FolderName(backup.created_ms) ||
       fs::is_symlink(backup.path, error))
     return false;
+  std::set<std::string> own = {std::string(kManifestName)};
+  for (const Manifest::File& file : backup.manifest->files) own.insert(file.name());
   const auto names = ListDirectory(backup.path);
-  return names && std::ranges::all_of(*names, [&backup](const std::string& name) {
-           return name == kManifestName ||
-                  std::ranges::count(backup.manifest->files, name, &Manifest::File::name) > 0;
-         });
+  return names && std::ranges::all_of(
+                      *names, [&own](const std::string& name) { return own.contains(name); });
 }
 
 uint64_t EntriesOf(const Manifest& manifest) {
@@ -125,11 +136,17 @@ Result<std::vector<Backup>> ListBackups(const std::string& directory) {
 }
 
 Result<Backup> FindBackup(const std::string& path) {
-  if (auto backup = OpenBackup(path)) return *std::move(backup);
-  TRY(std::vector<Backup> all, ListBackups(path));
-  if (all.empty())
-    return Fail(Code::kNotFound, "{} has no {}, and contains no backup", path, kManifestName);
-  return std::move(all.front());
+  std::optional<Backup> backup = OpenBackup(path);
+  if (backup && backup->manifest) return *std::move(backup);
+  // A stray manifest.json does not hide the backups beside it.
+  Result<std::vector<Backup>> all = ListBackups(path);
+  if (all && !all->empty()) {
+    all->front().newest_of = path;
+    return std::move(all->front());
+  }
+  if (backup) return *std::move(backup);
+  TRY_VOID(all);
+  return Fail(Code::kNotFound, "{} has no {}, and contains no backup", path, kManifestName);
 }
 
 Result<std::string> HashFile(const std::string& path) {
@@ -145,13 +162,14 @@ Result<std::string> HashFile(const std::string& path) {
 }
 
 Result<void> VerifyBackup(const Backup& backup, Depth depth) {
-  if (!backup.manifest) return tl::unexpected(backup.manifest.error());
-  std::string damage;
-  for (const Manifest::File& file : backup.manifest->files)
-    if (const Result<void> intact = VerifyFile(backup.PathOf(file), file, depth); !intact)
-      damage.append(damage.empty() ? "" : "; ").append(intact.error().message);
-  if (!damage.empty()) return Fail(Code::kDamaged, "{}", damage);
-  return {};
+  Result<void> intact = VerifyFiles(backup, depth);
+  if (intact || backup.newest_of.empty()) return intact;
+  for (const Backup& other : ListBackups(backup.newest_of).value_or(std::vector<Backup>())) {
+    if (other.path == backup.path || !VerifyFiles(other, depth)) continue;
+    intact.error().message += "; the newest intact backup is " + other.path;
+    break;
+  }
+  return intact;
 }
 
 Result<void> PruneBackups(const std::string& directory, const Backup& newest, uint32_t keep,
@@ -163,14 +181,16 @@ Result<void> PruneBackups(const std::string& directory, const Backup& newest, ui
     return !IsPrunable(backup) || backup.created_ms >= newest.created_ms ||
            backup.manifest->cluster != newest.manifest->cluster;
   });
+  Result<void> pruned;
   uint32_t kept = 1;
   uint32_t kept_with_data = 1;
   for (const Backup& backup : others) {
     if (HasLostData(*backup.manifest, *newest.manifest)) {
       say(fmt::format("warning: {} is kept, because its data seems to be lost", backup.path));
     } else if ((is_empty(backup) ? kept : kept_with_data) >= keep) {
-      TRY_VOID(StagingFolder::Discard(backup.path));
-      say("deleted " + backup.path);
+      const Result<void> deleted = StagingFolder::Discard(backup.path);
+      say(deleted ? "deleted " + backup.path : "warning: " + deleted.error().message);
+      if (!deleted) pruned = Fail(Code::kIo, "not all old backups could be deleted");
     } else if (const Result<void> intact = VerifyBackup(backup); !intact) {
       say(fmt::format("warning: {} is damaged: {}", backup.path, intact.error().message));
     } else {
@@ -178,7 +198,7 @@ Result<void> PruneBackups(const std::string& directory, const Backup& newest, ui
       if (!is_empty(backup)) ++kept_with_data;
     }
   }
-  return {};
+  return pruned;
 }
 
 }  // namespace cloakroom::backups

@@ -14,6 +14,7 @@ struct Backup {
   std::string path;
   TimeMs created_ms = 0;      // from the manifest, or else from the name; 0: unknown
   Result<Manifest> manifest;  // or why it cannot be read
+  std::string newest_of{};    // the directory from which FindBackup has picked it, if any
 
   [[nodiscard]] std::string PathOf(const Manifest::File& file) const {
     return path + '/' + file.name();
@@ -30,7 +31,7 @@ struct Backup {
 
 enum class Depth : uint8_t { kSizes, kChecksums };
 /// Checks that the manifest can be read, and that the files match it. The error names all that
-/// do not.
+/// do not. If the backup was picked as the newest, it also names the newest intact one.
 [[nodiscard]] Result<void> VerifyBackup(const Backup& backup, Depth depth = Depth::kChecksums);
 /// The SHA-256 of a file, in hexadecimal.
 [[nodiscard]] Result<std::string> HashFile(const std::string& path);
@@ -38,6 +39,7 @@ enum class Depth : uint8_t { kSizes, kChecksums };
 /// Deletes the backups in `directory` that `keep` newer, intact ones supersede. `newest` is the
 /// first of those. Backups from before a loss of data stay, as do renamed ones
 /// and those of another cluster. `say` gets a line for each deleted, spared or damaged backup.
+///   errors  kIo  a backup could not be deleted; the others were
 [[nodiscard]] Result<void> PruneBackups(const std::string& directory, const Backup& newest,
                                         uint32_t keep, FunctionRef<void(const std::string&)> say);
 

@@ -150,6 +150,7 @@ Result<Backup> FetchBackup(Link& link, const std::string& directory, TimeMs show
   TRY_VOID(DecodeManifest(text));
   TRY_VOID(manifest_file->WriteNow(0, text));
   TRY_VOID(manifest_file->SyncNow());
+  manifest_file.reset();
   TRY(backup.path, folder.Publish(FolderName(backup.created_ms)));
   return backup;
 }

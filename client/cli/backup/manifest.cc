@@ -1,8 +1,10 @@
 #include "client/cli/backup/manifest.h"
 
+#include <algorithm>
 #include <charconv>
 #include <nlohmann/json.hpp>
 
+#include "client/cli/table/json_lines.h"
 #include "store/base/format.h"
 #include "store/base/sha256.h"
 
@@ -13,6 +15,7 @@ using Json = nlohmann::json;
 
 constexpr uint64_t kManifestFormat = 1;
 constexpr uint64_t kTimeLimitMs = uint64_t{1} << 47;
+constexpr int64_t kManifestValuesMax = 1'000'000;  // each takes about 100 bytes once it is parsed
 
 /// Settings may contain any bytes, but JSON strings must be UTF-8.
 std::string PercentEncoded(std::string_view bytes) {
@@ -90,6 +93,11 @@ std::string EncodeManifest(const Manifest& manifest) { return ToJson(manifest).d
 
 // Reads leniently, and then requires that the result encodes to the same document.
 Result<Manifest> DecodeManifest(std::string_view text) {
+  if (tables::IsJsonTooDeep(text))
+    return Fail(Code::kDamaged, "{} is nested too deeply", kManifestName);
+  const auto precedes_value = [](char c) { return c == ',' || c == '[' || c == '{'; };
+  if (std::ranges::count_if(text, precedes_value) > kManifestValuesMax)
+    return Fail(Code::kDamaged, "{} has more than {} values", kManifestName, kManifestValuesMax);
   const Json json = Json::parse(text, nullptr, /*allow_exceptions=*/false);
   if (!json.is_object()) return Fail(Code::kDamaged, "{} is not a JSON object", kManifestName);
   if (const uint64_t format = AsNumber(Member(json, "format")); format > kManifestFormat)

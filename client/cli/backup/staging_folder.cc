@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <utility>
 
 #include "store/env/disk_path.h"
 
@@ -17,6 +18,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kStagingPrefix = ".cloakroom-partial-";
+constexpr const char* kDiscardedSuffix = ".discarded";
 
 /// Returns a descriptor that holds the lock, or -1.
 int LockFolder(const fs::path& path) {
@@ -31,8 +33,8 @@ void RemoveIfAbandoned(const fs::path& path) {
   if (fs::is_empty(path, error)) return;  // its process may be about to lock it
   const int lock = LockFolder(path);
   if (lock < 0) return;
-  fs::remove_all(path, error);
   close(lock);
+  static_cast<void>(StagingFolder::Discard(path));
 }
 
 Result<void> MakeDirectories(Disk& disk, const std::string& directory) {
@@ -55,9 +57,13 @@ Result<std::vector<std::string>> ListDirectory(const std::string& directory) {
 }
 
 StagingFolder::~StagingFolder() {
+  Unlock();
   std::error_code error;
   if (!path_.empty()) fs::remove_all(path_, error);
-  if (lock_ >= 0) close(lock_);
+}
+
+void StagingFolder::Unlock() {
+  if (lock_ >= 0) close(std::exchange(lock_, -1));
 }
 
 Result<void> StagingFolder::Create(const std::string& directory) {
@@ -76,6 +82,7 @@ Result<void> StagingFolder::Create(const std::string& directory) {
 Result<std::string> StagingFolder::Publish(const std::string& name) {
   std::string published = fs::path(path_).replace_filename(name);
   TRY_VOID(disk_.SyncDirectoryNow(path_));
+  Unlock();
   TRY_VOID(disk_.RenameNow(path_, published));
   path_.clear();
   TRY_VOID(disk_.SyncDirectoryNow(DirectoryOf(published)));
@@ -84,9 +91,11 @@ Result<std::string> StagingFolder::Publish(const std::string& name) {
 
 Result<void> StagingFolder::Discard(const std::string& path) {
   fs::path hidden(path);
-  hidden.replace_filename(kStagingPrefix + hidden.filename().string());
   std::error_code error;
-  fs::rename(path, hidden, error);
+  if (!path.ends_with(kDiscardedSuffix)) {
+    hidden.replace_filename(kStagingPrefix + hidden.filename().string() + kDiscardedSuffix);
+    fs::rename(path, hidden, error);
+  }
   if (!error) fs::remove_all(hidden, error);
   if (!error || error == std::errc::no_such_file_or_directory) return {};  // another run was faster
   return Fail(Code::kIo, "cannot delete {}: {}", path, error.message());

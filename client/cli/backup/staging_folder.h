@@ -23,13 +23,16 @@ class StagingFolder {
   /// Creates the folder in `directory`, and that too if needed. Removes those of killed processes.
   [[nodiscard]] Result<void> Create(const std::string& directory);
   [[nodiscard]] const std::string& path() const { return path_; }
-  /// Renames the folder durably, and returns its new path. Its files must be synced.
+  /// Renames the folder durably, and returns its new path. Its files must be synced and closed,
+  /// because an SMB server refuses to rename a folder with open files.
   [[nodiscard]] Result<std::string> Publish(const std::string& name);
 
-  /// Deletes a published folder. It is hidden first, so that nobody sees a part of it.
+  /// Deletes a folder. It is renamed first, so that nobody sees or publishes a part of it.
   [[nodiscard]] static Result<void> Discard(const std::string& path);
 
  private:
+  void Unlock();
+
   Disk& disk_;
   std::string path_;  // empty: there is nothing to remove
   int lock_ = -1;

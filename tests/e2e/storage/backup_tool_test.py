@@ -85,6 +85,35 @@ class BackupToolTest(unittest.TestCase):
             file.write_bytes(good)
         self.tool("backup", "verify", f"{backup}/")
 
+    def test_a_damaged_backup_hides_no_others(self) -> None:
+        old, good, damaged = (self.create() for _ in range(3))
+        (self.dir / "manifest.json").touch()
+        self.start()
+        for text, reason in ((b"[" * 10**6, "nested too deeply"), (b"[" + b"0," * 2**20, "values")):
+            (damaged / "manifest.json").write_bytes(text)
+            self.assertRegex(self.tool("backup", "list", self.dir), f"{reason}\n.*ok\n.*ok")
+            for command in ("verify", "restore"):
+                self.assertIn(f"the newest intact backup is {good}",
+                              self.tool("backup", command, self.dir, code=1))
+        self.tool("backup", "restore", good)
+        self.create("--keep", 2)
+        self.assertEqual([each.exists() for each in (old, good, damaged)], [False, True, True])
+
+    def test_nothing_is_renamed_or_removed_while_it_is_open(self) -> None:
+        share = ("env", f"LD_PRELOAD={servers.BUILD / 'network_share.so'}")
+        (self.dir / ".cloakroom-partial-killed" / "file").mkdir(parents=True)
+        for _ in range(2):
+            self.tool("backup", "create", self.dir, "--keep", 1, under=share)
+        self.tool("table", "export", "users", "web", self.dir / "users", under=share)
+        self.fill(40)
+        self.client.call("USER.CREATE", "web", 1, "FIELDS", 1, "bio", "x" * 9000)
+        for words in (("backup", "create", self.dir),
+                      ("table", "export", "users", "web", self.dir / "more")):
+            self.assertEqual(len(list(self.dir.iterdir())), 2)
+            subprocess.run(["prlimit", "--fsize=1000", "env", "--ignore-signal=XFSZ", *share,
+                            *self.command(*words)], capture_output=True, timeout=120, check=False)
+        self.assertEqual(len(list(self.dir.iterdir())), 2)
+
     def test_keep_counts_intact_backups_and_deletes_only_its_own(self) -> None:
         renamed = self.create().rename(self.dir / "before-upgrade")
         annotated, _, good, damaged = (self.create() for _ in range(4))
