@@ -44,7 +44,7 @@ void FindJsonRows(std::string_view head, Dialect& dialect);
                                             std::span<const Mapping> map = {},
                                             bool is_in_array = false);
 
-/// The same JSON, with \u escapes for all characters that could control a terminal.
+/// Rewrites JSON with \u escapes for all characters that could control a terminal.
 [[nodiscard]] std::string WithPrintableJson(std::string_view line);
 /// Appends a user as a line that ParseJsonLine reads back byte for byte.
 void AppendJsonUser(std::string& out, std::string_view id, std::span<const Field> fields);

@@ -99,5 +99,10 @@ TEST(ClusterReportTest, ASecretIsBase64Url) {
   EXPECT_EQ(ClusterSecretText(bytes), std::string(42, '_') + "8");
 }
 
+TEST(ClusterReportTest, ADeeplyNestedReplyIsRejected) {
+  const std::string nested = std::string(200'000, '[') + std::string(200'000, ']');
+  EXPECT_FALSE(ReadClusterReport(R"({"cluster":)" + nested + "}"));
+}
+
 }  // namespace
 }  // namespace cloakroom
