@@ -48,6 +48,16 @@ Result<ClusterReport> ReportOf(const Endpoint& node) {
   return AskReport(link);
 }
 
+/// Whether a node refuses the login or the command, so that waiting is unlikely to help.
+bool IsDenial(const Error& error) {
+  constexpr std::string_view kSigns[] = {"WRONGPASS", "NOAUTH",   "NOPERM",
+                                         "DENIED",    "ERR AUTH", "cluster support disabled"};
+  return error.code == Code::kVerbatim &&
+         std::ranges::any_of(kSigns, [&error](std::string_view sign) {
+           return error.message.find(sign) != std::string::npos;
+         });
+}
+
 /// Whether the node has this address. One of the two names may lack the domain of the other.
 bool IsAt(const ClusterReport::Node& node, const Endpoint& address) {
   const std::string a = node.host + ".";
@@ -78,13 +88,20 @@ Result<std::vector<Endpoint>> EndpointsOf(const Endpoint& known, const WantedClu
 }
 
 /// Asks all `nodes`.
-///   errors  kUnavailable  two of them belong to different clusters
-///           kInvalid      two of them are the same node
+///   errors  kUnavailable  two of them belong to different clusters, or some deny access. A node
+///                         that is joining may not know the account yet
+///           kWrongPass    all that answer deny access
+///           kInvalid      two of them are the same node, or a TLS file is unusable
 Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
   Survey survey;
+  std::string denial;
   for (const Endpoint& node : nodes) {
     Result<ClusterReport> report = ReportOf(node);
     if (!report) {
+      if (report.error().code == Code::kInvalid) return tl::unexpected(report.error());
+      if (const std::string& why = report.error().message;
+          denial.empty() && IsDenial(report.error()))
+        denial = why.starts_with(node.Address()) ? why : node.Address() + ": " + why;
       survey.trouble =
           fmt::format("{} does not answer: {}", AddressOf(node), report.error().message);
       continue;
@@ -105,6 +122,8 @@ Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
       survey.report = std::move(*report);
     }
   }
+  if (!denial.empty())
+    return Fail(survey.ids.empty() ? Code::kWrongPass : Code::kUnavailable, "{}", denial);
   for (const ClusterReport::Node& node : survey.report.nodes) {
     if (std::ranges::count(survey.ids, node.id) > 0) continue;
     const bool is_named = std::ranges::any_of(nodes, std::bind_front(IsAt, node));
@@ -132,7 +151,8 @@ Result<void> RunStages(const std::vector<Endpoint>& nodes, std::initializer_list
       failed = awaited ? 0 : failed + 1;
       if (awaited)
         progress.Show(std::nullopt, "waiting: " + *awaited);
-      else if (failed == kFailedSurveysMax || awaited.error().code == Code::kInvalid)
+      else if (failed == kFailedSurveysMax || awaited.error().code == Code::kInvalid ||
+               awaited.error().code == Code::kWrongPass)
         return tl::unexpected(awaited.error());
     }
   }
@@ -237,11 +257,14 @@ Result<std::string> ApplyCluster(const Endpoint& known, const WantedCluster& wan
   const Stage settle = [&](const Survey& survey) -> Result<std::string> {
     if (std::string why = WhyNotSettled(survey, wanted); !why.empty()) return why;
     text = fmt::format("the cluster has {} shards\n", survey.report.shards.size());
-    if (survey.further.empty())
-      TRY_VOID(SetNumber(survey.member, "SHARDS", 0));  // nodes that are added make shards again
-    else
+    if (!survey.further.empty()) {
       text += fmt::format("its size stays as it is, because it also has {}; see cluster shrink\n",
                           NameOf(survey.further.front()));
+      return std::string();
+    }
+    TRY_VOID(SetNumber(survey.member, "SHARDS", 0));  // nodes that are added make shards again
+    // Without replicas, a single node is how a shard is added. Older versions lack the setting.
+    if (wanted.replicas > 0) static_cast<void>(SetNumber(survey.member, "NODES", nodes.size()));
     return std::string();
   };
   TRY_VOID(RunStages(

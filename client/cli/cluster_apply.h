@@ -24,6 +24,7 @@ struct WantedCluster {
 /// stay.
 ///   known   the login, the TLS, and the port of nodes that name none
 ///   errors  kInvalid  an address is wrong, or there are too few nodes for a shard
+///           kWrongPass  the nodes refuse the login
 ///           what the cluster keeps refusing
 [[nodiscard]] Result<std::string> ApplyCluster(const Endpoint& known, const WantedCluster& wanted);
 

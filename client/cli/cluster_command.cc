@@ -238,6 +238,8 @@ CLI::App* AddSetCommand(CLI::App& app, ClusterRules& rules) {
   set->add_option("--replicas", rules.replicas, "Number of replicas per shard");
   set->add_option("--shards", rules.shards,
                   "Maximum number of shards; 0: as many as the nodes allow");
+  set->add_option("--nodes", rules.nodes,
+                  "Intended number of nodes, so that one more completes no shard; 0: none");
   set->add_option("--failover-timeout", rules.failover_timeout,
                   "Milliseconds until an unreachable primary is replaced: 500 to 60000");
   set->add_option("--placement", rules.placement,

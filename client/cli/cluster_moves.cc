@@ -177,10 +177,11 @@ Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules
       {"role", rules.role},           {"multi", rules.multi},
       {"events", rules.events},       {"failover-timeout", rules.failover_timeout},
       {"placement", rules.placement}, {"replicas", rules.replicas},
-      {"shards", rules.shards}};
+      {"shards", rules.shards},       {"nodes", rules.nodes}};
   if (std::ranges::all_of(words, [](const auto& each) { return each.second.empty(); }))
     return Fail(Code::kInvalid,
-                "specify --replicas, --shards, --role, --multi, --events, --placement or "
+                "specify --replicas, --shards, --nodes, --role, --multi, --events, "
+                "--placement or "
                 "--failover-timeout");
   TRY(Link link, Link::Open(endpoint));
   std::string text;

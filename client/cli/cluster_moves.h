@@ -30,6 +30,7 @@ namespace cloakroom {
 struct ClusterRules {
   std::string replicas;
   std::string shards;
+  std::string nodes;
   std::string role;
   std::string multi;
   std::string events;

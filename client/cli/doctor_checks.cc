@@ -1,23 +1,26 @@
 #include "client/cli/doctor_checks.h"
 
+#include <absl/strings/str_replace.h>
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <fstream>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include "client/cli/cluster_link.h"
+#include "store/base/format.h"
 #include "store/base/number.h"
+#include "store/tls/certificates.h"
 
 namespace cloakroom {
 namespace {
 
-// These limits are those of docker/alerts.yml.
-constexpr int64_t kBackupAgeHoursMax = 26;
-constexpr int64_t kCertificateSecondsMin = int64_t{7} * 86400;
+constexpr int64_t kBackupAgeHoursMax = 26;  // as in docker/alerts.yml
 
 /// Whether a list of addresses, as in option `bind`, has only loopback addresses.
 bool IsLoopbackOnly(const std::string& addresses) {
@@ -79,14 +82,21 @@ class NodeExam {
       CheckMemory();
       CheckMonitoring();
     }
+    CheckWarnings();
+    CheckQuotas();
     CheckDisk();
     Checked("the accounts", CheckAccounts(*link));
     CheckBackups();
     Result<ClusterReport> report = AskReport(*link);
     if (report) {
+      if (const ClusterReport::Node* const self = report->Find(report->self))
+        CheckName(endpoint, self->host);
       CheckCluster(*report);
       return *std::move(report);
     }
+    // A server for other machines needs no certificate for its loopback address.
+    if (!IsLoopbackOnly(endpoint.host) || IsLoopbackOnly(facts_["bind"]))
+      CheckName(endpoint, endpoint.host);
     if (report.error().message.ends_with("cluster support disabled"))
       CheckSingleServer(*link);
     else
@@ -94,7 +104,24 @@ class NodeExam {
     return std::nullopt;
   }
 
-  void Add(const char* check, const std::string& problem, std::string remedy) {
+  /// Checks the password and the certificates with which doctor itself connects.
+  void CheckCredentials(const Endpoint& endpoint) {
+    if (endpoint.password.ends_with('\n') || endpoint.password.ends_with('\r'))
+      Add("password", "The password that doctor was given ends with a newline",
+          "Remove the newline from the file or Secret that it comes from");
+    if (!endpoint.tls || !facts_.contains("server_time_usec")) return;
+    for (const std::string& path : {endpoint.tls->ca_file, endpoint.tls->cert_file}) {
+      std::ifstream file(path);
+      const auto expiry = FileExpiryOf({path, {std::istreambuf_iterator<char>(file), {}}});
+      if (expiry && expiry->at_ms - Number("server_time_usec") / 1000 < kExpiryNoticeMs)
+        Add("tls",
+            fmt::format("The certificate {} in {} has expired, or will within a week: {}",
+                        expiry->subject, path, UtcText(expiry->at_ms)),
+            "Replace it here, and in all clients that have a copy");
+    }
+  }
+
+  void Add(const std::string& check, const std::string& problem, std::string remedy) {
     auto& findings = diagnosis_.findings;
     const auto same = std::ranges::find(findings, problem, &DoctorFinding::problem);
     if (same == findings.end())
@@ -117,7 +144,7 @@ class NodeExam {
   }
 
   Result<void> ReadInfo(Link& link) {
-    TRY(const std::string text, AskNode(link, {"INFO"}));
+    TRY(const std::string text, AskNode(link, {"INFO", "default", "warnings"}));
     for (const absl::string_view line : absl::StrSplit(text, "\r\n"))
       if (const size_t colon = line.find(':'); colon != line.npos)
         facts_.emplace(line.substr(0, colon), line.substr(colon + 1));
@@ -143,11 +170,65 @@ class NodeExam {
     if (Number("port") != 0)
       Add("tls", "Clients can connect without TLS",
           "Set port 0, and tls-port to the former port, with a certificate; then restart");
+    // A node without warnings, as of version 0.3.0, reports only its own certificates.
     for (const char* const role : {"server", "client"}) {
       const std::string field = fmt::format("tls_{}_cert_expires_in_seconds", role);
-      if (facts_.contains(field) && Number(field) < kCertificateSecondsMin)
+      if (!facts_.contains("warning_count") && facts_.contains(field) &&
+          Number(field) < kExpiryNoticeMs / 1000)
         Add("tls", fmt::format("The {} certificate has expired, or will within a week", role),
             "Replace its files, and run CONFIG SET tls-auto-reload-interval 60");
+    }
+  }
+
+  /// Connects as a client that verifies the name, which the tool does not by default.
+  void CheckName(Endpoint endpoint, const std::string& host) {
+    if (!endpoint.tls || !endpoint.socket.empty() ||
+        endpoint.tls->check != TlsOptions::Check::kAuthority || has_address_warning_)
+      return;
+    endpoint.tls->check = TlsOptions::Check::kAuthorityAndName;
+    endpoint.tls->server_name = host;
+    if (const Result<Link> link = Link::Connect(endpoint); !link)
+      Add("tls",
+          fmt::format("Clients that verify the certificate for {} fail: {}", host,
+                      link.error().message),
+          "Issue a certificate that lists it. If clients verify another name, pass that with "
+          "--sni");
+  }
+
+  /// Adds what the node has found by itself.
+  void CheckWarnings() {
+    if (!facts_.contains("warning_count"))
+      return Add("unchecked", "Cannot check certificates, secrets, copy-out and refusals",
+                 "Upgrade the node, and use an account that is not limited to keys or namespaces");
+    for (int64_t i = 0; i < Number("warning_count"); ++i) {
+      const std::string field = fmt::format("warning_{}_", i);
+      if (!facts_.contains(field + "kind")) break;
+      const std::string kind = facts_[field + "kind"];
+      has_address_warning_ = has_address_warning_ || kind == "tls_address";
+      Add(kind.substr(0, kind.find('_')), facts_[field + "problem"], facts_[field + "remedy"]);
+    }
+  }
+
+  /// Anonymous sessions are evicted to make room, so only those of users can exhaust a quota.
+  void CheckQuotas() {
+    for (const auto& [ns, text] : facts_) {
+      if (!text.starts_with("live=")) continue;
+      std::map<std::string, std::string> figures =
+          absl::StrSplit(absl::StrReplaceAll(text, {{"=", ","}}), ',');
+      const auto figure = [&figures](const char* name) {
+        int64_t number = 0;
+        return ParseInteger(figures[name], number) ? static_cast<double>(number) : 0;
+      };
+      const double of_users = figure("live") - figure("anonymous");
+      const auto is_almost_full = [&](const char* used, const char* limit) {
+        return figure(limit) > 0 && of_users > 0 &&
+               figure(used) * of_users / figure("live") > 0.9 * figure(limit);
+      };
+      if (is_almost_full("live", "max_sessions") || is_almost_full("bytes", "max_memory"))
+        Add("logins",
+            fmt::format("Users take over 90 % of the quota of {}, beyond which logins are refused",
+                        ns),
+            "Raise max-sessions or max-memory with SESSION.POLICY");
     }
   }
 
@@ -264,6 +345,7 @@ class NodeExam {
   void CheckCluster(const ClusterReport& report) {
     // The first sentence of a warning is the problem. Further ones give the cause or the remedy.
     for (const std::string& warning : report.warnings) {
+      if (warning.starts_with("On ")) continue;  // CheckWarnings asks that node
       const size_t end = warning.find(". ");
       Add("cluster", warning.substr(0, end),
           end != warning.npos ? warning.substr(end + 2)
@@ -284,14 +366,27 @@ class NodeExam {
   Diagnosis& diagnosis_;
   const std::string name_;
   std::map<std::string, std::string> facts_;  // fields of INFO, and options
+  bool has_address_warning_ = false;
 };
+
+/// A shell drops the newline at the end of a file, which a server may have kept in its password.
+/// Returns the endpoint with that password if the server accepts it instead.
+Endpoint WithDroppedNewline(const Endpoint& given) {
+  const Result<Link> link = Link::Open(given);
+  if (link || link.error().message.find("WRONGPASS") == std::string::npos) return given;
+  Endpoint longer = given;
+  longer.password += '\n';
+  return Link::Open(longer) ? longer : given;
+}
 
 }  // namespace
 
-Diagnosis Diagnose(const Endpoint& endpoint) {
+Diagnosis Diagnose(const Endpoint& given) {
+  const Endpoint endpoint = WithDroppedNewline(given);
   Diagnosis diagnosis;
   NodeExam first(diagnosis, endpoint.Address());
   const ClusterReport report = first.Run(endpoint).value_or(ClusterReport());
+  first.CheckCredentials(given);
   for (const ClusterReport::Node& node : report.nodes) {
     if (node.id == report.self) continue;
     NodeExam exam(diagnosis, NameOf(node));

@@ -20,7 +20,7 @@ struct Diagnosis {
   std::vector<DoctorFinding> findings;
 };
 
-/// Checks the server at `endpoint`, or all nodes of its cluster. Changes nothing.
-[[nodiscard]] Diagnosis Diagnose(const Endpoint& endpoint);
+/// Checks the server at `given`, or all nodes of its cluster. Changes nothing.
+[[nodiscard]] Diagnosis Diagnose(const Endpoint& given);
 
 }  // namespace cloakroom

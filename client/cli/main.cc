@@ -189,6 +189,7 @@ int RunCommand(int argc, char** argv) {
   app.prefix_command();
   app.add_option("-h,--host", endpoint.host, "The server's address")
       ->type_name("HOST")
+      ->take_last()
       ->capture_default_str();
   auto* port = app.add_option("-p,--port", endpoint.port, "The server's port");
   port->check(CLI::Range(1, 65535))->capture_default_str();

@@ -160,3 +160,41 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within a week"
+      - alert: CloakroomCertificateUnusable
+        expr: cloakroom_warning{kind=~"tls_address|tls_files"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} lacks its address, or its files cannot be loaded"
+      - alert: CloakroomSecretsDiffer
+        expr: cloakroom_warning{kind="cluster_secret"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster secret of {{ $labels.instance }} differs from its file or from another node's"
+      - alert: CloakroomRefusesLogins
+        expr: max_over_time(cloakroom_warning{kind=~"logins_.*"}[5m]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is refusing logins; doctor reports the reason"
+      - alert: CloakroomQuotaAlmostFull
+        # Anonymous sessions are evicted to make room, so only the share of users counts.
+        expr: >
+          (cloakroom_sessions - cloakroom_anonymous_sessions) / cloakroom_sessions_limit > 0.9
+          or (1 - cloakroom_anonymous_sessions / cloakroom_sessions)
+          * cloakroom_sessions_memory_bytes / cloakroom_sessions_memory_limit_bytes > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Users take {{ $value | humanizePercentage }} of the quota of {{ $labels.namespace }}"
+      - alert: CloakroomCopyOutEnded
+        expr: cloakroom_warning{kind="copyout"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copy-out of {{ $labels.instance }} has ended or is interrupted, so its target is stale"
+      - alert: CloakroomPasswordHasNewline
+        expr: cloakroom_warning{kind="password"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "A password of {{ $labels.instance }} ends with a newline; doctor names it"

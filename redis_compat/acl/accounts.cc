@@ -79,7 +79,21 @@ const AclUser* Accounts::Find(std::string_view name) const {
   return at == users_.end() ? nullptr : at->second.get();
 }
 
+void Accounts::NoteLineBreaks(const AclUsers& users) {
+  for (const auto& [name, user] : users)
+    if (user != nullptr)
+      with_line_break_.insert(user->passwords.with_line_break.begin(),
+                              user->passwords.with_line_break.end());
+}
+
+bool Accounts::HasLineBreak(const AclUser& user) const {
+  return std::ranges::any_of(user.passwords.hashes, [this](const std::string& hash) {
+    return with_line_break_.contains(hash);
+  });
+}
+
 void Accounts::Change(const AclUsers& changes, PubSub& pubsub, const ClientState& self) {
+  NoteLineBreaks(changes);
   for (const auto& [name, user] : changes) {
     CHECK(user != nullptr || name != kDefaultUser);
     if (user == nullptr)
@@ -140,8 +154,13 @@ bool Accounts::LogIn(ClientState& client, std::string_view name) const {
 
 bool Accounts::LogIn(ClientState& client, std::string_view name, std::string_view password) {
   const AclUser* const user = Find(name);
-  const bool matches = (user != nullptr ? *user : *default_).passwords.Has(password);
+  const Passwords& passwords = (user != nullptr ? *user : *default_).passwords;
+  const bool matches = passwords.Has(password);
+  if (matches && EndsInLineBreak(password)) with_line_break_.insert(PasswordHash(password));
   if (user != nullptr && (matches || user->needs_no_password) && LogIn(client, name)) return true;
+  for (const char* const ending : {"\n", "\r\n", "\r"})
+    if (const std::string longer = std::string(password) + ending; passwords.Has(longer))
+      with_line_break_.insert(PasswordHash(longer));
   server_.users.NoteFailedLogin(client);
   LogDenial(client, DenialReason::kAuth, "AUTH", name,
             client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);

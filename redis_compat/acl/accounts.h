@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -33,6 +34,11 @@ class Accounts {
   /// are no longer allowed. O(clients).
   ///   self  the client that has asked for it, which is closed only after its reply
   void Change(const AclUsers& changes, PubSub& pubsub, const ClientState& self = {});
+
+  /// Remembers which passwords of `users` end in a line break, which their hashes do not show.
+  void NoteLineBreaks(const AclUsers& users);
+  /// Whether `user` has such a password, as far as this process has seen it set or tried.
+  [[nodiscard]] bool HasLineBreak(const AclUser& user) const;
 
   // Who a client is.
 
@@ -72,6 +78,7 @@ class Accounts {
   const std::function<TimeMs()> steady_;
   AclUsers users_;
   AclUserPtr default_;
+  std::set<std::string> with_line_break_;  // hashes of passwords
   Permissions permissions_;
   DenialLog log_;
 };

@@ -40,6 +40,7 @@ Result<void> ApplyPasswordRule(std::string_view rule, AclUser& user) {
                 "The password you are trying to remove from the user does not exist");
   }
   if (std::find(hashes.begin(), hashes.end(), hash) == hashes.end()) hashes.push_back(hash);
+  if (EndsInLineBreak(rule)) user.passwords.with_line_break.push_back(hash);
   user.needs_no_password = false;
   return {};
 }
@@ -106,6 +107,7 @@ void AclUser::Require(std::string_view password) {
   needs_no_password = password.empty();
   passwords = {};
   if (!password.empty()) passwords.hashes = {PasswordHash(password)};
+  if (EndsInLineBreak(password)) passwords.with_line_break = passwords.hashes;
 }
 
 std::vector<std::string_view> AclUser::Flags() const {

@@ -60,13 +60,20 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
                  "Duration of event-loop iterations, during which clients wait.",
                  LoopMetrics::kTurnBoundsUs, loop.turns_by_bound, loop.turn_sum_us);
   text.Begin(kGauge, "tls_certificate_expiry_timestamp_seconds",
-             "Unix time at which a certificate of this server expires.");
+             "Unix time at which the first certificate of each kind expires.");
   source.server.process.ForEachFact([&text](std::string_view name, const std::string& value) {
-    for (const std::string_view role : {"server", "client"})
+    for (const std::string_view role : {"server", "client", "chain", "ca", "peer"})
       if (int64_t seconds = 0;
           name == fmt::format("tls_{}_cert_expires_at", role) && ParseInteger(value, seconds))
         text.Add(seconds, {{"certificate", role}});
   });
+  if (source.server.warnings == nullptr) return;
+  const std::vector<ServerWarning> warnings = source.server.warnings->Own();
+  text.Begin(kGauge, "warning",
+             "1 while the server has a warning of this kind; doctor explains it.");
+  for (const std::string_view kind : ServerWarning::kKinds)
+    text.Add(std::ranges::count(warnings, kind, &ServerWarning::kind) > 0 ? 1 : 0,
+             {{"kind", kind}});
 }
 
 void AddClientMetrics(const MetricsSource& source, MetricsText& text) {

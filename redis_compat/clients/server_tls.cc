@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <ctime>
 #include <utility>
 
@@ -17,6 +18,8 @@ namespace {
 
 // Anybody can cause failed handshakes. So only one in this time is logged as a warning.
 constexpr int64_t kFailureQuietUs = 10'000'000;
+constexpr size_t kPeersMax = 1000;
+constexpr TimeMs kExpiredPeerKeptMs = 86'400'000;  // then the client is taken to be retired
 
 ServerTls::Loaded WithoutCertificates(const Settings& settings) {
   ServerTls::Loaded loaded;
@@ -32,12 +35,32 @@ bool NeedsCertificates(const ServerTls::Loaded& loaded) {
   return loaded.settings.port != 0 || loaded.replicates || loaded.copies_out;
 }
 
+void FindExpiries(ServerTls::Loaded& loaded) {
+  loaded.expiries.clear();
+  const auto note = [&loaded](std::string_view role, const std::optional<CertificateExpiry>& its) {
+    if (!its) return;
+    CertificateExpiry& first = loaded.expiries.try_emplace(role, *its).first->second;
+    if (its->at_ms < first.at_ms) first = *its;
+  };
+  for (const auto* const context : {&loaded.accepting, &loaded.connecting}) {
+    if (!context->has_value()) continue;
+    const bool is_client =
+        context == &loaded.connecting && !loaded.settings.as_client.cert_file.empty();
+    if (const std::optional<CertificateFacts> own = (*context)->certificate())
+      note(is_client ? "client" : "server", CertificateExpiry{"", own->not_after_ms});
+    note("chain", ChainExpiryOf((*context)->settings()));
+    if (!loaded.settings.ca_file.empty() || !loaded.settings.ca_folder.empty())
+      note("ca", AuthorityExpiryOf((*context)->settings()));
+  }
+}
+
 Result<void> MakeContexts(const TlsFiles& files, ServerTls::Loaded& loaded) {
   if (loaded.settings.port != 0) {
     TRY(loaded.accepting, files.ForAccepting());
   }
   TRY(loaded.connecting, files.ForConnecting());
   loaded.digest = files.Digest();
+  FindExpiries(loaded);
   return {};
 }
 
@@ -155,10 +178,9 @@ StreamPtr ServerTls::Accept(StreamPtr stream, TlsMode tls_mode,
   if (choice.context == nullptr) return stream;
   auto ended = [this, from = stream->info().peer,
                 secured = std::move(secured)](const Result<TlsPeer>& peer) {
-    if (peer)
-      secured(*peer);
-    else
-      LogFailure(from, peer.error().message);
+    if (!peer) return LogFailure(from, peer.error().message);
+    NotePeer(*peer);
+    secured(*peer);
   };
   return layer_.Secure(std::move(stream), choice.side, *choice.context, std::move(ended));
 }
@@ -172,18 +194,65 @@ void ServerTls::LogFailure(const std::string& peer, const std::string& reason) {
   Log(aloud ? LogLevel::kWarning : LogLevel::kVerbose, "TLS failed with {}: {}", peer, reason);
 }
 
+void ServerTls::NotePeer(const TlsPeer& peer) {
+  if (!peer.expiry) return;
+  peers_.insert_or_assign(peer.common_name + JoinText(peer.uris, " "), *peer.expiry);
+  if (peers_.size() <= kPeersMax) return;
+  const TimeMs now = clock_.WallMs();
+  peers_.erase(std::ranges::max_element(
+      peers_, {}, [now](const auto& each) { return std::abs(each.second.at_ms - now); }));
+}
+
+/// Those of the files, and as "peer" the first among the clients.
+std::map<std::string_view, CertificateExpiry> ServerTls::Expiries() const {
+  std::map<std::string_view, CertificateExpiry> all = loaded_.expiries;
+  const TimeMs retired_ms = clock_.WallMs() - kExpiredPeerKeptMs;
+  const CertificateExpiry* first = nullptr;
+  for (const auto& [names, expiry] : peers_)
+    if (expiry.at_ms > retired_ms && (first == nullptr || expiry.at_ms < first->at_ms))
+      first = &expiry;
+  if (first != nullptr) all.emplace("peer", *first);
+  return all;
+}
+
 void ServerTls::ForEachFact(
     FunctionRef<void(std::string_view name, std::string value)> visit) const {
-  const auto describe = [&](std::string_view role, const std::optional<TlsContext>& context) {
-    const std::optional<CertificateFacts> facts = CertificateOf(context);
-    if (!facts) return;
-    visit(fmt::format("tls_{}_cert_serial", role), facts->serial);
-    visit(fmt::format("tls_{}_cert_expires_at", role), std::to_string(facts->not_after_ms / 1000));
+  if (const std::optional<CertificateFacts> own = CertificateOf(loaded_.accepting))
+    visit("tls_server_cert_serial", own->serial);
+  if (const std::optional<CertificateFacts> own = CertificateOf(loaded_.connecting);
+      own && !loaded_.settings.as_client.cert_file.empty())
+    visit("tls_client_cert_serial", own->serial);
+  for (const auto& [role, expiry] : Expiries()) {
+    visit(fmt::format("tls_{}_cert_expires_at", role), std::to_string(expiry.at_ms / 1000));
     visit(fmt::format("tls_{}_cert_expires_in_seconds", role),
-          std::to_string(std::max<TimeMs>(facts->not_after_ms - clock_.WallMs(), 0) / 1000));
-  };
-  describe("server", loaded_.accepting);
-  if (!loaded_.settings.as_client.cert_file.empty()) describe("client", loaded_.connecting);
+          std::to_string(std::max<TimeMs>(expiry.at_ms - clock_.WallMs(), 0) / 1000));
+  }
+}
+
+void ServerTls::Warn(const std::string& host, std::vector<ServerWarning>& warnings) const {
+  constexpr std::string_view kReload = "reload the files by setting any tls-* option";
+  for (const auto& [role, expiry] : Expiries()) {
+    if (expiry.at_ms - clock_.WallMs() >= kExpiryNoticeMs) continue;
+    const std::string what = role == "ca"      ? "The CA certificate " + expiry.subject
+                             : role == "chain" ? "The intermediate certificate " + expiry.subject
+                             : role == "peer"  ? "A client's certificate " + expiry.subject
+                                               : fmt::format("The {} certificate", role);
+    warnings.push_back(
+        {"tls_expiry",
+         fmt::format("{} has expired, or will within a week: {}", what, UtcText(expiry.at_ms)),
+         role == "peer"
+             ? "Renew it, and reconnect the client. If that is retired, run CONFIG RESETSTAT"
+             : fmt::format("Replace it, and {}", kReload)});
+  }
+  if (!host.empty() && loaded_.accepting && !MayCoverHost(loaded_.accepting->settings(), host))
+    warnings.push_back({"tls_address",
+                        fmt::format("The certificate does not list the node's address {}, so "
+                                    "clients that verify it cannot connect",
+                                    host),
+                        fmt::format("Issue one that lists it, and {}", kReload)});
+  if (!reload_error_.empty())
+    warnings.push_back({"tls_files", "The certificate files have changed, and cannot be loaded",
+                        "Correct them before the next restart. The log has the error"});
 }
 
 }  // namespace cloakroom

@@ -2,11 +2,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
@@ -39,6 +42,8 @@ class ServerTls {
     std::optional<TlsContext> accepting;   // there is one if there is a tls-port
     std::optional<TlsContext> connecting;  // there is one if anything needs TLS
     std::string digest;                    // of the files
+    // The first expiry of each: server, client, chain and ca.
+    std::map<std::string_view, CertificateExpiry> expiries;
   };
 
   ServerTls(Clock& clock, Scheduler& scheduler, Network& network);
@@ -73,6 +78,11 @@ class ServerTls {
 
   /// Visits what INFO shows of the certificates.
   void ForEachFact(FunctionRef<void(std::string_view name, std::string value)> visit) const;
+  /// Adds the warnings about certificates.
+  ///   host  which the cluster announces to clients; empty: there is no cluster
+  void Warn(const std::string& host, std::vector<ServerWarning>& warnings) const;
+  /// Forgets the certificates that clients have presented.
+  void ForgetPeers() { peers_.clear(); }
 
  private:
   [[nodiscard]] TlsNetwork::Choice ChoiceFor(TlsMode tls_mode) const;
@@ -80,6 +90,8 @@ class ServerTls {
   [[nodiscard]] Result<void> ReloadIfChanged();
   void Reload();
   void LogFailure(const std::string& peer, const std::string& reason);
+  void NotePeer(const TlsPeer& peer);
+  [[nodiscard]] std::map<std::string_view, CertificateExpiry> Expiries() const;
 
   Clock& clock_;
   TlsLayer layer_;
@@ -87,6 +99,7 @@ class ServerTls {
   TlsNetwork primary_;
   TlsNetwork copy_out_;
   Loaded loaded_;
+  std::map<std::string, CertificateExpiry> peers_;  // the last chain of each client, by its names
   std::unique_ptr<Timer> reload_timer_;
   std::string reload_error_;                  // the last one, which is not logged again
   std::optional<int64_t> failure_logged_us_;  // when a failed handshake was last logged aloud

@@ -151,6 +151,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
   if (!secrets.empty()) {
     TRY(options.tls, TlsContext::WithKeys(secrets));
   }
+  warning_reports_.SetSecrets(secrets);
   links_ = std::make_unique<NodeLinks>(
       NodeLinks::Env{env_.clock, env_.scheduler, env_.network, tls_, env_.random},
       std::move(options),
@@ -196,6 +197,7 @@ Result<void> ClusterNode::SetSecrets(const std::vector<std::string>& secrets) {
   if (secrets.empty()) return {};
   TRY(TlsContext tls, TlsContext::WithKeys(secrets));
   links_->SetTls(std::move(tls));
+  warning_reports_.SetSecrets(secrets);
   ConfigureWatchdog();
   return {};
 }
@@ -344,6 +346,8 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
   if (message.kind == NodeMessageKind::kSnapshot) events_.snapshot(message.from, message.payload);
   if (message.kind == NodeMessageKind::kDiskHealth)
     disks_->OnMessage(message.from, message.payload);
+  if (message.kind == NodeMessageKind::kWarnings)
+    warning_reports_.OnMessage(message.from, message.payload);
   requests_->OnMessage(message);
   if (moves_ == nullptr) return;
   if (message.kind == NodeMessageKind::kReadLease || message.kind == NodeMessageKind::kReadGranted)

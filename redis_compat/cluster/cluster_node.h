@@ -17,6 +17,7 @@
 #include "redis_compat/cluster/primary_relay.h"
 #include "redis_compat/cluster/script_exchange.h"
 #include "redis_compat/cluster/shard_links.h"
+#include "redis_compat/cluster/warning_reports.h"
 #include "redis_compat/cluster/watchdog.h"
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/config/settings.h"
@@ -122,6 +123,7 @@ class ClusterNode final : public ClusterControl {
   void Post(NodeId to, NodeMessageKind kind, std::string_view payload) {
     member_->Post(to, kind, payload);
   }
+  [[nodiscard]] WarningReports& warning_reports() { return warning_reports_; }
   /// The subscribers at other nodes.
   [[nodiscard]] RemoteListeners& remote_listeners() { return event_relay_; }
   /// The network over which copies follow their primary.
@@ -260,6 +262,9 @@ class ClusterNode final : public ClusterControl {
                        [this](const PeerAddress& to) { return links_->TroubleWith(to); }};
   std::unique_ptr<NodeRequests> requests_;
   std::unique_ptr<DiskReports> disks_;
+  WarningReports warning_reports_{env_.clock, [this](NodeId to, std::string_view payload) {
+                                    Post(to, NodeMessageKind::kWarnings, payload);
+                                  }};
   HealthWatch health_{env_.clock};
   int64_t health_due_us_ = 0;  // when it is to look next
 

@@ -351,7 +351,10 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
 Result<JobId> NodeRequests::Set(std::string_view name, std::string_view value) {
   TRY_VOID(CheckVoters());
   const auto change = [name = std::string(name), value = std::string(value)](Topology& next) {
-    return std::exchange(next.settings[name], value) != value;
+    // Who sets the number of shards does not want a node to be held back.
+    const bool releases = name == ShardRules::kShardsSetting &&
+                          next.settings.erase(std::string(ShardRules::kNodesSetting)) > 0;
+    return std::exchange(next.settings[name], value) != value || releases;
   };
   return BeginIfFits(JobOf(change), false);
 }

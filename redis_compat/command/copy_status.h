@@ -21,14 +21,15 @@ struct CopyStatus {
   };
 
   State state = State::kNone;
-  uint64_t job = 0;      // counts the copies that were begun
-  std::string target;    // "host:port/db"
-  uint64_t sent = 0;     // keys and sessions that the current full copy has sent
-  uint64_t total = 0;    // about how many it has to send
-  uint64_t waiting = 0;  // changes that are not sent yet
-  TimeMs lag_ms = 0;     // all changes older than this have arrived
-  uint64_t copies = 0;   // number of full copies
-  std::string error;     // the last error
+  uint64_t job = 0;           // counts the copies that were begun
+  std::string target;         // "host:port/db"
+  uint64_t sent = 0;          // keys and sessions that the current full copy has sent
+  uint64_t total = 0;         // about how many it has to send
+  uint64_t waiting = 0;       // changes that are not sent yet
+  TimeMs lag_ms = 0;          // all changes older than this have arrived
+  uint64_t copies = 0;        // number of full copies
+  std::string error;          // the last error
+  bool is_abandoned = false;  // a copy has ended without COPYOUT STOP, perhaps in another process
 
   [[nodiscard]] bool active() const {
     return state != State::kNone && state != State::kStopped && state != State::kFailed;

@@ -304,6 +304,29 @@ class ProcessControl {
   [[nodiscard]] virtual std::string AllocatorReport() const = 0;
 };
 
+/// Something that refuses clients now, or will break later, although the server is ready.
+struct ServerWarning {
+  /// The label of the metric cloakroom_warning. Its first word is the check of `doctor`.
+  static constexpr std::array<std::string_view, 8> kKinds = {
+      "tls_expiry", "tls_address", "tls_files",      "cluster_secret",
+      "password",   "copyout",     "logins_refused", "logins_limited"};
+
+  std::string_view kind;
+  std::string problem;  // a printable sentence without a full stop, as is the remedy
+  std::string remedy;
+};
+
+class WarningControl {
+ public:
+  virtual ~WarningControl() = default;
+
+  [[nodiscard]] virtual std::vector<ServerWarning> Own() = 0;
+  /// The warnings of all nodes, as texts that begin with "On " and the nodes' addresses.
+  [[nodiscard]] virtual std::vector<std::string> OfCluster() = 0;
+  /// Forgets past refusals and the certificates of clients, for CONFIG RESETSTAT.
+  virtual void Reset() = 0;
+};
+
 /// What commands can ask of the server, by subject. The part of Server that does the work
 /// implements each interface. FakeServerControl stands in for all of them in tests.
 struct ServerControl {
@@ -316,7 +339,8 @@ struct ServerControl {
   ProcessControl& process;
   JobTable& jobs;
   SlowLog& slow_log;
-  ClusterControl* cluster = nullptr;  // nullptr: cluster-enabled is no
+  ClusterControl* cluster = nullptr;   // nullptr: cluster-enabled is no
+  WarningControl* warnings = nullptr;  // nullptr in tests
 };
 
 }  // namespace cloakroom

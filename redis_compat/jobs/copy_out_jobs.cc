@@ -7,7 +7,10 @@
 #include "redis_compat/clients/server_tls.h"
 #include "redis_compat/config/tls_settings.h"
 #include "redis_compat/migrate/redis_url.h"
+#include "store/base/inject_bug.h"
 #include "store/base/log.h"
+#include "store/cluster/topology/features.h"
+#include "store/persistence/state_file.h"
 
 namespace cloakroom {
 namespace {
@@ -15,6 +18,14 @@ namespace {
 /// Whether the state may soon be replaced by that of a Redis.
 bool IsUnsettled(CopyOutJobs::Source source) {
   return source == CopyOutJobs::Source::kNotKnown || source == CopyOutJobs::Source::kRedisAway;
+}
+
+StateFile CopyTargetFile(const Settings& settings) {
+  return {.path = settings.persistence.directory + "/copy-out.target", .magic = "CLOAKOUT"};
+}
+
+std::string CopyTargetSetting(const TopologyShard& shard) {
+  return fmt::format("copy-out:{}", shard.id);
 }
 
 }  // namespace
@@ -29,6 +40,14 @@ CopyOutJobs::CopyOutJobs(const ServerEnv& env, Shard& shard, const Replication* 
       run_id_(std::move(run_id)),
       waiters_(waiters),
       source_(std::move(source)) {}
+
+void CopyOutJobs::Resume() {
+  if (env_.disk != nullptr && !config_.settings().cluster.enabled)
+    if (const auto kept = CopyTargetFile(config_.settings()).Load(*env_.disk))
+      recorded_ = kept->value_or("");
+  resumes_ = true;
+  ResumeIfKnown();
+}
 
 void CopyOutJobs::ResumeIfKnown() {
   const std::string url = config_.settings().copy_out;
@@ -74,10 +93,12 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   copier.self = run_id_;
   copier.timeout_ms = TimeMs{config_.settings().replication_timeout_s} * 1000;
   env_.random.Fill(&copier.hash_seed, sizeof copier.hash_seed);
+  stops_ = false;
   copier_.reset();  // the keyspace reports its changes to one copier at a time
   copier_ = std::make_unique<CopierLink>(env_.clock, env_.scheduler, *network, shard_.keys(),
                                          std::move(options), [this] {
                                            if (!status().active()) config_.NoteCopyOut("");
+                                           RecordIfCopying();
                                            waiters_.Wake(await::Event::kCopyChanged);
                                          });
   config_.NoteCopyOut(url);
@@ -87,6 +108,8 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
 }
 
 void CopyOutJobs::Stop(bool now) {
+  stops_ = true;
+  Record("");
   if (std::exchange(resumes_, false)) config_.NoteCopyOut("");
   if (copier_ == nullptr) return;
   if (now)
@@ -108,12 +131,75 @@ bool CopyOutJobs::Step() {
 }
 
 CopyStatus CopyOutJobs::status() const {
-  if (copier_ != nullptr) return copier_->status();
+  using enum CopyStatus::State;
   CopyStatus status;
-  if (!resumes_) return status;
-  status.state = CopyStatus::State::kPaused;
-  status.error = "this server does not have the data of its primary yet";
+  if (copier_ != nullptr) {
+    status = copier_->status();
+  } else if (resumes_) {
+    status.state = kPaused;
+    status.error = "this server does not have the data of its primary yet";
+  }
+  // COPYOUT START replies only when a failover would be noticed.
+  if (unrecorded_ && (status.state == kCopying || status.state == kFollowing))
+    status.state = kConnecting;
+  status.is_abandoned = is_primary_ && !status.active() && !unrecorded_.value_or(recorded_).empty();
   return status;
+}
+
+void CopyOutJobs::Warn(std::vector<ServerWarning>& warnings) const {
+  const CopyStatus now = status();
+  if (now.is_abandoned)
+    warnings.push_back(
+        {"copyout",
+         fmt::format("The copy-out to {} has ended, so that copy is stale",
+                     unrecorded_.value_or(recorded_)),
+         "Run copy-out --replace on the primary to copy again, or copy-out --stop on this server"});
+  else if (now.state == CopyStatus::State::kPaused && copier_ != nullptr)
+    warnings.push_back({"copyout", fmt::format("The copy-out to {} is interrupted", now.target),
+                        "Fix the error that copy-out --status shows"});
+}
+
+void CopyOutJobs::RecordIfCopying() {
+  using enum CopyStatus::State;
+  if (copier_ == nullptr || stops_) return;
+  const CopyStatus now = copier_->status();
+  if (now.active() && now.state != kConnecting) Record(now.target);
+}
+
+void CopyOutJobs::Record(const std::string& target) {
+  if (target == unrecorded_.value_or(recorded_)) return;
+  if (is_shared_) {
+    unrecorded_ = target;
+    return;
+  }
+  recorded_ = target;
+  if (env_.disk == nullptr || config_.settings().cluster.enabled) return;
+  if (const auto saved = CopyTargetFile(config_.settings()).SaveNow(*env_.disk, target); !saved)
+    Log(LogLevel::kWarning, "Cannot record the target of copy-out: {}", saved.error().message);
+}
+
+void CopyOutJobs::Learn(const Topology& topology, NodeId self) {
+  const TopologyShard* const shard = topology.ShardWith(self);
+  is_shared_ = shard != nullptr && AllSupport(topology, Feature::kDropInStores) &&
+               !InjectBug(Bug::kForgetsCopyOut);
+  is_primary_ = shard != nullptr && (!is_shared_ || shard->primary == self);
+  if (is_shared_) {
+    const auto setting = topology.settings.find(CopyTargetSetting(*shard));
+    recorded_ = setting == topology.settings.end() ? "" : setting->second;
+  }
+  if (unrecorded_ && (!is_shared_ || unrecorded_ == recorded_)) {
+    recorded_ = *std::exchange(unrecorded_, std::nullopt);
+    waiters_.Wake(await::Event::kCopyChanged);
+  }
+  RecordIfCopying();
+}
+
+bool CopyOutJobs::Change(Topology& next, NodeId self) const {
+  const TopologyShard* const shard = unrecorded_ ? next.ShardWith(self) : nullptr;
+  if (shard == nullptr) return false;
+  const std::string name = CopyTargetSetting(*shard);
+  if (unrecorded_->empty()) return next.settings.erase(name) > 0;
+  return std::exchange(next.settings[name], *unrecorded_) != *unrecorded_;
 }
 
 }  // namespace cloakroom

@@ -119,6 +119,7 @@ Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& 
     return Fail(Code::kInvalid,
                 "In a cluster, accounts cannot be changed inside a transaction, because all nodes "
                 "must agree first");
+  accounts_.NoteLineBreaks(changes);
   const Topology& topology = *cluster_->topology();
   if (!News(topology).empty())
     return Fail(Code::kVersionConflict, "the accounts were changed concurrently: try again");

@@ -35,6 +35,7 @@
 #include "redis_compat/server/server_process.h"
 #include "redis_compat/server/server_replication.h"
 #include "redis_compat/server/server_setup.h"
+#include "redis_compat/server/server_warnings.h"
 #include "redis_compat/tracking/tracking.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
@@ -126,6 +127,7 @@ class ServerImpl final : public Server {
   ServerReplication role_;
   GracefulShutdown stop_;
   ServerProcess process_;
+  ServerWarnings warnings_;
   ServerControl control_;
 
   std::function<void()> ready_;
@@ -187,8 +189,11 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
                 saves_, stop_, persistence, replication},
                {run_id_, std::move(setup.executable), options_.file(), setup.supervisor},
                [this] { Stop(); }),
+      warnings_(env, {options_.settings(), dispatcher_, users_.accounts(), turn_.counters(),
+                      role_.copy_out(), cluster}),
       control_{options_,         users_,   clients_, saves_,   role_,
                role_.copy_out(), process_, jobs_,    slow_log_} {
+  control_.warnings = &warnings_;
   options_.config().NoteDirectory(directory_);
   ApplyOptions();
   shard_.BeginTurn();
@@ -277,7 +282,8 @@ void ServerImpl::WireCluster() {
        .forecast = std::bind_front(&ShardForecast::Hear, &dispatcher_.executor().forecast()),
        .change =
            [this](Topology& next) {
-             return dispatcher_.executor().forecast().Change(next, env_.clock.WallMs());
+             const bool copies = role_.copy_out().Change(next, cluster_->self());
+             return dispatcher_.executor().forecast().Change(next, env_.clock.WallMs()) || copies;
            },
        .snapshot = std::bind_front(&Snapshots::OnMessage, saves_.snapshots()),
        .failed = [this](const Error& error) { GiveUp(error); }});
@@ -522,6 +528,7 @@ void ServerImpl::Housekeep() {
   role_.Housekeep();
   clients_.Housekeep();
   users_.Housekeep(now_us);
+  warnings_.Housekeep();
   if (options_.FollowCluster()) ApplyOptions();
   WipeStack();  // commands have left copies of passwords there
   memory_return_.Begin(sweeper_.more());
@@ -583,6 +590,7 @@ void ServerImpl::PrimaryChanged(bool is_here) {
 }
 
 void ServerImpl::TopologyChanged() {
+  role_.copy_out().Learn(*cluster_->topology(), cluster_->self());
   users_.FollowCluster();
   if (options_.FollowCluster()) ApplyOptions();
   forwarding_->TopologyChanged();

@@ -151,6 +151,11 @@ enum class Bug : uint8_t {
   kRestoreSettlesEarly,    // outboxes and locks are processed on partial data
   kRestoreLetsSlotsMove,   // slots move during a restore
   kUndoesRollback,         // a replica that was not rolled back wins against one that was
+  // Maintenance.
+  kSplitsForReplacement,  // a node that replaces a live one completes another shard
+  kIgnoresOtherSecrets,   // a node that has missed a new secret goes unnoticed
+  kReportsWarningsOnce,   // a node that has missed a report of warnings never gets it
+  kForgetsCopyOut,        // the next primary does not know that a copy-out has ended
   // Session reads at replicas.
   kDropsReaderEarly,        // replies stop waiting for a lagging replica before its lease is over
   kHandsOverWithoutRecall,  // a primary gives up its role while read leases still hold

@@ -3,9 +3,12 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 
 #include <algorithm>
 #include <cctype>
+#include <map>
+#include <utility>
 #include <vector>
 
 #include "store/base/check.h"
@@ -196,6 +199,34 @@ TimeMs UnixMs(const ASN1_TIME* time) {
   return (TimeMs{days} * 86'400 + seconds) * 1000;
 }
 
+std::string SubjectOf(const X509* certificate) {
+  constexpr size_t kSubjectBytesMax = 200;
+  const BioPtr text(BIO_new(BIO_s_mem()));
+  CHECK(text != nullptr);
+  // This form escapes control characters, and all bytes beyond ASCII.
+  X509_NAME_print_ex(text.get(), X509_get_subject_name(certificate), 0, XN_FLAG_RFC2253);
+  std::string subject(kSubjectBytesMax, '\0');
+  const int size_bytes = BIO_read(text.get(), subject.data(), static_cast<int>(subject.size()));
+  subject.resize(static_cast<size_t>(std::max(size_bytes, 0)));
+  return subject;
+}
+
+std::optional<CertificateExpiry> FirstExpiry(const STACK_OF(X509) * certificates) {
+  std::map<std::pair<std::string, std::string_view>, TimeMs> latest;  // by subject and key
+  for (int i = 0; i < sk_X509_num(certificates); ++i) {
+    const X509* const each = sk_X509_value(certificates, i);
+    const ASN1_BIT_STRING* const bits = X509_get0_pubkey_bitstr(each);
+    const std::string_view key(reinterpret_cast<const char*>(ASN1_STRING_get0_data(bits)),
+                               static_cast<size_t>(ASN1_STRING_length(bits)));
+    TimeMs& at_ms = latest[{SubjectOf(each), key}];
+    at_ms = std::max(at_ms, UnixMs(X509_get0_notAfter(each)));
+  }
+  std::optional<CertificateExpiry> first;
+  for (const auto& [identity, at_ms] : latest)
+    if (!first || at_ms < first->at_ms) first = {identity.first, at_ms};
+  return first;
+}
+
 }  // namespace
 
 Result<void> InstallForClient(SSL_CTX* settings, const CertificateOptions& options) {
@@ -228,6 +259,59 @@ std::optional<CertificateFacts> OwnCertificateOf(const SSL_CTX* settings) {
   for (int i = 0; i < ASN1_STRING_length(serial); ++i)
     facts.serial += fmt::format("{:02X}", ASN1_STRING_get0_data(serial)[i]);
   return facts;
+}
+
+bool MayCoverHost(const SSL_CTX* settings, const std::string& host) {
+  X509* const certificate = SSL_CTX_get0_certificate(settings);
+  constexpr int kNoAddress = -2;
+  const int by_address = X509_check_ip_asc(certificate, host.c_str(), 0);
+  const int type = by_address == kNoAddress ? GEN_DNS : GEN_IPADD;
+  const bool matches =
+      by_address == 1 ||
+      (type == GEN_DNS && X509_check_host(certificate, host.data(), host.size(), 0, nullptr) == 1);
+  const OpenSslPtr<GENERAL_NAMES, GENERAL_NAMES_free> names(static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+  ERR_clear_error();
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i)
+    if (sk_GENERAL_NAME_value(names.get(), i)->type == type) return matches;
+  return true;
+}
+
+std::optional<CertificateExpiry> ChainExpiryOf(SSL_CTX* settings) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(settings, &chain);
+  return FirstExpiry(chain);
+}
+
+std::optional<CertificateExpiry> AuthorityExpiryOf(SSL_CTX* settings) {
+  X509_STORE* const store = SSL_CTX_get_cert_store(settings);
+  // The store reads a certificate of the folder only when a verification needs it.
+  if (X509* const own = SSL_CTX_get0_certificate(settings)) {
+    STACK_OF(X509)* chain = nullptr;
+    SSL_CTX_get0_chain_certs(settings, &chain);
+    const OpenSslPtr<X509_STORE_CTX, X509_STORE_CTX_free> check(X509_STORE_CTX_new());
+    if (X509_STORE_CTX_init(check.get(), store, own, chain) == 1) X509_verify_cert(check.get());
+  }
+  STACK_OF(X509)* const all = X509_STORE_get1_all_certs(store);
+  std::optional<CertificateExpiry> first = FirstExpiry(all);
+  sk_X509_pop_free(all, X509_free);
+  ERR_clear_error();
+  return first;
+}
+
+std::optional<CertificateExpiry> PeerExpiryOf(const SSL* connection) {
+  return FirstExpiry(SSL_get0_verified_chain(connection));
+}
+
+std::optional<CertificateExpiry> FileExpiryOf(const TlsInput& file) {
+  const Result<std::vector<CertificatePtr>> certificates = ReadCertificates(file);
+  ERR_clear_error();
+  if (!certificates) return std::nullopt;
+  STACK_OF(X509)* const all = sk_X509_new_null();
+  for (const CertificatePtr& each : *certificates) sk_X509_push(all, each.get());
+  std::optional<CertificateExpiry> first = FirstExpiry(all);
+  sk_X509_free(all);
+  return first;
 }
 
 }  // namespace cloakroom

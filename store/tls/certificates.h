@@ -9,6 +9,7 @@
 #include "store/base/time.h"
 
 struct ssl_ctx_st;  // OpenSSL's SSL_CTX
+struct ssl_st;      // OpenSSL's SSL
 
 namespace cloakroom {
 
@@ -57,6 +58,14 @@ struct CertificateFacts {
   TimeMs not_after_ms = 0;
 };
 
+/// The certificate that expires first among several.
+struct CertificateExpiry {
+  std::string subject;  // printable
+  TimeMs at_ms = 0;
+};
+/// How long before its expiry a certificate is reported. docker/alerts.yml has the same limit.
+inline constexpr TimeMs kExpiryNoticeMs = TimeMs{7} * 86'400'000;
+
 /// Fills `settings` for a client or a server.
 ///   errors  kInvalid  the message names the input and the cause
 [[nodiscard]] Result<void> InstallForClient(ssl_ctx_st* settings,
@@ -66,5 +75,19 @@ struct CertificateFacts {
 
 /// The own certificate of `settings`. Nothing: there is none.
 [[nodiscard]] std::optional<CertificateFacts> OwnCertificateOf(const ssl_ctx_st* settings);
+/// Whether a peer that verifies names accepts the own certificate for `host`. A certificate that
+/// lists only names is not judged for an address, nor the reverse.
+[[nodiscard]] bool MayCoverHost(const ssl_ctx_st* settings, const std::string& host);
+
+// These find the first expiry among certificates. One that is there again with the same subject and
+// key counts with its later date. Nothing: there are no certificates.
+
+/// The intermediate certificates that are sent with the own one.
+[[nodiscard]] std::optional<CertificateExpiry> ChainExpiryOf(ssl_ctx_st* settings);
+/// All of the CA file, and those of the CA folder that the own certificate depends on.
+[[nodiscard]] std::optional<CertificateExpiry> AuthorityExpiryOf(ssl_ctx_st* settings);
+/// The chain that the handshake has verified. A resumed session has none.
+[[nodiscard]] std::optional<CertificateExpiry> PeerExpiryOf(const ssl_st* connection);
+[[nodiscard]] std::optional<CertificateExpiry> FileExpiryOf(const TlsInput& file);
 
 }  // namespace cloakroom

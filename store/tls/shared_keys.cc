@@ -49,6 +49,10 @@ intptr_t Noted(const SSL* connection) {
 
 }  // namespace
 
+Derived SharedKeys::NameOf(std::string_view secret) {
+  return Derive(secret, "cloakroom: name of a node key");
+}
+
 void SharedKeys::Install(SSL_CTX* settings, std::span<const std::string> secrets) {
   // A key belongs to one hash, and both of these suites use SHA-256. With a suite of another hash
   // in the list, a server could choose that one and then find no key for it.
@@ -63,7 +67,7 @@ void SharedKeys::Install(SSL_CTX* settings, std::span<const std::string> secrets
   auto* const shared = new SharedKeys;
   for (const std::string& secret : secrets) {
     Key& key = shared->keys_.emplace_back();
-    key.name = Derive(secret, "cloakroom: name of a node key");
+    key.name = NameOf(secret);
     key.session.reset(SSL_SESSION_new());
     Derived value = Derive(secret, "cloakroom: node key");
     CHECK(key.session != nullptr &&

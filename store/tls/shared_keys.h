@@ -19,6 +19,8 @@ class SharedKeys {
   /// Lets the connections of `settings` authenticate by `secrets` alone. A client offers the first,
   /// a server accepts all. `settings` owns the keys from now on, and wipes them at its end.
   static void Install(SSL_CTX* settings, std::span<const std::string> secrets);
+  /// What a client sends in the clear to choose the key of `secret`.
+  [[nodiscard]] static std::array<unsigned char, 32> NameOf(std::string_view secret);
 
   /// Which key `connection` uses. Nothing: none.
   [[nodiscard]] static std::optional<size_t> UsedBy(const SSL* connection);

@@ -73,6 +73,11 @@ Result<TlsContext> TlsContext::WithKeys(std::span<const std::string> keys) {
   return TlsContext(std::move(settings), Proof::kKey);
 }
 
+std::string TlsContext::NameOfKey(std::string_view key) {
+  const auto name = SharedKeys::NameOf(key);
+  return {name.begin(), name.end()};
+}
+
 Result<TlsContext> TlsContext::OfServer(const CertificateOptions& options) {
   std::shared_ptr<SSL_CTX> settings = CommonSettings();
   const Result<void> installed = InstallForServer(settings.get(), options);
@@ -107,7 +112,9 @@ Result<TlsPeer> TlsContext::PeerOf(const SSL* connection) const {
     // A resumed session is not verified again, and each resumption prolongs it.
     if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0)
       return Fail(Code::kUnavailable, "the peer's certificate is refused: it has expired");
-    return NamesOf(certificate);
+    TlsPeer peer = NamesOf(certificate);
+    peer.expiry = PeerExpiryOf(connection);
+    return peer;
   }
   const std::optional<size_t> key = SharedKeys::UsedBy(connection);
   if (!key) return Fail(Code::kUnavailable, "the peer has not proved that it has the key");

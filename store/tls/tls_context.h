@@ -5,6 +5,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -22,7 +23,8 @@ struct TlsPeer {
   // The names in the peer's certificate. Empty: it has shown none, or that has no such name.
   std::string common_name{};
   std::vector<std::string> uris{};
-  bool is_clear = false;  // it does not speak TLS: see TlsSide::kServerOrClear
+  bool is_clear = false;                      // it does not speak TLS: see TlsSide::kServerOrClear
+  std::optional<CertificateExpiry> expiry{};  // see PeerExpiryOf
 };
 
 /// The settings of TLS connections: how both ends prove who they are. A connection keeps the
@@ -48,6 +50,9 @@ class TlsContext {
   /// A key must be random. Whoever sees a handshake can test guesses against it.
   ///   errors  kInvalid  no keys, too many, or one shorter than kKeyBytesMin
   [[nodiscard]] static Result<TlsContext> WithKeys(std::span<const std::string> keys);
+  /// The name by which a handshake refers to `key`. Guesses can be tested against it, so only those
+  /// may get it who see such handshakes.
+  [[nodiscard]] static std::string NameOfKey(std::string_view key);
 
   /// Connections that a server accepts, which proves who it is by a certificate. Sessions can only
   /// be resumed with the context that has begun them. Precondition: there is a certificate.
@@ -64,6 +69,8 @@ class TlsContext {
   [[nodiscard]] std::optional<CertificateFacts> certificate() const {
     return OwnCertificateOf(settings_.get());
   }
+  /// For the functions of certificates.h.
+  [[nodiscard]] ssl_ctx_st* settings() const { return settings_.get(); }
 
   /// A new connection with these settings. The caller frees it.
   ///   host  of a client: the name or the address to which it has connected

@@ -46,6 +46,13 @@ CAUSES = {
     "CloakroomTokensReused": {'cloakroom_session_token_reuses_total{namespace="web"}': "0x17 1x5"},
     "CloakroomCertificateExpires": {"cloakroom_tls_certificate_expiry_timestamp_seconds":
                                     "9000000 90000x20"},
+    "CloakroomCertificateUnusable": {'cloakroom_warning{kind="tls_address"}': "0 1x20"},
+    "CloakroomSecretsDiffer": {'cloakroom_warning{kind="cluster_secret"}': "0 1x20"},
+    "CloakroomRefusesLogins": {'cloakroom_warning{kind="logins_refused"}': "0x17 1 0x5"},
+    "CloakroomCopyOutEnded": {'cloakroom_warning{kind="copyout"}': "0 1x20"},
+    "CloakroomPasswordHasNewline": {'cloakroom_warning{kind="password"}': "1x20"},
+    "CloakroomQuotaAlmostFull": {"cloakroom_sessions": "100x20", "cloakroom_sessions_limit": "100x20",
+                                 "cloakroom_anonymous_sessions": "50 5x20"},
     "CloakroomNoQuorum": {"cloakroom_cluster_has_quorum": "1 0x20",
                           "cloakroom_cluster_silent_nodes": "0 2x20",
                           "cloakroom_cluster_shards_without_primary": "0 1x20",
@@ -76,6 +83,12 @@ QUIET = {
 }
 # Nor with what an operator has asked for.
 PLANNED = {
+    "a rotation of the secret": {'cloakroom_warning{kind="cluster_secret"}': "0x17 1x5"},
+    "refusals of long ago": {'cloakroom_warning{kind="logins_limited"}': "1x5 0x15"},
+    "visitors fill a quota": {
+        "cloakroom_sessions": "100x20", "cloakroom_anonymous_sessions": "50x20",
+        "cloakroom_sessions_limit": "100x20", "cloakroom_sessions_memory_bytes": "9000x20",
+        "cloakroom_sessions_memory_limit_bytes": "9000x20"},
     "a failover": {"cloakroom_is_replica": "0x5 1x15", "cloakroom_connected_replicas": "1x5 0x15"},
     "a replica goes to a new shard": {
         "cloakroom_cluster_nodes": "3x5 4x15", "cloakroom_connected_replicas": "2x5 1x15",
@@ -118,6 +131,12 @@ class Alerts(unittest.TestCase):
 
     def test_a_backup_that_never_ran_is_too_old(self) -> None:
         self.check("CloakroomBackupTooOld", {"cloakroom_last_backup_time_seconds": "0x20"})
+
+    def test_users_fill_a_memory_quota(self) -> None:
+        self.check("CloakroomQuotaAlmostFull", {
+            "cloakroom_sessions": "100x20", "cloakroom_anonymous_sessions": "0x20",
+            "cloakroom_sessions_memory_bytes": "8500x20",
+            "cloakroom_sessions_memory_limit_bytes": "9000x20"})
 
     def test_none_comes_while_all_is_well(self) -> None:
         self.check(None, QUIET)
@@ -178,6 +197,7 @@ class Scrape(unittest.TestCase):
         node.call("CLUSTER", "CREATE")
         client = primary.connect()
         client.call("SESSION.CREATE", b'caf\xe9 "x"', "ana")
+        client.call("SESSION.POLICY", "default", "SET", "max-sessions", 99, "max-memory", 1 << 20)
         client.call("SET", "k", "v")
         client.close()
         self.start_prometheus(targets)
@@ -191,6 +211,10 @@ class Scrape(unittest.TestCase):
                          .replace("$__rate_interval", "1m"))
                 with self.subTest(query):
                     self.values(query)  # an error if it is wrong
+        kinds = {sample["metric"]["kind"] for sample in self.values("cloakroom_warning")}
+        for pattern in re.findall(r'kind=~?"(.*?)"', RULES.read_text("utf-8")):
+            for choice in pattern.split("|"):
+                self.assertTrue(any(re.fullmatch(choice, kind) for kind in kinds), choice)
         rules = self.ask("rules")["groups"][0]["rules"]
         self.assertEqual([rule["name"] for rule in rules if rule.get("lastError")], [])
         found = self.values('cloakroom_sessions{namespace="caf%E9 \\"x\\""}')

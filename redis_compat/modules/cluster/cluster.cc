@@ -140,6 +140,7 @@ Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"SET <REPLICAS|SHARDS> <count>",
         "Sets the number of replicas per shard, or the maximum number of shards."},
        {"SET MOVES <YES|NO>", "Resumes or stops slot migration."},
+       {"SET NODES <count>", "The intended number of nodes. One more completes no shard."},
        {"SET PLACEMENT <RING|RANGES>", "How a rebalance chooses the slots that move."},
        {"SHARDS", "The shards with their slots and nodes."},
        {"SLOTS", "Which nodes have which slots."},
@@ -228,7 +229,8 @@ constexpr CommandSpec kClusterSubcommands[] = {
     Row("saveconfig", 2, kChange, "3.0.0", "Writes the state of the cluster to disk.", "",
         InCluster<Unneeded<kNothingInstead>>),
     Row("set", 4, kChange | kNoScript | kNoMulti, "7.0.0", "Changes cluster-wide settings.",
-        "<REPLICAS count | SHARDS count | MOVES <YES | NO> | ROLE <MASTER | TRUE> | "
+        "<REPLICAS count | SHARDS count | NODES count | MOVES <YES | NO> | "
+        "ROLE <MASTER | TRUE> | "
         "MULTI <SPLIT | REFUSE> | EVENTS <OWN | ALL> | FAILOVER-TIMEOUT milliseconds | CHECKED "
         "table | PLACEMENT <RING | RANGES>>",
         InCluster<ClusterSet>),

@@ -30,6 +30,7 @@ struct ClusterSetting {
 constexpr ClusterSetting kClusterSettings[] = {
     {"REPLICAS", "cluster-replicas", 10},
     {"SHARDS", "cluster-shards", kSlotCount},
+    {"NODES", "cluster-nodes", kSlotCount},
     {"MOVES", kMovesSetting, 0},
 };
 
@@ -127,6 +128,9 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
         return Fail(Code::kInvalid, "Invalid value {}, must be 0 to {}", args[3], setting.max);
       if (setting.max == 0 && !args.Is(3, "YES") && !args.Is(3, "NO"))
         return Fail(Code::kInvalid, "Invalid value {}, must be yes or no", args[3]);
+      if (setting.word == "NODES")
+        TRY_VOID(CheckSupport(ctx.server.cluster->topology(), Feature::kDropInStores,
+                              "CLUSTER SET NODES needs"));
       const std::string value = setting.max > 0    ? std::to_string(number)
                                 : args.Is(3, "NO") ? "no"
                                                    : "yes";
@@ -139,7 +143,7 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
       if (args.Is(2, rule.word)) return Switch(*ctx.server.cluster, rule, args);
     return Fail(
         Code::kInvalid,
-        "Unknown setting {}, must be REPLICAS, SHARDS, MOVES, ROLE, MULTI, EVENTS, CHECKED, "
+        "Unknown setting {}, must be REPLICAS, SHARDS, NODES, MOVES, ROLE, MULTI, EVENTS, CHECKED, "
         "PLACEMENT or FAILOVER-TIMEOUT",
         args[2]);
   });

@@ -426,6 +426,9 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
                  ". If it was interrupted, run it again, or `backup restore --abort`"));
   for (const std::string& warning : Warnings(view, health, ctx))
     status["warnings"].push_back(JsonText(warning));
+  if (ctx.server.warnings != nullptr && !IsTenant(ctx.client))
+    for (const std::string& warning : ctx.server.warnings->OfCluster())
+      status["warnings"].push_back(JsonText(warning));
   return reply.Bulk(JsonBytes(status));
 }
 

@@ -85,6 +85,7 @@ Result<void> ConfigRewrite(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> ConfigResetStat(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ctx.executor.ResetStats();
   ctx.server.process.ResetStats();
+  if (ctx.server.warnings != nullptr) ctx.server.warnings->Reset();
   return reply.Ok();
 }
 

@@ -34,9 +34,11 @@ Result<void> CopyOutStop(CommandContext& ctx, Args args, Reply& reply) {
   uint64_t& job = ctx.client.wait.Progress<Wait::CopyOut>().id;
   if (job == 0) {
     const CopyStatus before = ctx.server.copy_out.status();
-    if (!before.active()) return Fail(Code::kInvalid, "nothing is being copied out");
+    if (!before.active() && !before.is_abandoned)
+      return Fail(Code::kInvalid, "nothing is being copied out");
     job = before.job;
     ctx.server.copy_out.Stop(now);
+    if (before.is_abandoned) return reply.Ok();
   }
   const CopyStatus status = ctx.server.copy_out.status();
   if (status.job == job && status.active()) return ctx.Suspend(await::Event::kCopyChanged);

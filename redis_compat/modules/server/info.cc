@@ -35,6 +35,7 @@ constexpr Section kSections[] = {
     {"keyspace", true, InfoKeyspace},
     {"sessions", true, InfoSessions},
     {"tables", true, InfoTables},
+    {"warnings", false, InfoWarnings},
 };
 
 }  // namespace

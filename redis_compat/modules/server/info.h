@@ -62,5 +62,6 @@ void InfoCluster(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoKeyspace(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoSessions(CommandContext& ctx, const Facts& facts, InfoText& info);
 void InfoTables(CommandContext& ctx, const Facts& facts, InfoText& info);
+void InfoWarnings(CommandContext& ctx, const Facts& facts, InfoText& info);
 
 }  // namespace cloakroom

@@ -1,9 +1,10 @@
-// INFO's sections server, clients, cpu and modules.
+// INFO's sections server, clients, cpu, modules and warnings.
 
 #include <sys/resource.h>
 
 #include <algorithm>
 
+#include "redis_compat/acl/permission.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/versions.h"
 #include "redis_compat/modules/server/info.h"
@@ -96,6 +97,18 @@ void InfoCpu(CommandContext& /*ctx*/, const Facts& /*facts*/, InfoText& info) {
 
 void InfoModules(CommandContext& /*ctx*/, const Facts& /*facts*/, InfoText& info) {
   info.Section("Modules");
+}
+
+void InfoWarnings(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+  info.Section("Warnings");
+  if (ctx.server.warnings == nullptr || IsTenant(ctx.client)) return;  // they name accounts
+  const std::vector<ServerWarning> warnings = ctx.server.warnings->Own();
+  info.Field("warning_count", warnings.size());
+  for (size_t i = 0; i < warnings.size(); ++i) {
+    info.Field(fmt::format("warning_{}_kind", i), warnings[i].kind);
+    info.Field(fmt::format("warning_{}_problem", i), warnings[i].problem);
+    info.Field(fmt::format("warning_{}_remedy", i), warnings[i].remedy);
+  }
 }
 
 }  // namespace cloakroom

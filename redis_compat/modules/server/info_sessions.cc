@@ -27,7 +27,7 @@ constexpr std::string_view kFirstWords =
     "lazyfreed loading log lru master maxclients maxmemory mem migrate min module monotonic "
     "multiplexing namespaces number os pack packed process pubsub pubsubshard rdb redis rejected "
     "repl replica replication reply role rss run second sentinel server slave slowest sync table "
-    "tcp total tracking unexpected upkeep uptime used";
+    "tcp total tracking unexpected upkeep uptime used warning";
 
 constexpr std::string_view kWholeNames =
     "executable hz loading maxclients maxmemory module os role";

@@ -59,8 +59,17 @@ std::string SplitObstacles(const Topology& topology) {
   return text;
 }
 
+/// Whether there is exactly one node more than intended.
+bool HasReplacement(const Topology& topology, SilenceOf silent_ms) {
+  const size_t intended = NumberIn(topology, ShardRules::kNodesSetting, 0);
+  if (intended == 0 || InjectBug(Bug::kSplitsForReplacement)) return false;
+  return std::cmp_equal(intended + 1, std::ranges::count_if(topology.nodes, [&](const auto& node) {
+                          return !node.leaves && IsAlive(silent_ms(node.id));
+                        }));
+}
+
 bool MayAddShard(const Topology& topology, SilenceOf silent_ms) {
-  return HasNodesForAnother(topology, silent_ms) &&
+  return HasNodesForAnother(topology, silent_ms) && !HasReplacement(topology, silent_ms) &&
          (SplitObstacles(topology).empty() || InjectBug(Bug::kSplitsDespiteRefusals));
 }
 
@@ -224,8 +233,14 @@ ShardId NextShardId(const Topology& topology) {
 }
 
 std::string SingleShardWarning(const Topology& topology, SilenceOf silent_ms) {
+  if (!HasNodesForAnother(topology, silent_ms)) return {};
+  if (HasReplacement(topology, silent_ms))
+    return "The cluster has one node more than intended, and takes it for a replacement. Remove "
+           "the "
+           "old node with `cluster remove`, or add a shard with `cluster apply` or `cluster set "
+           "--nodes 0`";
   const std::string commands = SplitObstacles(topology);
-  if (commands.empty() || !HasNodesForAnother(topology, silent_ms)) return {};
+  if (commands.empty()) return {};
   return fmt::format(
       "The cluster has nodes for a second shard, but does not split, because clients send commands "
       "that a second shard would refuse: {}. Fix them and run CONFIG RESETSTAT, or choose the "

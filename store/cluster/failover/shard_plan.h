@@ -16,6 +16,8 @@ namespace cloakroom {
 struct ShardRules {
   static constexpr std::string_view kReplicasSetting = "cluster-replicas";
   static constexpr std::string_view kShardsSetting = "cluster-shards";
+  /// The intended number of nodes. One more is a replacement, and completes no shard.
+  static constexpr std::string_view kNodesSetting = "cluster-nodes";
   static constexpr size_t kReplicasMax = 10;
 
   size_t replicas = 1;    // of each shard, besides its primary
@@ -41,7 +43,7 @@ struct ShardRules {
 /// The id that the next new shard gets. Precondition: the topology has a shard.
 [[nodiscard]] ShardId NextShardId(const Topology& topology);
 
-/// Why the cluster keeps a single shard although it has nodes for two. Empty: it does not.
+/// Why the cluster adds no shard although it has nodes for one. Empty: that is not so.
 [[nodiscard]] std::string SingleShardWarning(const Topology& topology, SilenceOf silent_ms);
 
 /// Has shards leave if there are too few nodes for all, or more shards than the rules allow. Lets

@@ -72,6 +72,8 @@ enum class NodeMessageKind : uint8_t {
   // Read leases: see store/cluster/failover/PROTOCOL.md.
   kReadLease = 44,
   kReadGranted = 45,
+  // The warnings of a node: see redis_compat/cluster/warning_reports.h.
+  kWarnings = 50,
 };
 
 struct NodeMessage {

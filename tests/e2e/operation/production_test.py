@@ -1,5 +1,5 @@
-"""Runs the commands of docs/production.md, each time in a network namespace of its own. Each
-machine is a directory, and shell functions stand in for apt, scp, chown and systemd."""
+"""Runs the commands of docs/production.md and docs/recipes.md in network namespaces of their own.
+Each machine is a directory, and shell functions stand in for apt, scp, chown and systemd."""
 
 import concurrent.futures
 import os
@@ -11,12 +11,21 @@ import unittest
 import servers
 from isolation import own_spaces
 
+
+def blocks_of(page: str) -> dict[str, list[str]]:
+    """The shell blocks of each section, with their paths below the machine's directory."""
+    page = re.sub("/(etc|var)/", r"$ROOT\g<0>", page)
+    return {section.split("\n")[0]: re.findall(r"^```sh\n(.*?)^```", section, re.M | re.S)
+            for section in page.split("\n## ")}
+
+
 PAGE = (servers.ROOT / "docs" / "production.md").read_text("utf-8")
-STEPS = {section.split("\n")[0]: re.findall(r"^```sh\n(.*?)^```", section, re.M | re.S)
-         for section in PAGE.split("\n## ")[1:]}
+STEPS = blocks_of(PAGE)
+RECIPES = blocks_of((servers.ROOT / "docs" / "recipes.md").read_text("utf-8"))
+ON_A_NODE = STEPS["Cluster"][1].partition("\n")[2]
 MACHINES = r"""
 ip link set lo up
-for machine in admin 10.0.0.{1,2,3}; do
+for machine in admin 10.0.0.{1,2,3,4}; do
   [ $machine = admin ] || ip address add $machine dev lo
   mkdir -p $machine/{etc/{cloakroom,default},var/{lib,log,backups}/cloakroom}
   sed "s, /var/, $TOP/$machine/var/," "$PACKAGE/cloakroom.conf" \
@@ -29,6 +38,10 @@ scp() {
   local to=${!#}
   cp "${@:1:$#-1}" "$TOP/${to%%:*}/etc/cloakroom"
   sed -i "s,$ROOT,$TOP/${to%%:*}," "$TOP/${to%%:*}"/etc/cloakroom/*.conf
+}
+cloakroom-cli() {  # a path in CONFIG SET is one of the node
+  [[ $* =~ -h\ ([0-9.]+)\ CONFIG ]] && set -- "${@/#$ROOT/$TOP/${BASH_REMATCH[1]}}"
+  command cloakroom-cli "$@"
 }
 run_unit() {
   eval "$(sed -nE "s,/usr/bin/,,; s,/(etc|var)/,$ROOT&,g; s/^Environment=/export /p
@@ -50,10 +63,8 @@ SETTLE = "while cloakroom-cli $CONNECT cluster status | grep ^warning; do sleep 
 def follow(steps: list[str], then: str = "") -> subprocess.CompletedProcess[str]:
     script = MACHINES
     for block in (block for step in steps for block in STEPS[step]):
-        block = re.sub("/(etc|var)/", r"$ROOT\g<0>", block)
         if block.startswith("ADDRESS="):
-            block = "for ADDRESS in $NODES; do (ROOT=$TOP/$ADDRESS\n%s) done\n" % (
-                block.partition("\n")[2])
+            block = f"for ADDRESS in $NODES; do (ROOT=$TOP/$ADDRESS\n{ON_A_NODE}) done\n"
         script += block + (SETTLE if "cluster apply" in block else "")
     with tempfile.TemporaryDirectory() as folder:
         return subprocess.run(
@@ -95,6 +106,63 @@ class Production(unittest.TestCase):
                 with self.subTest(check):
                     found = re.findall(r"^(\w+): .*\n  nodes: .*\n  remedy: .", done.stdout, re.M)
                     self.assertEqual((done.returncode, found), (1, [check]), done.stdout)
+
+
+class Recipes(unittest.TestCase):
+    def run_after_production(self, script: str) -> str:
+        steps = list(STEPS)[:list(STEPS).index("Doctor")]
+        done = follow(steps, "".join(RECIPES["# Recipes"]) + script)
+        self.assertEqual(done.returncode, 0, done.stdout)
+        return done.stdout
+
+    def test_each_recipe_has_its_effect_and_satisfies_doctor(self) -> None:
+        recipes = dict(RECIPES)
+        del recipes["# Recipes"]
+        *before_start, after_start = recipes["Replace a node"]
+        recipes["Replace a node"] = [
+            *before_start, f"(ADDRESS=$ADDED ROOT=$TOP/$ADDED\n{ON_A_NODE})\n", after_start]
+        script = """
+            cp -r . ../before
+            for id in 1 2 12; do
+              cloakroom-cli $CONNECT USER.CREATE shop $id FIELDS 1 email $id@example.org
+            done
+            for id in 2 12; do cloakroom-cli $CONNECT FRIEND.ADD shop 1 $id; done
+            systemctl start cloakroom-backup.service
+            for id in 2 12; do cloakroom-cli $CONNECT users erase shop $id --yes; done
+            """
+        for blocks in recipes.values():
+            script += "".join(blocks) + SETTLE + "cloakroom-cli $CONNECT doctor\n"
+        printed = self.run_after_production(script + """
+            for node in $NODES; do
+              REDISCLI_AUTH=$(cat ../before/admin.password) cloakroom-cli $CONNECT -h $node PING &&
+                exit 1
+              cloakroom-cli -h $node --tls --cacert ../before/node/ca.crt PING && exit 1
+              grep -Ff ../before/node/cluster-secret $TOP/$node/etc/cloakroom/cluster-secret && exit 1
+            done
+            grep 'Shard 1 was created' $TOP/*/var/log/cloakroom/* && exit 1
+            cloakroom-cli $CONNECT cluster status | grep $OLD && exit 1
+            for id in 2 12; do
+              echo "$id: $(cloakroom-cli $CONNECT USER.ID shop email $id@example.org)" \\
+                "$(cloakroom-cli $CONNECT FRIEND.CHECK shop 1 $id)"
+            done""")
+        self.assertEqual(printed.count("\n0 findings on 3 nodes\n"), len(recipes), printed)
+        self.assertIn("\n2: 2 friends\n12:  none\n", printed)
+
+    # The administrator's shell has no `set -e`.
+    def test_a_recipe_stops_when_a_node_is_missed(self) -> None:
+        script = """
+            set +e
+            scp() { echo "unreachable"; false; }
+            secret=$(cat node/cluster-secret)
+            """
+        for name in ("Rotate the cluster secret", "Renew the certificate",
+                     "Replace the certificate authority", "Change the administrator's password"):
+            script += RECIPES[name][0] + "[ $? != 0 ] || exit 1\n"
+        self.run_after_production(script + """
+            set -e
+            [ "$secret" = "$(cat node/cluster-secret)" ]
+            cloakroom-cli $CONNECT PING
+            REDISCLI_AUTH=$(cat admin.password) cloakroom-cli $CONNECT PING""")
 
 
 if __name__ == "__main__":

@@ -1,0 +1,194 @@
+#include "redis_compat/server/server_warnings.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "redis_compat/clients/server_tls.h"
+#include "redis_compat/cluster/cluster_node.h"
+#include "redis_compat/config/cluster_secrets.h"
+#include "redis_compat/config/cluster_settings.h"
+#include "store/base/format.h"
+#include "store/base/utf8.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kCallsPerReport = 3;
+constexpr TimeMs kRefusalWarnsMs = 60'000;
+constexpr size_t kNamesShownMax = 10;
+constexpr std::string_view kRejectedConnections = "rejected connections";
+
+struct RefusalCause {
+  std::string_view error;
+  std::string_view remedy;
+  std::string_view kind = "logins_refused";
+  uint64_t count_min = 1;
+  bool needs_failed_login = false;  // other commands get this error in normal operation
+};
+
+constexpr RefusalCause kRefusalCauses[] = {
+    {"QUOTA", "Raise the quota of the namespace that INFO sessions shows with refusals"},
+    {"OOM", "Raise maxmemory, or add a shard"},
+    {"MISCONF", "Free space or repair the disk. The log has the error"},
+    {"NOREPLICAS", "Start the missing replicas"},
+    {kRejectedConnections, "Raise maxclients, or set a password if protected-mode rejects them"},
+    {.error = "SESSLIMIT",
+     .remedy = "Unless the session limit is meant to reject them, raise max or set on-limit evict",
+     .kind = "logins_limited"},
+    {.error = "WRONGPASS",
+     .remedy = "Correct the password of the client that ACL LOG shows",
+     .count_min = 5},  // more than a person's typing errors
+    {.error = "NOPERM", .remedy = "Grant what ACL LOG shows as denied", .needs_failed_login = true},
+    {.error = "NOAUTH", .remedy = "Give the application its password", .needs_failed_login = true},
+    {.error = "TOOBIG", .remedy = "Raise max-bytes in the policy", .needs_failed_login = true},
+    {.error = "READONLY",
+     .remedy = "Point the application at the primary",
+     .needs_failed_login = true},
+};
+
+/// How many calls of commands that can begin a session have got an error.
+uint64_t CountFailedLogins(const Registry& registry) {
+  uint64_t count = 0;
+  for (const std::string_view name :
+       {"session.create", "session.anon", "session.put", "session.rotate", "session.save"})
+    if (const Command* const command = registry.FindOriginal(name))
+      count += command->stats.rejected + command->stats.failed;
+  return count;
+}
+
+std::string SomeNames(std::vector<std::string> names) {
+  if (const size_t count = names.size(); count > kNamesShownMax) {
+    names.resize(kNamesShownMax);
+    names.back() += fmt::format(" and {} more", count - kNamesShownMax);
+  }
+  std::string text;
+  AppendPrintable(text, JoinText(names, ", "));
+  return text;
+}
+
+std::string ClientAddressOf(const TopologyNode& node) {
+  return fmt::format("{}:{}", node.host, node.port);
+}
+
+std::vector<std::string> WarningTexts(const std::vector<ServerWarning>& warnings) {
+  std::vector<std::string> texts;
+  texts.reserve(warnings.size());
+  for (const ServerWarning& each : warnings) texts.push_back(each.problem + ". " + each.remedy);
+  return texts;
+}
+
+}  // namespace
+
+void ServerWarnings::Housekeep() {
+  if (++calls_ % kCallsPerReport != 0) return;
+  const std::vector<ServerWarning> warnings = Shared();
+  ClusterNode* const cluster = parts_.cluster;
+  if (cluster != nullptr && cluster->topology() != nullptr)
+    cluster->warning_reports().Update(*cluster->topology(), cluster->self(),
+                                      WarningTexts(warnings));
+}
+
+std::vector<ServerWarning> ServerWarnings::Shared() {
+  std::vector<ServerWarning> warnings;
+  WarnOfRefusals(warnings);
+  WarnOfPasswords(warnings);
+  if (env_.tls != nullptr)
+    env_.tls->Warn(parts_.cluster == nullptr ? "" : ClusterHostOf(parts_.settings), warnings);
+  parts_.copy_out.Warn(warnings);
+  return warnings;
+}
+
+std::vector<ServerWarning> ServerWarnings::Own() {
+  std::vector<ServerWarning> warnings = Shared();
+  if (parts_.cluster != nullptr) WarnOfSecrets(warnings);
+  return warnings;
+}
+
+std::vector<std::string> ServerWarnings::OfCluster() {
+  const Topology* const topology = parts_.cluster == nullptr ? nullptr : parts_.cluster->topology();
+  if (topology == nullptr) return {};
+  const std::vector<std::string> own = WarningTexts(Own());
+  std::map<std::string_view, std::vector<std::string>> nodes;  // by warning
+  for (const TopologyNode& node : topology->nodes)
+    for (const std::string& text : node.id == parts_.cluster->self()
+                                       ? std::span(own)
+                                       : parts_.cluster->warning_reports().WarningsOf(node.id))
+      nodes[text].push_back(ClientAddressOf(node));
+  std::vector<std::string> texts;
+  texts.reserve(nodes.size());
+  for (const auto& [text, names] : nodes)
+    texts.push_back(fmt::format("On {}: {}", SomeNames(names), text));
+  return texts;
+}
+
+void ServerWarnings::Reset() {
+  refusals_.clear();
+  failed_logins_ = 0;
+  if (env_.tls != nullptr) env_.tls->ForgetPeers();
+}
+
+/// Samples the counters of errors, so commands pay nothing for this.
+void ServerWarnings::WarnOfRefusals(std::vector<ServerWarning>& warnings) {
+  const TimeMs now = env_.clock.WallMs();
+  const uint64_t failed_logins = CountFailedLogins(parts_.dispatcher.registry());
+  const bool has_login_failed = std::exchange(failed_logins_, failed_logins) < failed_logins;
+  const auto& errors = parts_.dispatcher.meter().counters().errors;
+  for (const RefusalCause& cause : kRefusalCauses) {
+    const auto error = errors.find(cause.error);
+    const uint64_t count = cause.error == kRejectedConnections
+                               ? parts_.connections.refused_connections
+                           : error == errors.end() ? 0
+                                                   : error->second;
+    Refusals& its = refusals_[cause.error];
+    if (std::abs(now - its.last_ms) >= kRefusalWarnsMs) its.recent = 0;
+    if (count > its.counted && (has_login_failed || !cause.needs_failed_login)) {
+      its.recent += count - its.counted;
+      its.last_ms = now;
+    }
+    its.counted = count;
+    if (its.recent >= cause.count_min)
+      warnings.push_back(
+          {cause.kind,
+           fmt::format("Logins or other requests were refused in the last minute: {}", cause.error),
+           std::string(cause.remedy)});
+  }
+}
+
+void ServerWarnings::WarnOfPasswords(std::vector<ServerWarning>& warnings) const {
+  std::vector<std::string> owners;
+  for (const auto& [name, user] : parts_.accounts.users())
+    if (user->is_on && parts_.accounts.HasLineBreak(*user)) owners.push_back("account " + name);
+  if (EndsInLineBreak(parts_.settings.primary_password)) owners.emplace_back("masterauth");
+  if (owners.empty()) return;
+  warnings.push_back({"password",
+                      fmt::format("The password of {} ends with a newline, which most clients drop",
+                                  SomeNames(owners)),
+                      "Set it without the newline, also in the file or Secret that it comes from"});
+}
+
+/// Reads the secret's file, which may block. So only requests call this, and housekeeping does not.
+void ServerWarnings::WarnOfSecrets(std::vector<ServerWarning>& warnings) const {
+  const WarningReports& reports = parts_.cluster->warning_reports();
+  const Result<std::vector<std::string>> in_file =
+      ReadClusterSecrets(parts_.settings.cluster.secret_file);
+  if (!in_file || !reports.AreLoaded(*in_file))
+    warnings.push_back({"cluster_secret",
+                        "cluster-secret-file is unusable or has changed since it was loaded, which "
+                        "takes effect at the next restart",
+                        "Check the file, and load it with CONFIG SET cluster-secret-file"});
+  if (parts_.cluster->topology() == nullptr) return;
+  std::vector<std::string> others;
+  for (const TopologyNode& node : parts_.cluster->topology()->nodes)
+    if (reports.HasOtherSecrets(node.id)) others.push_back(ClientAddressOf(node));
+  if (others.empty()) return;
+  warnings.push_back(
+      {"cluster_secret",
+       fmt::format("The cluster secret differs from that of {}, so new connections may fail",
+                   SomeNames(others)),
+       "Give all nodes the same cluster-secret-file, and load it with CONFIG SET"});
+}
+
+}  // namespace cloakroom
