@@ -269,6 +269,18 @@ class ApplyTest(ClusterCase):
         self.assertEqual(self.size(), (4, 2))
         self.assertEqual(last.call("MGET", *keys), [key.encode() for key in keys])
 
+    def test_one_node_more_than_applied_is_a_replacement(self):
+        self.nodes = first, _, old, new = [Node() for _ in range(4)]
+        for node in self.nodes:
+            self.addCleanup(self.end, node)
+        for node in self.nodes[:3]:
+            self.start(node)
+        self.finish(self.begin("apply", 3))
+        self.start(new)
+        wait_for(lambda: "takes it for a replacement" in str(first.status()["warnings"]))
+        first.manage("remove", f"127.0.0.1:{old.port}")
+        self.assertEqual(self.size(), (3, 1))
+
     def test_wrong_lists_are_refused(self):
         for words, why in ((["127.0.0.1:1"], "too few"), (["127.0.0.1:1"] * 2, "listed twice"),
                            (["127.0.0.1:x", "127.0.0.1:1"], "not an address"),
