@@ -2,7 +2,7 @@
 // Each benchmark builds an unfavourable state, changes it in steps, and runs every command after
 // each step. Its time is the CPU time of the longest turn, and its label names that turn. Its
 // counters are the longest turn of each command and of the sweep, in milliseconds.
-// Arg: sessions, history records or rows.
+// Arg: sessions, history records or rows. The last scenarios have the worst input instead.
 
 #include <benchmark/benchmark.h>
 #include <fmt/format.h>
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "redis_compat/modules/all_modules.h"
+#include "store/base/glob.h"
 #include "tests/support/harness.h"
 
 namespace cloakroom {
@@ -86,6 +87,7 @@ class TimedShard {
   explicit TimedShard(int64_t size) : size_(size) { Run("session.policy web SET history 7d"); }
 
   [[nodiscard]] int64_t size() const { return size_; }
+  void UseResp3() { h_.UseProtocol(3); }
   void AllowRetries(bool allowed) { may_retry_ = allowed; }
 
   /// Runs a command. Only after AllowRetries may it take several turns.
@@ -99,9 +101,14 @@ class TimedShard {
       Note(words[0], began_ms);
       if (reply.empty()) h_.clock.Advance(1);
       if (reply.empty() && !may_retry_) error_ = fmt::format("{} waits ({})", line, step_);
-      if (reply.starts_with("-ERR")) error_ = fmt::format("{}: {}", line, reply);
+      if (reply.starts_with("-ERR")) error_ = fmt::format("{:.80}: {}", line, reply);
     }
     h_.client().wait.End();
+  }
+
+  void RunInStep(std::string_view step, std::string_view line) {
+    step_ = step;
+    Run(line);
   }
 
   /// Runs `pattern` `count` times, `per_ms` a millisecond. {0} counts, and {1} is one of two
@@ -258,6 +265,71 @@ void UsersAndFriends(TimedShard& shard) {
   shard.Sweep();
 }
 
+std::string Repeated(std::string_view text, size_t count) {
+  std::string all;
+  while (count-- > 0) all += text;
+  return all;
+}
+
+/// Fields that are as long and as hard to fold as the limits allow, under the costliest searches.
+void HardNames(TimedShard& shard) {
+  shard.Round("empty");
+  shard.AllowRetries(true);
+  const auto names = [](size_t bytes) {
+    return std::map<std::string_view, std::string>{
+        {"letters", Repeated("a", bytes)},
+        {"accents", "a" + Repeated("\u0344", bytes / 4) + Repeated("\u0316", bytes / 4 - 1)},
+        {"ligatures", Repeated("\ufdfa", bytes / 3)}};  // each folds to 18 characters
+  };
+  for (const auto& [kind, name] : names(65'000)) {
+    for (int64_t i = 0; i <= shard.size() / 100'000; ++i)
+      shard.RunInStep(kind, fmt::format("user.create {} {} FIELDS 1 name {}", kind, i, name));
+    for (const std::string& pattern :
+         {std::string("*ana*"), "*" + Repeated("a", 1021) + "b*", "*" + Repeated("?", 1021) + "b*"})
+      for (const size_t clauses : {1U, 8U})
+        shard.RunInStep(kind, fmt::format("user.scan {} COUNT 10000{} NOCASE", kind,
+                                          Repeated(" MATCH name " + pattern, clauses)));
+  }
+  for (const auto& [kind, name] : names(1020)) {
+    shard.RunInStep(kind,
+                    fmt::format("user.create {0} u FIELDS 2 email {1} username {1}", kind, name));
+    shard.RunInStep(kind,
+                    fmt::format("user.set {0} u FIELDS 2 email x{1} username x{1}", kind, name));
+    shard.RunInStep(kind, fmt::format("user.find {} email X{}", kind, name));
+  }
+}
+
+void ManyFields(TimedShard& shard) {
+  constexpr int kFields = 16'000;  // of 4 bytes each
+  std::string fields = fmt::format("FIELDS {}", kFields);
+  for (int i = 0; i < kFields; ++i) fields += fmt::format(" {:c}{:02x} v", '0' + i / 256, i % 256);
+  for (const std::string_view command :
+       {"session.put web 0123456789012345678901 ana", "session.set 0123456789012345678901",
+        "user.create web ana", "user.set web ana"})
+    shard.RunInStep("writing", fmt::format("{} {}", command, fields));
+  shard.Round("live");
+}
+
+/// The longest patterns of each kind, against keys, members and a channel of 256 KiB.
+void HardPatterns(TimedShard& shard) {
+  shard.Round("empty");
+  const std::string name = Repeated("a", Glob::kBytesMax);
+  for (const std::string_view command : {"set {} v", "sadd s {}"})
+    shard.RunInStep("filling", fmt::format(fmt::runtime(command), name));
+  const std::map<std::string_view, std::string> patterns = {
+      {"letters", "*" + name.substr(Glob::kBytesMax / 2) + "b*"},
+      {"stars", Repeated("*a", Glob::kBytesMax / 2 - 1) + "*b"},
+      {"set", "*[" + Repeated("zyxwvb", Glob::kBytesMax / 6 - 1) + "]*"},
+      {"wildcards", "*" + Repeated("a?", Glob::kWildcardPartMax / 2 - 1) + "b*"}};
+  shard.UseResp3();  // a subscriber may then publish
+  for (const auto& [kind, pattern] : patterns)
+    for (const std::string_view command :
+         {"keys {0}", "scan 0 MATCH {0}", "sscan s 0 MATCH {0}", "config get {0}", "psubscribe {0}",
+          "publish {1} hello", "punsubscribe {0}", "acl setuser app reset +get ~{0}",
+          "acl dryrun app get {1}"})
+      shard.RunInStep(kind, fmt::format(fmt::runtime(command), pattern, name));
+}
+
 template <void (*kScenario)(TimedShard&)>
 void BM_Stall(benchmark::State& state) {
   for (auto _ : state) {
@@ -277,6 +349,9 @@ BENCHMARK(BM_Stall<DistinctDeadlines>)->Apply(Sizes);
 BENCHMARK(BM_Stall<ManyUsers>)->Apply(Sizes);
 BENCHMARK(BM_Stall<Visitors>)->Apply(Sizes);
 BENCHMARK(BM_Stall<UsersAndFriends>)->Apply(Sizes);
+BENCHMARK(BM_Stall<HardNames>)->Apply(Sizes);
+BENCHMARK(BM_Stall<ManyFields>)->Apply(Sizes);
+BENCHMARK(BM_Stall<HardPatterns>)->Apply(Sizes);
 
 }  // namespace
 }  // namespace cloakroom

@@ -353,10 +353,16 @@ void Turn::Execute(const Item& item) {
 /// false if it is to be executed here.
 bool Turn::Forwards(const Item& item) {
   Connection& connection = *item.connection;
-  const Command* const command = item.malformed ? nullptr : item.prepared.command;
+  const Command* command = item.malformed ? nullptr : item.prepared.command;
   if (command != nullptr &&
       forwarder_->IsPlainlyHere(connection, *command->spec, item.prepared.first_key)) [[likely]]
     return false;
+  // SCRIPT KILL is meant for the script that makes this node answer BUSY. So like an unknown
+  // command, it only waits for earlier replies.
+  constexpr uint64_t kKillsScripts = kAllowBusy | kAsksAllShards;
+  if (command != nullptr && (command->spec->flags & kKillsScripts) == kKillsScripts &&
+      dispatcher_.busy())
+    command = nullptr;
   switch (forwarder_->Take(connection, command, Words(item), item.prepared.first_key,
                            connection.input().unread().substr(0, item.bytes))) {
     case Forwarder::Verdict::kHere:

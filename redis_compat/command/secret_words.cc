@@ -18,12 +18,13 @@ bool IsLetter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }  // namespace
 
 bool Resembles(std::string_view word, std::string_view name) {
+  const size_t wrong_max = name.size() > kShortName ? 2 : 1;
+  word = word.substr(0, name.size() + wrong_max);
   const auto letters =
       static_cast<size_t>(std::find_if_not(word.begin(), word.end(), IsLetter) - word.begin());
   if (letters >= kLettersMin && EqualsIgnoreCase(word.substr(0, letters), name.substr(0, letters)))
     return true;
-  const size_t wrong_max = name.size() > kShortName ? 2 : 1;
-  const std::vector<size_t> errors = EditDistances(word.substr(0, name.size() + wrong_max), name);
+  const std::vector<size_t> errors = EditDistances(word, name);
   return *std::min_element(errors.begin(), errors.end()) <= wrong_max;
 }
 

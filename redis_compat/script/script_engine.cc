@@ -22,6 +22,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int kHookInstructions = 10'000;  // about 100 us
+constexpr size_t kLargeValueBytes = size_t{16} << 10;
 // Most scripts leave little garbage, and a collection costs more than that is worth. So garbage may
 // grow to this size, which fits into the processor's cache. Beyond it, each run pays for a step of
 // the collector.
@@ -67,6 +68,9 @@ void* Allocate(void* data, void* block, size_t old_bytes, size_t new_bytes) {
   void* const allocated = Obtain(state, block, old_bytes, new_bytes);
   if (allocated == nullptr) return new_bytes <= old_bytes ? block : nullptr;
   state.memory_bytes += new_bytes - old_bytes;
+  // An instruction that builds a large value takes long, so the hook runs before the next one.
+  if (new_bytes >= kLargeValueBytes && state.lua != nullptr && !state.killed) [[unlikely]]
+    lua_sethook(state.lua, lua_gethook(state.lua), LUA_MASKCOUNT, 1);
   if (state.memory_bytes > state.collect_from_bytes) [[unlikely]] {
     state.collect_from_bytes = SIZE_MAX;
     // Sets when the collector begins, and collects nothing yet.
@@ -124,6 +128,7 @@ int HandleError(lua_State* lua) {
 /// Called regularly while Lua code runs. A killed script gets an error on each line from then on,
 /// because pcall may catch the first one.
 void Interrupt(lua_State* lua, lua_Debug* /*place*/) {
+  lua_sethook(lua, Interrupt, LUA_MASKCOUNT, kHookInstructions);  // Allocate may have changed it
   if (!ScriptState::Of(lua).host->LetOthersRun()) return;
   ScriptState::Of(lua).killed = true;
   lua_sethook(lua, Interrupt, LUA_MASKLINE, 0);
@@ -272,6 +277,7 @@ void ScriptEngine::Impl::Close() {
   by_sha.clear();
   by_text.clear();
   text_bytes = unkept = 0;
+  state.lua = nullptr;
   lua_close(lua);
 }
 

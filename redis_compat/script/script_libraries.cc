@@ -10,6 +10,7 @@
 #include "redis_compat/script/lua_compile.h"
 #include "redis_compat/script/lua_json.h"
 #include "redis_compat/script/lua_msgpack.h"
+#include "redis_compat/script/lua_patterns.h"
 #include "redis_compat/script/lua_struct.h"
 #include "redis_compat/script/lua_wrap.h"
 #include "redis_compat/script/protected_tables.h"
@@ -24,18 +25,6 @@ int luaopen_cjson(lua_State* lua);
 
 namespace cloakroom {
 namespace {
-
-// Lua's pattern matching is recursive, and at most as deep as the pattern is long.
-constexpr size_t kPatternBytesMax = size_t{16} << 10;
-
-int MatchPattern(lua_State* lua) {
-  size_t bytes = 0;
-  if (lua_type(lua, 2) == LUA_TSTRING) lua_tolstring(lua, 2, &bytes);
-  if (bytes > kPatternBytesMax)
-    return luaL_error(lua, "the pattern has %d bytes, at most %d are allowed",
-                      static_cast<int>(bytes), static_cast<int>(kPatternBytesMax));
-  return CallOriginal(lua);
-}
 
 /// Counts with 64 bits, because Lua's own function overflows.
 int Unpack(lua_State* lua) {
@@ -214,8 +203,7 @@ void OpenScriptLibraries(lua_State* lua) {
   Set(lua, "load", Load);
   Set(lua, "pcall", ProtectedCall);
   Set(lua, "xpcall", ProtectedCallWithHandler);
-  for (const char* const name : {"find", "match", "gmatch", "gsub"})
-    WrapIn(lua, "string", name, MatchPattern);
+  ReplacePatternFunctions(lua);
   WrapIn(lua, "bit", "tohex", ToHex);
   ReplaceRandom(lua);
   LimitJsonSize(lua);

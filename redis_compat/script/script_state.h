@@ -27,6 +27,7 @@ struct ScriptState {
   std::string numbers;  // texts of words that are numbers
   std::string reply;
 
+  size_t pattern_steps = 0;        // since pattern matching last called the hook
   bool killed = false;             // the running script must end
   bool error_was_counted = false;  // its last error came from a command, and has been counted
 

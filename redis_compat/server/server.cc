@@ -1,6 +1,7 @@
 #include "redis_compat/server/server.h"
 
 #include <fmt/format.h>
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -42,6 +43,7 @@
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/slots/slot_plan.h"
 #include "store/env/process_id.h"
 #include "store/keyspace/restore_mark.h"
 #include "store/persistence/persistence.h"
@@ -92,6 +94,9 @@ class ServerImpl final : public Server {
   void GiveUp(const Error& error);
   bool RunTurn();
   bool RunBusyTurn();
+  void LimitScriptOfReplica();
+  void CloseListeners();
+  [[nodiscard]] bool RoutesAreOutdated() const;
   [[nodiscard]] bool DefersUpkeep() const;
   bool RunUpkeep(uint32_t executed);
   bool StepRows();
@@ -137,7 +142,8 @@ class ServerImpl final : public Server {
   bool serves_ = false;           // BeginServing was called
   bool is_partial_ = false;       // RestoreMark::is_partial, as of the last turn
   bool has_failed_ = false;
-  bool stops_after_script_ = false;  // SaveAndStop was called while a slow script was under way
+  bool has_closed_listeners_ = false;  // for the script that is under way
+  bool stops_after_script_ = false;    // SaveAndStop was called while a slow script was under way
 };
 
 ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry& registry,
@@ -391,6 +397,7 @@ bool ServerImpl::RunTurn() {
   if (has_failed_) return false;
   if (dispatcher_.busy()) [[unlikely]]
     return RunBusyTurn();
+  has_closed_listeners_ = false;
   const bool awaits_lease = cluster_ != nullptr && !cluster_->BeginTurn();
   const bool pauses = !saves_.snapshots()->BeginTurn() || awaits_lease;
   turn_.SetPauses(pauses);
@@ -506,10 +513,53 @@ bool ServerImpl::RunBusyTurn() {
     return false;
   }
   if (cluster_ != nullptr) cluster_->BeginBusyTurn();
+  if (shard_.following()) LimitScriptOfReplica();
   turn_.RunBusy();
   if (forwarding_ != nullptr) static_cast<void>(forwarding_->EndTurn());
   if (!dispatcher_.busy() && std::exchange(stops_after_script_, false)) SaveAndStop();
   return true;
+}
+
+/// A replica applies no record and no topology while its script runs, but the primary goes on. So
+/// once the script is slow, nobody is left waiting for it.
+void ServerImpl::LimitScriptOfReplica() {
+  constexpr int64_t kPatienceUs = 2'000'000;  // whatever busy-reply-threshold is
+  ScriptRunner& scripts = dispatcher_.executor().scripts();
+  if (!scripts.slow() && env_.clock.MonotonicUs() - scripts.began_us() < kPatienceUs) return;
+  if (!std::exchange(has_closed_listeners_, true) && !InjectBug(Bug::kScriptStarvesListeners))
+    CloseListeners();
+  const bool is_needed = RoutesAreOutdated() && !InjectBug(Bug::kScriptBlocksFailover);
+  if (!(is_needed || stops_after_script_) || !scripts.Kill()) return;
+  Log(LogLevel::kWarning, "A slow script was killed, and its connection closed, because {}",
+      is_needed ? "the cluster has changed" : "the server stops");
+  turn_.queues().Close(*scripts.caller().connection);
+}
+
+/// Closes the connections that expect messages or invalidations, except that of the script.
+void ServerImpl::CloseListeners() {
+  const auto close = [this](const ClientState& client) {
+    if (client.connection->queue != Connection::Queue::kScript)
+      turn_.queues().Close(*client.connection);
+  };
+  clients_.ForEach([&](const ClientState& client) {
+    if (client.subscribed() || client.tracking != nullptr) close(client);
+    if (client.tracking == nullptr) return;
+    const ClientState* const target = clients_.Find(client.tracking->redirect);
+    if (MayRedirect(client, target)) close(*target);
+  });
+}
+
+/// Whether primaries, slots, accounts or settings have changed since the last ordinary turn.
+bool ServerImpl::RoutesAreOutdated() const {
+  const Topology* const newest = cluster_ == nullptr ? nullptr : cluster_->topology();
+  if (newest == nullptr) return false;
+  const SlotRouter& router = forwarding_->router();
+  const auto has_moved = [&router](const SlotRange& range) {
+    return router.OwnerOf(kSlotCount + range.first) != range.shard;
+  };
+  return cluster_->has_new_primary() || router.settings() != newest->settings ||
+         router.owners_number() != OwnersNumber(*newest) ||
+         std::ranges::any_of(newest->friend_slots, has_moved);
 }
 
 void ServerImpl::Housekeep() {

@@ -7,6 +7,7 @@
 #include "redis_compat/modules/data/database_index.h"
 #include "redis_compat/modules/data/key_words.h"
 #include "redis_compat/modules/data/listed_keys.h"
+#include "redis_compat/modules/data/scan_options.h"
 #include "redis_compat/modules/data/send_value.h"
 #include "store/collections/value_types.h"
 #include "store/types/distinct.h"
@@ -154,15 +155,26 @@ Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
     if (entry == nullptr) return reply.Null();
     if (IsListed(ctx, args, entry->key())) return reply.Bulk(entry->key());
   }
-  // The user may see few keys, or none.
+  // The account may see few keys, or none. So all are searched in slices, from a random place on.
+  constexpr size_t kSliceKeys = 20'000;
+  auto& [cursor, ends] = ctx.client.wait.Progress<Wait::Job>();  // how often the table has ended
+  if (cursor == 0 && ends == 0) cursor = ctx.random.Below(kScanCursorEnd);
   const Entry* chosen = nullptr;
   uint64_t listed = 0;
-  uint64_t cursor = 0;
-  do {
-    cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, [&](const Entry& entry) {
-      if (IsListed(ctx, args, entry.key()) && ctx.random.Below(++listed) == 0) chosen = &entry;
-    });
-  } while (cursor != 0);
+  size_t work = 0;
+  const auto draw = [&](const Entry& entry) {
+    work += 1 + entry.key().size() / 64;
+    if (IsListed(ctx, args, entry.key()) && ctx.random.Below(++listed) == 0) chosen = &entry;
+  };
+  while (ends < 2 && (work < kSliceKeys || (ctx.client.in_exec && chosen == nullptr))) {
+    cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, draw);
+    if (cursor == 0) ++ends;
+  }
+  if (chosen == nullptr && ends < 2) {
+    ctx.RetryAfter(1);
+    return {};
+  }
+  ctx.client.wait.End();  // a transaction or script may call it again
   return chosen == nullptr ? reply.Null() : reply.Bulk(chosen->key());
 }
 

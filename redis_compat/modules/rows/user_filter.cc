@@ -3,8 +3,8 @@
 #include <absl/strings/ascii.h>
 #include <algorithm>
 #include <boost/locale/utf.hpp>
+#include <utility>
 
-#include "store/base/glob.h"
 #include "store/base/utf8.h"
 #include "store/rows/folding.h"
 
@@ -20,6 +20,16 @@ std::u32string CodePointsOf(std::string_view text) {
   for (const char* next = text.begin(); next != text.end();)
     code_points.push_back(boost::locale::utf::utf_traits<char>::decode(next, text.end()));
   return code_points;
+}
+
+/// No value: `text` is not UTF-8.
+std::optional<std::u32string> FoldAndTrim(std::string_view text) {
+  constexpr std::u32string_view kSpaces = U" \t\n\v\f\r";
+  std::optional<std::u32string> folded = FoldToCodePoints(text);
+  if (!folded) return folded;
+  folded->erase(folded->find_last_not_of(kSpaces) + 1);
+  folded->erase(0, folded->find_first_not_of(kSpaces));
+  return folded;
 }
 
 /// Folds the text between the operators of a glob. A character that folds to an operator, such as
@@ -65,31 +75,49 @@ Result<UserFilter> UserFilter::Parse(std::span<const std::string_view> words, bo
                   kMatchPatternBytesMax);
     const bool folds = folds_all || IsFoldedField(field);
     if (folds && !IsUtf8(pattern)) return Fail(Code::kInvalid, "the pattern is not valid UTF-8");
-    Clause clause{field, folds, folds ? FoldPattern(pattern) : std::string(pattern)};
-    if (folds && pattern.find_first_of("?[") != pattern.npos)
-      clause.code_points = CodePointsOf(clause.pattern);
+    Clause clause{std::string(field), folds, folds ? FoldPattern(pattern) : std::string(pattern)};
+    clause.of_bytes = Glob(clause.pattern);
+    if (folds) clause.of_code_points = Glob(CodePointsOf(clause.pattern));
+    TRY_VOID(clause.of_code_points.CheckCost());  // folding may have made it longer
     filter.clauses_.push_back(std::move(clause));
   }
+  std::ranges::sort(filter.clauses_, {}, &Clause::field);
   return filter;
 }
 
-bool UserFilter::Clause::Matches(std::string_view value) const {
-  std::optional<std::string> folded = folds ? FoldText(value) : std::nullopt;
-  if (folded) {
-    absl::StripAsciiWhitespace(&*folded);
-    value = *folded;
-  }
-  if (value.empty()) return pattern.find_first_not_of('*') == pattern.npos;
-  if (folded && !code_points.empty()) return Glob(code_points).Matches(CodePointsOf(value));
-  if (folds) return Glob(pattern).Matches(absl::AsciiStrToLower({value.data(), value.size()}));
-  return Glob(pattern).Matches(value);
+bool UserFilter::Clause::Matches(std::string_view value,
+                                 const std::optional<std::u32string>& folded) const {
+  if (folded ? folded->empty() : value.empty())
+    return pattern.find_first_not_of('*') == pattern.npos;
+  if (folded) return of_code_points.Matches(*folded);
+  if (folds) return of_bytes.Matches(absl::AsciiStrToLower({value.data(), value.size()}));
+  return of_bytes.Matches(value);
 }
 
-bool UserFilter::Passes(std::string_view id, const UserRow& row) const {
-  return clauses_.empty() || std::ranges::any_of(clauses_, [&](const Clause& clause) {
-           const std::optional<std::string_view> value = row.ValueOf(clause.field);
-           return value ? clause.Matches(*value) : clause.field == "id" && clause.Matches(id);
-         });
+std::optional<bool> UserFilter::Step(std::string_view id, const UserRow& row, size_t& work_ns) {
+  constexpr size_t kFieldNs = 5;
+  constexpr size_t kFoldNs = 30;  // for each byte, and for each folded character
+  constexpr size_t kMatchNs = 3;  // for each step of a glob
+  if (clauses_.empty()) return true;
+  const Clause& clause = clauses_[next_];
+  std::optional<std::string_view> value = row.ValueOf(clause.field);
+  if (!value && clause.field == "id") value = id;
+  work_ns += kFieldNs * row.size();
+  if (!std::exchange(has_folded_, true)) {
+    folded_ = value && clause.folds ? FoldAndTrim(*value) : std::nullopt;
+    if (value && clause.folds) {
+      work_ns += kFoldNs * (value->size() + (folded_ ? folded_->size() : 0));
+      return std::nullopt;
+    }
+  }
+  if (folded_)
+    work_ns += kMatchNs * clause.of_code_points.cost() * folded_->size();
+  else if (value)
+    work_ns += kMatchNs * clause.of_bytes.cost() * value->size();
+  const bool matches = value && clause.Matches(*value, folded_);
+  next_ = matches ? 0 : (next_ + 1) % clauses_.size();
+  has_folded_ = next_ != 0 && clauses_[next_].field == clause.field;
+  return next_ == 0 ? std::optional(matches) : std::nullopt;
 }
 
 size_t UserFilter::Cost() const {

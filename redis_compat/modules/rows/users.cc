@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <any>
 #include <string>
 #include <vector>
 
@@ -134,6 +135,54 @@ Result<void> UserCount(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(ctx.keys.OwnUsers(args[1])));
 }
 
+/// A page of USER.SCAN. Large rows can make it take several turns.
+struct UserPage {
+  UserFilter filter;
+  int64_t cursor = 0;
+  std::vector<RowKey> keys{};
+  size_t examined = 0;  // of the keys
+  std::string row{};    // a copy of the one that is being filtered; empty: none is
+  std::string found{};  // the encoded users that have passed
+  size_t found_count = 0;
+};
+
+Result<UserPage> BeginUserPage(const CommandContext& ctx, std::string_view ns,
+                               const SessionOptions& options) {
+  TRY(UserFilter filter, UserFilter::Parse(options.matches, options.has(kOptNoCase)));
+  TRY(const RowPage rows,
+      ScanRows(ctx, kUsersDb, ns, options.cursor, options.count, kRowPageBytes / filter.Cost()));
+  UserPage page{std::move(filter), rows.cursor};
+  page.keys.reserve(rows.entries.size());
+  for (const Entry* const entry : rows.entries)
+    page.keys.push_back({kUsersDb, std::string(entry->key())});
+  return page;
+}
+
+/// Examines rows for about 4 ms. Returns whether the page is complete.
+bool ContinueUserPage(const CommandContext& ctx, const WantedFields& wanted, UserPage& page) {
+  constexpr size_t kSliceNs = 4'000'000;
+  constexpr size_t kFieldNs = 20;
+  Reply found(page.found, ctx.client.protocol);
+  for (size_t work_ns = 0; page.examined < page.keys.size() && work_ns < kSliceNs;) {
+    const RowKey& key = page.keys[page.examined];
+    if (page.row.empty()) page.row = UserRow::At(ctx.keys, key).bytes();
+    if (!page.row.empty()) {
+      const UserRow row(page.row);
+      const std::optional<bool> passes = page.filter.Step(key.name().user, row, work_ns);
+      if (!passes.has_value()) continue;
+      if (*passes) {
+        wanted.Write(key.name().user, row, std::nullopt, found);
+        ++page.found_count;
+      }
+      work_ns += page.row.size() + kFieldNs * row.size();
+      page.row.clear();
+    }
+    ++page.examined;
+  }
+  found.Flush();
+  return page.examined == page.keys.size();
+}
+
 /// USER.SCAN ns [CURSOR c] [COUNT n] [MATCH f pattern ...] [NOCASE] [WITHSCANNED] [FIELDS n f ...]
 /// -> cursor, users; with WITHSCANNED also how many users were examined.
 Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
@@ -142,23 +191,24 @@ Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options,
       ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptNames | kSearch));
   if ((options.given & kSearch) != 0) TRY_VOID(CheckUserSearch(ctx, "a search for users needs"));
-  TRY(const UserFilter filter, UserFilter::Parse(options.matches, options.has(kOptNoCase)));
-  TRY(const RowPage page, ScanRows(ctx, kUsersDb, args[1], options.cursor, options.count,
-                                   kRowPageBytes / filter.Cost()));
-  const WantedFields wanted(options);
-  reply.Array(options.has(kOptScanned) ? 3 : 2);
-  reply.BulkInteger(page.cursor);
-  const size_t place = reply.DeferArray();
-  size_t count = 0;
-  for (const Entry* const entry : page.entries) {
-    const std::string_view id = RowName::Of(entry->key()).user;
-    const UserRow row(ctx.keys.Plain(*entry).value());
-    if (!filter.Passes(id, row)) continue;
-    wanted.Write(id, row, std::nullopt, reply);
-    ++count;
+  std::any& progress = ctx.executor.rows().ScanOf(ctx.client.id);
+  const bool is_first_turn = ctx.client.wait.Progress<Wait::Job>().count++ == 0;
+  auto* page = std::any_cast<UserPage>(&progress);
+  // A row that has moved to another shard since the last turn must not be taken for deleted.
+  const auto is_here = [&ctx](const RowKey& key) { return ctx.keys.sessions().Owns(key.slot()); };
+  if (is_first_turn || page == nullptr || !std::ranges::all_of(page->keys, is_here)) {
+    TRY(UserPage first, BeginUserPage(ctx, args[1], options));
+    page = &progress.emplace<UserPage>(std::move(first));
   }
-  reply.SettleArray(place, count);
-  if (options.has(kOptScanned)) reply.Integer(std::ssize(page.entries));
+  if (!ContinueUserPage(ctx, WantedFields(options), *page)) {
+    ctx.RetryAfter(1);
+    return {};
+  }
+  reply.Array(options.has(kOptScanned) ? 3 : 2);
+  reply.BulkInteger(page->cursor);
+  reply.Array(page->found_count);
+  reply.Put(page->found);
+  if (options.has(kOptScanned)) reply.Integer(std::ssize(page->keys));
   return {};
 }
 

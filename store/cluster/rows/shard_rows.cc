@@ -16,6 +16,7 @@ void ShardRows::EndCommand(uint64_t client) {
   lookups_.EndCommand(client);
   leaving_.EndCommand(client);
   skipper_.EndCommand(client);
+  scans_.erase(client);
   static_cast<void>(outbox_.TakeDelivery());  // a command that has failed leaves one
 }
 

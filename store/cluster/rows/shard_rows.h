@@ -1,6 +1,8 @@
 #pragma once
 
+#include <any>
 #include <cstdint>
+#include <map>
 #include <optional>
 
 #include "store/cluster/renames/arriving_values.h"
@@ -41,6 +43,8 @@ class ShardRows {
   [[nodiscard]] LeavingValues& leaving() { return leaving_; }
   [[nodiscard]] IdSkipper& skipper() { return skipper_; }
   [[nodiscard]] UuidMaker& uuids() { return uuids_; }
+  /// What a client's scan keeps from turn to turn, until EndCommand. Its handler defines the type.
+  [[nodiscard]] std::any& ScanOf(uint64_t client) { return scans_[client]; }
   /// Called when a client's command has ended in any way, or the client has gone.
   void EndCommand(uint64_t client);
 
@@ -74,6 +78,7 @@ class ShardRows {
   UserLookups lookups_{context_, calls_};
   IdSkipper skipper_{context_};
   UuidMaker uuids_;
+  std::map<uint64_t, std::any> scans_;  // by client
   std::optional<Error> refusal_;
   ClusterId cluster_ = kNoCluster;
   bool serves_ = false;

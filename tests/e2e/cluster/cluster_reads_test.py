@@ -109,6 +109,31 @@ class ReplicaReads(ShardsCase):
         self.assertIsNone(client.read())
         self.login()
 
+    def test_a_slow_script_is_killed_at_either_port_and_leaves_nobody_waiting(self) -> None:
+        replica, token = self.replicas[0], self.login()
+        replica.call("CONFIG", "SET", "busy-reply-threshold", 1)
+        reader, subscriber, cache, plain = (self.connect(replica) for _ in range(4))
+        aware = Connection(replica.client_port)
+        self.addCleanup(aware.close)
+        subscriber.call("SUBSCRIBE", "__sessions__:web")
+        cache.call("CLIENT", "TRACKING", "ON")
+
+        def begin_script() -> None:
+            reader.send("EVAL_RO", "while true do end", 0)
+            wait_for(lambda: plain.raw("PING").startswith(b"-BUSY"))
+
+        begin_script()
+        self.assertTrue(subscriber.at_end() and cache.at_end())
+        self.assertEqual(plain.call("SESSION.DESTROY", token), 1)
+        self.assertIsNone(plain.call("SESSION.GET", token))
+        for killer in plain, aware:
+            self.assertEqual(killer.call("SCRIPT", "KILL"), b"OK")
+            self.assertIn("killed", str(reader.read()))
+            self.login()
+            begin_script()
+        replica.server.process.terminate()
+        self.assertEqual(replica.server.process.wait(30), 0)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -58,6 +58,18 @@ class LongScripts(unittest.TestCase):
         self.assertTrue(runs.read_raw().startswith(b"-ERR Script killed by user"))
         self.assertEqual([runs.read() for _ in range(50)], [b"%d" % i for i in range(50)])
 
+    def test_a_script_is_killed_within_a_pattern_and_between_slow_calls(self) -> None:
+        server = self.start()
+        runs, asks = self.connect(server), self.connect(server)
+        slow_calls = ("s:find(p)", "s:match(p)", "s:gmatch(p)()", "s:gsub(p, '')",
+                      "pcall(string.find, s, p)", "s:rep(1e5):upper()")
+        for call in slow_calls:
+            runs.send("EVAL", "local s, p = ('a'):rep(99), ('.-'):rep(30) .. 'b' "
+                      f"while true do {call} end", 0)
+            wait_until_busy(asks, runs)
+            self.assertEqual(asks.call("SCRIPT", "KILL"), b"OK")
+            self.assertIn(b"killed", runs.read_raw(), call)
+
     def test_a_killed_script_leaves_the_rest_of_its_transaction(self) -> None:
         server = self.start()
         runs, asks = self.connect(server), self.connect(server)

@@ -22,6 +22,37 @@ import servers
 from resp import Connection, encode
 from slow import slow
 
+RANDOM_PATTERNS = r"""
+local function draw(pieces, most)
+  local text = ''
+  for _ = 1, math.random(0, most) do text = text .. pieces[math.random(#pieces)] end
+  return text
+end
+local function all(s, p)
+  local found = {}
+  for a, b in s:gmatch(p) do found[#found + 1] = tostring(a) .. tostring(b) end
+  return table.concat(found, ',')
+end
+local letters = {'a', 'a', 'b', 'B', '1', ' ', '(', ')', ']', '-', '%', '^', '\0', '\255'}
+local items = {'a', 'b', '.', '.', '*', '+', '-', '?', '^', '$', '(', ')', '()', '(.)', '(a*)', '[',
+  ']', '[^', '[ab]', '[^a]', '[a-\255]', '%', '%a', '%D', '%s', '%p', '%U', '%z', '%1', '%2',
+  '%b()', '%baa', '%f', '%f[%w]', '\0'}
+local replacements = {'x', '%0', '%1', '%2', '%%', '%'}
+math.randomseed(ARGV[1])
+local lines = {}
+for i = 1, 1000 do
+  local s, p, n = draw(letters, 8), draw(items, 5), math.random(-4, 9)
+  local calls = {{string.find, s, p}, {string.find, s, p, n, n % 2 == 0}, {string.match, s, p, n},
+    {all, s, p}, {string.gsub, s, p, draw(replacements, 2)}, {string.gsub, s, p, {a = 1}, n},
+    {string.gsub, s, p, function(_, second) return second end}}
+  local words = {s, p, n}
+  for _, call in ipairs(calls) do
+    for _, result in pairs({pcall(unpack(call))}) do words[#words + 1] = tostring(result) end
+  end
+  lines[i] = table.concat(words, '|')
+end
+return lines
+"""
 KEYS = ("s", "h", "i", "t", "n", "none")
 ARGV = ("one", "2", "3.50", "", b"\x00\xff\r\n")
 FIXTURE = (("SCRIPT", "FLUSH"), ("FLUSHALL",), ("SELECT", 0), ("SET", "s", "hello"),
@@ -125,6 +156,10 @@ class Scripts(Compared):
     @slow
     def test_lua_libraries(self) -> None:
         self.same_scripts(script_library_cases.LUA)
+
+    def test_random_patterns(self) -> None:
+        for seed in range(5):
+            self.same("EVAL", RANDOM_PATTERNS, 0, seed)
 
     @slow
     def test_added_libraries(self) -> None:

@@ -45,6 +45,17 @@ class CommandsTest(TablesCase):
         super().setUp()
         self.client = self.start("--appendonly", "no", "--save", "")
 
+    def test_a_page_of_long_names_takes_several_turns_and_misses_none(self) -> None:
+        names = ["a" + "\u0301" * 15000 + "\u0316" * 15000, "\ufdfa" * 20000, "x" * 60000] * 2
+        for user, name in enumerate(names):
+            self.client.call("USER.CREATE", "web", user, "FIELDS", 2, "city", "Ulm",
+                             "name", name + ("ANA" if user % 2 else ""))
+        cursor, users, examined = self.client.call(
+            "USER.SCAN", "web", "MATCH", "name", "*b?b*", "MATCH", "city", "bonn",
+            "MATCH", "name", "*an?", "NOCASE", "WITHSCANNED", "FIELDS", 1, "city")
+        self.assertEqual((cursor, examined), (b"0", 6))
+        self.assertEqual(sorted(int(user[1]) for user in users), [1, 3, 5])
+
     def test_a_sequence_counts_up_to_its_end(self) -> None:
         end = 2**53 - 1
         self.expect(("ID.NEXT a", 1), ("ID.NEXT a", 2), ("ID.NEXT {b}", 1),

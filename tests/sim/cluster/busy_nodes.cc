@@ -1,5 +1,6 @@
 #include "tests/sim/cluster/busy_nodes.h"
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,7 @@ enum class Scenario : uint8_t {
   kEndless,
   kSuccessor,
   kLongerTimeout,
+  kScriptAtReplica,
   kCount,
 };
 
@@ -48,6 +50,7 @@ class BusyNodes {
     if (scenario_ <= Scenario::kSlowNetwork) return Tolerate();
     if (scenario_ == Scenario::kSuccessor) return StallSuccessor();
     if (scenario_ == Scenario::kLongerTimeout) return WaitLonger();
+    if (scenario_ == Scenario::kScriptAtReplica) return RunScriptsAtReplica();
     LosePrimary();
   }
 
@@ -180,6 +183,55 @@ class BusyNodes {
     if (primary_->serves()) world_.Problem("the failover timeout has extended a lease");
     world_.Sleep(2100);
     ExpectSuccessor(1200);
+  }
+
+  void BeginEndlessScript(Host& host) {
+    host.Configure("busy-reply-threshold", "100");
+    host.tick_us = 20;
+    world_.Spawn([this, &host] {
+      RespClient client(world_);
+      client.GoTo(host);
+      static_cast<void>(client.AskAll(
+          {{"READONLY"}, {"EVAL_RO", "while true do redis.call('GET', KEYS[1]) end", "1", "k"}}));
+      host.tick_us = 0;
+    });
+    world_.Sleep(300);
+    RespClient client(world_);
+    client.GoTo(host);
+    if (!client.Ask({"PING"}).Says("BUSY"))
+      world_.Problem("the script does not run at the replica");
+  }
+
+  void RunScriptsAtReplica() {
+    const Topology& topology = world_.topology();
+    Host& replica = **std::ranges::find_if(others_, [&](const Host* host) {
+      return topology.ShardWith(host->id) == topology.ShardWith(primary_->id);
+    });
+    world_.Spawn([&] {
+      RespClient client(world_);
+      client.GoTo(replica);
+      const auto heard = client.Listen({"SUBSCRIBE", "news"}, 1000);
+      if (heard && heard->find("hello") == heard->npos)
+        world_.Problem("a subscriber of the replica stays connected, and hears nothing");
+    });
+    world_.Sleep(50);
+    BeginEndlessScript(replica);
+    RespClient client(world_);
+    client.GoTo(replica);
+    static_cast<void>(client.Insist({"PUBLISH", "news", "hello"}));
+    const std::string token = client.Insist({"SESSION.CREATE", "safe", "ana"}).At(1).text;
+    static_cast<void>(client.Insist({"SESSION.DESTROY", token}));
+    if (!client.Ask({"SESSION.GET", token}).is_null()) world_.Problem("a logout does not hold");
+    world_.Sleep(1000);
+    if (!client.Ask({"SCRIPT", "KILL"}).ok()) world_.Problem("SCRIPT KILL misses the script");
+    world_.Sleep(500);
+    if (!world_.Await(10'000, [this] { return world_.IsWhole(); }))
+      world_.Problem("the replica does not catch up");
+
+    BeginEndlessScript(replica);
+    primary_->Kill();
+    ExpectSuccessor(2000);
+    Read(replica);
   }
 
   World& world_;

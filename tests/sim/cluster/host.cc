@@ -73,11 +73,15 @@ void Host::ReplaceDirectory(const SimDisk::Files& files) {
 }
 
 bool Host::Poll() {
+  if (resumes_us_ != 0 && machine.clock.MonotonicUs() < resumes_us_) return false;
   side_loop_.Poll();
   if (is_busy) return false;
   const bool has_news = disk.UnderWay() > 0 && disk.Poll();
   if (!has_news && !machine.IsDue()) return false;
+  machine.clock.Tick(tick_us);
   machine.Poll();
+  const int64_t took_us = machine.clock.Untick();
+  resumes_us_ = took_us == 0 ? 0 : machine.clock.MonotonicUs() + took_us;
   if (has_stopped_ || !failure.empty()) Kill();
   return true;
 }

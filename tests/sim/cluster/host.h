@@ -66,7 +66,8 @@ class Host {
   std::string failure;         // why that one has given up; empty: it has not
   int64_t starts_ms = kNever;  // when a server is started, if none runs
   int64_t hangs_until_ms = 0;
-  bool is_busy = false;                   // the main loop stands still, and the side loop runs
+  bool is_busy = false;  // the main loop stands still, and the side loop runs
+  int64_t tick_us = 0;   // how long each reading of the clock takes; a slow script needs some
   std::function<void()> started = [] {};  // called before a new server does anything
   RecoverUntil until;                     // --recover-until, for the next start only
   int drift = 0;  // its clock gains a millisecond in so many, or loses one if this is negative
@@ -77,6 +78,7 @@ class Host {
   SimSideLoop side_loop_{machine};
   uint64_t directory_stamp_ = 0;
   bool has_stopped_ = false;
+  int64_t resumes_us_ = 0;  // when the last Poll ends, by tick_us
   std::unique_ptr<Assembly> assembly_;
 };
 

@@ -97,13 +97,15 @@ TEST_P(BusyPlantedTest, IsFound) {
   ExpectFound([](uint64_t seed) { return SimulateBusyNodes(seed).problem; });
 }
 
-INSTANTIATE_TEST_SUITE_P(Busy, BusyPlantedTest,
-                         testing::Values(std::pair(Bug::kIgnoresBusyNotice, "IgnoresBusyNotice"),
-                                         std::pair(Bug::kBusyForever, "BusyForever"),
-                                         std::pair(Bug::kCountsOwnStall, "CountsOwnStall"),
-                                         std::pair(Bug::kResendsFatalRequest,
-                                                   "ResendsFatalRequest")),
-                         kName);
+INSTANTIATE_TEST_SUITE_P(
+    Busy, BusyPlantedTest,
+    testing::Values(std::pair(Bug::kIgnoresBusyNotice, "IgnoresBusyNotice"),
+                    std::pair(Bug::kBusyForever, "BusyForever"),
+                    std::pair(Bug::kCountsOwnStall, "CountsOwnStall"),
+                    std::pair(Bug::kScriptStarvesListeners, "ScriptStarvesListeners"),
+                    std::pair(Bug::kScriptBlocksFailover, "ScriptBlocksFailover"),
+                    std::pair(Bug::kResendsFatalRequest, "ResendsFatalRequest")),
+    kName);
 
 using ManyNodesPlantedTest = PlantSearch;
 
