@@ -1,10 +1,13 @@
 #include "tests/sim/cluster/lost_nodes.h"
 
 #include <algorithm>
+#include <cstdio>
 #include <map>
 #include <string>
 #include <vector>
 
+#include "redis_compat/command/cluster_names.h"
+#include "store/base/check.h"
 #include "tests/sim/cluster/resp_client.h"
 
 namespace cloakroom {
@@ -195,6 +198,108 @@ void RollBackOneReplica(World& world) {
   ExpectValue(world, "bad");
 }
 
+void ExpectAtAllNodes(World& world, std::string_view warning, bool is_shown) {
+  RespClient client(world);
+  for (Host* const host : world.Members()) {
+    const auto holds = [&] {
+      client.GoTo(*host);
+      const std::string status = client.Insist({"CLUSTER", "STATUS"}).text;
+      if ((status.find(warning) != status.npos) == is_shown) return true;
+      world.Sleep(500);
+      return false;
+    };
+    if (!world.Await(15'000, holds))
+      world.Problem("host {} {} \"{}\"", host->number, is_shown ? "lacks" : "shows", warning);
+  }
+}
+
+void RestartHost(World& world, Host& host) {
+  host.Kill();
+  host.starts_ms = world.now_ms() + 1000;
+  world.Sleep(1500);
+  AwaitLevelShards(world, 1);
+}
+
+void ReplaceLiveNode(World& world) {
+  const size_t nodes = 2 * world.replicas + 1;
+  Bootstrap(world, nodes);
+  AwaitLevelShards(world, 1);
+  RespClient client(world);
+  client.Insist({"CLUSTER", "SET", "NODES", std::to_string(nodes)});
+  const std::vector<Host*> members = world.Members();
+  Host& old = *world.Any(members);
+  Host& added = *world.Unused();
+  added.use = Host::Use::kNode;
+  added.starts_ms = 0;
+  world.Sleep(4000);
+  if (world.topology().shards.size() > 1) return world.Problem("the cluster has split");
+  old.use = Host::Use::kLeaves;
+  client.GoTo(added);
+  client.Ask({"CLUSTER", "FORGET", NodeIdText(old.id)});
+  if (!world.Await(30'000, [&] { return world.topology().Find(old.id) == nullptr; }))
+    world.Problem("the old node is not removed");
+  old.Kill();
+  old.use = Host::Use::kNone;
+  AwaitLevelShards(world, 1);
+  if (world.topology().shards.size() > 1) world.Problem("the cluster has split");
+}
+
+/// A file with the secret in `path` and a second one. It lasts as long as the process.
+const std::string& FileWithSecondSecret(const std::string& path) {
+  static const std::string made = [&path] {
+    std::FILE* const old = std::fopen(path.c_str(), "r");
+    std::FILE* const file = std::tmpfile();
+    CHECK(old != nullptr && file != nullptr);
+    for (int c = 0; (c = std::fgetc(old)) != EOF;) std::fputc(c, file);
+    fmt::print(file, "\n{}", std::string(64, 't'));
+    CHECK(std::fclose(old) == 0 && std::fflush(file) == 0);
+    return fmt::format("/proc/self/fd/{}", fileno(file));
+  }();
+  return made;
+}
+
+void MisconfigureOneNode(World& world) {
+  Host& host = *world.Members().front();
+  const std::string secret_file = host.server().settings().cluster.secret_file;
+  const bool has_secret = !secret_file.empty();
+  host.Configure("masterauth", "password\n");
+  if (has_secret) host.Configure("cluster-secret-file", FileWithSecondSecret(secret_file));
+  world.SleepUpTo(2000);
+  RestartHost(world, *world.Members().back());
+  ExpectAtAllNodes(world, "ends with a newline", true);
+  ExpectAtAllNodes(world, "cluster secret differs", has_secret);
+  RestartHost(world, host);  // which undoes both
+  ExpectAtAllNodes(world, "ends with a newline", false);
+  ExpectAtAllNodes(world, "secret", false);
+}
+
+void EndCopyOutByFailover(World& world) {
+  // The target answers the handshake as an empty Redis does, and nothing else.
+  std::vector<StreamPtr> streams;
+  const PeerAddress target = SimCluster::AddressOf(WorldLayout().hosts);
+  ListenAddress address;
+  address.host = target.host;
+  address.port = target.port;
+  const Result<ListenerPtr> listener =
+      world.outside().Listen(address, [&streams](StreamPtr stream) {
+        static_cast<void>(stream->TryWrite("+OK\r\n$0\r\n\r\n$-1\r\n+OK\r\n$0\r\n\r\n"));
+        streams.push_back(std::move(stream));
+      });
+  Host* primary = world.PrimaryOf("key");
+  if (!listener || primary == nullptr) return world.Problem("the copy cannot begin");
+  RespClient client(world);
+  client.GoTo(*primary);
+  const RespValue begun =
+      client.Ask({"COPYOUT", "START", fmt::format("redis://{}:{}", target.host, target.port)});
+  if (!begun.ok()) return world.Problem("the copy cannot begin: {}", begun.Shown());
+  RestartHost(world, *primary);
+  ExpectAtAllNodes(world, "copy is stale", true);
+  if ((primary = world.PrimaryOf("key")) == nullptr) return world.Problem("there is no primary");
+  client.GoTo(*primary);
+  client.Insist({"COPYOUT", "STOP"});
+  ExpectAtAllNodes(world, "copy is stale", false);
+}
+
 }  // namespace
 
 ClusterSimulation SimulateRollback(uint64_t seed, bool trace) {
@@ -205,6 +310,14 @@ ClusterSimulation SimulateRollback(uint64_t seed, bool trace) {
 ClusterSimulation SimulateLostNodes(uint64_t seed, bool trace) {
   World world(seed, World::Weather::kFaults, World::Outages::kNone, trace);
   return world.Run([&] { seed % 2 == 0 ? AbandonShard(world) : AddReplacementNode(world); });
+}
+
+ClusterSimulation SimulateMaintenance(uint64_t seed, bool trace) {
+  World world(seed, World::Weather::kFaults, World::Outages::kNone, trace);
+  return world.Run([&] {
+    for (const auto step : {ReplaceLiveNode, MisconfigureOneNode, EndCopyOutByFailover})
+      if (world.good()) step(world);
+  });
 }
 
 }  // namespace cloakroom

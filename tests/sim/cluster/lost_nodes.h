@@ -16,4 +16,9 @@ namespace cloakroom {
 /// replica of a running shard is rolled back instead, which must lose nothing.
 [[nodiscard]] ClusterSimulation SimulateRollback(uint64_t seed, bool trace = false);
 
+/// The operator replaces a live node, which must make no second shard. Then one node gets a bad
+/// password and, if the cluster has a secret, another secret, and a failover ends a copy-out. Every
+/// node must show these warnings until they are resolved, also after it has restarted.
+[[nodiscard]] ClusterSimulation SimulateMaintenance(uint64_t seed, bool trace = false);
+
 }  // namespace cloakroom

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "redis_compat/command/cluster_names.h"
+#include "tests/sim/cluster/lost_nodes.h"
 #include "tests/sim/cluster/resp_client.h"
 #include "tests/sim/cluster/world.h"
 #include "tests/support/seeds.h"
@@ -168,6 +169,13 @@ TEST(MigrationSimTest, ClientsAreNotRedirectedBackAndForth) {
     if (!world.Await(20'000, [&] { return slots() > before; })) world.Problem("no slot migrates");
     world.Sleep(500);
   });
+}
+
+TEST(MaintenanceTest, MakesNoShardAndItsMistakesAreShown) {
+  const std::optional<uint64_t> one = OneSeed();
+  const bool trace = one && std::getenv("CLOAKROOM_SIM_TRACE") != nullptr;
+  for (uint64_t seed = one.value_or(0); seed < (one ? *one + 1 : SeedCount(8)); ++seed)
+    EXPECT_EQ(SimulateMaintenance(seed, trace).problem, "") << "CLOAKROOM_SIM_SEED=" << seed;
 }
 
 }  // namespace
