@@ -56,6 +56,10 @@ const headersOf = (res) => ({
  * @param {string} method @param {string} [accept] */
 const isEventStream = (method, accept) => method === 'GET' && accept === 'text/event-stream';
 
+/** Whether a response says that it is a stream. Its body does not tell. @param {Headers} headers */
+const isStreamed = (headers) => headers.has('transfer-encoding')
+  || /event-stream|ndjson|jsonl/.test(headers.get('content-type') ?? '');
+
 /** Whether an error page must not inherit this header from the response that it replaces.
  * @param {string} name in lower case */
 const isPageHeader = (name) => (
@@ -66,4 +70,6 @@ const isPageHeader = (name) => (
 const noCookie = (subject) => new CloakroomError(`NOCOOKIE ${subject} needs a new cookie, so it `
   + 'must be made in a request, before the headers are sent');
 
-module.exports = { headersOf, isEventStream, isPageHeader, isShared, makePrivate, noCookie };
+module.exports = {
+  headersOf, isEventStream, isPageHeader, isShared, isStreamed, makePrivate, noCookie,
+};

@@ -137,6 +137,21 @@ for (const [name, listen] of Object.entries(FRAMEWORKS)) {
     assert.deepEqual(await caching(me), [1, 'no-cache, private', 'no-store']);
   });
 
+  test(`${name}: a change and a logout after the headers are stored`, async (t) => {
+    const visit = await start(t, listen, { user: (data) => data.userId });
+    await visit((session) => me(Object.assign(session, { userId: 'ana' })));
+    await visit((session) => new Response(new ReadableStream({
+      async pull(out) {
+        await new Promise((resolve) => setImmediate(resolve));
+        session.data.cart = 1;
+        delete session.data.userId;
+        out.enqueue(Buffer.from('ok'));
+        out.close();
+      },
+    }, { highWaterMark: 0 }), { headers: { 'content-type': 'application/jsonl' } }));
+    while ((await visit(me)).body !== 'null {"cart":1}');
+  });
+
   test(`${name}: a skipped request sends no command, and cannot log out`, async (t) => {
     const client = await connect(t);
     let isSkipped = false;

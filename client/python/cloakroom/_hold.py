@@ -22,6 +22,11 @@ class Hold:
         self.is_replaced = False  # whether the session had another token at the last read
         self.awaits_cookie = False  # whether the handshake has overtaken a new cookie
 
+    @property
+    def is_out_of_reach(self) -> bool:
+        """Whether the session lives on, and neither the token nor a handle can log it out."""
+        return self.is_replaced and not self.user
+
     def follows(self, token: str) -> bool:
         return token == self.token
 
@@ -67,8 +72,9 @@ class Hold:
     def revoke(self) -> Plan[None]:
         """Raises NoSession if an anonymous socket cannot reach its browser's login."""
         if self.user:
-            yield from send("SESSION.REVOKE", self._store.namespace, self.user,
-                            "HANDLE", 1, self.handle)
+            words: list[Word] = ["SESSION.REVOKE", self._store.namespace, self.user,
+                                 "HANDLE", 1, self.handle]
+            yield from self._store.or_on_older_server(send(*words, "NOSYNC"), send(*words))
         elif (yield from self.may_live_on()):
             raise NoSession("NOSESSION the socket's id no longer reaches the session")
 

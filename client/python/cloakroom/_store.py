@@ -20,7 +20,7 @@ from ._wire import PAUSE, Plan, T, Word
 
 FindUser = str | Callable[[Mapping[str, Any]], object]
 
-_REFUSED_OPTION = re.compile("unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE)'")
+_REFUSED_OPTION = re.compile("unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'")
 _ASK_AGAIN_S = 60  # whether a server before 0.4.0 has been upgraded
 MARK = "cloakroom.moved."  # begins the plain keys that the switch writes
 _SUFFIXES = {binascii.crc_hqx(bytes(pair), 0) % REDIS_CLUSTER_HASH_SLOTS: bytes(pair).decode()

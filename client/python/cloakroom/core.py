@@ -210,8 +210,10 @@ class _Session(DeviceCalls):
         else:
             try:
                 yield from self._write(core.logout, "", self._notes)
-            except NoSession:  # it has ended as a whole
-                self._drop()
+            except NoSession:
+                if core.hold and core.hold.is_out_of_reach:
+                    raise
+                self._drop()  # it has ended as a whole
         return bool(named)
 
     def _renew(self) -> Plan[None]:

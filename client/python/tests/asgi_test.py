@@ -155,6 +155,17 @@ class AsgiTest(AsgiCase, unittest.IsolatedAsyncioTestCase):
         await stream(lambda other: (other.renew(), other.renew()))
         self.assertEqual(room.devices("ana"), [])
 
+    async def test_a_stream_s_logout_by_the_user_s_key_raises_after_another_login(self):
+        async def body(session):
+            yield "begun"
+            Sessions(self.client, self._testMethodName).open(self.cookie).login("ana")
+            del session["name"]
+
+        await self.visit(lambda session: session.clear() or session.update(name="ana"), user="name")
+        with self.assertRaises(Exception) as raised:
+            await self.visit(lambda session: StreamingResponse(body(session)), user="name")
+        self.assertIn("NOSESSION", repr(raised.exception))
+
     async def test_a_logout_that_keeps_data_removes_a_login_by_the_key_user(self):
         await self.visit(lambda session: session.clear() or session.update(user="ana", cart=1))
         await self.visit(lambda session: session.logout(keep_data=True))

@@ -1,6 +1,6 @@
 // The session of one HTTP request and its response: the part that all adapters share.
 'use strict';
-const { headersOf, isEventStream, isShared, makePrivate } = require('../headers');
+const { headersOf, isEventStream, isShared, isStreamed, makePrivate } = require('../headers');
 const { hasCode, record } = require('../link');
 const { CookieFormat } = require('./cookie');
 const { Sessions } = require('./sessions');
@@ -34,6 +34,7 @@ function addAtWriteHead(raw, setCookie) {
 /** @template Request @param {api.AdapterOptions<Request>} options */
 function exchangesFor(options) {
   const sessions = new Sessions(options);
+  const { warn = console.warn } = options;
   const format = new CookieFormat(options.cookie);
   if (options.skip !== undefined && typeof options.skip !== 'function') {
     throw new TypeError('the option skip must be a function of the request');
@@ -61,8 +62,24 @@ function exchangesFor(options) {
       },
     });
 
+    // Some libraries, such as tRPC, send the headers before they run the application's code.
+    const saveLate = async () => {
+      if (!session.isModified()) return;
+      await session.save().catch((error) => hasCode(error, 'NOSESSION') || Promise.reject(error));
+    };
+    raw?.once('close', () => {
+      if (!raw.headersSent || raw.chunkedEncoding === false) return;
+      saveLate().catch((error) => warn(`cloakroom-session: a stream's change is lost: ${error}`));
+    });
+
     return {
       session,
+      /** Has a streamed response store the session's changes before each chunk.
+       * @param {Response} response */
+      savingLate: (response) => (!response.body || !isStreamed(response.headers) ? response
+        : new Response(response.body.pipeThrough(new TransformStream({
+          transform: (chunk, out) => saveLate().then(() => out.enqueue(chunk)), flush: saveLate,
+        })), response)),
       /** The Set-Cookie value that the response needs, even if it is an error page; or ''. */
       setCookie: () => setCookie,
       /** Commits once, before the headers are sent. Returns nothing if there is no need to wait.
@@ -78,7 +95,7 @@ function exchangesFor(options) {
     };
   }
 
-  return { sessions: /** @type {Sessions & api.Sessions} */ (sessions), open };
+  return { sessions: /** @type {Sessions & api.Sessions} */ (sessions), open, warn };
 }
 
 module.exports = { exchangesFor };

@@ -17,15 +17,14 @@ function withCookie(response, line) {
 
 /** @param {api.Options} options @returns {api.WithSession} */
 function cloakroom(options) {
-  const { sessions, open } = exchangesFor(options);
-  const { warn = console.warn } = options;
+  const { sessions, open, warn } = exchangesFor(options);
 
   /** @type {api.Wrapper} */
   async function withSession(request, handler, { ip } = {}) {
     if (typeof request?.headers?.get !== 'function' || typeof handler !== 'function') {
       throw new TypeError('withSession needs a Request and a function that returns a Response');
     }
-    const { session, setCookie, finish } = await open(request, {
+    const { session, setCookie, finish, savingLate } = await open(request, {
       method: request.method,
       header: (name) => request.headers.get(name) ?? undefined,
       isHttps: () => request.url.startsWith('https:'),
@@ -38,7 +37,7 @@ function cloakroom(options) {
         response?.body?.cancel().catch(() => {});
         throw error;
       }
-      if (response?.headers) return withCookie(response, setCookie());
+      if (response?.headers) return withCookie(savingLate(response), setCookie());
       if (setCookie()) throw new TypeError('the handler must return a Response for the cookie');
       return /** @type {Response} */ (response); // Bun's handlers return nothing after an upgrade
     };

@@ -32,6 +32,8 @@ function cloakroom(options) {
     try {
       await next();
       await exchange.finish(() => Object.fromEntries(c.res.headers));
+      const response = exchange.savingLate(c.res);
+      if (response !== c.res) c.res = response;
     } catch (error) {
       discard(c);
       throw error;

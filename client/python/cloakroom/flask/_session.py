@@ -59,7 +59,7 @@ class CloakroomSession(Devices, SecureCookieSession):
     def pop(self, key: str, *default: Any) -> Any:
         """A socket finds its session empty if that is out of reach, but it can still log out."""
         core = self._core
-        if key == core.store.user and core.hold and core.hold.is_replaced:
+        if key == core.store.user and core.hold and core.hold.token and not core.token:
             self._room._run(core.logout())
         return super().pop(key, *default)
 
@@ -130,8 +130,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             if self._core.token:
                 self._commit()
         except NoSession:
-            hold = self._core.hold
-            if hold and hold.is_replaced and not hold.user:  # the logout has had no effect
+            if self._core.hold and self._core.hold.is_out_of_reach:
                 raise
             self._drop()
 
