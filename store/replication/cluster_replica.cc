@@ -236,6 +236,9 @@ Result<void> ClusterReplica::RewindInstead(const Welcome& welcome) {
   if (replication_.syncing() || replication_.delay().is_open()) return {};
   Persistence* const persistence = replication_.persistence();
   if (persistence == nullptr || !persistence->CanRewind(*common)) return {};
+  // A rollback that fails stops the server.
+  if (shard_.durability().Refuses())
+    return Fail(Code::kUnavailable, "the disk must take writes before records can be discarded");
   TRY_VOID(replication_.KeepDiverged(welcome));
   rewind_to_ = common;
   return Fail(Code::kUnavailable, "the records after {} are discarded first", *common);
