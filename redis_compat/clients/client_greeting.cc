@@ -27,7 +27,9 @@ std::optional<LastWrite> LastWrite::Of(std::string_view bytes) {
 
 std::string EncodeGreeting(const ClientGreeting& greeting) {
   std::string out;
-  AppendInt(out, static_cast<uint8_t>(greeting.shard == kNoShard ? 1 : 2));
+  AppendInt(out, static_cast<uint8_t>(greeting.shard == kNoShard   ? 1
+                                      : greeting.confirmed_at == 0 ? 2
+                                                                   : 3));
   AppendSized(out, greeting.user);
   AppendVarint(out, greeting.db);
   AppendInt(out, static_cast<uint8_t>(greeting.protocol));
@@ -41,6 +43,7 @@ std::string EncodeGreeting(const ClientGreeting& greeting) {
   out.append(LastWrite::kBytes, '\0');
   greeting.last_write.StoreAt(out.data() + out.size() - LastWrite::kBytes);
   AppendSized(out, greeting.ceiling);
+  if (greeting.confirmed_at != 0) AppendInt(out, static_cast<uint64_t>(greeting.confirmed_at));
   return out;
 }
 
@@ -48,7 +51,7 @@ std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes) {
   ByteReader reader(bytes);
   ClientGreeting greeting;
   const auto version = reader.Int<uint8_t>();
-  if (version != 1 && version != 2) return std::nullopt;
+  if (version < 1 || version > 3) return std::nullopt;
   greeting.user = reader.Sized();
   const uint64_t db = reader.Varint();
   greeting.db = static_cast<uint32_t>(db);
@@ -59,7 +62,7 @@ std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes) {
   greeting.no_evict = (bits & kNoEvictBit) != 0;
   greeting.address = reader.Sized();
   greeting.name = reader.Sized();
-  if (version == 2) {
+  if (version >= 2) {
     const uint64_t shard = reader.Varint();
     const std::optional<LastWrite> last_write = LastWrite::Of(reader.Bytes(LastWrite::kBytes));
     if (shard >= kNoShard || !last_write) return std::nullopt;
@@ -67,6 +70,8 @@ std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes) {
     greeting.last_write = *last_write;
     greeting.ceiling = reader.Sized();
   }
+  if (version == 3) greeting.confirmed_at = static_cast<TimeMs>(reader.Int<uint64_t>());
+  if (version == 3 && greeting.confirmed_at <= 0) return std::nullopt;
   const bool valid = reader.ok() && reader.left() == 0 && db <= INT32_MAX &&
                      !greeting.user.empty() && (greeting.protocol == 2 || greeting.protocol == 3);
   return valid ? std::optional(std::move(greeting)) : std::nullopt;

@@ -33,16 +33,17 @@ struct LastWrite {
 /// Who the client of a forwarded channel is. The node that opens the channel sends it first, so
 /// that the primary shows and treats the client as if it had connected there.
 ///
-///     byte    the version: 2 for nodes of build 4 and later, else 1
+///     byte    the version: 3 after a kConfirm, 2 for nodes of build 4 and later, else 1
 ///     sized   user
 ///     varint  database
 ///     byte    version of RESP: 2 or 3
 ///     byte    1: NO-TOUCH, 2: has written, 4: NO-EVICT
 ///     sized   address
 ///     sized   name
-///     varint  in version 2: the shard, whose primary alone takes the channel
-///             in version 2: a LastWrite
-///     sized   in version 2: see ClientState::ceiling
+///     varint  from version 2: the shard, whose primary alone takes the channel
+///             from version 2: a LastWrite
+///     sized   from version 2: see ClientState::ceiling
+///     u64     in version 3: the time of the kConfirm
 ///
 /// A sized text is preceded by its length as a varint.
 struct ClientGreeting {
@@ -60,6 +61,7 @@ struct ClientGreeting {
   ShardId shard = kNoShard;  // kNoShard: the greeting is of version 1
   LastWrite last_write{};
   std::string ceiling{};
+  TimeMs confirmed_at = 0;
 
   friend bool operator==(const ClientGreeting&, const ClientGreeting&) = default;
 };

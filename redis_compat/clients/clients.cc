@@ -107,6 +107,7 @@ ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& gr
   ++forwarded_;
   client.is_forwarded = true;
   client.ceiling = greeting.ceiling;
+  client.confirmed_at = greeting.confirmed_at;
   accounts_.Adopt(client, greeting.user);
   client.address = greeting.address;
   client.name = greeting.name;

@@ -106,6 +106,7 @@ struct ClientState {
   bool is_gathered = false;        // the node that forwards it has sent this command to all shards
   uint32_t polled_replies = 0;     // held for Delivery::poll; later requests wait for them
   WriteLoss loss = WriteLoss::kNone;
+  TimeMs confirmed_at = 0;  // see kConfirm
 
   // MULTI
   bool in_multi = false;
@@ -113,6 +114,7 @@ struct ClientState {
   bool multi_mixed = false;    // it is broken because nobody can execute the whole queue
   bool multi_dropped = false;  // it is broken because the queue did not fit into memory
   bool in_exec = false;
+  bool watch_dirty = false;
   MultiQueue queue;
   size_t queue_counted_bytes = 0;  // the part of its memory that maxmemory counts
 
@@ -125,8 +127,7 @@ struct ClientState {
   };
   std::vector<WatchedKey> watched;
   size_t watched_memory_bytes = 0;  // about how much the watches take, here and in WatchTable
-  bool watch_dirty = false;
-  uint64_t watched_at_moves = 0;  // SlotRouter::moves at the last WATCH
+  uint64_t watched_at_moves = 0;    // SlotRouter::moves at the last WATCH
 
   // SUBSCRIBE, PSUBSCRIBE and SSUBSCRIBE. PubSub maintains these.
   std::array<uint32_t, 3> subscriptions{};  // number of subscriptions by Topic

@@ -22,6 +22,10 @@ namespace cloakroom {
 /// has executed the requests that it has answered, and executes no others. No reply begins with
 /// this byte.
 inline constexpr char kFarewell = '\x04';
+/// As kFarewell, but from a primary that stays, and followed by its store time as a u64. The next
+/// request is a revocation that may be late. The sender confirms it by sending it again on a
+/// channel whose greeting has this time.
+inline constexpr char kConfirm = '\x07';
 
 struct ClusterHealth;
 class CrossShardLogins;

@@ -145,17 +145,18 @@ inline constexpr std::string_view kTipShardReports =
 /// How the replies of several shards become one.
 enum class ReplyMerge : uint8_t {
   kByType,  // numbers add up, arrays are joined, and of other replies any one that is not null
-  kSumOfAttempts,   // numbers add up, also those of attempts that had to be repeated
-  kLeast,           // the least number
-  kEachSum,         // the numbers at each place of the arrays add up
-  kEachLeast,       // the least number at each place of the arrays
-  kByKeys,          // the elements in the order of the command's keys
-  kSortedUnion,     // all elements, sorted, each once
-  kAnySuccess,      // a reply that is no error, if there is one
-  kSamePolicy,      // the policy of a namespace, which all shards must agree on
-  kNewestSessions,  // a list of sessions, last seen first, with a cursor for each shard
-  kNewestEnded,     // the history of a user, the newest first
-  kCardinality,     // the count of the union of HyperLogLogs; each part is the GET of one key
+  kSumOfAttempts,    // numbers add up, also those of attempts that had to be repeated
+  kLeast,            // the least number
+  kEachSum,          // the numbers at each place of the arrays add up
+  kEachLeast,        // the least number at each place of the arrays
+  kByKeys,           // the elements in the order of the command's keys
+  kSortedUnion,      // all elements, sorted, each once
+  kAnySuccess,       // a reply that is no error, if there is one
+  kSamePolicy,       // the policy of a namespace, which all shards must agree on
+  kNewestSessions,   // a list of sessions, last seen first, with a cursor for each shard
+  kScannedSessions,  // the sessions before the least cursor of all shards
+  kNewestEnded,      // the history of a user, the newest first
+  kCardinality,      // the count of the union of HyperLogLogs; each part is the GET of one key
 };
 
 /// One row of a family's table, with all facts about a command. COMMAND, COMMAND DOCS, ACL

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <variant>
@@ -10,6 +11,9 @@
 #include "store/table/entry.h"
 
 namespace cloakroom {
+
+struct Evictions;
+
 namespace await {
 
 /// The end of a job of the JobTable.
@@ -64,6 +68,7 @@ struct Wait {
   struct Call {
     uint64_t id = 0;      // of a login or rename between shards
     TimeMs since_ms = 0;  // steady time at which it began to wait for other calls
+    std::shared_ptr<const Evictions> evictions{};  // that follow the login
   };
   struct CopyOut {
     uint64_t id = 0;

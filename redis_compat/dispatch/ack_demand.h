@@ -31,6 +31,7 @@ class AckDemand {
     if (asked_) [[unlikely]] {
       asked_.reset();
       awaited_.clear();
+      sync_for_ = SyncFor::kReply;
     }
     unasked_ = awaits_readers_ = false;
   }
@@ -52,6 +53,11 @@ class AckDemand {
   [[nodiscard]] AckLevel Level(AckLevel usual) const {
     return unasked_ ? std::max(usual, asked_.value_or(usual)) : asked_.value_or(usual);
   }
+
+  /// Keeps the sync that this reply asks for from delaying the writes of other clients.
+  ///   precondition  the reply asks for a level
+  void SyncInBackground() { sync_for_ = SyncFor::kBackground; }
+  [[nodiscard]] SyncFor sync_for() const { return sync_for_; }
 
   /// Makes the whole reply wait until the newest change of a session has reached
   /// AckLevel::kReaders.
@@ -89,6 +95,7 @@ class AckDemand {
   std::optional<AckLevel> asked_;
   bool unasked_ = false;  // whether a change was made for which no policy asks anything
   bool awaits_readers_ = false;
+  SyncFor sync_for_ = SyncFor::kReply;
   std::vector<Awaited> awaited_;  // if there are any, asked_ is set
   UndeliveredToken undelivered_;  // the new token in the handler's reply
   DeliveryPtr polled_;

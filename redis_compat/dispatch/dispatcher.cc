@@ -260,8 +260,9 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
   if (executor_.acks().asks()) [[unlikely]] {
     awaits = !executor_.acks().awaited().empty();
     level = executor_.acks().Level(level);
+    depends_on = shard_.last_change();  // a read may have ended a session for token reuse
     if (level == AckLevel::kDisk || level == AckLevel::kSafe)
-      shard_.durability().NeedDisk(shard_.last_change());
+      shard_.durability().NeedDisk(shard_.last_change(), executor_.acks().sync_for());
   } else if (!UsesData(command) && newest == shard_.last_change()) {
     // AUTH, INFO and the like work while the disk hangs. They confirm only the client's own writes.
     depends_on = shard_.following() ? 0 : std::min(newest, client.written);

@@ -164,8 +164,15 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     AppendError(out, done.error());
   } else if (!batch_.empty()) {
     buffers_.Debit(kBatchCopies * batch_.bytes().size());
+    const AckLevel required = batch_.required();
     client.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
     acks_.NoteChange(ctx.ack);
+    if (required == AckLevel::kSafe ||
+        (required == AckLevel::kReplicas && shard_.replica_acks().commit_index())) [[unlikely]] {
+      acks_.AskFor(required);
+      if (required == AckLevel::kSafe) acks_.SyncInBackground();
+      shard_.replica_acks().Await(shard_.last_change());
+    }
     if (ctx.free_at_once) [[unlikely]]
       shard_.keys().SweepDetached();
     if (ctx.restored_clock) [[unlikely]]

@@ -7,6 +7,7 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/dispatch/command_gate.h"
+#include "redis_compat/dispatch/late_revocation.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/replica_read.h"
 #include "store/base/inject_bug.h"
@@ -192,6 +193,7 @@ bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, A
   if ((spec.flags & kHasCursor) != 0 && IsOfNamespaces(spec))
     for (size_t i = 2; i < words.size(); ++i)
       if (words.Is(i, "ALL")) return true;
+  if ((spec.flags & kHasCursor) != 0) return false;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
   if ((spec.flags & (kAsksAllShards | kOfUserAnywhere)) == 0 && !is_keyless) return false;
   if ((spec.flags & kPubsub) == 0 && !IsOfNamespaces(spec)) return false;
@@ -423,8 +425,14 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
       client.is_gathered = client.last_command == "cluster|owners";
     // The two nodes may disagree on whether the namespace is scattered. The one that believes so
     // asks all shards.
-    if (to.kind == Kind::kAll && !client.is_gathered)
+    if (to.kind == Kind::kAll && !client.is_gathered) {
+      // This node would confirm the revocation to the other shards.
+      if ((spec.flags & kWrite) != 0 && words.size() > 2 &&
+          AsksToConfirm(client, dispatcher_.shard(), control_.cluster, words[1], words[2],
+                        connection.output.Writer(turn_.replies().pool())))
+        return Verdict::kElsewhere;
       return TakeOfMany(connection, *command, words, to, {});
+    }
     if (client.is_gathered && AllSupport(*control_.cluster->topology(), Feature::kSessionTransits))
       to.kind = Kind::kAll;
   }

@@ -7,6 +7,7 @@
 
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/format.h"
+#include "store/base/number.h"
 #include "store/cluster/logins/session_transits.h"
 #include "store/hyperloglog/hyperloglog.h"
 
@@ -34,6 +35,12 @@ std::string ArrayOf(const std::vector<std::string_view>& elements) {
   reply.reserve(bytes);
   for (const std::string_view element : elements) reply += element;
   return reply;
+}
+
+std::string SessionPageOf(std::string_view cursor, const std::vector<std::string_view>& sessions) {
+  std::string reply;
+  AppendFormat(reply, "*2\r\n${}\r\n{}\r\n", cursor.size(), cursor);
+  return reply + ArrayOf(sessions);
 }
 
 }  // namespace
@@ -87,7 +94,8 @@ bool Gathering::needs_another() const {
   // of all shards, or answers TRYAGAIN if it has an older version.
   const auto is_mistaken = [this](const Part* part) {
     return part->restarted && (Fails(part) ? part->reply.starts_with("-TRYAGAIN")
-                                           : merge_ == ReplyMerge::kNewestSessions);
+                                           : merge_ == ReplyMerge::kNewestSessions ||
+                                                 merge_ == ReplyMerge::kScannedSessions);
   };
   return !agrees() || std::ranges::any_of(Answers(), is_mistaken) ||
          (attempts_ < kPolicyAttempts && !PolicyDifference().empty());
@@ -152,6 +160,7 @@ std::string Gathering::Reply() const {
     return difference.empty() ? first : difference;
   }
   if (merge_ == ReplyMerge::kNewestSessions) return Newest();
+  if (merge_ == ReplyMerge::kScannedSessions) return Scanned();
   if (merge_ == ReplyMerge::kNewestEnded) return NewestEnded();
   switch (first.front()) {
     case ':':
@@ -293,10 +302,31 @@ std::string Gathering::Newest() const {
   for (const Listed& listed : all)
     if (handles.insert(ValueOf(listed.session, "handle").text).second)
       sessions.push_back(listed.session);
-  if (cursor.empty()) cursor = "0";
-  std::string reply;
-  AppendFormat(reply, "*2\r\n${}\r\n{}\r\n", cursor.size(), cursor);
-  return reply + ArrayOf(sessions);
+  return SessionPageOf(cursor.empty() ? "0" : cursor, sessions);
+}
+
+/// A page of a scan. It ends where the first shard has stopped, and the next page has the rest.
+std::string Gathering::Scanned() const {
+  int64_t end = INT64_MAX;
+  for (const Part* const part : Answers()) {
+    const std::vector<std::string_view> page = EncodedElements(part->reply);
+    int64_t cursor = 0;
+    // The only shard answers as to a client.
+    if (page.size() != 3 || !ParseInteger(FirstToken(page[0]).text, cursor)) return part->reply;
+    if (cursor != 0) end = std::min(end, cursor);
+  }
+  std::vector<std::string_view> sessions;
+  std::set<std::string_view> handles;
+  for (const Part* const part : Answers()) {
+    const std::vector<std::string_view> page = EncodedElements(part->reply);
+    const std::vector<std::string_view> positions = EncodedElements(page[1]);
+    const std::vector<std::string_view> its = EncodedElements(page[2]);
+    for (size_t i = 0; i < std::min(its.size(), positions.size()); ++i)
+      if (FirstToken(positions[i]).number < end &&
+          handles.insert(ValueOf(its[i], "handle").text).second)
+        sessions.push_back(its[i]);
+  }
+  return SessionPageOf(std::to_string(end == INT64_MAX ? 0 : end), sessions);
 }
 
 /// A user's ended sessions, the newest first. One that was on its way may have ended in two shards.

@@ -104,6 +104,7 @@ class Gathering {
   [[nodiscard]] std::vector<std::string_view> InOrder() const;
   [[nodiscard]] std::string Pairs() const;
   [[nodiscard]] std::string Newest() const;
+  [[nodiscard]] std::string Scanned() const;
   [[nodiscard]] std::string NewestEnded() const;
   [[nodiscard]] std::string Cardinality() const;
   [[nodiscard]] std::string Errors() const;

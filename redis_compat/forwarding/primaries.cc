@@ -61,6 +61,8 @@ std::vector<ShardId> Primaries::OnTopologyChanged(const Topology& topology) {
   return gone;
 }
 
+bool Primaries::serves() const { return control_.cluster->serves(); }
+
 bool Primaries::has_cluster() const {
   const ClusterControl* const cluster = control_.cluster;
   return cluster == nullptr || cluster->topology() != nullptr;

@@ -46,6 +46,8 @@ class Primaries {
 
   /// Whether this node is the primary of its shard.
   [[nodiscard]] bool is_here() const { return is_here_; }
+  /// Whether it also holds the lease.
+  [[nodiscard]] bool serves() const;
   /// The shard whose primary this node was last; kNoShard: none.
   [[nodiscard]] ShardId led_shard() const { return led_shard_; }
   /// Whether this node belongs to a cluster. If not, there is no primary to wait for.

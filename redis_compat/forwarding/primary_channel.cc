@@ -10,6 +10,7 @@
 #include "redis_compat/command/blocking.h"
 #include "redis_compat/migrate/command_text.h"
 #include "store/base/check.h"
+#include "store/base/coding.h"
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -178,6 +179,8 @@ void PrimaryChannel::TellChanges() {
 
 bool PrimaryChannel::Open() {
   ClientState& client = connection_.client;
+  // Without the lease, this node cannot tell whether its successor has answered the request.
+  if (client.is_forwarded && !context_.primaries.serves()) return false;
   has_written_ = has_written_ || client.written != 0;
   context_.primaries.TakeOwnWrites(client, shard_, last_write_);
   const bool long_name = client.name.size() > ClientGreeting::kNameBytesMax;
@@ -190,7 +193,8 @@ bool PrimaryChannel::Open() {
            .name = long_name ? std::string() : client.name,
            .user = client.user,
            .last_write = last_write_,
-           .ceiling = CeilingOf(client)};
+           .ceiling = CeilingOf(client),
+           .confirmed_at = confirmed_at_};
   told_rights_ = client.rights;
   stream_ = context_.primaries.OpenChannel(shard_, told_);
   if (stream_ == nullptr) return false;
@@ -335,6 +339,10 @@ void PrimaryChannel::Received(size_t size_bytes) {
         (tracking_->awaits_reply() ||
          (scanner_.unfinished() ? scanner_.is_push() : sign == '>' && mark_.empty()));
     if (!idle() && requests_.front().blocks && !is_of_tracking) is_served_ = true;
+    if (mark_.empty() ? sign == kConfirm : mark_.front() == kConfirm) {
+      mark_ += bytes;
+      return Confirm();
+    }
     if (sign == kWriteMark || !mark_.empty()) {
       if (!TakeMark(bytes)) return EndStrange();
       continue;
@@ -374,6 +382,24 @@ bool PrimaryChannel::TakeMark(std::string_view& bytes) {
   // The reply of a former primary may come after this node has taken over.
   if (late_) context_.primaries.CheckLateWrite(shard_, last_write_);
   return true;
+}
+
+/// Sends the requests again once the whole kConfirm has come. A part of a gathering cannot be sent
+/// alone, so its round is repeated.
+void PrimaryChannel::Confirm() {
+  if (mark_.size() <= sizeof(uint64_t)) return Report();
+  if (idle()) return EndStrange();
+  // A client that has given up waiting may have repeated its request through another node.
+  constexpr TimeMs kPromptMs = 100;
+  if (connection_.peer_ended &&
+      context_.shard.steady() - connection_.client.last_active_ms > kPromptMs) {
+    Answer("-ERR The revocation was delayed, and was not executed\r\n");
+  } else {
+    confirmed_at_ = static_cast<TimeMs>(LoadInt<uint64_t>(mark_.data() + 1));
+    if (requests_.front().part != 0) Answer("-TRYAGAIN Another revocation has come first\r\n");
+  }
+  --changes_;  // so that Lose does not wait for a primary
+  Lose(true);
 }
 
 void PrimaryChannel::EndStrange() {

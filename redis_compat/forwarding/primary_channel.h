@@ -121,6 +121,7 @@ class PrimaryChannel final : public StreamEvents {
   void Add(ForwardedRequests::Request request);
 
   [[nodiscard]] bool TakeMark(std::string_view& bytes);
+  void Confirm();
   void EndStrange();
   void Show(std::string_view piece, bool is_end);
   void EndReply();
@@ -141,7 +142,7 @@ class PrimaryChannel final : public StreamEvents {
   ForwardedRequests requests_;
   ReplyScanner scanner_;
   std::string partial_;  // the beginning of a reply that the client gets as a whole
-  std::string mark_;     // the beginning of a kWriteMark
+  std::string mark_;     // the beginning of a kWriteMark or kConfirm
   LastWrite last_write_;
   uint32_t hidden_ = 0;  // replies to the first request that the client does not get
   ClientGreeting told_;  // what the primary knows of the client
@@ -150,6 +151,7 @@ class PrimaryChannel final : public StreamEvents {
   int64_t opened_us_ = 0;  // when that was
   uint64_t moves_ = 0;     // SlotRouter::moves() when requests were rerouted last
   int64_t waits_since_us_ = 0;
+  TimeMs confirmed_at_ = 0;   // the time in the last kConfirm
   bool differs_ = false;      // whether the client may have changed since the primary was told
   bool watches_ = false;      // whether the primary watches keys for the client
   bool has_written_ = false;  // whether any request could have written

@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "store/base/hash.h"
+#include "store/base/inject_bug.h"
 #include "store/cluster/slots/slot_plan.h"
+#include "store/cluster/topology/features.h"
 
 namespace cloakroom {
 
@@ -20,6 +22,7 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
   for (const SlotRange& range : newest.slots) with_slots_.insert(range.shard);
   keyless_ = HasSlots(home()) || with_slots_.empty() ? home() : *with_slots_.begin();
   splits_ = SplitsTransactions(&newest);
+  gathers_scans_ = AllSupport(newest, Feature::kScanByUser) && !InjectBug(Bug::kScansByToken);
   settings_ = newest.settings;
   const uint64_t before = std::exchange(owners_number_, OwnersNumber(newest));
   if (owners_number_ == before && friend_slots_ == newest.friend_slots) return false;
@@ -31,7 +34,8 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
 }
 
 KeyPlace SlotRouter::Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const {
-  if (IsScattered(settings_, spec, words)) return {Route::Kind::kAll, 0};
+  if (IsScattered(settings_, spec, words) && (gathers_scans_ || (spec.flags & kHasCursor) == 0))
+    return {Route::Kind::kAll, 0};
   return PlaceOf(spec, words, first_key);
 }
 

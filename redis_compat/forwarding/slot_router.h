@@ -77,6 +77,7 @@ class SlotRouter {
   uint64_t owners_number_ = 0;
   uint64_t moves_ = 0;
   bool splits_ = false;
+  bool gathers_scans_ = false;
   TopologySettings settings_;
   SlotSet own_slots_;
 };

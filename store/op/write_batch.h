@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <initializer_list>
 #include <span>
@@ -10,6 +11,7 @@
 #include "store/base/clear_buffer.h"
 #include "store/base/position.h"
 #include "store/base/time.h"
+#include "store/op/ack_level.h"
 #include "store/op/op.h"
 #include "store/op/op_reader.h"
 
@@ -86,6 +88,12 @@ class WriteBatch {
   /// Adds an op of a session. `kind` defines what `payload` means.
   void Add(OpKind kind, uint32_t db, const KeyRef& key, std::string_view payload);
 
+  /// Notes that no reply may report these ops before they have reached `level`, whichever command
+  /// has added them. It is kReplicas or kSafe.
+  void Require(AckLevel level) { required_ = std::max(required_, level); }
+  /// kMemory: the command decides.
+  [[nodiscard]] AckLevel required() const { return required_; }
+
   [[nodiscard]] bool empty() const { return bytes_.empty(); }
   /// Empties the batch for the next command. Keeps its buffer, unless that has become huge.
   void Clear() {
@@ -93,6 +101,7 @@ class WriteBatch {
     positions_.clear();
     beyond_ = 0;
     has_sequences_ = false;
+    required_ = AckLevel::kMemory;
   }
   [[nodiscard]] const std::string& bytes() const { return bytes_; }
   /// How many bytes the ops may write or move: those of the batch, gaps that are filled, and
@@ -119,6 +128,7 @@ class WriteBatch {
   std::vector<Position> positions_;
   size_t beyond_ = 0;
   bool has_sequences_ = false;
+  AckLevel required_ = AckLevel::kMemory;
 };
 
 }  // namespace cloakroom

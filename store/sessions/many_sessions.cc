@@ -291,6 +291,13 @@ void ManySessions::OldestFirst(const SessionFilter& filter,
   }
 }
 
+void ManySessions::ByHandle(
+    const SessionHandle& from,
+    FunctionRef<bool(const SessionHandle&, const SessionKey&)> visit) const {
+  for (auto at = trees_->by_handle.lower_bound(from); at != trees_->by_handle.end(); ++at)
+    if (!visit(at->first, trees_->by_seen.at(at->second).key)) return;
+}
+
 void ManySessions::LastExpired(TimeMs time, size_t count, VisitKey visit) const {
   std::vector<Expiry> found;
   if (const Summary* const summary = trees_->summary.get()) {

@@ -61,6 +61,11 @@ class ManySessions {
                    FunctionRef<bool(const UserSession&)> visit) const;
   void OldestFirst(const SessionFilter& filter, FunctionRef<bool(const UserSession&)> visit) const;
 
+  /// Visits sessions in the order of their handles, beginning at `from`, while `visit` returns
+  /// true.
+  void ByHandle(const SessionHandle& from,
+                FunctionRef<bool(const SessionHandle&, const SessionKey&)> visit) const;
+
   using VisitKey = FunctionRef<void(const SessionKey&)>;
   /// Of the sessions that have expired by `time`, visits the last `count` by EndedSession::order.
   void LastExpired(TimeMs time, size_t count, VisitKey visit) const;

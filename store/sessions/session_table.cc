@@ -168,26 +168,14 @@ std::optional<uint16_t> SessionTable::OpenSlot(uint16_t wanted, DrawBits draw) c
 
 // Scans
 
-uint64_t SessionTable::ScanLive(bool stops, uint64_t cursor, TimeMs now, VisitSession visit) const {
+uint64_t SessionTable::Scan(uint64_t cursor, TimeMs now, VisitSession visit) const {
   const auto take = [&](const Entry& entry) {
     if (entry.type() != ValueType::kSession) return;
     const SessionView view = View(entry);
     if (!EndOf(entry, view, now)) visit(entry, view);
   };
   if (own_slots_ == nullptr) return table_->Scan(cursor, take);
-  return table_->ScanSlots(*own_slots_, stops, seed_, cursor, take);
-}
-
-uint64_t SessionTable::Scan(uint64_t cursor, TimeMs now, VisitSession visit) const {
-  return ScanLive(false, cursor, now, visit);
-}
-
-uint64_t SessionTable::ScanOwnRun(uint64_t cursor, TimeMs now, VisitSession visit) const {
-  return ScanLive(true, cursor, now, visit);
-}
-
-uint64_t SessionTable::AfterOwnRun(uint64_t cursor) const {
-  return own_slots_ == nullptr ? 0 : Table::CursorAfterRun(*own_slots_, cursor);
+  return table_->ScanSlots(*own_slots_, false, seed_, cursor, take);
 }
 
 uint64_t SessionTable::ScanSlots(const SlotSet& slots, uint64_t cursor,

@@ -179,10 +179,6 @@ class SessionTable {
 
   /// Visits some live sessions and returns the next cursor. See Table::Scan.
   uint64_t Scan(uint64_t cursor, TimeMs now, VisitSession visit) const;
-  /// As Scan, but stops before a slot that belongs to another shard. The cursor leads there.
-  uint64_t ScanOwnRun(uint64_t cursor, TimeMs now, VisitSession visit) const;
-  /// The cursor that leads to where ScanOwnRun stops. 0: the scan ends there.
-  [[nodiscard]] uint64_t AfterOwnRun(uint64_t cursor) const;
   /// Visits the keys of some entries of `slots`, dead or alive, and returns the next cursor.
   uint64_t ScanSlots(const SlotSet& slots, uint64_t cursor,
                      FunctionRef<void(const SessionKey& key)> visit) const;
@@ -270,7 +266,6 @@ class SessionTable {
 
  private:
   void FollowSpent(const Entry& entry, TimeMs now, Found& found) const;
-  uint64_t ScanLive(bool stops, uint64_t cursor, TimeMs now, VisitSession visit) const;
   void PlaceOfSession(const SessionView& view, const SlotSet& slots, Placed& out) const;
 
   const uint64_t seed_;

@@ -50,7 +50,7 @@ UserIndex::UserIndex(uint64_t hash_seed)
       refs_(&seed_) {}
 
 UserIndex::~UserIndex() {
-  while (ordered_users_ > 0 && !Drain(1 << 16, [](std::unique_ptr<ManySessions>) {})) {
+  while (!ordered_users_.empty() && !Drain(1 << 16, [](std::unique_ptr<ManySessions>) {})) {
   }
 }
 
@@ -67,6 +67,11 @@ KeyRef UserIndex::Ref(uint32_t ns, std::string_view user) const {
   AppendVarint(key_, ns);
   key_ += user;
   return {key_, {SlotOf(user), HashBytes(key_, seed_)}};
+}
+
+UserIndex::OrderedUser UserIndex::NameOf(uint32_t ns, std::string_view user) const {
+  const Position position = Ref(ns, user).position;
+  return {ns, position.slot, UserRefs::OrderOf(position), std::string(user)};
 }
 
 void UserIndex::Write(const KeyRef& key, Entry* entry, TimeMs revoked_at, ManySessions* many) {
@@ -129,8 +134,8 @@ bool UserIndex::Order(uint32_t ns, std::string_view user, const std::vector<User
   auto many = std::make_unique<ManySessions>(ordered_, histogram_bytes_, made_at);
   for (const UserSession& session : sessions)
     if (!many->Add(session)) return false;
-  ++ordered_users_;
   Write(key, entry, value.revoked_at, many.release());
+  ordered_users_.insert(NameOf(ns, user));
   return true;
 }
 
@@ -146,9 +151,9 @@ std::vector<SessionKey> UserIndex::Unorder(uint32_t ns, std::string_view user) {
     refs_.Add(key.position, session.key.position());
     return true;
   });
-  --ordered_users_;
   delete value.many;
   Write(key, entry, value.revoked_at, nullptr);
+  ordered_users_.erase(NameOf(ns, user));
   return keys;
 }
 
@@ -214,8 +219,8 @@ std::unique_ptr<ManySessions> UserIndex::Detach(uint32_t ns, std::string_view us
   if (entry == nullptr) return nullptr;
   const Value value = ReadValue(*entry);
   if (value.many == nullptr) return nullptr;
-  --ordered_users_;
   Write(key, entry, value.revoked_at, nullptr);
+  ordered_users_.erase(NameOf(ns, user));
   return std::unique_ptr<ManySessions>(value.many);
 }
 
@@ -239,7 +244,8 @@ bool UserIndex::Drain(size_t budget, FunctionRef<void(std::unique_ptr<ManySessio
   const bool drained = table_.Drain(budget, [&](Entry* entry) {
     const Value value = ReadValue(*entry);
     if (value.many == nullptr) return;
-    --ordered_users_;
+    const RevokedUser named = ReadRevoked(*entry);
+    ordered_users_.erase(NameOf(named.ns, named.user));
     take(std::unique_ptr<ManySessions>(value.many));
   });
   return drained && refs_.Drain(budget);

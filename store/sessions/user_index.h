@@ -3,8 +3,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -67,6 +69,11 @@ class UserIndex {
   size_t AddFew(uint32_t ns, std::string_view user, const SessionKey& key);
   void RemoveFew(uint32_t ns, std::string_view user, const SessionKey& key);
   [[nodiscard]] size_t few() const { return refs_.size(); }
+  [[nodiscard]] const UserRefs& refs() const { return refs_; }
+
+  /// The users who have many sessions, by namespace, slot and UserRefs::OrderOf.
+  using OrderedUser = std::tuple<uint32_t, uint16_t, uint32_t, std::string>;
+  [[nodiscard]] const std::set<OrderedUser>& ordered_users() const { return ordered_users_; }
 
   /// Puts `sessions` in order, so that the user has many from now on. False: two of them have the
   /// same handle or order, and nothing has changed.
@@ -139,6 +146,7 @@ class UserIndex {
  private:
   [[nodiscard]] KeyRef Ref(uint32_t ns, std::string_view user) const;
   [[nodiscard]] static Position Locate(const void* seed, std::string_view key);
+  [[nodiscard]] OrderedUser NameOf(uint32_t ns, std::string_view user) const;
   /// Writes the whole value of a user. Makes the entry if needed, and erases it if nothing is left.
   void Write(const KeyRef& key, Entry* entry, TimeMs revoked_at, ManySessions* many);
 
@@ -148,7 +156,7 @@ class UserIndex {
   UserRefs refs_;
   SlabHeap ordered_;            // the nodes of all ManySessions, including detached ones
   size_t histogram_bytes_ = 0;  // of all ManySessions
-  size_t ordered_users_ = 0;
+  std::set<OrderedUser> ordered_users_;
   std::vector<uint64_t> revocation_bytes_;  // by namespace
 };
 

@@ -35,7 +35,26 @@ uint32_t LeafOf(uint16_t tag, uint32_t leaves) {
   return leaf < leaves ? leaf : leaf - half;
 }
 
+/// A leaf has the tags that end in the same bits, so their reversed bits are adjacent.
+uint16_t ReversedTag(uint32_t bits) {
+  bits = (bits & 0x5555) << 1 | (bits >> 1 & 0x5555);
+  bits = (bits & 0x3333) << 2 | (bits >> 2 & 0x3333);
+  bits = (bits & 0x0f0f) << 4 | (bits >> 4 & 0x0f0f);
+  return static_cast<uint16_t>(bits << 8 | bits >> 8);
+}
+
+/// The first order behind the leaf that has `order`.
+uint32_t EndOfLeaf(uint32_t order, uint32_t leaves) {
+  const uint32_t half = std::bit_floor(leaves);
+  const bool is_split = (ReversedTag(order) & (half - 1)) < leaves - half;
+  return (order | (UserRefs::kOrders / (is_split ? 2 * half : half) - 1)) + 1;
+}
+
 uint16_t TagAt(const char* pair) { return LoadInt<uint16_t>(pair); }
+
+BriefPosition PlaceInPair(const char* pair, uint16_t user_slot, bool far) {
+  return {far ? LoadInt<uint16_t>(pair + kSlotAt) : user_slot, LoadInt<uint32_t>(pair + kTagBytes)};
+}
 
 /// The bytes of a pair. If the session is in its user's slot, only the first six are stored.
 struct Pair {
@@ -149,14 +168,36 @@ void UserRefs::FindIn(const Slot* slots, const Position& user, bool far,
   for (const char* at = pairs.data(); at < pairs.end(); at += pair_bytes) {
     if (TagAt(at) != tag) continue;
     if (out.empty()) out.reserve(kPlacesExpected);
-    out.push_back(
-        {far ? LoadInt<uint16_t>(at + kSlotAt) : user.slot, LoadInt<uint32_t>(at + kTagBytes)});
+    out.push_back(PlaceInPair(at, user.slot, far));
   }
 }
 
 void UserRefs::Find(const Position& user, std::vector<BriefPosition>& out) const {
   FindIn(near_.get(), user, false, out);
   FindIn(far_.get(), user, true, out);
+}
+
+uint16_t UserRefs::OrderOf(const Position& user) { return ReversedTag(TagOf(user)); }
+
+uint32_t UserRefs::Scan(uint16_t slot, uint32_t from,
+                        FunctionRef<void(uint16_t order, const BriefPosition& place)> visit) const {
+  const auto leaves_of = [&](bool far) {
+    const Slot* const slots = (far ? far_ : near_).get();
+    return slots == nullptr || slots[slot].pairs == 0 ? 0 : slots[slot].leaves;
+  };
+  uint32_t end = kOrders;
+  for (const bool far : {false, true})
+    if (leaves_of(far) != 0) end = std::min(end, EndOfLeaf(from, leaves_of(far)));
+  for (const bool far : {false, true}) {
+    if (leaves_of(far) == 0) continue;
+    const auto group = static_cast<uint16_t>(slot | (far ? kFarBit : 0));
+    const Entry* const leaf = table_.Find(Ref(group, LeafOf(ReversedTag(from), leaves_of(far))));
+    const std::string_view pairs = leaf == nullptr ? std::string_view() : leaf->value();
+    for (const char* at = pairs.data(); at < pairs.end(); at += far ? kFarBytes : kNearBytes)
+      if (const uint16_t order = ReversedTag(TagAt(at)); order != 0 && order >= from && order < end)
+        visit(order, PlaceInPair(at, slot, far));
+  }
+  return end;
 }
 
 void UserRefs::PrefetchBucket(uint16_t slot) const {

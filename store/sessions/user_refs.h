@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "store/base/coding.h"
+#include "store/base/function_ref.h"
 #include "store/base/position.h"
 #include "store/table/table.h"
 
@@ -37,6 +38,15 @@ class UserRefs {
   void Remove(const Position& user, const Position& session);
   /// Appends the places of what may be the user's sessions. O(pairs in a leaf).
   void Find(const Position& user, std::vector<BriefPosition>& out) const;
+
+  /// The users of a slot have an order that no split or merge of leaves changes. It depends on the
+  /// seed, and several users may have the same number.
+  static constexpr uint32_t kOrders = 1 << 16;
+  [[nodiscard]] static uint16_t OrderOf(const Position& user);
+  /// Visits the pairs of the users of `slot` whose order is at least `from` and below the result.
+  /// O(pairs in a leaf).
+  uint32_t Scan(uint16_t slot, uint32_t from,
+                FunctionRef<void(uint16_t order, const BriefPosition& place)> visit) const;
 
   /// Prefetch in two steps, as Table does, for all users of `slot`. Does nothing if the slot has
   /// several leaves.

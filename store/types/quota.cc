@@ -195,16 +195,6 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
   return FitItems(space, change, op.user, op, now, batch);
 }
 
-uint64_t ArrivalBytes(const SessionSpace& space, const SessionView& session, std::string_view user,
-                      const SessionMergeOp& merge, bool has_ticket) {
-  SessionDraft draft;
-  draft.Load(session, *space.NamespaceOf(session).names);
-  draft.head.user = user;
-  draft.spent.resize(has_ticket ? SessionKey::kBytes : 0);
-  draft.SetItems(merge);
-  return draft.CountedBytes();
-}
-
 Result<void> CheckQuotaAfterEviction(const SessionSpace& space, const QuotaChange& change,
                                      std::string_view user, uint64_t bytes, TimeMs now) {
   const Namespace* const ns = change.ns;

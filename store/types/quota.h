@@ -35,11 +35,6 @@ struct QuotaChange {
 [[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                                     const SessionPlaceOp& op, TimeMs now, WriteBatch& batch);
 
-/// What `session` counts for when it has arrived in another shard as that of `user`.
-[[nodiscard]] uint64_t ArrivalBytes(const SessionSpace& space, const SessionView& session,
-                                    std::string_view user, const SessionMergeOp& merge,
-                                    bool has_ticket);
-
 /// Checks that a new session of `user` with `bytes` will fit after `change.evicted` have ended in
 /// an earlier record.
 ///   errors  kVerbatim  QUOTA

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "store/base/inject_bug.h"
 #include "store/sessions/session_draft.h"
 #include "store/types/far_login.h"
 #include "store/types/logout_quota.h"
@@ -135,10 +136,17 @@ FoundSession LookUp(const SessionSpace& space, const ShownToken& token, bool may
   return found;
 }
 
+bool SyncsRevocations(const SessionPolicy& policy) {
+  return policy.ack != PolicyAck::kMemory && policy.ack != PolicyAck::kOs &&
+         !InjectBug(Bug::kRevokesWithoutSync);
+}
+
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by) {
   const SessionPolicy& policy = space.PolicyOf(&ns);
   const bool has_details = LogsEndDetails(space, policy);
+  if (reason == SessionEnd::kReused)
+    batch.Require(SyncsRevocations(policy) ? AckLevel::kSafe : AckLevel::kReplicas);
   if (reason == SessionEnd::kReused && !has_details) reason = SessionEnd::kRevoked;
   Add(batch, SessionEndOp{key, reason, now + policy.tombstone_ms, has_details ? by : ""});
 }
@@ -238,6 +246,7 @@ Result<std::vector<SessionHandle>> MakeRoom(const SessionSpace& space, const Nam
   live -= cut.size();
   if (live <= cap->max) return evicted;
   if (cap->on_limit == OnLimit::kReject) return Fail(Code::kSessionLimit, "{}", cap->max);
+  if (!InjectBug(Bug::kEvictionIsAsynchronous)) batch.Require(AckLevel::kReplicas);
   const size_t over = live - cap->max;
   if (over > kEndedEachMax && cap->max <= kKeptMax)
     if (auto trimmed = Trim(space, *ns, user, cap->max, over, self, cut, now, batch))

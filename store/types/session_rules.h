@@ -59,6 +59,9 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
 [[nodiscard]] bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
                              std::string_view only_ns);
 
+/// Whether a revocation waits for fsync. It does unless `ack` names a lower level.
+[[nodiscard]] bool SyncsRevocations(const SessionPolicy& policy);
+
 /// Adds the end of the live session `key` to `batch`. `by` is the account that revokes it.
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by = {});

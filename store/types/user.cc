@@ -30,7 +30,190 @@ std::optional<SeenSerial> ParseCursor(std::string_view text) {
   return SeenSerial{seen, static_cast<uint64_t>(serial)};
 }
 
+/// Fills one page of a scan. Within each slot, sessions that are found by their token come first,
+/// and then those that are found by their user. A position has one of three forms:
+///
+///   slot (14) | 00 | token's hash (37)
+///   slot (14) | 01 | handle (37)                                    with kPartOfAll
+///   slot (14) | 1  | seed (10) | user's order (16) | handle (12)    otherwise
+///
+/// A server that gets a cursor of another form or seed begins the slot's users anew.
+class SessionScanner {
+ public:
+  static constexpr unsigned kSlotShift = Table::kSlotOfCursorShift;
+  static constexpr uint64_t kEnd = uint64_t{kSlotCount} << kSlotShift;
+
+  SessionScanner(const SessionSpace& space, const Namespace& ns, ScanScope scope, size_t count,
+                 TimeMs now)
+      : space_(space), ns_(ns), scope_(scope), count_(count), now_(now) {}
+
+  /// Lists some sessions of one slot, from the position `at` on. Returns the next position.
+  uint64_t Step(uint64_t at) {
+    const uint64_t slot_at = at >> kSlotShift << kSlotShift;
+    return at - slot_at < kUsersAt ? ByToken(at, slot_at + kUsersAt) : ByUser(at, slot_at);
+  }
+  [[nodiscard]] bool is_full() const { return listed_.size() >= count_ || read_ >= kReadMax; }
+  [[nodiscard]] std::vector<ScanPage::Session> Take() { return std::move(listed_); }
+
+ private:
+  using Found = std::vector<ScanPage::Session>;
+  static constexpr unsigned kPrefixShift = 13;  // from Position::Prefix to the 37 bits
+  static constexpr uint64_t kUsersAt = uint64_t{1} << 37;
+  static constexpr unsigned kSeedShift = 28;
+  static constexpr size_t kReadMax = 10'000;  // a namespace may have few of all sessions
+
+  /// Whether a session is found by its user. A stray's user is outside the run.
+  [[nodiscard]] bool IsOfUser(const SessionView& session) const {
+    return !session.anonymous() &&
+           (scope_ != ScanScope::kOwnRun ||
+            SlotOf(session.user) == SessionKey::FromBytes(session.key).slot());
+  }
+  [[nodiscard]] bool IsListed(const Entry& entry, const SessionView& session) const {
+    return session.ns == ns_.id && space_.Owns(SessionKey::FromBytes(session.key).slot()) &&
+           !space_.EndOf(entry, session, now_);
+  }
+  static uint64_t PositionOf(uint64_t prefix) {
+    return prefix >> 50 << kSlotShift | (prefix >> kPrefixShift & (kUsersAt - 1));
+  }
+  /// The first `bits` bits of a handle, in the order in which handles compare.
+  static uint64_t BitsOf(const SessionHandle& handle, unsigned bits) {
+    uint64_t number = 0;
+    for (size_t i = 0; i < sizeof number; ++i)
+      number = number << 8 | static_cast<uint8_t>(handle.bytes[i] ^ 0x80);
+    return number >> (64 - bits);
+  }
+  static SessionHandle FirstHandleWith(uint64_t number, unsigned bits) {
+    SessionHandle handle;
+    number <<= 64 - bits;
+    for (char& byte : handle.bytes)
+      byte = static_cast<char>(std::exchange(number, number << 8) >> 56 ^ 0x80);
+    return handle;
+  }
+
+  /// Lists those of `found` in [from, end) that fit, and returns the position behind them.
+  uint64_t List(const Found& found, uint64_t from, uint64_t end) {
+    auto next = std::ranges::lower_bound(found, from, {}, &ScanPage::Session::position);
+    for (; next != found.end() && next->position < end; ++next) {
+      if (listed_.size() >= count_ && next->position != listed_.back().position)
+        return next->position;
+      listed_.push_back(*next);
+    }
+    return end;
+  }
+
+  uint64_t ByToken(uint64_t at, uint64_t users_at) {
+    if (ns_.counts.anonymous == 0 && (scope_ != ScanScope::kOwnRun || ns_.strays == 0))
+      return users_at;
+    if (at >= segment_end_) {
+      static const SlotSet kAll = SlotSet().set();
+      segment_.clear();
+      const uint64_t prefix = at >> kSlotShift << 50 | (at & (kUsersAt - 1)) << kPrefixShift;
+      const SlotSet& slots = space_.OwnsAll() ? kAll : *space_.own_slots();
+      const uint64_t end = space_.table().ScanSegment(slots, prefix, [&](const Entry& entry) {
+        ++read_;
+        if (entry.type() != ValueType::kSession) return;
+        const SessionView session = space_.View(entry);
+        if (!IsOfUser(session) && IsListed(entry, session))
+          segment_.push_back(
+              {PositionOf(SessionKey::FromBytes(session.key).position().Prefix()), &entry});
+      });
+      segment_end_ = end == 0 ? kEnd : PositionOf(end);
+      std::ranges::sort(segment_, {}, &ScanPage::Session::position);
+    }
+    return List(segment_, at, std::min(segment_end_, users_at));
+  }
+
+  uint64_t ByUser(uint64_t at, uint64_t slot_at) {
+    const auto slot = static_cast<uint16_t>(slot_at >> kSlotShift);
+    const bool by_order = scope_ != ScanScope::kPartOfAll;
+    const unsigned handle_bits = by_order ? 12 : 37;
+    const uint64_t first =
+        slot_at + (by_order ? 2 * kUsersAt + (space_.hash_seed() % 1021 << kSeedShift) : kUsersAt);
+    const uint64_t span = by_order ? uint64_t{1} << kSeedShift : kUsersAt;
+    if (at < first || at >= first + span) at = first;
+    const auto position = [&](uint64_t order, uint64_t handle) {
+      return first + (by_order ? order << handle_bits : 0) + handle;
+    };
+    Found found;
+    const auto add = [&](uint64_t where, const Entry& entry, const SessionView& session) {
+      if (IsOfUser(session) && IsListed(entry, session)) found.push_back({where, &entry});
+    };
+
+    const UserIndex& index = space_.users().index();
+    const auto from_order = static_cast<uint32_t>((at - first) >> handle_bits);
+    uint32_t end_order = from_order;
+    do {
+      end_order =
+          index.refs().Scan(slot, end_order, [&](uint16_t order, const BriefPosition& place) {
+            ++read_;
+            space_.table().ForEachAt(place, [&](const Entry* entry) {
+              if (entry->type() != ValueType::kSession) return;
+              const SessionView session = space_.View(*entry);
+              if (session.ns == ns_.id && SlotOf(session.user) == slot)
+                add(position(order, BitsOf(session.handle(), handle_bits)), *entry, session);
+            });
+          });
+    } while (!by_order && end_order < UserRefs::kOrders);
+
+    uint64_t end = by_order ? position(end_order, 0) : first + span;
+    for (auto user = index.ordered_users().lower_bound({ns_.id, slot, from_order, ""});
+         user != index.ordered_users().end(); ++user) {
+      const auto& [its_ns, its_slot, order, name] = *user;
+      const uint64_t start = position(order, 0);
+      if (its_ns != ns_.id || its_slot != slot || start >= end) break;
+      const ManySessions* const many = space_.users().ManyOf(ns_, name);
+      if (many == nullptr) continue;
+      uint64_t last = std::max(at, start);
+      size_t its_read = 0;
+      many->ByHandle(FirstHandleWith(last - start, handle_bits),
+                     [&, order = order](const SessionHandle& handle, const SessionKey& key) {
+                       const uint64_t where = position(order, BitsOf(handle, handle_bits));
+                       const bool has_enough =
+                           ++its_read > count_ || (by_order && read_ > kReadMax);
+                       ++read_;
+                       if (where > last && has_enough) end = std::min(end, where);
+                       if (where >= end) return false;
+                       last = where;
+                       const Entry& entry = *space_.At(key);
+                       add(where, entry, space_.View(entry));
+                       return true;
+                     });
+    }
+    std::ranges::sort(found, {}, &ScanPage::Session::position);
+    const uint64_t next = List(found, at, end);
+    return next < first + span ? next : slot_at + (uint64_t{1} << kSlotShift);
+  }
+
+  const SessionSpace& space_;
+  const Namespace& ns_;
+  const ScanScope scope_;
+  const size_t count_;
+  const TimeMs now_;
+  Found listed_;
+  size_t read_ = 0;           // entries
+  Found segment_;             // what ByToken has found in the segment that it read last
+  uint64_t segment_end_ = 0;  // the position behind that segment
+};
+
 }  // namespace
+
+ScanPage ScanSessions(const SessionSpace& space, std::string_view ns, ScanScope scope,
+                      uint64_t cursor, size_t count, TimeMs now) {
+  const auto goes_on = [&] {
+    return cursor < SessionScanner::kEnd &&
+           (scope != ScanScope::kOwnRun ||
+            space.Owns(static_cast<uint32_t>(cursor >> SessionScanner::kSlotShift)));
+  };
+  const Namespace* const found = space.FindNamespace(ns);
+  if (found == nullptr || found->counts.live == 0)
+    return {scope == ScanScope::kOwnRun && cursor < SessionScanner::kEnd
+                ? Table::CursorAfterRun(*space.own_slots(), cursor)
+                : 0,
+            {}};
+  SessionScanner scanner(space, *found, scope, count, now);
+  while (goes_on() && !scanner.is_full()) cursor = scanner.Step(cursor);
+  return {cursor < SessionScanner::kEnd ? cursor : 0, scanner.Take()};
+}
 
 Result<SessionPage> ListSessions(const SessionSpace& space, std::string_view ns,
                                  std::string_view user, std::string_view cursor, size_t count,

@@ -32,6 +32,28 @@ struct SessionPage {
                                                std::string_view user, std::string_view cursor,
                                                size_t count, TimeMs now);
 
+/// Which sessions a scan lists.
+enum class ScanScope : uint8_t {
+  kShard,      // all of this shard
+  kOwnRun,     // those up to the next slot of another shard. That shard continues the scan
+  kPartOfAll,  // all of this shard, with positions that all shards agree on
+};
+struct ScanPage {
+  struct Session {
+    uint64_t position;
+    const Entry* entry;
+  };
+  uint64_t cursor = 0;  // the position at which the next page begins; 0: this is the last one
+  std::vector<Session> sessions;
+};
+
+/// About `count` live sessions of a namespace, from the position `cursor` on. A position is below
+/// 2^53, and begins with a slot. That of a user's session depends only on its user and its handle,
+/// so no rotation hides it from a scan. With kOwnRun, this holds only within the user's slot.
+///   cost  O(count). With kPartOfAll, also O(users of a slot)
+[[nodiscard]] ScanPage ScanSessions(const SessionSpace& space, std::string_view ns, ScanScope scope,
+                                    uint64_t cursor, size_t count, TimeMs now);
+
 /// Finds which session of the user a token names. `live` has no value if it names none. A spent
 /// token counts as reuse. If that ends its session (see session.h), `ended` is the session.
 struct NamedSession {

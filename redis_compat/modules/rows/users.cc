@@ -292,7 +292,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   const RowKey key = UserKey(args[1], args[2]);
   if (IsLocked(ctx, key)) return AwaitRows(ctx);
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
-  if (ctx.suspended()) return {};
+  if (ctx.suspended() || AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const bool is_home = ctx.executor.rows().Owns(key.slot());
   const UserRow old = is_home ? UserRow::At(ctx.keys, key) : UserRow();
   if (old.exists())

@@ -103,6 +103,7 @@ constexpr std::array kRows = {
     OptionRow{"RESTART", kOptRestart, Form::kFlag},
     WordsRow("ORDER", kOptOrder, Form::kNames, &O::order),
     OptionRow{"JOINED", kOptJoined, Form::kFlag},
+    OptionRow{"NOSYNC", kOptNoSync, Form::kFlag},
     OptionRow{"NOREUSE", kOptNoReuse, Form::kFlag},
     OptionRow{"FOLLOW", kOptFollow, Form::kFlag},
     TextRow("EXCEPTHANDLE", kOptExceptHandle, &O::handle),
@@ -143,6 +144,7 @@ constexpr std::array kExclusions = {
     Exclusion{kOptJoined, SessionOption{kOptBrief | kOptNames | kOptMark | kOptMaxAuthAge},
               "JOINED cannot be used with BRIEF, FIELDS, MARK or MAXAUTHAGE"},
     Exclusion{kOptAll, kOptHandle, "ALL and HANDLE cannot be used together"},
+    Exclusion{kOptAll, kOptNoSync, "NOSYNC needs HANDLE, and cannot be used with ALL"},
     Exclusion{kOptExcept, kOptExceptHandle, "EXCEPT and EXCEPTHANDLE cannot be used together"},
 };
 

@@ -68,6 +68,7 @@ enum SessionOption : uint64_t {
   kOptNoReuse = 1ULL << 46,       // NOREUSE
   kOptFollow = 1ULL << 47,        // FOLLOW
   kOptExceptHandle = 1ULL << 48,  // EXCEPTHANDLE handle
+  kOptNoSync = 1ULL << 49,        // NOSYNC
 };
 
 /// The parsed options of a command. `given` has a bit for each of them.

@@ -94,6 +94,7 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   if (saved->is_login) {
     TRY(const bool agree, others.AgreeToPut(id.ns, TokenOfId(space, id, ctx.now), saved->user));
     if (!agree) return {};
+    if (others.NeedsEvictions()) others.Evict(TokenOfId(space, id, ctx.now).key);
   }
   if (saved->has_ended) ctx.ends_login = true;
   if (saved->is_login || saved->has_ended) WaitAsPolicySays(ctx, id.ns);

@@ -42,6 +42,23 @@ Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
   return {};
 }
 
+/// Has the reply to a revocation wait as the policy says, and for fsync.
+void WaitUntilFinal(CommandContext& ctx, std::string_view ns) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(ns));
+  WaitAsPolicySays(ctx, policy);
+  if (ctx.ack || !SyncsRevocations(policy) || !ctx.shard.durability().has_journal()) return;
+  ctx.ack = AckLevel::kDisk;
+  ctx.executor.acks().SyncInBackground();
+}
+
+/// What a client's page of SESSION.SCAN must cover in this shard.
+ScanScope ScopeOf(const CommandContext& ctx, const SessionOptions& options) {
+  if (ctx.client.cluster_aware && !options.has(kOptAll)) return ScanScope::kShard;
+  if (ctx.keys.sessions().OwnsAll()) return ScanScope::kShard;
+  return ctx.client.is_gathered ? ScanScope::kPartOfAll : ScanScope::kOwnRun;
+}
+
 /// Whether this shard tells that `ns` is scattered, or any namespace if that is empty. The answers
 /// of all shards are added up, so only the owner of one slot does.
 bool TellsScattered(const CommandContext& ctx, std::string_view ns) {
@@ -122,6 +139,7 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options,
       ParseSessionOptions(args, 3, kOptCursor | kOptCount | kOptCurrent));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
+  if (!ctx.suspended()) AwaitEvictions(ctx, args[1], args[2]);
   if (ctx.suspended()) return {};
   const SessionSpace& space = ctx.keys.sessions();
   NamedSession current;
@@ -143,72 +161,60 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
-/// SESSION.SCAN ns [CURSOR c] [COUNT n] [ALL] -> cursor, sessions.
+/// SESSION.SCAN ns [CURSOR c] [COUNT n] [ALL] -> cursor, sessions. A part of a gathering also has
+/// the position of each session, between the two.
 Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptAll));
-  const bool is_of_one_shard = ctx.client.cluster_aware && !options.has(kOptAll);
   int64_t cursor = 0;
   if (!ParseInteger(options.cursor, cursor) || cursor < 0)
     return Fail(Code::kInvalid,
                 "invalid CURSOR, must be 0 or the cursor returned by the previous call");
+  const ScanScope scope = ScopeOf(ctx, options);
+  if (scope == ScanScope::kOwnRun) TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
+  if (ctx.suspended()) return {};
   const SessionSpace& space = ctx.keys.sessions();
-  const Namespace* const ns = space.FindNamespace(args[1]);
-  struct Listed {
-    const Entry* entry;
-    SessionView view;
-  };
-  std::vector<Listed> found;
-  auto next = static_cast<uint64_t>(cursor);
-  if (ns == nullptr) {
-    next = is_of_one_shard ? 0 : space.AfterOwnRun(next);
-  } else {
-    // A namespace may have few of all sessions, so a call looks at a limited number of them.
-    constexpr size_t kPlacesPerResult = 10;
-    constexpr size_t kPlacesPerSegment = 16;
-    constexpr size_t kPlacesMax = 10'000;
-    size_t places = std::min(options.count * kPlacesPerResult, kPlacesMax);
-    const auto take = [&](const Entry& entry, const SessionView& view) {
-      if (view.ns == ns->id) found.push_back({&entry, view});
-    };
-    uint64_t before = 0;
-    do {
-      before = next;
-      next =
-          is_of_one_shard ? space.Scan(next, ctx.now, take) : space.ScanOwnRun(next, ctx.now, take);
-      // In a shard, a step that ends a slot may have read a whole segment, and not one bucket.
-      const bool ends_slot = !space.OwnsAll() && (next ^ before) >> Table::kSlotOfCursorShift != 0;
-      places -= std::min(places, ends_slot ? kPlacesPerSegment : 1);
-    } while (next != 0 && next != before && places > 0 && found.size() < options.count);
-  }
+  ScanPage page =
+      ScanSessions(space, args[1], scope, static_cast<uint64_t>(cursor), options.count, ctx.now);
+  const bool is_part = scope == ScanScope::kPartOfAll;
   const bool is_first_run = ctx.client.wait.until_ms == kNoDeadline;
-  std::erase_if(found, [&](const Listed& each) {
+  std::erase_if(page.sessions, [&](const ScanPage::Session& each) {
+    // The gathering drops the second copy of a user's session, which has the same position.
+    if (is_part && !space.View(*each.entry).anonymous()) return false;
     return HasArrivedElsewhere(ctx, SessionKey::FromBytes(each.entry->key()), is_first_run);
   });
   if (ctx.suspended()) return {};
-  reply.Array(2);
-  reply.BulkInteger(static_cast<int64_t>(next));
-  reply.Array(found.size());
-  for (const Listed& each : found)
-    WriteListed(ctx, each.view, each.view.handle(), each.entry->deadline(), *ns->names, true, false,
-                reply);
+  reply.Array(is_part ? 3 : 2);
+  reply.BulkInteger(static_cast<int64_t>(page.cursor));
+  if (is_part) {
+    reply.Array(page.sessions.size());
+    for (const auto& each : page.sessions) reply.Integer(static_cast<int64_t>(each.position));
+  }
+  reply.Array(page.sessions.size());
+  for (const ScanPage::Session& each : page.sessions) {
+    const SessionView view = space.View(*each.entry);
+    WriteListed(ctx, view, view.handle(), each.entry->deadline(), *space.NamespaceOf(view).names,
+                true, false, reply);
+  }
   return {};
 }
 
-/// SESSION.REVOKE ns user ALL | HANDLE n handle ... [EXCEPT token | EXCEPTHANDLE handle] -> how
-/// many ended.
+/// SESSION.REVOKE ns user ALL | HANDLE n handle ... [EXCEPT token | EXCEPTHANDLE handle] [NOSYNC]
+/// -> how many ended.
 Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
   TRY(const SessionOptions options,
-      ParseSessionOptions(args, 3, kOptAll | kOptHandle | kOptExcept | kOptExceptHandle));
+      ParseSessionOptions(args, 3,
+                          kOptAll | kOptHandle | kOptExcept | kOptExceptHandle | kOptNoSync));
   if (!options.has(kOptAll) && !options.has(kOptHandle))
     return Fail(Code::kInvalid, "ALL or HANDLE is required");
   OtherShards others(ctx, options);
-  const std::optional<SessionKey> separated = others.FindSeparated(args[1], args[2]);
+  TRY(const std::optional<SessionKey> separated, others.FindSeparated(args[1], args[2]));
   if (ctx.suspended()) return {};
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
   if (ctx.suspended()) return {};
+  if (options.has(kOptAll) && AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const SessionSpace& space = ctx.keys.sessions();
   // The command frees memory by ending sessions, so its row has no kDenyOom.
   if (options.has(kOptAll)) TRY_VOID(CheckRoomToRevoke(ctx, args[1]));
@@ -221,7 +227,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   }
   if (options.has(kOptExcept) && !separated)
     except = FindNamed(ctx, args[1], args[2], options.token, true);
-  WaitAsPolicySays(ctx, args[1]);
+  options.has(kOptNoSync) ? WaitAsPolicySays(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
   const size_t ended = options.has(kOptAll)
                            ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
                                         ctx.client.user, ctx.shard.evictor().IsStuck())
@@ -234,8 +240,8 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
-  if (ctx.suspended()) return {};
-  WaitAsPolicySays(ctx, args[1]);
+  if (ctx.suspended() || AsksToConfirm(ctx, args[1], kEveryUser, reply)) return {};
+  WaitUntilFinal(ctx, args[1]);
   const uint64_t ended =
       RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, ctx.client.user);
   return ReplyEnded(ended, is_complete, reply);

@@ -1,11 +1,17 @@
 // SESSION.CREATE, ANON, PUT and ROTATE: commands that create sessions, or new tokens.
 
+#include <algorithm>
+#include <string>
+#include <vector>
+
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
+#include "redis_compat/modules/sessions/session_waits.h"
 #include "store/types/session.h"
+#include "store/types/session_rules.h"
 #include "store/types/token.h"
 #include "store/types/undelivered.h"
 
@@ -47,24 +53,45 @@ constexpr UndeliveredToken kLost = {
     .verb = &EndUndeliveredSession, .outcome = "The session has ended, because", .token = {}};
 constexpr UndeliveredToken kLoggedIn = {kRotated.verb, kRotated.outcome, {}, &kLost};
 
-/// Writes a new token and its session.
+void WriteMinted(const MintedSession& minted, TimeMs ahead_ms, Reply& reply) {
+  reply.Map(6);
+  reply.Pair("token", minted.token);
+  WriteHandle(minted.handle, reply);
+  reply.NamedInteger("version", minted.version);
+  reply.NamedInteger("deadline", ToWall(minted.deadline, ahead_ms));
+  reply.NamedInteger("abs", ToWall(minted.abs, ahead_ms));
+  reply.Bulk("evicted");
+  reply.Array(minted.evicted.size());
+  for (const SessionHandle& handle : minted.evicted) reply.Bulk(HandleText(handle));
+}
+
+/// Replies with a new token and its session.
 ///   undelivered  what to do about the token if replicas do not acknowledge it in time
-Result<void> WriteMinted(CommandContext& ctx, const MintedSession& minted,
+Result<void> ReplyMinted(CommandContext& ctx, const MintedSession& minted,
                          UndeliveredToken undelivered, Reply& reply) {
   if (ctx.awaited != nullptr) [[unlikely]] {
     undelivered.token = KeyOfToken(minted.token);
     ctx.executor.acks().SetNewToken(undelivered);
   }
-  reply.Map(6);
-  reply.Pair("token", minted.token);
-  WriteHandle(minted.handle, reply);
-  reply.NamedInteger("version", minted.version);
-  reply.NamedInteger("deadline", ctx.ToWall(minted.deadline));
-  reply.NamedInteger("abs", ctx.ToWall(minted.abs));
-  reply.Bulk("evicted");
-  reply.Array(minted.evicted.size());
-  for (const SessionHandle& handle : minted.evicted) reply.Bulk(HandleText(handle));
+  WriteMinted(minted, ctx.ahead_ms, reply);
   return {};
+}
+
+/// Has the reply wait for the evictions in other shards, and list them too.
+void EvictElsewhere(const CommandContext& ctx, OtherShards& others, const MintedSession& minted) {
+  if (!others.NeedsEvictions()) [[likely]]
+    return;
+  others.Evict(KeyOfToken(minted.token),
+               [minted, ahead_ms = ctx.ahead_ms,
+                protocol = ctx.client.protocol](const std::vector<SessionHandle>& evicted) {
+                 MintedSession all = minted;
+                 all.evicted.insert(all.evicted.end(), evicted.begin(), evicted.end());
+                 all.evicted.resize(std::min(all.evicted.size(), kEvictedListedMax));
+                 std::string out;
+                 Reply reply(out, protocol);
+                 WriteMinted(all, ahead_ms, reply);
+                 return reply.out();
+               });
 }
 
 }  // namespace
@@ -80,9 +107,13 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
                     ctx.random, ctx.batch));
   TRY(const bool agree, others.AgreeToCreate(args[1], args[2]));
   if (!agree) return {};
-  others.AddEvicted(minted);
+  if (!minted.evicted.empty() || others.NeedsEvictions()) [[unlikely]] {
+    TRY_VOID(AwaitReplicasToEvict(ctx, args[1]));
+    if (ctx.suspended()) return {};
+    EvictElsewhere(ctx, others, minted);
+  }
   WaitAsPolicySays(ctx, args[1]);
-  return WriteMinted(ctx, minted, kMade, reply);
+  return ReplyMinted(ctx, minted, kMade, reply);
 }
 
 /// SESSION.ANON ns [options] -> the same fields as SESSION.CREATE.
@@ -94,7 +125,7 @@ Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply) {
       CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], {}, options), ctx.now, ctx.random,
                     ctx.batch));
   WaitAsPolicySays(ctx, args[1]);
-  return WriteMinted(ctx, minted, kMade, reply);
+  return ReplyMinted(ctx, minted, kMade, reply);
 }
 
 /// SESSION.PUT ns token user|"" [options] -> version, deadline; nil if NX or XX prevents it.
@@ -118,6 +149,7 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   if (!put->done) return reply.Null();
   TRY(const bool agree, others.AgreeToPut(args[1], TokenAt(ctx, args, 2), args[3]));
   if (!agree) return {};
+  if (others.NeedsEvictions()) others.Evict(TokenAt(ctx, args, 2).key);
   WaitAsPolicySays(ctx, args[1]);
   reply.Map(2);
   reply.NamedInteger("version", put->version);
@@ -148,17 +180,18 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   if (const std::optional<Result<MintedSession>> far = others.LogInFar(token, request)) {
     if (ctx.suspended()) return {};
     if (!*far) return tl::unexpected(far->error());
-    return WriteMinted(ctx, **far, undelivered, reply);
+    EvictElsewhere(ctx, others, **far);
+    return ReplyMinted(ctx, **far, undelivered, reply);
   }
   auto rotated = RotateSession(ctx.keys.sessions(), token, request, ctx.now, ctx.random, ctx.batch);
   if (!rotated) return Refuse(ctx, rotated.error(), reply);
   TRY(const bool agree, others.AgreeToRotate(token));
   if (!agree) return {};
-  others.AddEvicted(*rotated);
+  EvictElsewhere(ctx, others, *rotated);
   if (ctx.client.in_exec && SlotOf(rotated->token) != token.key.slot())
     static_cast<void>(ctx.executor.forecast().Refuses(ctx.command, Obstacle::kNested));
   WaitAsPolicySays(ctx, TokenAt(ctx, args, 1));
-  return WriteMinted(ctx, *rotated, undelivered, reply);
+  return ReplyMinted(ctx, *rotated, undelivered, reply);
 }
 
 }  // namespace cloakroom

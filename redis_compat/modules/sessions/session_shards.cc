@@ -17,7 +17,6 @@
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/quota.h"
 #include "store/types/session_rules.h"
 
 namespace cloakroom {
@@ -134,14 +133,14 @@ Result<bool> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
                                       .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
                                       .cap = cap,
                                       .self = self,
-                                      .slot = slot_,
-                                      .destination = destination_,
-                                      .added_bytes = policy.quota.any() ? added_bytes_ : 0});
+                                      .destination = destination_});
   if (!outcome) {
     ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     return false;
   }
   TRY_VOID(*outcome);
+  user_ = user;
+  needs_evictions_ = checks_->NeedsEvictions(ctx_.client.id);
   return true;
 }
 
@@ -157,8 +156,6 @@ Result<bool> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& toke
       return true;
     return CheckUserElsewhere(ns, user, found.view.handle(), false);
   }
-  if (!IsLive(found)) added_bytes_ = CountedHeadBytes(user.size(), 0);
-  slot_ = token.key.slot();
   return Agree(ns, user, std::nullopt, token.key.slot() != SlotOf(user));
 }
 
@@ -170,15 +167,30 @@ Result<bool> OtherShards::AgreeToRotate(const ShownToken& token) {
   const std::string_view ns = sessions.NamespaceOf(found.view).name;
   const std::string_view user = found.view.anonymous() ? options_.user : found.view.user;
   if (user.empty()) return true;
-  slot_ = token.key.slot();
   return Agree(ns, user, found.view.anonymous() ? std::nullopt : std::optional(found.view.handle()),
                options_.has(kOptTo) && SlotOf(options_.token) != SlotOf(user));
 }
 
-void OtherShards::AddEvicted(MintedSession& minted) {
-  if (checks_ == nullptr) return;
-  const std::vector<SessionHandle> evicted = checks_->End(ctx_.client.id);
-  minted.evicted.insert(minted.evicted.begin(), evicted.begin(), evicted.end());
+void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
+  auto& evictions = ctx_.client.wait.Progress<Wait::Call>().evictions;
+  if (evictions == nullptr)  // otherwise StartFar has seen to it
+    evictions = checks_->EvictAfter(
+        ctx_.client.id,
+        [&shard = ctx_.shard, key,
+         user = std::string(user_)]() -> std::optional<Result<SessionHandle>> {
+          const SessionSpace::Found found = shard.keys().sessions().Find(key, shard.now());
+          if (found.entry == nullptr || found.view.user != user) return NoSession();
+          return found.view.handle();
+        });
+  HoldReply(
+      ctx_,
+      [evictions = std::move(evictions), write = std::move(write)]() -> std::optional<std::string> {
+        if (!evictions->outcome) return std::nullopt;
+        if (!*evictions->outcome)
+          return "-UNCERTAIN The login has succeeded, but another shard has not confirmed an "
+                 "eviction\r\n";
+        return write ? write(**evictions->outcome) : "";
+      });
 }
 
 /// The namespaces of which a session in another shard may be: see LoginMessage::namespaces.
@@ -229,33 +241,39 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
   const std::string_view user = request.user.value_or(found.view.user);
   goes_far_ = !request.to || request.to->key.slot() == SlotOf(user);
   destination_ = request.to ? request.to->key : InSlot({}, SlotOf(user));
-  // Nothing may be evicted for a login that cannot succeed.
+  // These refusals come before those of the cap, as within one shard.
   if (IsLive(found) && (IsScattered(cluster_->topology()->settings, ns) || request.to)) {
     TRY_VOID(CheckRotation(found, request));
     TRY_VOID(MergeOf(sessions, found, changes));
     TRY_VOID(logins()->CheckSize(found.key, merge.bytes().size()));
-    if (sessions.PolicyOf(&sessions.NamespaceOf(found.view)).quota.any())
-      added_bytes_ = ArrivalBytes(
-          sessions, found.view, user,
-          {found.key, found.view.version + 1, changes.deleted, changes.meta, changes.fields},
-          request.to.has_value());
   }
   TRY(const bool agree, AgreeToRotate(token));
   if (!agree) return {};
-  ctx_.client.wait.Progress<Wait::Call>().id =
-      logins()->Start({.token = std::string(token.text),
-                       .ns = ns,
-                       .user = std::string(options_.user),
-                       .auth_at = request.auth_at,
-                       .cap = request.cap,
-                       .login_key = std::string(request.login_key),
-                       .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
-                       .to = std::string(options_.token),
-                       .is_login = request.IsLogin(),
-                       .if_version = changes.if_version,
-                       .idle_ms = changes.idle_ms,
-                       .abs_ms = changes.abs_ms,
-                       .merge = std::string(merge.bytes())});
+  const std::optional<SessionCap> part_of_cap =
+      NeedsEvictions() ? checks_->CapOfDestination(ctx_.client.id) : std::nullopt;
+  Wait::Call& call = ctx_.client.wait.Progress<Wait::Call>();
+  call.id = logins()->Start({.token = std::string(token.text),
+                             .ns = ns,
+                             .user = std::string(options_.user),
+                             .auth_at = request.auth_at,
+                             .cap = part_of_cap ? part_of_cap : request.cap,
+                             .login_key = std::string(request.login_key),
+                             .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
+                             .to = std::string(options_.token),
+                             .is_login = request.IsLogin(),
+                             .if_version = changes.if_version,
+                             .idle_ms = changes.idle_ms,
+                             .abs_ms = changes.abs_ms,
+                             .merge = std::string(merge.bytes())});
+  if (NeedsEvictions())
+    call.evictions = checks_->EvictAfter(
+        ctx_.client.id,
+        [cross_shard = logins(), job = call.id]() -> std::optional<Result<SessionHandle>> {
+          const std::optional<Result<MintedSession>> outcome = cross_shard->OutcomeOf(job, 0);
+          if (!outcome) return std::nullopt;
+          if (!*outcome) return Result<SessionHandle>(NoSession());
+          return Result<SessionHandle>((*outcome)->handle);
+        });
   return {};
 }
 
@@ -296,7 +314,7 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     if (!acked) outcome = tl::unexpected(acked.error());
   }
   job = 0;
-  if (*outcome) AddEvicted(**outcome);
+  needs_evictions_ = ctx_.client.wait.Progress<Wait::Call>().evictions != nullptr;
   return outcome;
 }
 
@@ -364,20 +382,37 @@ bool OtherShards::EndSeparated(const ShownToken& token) {
   return true;
 }
 
-std::optional<SessionKey> OtherShards::FindSeparated(std::string_view ns, std::string_view user) {
-  if (checks_ == nullptr || !options_.has(kOptExcept) || ctx_.client.in_exec ||
+Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns,
+                                                             std::string_view user) {
+  if (checks_ == nullptr || !options_.has(kOptExcept) ||
       !AllSupport(*cluster_->topology(), Feature::kSessionTransits))
     return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
-  const SessionKey token = KeyOfToken(options_.token);
+  SessionKey token = KeyOfToken(options_.token);
+  // Slot moves may have put any of the session's tokens in this shard.
+  for (size_t i = 0; i < SpentToken::kMax && sessions.Owns(token.slot()); ++i)
+    if (const auto spent = sessions.SpentAt(token, ctx_.now);
+        spent && ctx_.now < spent->grace_until)
+      token = spent->session;
   const Namespace* const known = sessions.FindNamespace(ns);
-  if (sessions.Owns(token.slot()) || known == nullptr ||
-      sessions.users().Count(*known, user, ctx_.now) == 0)
-    return std::nullopt;
-  const std::optional<SessionKey> key = checks_->Resolve(ctx_.client.id, user, token);
-  if (!key) ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-  if (!key || !sessions.Owns(key->slot())) return std::nullopt;
-  const FoundSession found = FindSession(sessions, *key, ctx_.now, ns);
+  if (known == nullptr || sessions.users().Count(*known, user, ctx_.now) == 0) return std::nullopt;
+  if (!sessions.Owns(token.slot())) {
+    if (ctx_.client.in_exec && InjectBug(Bug::kEndsSparedDevice)) return std::nullopt;
+    if (ctx_.client.in_exec)
+      return Fail(
+          Code::kVerbatim,
+          "CROSSSLOT The token of EXCEPT belongs to another shard, so this cannot be part of "
+          "a transaction or script");
+    const std::optional<Result<SessionKey>> resolved =
+        checks_->Resolve(ctx_.client.id, user, token);
+    if (!resolved) {
+      ctx_.Suspend(await::RemoteCall{ctx_.client.id});
+      return std::nullopt;
+    }
+    TRY(token, *resolved);
+    if (!sessions.Owns(token.slot())) return std::nullopt;
+  }
+  const FoundSession found = FindSession(sessions, token, ctx_.now, ns);
   return IsLive(found) && found.view.user == user ? std::optional(found.key) : std::nullopt;
 }
 

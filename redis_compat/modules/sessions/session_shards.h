@@ -38,15 +38,18 @@ class OtherShards {
 
   [[nodiscard]] Result<bool> AgreeToCreate(std::string_view ns, std::string_view user) {
     if (checks_ == nullptr) return true;
-    slot_ = SlotOf(user);
-    added_bytes_ = CountedHeadBytes(user.size(), 0);
     return Agree(ns, user, std::nullopt, false);
   }
   [[nodiscard]] Result<bool> AgreeToPut(std::string_view ns, const ShownToken& token,
                                         std::string_view user);
   [[nodiscard]] Result<bool> AgreeToRotate(const ShownToken& token);
-  /// Adds the sessions that were evicted with the help of other shards.
-  void AddEvicted(MintedSession& minted);
+  /// Whether other shards must evict sessions for the login to which they have agreed.
+  [[nodiscard]] bool NeedsEvictions() const { return needs_evictions_; }
+  /// Makes the reply anew from the handles that other shards have evicted.
+  using WriteEvicted = std::function<std::string(const std::vector<SessionHandle>& evicted)>;
+  /// Has those sessions evicted once the session at `key` is committed, and holds the reply for
+  /// that.
+  void Evict(const SessionKey& key, WriteEvicted write = {});
 
   /// Has the client get the outcome of the login that it repeats with `token`, if there was one.
   void FindEarlierLogin(std::string_view token);
@@ -67,7 +70,9 @@ class OtherShards {
   [[nodiscard]] bool EndSeparated(const ShownToken& token);
   /// The session of `user` in this shard that the token of EXCEPT names, if that is in its grace
   /// and a slot move has separated the two. May suspend the command.
-  [[nodiscard]] std::optional<SessionKey> FindSeparated(std::string_view ns, std::string_view user);
+  ///   errors  kVerbatim  PARTIAL or CROSSSLOT: the shard of the token cannot be asked
+  [[nodiscard]] Result<std::optional<SessionKey>> FindSeparated(std::string_view ns,
+                                                                std::string_view user);
 
  private:
   [[nodiscard]] CrossShardLogins* logins() const;
@@ -84,9 +89,9 @@ class OtherShards {
   ClusterControl* const cluster_;          // nullptr: there is no cluster, or EXEC is only probing
   UserChecks* const checks_;               // nullptr: no other shard can be asked
   uint64_t heirs_job_ = 0;                 // that EndHeirs has begun in a transaction
-  uint32_t slot_ = 0;                      // of the command
+  std::string_view user_;                  // of the login that other shards have checked
   std::optional<SessionKey> destination_;  // see UserChecks::Request
-  uint64_t added_bytes_ = 0;               // likewise
+  bool needs_evictions_ = false;
   bool goes_far_ = false;  // the user's shard will get the session, and check AUTHAT then
 };
 

@@ -5,7 +5,10 @@
 #include "redis_compat/command/cluster_control.h"
 #include "redis_compat/command/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/late_revocation.h"
 #include "store/cluster/logins/cross_shard_logins.h"
+#include "store/cluster/logins/user_checks.h"
+#include "store/types/session_rules.h"
 
 namespace cloakroom {
 namespace {
@@ -70,6 +73,39 @@ Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
     return false;
   }
   return true;
+}
+
+bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view user, Reply& reply) {
+  if (!AsksToConfirm(ctx.client, ctx.shard, ctx.server.cluster, ns, user, reply.out()))
+    return false;
+  ctx.client.close_after_reply = true;
+  return true;
+}
+
+void AwaitEvictions(CommandContext& ctx, std::string_view ns, std::string_view user) {
+  CrossShardLogins* const logins = LoginsOfPrimary(ctx);
+  const UserChecks* const checks = logins == nullptr ? nullptr : ctx.server.cluster->user_checks();
+  if (checks == nullptr || ctx.client.in_exec || !checks->IsEvicting(ns, user)) return;
+  logins->transits().Note(ns, user);  // other shards may have answered already
+  if (SuspendUpTo(ctx, kOtherShardMs) && ctx.suspended()) ctx.RetryAfter(1);
+}
+
+Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns) {
+  constexpr TimeMs kRetryMs = 20;
+  const SessionSpace& space = ctx.keys.sessions();
+  const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(ns));
+  if (policy.ack != PolicyAck::kReplicas || ctx.client.in_multi) return {};
+  const size_t replicas = ctx.shard.replica_acks().CountAt(ctx.shard.newest().epoch, 0);
+  if (replicas >= policy.ack_replicas) return {};
+  if (!ctx.client.in_exec)
+    TRY_VOID(SuspendUpTo(ctx, policy.ack_timeout_ms == 0 ? kSpanMsMax : policy.ack_timeout_ms));
+  if (!ctx.suspended())
+    return Fail(Code::kVerbatim,
+                "NOREPLICAS The login would evict a session, but only {} of {} replicas are "
+                "connected: nothing was changed",
+                replicas, policy.ack_replicas);
+  ctx.RetryAfter(kRetryMs);
+  return {};
 }
 
 Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key) {

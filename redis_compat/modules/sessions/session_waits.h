@@ -25,6 +25,19 @@ namespace cloakroom {
 /// Waits until no session of `tokens` is leaving this shard. Returns false after a timeout.
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens);
 
+/// As in dispatch/late_revocation.h. If it returns true, it has replied and closed the client.
+[[nodiscard]] bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view user,
+                                 Reply& reply);
+
+/// Waits until the logins of `user` in this shard have made their evictions in other shards, so
+/// that no list shows more sessions than the limit.
+void AwaitEvictions(CommandContext& ctx, std::string_view ns, std::string_view user);
+
+/// For a login that would evict a session, and that NOREPLICAS would undo: waits until as many
+/// replicas are connected as `ack` asks for.
+///   errors  kVerbatim  NOREPLICAS
+[[nodiscard]] Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns);
+
 /// Waits briefly for the session at `key`, which is leaving this shard, and then fails with
 /// TRYAGAIN.
 [[nodiscard]] Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key);

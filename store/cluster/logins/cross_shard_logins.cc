@@ -339,8 +339,9 @@ void CrossShardLogins::Park(Job& job) {
   request.login_key = job.request.login_key;
   Result<LeavingSession> leaving =
       BeginLeaving(sessions, shown, request, shard_.now(), random_, job.new_token, batch_);
+  const AckLevel required = batch_.required();  // the token may have counted as reuse
   shard_.Commit(batch_);
-  if (!leaving) return Finish(job, tl::unexpected(std::move(leaving).error()));
+  if (!leaving) return FinishAfter(required, job, tl::unexpected(std::move(leaving).error()));
   job.leaving = *leaving;
   job.stage = Stage::kArrives;
   job.until_us = rpc_.DeadlineUs();
@@ -397,9 +398,13 @@ void CrossShardLogins::Complete(Job& job, const Result<MintedSession>& outcome) 
   if (batch_.empty()) return Refuse(job);  // it has ended here
   shard_.Commit(batch_);
   transits_.Note(job.request.ns, job.user());
-  job.stage = Stage::kEnding;
   // If a power loss undoes this record, the session is parked again, and still exists once.
-  const AckLevel level = CrossShardLevel(rpc_.sessions(), job.request.ns, false);
+  FinishAfter(CrossShardLevel(rpc_.sessions(), job.request.ns, false), job, outcome);
+}
+
+void CrossShardLogins::FinishAfter(AckLevel level, Job& job, const Result<MintedSession>& outcome) {
+  if (level == AckLevel::kMemory) return Finish(job, outcome);
+  job.stage = Stage::kEnding;
   rpc_.transport.After(level, [this, number = job.number, outcome] {
     if (const auto found = jobs_.find(number); found != jobs_.end()) Finish(found->second, outcome);
   });

@@ -186,6 +186,7 @@ class CrossShardLogins {
   void Refuse(Job& job);
   [[nodiscard]] MintedSession MintedOf(const LoginAnswer& answer, const std::string& token) const;
   void Settle(Job& job, Result<MintedSession> outcome);
+  void FinishAfter(AckLevel level, Job& job, const Result<MintedSession>& outcome);
   void Finish(Job& job, Result<MintedSession> outcome);
   void Undo(Job& job);
   void Search();

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "store/base/inject_bug.h"
+#include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
 #include "store/types/far_login.h"
 #include "store/types/session_rules.h"
@@ -56,9 +57,12 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size())) return false;
   message->now += (rpc_.NowUs() - asked.received_us) / 1000;  // waiting here prolongs no session
   batch_.Clear();
-  level_ = message->verb == LoginMessage::Verb::kReuse ? AckLevel::kReplicas : AckLevel::kSafe;
+  const bool only_counts = message->verb == LoginMessage::Verb::kReuse &&
+                           !MayRevokeOnReuse(rpc_.peers.topology().settings, "");
+  level_ = only_counts ? AckLevel::kReplicas : AckLevel::kSafe;
   auto answer = Do(*message, shard_.budget().limited() && !shard_.MakeRoom());
   if (!answer) return false;
+  level_ = std::max(level_, batch_.required());
   shard_.Commit(batch_);
   if (answer->state == LoginAnswer::State::kMade)
     answer->ns = NamespaceAwaitingReplicas(rpc_, message->next);

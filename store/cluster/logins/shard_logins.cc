@@ -29,7 +29,7 @@ void ShardLogins::OnTopologyChanged() {
   const SlotSet gained = KeySlotsOf(moves_.own() & ~before);
   if (gained.any()) cross_shard_.Begin(gained);
   all_answer_ = AllSupport(*newest, Feature::kUserChecks);
-  // With one shard, a waiting login applies the cap itself. Its check would evict a second time.
+  // With one shard, a waiting login applies the cap itself.
   if (newest->shards.size() < 2) checks_.Stop();
   checks_.OnTopologyChanged();
   answers_.OnTopologyChanged();

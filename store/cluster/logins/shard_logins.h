@@ -30,9 +30,9 @@ class ShardLogins {
   /// Does what is due. Called in each turn in which this node serves and no command is under way.
   ///   returns  whether there is more to do at once
   bool Step();
-  /// See CrossShardLogins::IsUnderWay and UserChecks::IsEvicting.
+  /// See CrossShardLogins::IsUnderWay.
   [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const {
-    return cross_shard_.IsUnderWay(slots) || checks_.IsEvicting(slots);
+    return cross_shard_.IsUnderWay(slots);
   }
   /// Whether nothing is under way.
   [[nodiscard]] bool idle() const { return cross_shard_.idle() && answers_.idle(); }

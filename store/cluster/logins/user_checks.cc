@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "store/base/inject_bug.h"
 #include "store/cluster/logins/session_transits.h"
 #include "store/cluster/topology/features.h"
 #include "store/types/session_rules.h"
@@ -9,7 +10,7 @@
 namespace cloakroom {
 namespace {
 
-// An outcome holds while the lock surely does. Its evictions are kept for a login that takes long.
+// An outcome holds while the lock surely does.
 constexpr int64_t kValidUs = UserChecks::kLockUs / 2;
 constexpr int64_t kKeptUs = 6'000'000;
 
@@ -44,51 +45,98 @@ void UserChecks::Stop() {
 }
 
 std::optional<Result<void>> UserChecks::Check(uint64_t client, const Request& request) {
-  std::vector<SessionHandle> evicted;
   if (const auto known = jobs_.find(client); known != jobs_.end()) {
     const Job& job = known->second;
-    const bool is_same = job.request == request;
     const bool is_valid = !job.is_outdated && rpc_.NowUs() - job.settled_us < kValidUs;
-    if (is_same && (!job.outcome || is_valid)) return job.outcome;
-    evicted = End(client);
-    if (!is_same) evicted.clear();
+    if (job.request == request && (!job.outcome || is_valid)) return job.outcome;
+    End(client);
   }
-  Lock(jobs_[client] = {client, ++last_, request, rpc_.DeadlineUs(), std::move(evicted)});
+  Lock(jobs_[client] = {client, ++last_, request, rpc_.DeadlineUs()});
   return std::nullopt;
 }
 
-std::optional<SessionKey> UserChecks::Resolve(uint64_t client, std::string_view user,
-                                              const SessionKey& token) {
-  constexpr int64_t kResolveUs = 2'000'000;  // outlasts a failover
+bool UserChecks::NeedsEvictions(uint64_t client) const {
+  const auto known = jobs_.find(client);
+  return known != jobs_.end() && !known->second.evicted.empty();
+}
+
+ShardId UserChecks::DestinationOf(const Job& job) const {
+  const std::optional<SessionKey>& key = job.request.destination;
+  const TopologyShard* const owner = key ? rpc_.peers.topology().OwnerOf(key->slot()) : nullptr;
+  return owner == nullptr ? kNoShard : owner->id;
+}
+
+std::optional<SessionCap> UserChecks::CapOfDestination(uint64_t client) const {
+  if (!NeedsEvictions(client)) return std::nullopt;
+  const Job& job = jobs_.at(client);
+  const auto victims =
+      static_cast<uint64_t>(std::ranges::count(job.counted, DestinationOf(job), &Counted::shard));
+  if (victims == 0 || victims > job.count_of_destination) return std::nullopt;
+  const uint64_t max =
+      std::min<uint64_t>(job.count_of_destination - victims + 1, job.request.cap.max);
+  return SessionCap{static_cast<uint32_t>(max), OnLimit::kEvict};
+}
+
+std::shared_ptr<const Evictions> UserChecks::EvictAfter(uint64_t client, LoginOutcome login) {
+  auto node = jobs_.extract(client);
+  node.key() = node.mapped().client = UINT64_MAX - node.mapped().number;
+  Job& job = jobs_.insert(std::move(node)).position->second;
+  job.login = std::move(login);
+  return job.evictions = std::make_shared<Evictions>();
+}
+
+bool UserChecks::IsEvicting(std::string_view ns, std::string_view user) const {
+  return std::ranges::any_of(jobs_, [&](const auto& each) {
+    const Job& job = each.second;
+    return job.evictions != nullptr && job.request.user == user && job.request.ns == ns;
+  });
+}
+
+std::optional<Result<SessionKey>> UserChecks::Resolve(uint64_t client, std::string_view user,
+                                                      const SessionKey& token) {
   const Request request{.ns = "", .user = std::string(user), .destination = token};
   if (const auto known = jobs_.find(client);
-      known != jobs_.end() && known->second.request == request)
-    return known->second.outcome ? known->second.resolved.value_or(token)
-                                 : std::optional<SessionKey>();
+      known != jobs_.end() && known->second.request == request) {
+    const Job& job = known->second;
+    if (!job.outcome) return std::nullopt;
+    if (!*job.outcome) return Result<SessionKey>(tl::unexpected(job.outcome->error()));
+    return Result<SessionKey>(job.resolved.value_or(token));
+  }
   End(client);
-  Job& job = jobs_[client] = {client, ++last_, request, rpc_.NowUs() + kResolveUs};
+  AskToResolve(jobs_[client] = {client, ++last_, request, rpc_.DeadlineUs()}, token);
+  return std::nullopt;
+}
+
+void UserChecks::AskToResolve(Job& job, const SessionKey& token) {
   UserMessage message = MessageOf(job, UserMessage::Verb::kResolve);
   message.destination = token;
   Call(job, kNoShard, std::move(message), &UserChecks::OnResolved);
-  return std::nullopt;
 }
 
+/// The session may have got further tokens in other shards.
 CallStatus UserChecks::OnResolved(Job& job, const UserAnswer& answer) {
-  job.resolved = answer.successor;
-  Settle(job, {});
+  if (answer.successor) job.resolved = answer.successor;
+  if (answer.successor && !rpc_.Owns(answer.successor->slot()) && ++job.count < SpentToken::kMax)
+    AskToResolve(job, *answer.successor);
+  else
+    Settle(job, {});
   return CallStatus::kDone;
 }
 
-std::vector<SessionHandle> UserChecks::End(uint64_t client) {
+void UserChecks::End(uint64_t client) {
   const auto ended = jobs_.extract(client);
-  if (ended.empty()) return {};
+  if (ended.empty()) return;
   Job& job = ended.mapped();
   CancelRound(job);
   rpc_.calls.Cancel(CheckCallOf(client, kNoShard));
   if (job.request.cap.max != 0)
     rpc_.transport.Send(rpc_.PrimaryOf(SlotOf(job.request.user)), NodeMessageKind::kUser,
                         Encode(MessageOf(job, UserMessage::Verb::kUnlock)), AckLevel::kMemory);
-  return std::move(job.evicted);
+  if (job.evictions == nullptr) return;
+  if (job.login || !job.outcome || !*job.outcome)
+    job.evictions->outcome = Fail(Code::kUnavailable, "the evictions were interrupted");
+  else
+    job.evictions->outcome = std::move(job.evicted);
 }
 
 void UserChecks::RestartRivals(NodeId from, const UserMessage& count) {
@@ -103,16 +151,29 @@ void UserChecks::RestartRivals(NodeId from, const UserMessage& count) {
   }
 }
 
-bool UserChecks::IsEvicting(const SlotSet& slots) const {
-  return std::ranges::any_of(jobs_, [&slots](const auto& each) {
-    return !each.second.evicted.empty() && slots[each.second.request.slot];
-  });
-}
-
 void UserChecks::Step() {
-  for (auto next = jobs_.begin(); next != jobs_.end();)
-    if (const Job& job = (next++)->second; job.outcome && rpc_.NowUs() - job.settled_us > kKeptUs)
+  for (auto next = jobs_.begin(); next != jobs_.end();) {
+    Job& job = (next++)->second;
+    if (!job.login) {
+      if (job.outcome && (job.evictions != nullptr || rpc_.NowUs() - job.settled_us > kKeptUs))
+        End(*rpc_.woken.insert(job.client).first);
+      continue;
+    }
+    const std::optional<Result<SessionHandle>> made = job.login();
+    if (!made) continue;
+    if (!*made && !InjectBug(Bug::kEvictsForRefusedLogin)) {
       End(job.client);
+      continue;
+    }
+    // The sessions are counted again, now with the new one.
+    job.request.self = *made ? std::optional(**made) : std::nullopt;
+    job.request.auth_wall.reset();
+    job.login = nullptr;
+    job.outcome.reset();
+    job.evicted.clear();
+    job.until_us = rpc_.DeadlineUs();
+    Lock(job);
+  }
 }
 
 UserMessage UserChecks::MessageOf(const Job& job, UserMessage::Verb verb) const {
@@ -133,10 +194,10 @@ void UserChecks::Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_
   const auto on_timeout = [this, &job, slot](bool /*was_sent*/) {
     const TopologyShard* const owner = rpc_.peers.topology().OwnerOf(slot);
     if (job.waiting.empty()) job.waiting.insert(owner == nullptr ? kNoShard : owner->id);
-    Settle(job,
-           Fail(Code::kVerbatim,
-                "PARTIAL Shard {} has not answered about the user's sessions, so the login failed",
-                *job.waiting.begin()));
+    Settle(job, Fail(Code::kVerbatim,
+                     "PARTIAL Shard {} has not answered about the user's sessions, so {}",
+                     *job.waiting.begin(),
+                     job.request.ns.empty() ? "EXCEPT cannot be checked" : "the login failed"));
   };
   rpc_.calls.Start(CheckCallOf(job.client, shard), {.slot = slot,
                                                     .kind = NodeMessageKind::kUser,
@@ -177,10 +238,8 @@ void UserChecks::Count(Job& job, TimeMs delay_ms) {
   job.count = 0;
   job.counted.clear();
   UserMessage message = MessageOf(job, UserMessage::Verb::kCount);
-  if (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) {
+  if (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits))
     message.delay_ms = static_cast<uint16_t>(delay_ms);
-    message.destination = job.request.destination;
-  }
   for (const auto& [shard, slot] : slots_) Call(job, shard, message, &UserChecks::OnCounted);
 }
 
@@ -188,12 +247,8 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   // If two shards disagreed on the owner of a slot, its sessions would count twice, or not at all.
   if (answer.owners != owners_ || job.waiting.erase(answer.from) == 0)
     return CallStatus::kRetrySoon;
-  if (answer.obstacle != UserAnswer::Obstacle::kNone) {
-    Settle(job, answer.obstacle == UserAnswer::Obstacle::kExists ? IdExists()
-                                                                 : Fail(Code::kNoMemory, ""));
-    return CallStatus::kDone;
-  }
   job.count += answer.count;
+  if (answer.from == DestinationOf(job)) job.count_of_destination = answer.count;
   // The other wall clock is believed as far as the times of question and answer allow.
   const TimeMs answered = std::max(std::min(answer.wall, rpc_.ReadAt()), job.asked_wall);
   for (const UserAnswer::Session& each : answer.sessions) {
@@ -217,8 +272,6 @@ void UserChecks::Decide(Job& job) {
   if (live <= cap.max) return Settle(job, {});
   if (cap.on_limit == OnLimit::kReject)
     return Settle(job, Fail(Code::kSessionLimit, "{}", cap.max));
-  job.is_outdated = !rpc_.Serves(job.request.slot);  // the command may go to another shard
-  if (job.is_outdated) return Settle(job, {});
   std::ranges::stable_sort(job.counted, {}, &Counted::seen_wall);
   // A shard may have further sessions behind those that it has listed, one of which may be `self`.
   const uint64_t over = live - cap.max;
@@ -227,28 +280,16 @@ void UserChecks::Decide(Job& job) {
   if (job.counted.empty()) return Settle(job, {});  // presets have ended all that were listed
   for (const Counted& each : job.counted)
     if (job.evicted.size() < kEvictedListedMax) job.evicted.push_back(each.handle);
-  const Request& request = job.request;
-  const Topology& topology = rpc_.peers.topology();
-  const TopologyShard* const receiver =
-      topology.OwnerOf(request.destination ? request.destination->slot() : request.slot);
-  if (request.added_bytes == 0 || job.counts_again || receiver == nullptr ||
-      !AllSupport(topology, Feature::kSessionTransits))
-    return EvictRest(job);
-  Evict(job, receiver->id, request.added_bytes);  // it goes first, because it may refuse the login
+  job.evictions == nullptr ? Settle(job, {}) : Evict(job);
 }
 
-void UserChecks::Evict(Job& job, ShardId shard, uint64_t added_bytes) {
-  UserMessage message = MessageOf(job, UserMessage::Verb::kEvict);
-  message.added_bytes = added_bytes;
-  for (const Counted& each : job.counted)
-    if (each.shard == shard) message.handles.push_back(each.handle);
-  if (!message.handles.empty() || added_bytes != 0)
-    Call(job, shard, std::move(message), &UserChecks::OnEvicted);
-}
-
-void UserChecks::EvictRest(Job& job) {
-  for (const auto& [shard, slot] : slots_) Evict(job, shard, 0);
-  if (job.waiting.empty()) Settle(job, {});
+void UserChecks::Evict(Job& job) {
+  for (const auto& [shard, slot] : slots_) {
+    UserMessage message = MessageOf(job, UserMessage::Verb::kEvict);
+    for (const Counted& each : job.counted)
+      if (each.shard == shard) message.handles.push_back(each.handle);
+    if (!message.handles.empty()) Call(job, shard, std::move(message), &UserChecks::OnEvicted);
+  }
 }
 
 CallStatus UserChecks::OnEvicted(Job& job, const UserAnswer& answer) {
@@ -261,11 +302,7 @@ CallStatus UserChecks::OnEvicted(Job& job, const UserAnswer& answer) {
     std::erase(job.evicted, each.handle);
     job.counts_again = true;
   }
-  std::erase_if(job.counted, [&answer](const Counted& each) { return each.shard == answer.from; });
-  if (!answer.revoked.empty())
-    Settle(job, Fail(Code::kVerbatim, "{}", answer.revoked));
-  else if (job.waiting.empty())
-    job.counts_again ? Count(job) : EvictRest(job);
+  if (job.waiting.empty()) job.counts_again ? Count(job) : Settle(job, {});
   return CallStatus::kDone;
 }
 

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -13,8 +15,14 @@
 
 namespace cloakroom {
 
+/// The evictions that follow a login.
+struct Evictions {
+  /// The handles of the ended sessions, least recently seen first. No value: it is under way.
+  std::optional<Result<std::vector<SessionHandle>>> outcome;
+};
+
 /// Checks a login against what other shards know of its user: the last REVOKE ALL, and the sessions
-/// that count for the cap. It ends the sessions that the cap evicts, so that the login then fits.
+/// that count for the cap. If the cap evicts sessions, it ends them after the login has succeeded.
 class UserChecks {
  public:
   /// How long a login keeps the lock, or its place in the queue, without asking again.
@@ -27,11 +35,7 @@ class UserChecks {
     SessionCap cap{};                   // for the sessions of all shards
     /// The session that is rotated. It counts already, and stays. No value: a session is added.
     std::optional<SessionHandle> self{};
-    uint32_t slot = 0;  // of the command
-    /// The session's key in another shard. Nothing is evicted if that shard would refuse it.
-    std::optional<SessionKey> destination{};
-    /// What the new session counts for in a quota, at least. 0: it needs no room in one.
-    uint64_t added_bytes = 0;
+    std::optional<SessionKey> destination{};  // a key in the other shard that gets the session
     friend bool operator==(const Request&, const Request&) = default;
   };
 
@@ -44,24 +48,33 @@ class UserChecks {
   /// Begins the check of a client's login, or looks how it has ended. After a success the caller
   /// makes or starts the login in the same command.
   ///   returns  no value: the check is under way, and wakes the client when it ends
-  ///   errors   kRevoked, kSessionLimit, kNoMemory, EXISTS, QUOTA; PARTIAL: a shard is silent
+  ///   errors   kRevoked, kSessionLimit; PARTIAL: a shard is silent
   [[nodiscard]] std::optional<Result<void>> Check(uint64_t client, const Request& request);
-  /// Asks the shard of `token` whether that is an old token in its grace. End must follow.
-  ///   returns  the key of its session if so; otherwise, or if the shard is silent, `token`.
-  ///            No value: the client is woken when that is known
-  [[nodiscard]] std::optional<SessionKey> Resolve(uint64_t client, std::string_view user,
-                                                  const SessionKey& token);
+  /// Whether the client's successful check has found that the login needs evictions.
+  [[nodiscard]] bool NeedsEvictions(uint64_t client) const;
+  /// The cap with which the destination evicts its part together with the login, so that the login
+  /// gets that room in a quota. No value: it has no victims.
+  [[nodiscard]] std::optional<SessionCap> CapOfDestination(uint64_t client) const;
+  /// Tells the handle of the new session, or that the login has failed. No value: not known yet.
+  using LoginOutcome = std::function<std::optional<Result<SessionHandle>>()>;
+  /// Ends the client's check. If the login succeeds, its evictions follow, even without the client.
+  ///   precondition  NeedsEvictions
+  [[nodiscard]] std::shared_ptr<const Evictions> EvictAfter(uint64_t client, LoginOutcome login);
+  [[nodiscard]] bool IsEvicting(std::string_view ns, std::string_view user) const;
+
+  /// Asks other shards whether `token` is an old token in its grace. End must follow.
+  ///   returns  the key of its session if so, and otherwise `token`. No value: the client is woken
+  ///            when that is known
+  ///   errors   PARTIAL: a shard is silent
+  [[nodiscard]] std::optional<Result<SessionKey>> Resolve(uint64_t client, std::string_view user,
+                                                          const SessionKey& token);
   /// Ends the check of a client, if it has one.
-  ///   returns  the handles of the sessions that it has ended, least recently seen first
-  std::vector<SessionHandle> End(uint64_t client);
+  void End(uint64_t client);
 
   /// Called when this shard answers a `count`. Other logins of that user that have begun to count
   /// here start over: they have lost the lock, and that answer does not include them.
   void RestartRivals(NodeId from, const UserMessage& count);
-  /// Whether a command of these slots evicts sessions. Another shard could not name them in its
-  /// reply.
-  [[nodiscard]] bool IsEvicting(const SlotSet& slots) const;
-  /// Ends the checks whose clients have not come back for their outcomes.
+  /// Begins the evictions of logins that have succeeded, and ends checks that are not needed.
   void Step();
 
  private:
@@ -71,19 +84,22 @@ class UserChecks {
     ShardId shard;
   };
   struct Job {
-    uint64_t client = 0;
+    uint64_t client = 0;  // after EvictAfter, a number that no client has
     uint64_t number = 0;  // identifies the holder of the lock
     Request request;
     int64_t until_us = 0;
     /// The victims, unless a shard has said that it has not ended them. A round that starts over
     /// loses its answers, but the next count shows who is left.
     std::vector<SessionHandle> evicted{};
-    std::optional<SessionKey> resolved{};  // see Resolve
+    std::optional<SessionKey> resolved{};    // see Resolve
+    LoginOutcome login{};                    // set between EvictAfter and the end of the login
+    std::shared_ptr<Evictions> evictions{};  // set by EvictAfter
     // The current round of counting or evicting.
     std::set<ShardId> waiting{};  // whose answers are missing
     TimeMs asked_wall = 0;
     int64_t asked_us = 0;
     uint64_t count = 0;
+    uint64_t count_of_destination = 0;
     std::vector<Counted> counted{};  // when evicting: the victims whose shards have not answered
     bool counts_again = false;       // after this round
     std::optional<Result<void>> outcome{};
@@ -95,14 +111,15 @@ class UserChecks {
   [[nodiscard]] UserMessage MessageOf(const Job& job, UserMessage::Verb verb) const;
   void Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_answer);
   void CancelRound(Job& job);
+  [[nodiscard]] ShardId DestinationOf(const Job& job) const;
+  void AskToResolve(Job& job, const SessionKey& token);
   CallStatus OnResolved(Job& job, const UserAnswer& answer);
   void Lock(Job& job);
   CallStatus OnLocked(Job& job, const UserAnswer& answer);
   void Count(Job& job, TimeMs delay_ms = 0);
   CallStatus OnCounted(Job& job, const UserAnswer& answer);
   void Decide(Job& job);
-  void Evict(Job& job, ShardId shard, uint64_t added_bytes);
-  void EvictRest(Job& job);
+  void Evict(Job& job);
   CallStatus OnEvicted(Job& job, const UserAnswer& answer);
   void Settle(Job& job, Result<void> outcome);
 

@@ -36,9 +36,10 @@ struct UserMessage {
   std::vector<SessionHandle> handles{};  // kEvict
   /// kCount, with Feature::kSessionTransits: see SessionTransits::DelayDepartures.
   std::optional<uint16_t> delay_ms{};
-  /// With `delay_ms`: the key under which the owner of its slot is to receive the session.
+  /// With `delay_ms`, only from build 8, which evicts before the login: the key under which the
+  /// owner of its slot is to receive the session.
   std::optional<SessionKey> destination{};
-  /// kEvict, with Feature::kSessionTransits: the size of the session that this shard is to get.
+  /// kEvict, only from build 8: the size of the session that this shard is to get.
   /// Nothing is evicted unless it will fit the quota. 0: there is no such check.
   uint64_t added_bytes = 0;
 };

@@ -48,6 +48,14 @@ class ReplicaAckTest(ReplicaCase):
             primary.call("SESSION.DESTROY", TOKEN)
         self.assertIsNone(primary.call("SESSION.GET", TOKEN))
 
+    def test_a_login_that_lacks_replicas_evicts_nobody(self):
+        _, primary = self.start()
+        token = primary.call("SESSION.CREATE", "web", "ana")[1]
+        self.ask_for(primary, 1, 50)
+        with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* nothing was changed"):
+            primary.call("SESSION.CREATE", "web", "ana", "MAX", 1, "EVICT")
+        self.assertIsNotNone(primary.call("SESSION.GET", token))
+
     def test_a_pipeline_waits_in_order(self):
         server, primary = self.start()
         replica_server, replica = self.start()

@@ -75,6 +75,24 @@ class OneServerTest(InFolder):
                 self.assertEqual(self.client.call("GET", "count"), b"%d" % count)
             self.assertEqual(self.restart().call("GET", "count"), b"500")
 
+    def test_revocations_wait_for_fsync_and_logouts_do_not(self):
+        self.client.call("SESSION.POLICY", "web", "SET", "on-reuse", "revoke", "max", 1)
+        made = [self.client.call("SESSION.CREATE", "web", user) for user in "abcdef"]
+        self.client.call("SESSION.ROTATE", made[0][1])
+        for words in (["SESSION.GET", made[0][1]], ["SESSION.REVOKE", "web", "b", "ALL"],
+                      ["SESSION.REVOKE", "web", "c", "HANDLE", 1, made[2][3]],
+                      ["SESSION.REVOKEALL", "shop"]):
+            with contextlib.closing(self.server.connect()) as revoking:
+                with stalled(self.server, "syncs") as waiting:
+                    revoking.send(*words)
+                    wait_for(waiting)
+                    self.client.call("SESSION.CREATE", "web", "d")  # evicts
+                    self.client.call("SESSION.DESTROY", made[4][1])
+                    self.client.call("SESSION.REVOKE", "web", "f", "HANDLE", 1, made[5][3], "NOSYNC")
+                    self.assertFalse(has_reply(revoking), words)
+                revoking.read()
+        self.assertEqual(self.client.call("SESSION.STATS", "web")[1], 1)
+
     def test_a_stalled_write_holds_up_only_replies_that_wait_for_the_log(self):
         self.client.call("SESSION.POLICY", "web", "SET", "ack", "memory")
         for user in range(20):

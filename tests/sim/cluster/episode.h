@@ -105,6 +105,12 @@ void ReuseOldId(Episode& episode);
 /// A revocation that is repeated on another route ends no later login, although its first copy
 /// arrives when the partition heals.
 void RepeatRevocation(Episode& episode);
+/// A delayed revocation ends no login after its client has repeated it through another node.
+void RepeatRevocationElsewhere(Episode& episode);
+/// No failover or power failure undoes REVOKE, or a revocation for token reuse.
+void RevokeFinally(Episode& episode);
+/// EXCEPT spares its session or is refused, also after a slot move has separated it from its id.
+void SpareDevice(Episode& episode);
 /// Logouts and deletes work at maxmemory.
 void DeleteWhenFull(Episode& episode);
 
@@ -115,8 +121,14 @@ void DeleteWhenFull(Episode& episode);
 void RaceForCap(Episode& episode);
 /// A login names the session that it evicts, also while slots move.
 void NameEvicted(Episode& episode);
+/// No failover undoes an eviction under a session limit.
+void EvictFinally(Episode& episode);
+/// A login that is refused evicts no session.
+void RefuseLogin(Episode& episode);
 /// The pages of LIST and SCAN together show every session of a scattered namespace.
 void PageThroughSessions(Episode& episode);
+/// SCAN lists every user's session, although ROTATE TO takes it from shard to shard.
+void ScanWhileRotating(Episode& episode);
 /// A SAVE for a session that has ended reaches no later session of its id, in any namespace.
 void SaveLate(Episode& episode);
 /// Rows, keys and sessions that were synced and replicated are never lost.

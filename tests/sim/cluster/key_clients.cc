@@ -257,6 +257,7 @@ void WriteFixtures(World& world, RespClient& client) {
                                                 {"put", "ack", "replicas 1"},
                                                 {"cap", "max", "2"},
                                                 {"reuse", "on-reuse", "revoke"},
+                                                {"final", "on-reuse", "revoke", "ack", "server"},
                                                 {"evict", "max", "2"},
                                                 {"reject", "max", "2", "on-limit", "reject"}}) {
     Words& words =

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/cluster/episode.h"
@@ -79,6 +80,44 @@ void NameEvicted(Episode& episode) {
   }
 }
 
+void EvictFinally(Episode& episode) {
+  episode.ns = "unscattered";
+  const std::string id = episode.NewId(episode.user);
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, id, episode.user}})) return;
+  episode.world.SleepUpTo(300);
+  const RespValue login = episode.Send(
+      episode.client, {"SESSION.CREATE", episode.ns, episode.user, "MAX", "1", "EVICT"});
+  if (login["evicted"].elements.empty()) return;
+  episode.verify = [&episode, id] {
+    episode.Expect(episode.LiveHandles({id}).empty(), "an eviction is undone");
+  };
+}
+
+void RefuseLogin(Episode& episode) {
+  const std::string device = episode.NewId();
+  const std::string visitor = episode.NewId();
+  const std::string wanted = episode.NewId();
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, device, episode.user},
+                        {"SESSION.PUT", episode.ns, visitor, ""}}))
+    return;
+  bool is_refused = false;
+  episode.Race({visitor, wanted},
+               {[&](RespClient& client) {
+                  is_refused = episode
+                                   .Send(client, {"SESSION.ROTATE", visitor, "TO", wanted, "USER",
+                                                  episode.user, "MAX", "1", "EVICT"})
+                                   .Says("EXISTS");
+                },
+                [&](RespClient& client) {
+                  episode.Send(client, {"SESSION.PUT", episode.ns, wanted, "", "NX"});
+                }});
+  if (!is_refused) return;
+  episode.world.Count("refused logins");
+  episode.verify = [&episode, device] {
+    episode.Expect(!episode.LiveHandles({device}).empty(), "a refused login has evicted a device");
+  };
+}
+
 void PageThroughSessions(Episode& episode) {
   const bool scans = episode.world.Chance(25);
   if (scans) episode.UseFreshNamespace();
@@ -97,6 +136,35 @@ void PageThroughSessions(Episode& episode) {
   episode.world.Count("paged lists");
   episode.Expect(handles.size() == logins.size(), "the pages of {} show {} of {} sessions",
                  words[0], handles.size(), logins.size());
+}
+
+void ScanWhileRotating(Episode& episode) {
+  episode.UseFreshNamespace();
+  Words ids;
+  std::vector<Words> logins;
+  for (int i = 0; i < 3; ++i)
+    logins.push_back({"SESSION.PUT", episode.ns, ids.emplace_back(episode.NewId()),
+                      episode.user + std::to_string(i)});
+  if (!episode.Prepare(logins)) return;
+  Words words = {"SESSION.SCAN", episode.ns, "COUNT", "1", "CURSOR", "0"};
+  std::set<std::string> handles;
+  const auto scan = [&](RespClient& client) {
+    do {
+      const RespValue page = episode.Send(client, words);
+      if (!page.ok()) return;
+      words.back() = page.At(0).text;
+      for (const std::string& handle : HandlesOf(page.At(1))) handles.insert(handle);
+    } while (words.back() != "0");
+    episode.Expect(handles.size() == ids.size(), "SCAN shows {} of {} rotating sessions",
+                   handles.size(), ids.size());
+  };
+  const auto rotate = [&](RespClient& client) {
+    for (std::string& id : ids) {
+      const std::string old = std::exchange(id, episode.NewId());
+      episode.Send(client, {"SESSION.ROTATE", old, "TO", id});
+    }
+  };
+  episode.Race({ids[0], ids[1]}, {scan, rotate});
 }
 
 void SaveLate(Episode& episode) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tests/sim/cluster/episode.h"
+#include "tests/sim/cluster/pressure.h"
 
 namespace cloakroom {
 namespace {
@@ -341,6 +342,72 @@ void RepeatRevocation(Episode& episode) {
     };
   }
   world.SleepUpTo(3000);
+}
+
+void RepeatRevocationElsewhere(Episode& episode) {
+  World& world = episode.world;
+  if (world.Chance(50)) episode.ns = "unscattered";
+  const std::string id = episode.NewId(episode.ns == "unscattered" ? episode.user : "");
+  const std::vector<Host*> members = world.Members();
+  const Host* const entry = world.Any(members);
+  const Host* const primary = world.PrimaryOf(id);
+  if (primary == nullptr || primary == entry) return;
+  episode.client.GoTo(*entry);
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, episode.NewId(id), episode.user}}) ||
+      !world.storms() || episode.client.node() != entry->address)
+    return;
+  const Words revocation = {"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
+  world.Cut(*entry, *primary, 900);
+  static_cast<void>(episode.client.Listen(revocation, 150));  // the client gives up
+  episode.client.GoTo(*primary);
+  if (episode.Prepare({revocation, {"SESSION.PUT", episode.ns, id, episode.user}})) {
+    episode.verify = [&episode, id] {
+      episode.Expect(!episode.LiveHandles({id}).empty(), "REVOKE ALL ends a later login");
+    };
+  }
+  world.EndCut(*entry, *primary);
+  world.SleepUpTo(1000);
+}
+
+void RevokeFinally(Episode& episode) {
+  World& world = episode.world;
+  episode.ns = "final";
+  const Words ids = {episode.NewId(world.Chance(70) ? episode.user : ""),
+                     episode.NewId(episode.user)};
+  if (!episode.Prepare({{"SESSION.PUT", episode.ns, ids[0], episode.user},
+                        {"SESSION.ROTATE", ids[0], "TO", ids[1]}}))
+    return;
+  world.SleepUpTo(1500);  // the session is often synced by then
+  const bool reuses = world.Chance(50);
+  const Words words = reuses ? Words{"SESSION.TOUCH", ids[0]}
+                             : Words{"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
+  const RespValue reply = episode.Send(episode.client, words, episode.AnyForm());
+  if (reuses ? !reply.Says("NOSESSION") : !reply.ok()) return;
+  episode.verify = [&episode, ids, how = words[0]] {
+    episode.Expect(episode.LiveHandles({ids[1]}).empty(), "a revocation by {} is undone", how);
+  };
+}
+
+void SpareDevice(Episode& episode) {
+  World& world = episode.world;
+  episode.UseFreshNamespace();
+  Host* const home = world.PrimaryOf(episode.user);
+  std::string old = episode.NewId();
+  for (int left = 20; left > 0 && world.PrimaryOf(old) != home; --left) old = episode.NewId();
+  const std::string id = episode.NewId(episode.user);
+  if (home == nullptr ||
+      !episode.Prepare({{"SESSION.PUT", episode.ns, old, episode.user},
+                        {"SESSION.ROTATE", old, "TO", id, "GRACE", "600000"}}) ||
+      episode.LiveHandles({old}).empty())  // a rotation into another shard has no grace period
+    return;
+  if (world.Chance(20)) MoveSlotsAway(world, *home);
+  // The ids may be in different shards by the end, and the namespace is no longer scattered.
+  episode.verify = [&episode, old, id] {
+    const Words words = {"SESSION.REVOKE", episode.ns, episode.user, "ALL", "EXCEPT", old};
+    const auto form = static_cast<Form>(episode.world.random().Below(3));
+    episode.Send(episode.client, words, form);
+    episode.Expect(!episode.LiveHandles({id}).empty(), "EXCEPT {} ends its device", NameOf(form));
+  };
 }
 
 void DeleteWhenFull(Episode& episode) {

@@ -219,6 +219,25 @@ INSTANTIATE_TEST_SUITE_P(Detours, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kServesAbandonedLink,
                                                    "ServesAbandonedLink")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(LateRevocations, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kRunsLateRevocation, "RunsLateRevocation")),
+                         kName);
+INSTANTIATE_TEST_SUITE_P(Refusals, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kEvictsForRefusedLogin,
+                                                   "EvictsForRefusedLogin")),
+                         kName);
+INSTANTIATE_TEST_SUITE_P(FinalEvictions, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kEvictionIsAsynchronous,
+                                                   "EvictionIsAsynchronous")),
+                         kName);
+INSTANTIATE_TEST_SUITE_P(FinalRevocations, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kRevokesWithoutSync, "RevokesWithoutSync")),
+                         kName);
+INSTANTIATE_TEST_SUITE_P(Pages, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kScansByToken, "ScansByToken")), kName);
+INSTANTIATE_TEST_SUITE_P(Except, WorkloadPlantedTest,
+                         testing::Values(std::pair(Bug::kEndsSparedDevice, "EndsSparedDevice")),
+                         kName);
 INSTANTIATE_TEST_SUITE_P(SlowReaders, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kIgnoresClientBudget,
                                                    "IgnoresClientBudget")),

@@ -146,7 +146,9 @@ INSTANTIATE_TEST_SUITE_P(Alone, ClusterWorkloadTest,
                          testing::Values("Rows", "Transit", "LatePuts", "StaleLogins", "FirstStray",
                                          "Caps", "Pipelines", "Atomic", "Memory", "Pauses",
                                          "Outages", "Pages", "Reuse", "Sockets", "Backups",
-                                         "Connections", "Detours", "Evictions", "ReplicaReads"),
+                                         "Connections", "Detours", "Evictions", "ReplicaReads",
+                                         "Refusals", "Except", "FinalEvictions", "FinalRevocations",
+                                         "LateRevocations"),
                          kWorkloadName);
 
 INSTANTIATE_TEST_SUITE_P(Tracking, ClusterWorkloadTest, testing::Values("Caches"), kWorkloadName);

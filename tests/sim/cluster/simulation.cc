@@ -46,7 +46,12 @@ const std::vector<Workload>& Workloads() {
       {"Evictions", {NameEvicted}},
       {"Pipelines", {SendPipelines}},
       {"Atomic", {SendAtomically}},
-      {"Pages", {PageThroughSessions}},
+      {"Pages", {PageThroughSessions, ScanWhileRotating}},
+      {"Refusals", {RefuseLogin}},
+      {"Except", {SpareDevice}},
+      {"FinalEvictions", {EvictFinally}},
+      {"FinalRevocations", {RevokeFinally}},
+      {"LateRevocations", {RepeatRevocationElsewhere}},
       {"Backups", {RaceBackup}},
       {"Reuse", {ReuseOldId}},
       {"ReplicaReads", {ReadEverywhere, ReadEverywhere, ReadEverywhere, ExtendAtReplica}},
@@ -82,9 +87,10 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::vector<Story> stories;
   for (const Workload& each : Workloads())
     stories.insert(stories.end(), each.stories.begin(), each.stories.end());
-  std::erase(stories, RepeatRevocation);  // it cuts links, whatever the weather
-  std::erase(stories, NameEvicted);       // it checks nothing under faults
-  for (const char* const name : {"ReplicaReads", "Sockets"})
+  std::erase(stories, NameEvicted);  // it checks nothing under faults
+  // These cut links, move slots or take long.
+  for (const char* const name :
+       {"Detours", "LateRevocations", "Except", "FinalRevocations", "ReplicaReads", "Sockets"})
     for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);
@@ -226,8 +232,12 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   using Weather = World::Weather;
   using Outages = World::Outages;
   const bool has_outages = options.workload.empty() ? options.fault.empty() && seed % 8 == 6
-                                                    : options.workload == "Outages";
+                                                    : options.workload == "Outages" ||
+                                                          options.workload == "FinalRevocations";
   if (options.workload == "Evictions") options.fault = ClusterOptions::kNoFault;
+  if (options.workload == "FinalEvictions") options.fault = "doom";
+  if (options.workload == "LateRevocations") options.fault = "cut";
+  if (options.workload == "FinalRevocations") options.fault = seed % 3 == 2 ? "doom" : "outage";
   if (options.workload == "Detours") options.fault = seed % 2 == 0 ? "pause" : "cut";
   if (options.fault.empty() && !WorkloadNamed(options.workload).stories.empty()) {
     // The faults that disturb the work between shards most.

@@ -259,7 +259,7 @@ class Session {
     // Without a handle, this fails if the session lives on under an id that is out of reach.
     if (!this.#stored.handle) await this.hold(id);
     const { handle } = this.#stored;
-    return handle ? this.#sessions.endDevice(user, handle) : false;
+    return handle && user ? this.#sessions.logOutHandle(user, handle) : false;
   }
 
   /** Whether a write has found the session. @param {Promise<void>} write */

@@ -34,7 +34,7 @@ const READ_OPTIONS = {
   socket: ['NOTOUCH', 'NOREUSE'],
   reload: ['NOTOUCH', 'FOLLOW'],
 };
-const REFUSED_OPTION = /^ERR unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE)'/;
+const REFUSED_OPTION = /^ERR unknown option '(NOREUSE|FOLLOW|EXCEPTHANDLE|NOSYNC)'/;
 const ASK_AGAIN_MS = 60000; // whether a server before 0.4.0 has been upgraded
 // The commands that have the same effect when they are sent again after a lost reply.
 const IDEMPOTENT = ['PUT', 'SET', 'ROTATE', 'DESTROY', 'LOAD', 'SAVE'];
@@ -136,6 +136,14 @@ class Sessions {
   /** @param {string} user @param {string} handle */
   async endDevice(user, handle) {
     return user !== '' && Number(await this.inNamespace('REVOKE', user, 'HANDLE', 1, handle)) > 0;
+  }
+
+  /** As `endDevice`, for an ordinary logout, which does not wait for fsync.
+   * @param {string} user @param {string} handle */
+  logOutHandle(user, handle) {
+    return this.#orOnOlderServer(
+      async () => Number(await this.inNamespace('REVOKE', user, 'HANDLE', 1, handle, 'NOSYNC')) > 0,
+      () => this.endDevice(user, handle));
   }
 
   /** @param {string} user @param {string} [exceptId] */

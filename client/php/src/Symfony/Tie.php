@@ -58,7 +58,13 @@ final class Tie
         $handle = Connection::map($reply)['handle'];
         $site->call('SET', $session->id, ['META', 1, $this->metaKey(), $this->digest($handle)]);
         if ($old = array_diff($this->replaced, [$handle])) {
-            $site->connection->call(['SESSION.REVOKE', $site->namespace, $this->owner, 'HANDLE', count($old), ...$old]);
+            $words = ['SESSION.REVOKE', $site->namespace, $this->owner, 'HANDLE', count($old), ...$old];
+            try {
+                $site->connection->call([...$words, 'NOSYNC']); // an ordinary login does not wait for fsync
+            } catch (StoreException $e) {
+                // A server before 0.4.0 lacks the option.
+                str_contains($e->getMessage(), "'NOSYNC'") ? $site->connection->call($words) : throw $e;
+            }
         }
         [$this->owner, $this->newOwner] = [$this->newOwner, null];
     }

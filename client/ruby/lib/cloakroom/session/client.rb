@@ -78,6 +78,14 @@ module Cloakroom
         owned + shared
       end
 
+      # Ends sessions in an ordinary login or logout, which does not wait for fsync. Returns how many.
+      def log_out_handles(user, handles)
+        words = ["SESSION.REVOKE", namespace, user, "HANDLE", handles.size, *handles]
+        connection.insist(*words, "NOSYNC")
+      rescue Redis::CommandError => e
+        e.message.include?("'NOSYNC'") ? connection.insist(*words) : raise # a server before 0.4.0
+      end
+
       def why_ended(token)
         reply = connection.call("SESSION.WHY", token, "NS", namespace)
         build(Ending, reply) if reply

@@ -92,7 +92,7 @@ module Cloakroom
         return true if @connection.insist(*command("DESTROY")).positive?
         return false unless user && handle
 
-        @connection.insist("SESSION.REVOKE", @client.namespace, user, "HANDLE", 1, handle).positive?
+        @client.log_out_handles(user, [handle]).positive?
       end
 
       def live? = !head.nil?

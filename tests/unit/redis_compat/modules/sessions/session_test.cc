@@ -1,7 +1,9 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "redis_compat/modules/all_modules.h"
@@ -177,6 +179,34 @@ TEST_F(SessionModuleTest, ScanWalksAnApplicationOnly) {
   h.UseProtocol(3);
   const std::string reply = h.Run("SESSION.SCAN", "blog", "COUNT", "10000");
   EXPECT_NE(reply.find("%9\r\n" + Bulk("user") + Bulk("ana") + Bulk("handle")), std::string::npos);
+}
+
+// The users share a slot, so its leaves split and merge. One of them has many sessions, and another
+// changes between few and many.
+TEST_F(SessionModuleTest, ScanListsEachSessionOnceHoweverItsTokenChanges) {
+  std::vector<std::string> tokens;
+  for (int i = 0; i < 900; ++i)
+    tokens.push_back(Create("{shop}" + std::to_string(i < 300 ? 0 : i < 310 ? 1 : i)));
+  std::multiset<std::string> handles;
+  std::vector<std::string> passing;
+  std::string cursor = "0";
+  for (int page = 0; page == 0 || cursor != "0"; ++page) {
+    const auto bulks = BulksIn(h.Run("SESSION.SCAN", "shop", "COUNT", "40", "CURSOR", cursor));
+    cursor = bulks.at(0);
+    EXPECT_LT(std::ranges::count(bulks, "handle"), 50);
+    for (size_t i = 0; i < bulks.size(); ++i)
+      if (bulks[i] == "handle") handles.insert(bulks[i + 1]);
+    for (size_t i = page % 3; i < tokens.size(); i += 3) {
+      const std::string id = fmt::format("{{{}}}an-id-of-page-{:03}-{:04}",
+                                         i % 2 ? "shop" : std::to_string(page), page, i);
+      ASSERT_EQ(BulksIn(h.Run("SESSION.ROTATE", std::exchange(tokens[i], id), "TO", id)).at(1), id);
+    }
+    for (const std::string& token : std::exchange(passing, {})) h.Run("SESSION.DESTROY", token);
+    for (int i = 0; page % 2 == 0 && i < 600; ++i)
+      passing.push_back(Create(i < 40 ? "{shop}1" : "{shop}passing" + std::to_string(i)));
+  }
+  for (const std::string& token : tokens)
+    ASSERT_EQ(handles.count(BulksIn(h.Run("SESSION.GET", token)).at(5)), 1U) << token;
 }
 
 TEST_F(SessionModuleTest, RevokeCountsWhatItEnded) {

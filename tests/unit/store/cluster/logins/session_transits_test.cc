@@ -21,6 +21,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
       checks.OnTopologyChanged();
       answers.OnTopologyChanged();
       primary.step = [this] {
+        checks.Step();
         answers.Step();
         logins.Step();
       };
@@ -81,6 +82,16 @@ class SessionTransitsTest : public TwoPrimariesTest {
   std::string AwaitCheck(Parts& at, uint32_t max) {
     while (Check(at, max) == "waits") RunFor(1);
     return Check(at, max);
+  }
+  /// Logs in under the new id with a limit of one session.
+  std::shared_ptr<const Evictions> LogInAndEvict() {
+    while (!at_b.checks.Check(1, {.ns = "web", .user = "ana", .cap = {1, OnLimit::kEvict}}))
+      RunFor(1);
+    Put(b, new_id, "ana");
+    const SessionHandle handle =
+        b.rpc.sessions().Find(KeyOfToken(new_id), b.shard.now()).view.handle();
+    return at_b.checks.EvictAfter(
+        1, [handle] { return std::optional(Result<SessionHandle>(handle)); });
   }
 
   Parts at_a{a, random};
@@ -203,12 +214,25 @@ TEST_F(SessionTransitsTest, ACapCountsALoginThatIsPausedBeyondItsLock) {
 
 TEST_F(SessionTransitsTest, AnEvictionThatACountHasOvertakenEndsNothing) {
   a.rpc.may_write = false;
-  EXPECT_FALSE(at_b.checks.Check(1, {.ns = "web", .user = "ana", .cap = {1, OnLimit::kEvict}}));
+  const auto evictions = LogInAndEvict();
   RunFor(10);
-  ASSERT_EQ(AwaitCheck(at_b, 2), "fits");
+  DestroyNewId();
+  at_b.checks.Stop();  // shard a still has the request
+  ASSERT_EQ(AwaitCheck(at_a, 2), "fits");
+  at_a.checks.End(1);
   a.rpc.may_write = true;
+  RunFor(20);
+  EXPECT_TRUE(evictions->outcome && Lives(a, old_id));
+}
+
+TEST_F(SessionTransitsTest, AnEvictionFollowsItsLogin) {
+  const auto evictions = LogInAndEvict();
+  EXPECT_TRUE(Lives(a, old_id) && at_b.checks.IsEvicting("web", "ana"));
   RunFor(10);
-  EXPECT_TRUE(Lives(a, old_id));
+  EXPECT_FALSE(Lives(a, old_id) || at_b.checks.IsEvicting("web", "ana"));
+  EXPECT_TRUE(Lives(b, new_id));
+  ASSERT_TRUE(evictions->outcome && *evictions->outcome);
+  EXPECT_EQ((*evictions->outcome)->size(), 1U);
 }
 
 // The next owner of the user's slot may have revoked the login already.

@@ -147,7 +147,7 @@ module Cloakroom
         handles = remembered(*old).drop(old == current ? 1 : 0)
         return if handles.empty?
 
-        @client.connection.call("SESSION.REVOKE", @client.namespace, old.first, "HANDLE", handles.size, *handles)
+        @client.log_out_handles(old.first, handles)
       rescue Redis::BaseError => e
         @exchange.browser.warn("a remembered device may be listed twice: #{e.message}") # the cookie must still be sent
       end

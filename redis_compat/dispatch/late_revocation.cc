@@ -1,0 +1,36 @@
+#include "redis_compat/dispatch/late_revocation.h"
+
+#include <algorithm>
+
+#include "store/base/coding.h"
+#include "store/base/inject_bug.h"
+#include "store/cluster/topology/features.h"
+#include "store/types/logout_quota.h"
+
+namespace cloakroom {
+
+bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl* cluster,
+                   std::string_view ns, std::string_view user, std::string& out) {
+  constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;  // a silent link is closed much sooner
+  // A confirmation holds for a moment in any case, or constant revocations could starve this one.
+  constexpr TimeMs kConfirmedForMs = 100;
+  if (!client.takes_write_marks || client.in_exec || client.in_multi) return false;
+  const TimeMs now = shard.now();
+  const SessionSpace& space = shard.keys().sessions();
+  const Namespace* const found = space.FindNamespace(ns);
+  const TimeMs revoked_at = found == nullptr     ? 0
+                            : user == kEveryUser ? space.users().RevokedAt(*found, user, now)
+                                                 : LastRevocation(space, *found, user, now);
+  if (revoked_at > std::max(client.confirmed_at, now - kDelayMaxMs) &&
+      now - client.confirmed_at >= kConfirmedForMs &&
+      AllSupport(*cluster->topology(), Feature::kConfirmations) &&
+      !InjectBug(Bug::kRunsLateRevocation)) {
+    AppendInt(out += kConfirm, static_cast<uint64_t>(now));
+    return true;
+  }
+  // The next round of a gathering is sent after this one has been answered.
+  if (client.is_gathered || user == kEveryUser) client.confirmed_at = now;
+  return false;
+}
+
+}  // namespace cloakroom
