@@ -34,6 +34,12 @@ bool MayWatch(const AclUser& user, const Allows& allows) {
          (user.ceiling == nullptr || MayWatch(*user.ceiling, allows));
 }
 
+bool HasPartOfData(const AclUser& user) {
+  return !MayWatch(user, [](const Selector& selector) {
+    return selector.has_all_keys() && selector.has_all_namespaces();
+  });
+}
+
 bool MayWatchKey(const AclUser& user, std::string_view key) {
   return MayWatch(user, [key](const Selector& selector) { return selector.AllowsKey(key, 0); });
 }
@@ -69,6 +75,8 @@ const Permissions::Facts& Permissions::FactsOf(const Command& command) {
     facts.subject = Subject::kChannels;
   } else if ((spec.flags & kNamesPatterns) != 0) {
     facts.subject = Subject::kPatterns;
+  } else if (command.full_name == "script|flush") {
+    facts.subject = Subject::kAllAccounts;
   } else if (keys.empty() || keys[0].flags == "not_key") {
     facts.subject = Subject::kNothing;
   } else {
@@ -116,12 +124,13 @@ std::optional<Denial> Permissions::Check(const Selector& selector, const Command
 }
 
 std::optional<Denial> Permissions::Check(const AclUser& user, const Command& command, Args args) {
+  const Facts& facts = FactsOf(command);
   Denial nearest;
   for (const Selector& selector : user.selectors) {
     const std::optional<Denial> denial = Check(selector, command, args);
-    if (!denial && (command.spec->flags & kNamesChannel) != 0 &&
-        !MayWatchMessage(user, args[1], args[2]))
+    if (!denial && facts.subject == Subject::kChannel && !MayWatchMessage(user, args[1], args[2]))
       return Denial{DenialReason::kChannel, 1};
+    if (!denial && facts.subject == Subject::kAllAccounts && HasPartOfData(user)) return Denial{};
     if (!denial)
       return user.ceiling == nullptr ? std::nullopt : Check(*user.ceiling, command, args);
     if (std::tie(denial->reason, denial->word) > std::tie(nearest.reason, nearest.word))
@@ -181,9 +190,7 @@ bool MayWatchMessage(const AclUser& user, std::string_view channel, std::string_
 }
 
 bool IsTenant(const ClientState& client) {
-  return client.rights != nullptr && !MayWatch(*client.rights, [](const Selector& selector) {
-           return selector.has_all_keys() && selector.has_all_namespaces();
-         });
+  return client.rights != nullptr && HasPartOfData(*client.rights);
 }
 
 }  // namespace cloakroom

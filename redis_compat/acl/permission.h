@@ -40,6 +40,7 @@ class Permissions {
     kPatterns,        // of channels, from word 1 on
     kNamespace,       // word 1; all namespaces if there is no such word
     kSomeNamespaces,  // which ones, only the handler finds out
+    kAllAccounts,     // what they share: see IsTenant
   };
   struct Facts {
     Subject subject = Subject::kUnknown;

@@ -137,10 +137,6 @@ Result<void> ScriptExists(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3 || (args.size() == 3 && !args.Is(2, "ASYNC") && !args.Is(2, "SYNC")))
     return Fail(Code::kInvalid, "SCRIPT FLUSH only support SYNC|ASYNC option");
-  if (IsTenant(ctx.client))
-    return Fail(Code::kVerbatim,
-                "NOPERM this user has no permissions to flush the scripts of all accounts, which "
-                "needs access to all keys and namespaces");
   const auto flush = [&ctx]() -> Result<JobId> {
     ctx.executor.scripts().engine().Flush();
     SharedScripts* const shared = SharedScriptsOf(ctx);
