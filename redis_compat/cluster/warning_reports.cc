@@ -28,7 +28,7 @@ bool WarningReports::AreLoaded(std::span<const std::string> secrets) const {
 void WarningReports::Update(const Topology& topology, NodeId self,
                             const std::vector<std::string>& warnings) {
   std::erase_if(received_, [&topology](const auto& each) { return !topology.Find(each.first); });
-  if (!AllSupport(topology, Feature::kDropInStores)) return;
+  if (!AllSupport(topology, Feature::kWarnings)) return;
   std::string payload;
   AppendSized(payload, secret_names_);
   AppendVarint(payload, warnings.size());

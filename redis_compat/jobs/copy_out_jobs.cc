@@ -180,7 +180,7 @@ void CopyOutJobs::Record(const std::string& target) {
 
 void CopyOutJobs::Learn(const Topology& topology, NodeId self) {
   const TopologyShard* const shard = topology.ShardWith(self);
-  is_shared_ = shard != nullptr && AllSupport(topology, Feature::kDropInStores) &&
+  is_shared_ = shard != nullptr && AllSupport(topology, Feature::kWarnings) &&
                !InjectBug(Bug::kForgetsCopyOut);
   is_primary_ = shard != nullptr && (!is_shared_ || shard->primary == self);
   if (is_shared_) {

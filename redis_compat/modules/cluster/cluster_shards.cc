@@ -129,7 +129,7 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
       if (setting.max == 0 && !args.Is(3, "YES") && !args.Is(3, "NO"))
         return Fail(Code::kInvalid, "Invalid value {}, must be yes or no", args[3]);
       if (setting.word == "NODES")
-        TRY_VOID(CheckSupport(ctx.server.cluster->topology(), Feature::kDropInStores,
+        TRY_VOID(CheckSupport(ctx.server.cluster->topology(), Feature::kWarnings,
                               "CLUSTER SET NODES needs"));
       const std::string value = setting.max > 0    ? std::to_string(number)
                                 : args.Is(3, "NO") ? "no"

@@ -41,6 +41,7 @@ enum class Feature : uint8_t {
   kSessionChecks = 8,  // SESSION.CHECK and the session channels
   kUserSearch = 8,     // USER.COUNT, and MATCH in USER.SCAN
   kDropInStores = 9,   // SESSION.LOAD and SESSION.SAVE
+  kWarnings = 9,       // their reports, and the settings for copy-out and the number of nodes
   kConfirmations = 9,  // a primary has the sender confirm a revocation that may be late
   kScanByUser = 9,     // SESSION.SCAN asks all shards in a scattered namespace
 };

@@ -137,7 +137,7 @@ class Recipes(unittest.TestCase):
               REDISCLI_AUTH=$(cat ../before/admin.password) cloakroom-cli $CONNECT -h $node PING &&
                 exit 1
               cloakroom-cli -h $node --tls --cacert ../before/node/ca.crt PING && exit 1
-              grep -Ff ../before/node/cluster-secret $TOP/$node/etc/cloakroom/cluster-secret && exit 1
+              grep -Ff ../before/node/cluster-secret $TOP/$node/etc/cloakroom/* && exit 1
             done
             grep 'Shard 1 was created' $TOP/*/var/log/cloakroom/* && exit 1
             cloakroom-cli $CONNECT cluster status | grep $OLD && exit 1

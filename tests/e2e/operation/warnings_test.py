@@ -22,8 +22,8 @@ CA = ("basicConstraints=CA:TRUE", "keyUsage=keyCertSign")
 
 
 def cli(port: int, *words: str) -> str:
-    return subprocess.run([str(servers.BUILD / "cloakroom-cli"), "-p", str(port), *words], text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60,
+    return subprocess.run([str(servers.BUILD / "cloakroom-cli"), "-p", str(port), *words],
+                          text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60,
                           check=False).stdout
 
 
@@ -117,7 +117,8 @@ class Server(unittest.TestCase):
             port = self.start().port
         self.client.call("SESSION.CREATE", "shop", "ana")
         for hours, (setup, login, error) in enumerate((
-                ("SESSION.POLICY shop SET max 1 on-limit reject", "SESSION.CREATE shop ana", "SESSLIMIT"),
+                ("SESSION.POLICY shop SET max 1 on-limit reject", "SESSION.CREATE shop ana",
+                 "SESSLIMIT"),
                 ("SESSION.POLICY shop SET max-sessions 1", "SESSION.CREATE shop ben", "QUOTA"),
                 ("PING", "AUTH nobody wrong", "WRONGPASS"),
                 ("CONFIG SET maxmemory 1", "SESSION.CREATE blog ben", "OOM"),
@@ -125,7 +126,8 @@ class Server(unittest.TestCase):
             self.client.call(*setup.split())
             for _ in range(5):
                 self.assertRaisesRegex(ReplyError, error, self.client.call, *login.split())
-            self.assertEqual(re.findall("logins: .*refused in .*: (.*)", cli(port, "doctor")), [error])
+            printed = cli(port, "doctor")
+            self.assertEqual(re.findall("logins: .*refused in .*: (.*)", printed), [error])
             wait_for(lambda: any(kind.startswith("logins") for kind in kinds(self.admin)))
             clock.step(hours * HOUR)
             wait_for(lambda: not kinds(self.admin))
@@ -151,8 +153,8 @@ class Server(unittest.TestCase):
         self.assertNotIn("hunter", printed)
         self.assertIn("account default", cli(port, "-a", "hunter5", "doctor"))
         self.assertEqual(kinds(self.admin), ["password"])
-        self.assertEqual(cli(port, "--user", "shop", "-a", "hunter3\r\n", "INFO", "warnings").strip(),
-                         "# Warnings")
+        printed = cli(port, "--user", "shop", "-a", "hunter3\r\n", "INFO", "warnings")
+        self.assertEqual(printed.strip(), "# Warnings")
         self.client.call("ACL", "DELUSER", "blog", "shop")
         self.client.call("CONFIG", "SET", "masterauth", "", "requirepass", "hunter5")
         wait_for(lambda: not kinds(self.admin))

@@ -290,6 +290,20 @@ TEST_P(RollbackPlantedTest, IsFound) {
 INSTANTIATE_TEST_SUITE_P(Rollbacks, RollbackPlantedTest,
                          testing::Values(std::pair(Bug::kUndoesRollback, "UndoesRollback")), kName);
 
+using MaintenancePlantedTest = PlantSearch;
+
+TEST_P(MaintenancePlantedTest, IsFound) {
+  ExpectFound([](uint64_t seed) { return SimulateMaintenance(seed).problem; });
+}
+
+INSTANTIATE_TEST_SUITE_P(
+    Maintenance, MaintenancePlantedTest,
+    testing::Values(std::pair(Bug::kSplitsForReplacement, "SplitsForReplacement"),
+                    std::pair(Bug::kIgnoresOtherSecrets, "IgnoresOtherSecrets"),
+                    std::pair(Bug::kReportsWarningsOnce, "ReportsWarningsOnce"),
+                    std::pair(Bug::kForgetsCopyOut, "ForgetsCopyOut")),
+    kName);
+
 using HistoryPlantedTest = PlantSearch;
 
 // The histories of the shared keys suffice to show that a move has lost a write.
