@@ -52,6 +52,17 @@ bool ReportsSessionChange(const CommandContext& ctx, std::string_view reply) {
   return UsesSessions(spec) && !has_found;
 }
 
+/// Has the reply wait for what this server has of WriteBatch::required: a log, replicas, or both.
+void AskForRequired(Shard& shard, AckDemand& acks, AckLevel required) {
+  if (required == AckLevel::kSafe && shard.durability().has_journal()) {
+    acks.AskFor(AckLevel::kDisk);
+    acks.SyncInBackground();
+  }
+  if (!shard.replica_acks().commit_index()) return;
+  acks.AskFor(AckLevel::kReplicas);
+  shard.replica_acks().Await(shard.last_change());
+}
+
 }  // namespace
 
 Executor::Executor(const Registry& registry, ShardRpc& rpc, ServerControl& server, Random& random)
@@ -167,12 +178,8 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     const AckLevel required = batch_.required();
     client.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
     acks_.NoteChange(ctx.ack);
-    if (required == AckLevel::kSafe ||
-        (required == AckLevel::kReplicas && shard_.replica_acks().commit_index())) [[unlikely]] {
-      acks_.AskFor(required);
-      if (required == AckLevel::kSafe) acks_.SyncInBackground();
-      shard_.replica_acks().Await(shard_.last_change());
-    }
+    if (required != AckLevel::kMemory) [[unlikely]]
+      AskForRequired(shard_, acks_, required);
     if (ctx.free_at_once) [[unlikely]]
       shard_.keys().SweepDetached();
     if (ctx.restored_clock) [[unlikely]]

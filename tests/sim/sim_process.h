@@ -58,6 +58,11 @@ class SimProcess {
       const Dispatcher::Prepared prepared = dispatcher_.Prepare(client_, args);
       dispatcher_.PrefetchEntry(prepared);
       outcome = dispatcher_.Execute(client_, args, prepared, out);
+      if (outcome.postponed && client_.wait.room() == nullptr) {  // it waits for replicas
+        client_.wait.End();
+        oracle_.Tap(shard);
+        return "-NOREPLICAS\r\n";
+      }
       if (!outcome.postponed || client_.wait.room()->log_bytes == 0) continue;
       shard.EndTurn();
       machine_.clock.Advance(1);

@@ -88,7 +88,8 @@ class OneServerTest(InFolder):
                     wait_for(waiting)
                     self.client.call("SESSION.CREATE", "web", "d")  # evicts
                     self.client.call("SESSION.DESTROY", made[4][1])
-                    self.client.call("SESSION.REVOKE", "web", "f", "HANDLE", 1, made[5][3], "NOSYNC")
+                    self.client.call("SESSION.REVOKE", "web", "f", "HANDLE", 1, made[5][3],
+                                     "NOSYNC")
                     self.assertFalse(has_reply(revoking), words)
                 revoking.read()
         self.assertEqual(self.client.call("SESSION.STATS", "web")[1], 1)
