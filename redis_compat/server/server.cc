@@ -43,7 +43,6 @@
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
 #include "store/cluster/rows/shard_rows.h"
-#include "store/cluster/slots/slot_plan.h"
 #include "store/env/process_id.h"
 #include "store/keyspace/restore_mark.h"
 #include "store/persistence/persistence.h"
