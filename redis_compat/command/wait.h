@@ -13,6 +13,7 @@
 namespace cloakroom {
 
 struct Evictions;
+struct SlotSearch;
 
 namespace await {
 
@@ -69,6 +70,7 @@ struct Wait {
     uint64_t id = 0;      // of a login or rename between shards
     TimeMs since_ms = 0;  // steady time at which it began to wait for other calls
     std::shared_ptr<const Evictions> evictions{};  // that follow the login
+    std::shared_ptr<SlotSearch> search{};          // of SESSION.SCAN
   };
   struct CopyOut {
     uint64_t id = 0;

@@ -24,7 +24,7 @@ bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl
   if (revoked_at > std::max(client.confirmed_at, now - kDelayMaxMs) &&
       now - client.confirmed_at >= kConfirmedForMs &&
       AllSupport(*cluster->topology(), Feature::kConfirmations) &&
-      !InjectBug(Bug::kRunsLateRevocation)) {
+      !InjectBug(Bug::kRunsLateRevocation) && !InjectBug(Bug::kServesAbandonedLink)) {
     AppendInt(out += kConfirm, static_cast<uint64_t>(now));
     return true;
   }

@@ -26,7 +26,9 @@ struct RefusalCause {
   std::string_view remedy;
   std::string_view kind = "logins_refused";
   uint64_t count_min = 1;
-  bool needs_failed_login = false;  // other commands get this error in normal operation
+  // Set if other commands get this error in normal operation. This counter of a login must rise
+  // too.
+  uint64_t CommandStats::*login_counter = nullptr;
 };
 
 constexpr RefusalCause kRefusalCauses[] = {
@@ -41,21 +43,27 @@ constexpr RefusalCause kRefusalCauses[] = {
     {.error = "WRONGPASS",
      .remedy = "Correct the password of the client that ACL LOG shows",
      .count_min = 5},  // more than a person's typing errors
-    {.error = "NOPERM", .remedy = "Grant what ACL LOG shows as denied", .needs_failed_login = true},
-    {.error = "NOAUTH", .remedy = "Give the application its password", .needs_failed_login = true},
-    {.error = "TOOBIG", .remedy = "Raise max-bytes in the policy", .needs_failed_login = true},
+    {.error = "NOPERM",
+     .remedy = "Grant what ACL LOG shows as denied",
+     .login_counter = &CommandStats::rejected},
+    {.error = "NOAUTH",
+     .remedy = "Give the application its password",
+     .login_counter = &CommandStats::rejected},
+    {.error = "TOOBIG",
+     .remedy = "Raise max-bytes in the policy",
+     .login_counter = &CommandStats::failed},
     {.error = "READONLY",
      .remedy = "Point the application at the primary",
-     .needs_failed_login = true},
+     .login_counter = &CommandStats::rejected},
 };
 
 /// How many calls of commands that can begin a session have got an error.
-uint64_t CountFailedLogins(const Registry& registry) {
+uint64_t CountFailedLogins(const Registry& registry, uint64_t CommandStats::*counter) {
   uint64_t count = 0;
   for (const std::string_view name :
        {"session.create", "session.anon", "session.put", "session.rotate", "session.save"})
     if (const Command* const command = registry.FindOriginal(name))
-      count += command->stats.rejected + command->stats.failed;
+      count += command->stats.*counter;
   return count;
 }
 
@@ -126,15 +134,12 @@ std::vector<std::string> ServerWarnings::OfCluster() {
 
 void ServerWarnings::Reset() {
   refusals_.clear();
-  failed_logins_ = 0;
   if (env_.tls != nullptr) env_.tls->ForgetPeers();
 }
 
 /// Samples the counters of errors, so commands pay nothing for this.
 void ServerWarnings::WarnOfRefusals(std::vector<ServerWarning>& warnings) {
   const TimeMs now = env_.clock.WallMs();
-  const uint64_t failed_logins = CountFailedLogins(parts_.dispatcher.registry());
-  const bool has_login_failed = std::exchange(failed_logins_, failed_logins) < failed_logins;
   const auto& errors = parts_.dispatcher.meter().counters().errors;
   for (const RefusalCause& cause : kRefusalCauses) {
     const auto error = errors.find(cause.error);
@@ -144,7 +149,11 @@ void ServerWarnings::WarnOfRefusals(std::vector<ServerWarning>& warnings) {
                                                    : error->second;
     Refusals& its = refusals_[cause.error];
     if (std::abs(now - its.last_ms) >= kRefusalWarnsMs) its.recent = 0;
-    if (count > its.counted && (has_login_failed || !cause.needs_failed_login)) {
+    const uint64_t logins =
+        cause.login_counter == nullptr
+            ? count
+            : CountFailedLogins(parts_.dispatcher.registry(), cause.login_counter);
+    if (std::exchange(its.failed_logins, logins) < logins && count > its.counted) {
       its.recent += count - its.counted;
       its.last_ms = now;
     }

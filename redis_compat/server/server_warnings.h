@@ -43,9 +43,10 @@ class ServerWarnings final : public WarningControl {
  private:
   /// The refusals with one cause.
   struct Refusals {
-    uint64_t counted = 0;  // by the server's counter, at the last sample
-    uint64_t recent = 0;   // since the last pause
-    TimeMs last_ms = 0;    // by the wall clock
+    uint64_t failed_logins = 0;  // at the last sample
+    uint64_t counted = 0;        // by the server's counter, at the last sample
+    uint64_t recent = 0;         // since the last pause
+    TimeMs last_ms = 0;          // by the wall clock
   };
 
   /// The warnings that are reported to other nodes.
@@ -57,8 +58,7 @@ class ServerWarnings final : public WarningControl {
   ServerEnv env_;
   const Parts parts_;
   std::map<std::string_view, Refusals> refusals_;
-  uint64_t failed_logins_ = 0;  // at the last sample
-  uint64_t calls_ = 0;          // of Housekeep
+  uint64_t calls_ = 0;  // of Housekeep
 };
 
 }  // namespace cloakroom

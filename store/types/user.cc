@@ -44,8 +44,8 @@ class SessionScanner {
   static constexpr uint64_t kEnd = uint64_t{kSlotCount} << kSlotShift;
 
   SessionScanner(const SessionSpace& space, const Namespace& ns, ScanScope scope, size_t count,
-                 TimeMs now)
-      : space_(space), ns_(ns), scope_(scope), count_(count), now_(now) {}
+                 TimeMs now, SlotSearch& search)
+      : space_(space), ns_(ns), scope_(scope), count_(count), now_(now), search_(search) {}
 
   /// Lists some sessions of one slot, from the position `at` on. Returns the next position.
   uint64_t Step(uint64_t at) {
@@ -123,54 +123,55 @@ class SessionScanner {
     return List(segment_, at, std::min(segment_end_, users_at));
   }
 
-  uint64_t ByUser(uint64_t at, uint64_t slot_at) {
-    const auto slot = static_cast<uint16_t>(slot_at >> kSlotShift);
-    const bool by_order = scope_ != ScanScope::kPartOfAll;
-    const unsigned handle_bits = by_order ? 12 : 37;
-    const uint64_t first =
-        slot_at + (by_order ? 2 * kUsersAt + (space_.hash_seed() % 1021 << kSeedShift) : kUsersAt);
-    const uint64_t span = by_order ? uint64_t{1} << kSeedShift : kUsersAt;
-    if (at < first || at >= first + span) at = first;
-    const auto position = [&](uint64_t order, uint64_t handle) {
-      return first + (by_order ? order << handle_bits : 0) + handle;
-    };
-    Found found;
+  /// The positions of the users of one slot.
+  struct Users {
+    uint16_t slot;
+    bool by_order;
+    unsigned handle_bits;
+    uint64_t first;
+
+    [[nodiscard]] uint64_t Start(uint64_t order) const {
+      return first + (by_order ? order << handle_bits : 0);
+    }
+    [[nodiscard]] uint64_t Of(uint64_t order, const SessionHandle& handle) const {
+      return Start(order) + BitsOf(handle, handle_bits);
+    }
+    [[nodiscard]] uint64_t end() const {
+      return first + (by_order ? uint64_t{1} << kSeedShift : kUsersAt);
+    }
+  };
+
+  /// Adds the sessions in [at, end) of some users to `found`, and lowers `end` if it stops within a
+  /// user's sessions. Begins at the user's order `from`, and returns the next one.
+  uint32_t Collect(const Users& users, uint32_t from, uint64_t at, uint64_t& end, Found& found) {
     const auto add = [&](uint64_t where, const Entry& entry, const SessionView& session) {
-      if (IsOfUser(session) && IsListed(entry, session)) found.push_back({where, &entry});
+      if (where >= at && where < end && IsOfUser(session) && IsListed(entry, session))
+        found.push_back({where, &entry});
     };
-
     const UserIndex& index = space_.users().index();
-    const auto from_order = static_cast<uint32_t>((at - first) >> handle_bits);
-    uint32_t end_order = from_order;
-    do {
-      end_order =
-          index.refs().Scan(slot, end_order, [&](uint16_t order, const BriefPosition& place) {
-            ++read_;
-            space_.table().ForEachAt(place, [&](const Entry* entry) {
-              if (entry->type() != ValueType::kSession) return;
-              const SessionView session = space_.View(*entry);
-              if (session.ns == ns_.id && SlotOf(session.user) == slot)
-                add(position(order, BitsOf(session.handle(), handle_bits)), *entry, session);
-            });
+    const uint32_t next =
+        index.refs().Scan(users.slot, from, [&](uint16_t order, const BriefPosition& place) {
+          ++read_;
+          space_.table().ForEachAt(place, [&](const Entry* entry) {
+            if (entry->type() != ValueType::kSession) return;
+            const SessionView session = space_.View(*entry);
+            if (session.ns == ns_.id && SlotOf(session.user) == users.slot)
+              add(users.Of(order, session.handle()), *entry, session);
           });
-    } while (!by_order && end_order < UserRefs::kOrders);
-
-    uint64_t end = by_order ? position(end_order, 0) : first + span;
-    for (auto user = index.ordered_users().lower_bound({ns_.id, slot, from_order, ""});
+        });
+    for (auto user = index.ordered_users().lower_bound({ns_.id, users.slot, from, ""});
          user != index.ordered_users().end(); ++user) {
       const auto& [its_ns, its_slot, order, name] = *user;
-      const uint64_t start = position(order, 0);
-      if (its_ns != ns_.id || its_slot != slot || start >= end) break;
+      const uint64_t start = users.Start(order);
+      if (its_ns != ns_.id || its_slot != users.slot || order >= next || start >= end) break;
       const ManySessions* const many = space_.users().ManyOf(ns_, name);
       if (many == nullptr) continue;
       uint64_t last = std::max(at, start);
       size_t its_read = 0;
-      many->ByHandle(FirstHandleWith(last - start, handle_bits),
+      many->ByHandle(FirstHandleWith(last - start, users.handle_bits),
                      [&, order = order](const SessionHandle& handle, const SessionKey& key) {
-                       const uint64_t where = position(order, BitsOf(handle, handle_bits));
-                       const bool has_enough =
-                           ++its_read > count_ || (by_order && read_ > kReadMax);
-                       ++read_;
+                       const uint64_t where = users.Of(order, handle);
+                       const bool has_enough = ++read_ > kReadMax || ++its_read > count_;
                        if (where > last && has_enough) end = std::min(end, where);
                        if (where >= end) return false;
                        last = where;
@@ -179,16 +180,71 @@ class SessionScanner {
                        return true;
                      });
     }
+    return next;
+  }
+
+  /// Collects all users of a slot, for kPartOfAll. Returns false if that needs another call.
+  bool Search(const Users& users, uint64_t at, uint64_t& end, Found& found) {
+    constexpr size_t kKeptMin = 3000;  // so that a crowded slot is not read too often
+    const bool is_first_step = read_ == 0;
+    if (search_.order != 0) {
+      end = search_.end;
+      count_ = std::max(count_, kKeptMin);
+    }
+    uint32_t order = std::exchange(search_.order, 0);
+    while (order < UserRefs::kOrders && read_ < kReadMax)
+      order = Collect(users, order, at, end, found);
+    if (order == UserRefs::kOrders) {
+      for (const SlotSearch::Kept& each : std::exchange(search_.kept, {}))
+        if (const auto key = space_.users().FindHandle(ns_, each.user, each.handle, now_))
+          found.push_back({each.position, space_.At(*key)});
+      return true;
+    }
+    if (!is_first_step) return false;  // the next page begins here
+    std::vector<SlotSearch::Kept>& kept = search_.kept;
+    for (const ScanPage::Session& each : found) {
+      const SessionView session = space_.View(*each.entry);
+      kept.push_back({each.position, std::string(session.user), session.handle()});
+    }
+    if (const size_t limit = std::max(count_, kKeptMin); kept.size() > limit) {
+      const auto nth = kept.begin() + static_cast<ptrdiff_t>(limit);
+      std::ranges::nth_element(kept, nth, {}, &SlotSearch::Kept::position);
+      end = std::min(end, std::max(nth->position, at + 1));
+      std::erase_if(kept, [end](const SlotSearch::Kept& each) { return each.position >= end; });
+    }
+    search_.at = at;
+    search_.order = order;
+    search_.end = end;
+    return false;
+  }
+
+  uint64_t ByUser(uint64_t at, uint64_t slot_at) {
+    const auto slot = static_cast<uint16_t>(slot_at >> kSlotShift);
+    const uint64_t seed = space_.hash_seed() % 1021;
+    const Users users = scope_ == ScanScope::kPartOfAll
+                            ? Users{slot, false, 37, slot_at + kUsersAt}
+                            : Users{slot, true, 12, slot_at + 2 * kUsersAt + (seed << kSeedShift)};
+    if (at < users.first || at >= users.end()) at = users.first;
+    uint64_t end = users.end();
+    Found found;
+    if (users.by_order) {
+      const auto order = static_cast<uint32_t>((at - users.first) >> users.handle_bits);
+      const uint32_t next = Collect(users, order, at, end, found);
+      end = std::min(end, users.Start(next));
+    } else if (!Search(users, at, end, found)) {
+      return at;
+    }
     std::ranges::sort(found, {}, &ScanPage::Session::position);
     const uint64_t next = List(found, at, end);
-    return next < first + span ? next : slot_at + (uint64_t{1} << kSlotShift);
+    return next < users.end() ? next : slot_at + (uint64_t{1} << kSlotShift);
   }
 
   const SessionSpace& space_;
   const Namespace& ns_;
   const ScanScope scope_;
-  const size_t count_;
+  size_t count_;
   const TimeMs now_;
+  SlotSearch& search_;
   Found listed_;
   size_t read_ = 0;           // entries
   Found segment_;             // what ByToken has found in the segment that it read last
@@ -198,19 +254,23 @@ class SessionScanner {
 }  // namespace
 
 ScanPage ScanSessions(const SessionSpace& space, std::string_view ns, ScanScope scope,
-                      uint64_t cursor, size_t count, TimeMs now) {
+                      uint64_t cursor, size_t count, TimeMs now, SlotSearch& search) {
   const auto goes_on = [&] {
     return cursor < SessionScanner::kEnd &&
            (scope != ScanScope::kOwnRun ||
             space.Owns(static_cast<uint32_t>(cursor >> SessionScanner::kSlotShift)));
   };
   const Namespace* const found = space.FindNamespace(ns);
-  if (found == nullptr || found->counts.live == 0)
+  const bool is_empty = found == nullptr || found->counts.live == 0;
+  if (is_empty || scope != ScanScope::kPartOfAll) search = {};
+  // The slots before it had no sessions when the search began.
+  if (search.order != 0) cursor = search.at;
+  if (is_empty)
     return {scope == ScanScope::kOwnRun && cursor < SessionScanner::kEnd
                 ? Table::CursorAfterRun(*space.own_slots(), cursor)
                 : 0,
             {}};
-  SessionScanner scanner(space, *found, scope, count, now);
+  SessionScanner scanner(space, *found, scope, count, now, search);
   while (goes_on() && !scanner.is_full()) cursor = scanner.Step(cursor);
   return {cursor < SessionScanner::kEnd ? cursor : 0, scanner.Take()};
 }

@@ -46,13 +46,27 @@ struct ScanPage {
   uint64_t cursor = 0;  // the position at which the next page begins; 0: this is the last one
   std::vector<Session> sessions;
 };
+/// With kPartOfAll, a page needs all sessions of a slot's users. If those are many, they are read
+/// over several calls, and this keeps the first ones by position.
+struct SlotSearch {
+  struct Kept {
+    uint64_t position;
+    std::string user;
+    SessionHandle handle;
+  };
+  uint32_t order = 0;  // of the users at which it continues; 0: no search is under way
+  uint64_t at = 0;     // the positions from `at` to before `end` are kept
+  uint64_t end = 0;
+  std::vector<Kept> kept;
+};
 
 /// About `count` live sessions of a namespace, from the position `cursor` on. A position is below
 /// 2^53, and begins with a slot. That of a user's session depends only on its user and its handle,
 /// so no rotation hides it from a scan. With kOwnRun, this holds only within the user's slot.
-///   cost  O(count). With kPartOfAll, also O(users of a slot)
+///   search  if it is under way afterwards, the page is void: call again with the same arguments
+///   cost    O(count) for each call
 [[nodiscard]] ScanPage ScanSessions(const SessionSpace& space, std::string_view ns, ScanScope scope,
-                                    uint64_t cursor, size_t count, TimeMs now);
+                                    uint64_t cursor, size_t count, TimeMs now, SlotSearch& search);
 
 /// Finds which session of the user a token names. `live` has no value if it names none. A spent
 /// token counts as reuse. If that ends its session (see session.h), `ended` is the session.

@@ -1,6 +1,7 @@
 // SESSION.LIST, SCAN, REVOKE, REVOKEALL, POLICY, NAMESPACES and STATS: many sessions at once.
 
 #include <algorithm>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -174,8 +175,14 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
   if (scope == ScanScope::kOwnRun) TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   if (ctx.suspended()) return {};
   const SessionSpace& space = ctx.keys.sessions();
-  ScanPage page =
-      ScanSessions(space, args[1], scope, static_cast<uint64_t>(cursor), options.count, ctx.now);
+  std::shared_ptr<SlotSearch>& search = ctx.client.wait.Progress<Wait::Call>().search;
+  if (search == nullptr) search = std::make_shared<SlotSearch>();
+  ScanPage page = ScanSessions(space, args[1], scope, static_cast<uint64_t>(cursor), options.count,
+                               ctx.now, *search);
+  if (search->order != 0) {
+    ctx.RetryAfter(1);
+    return {};
+  }
   const bool is_part = scope == ScanScope::kPartOfAll;
   const bool is_first_run = ctx.client.wait.until_ms == kNoDeadline;
   std::erase_if(page.sessions, [&](const ScanPage::Session& each) {

@@ -388,12 +388,10 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
       !AllSupport(*cluster_->topology(), Feature::kSessionTransits))
     return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
-  SessionKey token = KeyOfToken(options_.token);
-  // Slot moves may have put any of the session's tokens in this shard.
-  for (size_t i = 0; i < SpentToken::kMax && sessions.Owns(token.slot()); ++i)
-    if (const auto spent = sessions.SpentAt(token, ctx_.now);
-        spent && ctx_.now < spent->grace_until)
-      token = spent->session;
+  const auto follow = [&](const SessionKey& key) {
+    return sessions.Owns(key.slot()) ? HeirOf(sessions, key, ctx_.now).value_or(key) : key;
+  };
+  SessionKey token = follow(KeyOfToken(options_.token));
   const Namespace* const known = sessions.FindNamespace(ns);
   if (known == nullptr || sessions.users().Count(*known, user, ctx_.now) == 0) return std::nullopt;
   if (!sessions.Owns(token.slot())) {
@@ -410,6 +408,7 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
       return std::nullopt;
     }
     TRY(token, *resolved);
+    token = follow(token);
     if (!sessions.Owns(token.slot())) return std::nullopt;
   }
   const FoundSession found = FindSession(sessions, token, ctx_.now, ns);

@@ -68,8 +68,8 @@ class OtherShards {
   /// Ends the session of an old token that is in its grace, if a slot move has separated the two.
   /// Returns whether it holds the reply for that; the handler must succeed then.
   [[nodiscard]] bool EndSeparated(const ShownToken& token);
-  /// The session of `user` in this shard that the token of EXCEPT names, if that is in its grace
-  /// and a slot move has separated the two. May suspend the command.
+  /// The session of `user` in this shard that the token of EXCEPT names, also across shards if
+  /// it is an old one: see HeirOf. May suspend the command.
   ///   errors  kVerbatim  PARTIAL or CROSSSLOT: the shard of the token cannot be asked
   [[nodiscard]] Result<std::optional<SessionKey>> FindSeparated(std::string_view ns,
                                                                 std::string_view user);

@@ -157,10 +157,10 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
 /// Replies with the session of an old token. Returns false if that is not possible now.
 bool UserAnswers::Resolve(NodeId from, const UserMessage& message) {
   if (!message.destination) return true;
-  if (!rpc_.Owns(message.destination->slot())) return false;
+  if (!rpc_.Owns(message.destination->slot()) || logins_.IsLeaving(*message.destination, 0))
+    return false;
   UserAnswer answer = AnswerTo(message);
-  const auto spent = rpc_.sessions().SpentAt(*message.destination, shard_.now());
-  if (spent && shard_.now() < spent->grace_until) answer.successor = spent->session;
+  answer.successor = HeirOf(rpc_.sessions(), *message.destination, shard_.now());
   Reply(from, answer);
   return true;
 }

@@ -62,7 +62,7 @@ class UserChecks {
   [[nodiscard]] std::shared_ptr<const Evictions> EvictAfter(uint64_t client, LoginOutcome login);
   [[nodiscard]] bool IsEvicting(std::string_view ns, std::string_view user) const;
 
-  /// Asks other shards whether `token` is an old token in its grace. End must follow.
+  /// Asks other shards whether `token` is an old token that has an heir. End must follow.
   ///   returns  the key of its session if so, and otherwise `token`. No value: the client is woken
   ///            when that is known
   ///   errors   PARTIAL: a shard is silent

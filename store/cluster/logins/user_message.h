@@ -24,7 +24,7 @@ struct UserMessage {
     kUnlock = 3,   // the login has ended
     kCount = 4,    // count the user's sessions, and list the least recently seen ones
     kEvict = 5,    // end the sessions with these handles
-    kResolve = 6,  // name the session of the old token `destination`, if that is in its grace
+    kResolve = 6,  // name the session of the old token `destination`: see HeirOf
   };
   Verb verb{};
   uint64_t epoch = 0;   // of the primary that asks

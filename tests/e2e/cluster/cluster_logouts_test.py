@@ -175,6 +175,30 @@ class LogoutsTest(ShardsCase):
         leaving.close()
         wait_for(lambda: not any(self.pipeline(*(f"SESSION.GET {each}" for each in ids))))
 
+    def check_except_spares_a_session_that_is_renewed_into_another_shard(self, ns: str) -> None:
+        old, new = self.id_at(0), self.id_at(1)
+        for way in range(10):
+            self.client.call("SESSION.PUT", ns, old, "ana")
+            renewing = self.send(f"SESSION.ROTATE {old} TO {new}")
+            if way == 0:
+                renewing.read()
+            self.assertEqual(self.client.call("SESSION.REVOKE", ns, "ana", "ALL", "EXCEPT", old), 0)
+            if way != 0:
+                renewing.read()
+            self.assertEqual(self.client.call("SESSION.DESTROY", new), 1)
+            old, new = self.id_at(0), self.id_at(1)
+
+    def check_scan_pages_through_a_crowded_slot(self, ns: str) -> None:
+        self.client.call("SESSION.PUT", ns, self.id_at(0), "{shop}0")
+        self.client.call("SESSION.PUT", ns, self.id_at(1), "{shop}1")
+        for first in range(2, 12_002, 1000):
+            self.pipeline(*(f"SESSION.CREATE {ns} {{shop}}{n}" for n in range(first, first + 1000)))
+        cursor, users = None, []
+        while cursor != b"0":
+            cursor, page = self.client.call("SESSION.SCAN", ns, "CURSOR", cursor or 0)
+            users += [session[1] for session in page]
+        self.assertEqual((len(users), len(set(users))), (12_002, 12_002))
+
     def check_refused_login_evicts_nothing(self, ns: str) -> None:
         user, device, visitor, taken = (self.id_at(node) for node in (0, 0, 0, 1))
         self.client.call("SESSION.POLICY", ns, "SET", "max", 1)
