@@ -151,7 +151,8 @@ class Rights:
 
     def dry_run(self, words: Words) -> None:
         """Also asks about the copy that each server has made from our description of the user."""
-        if is_unclear(words):
+        # Unlike Redis, we keep an account with only some keys from flushing the others' scripts.
+        if is_unclear(words) or [word.lower() for word in words[:2]] == [b"script", b"flush"]:
             return
         verdict = self.same(self.admin, [b"ACL", b"DRYRUN", USER, *words], self.verdict)
         copied = [b"ACL", b"DRYRUN", COPY, *words]

@@ -11,8 +11,8 @@ from on_disk import wait_for
 from resp import ReplyError
 from slow import slow
 
-# Matching a pattern is a single step for Lua, so this script never lets the loop run.
-ENDLESS = "return string.find(string.rep('a', 10000), '.-.-.-.-b')"
+# A library call is a single step for Lua, so this script does not let the loop run for a minute.
+ENDLESS = "table.insert({}, -2147483647, 1)"
 
 
 class BusyTest(ClusterCase):
