@@ -74,7 +74,8 @@ class StoreCase:
 
     def setUp(self):
         self.client = redis.from_url(f"redis://127.0.0.1:{self.tap.port}", decode_responses=True)
-        self.addCleanup(self.client.connection_pool.disconnect)
+        # A watcher's thread may still use a connection, which redis-py cannot close from here.
+        self.addCleanup(self.client.connection_pool.disconnect, inuse_connections=False)
 
     def policy(self, *words):
         self.client.execute_command("SESSION.POLICY", self._testMethodName, "SET", *words)

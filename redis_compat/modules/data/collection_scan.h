@@ -13,16 +13,14 @@ namespace cloakroom {
 /// visited, or the scan is over. As in Redis, the number of steps is bounded as well, so that a
 /// sparse table does not hold up other clients. Then it writes the reply up to the next cursor.
 ///   scan_once  scans a step of the entry from a cursor, and returns the next one. It calls its
-///   third
-///              argument with the name of each element, and keeps those for which that is true
+///              third argument with each element's name, and keeps those for which that is true
 ///   returns    the options
 template <typename ScanOnce>
 Result<ScanOptions> ScanCollection(CommandContext& ctx, Args args, ValueType type, Scanned scanned,
                                    Reply& reply, ScanOnce&& scan_once) {
   TRY(uint64_t cursor, ParseScanCursor(args[2]));
   TRY(const Entry* const entry, ctx.FindForRead(ctx.Ref(args[1]), type));
-  TRY(const ScanOptions options,
-      ParseScanOptions(args, entry == nullptr ? args.size() : 3, scanned));
+  TRY(ScanOptions options, ParseScanOptions(args, entry == nullptr ? args.size() : 3, scanned));
   // A collection that is not a table is scanned whole, whatever the cursor.
   if (entry == nullptr || (entry->encoding() == Encoding::kTable && cursor >= kScanCursorEnd)) {
     cursor = 0;

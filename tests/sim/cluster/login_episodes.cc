@@ -142,9 +142,9 @@ void ScanWhileRotating(Episode& episode) {
   episode.UseFreshNamespace();
   Words ids;
   std::vector<Words> logins;
-  for (int i = 0; i < 3; ++i)
-    logins.push_back({"SESSION.PUT", episode.ns, ids.emplace_back(episode.NewId()),
-                      episode.user + std::to_string(i)});
+  for (const char* suffix : {"0", "1", "2"})
+    logins.push_back(
+        {"SESSION.PUT", episode.ns, ids.emplace_back(episode.NewId()), episode.user + suffix});
   if (!episode.Prepare(logins)) return;
   Words words = {"SESSION.SCAN", episode.ns, "COUNT", "1", "CURSOR", "0"};
   std::set<std::string> handles;
