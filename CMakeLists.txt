@@ -115,13 +115,13 @@ file(GLOB_RECURSE server_files CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} 
 # The units start in this order, which keeps two cores busy until the end. The first one does not
 # wait for the precompiled headers.
 set(frequent "modules/(data|rows|sessions|server/(connection|pubsub|scripting|transactions))")
-cloakroom_unit(store control cold "(cluster/failover|merge|restore)/")
+cloakroom_unit(store control cold "(cluster/failover|cluster/node|merge|restore)/")
 set_target_properties(store_control PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 cloakroom_unit(store core hot
-               "(base|cluster/ring|collections|keyspace|op|sessions|shard|table|types|uv|wal)/")
+               "(base|cluster/ring|collections|keyspace|op|operations|sessions|shard|table|uv|wal)/")
 cloakroom_unit(store files_and_nodes warm ".")
-cloakroom_unit(server control cold "(admin|cluster|config|jobs|migrate|modules)/" "${frequent}")
-cloakroom_unit(server requests hot "(acl|clients|command|dispatch|resp|tracking)/")
+cloakroom_unit(server control cold "(cluster|config|http|jobs|migrate|modules)/" "${frequent}")
+cloakroom_unit(server requests hot "(acl|command|connections|dispatch|resp|routing|tracking)/")
 cloakroom_unit(server commands hot "${frequent}")
 cloakroom_unit(server services warm ".*/")
 cloakroom_unit(server process cold ".")

@@ -43,7 +43,8 @@ function(cloakroom_precompiled name)
   set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
   target_link_libraries(${name} PRIVATE cloakroom_dependencies)
   set(own base/log.h cluster/topology/topology.h env/disk.h env/network.h env/random.h
-      env/scheduler.h image/image_encoder.h keyspace/keyspace_load.h shard/shard.h wal/wal_recovery.h)
+      env/scheduler.h keyspace/keyspace_load.h shard/shard.h snapshot/image_encoder.h
+      wal/wal_recovery.h)
   list(TRANSFORM own PREPEND ${PROJECT_SOURCE_DIR}/store/)
   target_precompile_headers(${name} PRIVATE
     <algorithm> <array> <charconv> <chrono> <deque> <functional> <map> <memory> <optional> <set>

@@ -1,60 +1,11 @@
-# The library, for programs of others too: it needs nothing of the server, and throws as they do.
-find_package(PkgConfig REQUIRED)
-pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
-find_package(OpenSSL 3 REQUIRED)
-if(NOT TARGET fmt::fmt)
-  find_package(fmt REQUIRED)
-endif()
-if(NOT TARGET tl::expected)
-  find_package(tl-expected REQUIRED)
-endif()
-add_library(cloakroom_client STATIC
-            dialer.cc link.cc row_client.cc session_client.cc reply_parsers.cc tls_socket.cc)
-# The session and row clients have names that the store has too, so cloakroom-cli must not link them.
-set_source_files_properties(dialer.cc link.cc tls_socket.cc PROPERTIES UNITY_GROUP link)
-set_source_files_properties(row_client.cc session_client.cc reply_parsers.cc
-                            PROPERTIES UNITY_GROUP clients)
-add_library(cloakroom::client ALIAS cloakroom_client)
-target_compile_features(cloakroom_client PUBLIC cxx_std_20)
-target_compile_options(cloakroom_client PRIVATE -fexceptions -frtti)
-set_target_properties(cloakroom_client PROPERTIES
-                      POSITION_INDEPENDENT_CODE ON CXX_EXTENSIONS OFF EXPORT_NAME client
-                      UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
-target_include_directories(cloakroom_client PUBLIC
-                           $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>
-                           $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/cloakroom>)
-target_link_libraries(cloakroom_client PUBLIC PkgConfig::HIREDIS tl::expected
-                                       PRIVATE fmt::fmt OpenSSL::SSL)
-
-if(CLOAKROOM_INSTALL)
-  set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME client)
-  install(TARGETS cloakroom_client EXPORT Cloakroom)
-  foreach(header client/link.h client/row_client.h client/session_client.h
-                 store/base/result_type.h store/base/time.h)
-    get_filename_component(folder ${header} DIRECTORY)
-    install(FILES ${PROJECT_SOURCE_DIR}/${header}
-            DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/cloakroom/${folder})
-  endforeach()
-  set(package_folder ${CMAKE_INSTALL_LIBDIR}/cmake/Cloakroom)
-  include(CMakePackageConfigHelpers)
-  write_basic_package_version_file(CloakroomConfigVersion.cmake COMPATIBILITY SameMajorVersion)
-  install(EXPORT Cloakroom NAMESPACE cloakroom:: DESTINATION ${package_folder}
-          FILE CloakroomTargets.cmake)
-  install(FILES CloakroomConfig.cmake ${CMAKE_CURRENT_BINARY_DIR}/CloakroomConfigVersion.cmake
-          DESTINATION ${package_folder})
-  file(RELATIVE_PATH up_to_prefix /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
-  configure_file(cloakroom-client.pc.in cloakroom-client.pc @ONLY)
-  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/cloakroom-client.pc
-          DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
-endif()
-
+add_subdirectory(cpp)
 if(NOT CLOAKROOM_SERVER)
   return()
 endif()
 
 # The work of `cloakroom-cli table` and `copy-in`, which go through millions of rows.
 find_library(CSV csv REQUIRED)
-file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc cli/copy_in/*.cc)
+file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc cli/table/file/*.cc cli/copy_in/*.cc)
 cloakroom_library(cloakroom_tables server ${tables})
 # What is not inlined, the linker takes from the unoptimized rest of the tool.
 target_compile_options(cloakroom_tables PRIVATE ${warm} ${server_options}
@@ -64,13 +15,13 @@ target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_server 
 # The prompt, the web console and backups.
 include(cli/console/pages.cmake)
 find_library(EDIT edit REQUIRED)
-file(GLOB parts CONFIGURE_DEPENDS cli/backup/*.cc cli/console/*.cc cli/talk/*.cc cli/words/*.cc)
+file(GLOB parts CONFIGURE_DEPENDS cli/backup/*.cc cli/console/*.cc cli/format/*.cc cli/shell/*.cc)
 cloakroom_library(cloakroom_tool server ${parts} ${console_pages})
 target_compile_options(cloakroom_tool PRIVATE ${cold} ${server_options})
 target_link_libraries(cloakroom_tool PUBLIC cloakroom_tables PRIVATE ${EDIT})
 
 # The rest of the tool mostly waits for servers, so it is not optimized. CLI11 throws.
-file(GLOB tool CONFIGURE_DEPENDS cli/*.cc)
+file(GLOB tool CONFIGURE_DEPENDS cli/*.cc cli/cluster/*.cc cli/commands/*.cc cli/ring/*.cc)
 add_executable(cloakroom-cli ${tool})
 target_compile_options(cloakroom-cli PRIVATE -fexceptions -O0)
 target_link_libraries(cloakroom-cli PRIVATE cloakroom_tool cloakroom_commit CLI11::CLI11)

@@ -7,12 +7,12 @@
 #include "redis_compat/merge_backups.h"
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
-#include "store/image/image_files.h"
 #include "store/persistence/clock_file.h"
 #include "store/persistence/read_state.h"
 #include "store/rdb/dump_scan.h"
 #include "store/sessions/session_space.h"
 #include "store/shard/store_clock.h"
+#include "store/snapshot/image_files.h"
 #include "store/wal/wal_recovery.h"
 
 namespace cloakroom {

@@ -16,9 +16,9 @@
 #include "redis_compat/migrate/aof_files.h"
 #include "store/base/log.h"
 #include "store/cluster/topology/vote_file.h"
-#include "store/image/image_files.h"
-#include "store/image/recovery.h"
 #include "store/rdb/dump_file.h"
+#include "store/snapshot/image_files.h"
+#include "store/snapshot/recovery.h"
 
 namespace cloakroom {
 namespace {

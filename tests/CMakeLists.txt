@@ -37,7 +37,7 @@ function(cloakroom_simulations part)
   target_link_libraries(${part}_simulations PUBLIC cloakroom_support cloakroom_server)
 endfunction()
 cloakroom_simulations(store sim/*.cc sim/failover/*.cc)
-cloakroom_simulations(server sim/cluster/*.cc sim/replication/*.cc)
+cloakroom_simulations(server sim/cluster/*.cc sim/cluster/workloads/*.cc sim/replication/*.cc)
 target_link_libraries(server_simulations PUBLIC store_simulations)
 
 # The code of tests is not optimized, because they take far longer to compile than to run.
@@ -125,16 +125,16 @@ endfunction()
 cloakroom_unit_tests(store store "cluster|persistence|replication|tls" ".*")
 cloakroom_unit_tests(server redis_compat ".*")
 cloakroom_link_first(server_test cloakroom_server)
-set_property(TEST store/cluster store/collections store/image store/keyspace store/rdb
-             store/replication store/sessions store/tls store/types redis_compat/migrate
+set_property(TEST store/cluster store/collections store/snapshot store/keyspace store/rdb
+             store/replication store/sessions store/tls store/operations redis_compat/migrate
              redis_compat/resp APPEND PROPERTY LABELS seeded)
 cloakroom_test(table_test store "unit;seeded;for:store/table" unit/store/table/*.cc)
 target_compile_options(table_test PRIVATE -O1)  # its own loops take most of its time
 set_target_properties(table_test PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 cloakroom_test(contract_test store "unit;for:store/env;for:store/uv" contract/*.cc)
 cloakroom_test(client_test client "unit;for:client;for:client/cli" unit/client/*.cc
-               ../client/cli/cluster_report.cc ../client/cli/ring_draw.cc
-               ../client/cli/ring_simulate.cc ../client/cli/sharding.cc)
+               ../client/cli/cluster/cluster_report.cc ../client/cli/ring/ring_draw.cc
+               ../client/cli/ring/ring_simulate.cc ../client/cli/ring/sharding.cc)
 target_link_libraries(client_test PRIVATE cloakroom_tool)
 cloakroom_test(cli_test tool "unit;for:client/cli" unit/cli/*.cc)
 if(CLOAKROOM_BENCH)
@@ -143,7 +143,7 @@ if(CLOAKROOM_BENCH)
 endif()
 
 cloakroom_test(linearizability_test store "unit;sim" sim/linearizability_test.cc)
-foreach(part wal image)
+foreach(part wal snapshot)
   cloakroom_test(${part}_sim_test store "unit;sim;seeded;for:store/${part}" sim/${part}_sim_test.cc)
 endforeach()
 foreach(part topology shard)
@@ -174,12 +174,12 @@ cloakroom_test_program(sim store sim/replication/sim.cc)
 target_link_libraries(sim PRIVATE server_simulations)
 
 if(CLOAKROOM_PLANTED)
-  foreach(part wal image store topology shard lease replication)
+  foreach(part wal snapshot store topology shard lease replication)
     cloakroom_test(${part}_planted_test store "sim;planted" sim/${part}_planted_test.cc)
   endforeach()
   cloakroom_test(cluster_planted_test store "sim;planted" sim/cluster/planted_test.cc)
   cloakroom_test(rules_planted_test store planted sim/rules_planted_test.cc
-                 unit/store/cluster/failover/*.cc unit/store/types/*_login_test.cc)
+                 unit/store/cluster/failover/*.cc unit/store/operations/sessions/*_login_test.cc)
 endif()
 if(CLOAKROOM_SANITIZE STREQUAL thread)  # saves compiling the rest of store_test
   cloakroom_test(uv_test store threads unit/store/uv/*.cc)

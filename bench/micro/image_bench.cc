@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "store/base/check.h"
-#include "store/image/image_loader.h"
-#include "store/image/image_writer.h"
 #include "store/op/write_batch.h"
-#include "store/types/session.h"
+#include "store/operations/sessions/session.h"
+#include "store/snapshot/image_loader.h"
+#include "store/snapshot/image_writer.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_disk.h"

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/cli/sharding.h"
+#include "client/cli/ring/sharding.h"
 #include "store/base/check.h"
 #include "store/cluster/ring/hash_ring.h"
 #include "store/cluster/ring/rebalance_plan.h"

@@ -5,12 +5,12 @@
 #include <vector>
 
 #include "store/base/check.h"
-#include "store/sessions/session_value.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/user.h"
+#include "store/sessions/value/session_value.h"
 #include "store/shard/shard.h"
-#include "store/types/policy.h"
-#include "store/types/session.h"
-#include "store/types/token.h"
-#include "store/types/user.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "redis_compat/modules/all_modules.h"
-#include "store/base/glob.h"
+#include "store/base/text/glob.h"
 #include "tests/support/harness.h"
 
 namespace cloakroom {

@@ -9,7 +9,7 @@
 
 #include "redis_compat/command/client_state.h"
 #include "store/base/format.h"
-#include "store/base/text_lines.h"
+#include "store/base/text/text_lines.h"
 
 namespace cloakroom {
 namespace {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "redis_compat/command/registry.h"
-#include "store/base/glob.h"
 #include "store/base/result.h"
+#include "store/base/text/glob.h"
 
 namespace cloakroom {
 

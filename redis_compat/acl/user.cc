@@ -9,7 +9,7 @@
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/edit_distance.h"
 #include "store/base/format.h"
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 
 namespace cloakroom {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/tls_settings.h"

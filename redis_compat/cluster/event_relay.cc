@@ -1,6 +1,6 @@
 #include "redis_compat/cluster/event_relay.h"
 
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "store/base/coding.h"
 #include "store/cluster/topology/features.h"
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "redis_compat/command/cluster_health.h"
+#include "redis_compat/command/cluster/cluster_health.h"
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
 #include "store/cluster/failover/attendance.h"

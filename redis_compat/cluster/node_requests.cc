@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/command/cluster_names.h"
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "store/base/coding.h"
 #include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/placement.h"

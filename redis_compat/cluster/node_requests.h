@@ -7,12 +7,12 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/cluster/admission.h"
 #include "redis_compat/cluster/cluster_jobs.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "store/cluster/failover/cluster_member.h"
 #include "store/cluster/failover/memory_survey.h"
 #include "store/cluster/links/node_links.h"
+#include "store/cluster/node/admission.h"
 #include "store/replication/cluster_replica.h"
 
 namespace cloakroom {

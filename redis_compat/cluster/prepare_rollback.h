@@ -3,7 +3,7 @@
 #include "redis_compat/config/settings.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
-#include "store/image/recover_until.h"
+#include "store/snapshot/recover_until.h"
 
 namespace cloakroom {
 

@@ -13,8 +13,8 @@
 
 #include "redis_compat/cluster/script_library.h"
 #include "redis_compat/cluster/script_message.h"
+#include "redis_compat/command/cluster/shared_scripts.h"
 #include "redis_compat/command/job_table.h"
-#include "redis_compat/command/shared_scripts.h"
 #include "store/cluster/topology/node_message.h"
 #include "store/cluster/topology/topology.h"
 #include "store/env/clock.h"

@@ -4,7 +4,7 @@
 
 #include "store/base/check.h"
 #include "store/base/format.h"
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 
 namespace cloakroom {
 namespace {

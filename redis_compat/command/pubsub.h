@@ -13,7 +13,7 @@
 
 #include "redis_compat/command/client_state.h"
 #include "store/base/function_ref.h"
-#include "store/base/glob.h"
+#include "store/base/text/glob.h"
 #include "store/keyspace/keyspace.h"
 
 namespace cloakroom {

@@ -7,7 +7,7 @@
 #include <cstring>
 
 #include "redis_compat/config/config_file.h"
-#include "store/base/text_lines.h"
+#include "store/base/text/text_lines.h"
 
 namespace cloakroom {
 namespace {

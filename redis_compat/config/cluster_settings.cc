@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/config/tls_settings.h"
 
 namespace cloakroom {

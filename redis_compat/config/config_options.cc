@@ -8,7 +8,7 @@
 #include <type_traits>
 
 #include "redis_compat/command/args.h"
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 
 namespace cloakroom {
 namespace {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "redis_compat/config/settings.h"
-#include "store/base/memory_size.h"
 #include "store/base/result.h"
+#include "store/base/text/memory_size.h"
 
 namespace cloakroom {
 

@@ -12,7 +12,7 @@
 #include "redis_compat/config/foreign_options.h"
 #include "redis_compat/config/renamed_commands.h"
 #include "store/base/format.h"
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 
 namespace cloakroom {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "store/base/text_lines.h"
+#include "store/base/text/text_lines.h"
 
 namespace cloakroom {
 

@@ -10,11 +10,11 @@
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/key_events.h"
 #include "redis_compat/config/config_options.h"
-#include "redis_compat/migrate/redis_url.h"
+#include "redis_compat/resp/redis_url.h"
 #include "store/base/format.h"
-#include "store/base/host_name.h"
-#include "store/base/memory_size.h"
 #include "store/base/number.h"
+#include "store/base/text/host_name.h"
+#include "store/base/text/memory_size.h"
 
 namespace cloakroom {
 namespace {

@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/migrate/redis_url.h"
+#include "redis_compat/resp/redis_url.h"
 
 namespace cloakroom {
 namespace {

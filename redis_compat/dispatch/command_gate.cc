@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "redis_compat/dispatch/unknown_command.h"
 #include "store/cluster/rows/shard_rows.h"

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/command_trace.h"
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/command/secret_words.h"

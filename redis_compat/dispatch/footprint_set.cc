@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "redis_compat/command/shared_scripts.h"
+#include "redis_compat/command/cluster/shared_scripts.h"
 
 namespace cloakroom {
 namespace {

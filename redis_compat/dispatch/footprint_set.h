@@ -4,8 +4,8 @@
 #include <optional>
 #include <vector>
 
-#include "redis_compat/command/footprint.h"
 #include "redis_compat/command/registry.h"
+#include "redis_compat/routing/footprint.h"
 
 namespace cloakroom {
 

@@ -5,7 +5,7 @@
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/logout_quota.h"
+#include "store/operations/sessions/logout_quota.h"
 
 namespace cloakroom {
 

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/dispatch/footprint_set.h"
 #include "store/base/hash.h"
 

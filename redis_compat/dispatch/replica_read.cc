@@ -1,12 +1,12 @@
 #include "redis_compat/dispatch/replica_read.h"
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/keyspace/restore_mark.h"
+#include "store/operations/sessions/session_rules.h"
 #include "store/shard/shard.h"
-#include "store/types/session_rules.h"
 
 namespace cloakroom {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/dispatch/redirection.h"
 #include "store/base/check.h"

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "store/base/coding.h"
 #include "store/base/hash.h"
 #include "store/base/number.h"

@@ -12,7 +12,7 @@
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/registry.h"
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/dispatch/slot_rule.h"
+#include "redis_compat/routing/slot_rule.h"
 #include "store/base/function_ref.h"
 
 namespace cloakroom {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/clients/connection.h"
-#include "redis_compat/clients/turn.h"
+#include "redis_compat/connections/connection.h"
+#include "redis_compat/connections/turn.h"
 #include "redis_compat/forwarding/gathering.h"
 #include "redis_compat/forwarding/primaries.h"
 #include "redis_compat/forwarding/slot_router.h"

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/command_text.h"
 
 namespace cloakroom {
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <vector>
 
-#include "redis_compat/clients/connection.h"
+#include "redis_compat/connections/connection.h"
 #include "redis_compat/dispatch/footprint_set.h"
 #include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/primary_channel.h"

@@ -5,7 +5,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "redis_compat/clients/server_env.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/forwarding/gatherer.h"
 
 namespace cloakroom {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/clients/output_buffer.h"
+#include "redis_compat/connections/buffers/output_buffer.h"
 #include "store/base/function_ref.h"
 
 namespace cloakroom {

@@ -4,8 +4,8 @@
 #include <functional>
 #include <utility>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/shared_scripts.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/shared_scripts.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/late_revocation.h"
 #include "redis_compat/dispatch/redirection.h"

@@ -5,13 +5,13 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/clients/client_greeting.h"
-#include "redis_compat/clients/connection.h"
-#include "redis_compat/clients/forwarder.h"
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/turn.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
+#include "redis_compat/connections/client_greeting.h"
+#include "redis_compat/connections/connection.h"
+#include "redis_compat/connections/forwarder.h"
+#include "redis_compat/connections/server_env.h"
+#include "redis_compat/connections/turn.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/forwarding/client_routes.h"
 #include "redis_compat/forwarding/primaries.h"

@@ -7,9 +7,9 @@
 #include <set>
 #include <utility>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/shared_scripts.h"
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/shared_scripts.h"
+#include "redis_compat/resp/command_text.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/session_transits.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
 

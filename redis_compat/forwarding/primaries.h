@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/clients/client_greeting.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/connections/client_greeting.h"
 #include "redis_compat/forwarding/loopback.h"
 #include "redis_compat/forwarding/slot_router.h"
 #include "store/env/clock.h"

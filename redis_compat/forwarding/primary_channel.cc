@@ -8,7 +8,7 @@
 
 #include "redis_compat/acl/user.h"
 #include "redis_compat/command/blocking.h"
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/command_text.h"
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/log.h"

@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/clients/client_greeting.h"
-#include "redis_compat/clients/connection.h"
 #include "redis_compat/command/registry.h"
+#include "redis_compat/connections/client_greeting.h"
+#include "redis_compat/connections/connection.h"
 #include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/channel_tracking.h"
 #include "redis_compat/forwarding/forwarded_requests.h"

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/clients/connection.h"
+#include "redis_compat/connections/connection.h"
 #include "redis_compat/forwarding/channel_context.h"
 #include "redis_compat/forwarding/forwarded_requests.h"
 #include "redis_compat/forwarding/gathering.h"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "redis_compat/command/registry.h"
-#include "redis_compat/dispatch/slot_rule.h"
+#include "redis_compat/routing/slot_rule.h"
 #include "store/base/position.h"
 #include "store/cluster/ring/slot_map.h"
 #include "store/cluster/topology/topology.h"

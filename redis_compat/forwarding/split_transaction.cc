@@ -7,10 +7,10 @@
 #include <map>
 #include <utility>
 
-#include "redis_compat/dispatch/slot_rule.h"
 #include "redis_compat/forwarding/transaction_plan.h"
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/command_text.h"
 #include "redis_compat/resp/reply_reader.h"
+#include "redis_compat/routing/slot_rule.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 

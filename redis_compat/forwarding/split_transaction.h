@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/command/footprint.h"
 #include "redis_compat/command/multi_queue.h"
 #include "redis_compat/forwarding/gathering.h"
 #include "redis_compat/forwarding/slot_router.h"
+#include "redis_compat/routing/footprint.h"
 #include "store/base/function_ref.h"
 
 namespace cloakroom {

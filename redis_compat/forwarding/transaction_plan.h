@@ -6,8 +6,8 @@
 
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/dispatch/footprint_set.h"
-#include "redis_compat/dispatch/slot_rule.h"
 #include "redis_compat/forwarding/slot_router.h"
+#include "redis_compat/routing/slot_rule.h"
 #include "store/base/function_ref.h"
 
 namespace cloakroom {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "store/base/dated_name.h"
 #include "store/base/result.h"
+#include "store/base/text/dated_name.h"
 #include "store/env/disk.h"
 
 namespace cloakroom {

@@ -4,9 +4,9 @@
 
 #include <utility>
 
-#include "redis_compat/clients/server_tls.h"
 #include "redis_compat/config/tls_settings.h"
-#include "redis_compat/migrate/redis_url.h"
+#include "redis_compat/connections/listening/server_tls.h"
+#include "redis_compat/resp/redis_url.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/cluster/topology/features.h"

@@ -8,11 +8,11 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/waiters.h"
 #include "redis_compat/command/copy_status.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
+#include "redis_compat/connections/server_env.h"
+#include "redis_compat/connections/waiters.h"
 #include "redis_compat/migrate/copy_out/copier_link.h"
 #include "store/base/result.h"
 #include "store/cluster/topology/topology.h"

@@ -5,10 +5,10 @@
 #include <memory>
 #include <string>
 
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/waiters.h"
 #include "redis_compat/command/job_table.h"
 #include "redis_compat/config/settings.h"
+#include "redis_compat/connections/server_env.h"
+#include "redis_compat/connections/waiters.h"
 #include "store/base/result.h"
 #include "store/persistence/dump_job.h"
 #include "store/persistence/persistence.h"

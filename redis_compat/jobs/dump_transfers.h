@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/clients/connection.h"
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/turn.h"
 #include "redis_compat/config/settings.h"
+#include "redis_compat/connections/connection.h"
+#include "redis_compat/connections/server_env.h"
+#include "redis_compat/connections/turn.h"
 #include "store/persistence/dump_job.h"
 #include "store/persistence/persistence.h"
 #include "store/shard/shard.h"

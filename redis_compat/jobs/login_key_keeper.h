@@ -1,6 +1,6 @@
 #pragma once
 
-#include "redis_compat/clients/server_env.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "store/persistence/persistence.h"
 #include "store/shard/shard.h"

@@ -5,8 +5,8 @@
 #include <functional>
 #include <optional>
 
-#include "redis_compat/clients/turn.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/connections/turn.h"
 #include "store/env/process.h"
 #include "store/persistence/persistence.h"
 #include "store/replication/replication.h"

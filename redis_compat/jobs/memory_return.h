@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "redis_compat/clients/loop_meter.h"
+#include "redis_compat/connections/loop_meter.h"
 #include "store/base/time.h"
 #include "store/env/clock.h"
 #include "store/env/process.h"

@@ -3,7 +3,7 @@
 #include <string_view>
 #include <utility>
 
-#include "redis_compat/clients/server_tls.h"
+#include "redis_compat/connections/listening/server_tls.h"
 
 namespace cloakroom {
 namespace {

@@ -1,7 +1,7 @@
 #pragma once
 
-#include "redis_compat/clients/server_env.h"
 #include "redis_compat/config/settings.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/migrate/follower_link.h"
 #include "redis_compat/migrate/shard_target.h"

@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "redis_compat/command/backup_state.h"
+#include "redis_compat/command/cluster/backup_state.h"
 #include "redis_compat/jobs/backup_path.h"
 #include "store/base/check.h"
-#include "store/base/dated_name.h"
+#include "store/base/text/dated_name.h"
 #include "store/cluster/topology/features.h"
 
 namespace cloakroom {

@@ -8,15 +8,15 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/waiters.h"
 #include "redis_compat/command/job_table.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
+#include "redis_compat/connections/server_env.h"
+#include "redis_compat/connections/waiters.h"
+#include "redis_compat/jobs/backup/snapshots.h"
 #include "redis_compat/jobs/backup_rotation.h"
 #include "redis_compat/jobs/dump_saves.h"
 #include "redis_compat/jobs/dump_transfers.h"
-#include "redis_compat/jobs/snapshot/snapshots.h"
 #include "redis_compat/jobs/upkeep_slices.h"
 #include "store/base/result.h"
 #include "store/persistence/digest_job.h"

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "redis_compat/clients/loop_meter.h"
+#include "redis_compat/connections/loop_meter.h"
 #include "redis_compat/jobs/upkeep_slices.h"
 #include "store/base/time.h"
 #include "store/env/clock.h"

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "redis_compat/clients/loop_meter.h"
+#include "redis_compat/connections/loop_meter.h"
 #include "store/base/function_ref.h"
 #include "store/env/clock.h"
 

@@ -12,8 +12,8 @@
 #include "redis_compat/migrate/sync_payload.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
-#include "store/image/state_import.h"
 #include "store/shard/shard.h"
+#include "store/snapshot/state_import.h"
 
 namespace cloakroom {
 

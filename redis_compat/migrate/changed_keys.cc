@@ -6,7 +6,7 @@
 #include "redis_compat/migrate/unsupported_commands.h"
 #include "store/base/log.h"
 #include "store/base/number.h"
-#include "store/base/shown_text.h"
+#include "store/base/text/shown_text.h"
 
 namespace cloakroom {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "store/base/log.h"
 #include "store/base/number.h"
-#include "store/base/shown_text.h"
+#include "store/base/text/shown_text.h"
 
 namespace cloakroom {
 namespace {

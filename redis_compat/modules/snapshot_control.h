@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/job_table.h"
 
 namespace cloakroom {

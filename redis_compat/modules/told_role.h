@@ -1,7 +1,7 @@
 #pragma once
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 

@@ -9,7 +9,7 @@
 #include "redis_compat/script/sha1_text.h"
 #include "store/base/clear_buffer.h"
 #include "store/base/put.h"
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 
 namespace cloakroom {
 namespace {

@@ -8,10 +8,10 @@
 #include <string_view>
 
 #include "redis_compat/acl/accounts.h"
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/server/failed_logins.h"
 #include "store/base/result.h"

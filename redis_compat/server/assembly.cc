@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/server_tls.h"
 #include "redis_compat/cluster/cluster_node.h"
+#include "redis_compat/connections/listening/server_tls.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/server/server_setup.h"
 #include "store/cluster/topology/vote_file.h"
 #include "store/persistence/persistence.h"

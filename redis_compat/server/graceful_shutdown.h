@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "redis_compat/clients/clients.h"
+#include "redis_compat/connections/clients.h"
 #include "store/env/clock.h"
 #include "store/persistence/persistence.h"
 

@@ -2,16 +2,16 @@
 
 #include <algorithm>
 
-#include "redis_compat/clients/file_limit.h"
 #include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/command/args.h"
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/key_events.h"
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/config_file.h"
 #include "redis_compat/config/config_rewrite.h"
 #include "redis_compat/config/tls_settings.h"
+#include "redis_compat/connections/listening/file_limit.h"
 #include "redis_compat/server/account_keeper.h"
 #include "redis_compat/server/server_replication.h"
 #include "store/base/log.h"

@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/clients/listeners.h"
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/server_tls.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
+#include "redis_compat/connections/listening/listeners.h"
+#include "redis_compat/connections/listening/server_tls.h"
+#include "redis_compat/connections/server_env.h"
 #include "store/base/result.h"
 
 namespace cloakroom {

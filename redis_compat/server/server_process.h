@@ -6,12 +6,12 @@
 #include <string_view>
 
 #include "redis_compat/acl/denial_log.h"
-#include "redis_compat/clients/clients.h"
-#include "redis_compat/clients/loop_meter.h"
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/turn.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
+#include "redis_compat/connections/clients.h"
+#include "redis_compat/connections/loop_meter.h"
+#include "redis_compat/connections/server_env.h"
+#include "redis_compat/connections/turn.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/jobs/memory_meter.h"
 #include "redis_compat/jobs/saves.h"

@@ -8,13 +8,13 @@
 #include <string_view>
 
 #include "redis_compat/acl/accounts.h"
-#include "redis_compat/clients/clients.h"
-#include "redis_compat/clients/server_env.h"
-#include "redis_compat/clients/turn.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/pubsub.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
+#include "redis_compat/connections/clients.h"
+#include "redis_compat/connections/server_env.h"
+#include "redis_compat/connections/turn.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/jobs/copy_out_jobs.h"
 #include "redis_compat/jobs/redis_primary.h"

@@ -6,12 +6,12 @@
 #include <cstdlib>
 #include <utility>
 
-#include "redis_compat/clients/server_tls.h"
 #include "redis_compat/cluster/cluster_node.h"
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
+#include "redis_compat/connections/listening/server_tls.h"
 #include "store/base/format.h"
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 
 namespace cloakroom {
 namespace {

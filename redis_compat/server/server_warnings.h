@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "redis_compat/acl/accounts.h"
-#include "redis_compat/clients/connection.h"
-#include "redis_compat/clients/server_env.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
+#include "redis_compat/connections/connection.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/jobs/copy_out_jobs.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/server_control.h"
 #include "store/keyspace/databases.h"
 #include "store/sessions/session_space.h"

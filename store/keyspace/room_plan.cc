@@ -13,8 +13,8 @@
 #include "store/keyspace/key_positions.h"
 #include "store/op/op_databases.h"
 #include "store/op/session_op.h"
-#include "store/sessions/session_draft.h"
 #include "store/sessions/session_space.h"
+#include "store/sessions/value/session_draft.h"
 
 namespace cloakroom {
 namespace {

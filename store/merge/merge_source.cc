@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "store/cluster/topology/vote_file.h"
-#include "store/image/image_loader.h"
 #include "store/merge/merge_dumps.h"
 #include "store/persistence/read_state.h"
 #include "store/persistence/state_directory.h"
 #include "store/rdb/dump_file.h"
+#include "store/snapshot/image_loader.h"
 #include "store/wal/wal_segment.h"
 
 namespace cloakroom {

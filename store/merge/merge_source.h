@@ -9,9 +9,9 @@
 #include "store/base/slot_set.h"
 #include "store/cluster/topology/topology_document.h"
 #include "store/env/disk.h"
-#include "store/image/image_format.h"
-#include "store/image/recover_until.h"
 #include "store/keyspace/keyspace.h"
+#include "store/snapshot/image_format.h"
+#include "store/snapshot/recover_until.h"
 
 namespace cloakroom {
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "store/types/far_login.h"
-#include "store/types/logout_quota.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/logout_quota.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

@@ -9,11 +9,11 @@
 #include "store/cluster/slots/slot_sender.h"
 #include "store/cluster/slots/take_state_op.h"
 #include "store/cluster/topology/recovery_settings.h"
-#include "store/image/image_writer.h"
 #include "store/merge/merged_rows.h"
 #include "store/merge/merged_sessions.h"
 #include "store/op/op_reader.h"
 #include "store/rows/id_survey.h"
+#include "store/snapshot/image_writer.h"
 
 namespace cloakroom {
 namespace {

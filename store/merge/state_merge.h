@@ -5,8 +5,8 @@
 
 #include "store/base/result.h"
 #include "store/env/disk.h"
-#include "store/image/image_loader.h"
 #include "store/merge/merge_plan.h"
+#include "store/snapshot/image_loader.h"
 
 namespace cloakroom {
 

@@ -8,7 +8,7 @@
 
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
-#include "store/image/image_files.h"
+#include "store/snapshot/image_files.h"
 
 namespace cloakroom {
 namespace {

@@ -8,8 +8,8 @@
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
-#include "store/image/image_files.h"
-#include "store/image/image_saver.h"
+#include "store/snapshot/image_files.h"
+#include "store/snapshot/image_saver.h"
 
 namespace cloakroom {
 namespace {

@@ -12,7 +12,6 @@
 #include "store/base/result.h"
 #include "store/env/clock.h"
 #include "store/env/disk.h"
-#include "store/image/image_writer.h"
 #include "store/persistence/disk_log.h"
 #include "store/persistence/image_rules.h"
 #include "store/persistence/kept_images.h"
@@ -20,6 +19,7 @@
 #include "store/persistence/persistence_status.h"
 #include "store/persistence/state_directory.h"
 #include "store/shard/shard.h"
+#include "store/snapshot/image_writer.h"
 
 namespace cloakroom {
 

@@ -5,10 +5,10 @@
 
 #include "store/base/result.h"
 #include "store/env/clock.h"
-#include "store/image/image_loader.h"
 #include "store/persistence/persistence_options.h"
 #include "store/persistence/persistence_status.h"
 #include "store/shard/shard.h"
+#include "store/snapshot/image_loader.h"
 
 namespace cloakroom {
 

@@ -7,8 +7,8 @@
 
 #include "store/base/result.h"
 #include "store/env/disk.h"
-#include "store/image/image_files.h"
 #include "store/persistence/persistence_options.h"
+#include "store/snapshot/image_files.h"
 
 namespace cloakroom {
 

@@ -14,7 +14,6 @@
 #include "store/env/disk.h"
 #include "store/env/random.h"
 #include "store/env/scheduler.h"
-#include "store/image/image_files.h"
 #include "store/persistence/disk_log.h"
 #include "store/persistence/disk_watch.h"
 #include "store/persistence/image_jobs.h"
@@ -26,6 +25,7 @@
 #include "store/persistence/state_directory.h"
 #include "store/persistence/state_loading.h"
 #include "store/shard/shard.h"
+#include "store/snapshot/image_files.h"
 #include "store/wal/group_commit.h"
 
 namespace cloakroom {

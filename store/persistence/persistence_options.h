@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "store/base/time.h"
-#include "store/image/image_format.h"
-#include "store/image/recover_until.h"
+#include "store/snapshot/image_format.h"
+#include "store/snapshot/recover_until.h"
 #include "store/wal/group_commit.h"
 
 namespace cloakroom {

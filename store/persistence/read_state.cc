@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "store/image/recovery.h"
 #include "store/op/op_databases.h"
 #include "store/persistence/clock_file.h"
+#include "store/snapshot/recovery.h"
 
 namespace cloakroom {
 

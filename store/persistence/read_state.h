@@ -4,9 +4,9 @@
 
 #include "store/base/result.h"
 #include "store/env/disk.h"
-#include "store/image/recover_until.h"
 #include "store/keyspace/keyspace.h"
 #include "store/shard/store_clock.h"
+#include "store/snapshot/recover_until.h"
 
 namespace cloakroom {
 

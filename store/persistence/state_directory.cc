@@ -4,7 +4,7 @@
 
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
-#include "store/image/image_files.h"
+#include "store/snapshot/image_files.h"
 #include "store/wal/wal_format.h"
 
 namespace cloakroom {

@@ -5,14 +5,14 @@
 
 #include "store/base/check.h"
 #include "store/base/log.h"
-#include "store/image/image_files.h"
 #include "store/op/op_databases.h"
+#include "store/operations/sessions/user.h"
 #include "store/persistence/clock_file.h"
 #include "store/rdb/dump_loader.h"
 #include "store/rows/id_survey.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
-#include "store/types/user.h"
+#include "store/snapshot/image_files.h"
 
 namespace cloakroom {
 namespace {

@@ -8,13 +8,13 @@
 #include "store/base/result.h"
 #include "store/env/clock.h"
 #include "store/env/disk.h"
-#include "store/image/recovery.h"
-#include "store/image/state_import.h"
 #include "store/persistence/persistence_options.h"
 #include "store/persistence/persistence_status.h"
 #include "store/persistence/state_directory.h"
 #include "store/shard/shard.h"
 #include "store/shard/store_clock.h"
+#include "store/snapshot/recovery.h"
+#include "store/snapshot/state_import.h"
 
 namespace cloakroom {
 

@@ -8,9 +8,9 @@
 #include "store/base/log.h"
 #include "store/base/number.h"
 #include "store/env/disk_path.h"
-#include "store/image/image_files.h"
 #include "store/rdb/dump_scan.h"
 #include "store/rdb/rdb_reader.h"
+#include "store/snapshot/image_files.h"
 
 namespace cloakroom {
 namespace {

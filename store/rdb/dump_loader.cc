@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "store/base/log.h"
-#include "store/base/shown_text.h"
+#include "store/base/text/shown_text.h"
 
 namespace cloakroom {
 

@@ -7,10 +7,10 @@
 #include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/env/disk.h"
-#include "store/image/state_import.h"
 #include "store/keyspace/keyspace.h"
 #include "store/rdb/rdb_import.h"
 #include "store/rdb/rdb_reader.h"
+#include "store/snapshot/state_import.h"
 
 namespace cloakroom {
 

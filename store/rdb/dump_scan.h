@@ -10,8 +10,6 @@
 
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
-#include "store/image/image_encoder.h"
-#include "store/image/image_format.h"
 #include "store/keyspace/keyspace.h"
 #include "store/keyspace/keyspace_capture.h"
 #include "store/rdb/byte_pieces.h"
@@ -19,6 +17,8 @@
 #include "store/rdb/redis_form.h"
 #include "store/rdb/slot_filter.h"
 #include "store/sessions/namespaces.h"
+#include "store/snapshot/image_encoder.h"
+#include "store/snapshot/image_format.h"
 #include "store/table/position_set.h"
 
 namespace cloakroom {

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "store/base/number.h"
-#include "store/base/shown_text.h"
+#include "store/base/text/shown_text.h"
 
 namespace cloakroom {
 namespace {

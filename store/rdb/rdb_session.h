@@ -7,7 +7,7 @@
 #include "store/base/time.h"
 #include "store/op/session_key.h"
 #include "store/sessions/namespaces.h"
-#include "store/sessions/session_value.h"
+#include "store/sessions/value/session_value.h"
 
 namespace cloakroom {
 

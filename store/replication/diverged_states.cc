@@ -9,9 +9,9 @@
 #include "store/base/format.h"
 #include "store/base/inject_bug.h"
 #include "store/env/disk_path.h"
-#include "store/image/image_files.h"
-#include "store/image/image_reader.h"
 #include "store/replication/protocol/lineage.h"
+#include "store/snapshot/image_files.h"
+#include "store/snapshot/image_reader.h"
 #include "store/wal/wal_reader.h"
 
 namespace cloakroom {

@@ -7,10 +7,10 @@
 #include "store/base/format.h"
 #include "store/cluster/slots/slot_sender.h"
 #include "store/cluster/topology/recovery_settings.h"
-#include "store/image/image_loader.h"
 #include "store/op/session_place_op.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
+#include "store/snapshot/image_loader.h"
 
 namespace cloakroom {
 namespace {

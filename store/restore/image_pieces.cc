@@ -1,9 +1,9 @@
 #include "store/restore/image_pieces.h"
 
-#include "store/image/image_loader.h"
 #include "store/op/session_place_op.h"
 #include "store/sessions/session_history.h"
 #include "store/sessions/session_space.h"
+#include "store/snapshot/image_loader.h"
 
 namespace cloakroom {
 namespace {

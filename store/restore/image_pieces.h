@@ -8,9 +8,9 @@
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
 #include "store/env/disk.h"
-#include "store/image/image_format.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/session_key.h"
+#include "store/snapshot/image_format.h"
 
 namespace cloakroom {
 

@@ -1,6 +1,6 @@
 #include "store/restore/parked_logins.h"
 
-#include "store/types/far_login.h"
+#include "store/operations/sessions/far_login.h"
 
 namespace cloakroom {
 

@@ -7,9 +7,9 @@
 #include "store/base/time.h"
 #include "store/op/session_key.h"
 #include "store/op/session_policy.h"
-#include "store/sessions/field_names.h"
-#include "store/sessions/session_value.h"
-#include "store/sessions/spent_token.h"
+#include "store/sessions/value/field_names.h"
+#include "store/sessions/value/session_value.h"
+#include "store/sessions/value/spent_token.h"
 #include "store/table/element.h"
 #include "store/table/entry.h"
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "store/base/time.h"
-#include "store/sessions/session_counts.h"
+#include "store/sessions/value/session_counts.h"
 
 namespace cloakroom {
 

@@ -19,10 +19,10 @@
 #include "store/op/session_history_op.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/deadline_counts.h"
-#include "store/sessions/field_names.h"
-#include "store/sessions/session_counts.h"
-#include "store/sessions/session_shape.h"
-#include "store/sessions/session_value.h"
+#include "store/sessions/value/field_names.h"
+#include "store/sessions/value/session_counts.h"
+#include "store/sessions/value/session_shape.h"
+#include "store/sessions/value/session_value.h"
 
 namespace cloakroom {
 

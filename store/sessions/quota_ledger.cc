@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "store/base/check.h"
-#include "store/sessions/session_draft.h"
+#include "store/sessions/value/session_draft.h"
 
 namespace cloakroom {
 namespace {

@@ -17,8 +17,8 @@
 #include "store/op/session_policy.h"
 #include "store/sessions/deadline_counts.h"
 #include "store/sessions/many_sessions.h"
-#include "store/sessions/session_counts.h"
 #include "store/sessions/session_table.h"
+#include "store/sessions/value/session_counts.h"
 #include "store/sessions/visitor_order.h"
 
 namespace cloakroom {

@@ -11,9 +11,9 @@
 #include "store/base/time.h"
 #include "store/op/session_key.h"
 #include "store/op/session_policy.h"
-#include "store/sessions/session_shape.h"
 #include "store/sessions/session_space.h"
-#include "store/sessions/spent_token.h"
+#include "store/sessions/value/session_shape.h"
+#include "store/sessions/value/spent_token.h"
 
 namespace cloakroom {
 

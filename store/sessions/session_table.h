@@ -20,10 +20,10 @@
 #include "store/op/session_place_op.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/namespaces.h"
-#include "store/sessions/session_counts.h"
 #include "store/sessions/session_history.h"
-#include "store/sessions/session_value.h"
-#include "store/sessions/spent_token.h"
+#include "store/sessions/value/session_counts.h"
+#include "store/sessions/value/session_value.h"
+#include "store/sessions/value/spent_token.h"
 #include "store/sessions/work_limit.h"
 #include "store/table/table.h"
 

@@ -8,7 +8,7 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/sessions/ended_sessions.h"
-#include "store/sessions/spent_token.h"
+#include "store/sessions/value/spent_token.h"
 #include "store/table/compressed_values.h"
 
 namespace cloakroom {

@@ -13,9 +13,9 @@
 #include "store/sessions/change_observer.h"
 #include "store/sessions/event_observer.h"
 #include "store/sessions/quota_ledger.h"
-#include "store/sessions/session_draft.h"
 #include "store/sessions/session_table.h"
 #include "store/sessions/user_sessions.h"
+#include "store/sessions/value/session_draft.h"
 
 namespace cloakroom {
 

@@ -9,7 +9,7 @@
 
 #include "store/base/check.h"
 #include "store/base/format.h"
-#include "store/sessions/session_draft.h"
+#include "store/sessions/value/session_draft.h"
 
 namespace cloakroom {
 namespace {

@@ -9,7 +9,7 @@
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
 #include "store/op/session_key.h"
-#include "store/sessions/session_value.h"
+#include "store/sessions/value/session_value.h"
 
 namespace cloakroom {
 

@@ -11,7 +11,7 @@
 #include "store/env/clock.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/write_batch.h"
-#include "store/sessions/session_value.h"
+#include "store/sessions/value/session_value.h"
 #include "store/table/memory_budget.h"
 
 namespace cloakroom {

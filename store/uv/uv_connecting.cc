@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 #include "store/uv/uv_stream.h"
 
 namespace cloakroom {

@@ -12,8 +12,8 @@
 #include <string>
 #include <utility>
 
-#include "store/base/host_name.h"
 #include "store/base/log.h"
+#include "store/base/text/host_name.h"
 #include "store/uv/uv_connecting.h"
 #include "store/uv/uv_stream.h"
 

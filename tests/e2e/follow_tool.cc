@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/clients/server_env.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/migrate/follower_link.h"
 #include "redis_compat/migrate/shard_target.h"
 #include "redis_compat/modules/all_modules.h"

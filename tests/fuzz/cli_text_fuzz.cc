@@ -5,9 +5,9 @@
 #include <nlohmann/json.hpp>
 #include <string_view>
 
-#include "client/cli/talk/command_help.h"
-#include "client/cli/talk/history.h"
-#include "client/cli/talk/reply_text.h"
+#include "client/cli/shell/command_help.h"
+#include "client/cli/shell/history.h"
+#include "client/cli/shell/reply_text.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/resp/inline_words.h"
 #include "store/base/check.h"

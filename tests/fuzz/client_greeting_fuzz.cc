@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "redis_compat/clients/client_greeting.h"
+#include "redis_compat/connections/client_greeting.h"
 #include "store/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

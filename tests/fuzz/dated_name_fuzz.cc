@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "store/base/check.h"
-#include "store/base/dated_name.h"
+#include "store/base/text/dated_name.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cloakroom;

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/admin/http_server.h"
+#include "redis_compat/http/http_server.h"
 #include "store/base/check.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/sim_network.h"

@@ -5,8 +5,8 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/crc32c.h"
-#include "store/image/image_loader.h"
-#include "store/image/image_writer.h"
+#include "store/snapshot/image_loader.h"
+#include "store/snapshot/image_writer.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/sim_disk.h"
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "client/cli/table/table_file.h"
+#include "client/cli/table/file/table_file.h"
 #include "store/base/check.h"
 
 namespace cloakroom::tables {

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "store/image/image_loader.h"
-#include "store/image/image_scan.h"
+#include "store/snapshot/image_loader.h"
+#include "store/snapshot/image_scan.h"
 #include "tests/sim/session_player.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/keyspace_player.h"

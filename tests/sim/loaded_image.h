@@ -4,7 +4,7 @@
 #include <string>
 
 #include "store/base/result.h"
-#include "store/image/image_loader.h"
+#include "store/snapshot/image_loader.h"
 
 namespace cloakroom {
 

@@ -6,11 +6,11 @@
 #include <string_view>
 #include <vector>
 
-#include "store/types/policy.h"
-#include "store/types/session.h"
-#include "store/types/token.h"
-#include "store/types/undelivered.h"
-#include "store/types/user.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/undelivered.h"
+#include "store/operations/sessions/user.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/seeded_random.h"
 

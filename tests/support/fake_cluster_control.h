@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/cluster_health.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_health.h"
 
 namespace cloakroom {
 

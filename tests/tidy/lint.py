@@ -98,7 +98,8 @@ def cpp_commands(paths: list[str], build: pathlib.Path, alone: bool) -> list[Com
         commands.append([
             CLANG_TIDY, "--quiet", "--config-file=.clang-tidy",
             rf"--header-filter=^\./((store|redis_compat|client)/|({checked})$)", str(file), "--",
-            "-std=c++20", "-I.", "-DNDEBUG", '-DCLOAKROOM_SOURCE_DIR="."',
+            "-std=c++20", "-I.", "-I./client/cpp/include", "-DNDEBUG",
+            '-DCLOAKROOM_SOURCE_DIR="."',
             *(["-DCLOAKROOM_INJECT_BUGS"] if not rules.in_product(unit[0]) else []),
             *" ".join(flags).split()])
     return commands

@@ -13,7 +13,7 @@ def lines(check, path, text):
     return [line for line, _ in check(path, text)]
 
 
-def machine(text, path="store/types/string.cc"):
+def machine(text, path="store/operations/data/string.cc"):
     return messages(rules.check_machine, path, text)
 
 
@@ -26,18 +26,18 @@ class IncludesTest(unittest.TestCase):
         for path, include in [
                 ("store/base/hash.cc", '"store/op/op.h"'),
                 ("store/op/op.h", '"store/table/table.h"'),
-                ("store/table/table.cc", '"store/types/string.h"'),
+                ("store/table/table.cc", '"store/operations/data/string.h"'),
                 ("store/table/table.cc", '"store/env/clock.h"'),
-                ("store/types/string.cc", '"store/shard/shard.h"'),
-                ("store/types/string.cc", '"redis_compat/resp/limits.h"'),
+                ("store/operations/data/string.cc", '"store/shard/shard.h"'),
+                ("store/operations/data/string.cc", '"redis_compat/resp/limits.h"'),
                 ("store/cluster/ring/hash_ring.cc", '"store/table/table.h"'),
-                ("store/rdb/rdb_reader.cc", '"store/types/string.h"'),
-                ("store/types/string.cc", '"store/rdb/rdb_reader.h"'),
+                ("store/rdb/rdb_reader.cc", '"store/operations/data/string.h"'),
+                ("store/operations/data/string.cc", '"store/rdb/rdb_reader.h"'),
                 ("store/shard/shard.cc", '"store/uv/uv_clock.h"'),
                 ("store/uv/uv_clock.cc", '"store/op/op.h"'),
                 ("redis_compat/resp/reply_writer.cc", '"store/op/op.h"'),
                 ("redis_compat/dispatch/dispatcher.cc", '"store/persistence/persistence.h"'),
-                ("redis_compat/dispatch/dispatcher.cc", '"store/types/string.h"'),
+                ("redis_compat/dispatch/dispatcher.cc", '"store/operations/data/string.h"'),
                 ("redis_compat/modules/data/strings.cc", '"store/shard/shard.h"'),
                 ("redis_compat/modules/data/strings.cc", '"store/cluster/topology/topology.h"'),
                 ("redis_compat/modules/data/strings.cc", '"redis_compat/server/server.h"'),
@@ -53,13 +53,13 @@ class IncludesTest(unittest.TestCase):
         for path, include in [
                 ("store/table/table.cc", '"store/table/table.h"'),
                 ("store/table/table.cc", '"store/base/check.h"'),
-                ("store/types/string.cc", '"store/table/table.h"'),
+                ("store/operations/data/string.cc", '"store/table/table.h"'),
                 ("redis_compat/command/context.h", '"store/shard/shard.h"'),
                 ("redis_compat/modules/server/info.cc", '"store/shard/shard.h"'),
                 ("redis_compat/modules/cluster/a.cc", '"store/cluster/topology/topology.h"'),
                 ("redis_compat/main.cc", '"store/uv/uv_loop.h"'),
                 ("redis_compat/main.cc", "<uv.h>"),
-                ("client/link.h", "<hiredis/hiredis.h>"),
+                ("client/cpp/link.cc", "<hiredis/hiredis.h>"),
                 ("store/uv/uv_loop.cc", "<uv.h>"),
                 ("store/table/table.cc", "<vector>"),
         ]:
@@ -76,7 +76,7 @@ class IncludesTest(unittest.TestCase):
             self.assertEqual(len(self.found(path, include)), 1, f"{path} includes {include}")
 
     def test_spelling_does_not_hide_an_include(self):
-        text = ('int x;\n  #  include "store/types/string.h" // why\n'
+        text = ('int x;\n  #  include "store/operations/data/string.h" // why\n'
                 '/*\n#include "store/uv/uv.h"*/\n')
         self.assertEqual(lines(rules.check_includes, "store/op/op.cc", text), [2])
 

@@ -12,11 +12,11 @@
 #include <set>
 
 #include "client/cli/backup/staging_folder.h"
-#include "client/cli/table/text_file.h"
+#include "client/cli/table/file/text_file.h"
 #include "store/base/check.h"
-#include "store/base/dated_name.h"
 #include "store/base/format.h"
 #include "store/base/sha256.h"
+#include "store/base/text/dated_name.h"
 
 namespace cloakroom::backups {
 namespace {

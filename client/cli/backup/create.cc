@@ -8,7 +8,7 @@
 #include <span>
 
 #include "client/cli/backup/staging_folder.h"
-#include "store/image/image_reader.h"
+#include "store/snapshot/image_reader.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_disk.h"
 #include "store/uv/uv_loop.h"

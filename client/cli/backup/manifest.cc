@@ -4,7 +4,7 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 
-#include "client/cli/table/json_lines.h"
+#include "client/cli/table/file/json_lines.h"
 #include "store/base/format.h"
 #include "store/base/sha256.h"
 

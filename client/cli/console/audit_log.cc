@@ -5,7 +5,7 @@
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
-#include "client/cli/words/text_layout.h"
+#include "client/cli/format/text_layout.h"
 
 namespace cloakroom::console {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "client/cli/console/audit_log.h"
 #include "client/cli/console/pages.h"
-#include "client/cli/words/agent_words.h"
+#include "client/cli/format/agent_words.h"
 
 namespace cloakroom::console {
 namespace {

@@ -8,7 +8,7 @@
 #include "client/cli/console/logins.h"
 #include "client/cli/console/nodes.h"
 #include "client/cli/console/requests.h"
-#include "redis_compat/admin/http_connection.h"
+#include "redis_compat/http/http_connection.h"
 
 namespace cloakroom::console {
 

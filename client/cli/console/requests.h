@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "client/cli/console/node_links.h"
-#include "redis_compat/admin/http_request.h"
+#include "redis_compat/http/http_request.h"
 
 namespace cloakroom::console {
 

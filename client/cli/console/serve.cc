@@ -8,9 +8,9 @@
 #include <sstream>
 
 #include "client/cli/console/gateway.h"
-#include "client/cli/words/time_words.h"
-#include "redis_compat/admin/http_server.h"
-#include "store/base/host_name.h"
+#include "client/cli/format/time_words.h"
+#include "redis_compat/http/http_server.h"
+#include "store/base/text/host_name.h"
 #include "store/tls/tls_network.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_network.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "store/base/shown_text.h"
+#include "store/base/text/shown_text.h"
 #include "store/rdb/rdb_dump.h"
 
 namespace cloakroom::copy_in {

@@ -6,8 +6,8 @@
 #include <array>
 #include <charconv>
 
-#include "redis_compat/migrate/command_text.h"
-#include "store/base/shown_text.h"
+#include "redis_compat/resp/command_text.h"
+#include "store/base/text/shown_text.h"
 
 namespace cloakroom::copy_in {
 namespace {

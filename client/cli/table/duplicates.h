@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "client/cli/table/file/table_file.h"
 #include "client/cli/table/key_groups.h"
-#include "client/cli/table/table_file.h"
 
 namespace cloakroom::tables {
 

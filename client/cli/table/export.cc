@@ -6,12 +6,12 @@
 #include <set>
 #include <vector>
 
-#include "client/cli/table/columns.h"
 #include "client/cli/table/commands.h"
-#include "client/cli/table/dates.h"
+#include "client/cli/table/file/columns.h"
+#include "client/cli/table/file/dates.h"
+#include "client/cli/table/file/sheet_cells.h"
 #include "client/cli/table/output_file.h"
 #include "client/cli/table/scans.h"
-#include "client/cli/table/sheet_cells.h"
 
 namespace cloakroom::tables {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "client/cli/table/text_file.h"
+#include "client/cli/table/file/text_file.h"
 #include "store/base/function_ref.h"
 
 namespace cloakroom::tables {

@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 
 namespace cloakroom::tables {
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "client/cli/table/text_file.h"
+#include "client/cli/table/file/text_file.h"
 
 namespace cloakroom::tables {
 

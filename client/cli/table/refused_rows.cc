@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/cli/table/row_shape.h"
-#include "store/base/utf8.h"
+#include "client/cli/table/file/row_shape.h"
+#include "store/base/text/utf8.h"
 
 namespace cloakroom::tables {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "client/cli/table/header.h"
+#include "client/cli/table/file/header.h"
 #include "client/cli/table/meter.h"
 #include "client/cli/table/output_file.h"
 

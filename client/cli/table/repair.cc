@@ -2,7 +2,7 @@
 
 #include "client/cli/table/commands.h"
 #include "client/cli/table/scans.h"
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 
 namespace cloakroom::tables {
 namespace {

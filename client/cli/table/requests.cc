@@ -1,6 +1,6 @@
 #include "client/cli/table/requests.h"
 
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/command_text.h"
 #include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom::tables {

@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include "client/cli/table/file/table_file.h"
 #include "client/cli/table/pipeline.h"
-#include "client/cli/table/table_file.h"
 
 namespace cloakroom::tables {
 

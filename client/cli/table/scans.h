@@ -3,9 +3,9 @@
 #include <span>
 #include <string_view>
 
-#include "client/cli/table/json_lines.h"
+#include "client/cli/table/file/json_lines.h"
+#include "client/cli/table/file/values.h"
 #include "client/cli/table/pipeline.h"
-#include "client/cli/table/values.h"
 #include "store/base/function_ref.h"
 
 namespace cloakroom::tables {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/command_text.h"
 #include "store/base/check.h"
 #include "store/base/format.h"
 #include "store/rdb/rdb_format.h"

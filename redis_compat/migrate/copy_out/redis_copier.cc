@@ -7,11 +7,11 @@
 #include <optional>
 #include <utility>
 
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/command_text.h"
 #include "store/base/check.h"
 #include "store/base/log.h"
 #include "store/base/number.h"
-#include "store/base/shown_text.h"
+#include "store/base/text/shown_text.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {

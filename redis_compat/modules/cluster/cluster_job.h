@@ -1,6 +1,6 @@
 #pragma once
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/await_job.h"

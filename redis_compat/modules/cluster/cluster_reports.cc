@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_view.h"

@@ -2,13 +2,13 @@
 
 #include <string_view>
 
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_job.h"
 #include "redis_compat/modules/cluster/cluster_view.h"
 #include "redis_compat/modules/help_reply.h"
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 
 namespace cloakroom {
 namespace {

@@ -7,8 +7,8 @@
 #include <cmath>
 #include <string_view>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/cluster/cluster.h"
 #include "redis_compat/modules/cluster/cluster_job.h"

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "redis_compat/acl/permission.h"
-#include "redis_compat/command/cluster_health.h"
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_health.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/cluster/cluster.h"

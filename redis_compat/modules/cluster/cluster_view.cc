@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "redis_compat/command/args.h"
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/command/server_control.h"
 
 namespace cloakroom {

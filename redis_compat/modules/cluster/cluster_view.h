@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "store/base/result.h"
 #include "store/base/time.h"

@@ -11,8 +11,8 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/scratch.h"
 #include "redis_compat/modules/data/string_limit.h"
-#include "store/types/bit_fields.h"
-#include "store/types/bitmap.h"
+#include "store/operations/data/bit_fields.h"
+#include "store/operations/data/bitmap.h"
 
 namespace cloakroom {
 namespace {

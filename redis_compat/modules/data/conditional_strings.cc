@@ -10,8 +10,8 @@
 #include "redis_compat/modules/data/key_words.h"
 #include "redis_compat/modules/data/set_options.h"
 #include "store/base/number.h"
-#include "store/types/distinct.h"
-#include "store/types/string.h"
+#include "store/operations/data/distinct.h"
+#include "store/operations/data/string.h"
 
 namespace cloakroom {
 namespace {

@@ -12,9 +12,9 @@
 #include "store/collections/element_buffer.h"
 #include "store/collections/hash_value.h"
 #include "store/collections/value_types.h"
+#include "store/operations/data/distinct.h"
+#include "store/operations/data/key.h"
 #include "store/rdb/rdb_dump.h"
-#include "store/types/distinct.h"
-#include "store/types/key.h"
 
 namespace cloakroom {
 namespace {

@@ -4,7 +4,7 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/set_options.h"
-#include "store/types/key.h"
+#include "store/operations/data/key.h"
 
 namespace cloakroom {
 namespace {

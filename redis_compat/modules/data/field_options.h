@@ -9,7 +9,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/data/set_options.h"
 #include "store/base/result.h"
-#include "store/types/key.h"
+#include "store/operations/data/key.h"
 
 namespace cloakroom {
 

@@ -8,8 +8,8 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/field_options.h"
 #include "store/collections/hash_value.h"
-#include "store/types/hash.h"
-#include "store/types/hash_deadline.h"
+#include "store/operations/data/hash.h"
+#include "store/operations/data/hash_deadline.h"
 
 namespace cloakroom {
 namespace {

@@ -12,7 +12,7 @@
 #include "redis_compat/modules/data/scratch.h"
 #include "redis_compat/modules/data/sum_errors.h"
 #include "store/collections/hash_value.h"
-#include "store/types/hash.h"
+#include "store/operations/data/hash.h"
 
 namespace cloakroom {
 namespace {

@@ -8,7 +8,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "store/base/number.h"
 #include "store/hyperloglog/hyperloglog.h"
-#include "store/types/string.h"
+#include "store/operations/data/string.h"
 
 namespace cloakroom {
 namespace {

@@ -10,8 +10,8 @@
 #include "redis_compat/modules/data/scan_options.h"
 #include "redis_compat/modules/data/send_value.h"
 #include "store/collections/value_types.h"
-#include "store/types/distinct.h"
-#include "store/types/key.h"
+#include "store/operations/data/distinct.h"
+#include "store/operations/data/key.h"
 
 namespace cloakroom {
 namespace {

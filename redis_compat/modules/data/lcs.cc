@@ -7,7 +7,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/scratch.h"
-#include "store/types/subsequence.h"
+#include "store/operations/data/subsequence.h"
 
 namespace cloakroom {
 namespace {

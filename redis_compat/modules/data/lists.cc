@@ -4,7 +4,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/pops.h"
-#include "store/types/list.h"
+#include "store/operations/data/list.h"
 
 namespace cloakroom {
 namespace {

@@ -6,7 +6,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
 #include "store/collections/value_types.h"
-#include "store/types/string.h"
+#include "store/operations/data/string.h"
 
 namespace cloakroom {
 namespace {

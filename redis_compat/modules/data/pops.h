@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "redis_compat/command/context.h"
-#include "store/types/list.h"
+#include "store/operations/data/list.h"
 
 namespace cloakroom {
 

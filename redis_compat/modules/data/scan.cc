@@ -7,7 +7,7 @@
 #include "redis_compat/modules/data/listed_keys.h"
 #include "redis_compat/modules/data/scan_options.h"
 #include "store/collections/value_types.h"
-#include "store/types/key.h"
+#include "store/operations/data/key.h"
 
 namespace cloakroom {
 namespace {

@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "redis_compat/command/args.h"
-#include "store/base/glob.h"
 #include "store/base/result.h"
+#include "store/base/text/glob.h"
 
 namespace cloakroom {
 

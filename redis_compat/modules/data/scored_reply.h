@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "redis_compat/command/context.h"
-#include "store/types/sorted_set.h"
+#include "store/operations/data/sorted_set.h"
 
 namespace cloakroom {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "store/cluster/logins/cross_shard_logins.h"

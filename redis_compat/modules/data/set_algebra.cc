@@ -8,8 +8,8 @@
 
 #include "redis_compat/modules/data/scratch.h"
 #include "store/base/check.h"
-#include "store/types/set.h"
-#include "store/types/set_algebra.h"
+#include "store/operations/data/set.h"
+#include "store/operations/data/set_algebra.h"
 
 namespace cloakroom {
 namespace {

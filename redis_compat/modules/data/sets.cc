@@ -9,7 +9,7 @@
 #include "redis_compat/modules/data/send_value.h"
 #include "redis_compat/modules/data/set_algebra.h"
 #include "store/collections/set_value.h"
-#include "store/types/set.h"
+#include "store/operations/data/set.h"
 
 namespace cloakroom {
 namespace {

@@ -1,6 +1,6 @@
 // Unions, intersections and differences of sorted sets.
 
-#include "store/types/sorted_algebra.h"
+#include "store/operations/data/sorted_algebra.h"
 
 #include <utility>
 #include <vector>

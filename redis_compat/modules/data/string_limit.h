@@ -6,7 +6,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "store/base/number.h"
-#include "store/types/string.h"
+#include "store/operations/data/string.h"
 
 namespace cloakroom {
 

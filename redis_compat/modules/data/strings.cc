@@ -9,8 +9,8 @@
 #include "redis_compat/modules/data/string_limit.h"
 #include "redis_compat/modules/data/sum_errors.h"
 #include "store/base/number.h"
-#include "store/types/distinct.h"
-#include "store/types/string.h"
+#include "store/operations/data/distinct.h"
+#include "store/operations/data/string.h"
 
 namespace cloakroom {
 namespace {

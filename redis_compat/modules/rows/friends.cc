@@ -1,12 +1,12 @@
 #include <algorithm>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/footprint.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/routing/footprint.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/rows/friendship.h"

@@ -5,7 +5,7 @@
 #include <boost/locale/utf.hpp>
 #include <utility>
 
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 #include "store/rows/folding.h"
 
 namespace cloakroom {

@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 #include <vector>
-#include "store/base/glob.h"
 #include "store/base/result.h"
+#include "store/base/text/glob.h"
 #include "store/rows/user_row.h"
 
 namespace cloakroom {

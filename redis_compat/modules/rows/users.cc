@@ -3,8 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/footprint.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
@@ -13,12 +12,13 @@
 #include "redis_compat/modules/rows/user_filter.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_waits.h"
+#include "redis_compat/routing/footprint.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/features.h"
+#include "store/operations/sessions/user.h"
 #include "store/rows/folding.h"
 #include "store/rows/unique_value.h"
 #include "store/rows/user_row.h"
-#include "store/types/user.h"
 
 namespace cloakroom {
 namespace {

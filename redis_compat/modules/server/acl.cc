@@ -9,7 +9,7 @@
 
 #include "redis_compat/acl/account_file.h"
 #include "redis_compat/acl/accounts.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_words.h"

@@ -13,7 +13,7 @@
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
-#include "store/base/glob.h"
+#include "store/base/text/glob.h"
 
 namespace cloakroom {
 namespace {

@@ -14,7 +14,7 @@
 #include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/server.h"
-#include "store/base/glob.h"
+#include "store/base/text/glob.h"
 
 namespace cloakroom {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "redis_compat/command/backup_state.h"
+#include "redis_compat/command/cluster/backup_state.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/server/info.h"
 

@@ -1,6 +1,6 @@
 // SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE and BACKUP.
 
-#include "redis_compat/command/backup_state.h"
+#include "redis_compat/command/cluster/backup_state.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"

@@ -6,7 +6,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
-#include "store/image/recover_until.h"
+#include "store/snapshot/recover_until.h"
 
 namespace cloakroom {
 namespace {

@@ -4,7 +4,7 @@
 #include "redis_compat/command/pubsub.h"
 
 #include "redis_compat/acl/permission.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"

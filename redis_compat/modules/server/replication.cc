@@ -8,7 +8,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 
 namespace cloakroom {
 namespace {

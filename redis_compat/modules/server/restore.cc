@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "redis_compat/acl/accounts.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"

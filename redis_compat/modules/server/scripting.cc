@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "redis_compat/acl/permission.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/shared_scripts.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/modules/all_modules.h"

@@ -5,8 +5,8 @@
 
 #include <string>
 
-#include "redis_compat/command/backup_state.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/backup_state.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"

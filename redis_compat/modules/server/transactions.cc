@@ -3,8 +3,8 @@
 #include <string_view>
 #include <vector>
 
+#include "redis_compat/command/cluster/shared_scripts.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/shared_scripts.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/server/await_scripts.h"

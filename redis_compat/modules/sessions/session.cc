@@ -1,13 +1,13 @@
 // The table of the SESSION.* family. The handlers are in the files that session_modules.h names.
-// They call the functions of store/types.
+// They call the functions of store/operations.
 
 #include <string>
 #include "redis_compat/command/registry.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "store/operations/sessions/token.h"
 #include "store/sessions/session_space.h"
-#include "store/types/token.h"
 
 namespace cloakroom {
 namespace {

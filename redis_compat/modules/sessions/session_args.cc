@@ -5,14 +5,14 @@
 #include <bit>
 #include <limits>
 
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/secret_words.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_shards.h"
+#include "store/operations/sessions/token.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
-#include "store/types/token.h"
 
 namespace cloakroom {
 namespace {

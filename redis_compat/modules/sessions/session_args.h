@@ -11,8 +11,8 @@
 #include "redis_compat/command/reply.h"
 #include "store/base/result.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/session.h"
-#include "store/types/token.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/token.h"
 
 namespace cloakroom {
 

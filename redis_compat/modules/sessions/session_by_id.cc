@@ -7,8 +7,8 @@
 #include "redis_compat/modules/sessions/session_map.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
-#include "store/types/session.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

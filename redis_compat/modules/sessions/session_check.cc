@@ -5,13 +5,13 @@
 #include <vector>
 
 #include "redis_compat/acl/accounts.h"
-#include "redis_compat/command/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/far_login.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

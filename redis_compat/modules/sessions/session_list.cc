@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "redis_compat/acl/permission.h"
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_args.h"
@@ -18,11 +18,11 @@
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/far_login.h"
-#include "store/types/policy.h"
-#include "store/types/session_rules.h"
-#include "store/types/token.h"
-#include "store/types/user.h"
+#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/user.h"
 
 namespace cloakroom {
 namespace {

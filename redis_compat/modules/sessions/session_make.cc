@@ -10,10 +10,10 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_shards.h"
 #include "redis_compat/modules/sessions/session_waits.h"
-#include "store/types/session.h"
-#include "store/types/session_rules.h"
-#include "store/types/token.h"
-#include "store/types/undelivered.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/undelivered.h"
 
 namespace cloakroom {
 namespace {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "redis_compat/command/reply.h"
-#include "store/sessions/session_value.h"
-#include "store/types/token.h"
+#include "store/operations/sessions/token.h"
+#include "store/sessions/value/session_value.h"
 
 namespace cloakroom {
 

@@ -4,9 +4,9 @@
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/footprint.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/routing/footprint.h"
 #include "store/base/result.h"
 
 namespace cloakroom {

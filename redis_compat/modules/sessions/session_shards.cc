@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "redis_compat/acl/permission.h"
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_waits.h"
@@ -17,7 +17,7 @@
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

@@ -10,7 +10,7 @@
 #include "redis_compat/modules/sessions/session_args.h"
 #include "store/base/result.h"
 #include "store/cluster/logins/user_checks.h"
-#include "store/types/session.h"
+#include "store/operations/sessions/session.h"
 
 namespace cloakroom {
 

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "redis_compat/command/cluster_control.h"
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/late_revocation.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/logins/user_checks.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

@@ -6,7 +6,7 @@
 #include "redis_compat/command/context.h"
 #include "store/base/result.h"
 #include "store/op/session_op.h"
-#include "store/sessions/session_value.h"
+#include "store/sessions/value/session_value.h"
 
 namespace cloakroom {
 

@@ -4,7 +4,7 @@
 
 #include "store/base/check.h"
 #include "store/base/coding.h"
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 
 namespace cloakroom {
 namespace {

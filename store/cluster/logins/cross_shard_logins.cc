@@ -7,7 +7,7 @@
 #include "store/cluster/failover/replicas_in_step.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

@@ -17,7 +17,7 @@
 #include "store/cluster/logins/session_transits.h"
 #include "store/cluster/rpc/remote_calls.h"
 #include "store/env/random.h"
-#include "store/types/far_login.h"
+#include "store/operations/sessions/far_login.h"
 
 namespace cloakroom {
 

@@ -7,8 +7,8 @@
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/far_login.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

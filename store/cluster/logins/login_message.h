@@ -10,7 +10,7 @@
 #include "store/base/time.h"
 #include "store/cluster/topology/topology.h"
 #include "store/op/session_key.h"
-#include "store/types/session.h"
+#include "store/operations/sessions/session.h"
 
 namespace cloakroom {
 

@@ -4,8 +4,8 @@
 
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
-#include "store/types/quota.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

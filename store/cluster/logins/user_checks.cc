@@ -5,7 +5,7 @@
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/session_transits.h"
 #include "store/cluster/topology/features.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "store/cluster/logins/user_message.h"
 #include "store/cluster/rpc/remote_calls.h"
-#include "store/types/session.h"
+#include "store/operations/sessions/session.h"
 
 namespace cloakroom {
 

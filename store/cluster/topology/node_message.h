@@ -67,12 +67,12 @@ enum class NodeMessageKind : uint8_t {
   kDiskHealth = 36,
   // What a second shard would refuse: see redis_compat/dispatch/shard_forecast.h.
   kForecast = 40,
-  // Consistent backups: see redis_compat/jobs/snapshot/snapshot_message.h.
+  // Consistent backups: see redis_compat/jobs/backup/snapshot_message.h.
   kSnapshot = 41,
   // Read leases: see store/cluster/failover/PROTOCOL.md.
   kReadLease = 44,
   kReadGranted = 45,
-  // The warnings of a node: see redis_compat/cluster/warning_reports.h.
+  // The warnings of a node: see store/cluster/node/warning_reports.h.
   kWarnings = 50,
 };
 

@@ -5,7 +5,7 @@
 
 #include "store/base/format.h"
 #include "store/base/number.h"
-#include "store/base/utf8.h"
+#include "store/base/text/utf8.h"
 #include "store/cluster/topology/failover_timeout.h"
 #include "store/cluster/topology/features.h"
 #include "store/cluster/topology/slot_placement.h"

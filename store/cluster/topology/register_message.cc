@@ -1,7 +1,7 @@
 #include "store/cluster/topology/register_message.h"
 
 #include "store/base/coding.h"
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 
 namespace cloakroom {
 namespace {

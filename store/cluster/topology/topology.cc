@@ -6,7 +6,7 @@
 
 #include "store/base/coding.h"
 #include "store/base/hash.h"
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 
 namespace cloakroom {
 namespace {

@@ -8,11 +8,11 @@
 #include <string_view>
 
 #include "store/base/result.h"
-#include "store/image/image_scan.h"
 #include "store/op/op_log.h"
 #include "store/op/wall_offsets.h"
 #include "store/replication/protocol/lineage.h"
 #include "store/replication/protocol/messages.h"
+#include "store/snapshot/image_scan.h"
 #include "store/wal/wal_tail.h"
 
 namespace cloakroom {

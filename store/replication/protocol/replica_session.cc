@@ -6,7 +6,7 @@
 
 #include "store/base/format.h"
 #include "store/base/inject_bug.h"
-#include "store/base/shown_text.h"
+#include "store/base/text/shown_text.h"
 
 namespace cloakroom {
 namespace {

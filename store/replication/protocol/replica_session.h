@@ -7,10 +7,10 @@
 #include <string_view>
 
 #include "store/base/result.h"
-#include "store/image/image_stream.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/op.h"
 #include "store/replication/protocol/messages.h"
+#include "store/snapshot/image_stream.h"
 
 namespace cloakroom {
 

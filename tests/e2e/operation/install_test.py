@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Builds a program outside of the checkout with the client library, in the three ways that
-client/README.md describes, and runs it against a server."""
+client/cpp/README.md describes, and runs it against a server."""
 
 import pathlib
 import subprocess

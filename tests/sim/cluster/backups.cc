@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "redis_compat/jobs/snapshot/snapshots.h"
+#include "redis_compat/jobs/backup/snapshots.h"
 #include "store/cluster/topology/topology_document.h"
-#include "store/image/image_stream.h"
+#include "store/snapshot/image_stream.h"
 #include "tests/sim/cluster/pressure.h"
 
 namespace cloakroom {

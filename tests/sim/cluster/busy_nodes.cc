@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_health.h"
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/command/cluster/cluster_health.h"
+#include "redis_compat/resp/command_text.h"
 #include "tests/sim/cluster/resp_client.h"
 #include "tests/sim/cluster/world.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/admin/readiness.h"
+#include "redis_compat/http/readiness.h"
 #include "tests/sim/cluster/clients.h"
 
 namespace cloakroom {

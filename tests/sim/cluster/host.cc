@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "redis_compat/clients/server_env.h"
 #include "redis_compat/cluster/prepare_rollback.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/server_setup.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_health.h"
+#include "redis_compat/command/cluster/cluster_health.h"
 #include "store/base/hash.h"
 #include "tests/sim/cluster/resp_client.h"
 #include "tests/sim/cluster/world.h"

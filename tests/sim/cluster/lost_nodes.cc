@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "store/base/check.h"
 #include "tests/sim/cluster/resp_client.h"
 

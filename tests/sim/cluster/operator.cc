@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_names.h"
-#include "store/image/image_loader.h"
+#include "redis_compat/command/cluster/cluster_names.h"
+#include "store/snapshot/image_loader.h"
 #include "tests/sim/cluster/resp_client.h"
 
 namespace cloakroom {

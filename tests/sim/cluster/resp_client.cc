@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/command_text.h"
 #include "redis_compat/resp/reply_reader.h"
 
 namespace cloakroom {

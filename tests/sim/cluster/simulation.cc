@@ -4,7 +4,7 @@
 #include <memory>
 #include <set>
 
-#include "redis_compat/command/cluster_health.h"
+#include "redis_compat/command/cluster/cluster_health.h"
 #include "store/base/check.h"
 #include "tests/sim/cluster/backups.h"
 #include "tests/sim/cluster/clients.h"

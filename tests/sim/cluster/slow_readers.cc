@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/clients/turn.h"
+#include "redis_compat/connections/turn.h"
 #include "tests/sim/cluster/clients.h"
 #include "tests/sim/cluster/resp_client.h"
 

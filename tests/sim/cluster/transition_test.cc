@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "tests/sim/cluster/lost_nodes.h"
 #include "tests/sim/cluster/resp_client.h"
 #include "tests/sim/cluster/world.h"

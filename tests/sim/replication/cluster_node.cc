@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/clients/server_env.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/server_setup.h"
 #include "store/base/check.h"

@@ -1,8 +1,8 @@
 // What must hold in a run, whatever goes wrong.
 
-#include "store/image/image_files.h"
 #include "store/keyspace/keyspace_digest.h"
-#include "store/types/token.h"
+#include "store/operations/sessions/token.h"
+#include "store/snapshot/image_files.h"
 #include "store/wal/wal_reader.h"
 #include "tests/sim/replication/replication_simulator.h"
 

@@ -1,9 +1,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "client/cli/talk/command_help.h"
-#include "client/cli/talk/history.h"
-#include "client/cli/talk/reply_text.h"
+#include "client/cli/shell/command_help.h"
+#include "client/cli/shell/history.h"
+#include "client/cli/shell/reply_text.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/resp/inline_words.h"
 

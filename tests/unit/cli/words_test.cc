@@ -1,8 +1,8 @@
 #include <gtest/gtest.h>
 
-#include "client/cli/words/agent_words.h"
-#include "client/cli/words/text_layout.h"
-#include "client/cli/words/time_words.h"
+#include "client/cli/format/agent_words.h"
+#include "client/cli/format/text_layout.h"
+#include "client/cli/format/time_words.h"
 
 namespace cloakroom {
 namespace {

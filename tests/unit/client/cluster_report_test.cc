@@ -1,9 +1,9 @@
-#include "client/cli/cluster_report.h"
+#include "client/cli/cluster/cluster_report.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "client/cli/cluster_secret.h"
+#include "client/cli/cluster/cluster_secret.h"
 
 namespace cloakroom {
 namespace {

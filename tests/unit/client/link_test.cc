@@ -1,4 +1,4 @@
-#include "client/link.h"
+#include "client/cpp/link.h"
 
 #include <gtest/gtest.h>
 #include <sys/wait.h>

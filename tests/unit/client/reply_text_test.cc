@@ -1,4 +1,4 @@
-#include "client/cli/talk/reply_text.h"
+#include "client/cli/shell/reply_text.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "client/cli/ring_draw.h"
+#include "client/cli/ring/ring_draw.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

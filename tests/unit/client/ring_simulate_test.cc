@@ -1,4 +1,4 @@
-#include "client/cli/ring_simulate.h"
+#include "client/cli/ring/ring_simulate.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "client/cli/sharding.h"
+#include "client/cli/ring/sharding.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "client/cli/table/table_file.h"
+#include "client/cli/table/file/table_file.h"
 
 #include <fmt/ranges.h>
 #include <gmock/gmock.h>

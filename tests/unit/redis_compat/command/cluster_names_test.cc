@@ -1,4 +1,4 @@
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/modules/all_modules.h"
 #include "store/cluster/topology/features.h"
 #include "tests/support/fake_cluster_control.h"

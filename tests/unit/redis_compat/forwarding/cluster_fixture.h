@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/clients/clients.h"
-#include "redis_compat/clients/server_env.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/connections/clients.h"
+#include "redis_compat/connections/server_env.h"
 #include "redis_compat/forwarding/forwarding.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/server/server.h"

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <utility>
 
-#include "redis_compat/clients/client_greeting.h"
 #include "redis_compat/command/registry.h"
+#include "redis_compat/connections/client_greeting.h"
 #include "redis_compat/forwarding/loopback.h"
 #include "redis_compat/modules/all_modules.h"
 #include "tests/support/manual_clock.h"

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_settings.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
 #include "redis_compat/forwarding/transaction_plan.h"
 #include "redis_compat/modules/all_modules.h"
 #include "store/cluster/topology/features.h"

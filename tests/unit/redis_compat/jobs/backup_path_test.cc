@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "store/image/image_files.h"
+#include "store/snapshot/image_files.h"
 #include "tests/support/sim_disk.h"
 
 namespace cloakroom {

@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "redis_compat/migrate/command_text.h"
+#include "redis_compat/resp/command_text.h"
 #include "tests/unit/redis_compat/migrate/follow_fixture.h"
 
 namespace cloakroom {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "redis_compat/clients/client_memory.h"
-#include "redis_compat/clients/output_buffer.h"
+#include "redis_compat/connections/buffers/output_buffer.h"
+#include "redis_compat/connections/client_memory.h"
 #include "tests/unit/redis_compat/server/server_fixture.h"
 
 namespace cloakroom {

@@ -4,7 +4,7 @@
 
 #include <cstdlib>
 
-#include "redis_compat/clients/listeners.h"
+#include "redis_compat/connections/listening/listeners.h"
 #include "store/base/log.h"
 #include "tests/unit/redis_compat/server/server_fixture.h"
 

@@ -1,4 +1,4 @@
-#include "store/base/dated_name.h"
+#include "store/base/text/dated_name.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "store/base/glob.h"
+#include "store/base/text/glob.h"
 
 #include <fnmatch.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "store/base/shown_text.h"
+#include "store/base/text/shown_text.h"
 
 #include <gtest/gtest.h>
 

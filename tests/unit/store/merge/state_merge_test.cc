@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "store/image/image_writer.h"
-#include "store/types/far_login.h"
-#include "store/types/user.h"
+#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/user.h"
+#include "store/snapshot/image_writer.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_disk.h"

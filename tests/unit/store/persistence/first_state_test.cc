@@ -3,9 +3,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "store/operations/sessions/session.h"
 #include "store/persistence/persistence.h"
 #include "store/sessions/session_space.h"
-#include "store/types/session.h"
 #include "tests/support/persistent_shard.h"
 #include "tests/support/rdb_bytes.h"
 

@@ -1,6 +1,6 @@
 // Starts of a whole shard from images and a log, whole or damaged.
 
-#include "store/image/recovery.h"
+#include "store/snapshot/recovery.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "store/base/log.h"
-#include "store/image/image_files.h"
-#include "store/image/image_loader.h"
+#include "store/snapshot/image_files.h"
+#include "store/snapshot/image_loader.h"
 #include "tests/support/persistent_shard.h"
 
 namespace cloakroom {

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "store/types/token.h"
+#include "store/operations/sessions/token.h"
 #include "tests/support/rdb_file.h"
 #include "tests/support/rdb_record.h"
-#include "tests/unit/store/types/session_fixture.h"
+#include "tests/unit/store/operations/sessions/session_fixture.h"
 
 namespace cloakroom {
 namespace {

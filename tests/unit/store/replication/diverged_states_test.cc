@@ -4,9 +4,9 @@
 
 #include <string>
 
-#include "store/image/image_files.h"
-#include "store/image/image_loader.h"
 #include "store/op/session_op.h"
+#include "store/snapshot/image_files.h"
+#include "store/snapshot/image_loader.h"
 #include "store/wal/wal_reader.h"
 #include "tests/support/persistent_shard.h"
 

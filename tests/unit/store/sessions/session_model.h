@@ -9,8 +9,8 @@
 
 #include "store/op/session_history_op.h"
 #include "store/op/session_op.h"
-#include "store/types/policy.h"
-#include "store/types/session.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/session.h"
 
 namespace cloakroom {
 

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "store/types/policy.h"
-#include "store/types/session.h"
-#include "store/types/token.h"
-#include "store/types/user.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/user.h"
 #include "tests/support/session_shard.h"
 
 namespace cloakroom {

@@ -1,4 +1,4 @@
-#include "store/sessions/session_text.h"
+#include "store/sessions/value/session_text.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "store/sessions/session_draft.h"
+#include "store/sessions/value/session_draft.h"
 
 #include <gtest/gtest.h>
 

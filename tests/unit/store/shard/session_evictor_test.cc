@@ -4,10 +4,10 @@
 #include <vector>
 
 #include "store/op/session_op.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/token.h"
 #include "store/sessions/session_space.h"
 #include "store/shard/evictor.h"
-#include "store/types/session.h"
-#include "store/types/token.h"
 #include "tests/unit/store/shard/evictor_fixture.h"
 
 namespace cloakroom {

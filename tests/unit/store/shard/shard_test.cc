@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "store/op/op_reader.h"
+#include "store/operations/sessions/session.h"
 #include "store/sessions/session_space.h"
-#include "store/types/session.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 

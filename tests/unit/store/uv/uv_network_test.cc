@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-#include "store/base/host_name.h"
+#include "store/base/text/host_name.h"
 #include "store/uv/uv_loop.h"
 
 namespace cloakroom {

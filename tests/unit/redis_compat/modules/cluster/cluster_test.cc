@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/cluster_names.h"
+#include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/modules/all_modules.h"
 #include "tests/support/fake_cluster_control.h"
 #include "tests/support/harness.h"

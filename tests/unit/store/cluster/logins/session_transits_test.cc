@@ -3,7 +3,7 @@
 
 #include "store/cluster/logins/login_arrivals.h"
 #include "store/cluster/logins/user_answers.h"
-#include "store/types/session_rules.h"
+#include "store/operations/sessions/session_rules.h"
 #include "tests/unit/store/cluster/rpc/rpc_fixture.h"
 
 namespace cloakroom {

@@ -1,0 +1,313 @@
+#include "client/cli/cluster/cluster_apply.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <functional>
+#include <initializer_list>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "client/cli/cluster/cluster_link.h"
+#include "store/base/text/host_name.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kSurveyEachMs = 500;
+constexpr int kFailedSurveysMax = 12;  // in a row; a failover or a quick restart is over by then
+constexpr std::string_view kRemovedWarning = "This node was removed";
+
+/// What the wanted nodes tell at one moment.
+struct Survey {
+  Endpoint member;               // the one with the newest topology
+  ClusterReport report;          // of `member`; without a cluster if there is no member
+  std::vector<std::string> ids;  // of those that answer
+  std::vector<Endpoint> removed;
+  size_t clusterless = 0;
+  std::string trouble;  // why one of them is no member; empty: all are
+
+  std::vector<ClusterReport::Node> replaced;  // listed under the address of a wanted node
+  std::vector<ClusterReport::Node> further;   // listed under other addresses
+
+  /// Whether it is known that no cluster has further nodes. `count` nodes were asked.
+  [[nodiscard]] bool IsWithin(size_t count) const {
+    return report.cluster.empty() ? clusterless == count : further.empty();
+  }
+};
+
+/// A part of the work. It returns what it waits for, or an empty text when it is done.
+using Stage = std::function<Result<std::string>(const Survey&)>;
+
+std::string AddressOf(const Endpoint& node) { return fmt::format("{}:{}", node.host, node.port); }
+
+Result<ClusterReport> ReportOf(const Endpoint& node) {
+  TRY(Link link, Link::Open(node));
+  return AskReport(link);
+}
+
+/// Whether a node refuses the login or the command, so that waiting is unlikely to help.
+bool IsDenial(const Error& error) {
+  constexpr std::string_view kSigns[] = {"WRONGPASS", "NOAUTH",   "NOPERM",
+                                         "DENIED",    "ERR AUTH", "cluster support disabled"};
+  return error.code == Code::kVerbatim &&
+         std::ranges::any_of(kSigns, [&error](std::string_view sign) {
+           return error.message.find(sign) != std::string::npos;
+         });
+}
+
+/// Whether the node has this address. One of the two names may lack the domain of the other.
+bool IsAt(const ClusterReport::Node& node, const Endpoint& address) {
+  const std::string a = node.host + ".";
+  const std::string b = address.host + ".";
+  return node.port == address.port && (a.starts_with(b) || b.starts_with(a));
+}
+
+Result<std::vector<Endpoint>> EndpointsOf(const Endpoint& known, const WantedCluster& wanted) {
+  if (wanted.nodes.size() <= wanted.replicas)
+    return Fail(Code::kInvalid, "{} nodes are too few for a shard with {} replicas",
+                wanted.nodes.size(), wanted.replicas);
+  std::vector<Endpoint> endpoints;
+  for (const std::string& name : wanted.nodes) {
+    Endpoint node = known;
+    node.socket.clear();
+    node.host = name;
+    if (const std::optional<HostAndPort> split = SplitHostPort(name)) {
+      node.host = split->host;
+      node.port = split->port;
+    } else if (!HostNameFault(name).empty() || name.find(':') != name.npos) {
+      return Fail(Code::kInvalid, "\"{}\" is not an address of the form HOST or HOST:PORT", name);
+    }
+    if (std::ranges::count(endpoints, AddressOf(node), AddressOf) > 0)
+      return Fail(Code::kInvalid, "{} is listed twice", name);
+    endpoints.push_back(std::move(node));
+  }
+  return endpoints;
+}
+
+/// Asks all `nodes`.
+///   errors  kUnavailable  two of them belong to different clusters, or some deny access. A node
+///                         that is joining may not know the account yet
+///           kWrongPass    all that answer deny access
+///           kInvalid      two of them are the same node, or a TLS file is unusable
+Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
+  Survey survey;
+  std::string denial;
+  for (const Endpoint& node : nodes) {
+    Result<ClusterReport> report = ReportOf(node);
+    if (!report) {
+      if (report.error().code == Code::kInvalid) return tl::unexpected(report.error());
+      if (const std::string& why = report.error().message;
+          denial.empty() && IsDenial(report.error()))
+        denial = why.starts_with(node.Address()) ? why : node.Address() + ": " + why;
+      survey.trouble =
+          fmt::format("{} does not answer: {}", AddressOf(node), report.error().message);
+      continue;
+    }
+    if (std::ranges::count(survey.ids, report->self) > 0)
+      return Fail(Code::kInvalid, "{} is listed twice", AddressOf(node));
+    survey.ids.push_back(report->self);
+    if (report->cluster.empty() || report->Find(report->self) == nullptr) {
+      const std::string why = report->warnings.empty() ? "" : report->warnings.front();
+      if (report->cluster.empty()) ++survey.clusterless;
+      if (why.starts_with(kRemovedWarning)) survey.removed.push_back(node);
+      if (survey.trouble.empty()) survey.trouble = fmt::format("{}: {}", AddressOf(node), why);
+    } else if (!survey.report.cluster.empty() && report->cluster != survey.report.cluster) {
+      return Fail(Code::kUnavailable, "{} and {} belong to different clusters",
+                  AddressOf(survey.member), AddressOf(node));
+    } else if (survey.report.cluster.empty() || report->version > survey.report.version) {
+      survey.member = node;
+      survey.report = std::move(*report);
+    }
+  }
+  if (!denial.empty())
+    return Fail(survey.ids.empty() ? Code::kWrongPass : Code::kUnavailable, "{}", denial);
+  for (const ClusterReport::Node& node : survey.report.nodes) {
+    if (std::ranges::count(survey.ids, node.id) > 0) continue;
+    const bool is_named = std::ranges::any_of(nodes, std::bind_front(IsAt, node));
+    (is_named ? survey.replaced : survey.further).push_back(node);
+  }
+  // A node that has just started with an old directory has not heard yet that it was removed.
+  const auto is_listed = [&survey](const std::string& id) {
+    return survey.report.Find(id) != nullptr;
+  };
+  if (survey.trouble.empty() && !std::ranges::all_of(survey.ids, is_listed))
+    survey.trouble = "a node has not joined yet";
+  return survey;
+}
+
+/// Runs each stage until it is done. No stage runs again after that: a command that still waits
+/// when its orchestrator wants another size must not undo what the next command does.
+Result<void> RunStages(const std::vector<Endpoint>& nodes, std::initializer_list<Stage> stages) {
+  Progress progress("the cluster");
+  for (const Stage& stage : stages) {
+    for (int failed = 0;; poll(nullptr, 0, kSurveyEachMs)) {
+      const Result<Survey> survey = TakeSurvey(nodes);
+      const Result<std::string> awaited =
+          survey ? stage(*survey) : Result<std::string>(tl::unexpected(survey.error()));
+      if (awaited && awaited->empty()) break;
+      failed = awaited ? 0 : failed + 1;
+      if (awaited)
+        progress.Show(std::nullopt, "waiting: " + *awaited);
+      else if (failed == kFailedSurveysMax || awaited.error().code == Code::kInvalid ||
+               awaited.error().code == Code::kWrongPass)
+        return tl::unexpected(awaited.error());
+    }
+  }
+  progress.EraseBar();
+  return {};
+}
+
+/// Whether each node stays down or outside of any cluster for several seconds. A node that rejects
+/// the login or the TLS handshake is not down.
+bool HasNoCluster(const std::vector<Endpoint>& nodes) {
+  for (int round = 0; round < kFailedSurveysMax; ++round, poll(nullptr, 0, kSurveyEachMs)) {
+    for (const Endpoint& node : nodes) {
+      if (!Link::Connect({.host = node.host, .port = node.port})) continue;
+      const Result<ClusterReport> report = ReportOf(node);
+      if (!report || !report->cluster.empty()) return false;
+    }
+  }
+  return true;
+}
+
+size_t ShardsOf(const WantedCluster& wanted) { return wanted.nodes.size() / (wanted.replicas + 1); }
+
+Result<void> SetNumber(const Endpoint& member, const char* word, size_t number) {
+  TRY_VOID(AskPatiently(member, {"CLUSTER", "SET", word, std::to_string(number)}));
+  return {};
+}
+
+/// `what`, with the progress of moves and the first warning of the cluster.
+std::string WithState(std::string what, const ClusterReport& report) {
+  if (report.slots_to_move > 0) what += ": " + MovesText(report);
+  return report.warnings.empty() ? what : what + ". " + report.warnings.front();
+}
+
+/// Founds the cluster if there is none. Limits its shards, because nodes that are meant as replicas
+/// would make further ones.
+Result<std::string> FoundAndLimit(const Survey& survey, const std::vector<Endpoint>& nodes,
+                                  size_t shards) {
+  const bool founds = survey.clusterless == nodes.size();
+  if (!founds && survey.report.cluster.empty()) return survey.trouble;
+  if (founds) TRY_VOID(AskPatiently(nodes.front(), {"CLUSTER", "CREATE"}));
+  if (survey.further.empty())
+    TRY_VOID(SetNumber(founds ? nodes.front() : survey.member, "SHARDS", shards));
+  return std::string();
+}
+
+/// Waits for all nodes. With fewer, more replicas would cost a shard.
+Result<std::string> Gather(const Survey& survey, const WantedCluster& wanted) {
+  if (survey.ids.size() == wanted.nodes.size()) {
+    for (const Endpoint& node : survey.removed) {
+      fmt::print(stderr, "{} was removed, and is shut down: it joins when it starts again\n",
+                 AddressOf(node));
+      static_cast<void>(AskPatiently(node, {"SHUTDOWN"}));  // which has no reply
+    }
+  }
+  if (survey.trouble.empty() && survey.further.empty())
+    TRY_VOID(SetNumber(survey.member, "REPLICAS", wanted.replicas));
+  return survey.trouble;
+}
+
+/// Forgets the nodes that were replaced, and sets the rules. Old versions refuse those, so this
+/// may have to wait for the end of a rollout.
+std::string ForgetAndSetRules(const Survey& survey, const ClusterRules& rules) {
+  if (!survey.trouble.empty()) return survey.trouble;
+  for (const ClusterReport::Node& node : survey.replaced) {
+    const auto gone = AskPatiently(survey.member, {"CLUSTER", "FORGET", node.id});
+    if (!gone) return gone.error().message;
+    fmt::print(stderr, "the former node at {} is forgotten\n", NameOf(node));
+  }
+  if (rules.role.empty() && rules.multi.empty() && rules.events.empty()) return {};
+  const Result<std::string> set = SetRules(survey.member, rules);
+  return set ? std::string() : set.error().message;
+}
+
+/// What the shards lack. Empty: nothing.
+std::string WhyNotSettled(const Survey& survey, const WantedCluster& wanted) {
+  if (!survey.trouble.empty()) return survey.trouble;
+  const ClusterReport& report = survey.report;
+  const bool has_size = survey.further.empty();
+  if (has_size && report.shards.size() != ShardsOf(wanted))
+    return WithState(
+        fmt::format("there are {} shards instead of {}", report.shards.size(), ShardsOf(wanted)),
+        report);
+  for (const ClusterReport::Shard& shard : report.shards) {
+    const auto copies = std::ranges::count_if(report.nodes, [&shard](const auto& node) {
+      return node.shard == shard.id && node.in_step;
+    });
+    if (shard.leaves) return WithState(fmt::format("shard {} is being removed", shard.id), report);
+    if (shard.primary.empty() || (has_size && std::cmp_less_equal(copies, wanted.replicas)))
+      return WithState(fmt::format("shard {} lacks a primary or an in-sync replica", shard.id),
+                       report);
+  }
+  return report.slots_to_move > 0 && !report.moves_stopped
+             ? WithState("slots are migrating", report)
+             : "";
+}
+
+}  // namespace
+
+Result<std::string> ApplyCluster(const Endpoint& known, const WantedCluster& wanted) {
+  TRY(const std::vector<Endpoint> nodes, EndpointsOf(known, wanted));
+  std::string text;
+  const Stage settle = [&](const Survey& survey) -> Result<std::string> {
+    if (std::string why = WhyNotSettled(survey, wanted); !why.empty()) return why;
+    text = fmt::format("the cluster has {} shards\n", survey.report.shards.size());
+    if (!survey.further.empty()) {
+      text += fmt::format("its size stays as it is, because it also has {}; see cluster shrink\n",
+                          NameOf(survey.further.front()));
+      return std::string();
+    }
+    TRY_VOID(SetNumber(survey.member, "SHARDS", 0));  // nodes that are added make shards again
+    // Without replicas, a single node is how a shard is added. Older versions lack the setting.
+    if (wanted.replicas > 0) static_cast<void>(SetNumber(survey.member, "NODES", nodes.size()));
+    return std::string();
+  };
+  TRY_VOID(RunStages(
+      nodes,
+      {[&](const Survey& survey) { return FoundAndLimit(survey, nodes, ShardsOf(wanted)); },
+       [&](const Survey& survey) { return Gather(survey, wanted); },
+       [&](const Survey& survey) { return ForgetAndSetRules(survey, wanted.rules); }, settle}));
+  return text;
+}
+
+Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wanted) {
+  TRY(const std::vector<Endpoint> nodes, EndpointsOf(known, wanted));
+  if (wanted.if_running && HasNoCluster(nodes)) return "no cluster is running on these nodes\n";
+  const size_t shards = ShardsOf(wanted);
+  // The cluster checks the room for all shards that end at once. It would check only for one at a
+  // time if nodes were removed first.
+  const Stage limit = [&](const Survey& survey) -> Result<std::string> {
+    if (survey.IsWithin(nodes.size())) return std::string();
+    if (!survey.trouble.empty()) return Fail(Code::kUnavailable, "{}", survey.trouble);
+    if (survey.report.moves_stopped && survey.report.shards.size() > shards)
+      return Fail(Code::kUnavailable, "slot migration is stopped: run cluster rebalance");
+    TRY_VOID(SetNumber(survey.member, "SHARDS", shards));
+    TRY_VOID(SetNumber(survey.member, "REPLICAS", wanted.replicas));
+    return std::string();
+  };
+  const Stage remove = [&](const Survey& survey) -> Result<std::string> {
+    const ClusterReport& report = survey.report;
+    if (survey.IsWithin(nodes.size())) return std::string();
+    if (!survey.trouble.empty()) return Fail(Code::kUnavailable, "{}", survey.trouble);
+    if (std::cmp_greater(std::ranges::count(report.shards, false, &ClusterReport::Shard::leaves),
+                         shards))
+      return Fail(Code::kUnavailable, "another client has raised the shard limit above {}", shards);
+    if (report.shards.size() > shards)
+      return WithState("slots are migrating to the remaining shards", report);
+    // Nodes without data go first, so that they get no copy of those that follow.
+    const ClusterReport::Node& next =
+        *std::ranges::min_element(survey.further, {}, &ClusterReport::Node::in_step);
+    TRY_VOID(AskPatiently(survey.member, {"CLUSTER", "FORGET", next.id}));
+    fmt::print(stderr, "{} is no longer in the cluster\n", NameOf(next));
+    return survey.further.size() == 1 ? "" : "more nodes have to be removed";
+  };
+  TRY_VOID(RunStages(nodes, {limit, remove}));
+  return fmt::format("the cluster has no nodes besides these {}\n", nodes.size());
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,199 @@
+#include "client/cli/cluster/cluster_moves.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "client/cli/backup/create.h"
+#include "client/cli/cluster/cluster_link.h"
+#include "store/base/number.h"
+#include "store/base/text/dated_name.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kLevelLooks = 8;              // the nodes decide about further moves within that time
+constexpr int64_t kDownPrimaryMs = 10'000;  // of silence
+
+/// The name of a backup, with the time of the node in place of %F and the like. So the files of all
+/// shards have the same name.
+Result<std::string> NameWithDate(Link& link, const std::string& name) {
+  if (name.find('%') == name.npos) return name;
+  const size_t file = name.rfind('/') + 1;  // 0 if `name` has no slash
+  TRY(const DatedName pattern, DatedName::ParseAny(name.substr(file)));
+  TRY(const ReplyPtr time, link.Call(std::vector<std::string>{"TIME"}));
+  int64_t seconds = 0;
+  const redisReply* const first = time->elements > 0 ? time->element[0] : nullptr;
+  if (first == nullptr || first->str == nullptr || !ParseInteger(first->str, seconds))
+    return Fail(Code::kUnavailable, "a file name with a date needs the TIME command: {}",
+                time->str == nullptr ? "its reply has no time" : time->str);
+  return name.substr(0, file) + pattern.At(seconds * 1000);
+}
+
+}  // namespace
+
+Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
+  TRY(Link link, Link::Open(endpoint));
+  Progress progress("slots to move", quiet_ms);
+  for (int calm = 0; calm < kLevelLooks;) {
+    TRY(const ClusterReport report, AskReport(link));
+    calm = report.slots_to_move > 0 ? 0 : calm + 1;
+    if (report.moves_stopped)
+      return Fail(Code::kUnavailable, "slot migration is stopped: run cluster rebalance");
+    if (calm <= 1) progress.Show(report);
+    poll(nullptr, 0, Progress::kLookEachMs);
+  }
+  return {};
+}
+
+/// Sends CLUSTER `command` SHARD `value`, waits for the slots, and tells which the shard has then.
+Result<std::string> ChangeShare(const Endpoint& endpoint, const char* command,
+                                const std::string& name, const std::string& value) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  TRY(const ClusterReport::Shard shard, ShardNamed(report, name));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", command, std::to_string(shard.id), value}));
+  TRY_VOID(AwaitMoves(endpoint));
+  TRY(const ClusterReport after, AskReport(link));
+  TRY(const ClusterReport::Shard now, ShardNamed(after, std::to_string(shard.id)));
+  if (!after.SeparatesFriends()) return fmt::format("shard {} has {} slots\n", now.id, now.slots);
+  return fmt::format("shard {} has {} slots and {} friend slots\n", now.id, now.slots,
+                     now.friend_slots);
+}
+
+Result<std::string> Reweigh(const Endpoint& endpoint, const std::string& name,
+                            const std::string& weight) {
+  return ChangeShare(endpoint, "REWEIGH", name, weight);
+}
+
+Result<std::string> Dedicate(const Endpoint& endpoint, const std::string& name,
+                             const std::string& table) {
+  return ChangeShare(endpoint, "DEDICATE", name, table);
+}
+
+Result<std::string> Abandon(const Endpoint& endpoint, const std::string& name) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  TRY(const ClusterReport::Shard shard, ShardNamed(report, name));
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "ABANDON", std::to_string(shard.id)}));
+  TRY_VOID(AwaitMoves(endpoint));
+  return fmt::format("shard {} and its data are given up, and others have its slots\n", shard.id);
+}
+
+Result<std::string> Rebalance(const Endpoint& endpoint, bool stops) {
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", stops ? "NO" : "YES"}));
+  if (stops) return std::string("no slot moves until cluster rebalance is called again\n");
+  TRY_VOID(AwaitMoves(endpoint));
+  return std::string("each shard has its share of the slots\n");
+}
+
+/// Has no slot move from now on.
+Result<void> StopMoves(const Endpoint& endpoint, Link& link) {
+  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", "NO"}));
+  for (Progress progress("running slot migrations");;) {
+    TRY(const ClusterReport report, AskReport(link));
+    const bool any = std::any_of(report.shards.begin(), report.shards.end(),
+                                 [](const ClusterReport::Shard& shard) { return shard.moves; });
+    if (!any) return {};
+    progress.Show(report);
+    poll(nullptr, 0, Progress::kLookEachMs);
+  }
+}
+
+/// Saves a backup of the shard whose primary is `node`.
+Result<std::string> BackUpShard(const Endpoint& endpoint, const ClusterReport::Shard& shard,
+                                const ClusterReport::Node& node, const std::string& name) {
+  const auto saved = AskPatiently(EndpointOf(node, endpoint), {"BACKUP", name});
+  if (!saved) return Fail(saved.error().code, "{}: {}", NameOf(node), saved.error().message);
+  return fmt::format("shard {}: {} in the backup-dir of {}\n", shard.id, name, NameOf(node));
+}
+
+/// Saves one shard after the other, for nodes that cannot take a consistent snapshot.
+Result<std::string> BackUpInTurn(const Endpoint& endpoint, Link& link, const std::string& name) {
+  TRY(const ClusterReport report, AskReport(link));
+  const auto is_down = [&report](const ClusterReport::Shard& shard) {
+    const ClusterReport::Node* const primary = report.Find(shard.primary);
+    return primary == nullptr || primary->silent_ms > kDownPrimaryMs;
+  };
+  // A slot that moves between two backups would be in both, or in none. But the move of a shard
+  // that is down never ends, and the backup is incomplete anyway.
+  const bool stops_moves = report.shards.size() > 1 && std::ranges::none_of(report.shards, is_down);
+  if (stops_moves) TRY_VOID(StopMoves(endpoint, link));
+  std::string text;
+  Result<void> done;
+  for (const ClusterReport::Shard& shard : report.shards) {
+    const Result<std::string> saved =
+        is_down(shard)
+            ? Result<std::string>(Fail(Code::kUnavailable, "shard {} has no primary", shard.id))
+            : BackUpShard(endpoint, shard, *report.Find(shard.primary), name);
+    if (saved)
+      text += *saved;
+    else if (done)
+      done = tl::unexpected(saved.error());
+  }
+  const bool had_moves = stops_moves && !report.moves_stopped;
+  if (had_moves) TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", "YES"}));
+  if (done) return text;
+  return Fail(done.error().code, "{}{}{}", done.error().message,
+              text.empty() ? "" : ". These files were saved, but are not a complete backup:\n",
+              text);
+}
+
+/// Saves the shards that can be saved after a consistent backup has failed with `cause`. That is
+/// still a failure, unless there is only one shard.
+Result<std::string> SalvageShards(const Endpoint& endpoint, const std::string& name,
+                                  const std::string& cause) {
+  fmt::print(stderr, "warning: {}, so the shards are saved one after the other\n", cause);
+  TRY(Link link, Link::Open(endpoint));
+  TRY(std::string files, BackUpInTurn(endpoint, link, name));
+  if (std::ranges::count(files, '\n') == 1) return files;
+  return Fail(Code::kUnavailable,
+              "These files are not one consistent cut. Run table check after restoring them:\n{}",
+              files);
+}
+
+Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern) {
+  TRY(Link link, Link::Open(endpoint));
+  TRY(const std::string name, NameWithDate(link, pattern));
+  for (int attempt = 1;; ++attempt) {
+    Result<std::string> saved = AskPatiently(endpoint, {"BACKUP", name, "CLUSTER"});
+    const std::string error = saved ? "" : saved.error().message;
+    if (error.starts_with("ERR unknown option") || error.starts_with("ERR A consistent backup")) {
+      fmt::print(stderr,
+                 "warning: a node has version 0.2.0 or older, so the backup is not one consistent "
+                 "cut. Run table check after restoring it\n");
+      return BackUpInTurn(endpoint, link, name);
+    }
+    if (error.ends_with("No consistent cut was possible"))
+      return SalvageShards(endpoint, name, error);
+    if (!error.starts_with("TRYAGAIN") || attempt == backups::kBusyAttempts) return saved;
+  }
+}
+
+Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules) {
+  const std::pair<std::string_view, const std::string&> words[] = {
+      {"role", rules.role},           {"multi", rules.multi},
+      {"events", rules.events},       {"failover-timeout", rules.failover_timeout},
+      {"placement", rules.placement}, {"replicas", rules.replicas},
+      {"shards", rules.shards},       {"nodes", rules.nodes}};
+  if (std::ranges::all_of(words, [](const auto& each) { return each.second.empty(); }))
+    return Fail(Code::kInvalid,
+                "specify --replicas, --shards, --nodes, --role, --multi, --events, "
+                "--placement or "
+                "--failover-timeout");
+  TRY(Link link, Link::Open(endpoint));
+  std::string text;
+  for (const auto& [word, value] : words) {
+    if (value.empty()) continue;
+    TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", std::string(word), value}));
+    if (word != "replicas" && word != "shards") text += fmt::format("{} is {}\n", word, value);
+  }
+  if (rules.replicas.empty() && rules.shards.empty()) return text;
+  TRY_VOID(AwaitMoves(endpoint));
+  TRY(const ClusterReport report, AskReport(link));
+  return text + fmt::format("the cluster has {} shards\n", report.shards.size());
+}
+
+}  // namespace cloakroom

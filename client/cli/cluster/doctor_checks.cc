@@ -1,0 +1,404 @@
+#include "client/cli/cluster/doctor_checks.h"
+
+#include <absl/strings/str_replace.h>
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <fstream>
+#include <iterator>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "client/cli/cluster/cluster_link.h"
+#include "store/base/format.h"
+#include "store/base/number.h"
+#include "store/tls/certificates.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int64_t kBackupAgeHoursMax = 26;  // as in docker/alerts.yml
+
+/// Whether a list of addresses, as in option `bind`, has only loopback addresses.
+bool IsLoopbackOnly(const std::string& addresses) {
+  const std::vector<std::string> all = absl::StrSplit(addresses, ' ', absl::SkipEmpty());
+  return std::ranges::all_of(all, [](std::string_view address) {
+    if (address.starts_with('-')) address.remove_prefix(1);
+    return address.starts_with("127.") || address == "::1" || address == "localhost";
+  });
+}
+
+Result<std::vector<std::string>> AskStrings(Link& link, const std::vector<std::string>& words) {
+  TRY(ReplyPtr reply, link.Call(words));
+  if (reply->type != REDIS_REPLY_ARRAY) {
+    TRY_VOID(TextOf(std::move(reply)));
+    return Fail(Code::kUnavailable, "unexpected reply");
+  }
+  std::vector<std::string> strings;
+  for (const redisReply* const each : std::span(reply->element, reply->elements))
+    strings.emplace_back(each->str == nullptr ? "" : each->str, each->len);
+  return strings;
+}
+
+/// Those of `commands` that `user` may run on at least some keys or namespaces, by name.
+Result<std::string> AllowedCommands(Link& link, const std::string& user,
+                                    std::initializer_list<const char*> commands) {
+  std::string names;
+  for (const char* const command : commands) {
+    std::vector<std::string> words = absl::StrSplit(command, ' ');
+    words.insert(words.begin(), {"ACL", "DRYRUN", user});
+    Result<std::string> verdict = AskNode(link, words);
+    // rename-command has removed it.
+    if (!verdict && verdict.error().message.starts_with("ERR Command '")) continue;
+    if (!verdict) return verdict;
+    if (verdict->find("permissions to run") == std::string::npos)
+      names += (names.empty() ? "" : ", ") + words[3];
+  }
+  return names;
+}
+
+/// Whether an ACL rule grants only some keys or namespaces.
+bool IsScopedRule(const std::string& rule) {
+  return (rule.starts_with('~') && rule != "~*") || (rule.starts_with("ns:") && rule != "ns:*");
+}
+
+/// The checks of one node. Each adds its findings to the diagnosis.
+class NodeExam {
+ public:
+  NodeExam(Diagnosis& diagnosis, std::string name) : diagnosis_(diagnosis), name_(std::move(name)) {
+    diagnosis_.nodes.push_back(name_);
+  }
+
+  /// Runs all checks, and returns the node's view of its cluster, if it has told one.
+  std::optional<ClusterReport> Run(const Endpoint& endpoint) {
+    Result<Link> link = Link::Open(endpoint);
+    const Result<void> informed = link ? ReadInfo(*link) : tl::unexpected(link.error());
+    if (!Checked("the node", informed)) return std::nullopt;
+    if (Checked("the configuration", ReadOptions(*link))) {
+      CheckTls();
+      CheckMemory();
+      CheckMonitoring();
+    }
+    CheckWarnings();
+    CheckQuotas();
+    CheckDisk();
+    Checked("the accounts", CheckAccounts(*link));
+    CheckBackups();
+    Result<ClusterReport> report = AskReport(*link);
+    if (report) {
+      if (const ClusterReport::Node* const self = report->Find(report->self))
+        CheckName(endpoint, self->host);
+      CheckCluster(*report);
+      return *std::move(report);
+    }
+    // A server for other machines needs no certificate for its loopback address.
+    if (!IsLoopbackOnly(endpoint.host) || IsLoopbackOnly(facts_["bind"]))
+      CheckName(endpoint, endpoint.host);
+    if (report.error().message.ends_with("cluster support disabled"))
+      CheckSingleServer(*link);
+    else
+      Checked("the cluster", tl::unexpected(report.error()));
+    return std::nullopt;
+  }
+
+  /// Checks the password and the certificates with which doctor itself connects.
+  void CheckCredentials(const Endpoint& endpoint) {
+    if (endpoint.password.ends_with('\n') || endpoint.password.ends_with('\r'))
+      Add("password", "The password that doctor was given ends with a newline",
+          "Remove the newline from the file or Secret that it comes from");
+    if (!endpoint.tls || !facts_.contains("server_time_usec")) return;
+    for (const std::string& path : {endpoint.tls->ca_file, endpoint.tls->cert_file}) {
+      std::ifstream file(path);
+      const auto expiry = FileExpiryOf({path, {std::istreambuf_iterator<char>(file), {}}});
+      if (expiry && expiry->at_ms - Number("server_time_usec") / 1000 < kExpiryNoticeMs)
+        Add("tls",
+            fmt::format("The certificate {} in {} has expired, or will within a week: {}",
+                        expiry->subject, path, UtcText(expiry->at_ms)),
+            "Replace it here, and in all clients that have a copy");
+    }
+  }
+
+  void Add(const std::string& check, const std::string& problem, std::string remedy) {
+    auto& findings = diagnosis_.findings;
+    const auto same = std::ranges::find(findings, problem, &DoctorFinding::problem);
+    if (same == findings.end())
+      findings.push_back({check, problem, std::move(remedy), {name_}});
+    else
+      same->nodes.push_back(name_);
+  }
+
+  [[nodiscard]] const std::string& version() { return facts_["cloakroom_version"]; }
+
+ private:
+  /// Turns the failure to check `subject` into a finding. Returns whether there was none.
+  bool Checked(std::string_view subject, const Result<void>& result) {
+    if (result) return true;
+    Add("unchecked", fmt::format("Cannot check {}: {}", subject, result.error().message),
+        result.error().code == Code::kVerbatim
+            ? "Run doctor as an administrator (--user, REDISCLI_AUTH), once the node is ready"
+            : "Start the node, or correct the address, the TLS options or the firewall");
+    return false;
+  }
+
+  Result<void> ReadInfo(Link& link) {
+    TRY(const std::string text, AskNode(link, {"INFO", "default", "warnings"}));
+    for (const absl::string_view line : absl::StrSplit(text, "\r\n"))
+      if (const size_t colon = line.find(':'); colon != line.npos)
+        facts_.emplace(line.substr(0, colon), line.substr(colon + 1));
+    if (version().empty()) return Fail(Code::kUnavailable, "it is not a Cloakroom server");
+    return {};
+  }
+
+  /// Asks for the options by name, so that no password is sent.
+  Result<void> ReadOptions(Link& link) {
+    TRY(const auto pairs, AskStrings(link, {"CONFIG", "GET", "port", "tls-port", "bind", "admin-*",
+                                            "cluster-*", "appendonly", "appendfsync"}));
+    for (size_t i = 0; i + 1 < pairs.size(); i += 2) facts_[pairs[i]] = pairs[i + 1];
+    return {};
+  }
+
+  /// 0 if the node has not reported it.
+  int64_t Number(const std::string& name) {
+    int64_t number = 0;
+    return ParseInteger(facts_[name], number) ? number : 0;
+  }
+
+  void CheckTls() {
+    if (Number("port") != 0)
+      Add("tls", "Clients can connect without TLS",
+          "Set port 0, and tls-port to the former port, with a certificate; then restart");
+    // A node without warnings, as of version 0.3.0, reports only its own certificates.
+    for (const char* const role : {"server", "client"}) {
+      const std::string field = fmt::format("tls_{}_cert_expires_in_seconds", role);
+      if (!facts_.contains("warning_count") && facts_.contains(field) &&
+          Number(field) < kExpiryNoticeMs / 1000)
+        Add("tls", fmt::format("The {} certificate has expired, or will within a week", role),
+            "Replace its files, and run CONFIG SET tls-auto-reload-interval 60");
+    }
+  }
+
+  /// Connects as a client that verifies the name, which the tool does not by default.
+  void CheckName(Endpoint endpoint, const std::string& host) {
+    if (!endpoint.tls || !endpoint.socket.empty() ||
+        endpoint.tls->check != TlsOptions::Check::kAuthority || has_address_warning_)
+      return;
+    endpoint.tls->check = TlsOptions::Check::kAuthorityAndName;
+    endpoint.tls->server_name = host;
+    if (const Result<Link> link = Link::Connect(endpoint); !link)
+      Add("tls",
+          fmt::format("Clients that verify the certificate for {} fail: {}", host,
+                      link.error().message),
+          "Issue a certificate that lists it. If clients verify another name, pass that with "
+          "--sni");
+  }
+
+  /// Adds what the node has found by itself.
+  void CheckWarnings() {
+    if (!facts_.contains("warning_count"))
+      return Add("unchecked", "Cannot check certificates, secrets, copy-out and refusals",
+                 "Upgrade the node, and use an account that is not limited to keys or namespaces");
+    for (int64_t i = 0; i < Number("warning_count"); ++i) {
+      const std::string field = fmt::format("warning_{}_", i);
+      if (!facts_.contains(field + "kind")) break;
+      const std::string kind = facts_[field + "kind"];
+      has_address_warning_ = has_address_warning_ || kind == "tls_address";
+      Add(kind.substr(0, kind.find('_')), facts_[field + "problem"], facts_[field + "remedy"]);
+    }
+  }
+
+  /// Anonymous sessions are evicted to make room, so only those of users can exhaust a quota.
+  void CheckQuotas() {
+    for (const auto& [ns, text] : facts_) {
+      if (!text.starts_with("live=")) continue;
+      std::map<std::string, std::string> figures =
+          absl::StrSplit(absl::StrReplaceAll(text, {{"=", ","}}), ',');
+      const auto figure = [&figures](const char* name) {
+        int64_t number = 0;
+        return ParseInteger(figures[name], number) ? static_cast<double>(number) : 0;
+      };
+      const double of_users = figure("live") - figure("anonymous");
+      const auto is_almost_full = [&](const char* used, const char* limit) {
+        return figure(limit) > 0 && of_users > 0 &&
+               figure(used) * of_users / figure("live") > 0.9 * figure(limit);
+      };
+      if (is_almost_full("live", "max_sessions") || is_almost_full("bytes", "max_memory"))
+        Add("logins",
+            fmt::format("Users take over 90 % of the quota of {}, beyond which logins are refused",
+                        ns),
+            "Raise max-sessions or max-memory with SESSION.POLICY");
+    }
+  }
+
+  void CheckMemory() {
+    if (facts_["cluster-witness"] == "yes") return;
+    const int64_t limit = Number("maxmemory");
+    int64_t available = Number("total_system_memory");
+    if (const int64_t cgroup = Number("cgroup_memory_limit"))
+      available = std::min(available, cgroup);
+    if (limit == 0 || limit > available / 4 * 3)
+      Add("memory", limit == 0 ? "maxmemory is not set" : "maxmemory leaves too little headroom",
+          "Set maxmemory to at most 75 % of the memory of the machine or container");
+    else if (Number("used_memory") > limit / 10 * 9)
+      Add("memory", "Over 90 % of maxmemory is in use", "Raise maxmemory, or add a shard");
+    if (facts_["maxmemory_policy"] != "noeviction")
+      Add("memory", "A full node evicts keys and sessions", "Set maxmemory-policy noeviction");
+    if (facts_["appendonly"] != "yes")
+      Add("persistence", "The log is off, so a crash loses recent writes", "Set appendonly yes");
+    else if (facts_["appendfsync"] == "no")
+      Add("persistence", "The log is not synced to disk", "Set appendfsync everysec");
+  }
+
+  void CheckDisk() {
+    if (Number("loading") != 0)
+      Add("persistence", "The node is loading its data", "Wait, and run doctor again");
+    for (const char* const field :
+         {"disk_status", "aof_last_write_status", "rdb_last_bgsave_status"})
+      if (facts_.contains(field) && facts_[field] != "ok")
+        Add("persistence", fmt::format("Writing to disk fails: {} is {}", field, facts_[field]),
+            "Free space or repair the disk; the node's log has the error");
+  }
+
+  void CheckMonitoring() {
+    if (Number("admin-port") == 0)
+      Add("monitoring", "The node serves no metrics",
+          "Set admin-port 9121, restart, and have Prometheus scrape it");
+    else if (IsLoopbackOnly(facts_["admin-bind"]) && !IsLoopbackOnly(facts_["bind"]))
+      Add("monitoring", "Other machines cannot read the metrics",
+          "Set admin-bind to the node's private address, and restart");
+  }
+
+  /// An application's account may write data, and is either scoped or unable to change accounts.
+  Result<void> CheckAccounts(Link& link) {
+    TRY(const auto lines, AskStrings(link, {"ACL", "LIST"}));
+    bool has_application = false;
+    bool finds_users = false;
+    for (const std::string& line : lines) {
+      const std::vector<std::string> words = absl::StrSplit(line, ' ');  // user NAME on RULES
+      if (words.size() < 3 || words[2] != "on") continue;
+      const std::string& user = words[1];
+      if (std::find(words.begin() + 2, words.end(), "nopass") != words.end())
+        Add("password", fmt::format("The account {} needs no password", user),
+            user == "default" ? "Set requirepass to a long random password"
+                              : fmt::format("Run ACL SETUSER {} >PASSWORD", user));
+      TRY(const auto admin, AllowedCommands(link, user, {"ACL SETUSER x"}));
+      TRY(const auto writes, AllowedCommands(link, user,
+                                             {"SESSION.CREATE x x", "USER.CREATE x 1 FIELDS 1 x x",
+                                              "SET x x", "SETEX x 1 x", "HSET x x x"}));
+      const bool is_scoped = user != "default" && std::ranges::any_of(words, IsScopedRule);
+      if (writes.empty() || (!admin.empty() && !is_scoped)) continue;
+      has_application = true;
+      TRY(const auto finds, AllowedCommands(link, user, {"USER.FIND x x x"}));
+      finds_users = finds_users || !finds.empty();
+      TRY(const auto dangerous,
+          AllowedCommands(link, user,
+                          {"SESSION.REVOKEALL x", "SESSION.SCAN x 0", "USER.SCAN x 0", "FLUSHALL",
+                           "FLUSHDB", "CONFIG SET x x", "SHUTDOWN", "SYNC", "ACL SETUSER x"}));
+      if (!dangerous.empty())
+        Add("accounts", fmt::format("The application account {} may run {}", user, dangerous),
+            fmt::format("Run ACL SETUSER {} -@dangerous", user));
+    }
+    if (!has_application)
+      Add("accounts", "Applications have no account without an administrator's rights",
+          "Run ACL SETUSER NAME reset on >PASSWORD +@session +@id +@user +@friend +@connection "
+          "+@transaction +cluster|slots +cluster|shards +cluster|nodes +cluster|info "
+          "+subscribe +unsubscribe -@dangerous ns:NAME");
+    else if (!finds_users && Number("table_users") > 0)
+      Add("accounts", "There are users, but no application account may run USER.FIND",
+          "Run ACL SETUSER NAME +@id +@user +@friend -@dangerous");
+    return {};
+  }
+
+  void CheckBackups() {
+    constexpr const char* kRemedy =
+        "Run cloakroom-cli backup create DIR daily, by cloakroom-backup.timer or the chart's "
+        "backup.enabled. If that is set up, read its log";
+    if (!facts_.contains("last_backup_time"))
+      return Add(
+          "unchecked",
+          fmt::format("Cannot check backups and disk: version {} does not report them", version()),
+          "Upgrade the node");
+    const int64_t taken_s = Number("last_backup_time");
+    if (taken_s == 0)
+      Add("backups", "There has never been a complete backup", kRemedy);
+    else if (taken_s < Number("server_time_usec") / 1'000'000 - kBackupAgeHoursMax * 3600)
+      Add("backups", fmt::format("The last backup is over {} hours old", kBackupAgeHoursMax),
+          kRemedy);
+    if (facts_["last_backup_status"] != "ok")
+      Add("backups", "The last BACKUP has failed",
+          "Fix the error in the node's log, and repeat it");
+  }
+
+  void CheckSingleServer(Link& link) {
+    if (const Result<std::string> size = AskNode(link, {"DBSIZE"}); !size)
+      Checked("the data", tl::unexpected(size.error()));  // as during an unfinished restore
+    if (facts_["role"] == "master" && Number("connected_slaves") == 0)
+      Add("cluster", "This server has no replica, so nothing can take over",
+          "Run a cluster of three nodes");
+    if (facts_["master_link_status"] == "down")
+      Add("cluster", "This replica has lost its primary",
+          "Fix what master_link_error in INFO replication reports");
+  }
+
+  void CheckCluster(const ClusterReport& report) {
+    // The first sentence of a warning is the problem. Further ones give the cause or the remedy.
+    for (const std::string& warning : report.warnings) {
+      if (warning.starts_with("On ")) continue;  // CheckWarnings asks that node
+      const size_t end = warning.find(". ");
+      Add("cluster", warning.substr(0, end),
+          end != warning.npos ? warning.substr(end + 2)
+                              : "See cluster status. Each shard needs two running nodes, and "
+                                "cluster set --replicas 1 or more");
+    }
+    if (report.moves_stopped) Add("cluster", "Slot migration is stopped", "Run cluster rebalance");
+    if (facts_.contains("cluster-secret-file") && facts_["cluster-secret-file"].empty())
+      Add("cluster", "Traffic between nodes is neither authenticated nor encrypted",
+          "Set cluster-secret-file on all nodes; cluster secret prints a secret");
+    const auto shares_machine = [&report](const ClusterReport::Node& node) {
+      return node.host == report.nodes.front().host && !IsLoopbackOnly(node.host);
+    };
+    if (report.nodes.size() > 1 && std::ranges::all_of(report.nodes, shares_machine))
+      Add("cluster", "All nodes are on one machine", "Spread them over three machines");
+  }
+
+  Diagnosis& diagnosis_;
+  const std::string name_;
+  std::map<std::string, std::string> facts_;  // fields of INFO, and options
+  bool has_address_warning_ = false;
+};
+
+/// A shell drops the newline at the end of a file, which a server may have kept in its password.
+/// Returns the endpoint with that password if the server accepts it instead.
+Endpoint WithDroppedNewline(const Endpoint& given) {
+  const Result<Link> link = Link::Open(given);
+  if (link || link.error().message.find("WRONGPASS") == std::string::npos) return given;
+  Endpoint longer = given;
+  longer.password += '\n';
+  return Link::Open(longer) ? longer : given;
+}
+
+}  // namespace
+
+Diagnosis Diagnose(const Endpoint& given) {
+  const Endpoint endpoint = WithDroppedNewline(given);
+  Diagnosis diagnosis;
+  NodeExam first(diagnosis, endpoint.Address());
+  const ClusterReport report = first.Run(endpoint).value_or(ClusterReport());
+  first.CheckCredentials(given);
+  for (const ClusterReport::Node& node : report.nodes) {
+    if (node.id == report.self) continue;
+    NodeExam exam(diagnosis, NameOf(node));
+    const std::optional<ClusterReport> own = exam.Run(EndpointOf(node, endpoint));
+    if (!own) continue;
+    if (own->self != node.id)
+      exam.Add("unchecked", fmt::format("Cannot check node {}: another has its address", node.id),
+               "If it was replaced, run cluster forget with this id");
+    if (exam.version() != first.version())
+      exam.Add("cluster", "The nodes run different versions", "Finish the upgrade");
+  }
+  return diagnosis;
+}
+
+}  // namespace cloakroom

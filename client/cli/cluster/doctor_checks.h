@@ -1,0 +1,26 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "client/cpp/link.h"
+
+namespace cloakroom {
+
+/// A deviation from docs/production.md, or something that could not be checked.
+struct DoctorFinding {
+  std::string check;  // a section of that page, or "unchecked"
+  std::string problem;
+  std::string remedy;
+  std::vector<std::string> nodes;  // where it was found
+};
+
+struct Diagnosis {
+  std::vector<std::string> nodes;  // all that were tried
+  std::vector<DoctorFinding> findings;
+};
+
+/// Checks the server at `given`, or all nodes of its cluster. Changes nothing.
+[[nodiscard]] Diagnosis Diagnose(const Endpoint& given);
+
+}  // namespace cloakroom

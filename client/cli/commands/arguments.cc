@@ -1,0 +1,118 @@
+#include "client/cli/commands/arguments.h"
+
+#include <absl/strings/str_replace.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+
+#include "client/cli/format/text_layout.h"
+
+namespace cloakroom {
+namespace {
+
+// CLI11 tells the checks of an option only in the name of its type: "TEXT:{yes,no}", or
+// "INT:INT in [1 - 512]".
+std::string TypePart(const CLI::Option& option, std::string_view open, char close) {
+  const std::string type = option.get_type_name();
+  const size_t at = type.find(open);
+  if (at == type.npos) return "";
+  const std::string rest = type.substr(at + open.size());
+  return rest.substr(0, rest.find(close));
+}
+
+std::string ValueName(const CLI::Option& option) {
+  // For "HOST:PORT": CLI11 2.4 throws if the name of an argument has a colon.
+  if (!option.get_option_text().empty()) return option.get_option_text();
+  const std::string choices = TypePart(option, "{", '}');
+  if (!choices.empty()) return absl::StrReplaceAll(choices, {{",", "|"}});
+  if (option.get_positional()) return option.get_name(true);
+  const std::string type = option.get_type_name().substr(0, option.get_type_name().find(':'));
+  if (type == "INT" || type == "UINT" || type == "FLOAT") return "NUMBER";
+  return type == "TEXT" ? "VALUE" : type;
+}
+
+std::string OptionHead(const CLI::Option& option) {
+  if (option.get_positional()) return ValueName(option);
+  std::vector<std::string> names;
+  for (const std::string& name : option.get_snames()) names.push_back('-' + name);
+  for (const std::string& name : option.get_lnames()) names.push_back("--" + name);
+  return CLI::detail::join(names, ", ") +
+         (option.get_items_expected_max() > 0 ? ' ' + ValueName(option) : "");
+}
+
+std::string OtherOptions(const char* relation, const std::set<CLI::Option*>& options) {
+  std::set<std::string> names;
+  for (const CLI::Option* const option : options) names.insert(option->get_name());
+  return names.empty() ? "" : relation + CLI::detail::join(names, ", ");
+}
+
+std::string OptionText(const CLI::Option& option) {
+  std::string text = option.get_description();
+  if (const std::string range = TypePart(option, " in [", ']'); !range.empty())
+    text += "; " + absl::StrReplaceAll(range, {{" - ", " to "}});
+  if (option.get_items_expected_max() > 0 && !option.get_default_str().empty())
+    text += "; default: " + option.get_default_str();
+  return text + OtherOptions("; only with ", option.get_needs()) +
+         OtherOptions("; not with ", option.get_excludes());
+}
+
+std::string HelpEntry(const std::string& head, const std::string& text) {
+  constexpr size_t kTextColumn = 24;
+  std::string line = fmt::format("  {:<{}}  ", head, kTextColumn - 4);
+  if (line.size() > kTextColumn) line = fmt::format("  {}\n{:{}}", head, "", kTextColumn);
+  return line + WrappedText(text, kTextColumn);
+}
+
+std::string PlainHelp(const CLI::App* app, const std::string& name, CLI::AppFormatMode /*mode*/) {
+  std::string usage = name;
+  std::string lists;
+  const auto add_list = [&lists](const std::string& title, const std::string& entries) {
+    if (!entries.empty()) lists += fmt::format("\n{}:\n{}", title, entries);
+  };
+  std::string commands;
+  for (const CLI::App* const command : app->get_subcommands({})) {
+    const std::string about = command->get_description();
+    commands += HelpEntry(command->get_name(), about.substr(0, about.find('\n')));
+  }
+  if (!commands.empty()) usage += " COMMAND ...";
+  add_list("Commands, each with its own --help", commands);
+  std::string arguments;
+  for (const CLI::Option* const option : app->get_options()) {
+    if (!option->get_positional()) continue;
+    const std::string word = ValueName(*option) + (option->get_expected_max() > 1 ? " ..." : "");
+    usage += option->get_required() ? ' ' + word : fmt::format(" [{}]", word);
+    arguments += HelpEntry(OptionHead(*option), OptionText(*option));
+  }
+  add_list("Arguments", arguments);
+  for (const std::string& group : app->get_groups()) {
+    std::string options;
+    for (const CLI::Option* const option : app->get_options())
+      if (!option->get_positional() && !group.empty() && option->get_group() == group)
+        options += HelpEntry(OptionHead(*option), OptionText(*option));
+    add_list(group == "OPTIONS" ? "Options" : group, options);  // versions of CLI11 differ in this
+  }
+  const std::string footer = app->get_footer();
+  return fmt::format("Usage: {}\n\n{}\n{}{}", usage, app->get_description(), lists,
+                     footer.empty() ? "" : '\n' + footer + '\n');
+}
+
+}  // namespace
+
+void UsePlainHelp(CLI::App& app) {
+  app.formatter_fn(PlainHelp);
+  for (CLI::App* const command : app.get_subcommands({})) UsePlainHelp(*command);
+}
+
+std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>& words) {
+  UsePlainHelp(app);
+  try {
+    app.parse(std::vector<std::string>(words.rbegin(), words.rend() - 1));  // CLI11 takes them so
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : 2;
+  }
+  return std::nullopt;
+}
+
+}  // namespace cloakroom

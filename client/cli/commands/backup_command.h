@@ -1,0 +1,15 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "client/cpp/link.h"
+
+namespace cloakroom {
+
+/// Whether `words` are for the tool. Other words after `backup` are the server's BACKUP.
+[[nodiscard]] bool ManagesBackups(const std::vector<std::string>& words);
+/// Runs `cloakroom-cli backup ...`, and returns the exit code. words[0] is "backup".
+[[nodiscard]] int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& words);
+
+}  // namespace cloakroom

@@ -1,0 +1,188 @@
+#include "client/cli/commands/copy_in_command.h"
+
+#include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <cstdlib>
+#include <set>
+#include <string_view>
+
+#include "client/cli/cluster/cluster_progress.h"
+#include "client/cli/cluster/cluster_report.h"
+#include "client/cli/commands/arguments.h"
+#include "client/cli/copy_in/live_copy.h"
+#include "redis_compat/resp/redis_url.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kNotArrived = 1, kCopyInMisused = 2;
+constexpr std::chrono::seconds kSourceTimeout(10);
+constexpr std::chrono::seconds kTargetTimeout(20);  // a node waits 5 s for a new primary
+
+constexpr const char* kCopyInHelp =
+    "Copies all keys from a Redis, Valkey or Redis Cluster into the server or cluster\n"
+    "given by OPTIONS, and keeps them in sync. Give the address of any source node.\n"
+    "Use rediss:// for TLS. CLOAKROOM_SOURCE_AUTH may contain the password.\n"
+    "To switch over, stop writes to the source, then type finish or send SIGUSR1.\n"
+    "The command exits with 0 once everything is copied. If it is interrupted, run it\n"
+    "again to resume.";
+
+Progress* logged_to = nullptr;
+
+/// Prints the warnings of the replication links. The copy itself tells why they are down.
+void SayLogLine(LogLevel /*level*/, std::string_view line) {
+  if (!line.starts_with("The primary ")) logged_to->Say(std::string(line));
+}
+
+/// Whether a line with the word finish has arrived on standard input. Does not wait.
+class FinishWord {
+ public:
+  [[nodiscard]] bool WasTyped() {
+    // A job in the background would be stopped if it read from its terminal.
+    if (const pid_t group = tcgetpgrp(STDIN_FILENO); group > 0 && group != getpgrp()) return false;
+    pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
+    if (poll(&input, 1, 0) <= 0) return false;
+    std::array<char, 256> part{};
+    const ssize_t size = read(STDIN_FILENO, part.data(), part.size());
+    typed_.erase(0, typed_.size() - std::min(typed_.size(), kWord.size()));
+    typed_.append(part.data(), static_cast<size_t>(std::max<ssize_t>(size, 0)));
+    return typed_.find(kWord) != std::string::npos;
+  }
+
+ private:
+  static constexpr std::string_view kWord = "finish\n";
+  std::string typed_;
+};
+
+Result<Endpoint> SourceOf(const std::string& address, TlsOptions tls) {
+  const Result<RedisUrl> url = ParseRedisUrl(
+      address.find_first_of("/@") == std::string::npos ? "redis://" + address : address);
+  if (!url) return Fail(Code::kInvalid, "the address of the source: {}", url.error().message);
+  if (url->db != 0)
+    return Fail(Code::kInvalid,
+                "copy-in copies all databases: remove the database number from the address");
+  Endpoint source{.host = url->address.host,
+                  .port = url->address.port,
+                  .user = url->user,
+                  .password = url->password,
+                  .timeout = kSourceTimeout};
+  const char* const password = std::getenv("CLOAKROOM_SOURCE_AUTH");
+  if (password != nullptr && source.password.empty()) source.password = password;
+  if (!url->tls && !(tls.ca_file.empty() && tls.cert_file.empty()))
+    return Fail(Code::kInvalid, "certificates of the source need an address with rediss://");
+  if (!tls.ca_file.empty()) tls.check = TlsOptions::Check::kAuthority;
+  if (const char* const secret = std::getenv("CLOAKROOM_KEY_PASS")) tls.key_password = secret;
+  if (url->tls) source.tls = std::move(tls);
+  return source;
+}
+
+Result<copy_in::TargetView> ViewOfTarget(std::string_view status) {
+  TRY(const ClusterReport report, ReadClusterReport(status));
+  copy_in::TargetView view;
+  view.cluster = report.cluster;
+  view.shards = report.shards.size();
+  std::set<uint64_t> replicated;
+  for (const ClusterReport::Node& node : report.nodes) {
+    view.addresses.emplace_back(node.host, node.port);
+    if (node.role != "replica") continue;
+    view.is_of_replica |= node.id == report.self;
+    if (node.in_step && node.shard) replicated.insert(*node.shard);
+  }
+  view.replicated_shards = replicated.size();
+  return view;
+}
+
+Result<void> CopyIn(copy_in::Options& options, bool finish) {
+  Progress progress("the copy");
+  logged_to = &progress;
+  SetLogLevel(LogLevel::kWarning);
+  SetLogSink(SayLogLine);
+  options.display = {.show_each_ms = Progress::kLookEachMs,
+                     .show = [&](std::optional<double> done,
+                                 const std::string& text) { progress.Show(done, text); },
+                     .say = [&](const std::string& line) { progress.Say(line); },
+                     .print =
+                         [&](const std::string& line) {
+                           progress.Say(line, stdout);
+                           std::fflush(stdout);
+                         }};
+  FinishWord word;
+  options.asks_to_finish = [&] { return finish || word.WasTyped(); };
+  Result<void> done = copy_in::Run(options);
+  progress.EraseBar();
+  SetLogSink(nullptr);
+  logged_to = nullptr;
+  return done;
+}
+
+}  // namespace
+
+int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
+  copy_in::Options options;
+  std::string address;
+  std::string user;
+  std::string other_types = "refuse";
+  int patience_s = 60;
+  bool finish = false;
+  TlsOptions tls;
+  CLI::App app(kCopyInHelp, "cloakroom-cli [OPTIONS] copy-in");
+  app.set_help_flag("--help", "Print this help and exit");
+  app.add_option("URL", address, "The source: redis://[[user:]password@]host[:port]")->required();
+  app.add_flag("--finish", finish,
+               "Exit once everything is copied and the source receives no writes");
+  app.add_flag("--replace", options.replace, "Overwrite keys that already exist in the target");
+  app.add_option("--import-other-types", other_types, "How to handle streams and module data")
+      ->check(CLI::IsMember({"refuse", "skip"}))
+      ->capture_default_str();
+  app.add_option("--retry-timeout,--patience", patience_s,
+                 "Seconds to keep retrying while a server is unavailable")
+      ->type_name("SECONDS")
+      ->check(CLI::Range(0, 86400))
+      ->capture_default_str();
+  app.add_option("--source-user", user, "The account on the source, if the address has none")
+      ->type_name("NAME");
+  app.add_option("--source-cacert", tls.ca_file, "CA certificates to trust; default: the system's")
+      ->type_name("FILE");
+  auto* const cert =
+      app.add_option("--source-cert", tls.cert_file, "The client certificate for the source")
+          ->type_name("FILE");
+  app.add_option("--source-key", tls.key_file, "The private key of the client certificate")
+      ->type_name("FILE")
+      ->needs(cert);
+  UsePlainHelp(app);
+  try {
+    std::vector<std::string> rest(words.rbegin(), words.rend() - 1);  // CLI11 takes them so
+    app.parse(rest);
+  } catch (const CLI::ExtrasError&) {  // its message could show a password
+    fmt::print(stderr,
+               "cloakroom-cli: copy-in takes one address. See copy-in --help for options\n");
+    return kCopyInMisused;
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : kCopyInMisused;
+  }
+  Result<Endpoint> source = SourceOf(address, tls);
+  if (endpoint.database != 0) source = Fail(Code::kInvalid, "copy-in keeps the databases: omit -n");
+  if (!source) {
+    fmt::print(stderr, "cloakroom-cli: {}\n", source.error().message);
+    return kCopyInMisused;
+  }
+  options.source = *source;
+  if (options.source.user.empty()) options.source.user = user;
+  options.target = endpoint;
+  options.read_view = ViewOfTarget;
+  options.target.timeout = kTargetTimeout;
+  options.refuse_unsupported = other_types == "refuse";
+  options.patience_ms = TimeMs{patience_s} * 1000;
+  const Result<void> done = CopyIn(options, finish);
+  if (!done) fmt::print(stderr, "cloakroom-cli: {}\n", done.error().message);
+  return done ? 0 : kNotArrived;
+}
+
+}  // namespace cloakroom

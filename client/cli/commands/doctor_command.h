@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "client/cpp/link.h"
+
+namespace cloakroom {
+
+/// Runs `doctor`. Returns the exit code: 0, 1 if there are findings, or 2 if `words` are wrong.
+[[nodiscard]] int RunDoctorCommand(Endpoint endpoint, const std::vector<std::string>& words,
+                                   bool as_json);
+
+}  // namespace cloakroom

@@ -1,0 +1,68 @@
+#include "client/cli/format/agent_words.h"
+
+#include <span>
+
+namespace cloakroom {
+namespace {
+
+struct AgentMark {
+  std::string_view mark;
+  std::string_view name;
+};
+
+// The first match counts, because an agent also names those that it descends from: Edge says
+// "Chrome" and "Safari", Android says "Linux", and an iPhone "like Mac OS X".
+constexpr AgentMark kBrowsers[] = {{"Googlebot/", "Googlebot"},
+                                   {"bingbot/", "Bingbot"},
+                                   {"Edg/", "Edge"},
+                                   {"Edge/", "Edge"},
+                                   {"EdgA/", "Edge"},
+                                   {"EdgiOS/", "Edge"},
+                                   {"OPR/", "Opera"},
+                                   {"OPT/", "Opera"},
+                                   {"OPiOS/", "Opera"},
+                                   {"Opera/", "Opera"},
+                                   {"SamsungBrowser/", "Samsung Internet"},
+                                   {"Vivaldi/", "Vivaldi"},
+                                   {"YaBrowser/", "Yandex Browser"},
+                                   {"UCBrowser/", "UC Browser"},
+                                   {"DuckDuckGo/", "DuckDuckGo"},
+                                   {"Ddg/", "DuckDuckGo"},
+                                   {"FBAV/", "Facebook"},
+                                   {"Instagram ", "Instagram"},
+                                   {"GSA/", "Google app"},
+                                   {"Firefox/", "Firefox"},
+                                   {"FxiOS/", "Firefox"},
+                                   {"Chromium/", "Chromium"},
+                                   {"Chrome/", "Chrome"},
+                                   {"CriOS/", "Chrome"},
+                                   {"Trident/", "Internet Explorer"},
+                                   {"MSIE ", "Internet Explorer"},
+                                   {"Safari/", "Safari"}};
+constexpr AgentMark kSystems[] = {{"Xbox", "Xbox"},       {"PlayStation", "PlayStation"},
+                                  {"Windows", "Windows"}, {"iPad", "iPad"},
+                                  {"iPhone", "iPhone"},   {"Android", "Android"},
+                                  {"CrOS", "ChromeOS"},   {"Macintosh", "macOS"},
+                                  {"FreeBSD", "FreeBSD"}, {"OpenBSD", "OpenBSD"},
+                                  {"Linux", "Linux"}};
+
+std::string FirstNamed(std::string_view agent, std::span<const AgentMark> marks) {
+  for (const AgentMark& each : marks)
+    if (agent.find(each.mark) != std::string_view::npos) return std::string(each.name);
+  return "";
+}
+
+}  // namespace
+
+std::string AgentInWords(std::string_view user_agent) {
+  const size_t slash = user_agent.find('/');
+  if (slash == std::string_view::npos) return std::string(user_agent);
+  std::string program = FirstNamed(user_agent, kBrowsers);
+  std::string system = FirstNamed(user_agent, kSystems);
+  if (system.empty()) return program.empty() ? std::string(user_agent) : program;
+  // An app begins with its own name, where all browsers say "Mozilla".
+  if (program.empty() && !user_agent.starts_with("Mozilla/")) program = user_agent.substr(0, slash);
+  return program.empty() ? system : program + " on " + system;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,113 @@
+#include "client/cli/shell/history.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+
+#include "client/cli/format/text_layout.h"
+#include "client/cli/shell/reply_text.h"
+#include "redis_compat/command/secret_words.h"
+
+namespace cloakroom {
+namespace {
+
+/// Whether a part of `word` is as long as a token, and no name such as "notify-keyspace-events".
+bool HasToken(const std::string& word) {
+  const std::vector<std::string> parts = absl::StrSplit(word, absl::ByAnyChar(" :@\"'(){}[]"));
+  return std::ranges::any_of(parts, [](const std::string& part) {
+    const bool is_name = part.find_first_not_of("abcdefghijklmnopqrstuvwxyz-*") == part.npos &&
+                         std::ranges::count(part, '-') >= 2;
+    return part.size() >= kTokenBytesMin && !is_name;
+  });
+}
+
+bool SpeaksOfSecret(const std::string& word) {
+  constexpr std::string_view kMarks[] = {"pass", "pw", "secret", "token", "apikey", "api_key"};
+  const std::string lower = absl::AsciiStrToLower(word);
+  return lower.ends_with("auth") || lower.find("auth ") != lower.npos ||
+         std::ranges::any_of(kMarks, [&](auto mark) { return lower.find(mark) != lower.npos; });
+}
+
+/// Whether a word may be secret wherever it stands.
+bool LooksSecret(const std::string& word) {
+  const bool has_login =
+      word.find("://") != word.npos || word.find('@', word.find(':')) != word.npos;
+  const bool has_value = word.find_first_of("= \"'") != word.npos;
+  const bool is_acl_password = word.starts_with('>') || word.starts_with('<');
+  return HasToken(word) || has_login || is_acl_password || (has_value && SpeaksOfSecret(word));
+}
+
+void RedactByRow(const Command& command, size_t names, std::vector<std::string>& words) {
+  const CommandSpec& row = *command.spec;
+  size_t shown = words.size();
+  if ((row.flags & kRunsScripts) != 0) shown = 3;  // only the script knows what its arguments are
+  if (row.redact != nullptr && !ArityFits(row.arity, words.size()))
+    shown = names;
+  else if (row.redact != nullptr)
+    row.redact(words);
+  for (size_t i = shown; i < words.size(); ++i) words[i] = kRedacted;
+}
+
+std::string AsTyped(const std::string& word) {
+  if (!word.empty() && word.find_first_of(" \t\"'") == word.npos && PrintableText(word) == word)
+    return word;
+  std::string quoted = ReplyText({ReplyKind::kString, word}, ReplyForm::kTerminal);
+  quoted.pop_back();
+  return quoted;
+}
+
+}  // namespace
+
+std::string HistoryLine(const Registry& registry, std::vector<std::string> words,
+                        std::string_view password) {
+  const std::vector<std::string> typed = words;
+  const std::vector<std::string_view> views(typed.begin(), typed.end());
+  const Command* const command = registry.Resolve(Args(views));
+  const size_t names = command != nullptr && command->parent != nullptr ? 2 : 1;
+  if (command != nullptr)
+    RedactByRow(*command, names, words);
+  else if (!EqualsIgnoreCase(words[0], "help") && words[0] != "sessions" && words[0] != "users")
+    return "";
+  bool follows_mark = false;  // as in HSET user:1 password hunter2
+  for (size_t i = names; i < words.size(); ++i) {
+    if (follows_mark || LooksSecret(typed[i]) || (!password.empty() && typed[i] == password))
+      words[i] = kRedacted;
+    follows_mark = follows_mark || SpeaksOfSecret(typed[i]);
+    words[i] = AsTyped(words[i]);
+  }
+  return absl::StrJoin(words, " ");
+}
+
+HistoryFile::HistoryFile() {
+  if (const char* const path = std::getenv("CLOAKROOM_HISTORY"))
+    path_ = path;
+  else if (const char* const home = std::getenv("HOME"))
+    path_ = std::string(home) + "/.cloakroom_history";
+}
+
+std::vector<std::string> HistoryFile::Load() const {
+  std::vector<std::string> lines;
+  std::ifstream file(path_);
+  for (std::string line; std::getline(file, line);) lines.push_back(line);
+  const size_t count = lines.size();
+  if (count > kHistoryLinesMax) lines.erase(lines.begin(), lines.end() - kHistoryLinesMax);
+  if (count >= 2 * kHistoryLinesMax) Write(absl::StrJoin(lines, "\n") + '\n', O_TRUNC);
+  return lines;
+}
+
+void HistoryFile::Append(const std::string& line) const { Write(line + '\n', O_APPEND); }
+
+void HistoryFile::Write(const std::string& lines, int flags) const {
+  const int file = open(path_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | flags, S_IRUSR | S_IWUSR);
+  if (file < 0) return;
+  [[maybe_unused]] const ssize_t written = write(file, lines.data(), lines.size());
+  close(file);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,195 @@
+#include "client/cli/shell/reply_text.h"
+
+#include <absl/strings/escaping.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cmath>
+#include <nlohmann/json.hpp>
+#include <string_view>
+
+#include "client/cli/format/time_words.h"
+#include "redis_compat/resp/inline_words.h"
+#include "store/base/number.h"
+#include "store/base/text/utf8.h"
+
+namespace cloakroom {
+namespace {
+
+using enum ReplyKind;
+
+void AppendRaw(std::string& out, const ReplyTree& reply) {
+  for (const ReplyTree& element : reply.elements) AppendRaw(out, element);
+  if (reply.elements.empty()) out.append(reply.text).append("\n");
+}
+
+std::string JsonString(const std::string& text) {
+  if (IsUtf8(text)) return nlohmann::json(text).dump(-1, ' ', /*ensure_ascii=*/true);
+  return fmt::format(R"({{"base64":"{}"}})", absl::Base64Escape(text));
+}
+
+std::string JsonScalar(const ReplyTree& reply) {
+  if (reply.kind == kNil) return "null";
+  if (reply.kind == kError) return fmt::format(R"({{"error":{}}})", JsonString(reply.text));
+  if (reply.kind == kInteger || reply.kind == kBoolean) return reply.text;
+  double number = 0;
+  const bool is_finite =
+      reply.kind == kDouble && ParseDouble(reply.text, number) && std::isfinite(number);
+  return is_finite ? fmt::format("{}", number) : JsonString(reply.text);
+}
+
+void AppendJson(std::string& out, const ReplyTree& reply) {
+  if (!reply.is_aggregate()) {
+    out += JsonScalar(reply);
+    return;
+  }
+  const std::vector<ReplyTree>& all = reply.elements;
+  const bool is_map = reply.kind == kMap;
+  bool is_object = is_map;  // else a map is an array of pairs
+  for (size_t i = 0; is_object && i < all.size(); i += 2)
+    is_object = !all[i].is_aggregate() && IsUtf8(all[i].text);
+  out += is_object ? '{' : '[';
+  for (size_t i = 0; i < all.size(); ++i) {
+    if (i > 0) out += ',';
+    if (is_object) {
+      out += JsonString(all[i++].text) + ':';
+    } else if (is_map) {
+      AppendJson(out += '[', all[i++]);
+      out += ',';
+    }
+    AppendJson(out, all[i]);
+    if (is_map && !is_object) out += ']';
+  }
+  out += is_object ? '}' : ']';
+}
+
+/// Whether a pair of a map is a time of a session or a row. In a policy, `abs` is a small number.
+bool IsUnixTime(const ReplyTree& name, const ReplyTree& value) {
+  constexpr std::string_view kNames[] = {"created", "seen",  "auth_at", "deadline",
+                                         "abs",     "ended", "at",      "since"};
+  constexpr TimeMs kYear2001 = 1'000'000'000'000;
+  return value.kind == kInteger && value.Number() >= kYear2001 &&
+         std::ranges::count(kNames, name.text) > 0;
+}
+
+bool TakesLines(const ReplyTree& reply) {
+  return reply.elements.size() > (reply.kind == kMap ? 2U : 1U) ||
+         std::ranges::any_of(reply.elements, TakesLines);
+}
+
+/// Writes the forms kQuoted and kTerminal.
+struct QuotedWriter {
+  std::string& out;
+  bool is_terminal;
+  TimeMs now;
+
+  /// Appends a reply without its last line feed. All lines but the first begin with `indent`
+  /// blanks.
+  void Append(const ReplyTree& reply, size_t indent) {
+    switch (reply.kind) {
+      case kStatus:
+        return AppendPlain(reply.text);
+      case kError:
+        return AppendPlain("(error) " + reply.text);
+      case kInteger:
+        return AppendPlain("(integer) " + reply.text);
+      case kDouble:
+        return AppendPlain("(double) " + reply.text);
+      case kBigNumber:
+        return AppendPlain("(big number) " + reply.text);
+      case kBoolean:
+        return AppendPlain(fmt::format("({})", reply.text));
+      case kString:
+        return AppendString(reply.text);
+      case kVerbatim:
+        return AppendLines(reply.text);
+      case kArray:
+      case kPush:
+        return AppendElements(reply, ')', "(empty array)", indent);
+      case kSet:
+        return AppendElements(reply, '~', "(empty set)", indent);
+      case kMap:
+        return AppendElements(reply, '#', "(empty hash)", indent);
+      default:
+        return AppendPlain("(nil)");
+    }
+  }
+
+  void AppendPlain(std::string_view text) {
+    if (is_terminal) return AppendPrintable(out, text);
+    out += text;
+  }
+
+  void AppendLines(std::string_view text) {
+    while (!text.empty()) {
+      const std::string_view line = text.substr(0, text.find('\n'));
+      text.remove_prefix(std::min(line.size() + 1, text.size()));
+      AppendPlain(line.substr(0, line.find_last_not_of('\r') + 1));
+      if (!text.empty()) out += '\n';
+    }
+  }
+
+  void AppendString(std::string_view text) {
+    if (!is_terminal || !IsUtf8(text)) return AppendQuoted(out, text);
+    out += '"';
+    while (!text.empty()) {
+      const std::string_view character = text.substr(0, CharacterBytes(text));
+      text.remove_prefix(character.size());
+      if (character.size() > 1) {
+        AppendPrintable(out, character);
+      } else {
+        std::string quoted;
+        AppendQuoted(quoted, character);
+        out.append(quoted, 1, quoted.size() - 2);
+      }
+    }
+    out += '"';
+  }
+
+  void AppendElements(const ReplyTree& reply, char mark, std::string_view if_empty, size_t indent) {
+    const size_t step = reply.kind == kMap ? 2 : 1;
+    const size_t count = reply.elements.size() / step;
+    const size_t digits = std::to_string(count).size();
+    const size_t inner = indent + digits + 2;
+    if (count == 0) out += if_empty;
+    for (size_t i = 0; i < count; ++i) {
+      if (i > 0) out.append("\n").append(indent, ' ');
+      out += fmt::format("{:>{}}{} ", i + 1, digits, mark);
+      const ReplyTree& element = reply.elements[i * step];
+      Append(element, inner);
+      if (reply.kind == kMap) AppendValue(element, reply.elements[i * step + 1], inner);
+    }
+  }
+
+  void AppendValue(const ReplyTree& name, const ReplyTree& value, size_t indent) {
+    out += " => ";
+    if (TakesLines(value)) out.append("\n").append(indent, ' ');
+    if (!is_terminal || !IsUnixTime(name, value)) return Append(value, indent);
+    out += fmt::format("{}, {} ({})", DateInWords(value.Number()),
+                       DistanceInWords(value.Number(), now), value.text);
+  }
+};
+
+}  // namespace
+
+std::string ReplyText(const ReplyTree& reply, ReplyForm form, TimeMs now) {
+  std::string out;
+  if (form == ReplyForm::kRaw) {
+    AppendRaw(out, reply);
+    return out;
+  }
+  if (form == ReplyForm::kJson)
+    AppendJson(out, reply);
+  else
+    QuotedWriter{out, form == ReplyForm::kTerminal, now}.Append(reply, 0);
+  out += '\n';
+  return out;
+}
+
+ReplyTree WithMaps(ReplyTree reply) {
+  if (reply.is_aggregate() && reply.elements.size() % 2 == 0) reply.kind = kMap;
+  for (ReplyTree& element : reply.elements) element = WithMaps(std::move(element));
+  return reply;
+}
+
+}  // namespace cloakroom

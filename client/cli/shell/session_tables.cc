@@ -1,0 +1,117 @@
+#include "client/cli/shell/session_tables.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <set>
+
+#include "client/cli/format/agent_words.h"
+#include "client/cli/format/text_layout.h"
+#include "client/cli/format/time_words.h"
+#include "client/cli/shell/reply_text.h"
+#include "store/uv/uv_clock.h"
+
+namespace cloakroom {
+namespace {
+
+/// All pages of SESSION.LIST as one array, the last used first.
+Result<ReplyTree> AllSessions(Conversation& server, const SessionsRequest& request) {
+  ReplyTree all{.kind = ReplyKind::kArray};
+  std::set<std::string> handles;
+  std::string cursor = "0";
+  do {
+    TRY(ReplyTree page,
+        server.Ask({"SESSION.LIST", request.ns, request.user, "CURSOR", cursor, "COUNT", "1000"}));
+    if (page.elements.size() != 2)
+      return Fail(Code::kVerbatim, "SESSION.LIST did not return a list");
+    cursor = page.elements[0].text;
+    for (ReplyTree& session : page.elements[1].elements)
+      if (handles.insert(session["handle"].text).second) all.elements.push_back(std::move(session));
+  } while (cursor != "0");
+  std::ranges::stable_sort(all.elements, std::greater(),
+                           [](const ReplyTree& session) { return session["seen"].Number(); });
+  return all;
+}
+
+/// The sessions as a line of JSON. In RESP2, they and their meta have come as flat arrays.
+std::string SessionsAsJson(ReplyTree sessions) {
+  for (ReplyTree& session : sessions.elements) session = WithMaps(std::move(session));
+  return ReplyText(sessions, ReplyForm::kJson);
+}
+
+std::string Distance(const ReplyTree& time) {
+  return DistanceInWords(time.Number(), UvClock().WallMs());
+}
+
+/// A table with the columns that all sessions have, and those of `more`. Empty without sessions.
+std::string DeviceTable(const ReplyTree& sessions, const TextRow& more_heads,
+                        FunctionRef<TextRow(const ReplyTree&)> more) {
+  if (sessions.elements.empty()) return "";
+  std::vector<TextRow> rows = {{"handle", "device", "address", "began", "last use"}};
+  std::ranges::copy(more_heads, std::back_inserter(rows.back()));
+  for (const ReplyTree& each : sessions.elements) {
+    rows.push_back({CellOf(each["handle"].text), CellOf(AgentInWords(each["meta"]["agent"].text)),
+                    CellOf(each["meta"]["ip"].text), DateInWords(each["created"].Number()),
+                    Distance(each["seen"])});
+    std::ranges::copy(more(each), std::back_inserter(rows.back()));
+  }
+  return TextTable(rows);
+}
+
+std::string Whose(const SessionsRequest& request) {
+  return PrintableText(fmt::format("of {} in {}", request.user, request.ns));
+}
+
+}  // namespace
+
+Result<std::string> ShowLiveSessions(Conversation& server, const SessionsRequest& request) {
+  TRY(const ReplyTree sessions, AllSessions(server, request));
+  if (request.json) return SessionsAsJson(sessions);
+  if (sessions.elements.empty()) return fmt::format("There are no sessions {}.\n", Whose(request));
+  return DeviceTable(sessions, {"ends"},
+                     [](const ReplyTree& each) { return TextRow{Distance(each["deadline"])}; });
+}
+
+Result<std::string> ShowEndedSessions(Conversation& server, const SessionsRequest& request) {
+  TRY(const ReplyTree sessions, server.Ask({"SESSION.ENDED", request.ns, request.user}));
+  if (request.json) return SessionsAsJson(sessions);
+  if (sessions.elements.empty()) {
+    const auto policy = server.Ask({"SESSION.POLICY", request.ns});
+    if (policy && (*policy)["history"].text == "0")
+      return fmt::format(
+          "{0} remembers no ended sessions. To change that:\n  SESSION.POLICY {0} SET history 7d\n",
+          PrintableText(request.ns));
+    return fmt::format("There are no ended sessions {}.\n", Whose(request));
+  }
+  return DeviceTable(sessions, {"ended", "why"}, [](const ReplyTree& each) {
+    const std::string& by = each["by"].text;
+    return TextRow{Distance(each["ended"]),
+                   CellOf(each["reason"].text + (by.empty() ? "" : " by " + by))};
+  });
+}
+
+Result<std::string> RevokeAndShowSessions(Conversation& server, const SessionsRequest& request) {
+  // A logout must not depend on the right to list, nor on shards that are away.
+  Result<ReplyTree> listed = AllSessions(server, request);
+  if (!listed && listed.error().code != Code::kVerbatim) return tl::unexpected(listed.error());
+  ReplyTree sessions = std::move(listed).value_or(ReplyTree());
+  Conversation::Words words = {"SESSION.REVOKE", request.ns, request.user, "ALL"};
+  if (!request.handles.empty()) {
+    words.back() = "HANDLE";
+    words.push_back(std::to_string(request.handles.size()));
+    words.insert(words.end(), request.handles.begin(), request.handles.end());
+    std::erase_if(sessions.elements, [&](const ReplyTree& each) {
+      return std::ranges::count(request.handles, each["handle"].text) == 0;
+    });
+  }
+  TRY(const ReplyTree reply, server.Ask(words));
+  const int64_t count = reply.Number();
+  if (count == 0 && !request.handles.empty())
+    return Fail(Code::kNotFound, "no session {} has such a handle", Whose(request));
+  if (request.json) return fmt::format("{{\"revoked\":{}}}\n", count);
+  return DeviceTable(sessions, {}, [](const ReplyTree&) { return TextRow(); }) +
+         fmt::format("Ended {} session{} {}.\n", count, count == 1 ? "" : "s", Whose(request));
+}
+
+}  // namespace cloakroom

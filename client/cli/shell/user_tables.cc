@@ -1,0 +1,144 @@
+#include "client/cli/shell/user_tables.h"
+
+#include <absl/strings/ascii.h>
+#include <fmt/format.h>
+#include <algorithm>
+#include <map>
+#include <utility>
+#include "client/cli/format/text_layout.h"
+#include "client/cli/shell/reply_text.h"
+#include "redis_compat/command/secret_words.h"
+
+namespace cloakroom {
+namespace {
+
+/// A user as JSON, without a line feed.
+std::string UserAsJson(ReplyTree user) {
+  std::string json = ReplyText(WithMaps(std::move(user)), ReplyForm::kJson);
+  json.pop_back();
+  return json;
+}
+
+/// The first USER.SCAN of a list. Its last word is the cursor.
+Conversation::Words FirstUserScan(const UsersRequest& request) {
+  Conversation::Words words = {"USER.SCAN", request.ns, "COUNT",
+                               "1000",      "FIELDS",   std::to_string(request.fields.size())};
+  words.insert(words.end(), request.fields.begin(), request.fields.end());
+  if (!request.search.empty()) {
+    std::string pattern = "*";
+    for (const char c : request.search) {
+      if (c == '*' || c == '?' || c == '[' || c == '\\') pattern += '\\';
+      pattern += c;
+    }
+    for (const std::string& field : request.fields)
+      words.insert(words.end(), {"MATCH", field, pattern + '*'});
+    words.emplace_back("NOCASE");
+  }
+  words.insert(words.end(), {"CURSOR", "0"});
+  return words;
+}
+
+TextRow UserCells(const ReplyTree& user, const UsersRequest& request) {
+  TextRow cells = {PrintableText(user["id"].text)};
+  for (const std::string& field : request.fields)
+    cells.push_back(CellOf(user["fields"][field].text));
+  return cells;
+}
+
+bool IsSecretField(const std::string& name, std::string_view value) {
+  constexpr std::string_view kMarks[] = {"pass",     "pw",     "secret",    "token", "key",
+                                         "hash",     "salt",   "digest",    "otp",   "mfa",
+                                         "recovery", "backup", "credential"};
+  const std::string lower = absl::AsciiStrToLower(name);
+  return std::ranges::count(value, '$') >= 3 ||  // the usual format of password hashes
+         std::ranges::any_of(kMarks, [&](auto mark) { return lower.find(mark) != lower.npos; });
+}
+
+}  // namespace
+
+Result<std::string> ListUserRows(Conversation& server, const UsersRequest& request) {
+  // A scan may repeat a user. Shorter ids come first, so that numbers ascend.
+  std::map<std::pair<size_t, std::string>, TextRow> users;
+  Conversation::Words words = FirstUserScan(request);
+  do {
+    TRY(const ReplyTree page, server.Ask(words));
+    if (page.elements.size() != 2) return Fail(Code::kVerbatim, "USER.SCAN did not return a list");
+    words.back() = page.elements[0].text;
+    for (const ReplyTree& user : page.elements[1].elements) {
+      if (users.size() == request.limit) break;
+      const std::string& id = user["id"].text;
+      users[{id.size(), id}] = request.json ? TextRow{UserAsJson(user)} : UserCells(user, request);
+    }
+  } while (words.back() != "0" && users.size() < request.limit);
+  if (request.json) {
+    std::string json;
+    for (const auto& [id, cells] : users) json.append(json.empty() ? "" : ",").append(cells[0]);
+    return '[' + json + "]\n";
+  }
+  std::vector<TextRow> rows = {{"id"}};
+  for (const std::string& field : request.fields) rows[0].push_back(PrintableText(field));
+  for (auto& [id, cells] : users) rows.push_back(std::move(cells));
+  const Result<ReplyTree> total = server.Ask({"USER.COUNT", request.ns});
+  const int64_t all = std::max<int64_t>(total ? total->Number() : 0, std::ssize(users));
+  return fmt::format("{}{}{} user{} {}in {}.\n", users.empty() ? "" : TextTable(rows),
+                     all > std::ssize(users) ? fmt::format("{} of ", users.size()) : "", all,
+                     all == 1 ? "" : "s", total ? "" : "listed ", PrintableText(request.ns));
+}
+
+Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& request) {
+  TRY(ReplyTree user, server.Ask({"USER.GET", request.ns, request.id}));
+  for (const char* const field : {"email", "username"}) {
+    if (user.is_aggregate()) break;
+    TRY(user, server.Ask({"USER.FIND", request.ns, field, request.id}));
+  }
+  if (!user.is_aggregate())
+    return Fail(Code::kNotFound, "there is no user {} in {}", request.id, request.ns);
+  std::vector<TextRow> rows;
+  for (ReplyTree& part : user.elements) {
+    std::vector<ReplyTree>& fields = part.elements;  // the other parts have no elements
+    for (size_t i = 0; i + 1 < fields.size(); i += 2) {
+      std::string& value = fields[i + 1].text;
+      if (!request.reveals && IsSecretField(fields[i].text, value)) value = kRedacted;
+      rows.push_back({"  " + PrintableText(fields[i].text), PrintableText(value)});
+    }
+  }
+  if (request.json) return UserAsJson(user) + '\n';
+  const std::string& id = user["id"].text;
+  std::string text =
+      fmt::format("User {} in {}, version {}\n{}", PrintableText(id), PrintableText(request.ns),
+                  user["version"].Number(), TextTable(rows));
+  if (const auto counts = server.Ask({"FRIEND.COUNT", request.ns, id}))
+    text +=
+        fmt::format("Friends: {}. Requests: {} sent, {} received.\n", (*counts)["friends"].Number(),
+                    (*counts)["sent"].Number(), (*counts)["received"].Number());
+  return text;
+}
+
+Result<std::string> EraseUserData(Conversation& server, const UsersRequest& request) {
+  TRY(const ReplyTree deleted, server.Ask({"USER.DELETE", request.ns, request.id}));
+  for (int64_t left = 1; left > 0;) {
+    const Result<ReplyTree> reply = server.Ask({"FRIEND.CLEAR", request.ns, request.id});
+    if (!reply)
+      return Fail(
+          reply.error().code,
+          "row and sessions are erased, but friendships may remain until you erase again: {}",
+          reply.error().message);
+    left = reply->Number();
+  }
+  const bool had_row = deleted.Number() > 0;
+  if (!had_row) {
+    // An email given by mistake must not look like an erased user.
+    const Result<ReplyTree> holder = server.Ask({"USER.ID", request.ns, "email", request.id});
+    if (holder && !holder->text.empty())
+      return Fail(Code::kNotFound, "{} is the email of user {}, who was not erased: give the id",
+                  request.id, holder->text);
+  }
+  if (request.json) return fmt::format("{{\"had_row\":{}}}\n", had_row);
+  const std::string who = PrintableText(fmt::format("{} in {}", request.id, request.ns));
+  if (had_row)
+    return fmt::format("Erased user {} with all sessions, history and friendships.\n", who);
+  return fmt::format(
+      "No row has the id {}. Any sessions, history and friendships of it are erased.\n", who);
+}
+
+}  // namespace cloakroom

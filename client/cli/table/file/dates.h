@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "client/cli/table/file/options.h"
+#include "store/base/result.h"
+#include "store/base/time.h"
+
+namespace cloakroom::tables {
+
+/// What a date tells of the order of day and month in its column.
+enum class OrderShown : uint8_t {
+  kNothing,     // 2024-02-01, 1 Feb 2024, 02/02/2024
+  kDayFirst,    // 31/12/2024
+  kMonthFirst,  // 12/31/2024
+  kUsuallyDay,  // 01.02.2024
+  kAmbiguous,   // 01/02/2024
+};
+
+struct ReadTime {
+  TimeMs unix_ms = 0;  // with the day first, if neither the text nor the options say otherwise
+  OrderShown shown = OrderShown::kNothing;
+};
+
+/// Reads a time in one of the spellings of databases and spreadsheets.
+///   errors  kInvalid  the message continues a sentence that begins with the text
+[[nodiscard]] Result<ReadTime> ParseTime(std::string_view text, const TimeOptions& options);
+
+/// "2024-12-31T13:05:00.000Z"
+[[nodiscard]] std::string IsoTime(TimeMs unix_ms);
+
+}  // namespace cloakroom::tables

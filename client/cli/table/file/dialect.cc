@@ -1,0 +1,270 @@
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <set>
+
+#include "client/cli/table/file/header.h"
+#include "client/cli/table/file/json_lines.h"
+#include "client/cli/table/file/records.h"
+
+namespace cloakroom::tables {
+namespace {
+
+/// The first cell that has something.
+struct Place {
+  uint64_t line = 0;  // 0: none has it
+  size_t column = 0;
+
+  explicit operator bool() const { return line != 0; }
+  void Note(const Place& here) {
+    if (line == 0) *this = here;
+  }
+};
+
+/// What a reading of the whole file in one dialect has met.
+struct Evidence {
+  uint64_t rows = 0;
+  uint64_t faults = 0;  // rows of the wrong width, and quotes that enclose nothing
+  Place null_mark;      // \N
+  Place null_word;      // NULL
+
+  Place mysql_escape;    // a backslash before another, or before a line break in quotes
+  Place common_escape;   // \n, \r or \t
+  Place rare_escape;     // \b, \f, \v or \0
+  Place path;            // C:\new, unless it is "C:" and a line break
+  Place last_backslash;  // at the end of a cell, where it would escape what ends the cell
+  Place no_escape;       // a backslash that no database writes
+  Place bare_backslash;  // outside of quotes
+
+  Place quoted;
+  Place bare_value;     // without quotes, and not NULL
+  Place needed_quotes;  // around a separator, a quote, a line break or nothing
+  Place quoted_comma;   // as Excel writes it between tabs
+  Place stray_quote;    // which a writer of quotes would have doubled
+};
+
+/// Whether a backslash at `at` follows the letter of a drive, as in C:\new.
+bool FollowsDrive(std::string_view text, size_t at) {
+  return at >= 2 && text[at - 1] == ':' && absl::ascii_isalpha(text[at - 2]) &&
+         (at == 2 || text[at - 3] == ' ');
+}
+
+/// Where the evidence has the backslash at `at`.
+Place& KindOfBackslash(std::string_view text, size_t at, char separator, Evidence& found) {
+  if (at + 1 == text.size() || text[at + 1] == '"' || text[at + 1] == separator)
+    return found.last_backslash;
+  const char next = text[at + 1];
+  if (next == '\\' || next == '\n') return found.mysql_escape;
+  if (std::string_view("nrtbfv0").find(next) == text.npos) return found.no_escape;
+  if (FollowsDrive(text, at)) return found.path;
+  return next == 'n' || next == 'r' || next == 't' ? found.common_escape : found.rare_escape;
+}
+
+void WeighCell(const Cell& cell, char separator, const Place& here, Evidence& found) {
+  const std::string& text = cell.text;
+  if (cell.form == Cell::Form::kNull) found.null_mark.Note(here);
+  if (cell.form == Cell::Form::kBadlyQuoted || cell.form == Cell::Form::kUnclosed) ++found.faults;
+  if (cell.form == Cell::Form::kQuoted) {
+    found.quoted.Note(here);
+    if (separator == '\t' && text.find(',') != text.npos) found.quoted_comma.Note(here);
+    if (text.empty() || text.find_first_of({'"', '\r', '\n', separator}) != text.npos)
+      found.needed_quotes.Note(here);
+  } else if (text == "NULL") {
+    found.null_word.Note(here);
+  } else if (!text.empty()) {
+    found.bare_value.Note(here);
+    if (text.find('"') != text.npos) found.stray_quote.Note(here);
+  }
+  for (size_t at = text.find('\\'); at < text.size(); at = text.find('\\', at + 2)) {
+    KindOfBackslash(text, at, separator, found).Note(here);
+    if (cell.form != Cell::Form::kQuoted) found.bare_backslash.Note(here);
+  }
+}
+
+/// Makes the three decisions, one after the other.
+class Judge {
+ public:
+  Judge(TextFile& file, const FileOptions& options, Layout& layout)
+      : file_(file), options_(options), layout_(layout), dialect_(layout.dialect) {}
+
+  Result<void> Settle() {
+    const TextFile::Marks& marks = file_.marks();
+    const bool is_csv = dialect_.separator != '\t' && dialect_.separator != '|';
+    if (marks.backslash || marks.null_word || (!is_csv && marks.quote)) {
+      TRY(found_, Weigh(dialect_.quotes, /*escapes=*/false));
+    }
+    if (!options_.quotes && !is_csv && !layout_.has_quoted_header) TRY_VOID(SettleQuotes());
+    layout_.may_have_stray_quotes =
+        !options_.quotes && !layout_.has_quoted_header && (!is_csv || layout_.header_line == 0);
+    if (!options_.escapes) {
+      TRY(dialect_.escapes, HasEscapes());
+    }
+    if (dialect_.escapes) dialect_.cr_ends_line = layout_.has_only_cr;
+    if (options_.null_word)
+      dialect_.null_word = *options_.null_word;
+    else
+      SettleNullWord();
+    return {};
+  }
+
+ private:
+  Result<Evidence> Weigh(bool quotes, bool escapes) {
+    Dialect dialect = dialect_;
+    dialect.quotes = quotes;
+    dialect.escapes = escapes;
+    if (escapes) dialect.cr_ends_line = layout_.has_only_cr;
+    Evidence found;
+    const size_t width = layout_.columns.names.size();
+    TRY_VOID(ForEachRecord(file_, dialect, layout_.first_line, [&](Record& record) -> Result<bool> {
+      ++found.rows;
+      if (record.cells.size() < width || record.width > width) ++found.faults;
+      for (size_t i = 0; i < record.cells.size(); ++i)
+        WeighCell(record.cells[i], dialect.separator, {record.line, i}, found);
+      return true;
+    }));
+    return found;
+  }
+
+  [[nodiscard]] bool HasBareTabs() const { return dialect_.separator == '\t' && !dialect_.quotes; }
+  /// Whether the file is like the output of psql and MySQL. Spreadsheets end lines with CR LF.
+  [[nodiscard]] bool MayBeDump() const { return HasBareTabs() && !layout_.has_crlf; }
+
+  Result<void> SettleQuotes() {
+    dialect_.quotes = false;
+    if (!found_.quoted && !found_.stray_quote) return {};
+    TRY(const Evidence bare, Weigh(/*quotes=*/false, /*escapes=*/false));
+    const bool may_escape =
+        (bare.mysql_escape || bare.common_escape) && !bare.no_escape && !bare.path;
+    // If the lines within quotes are rows themselves, two stray quotes have joined them.
+    const bool joins_rows = found_.rows < bare.rows && found_.faults == bare.faults;
+    if (!bare.null_mark && !joins_rows && found_.faults <= bare.faults &&
+        (!found_.stray_quote || layout_.has_crlf))
+      dialect_.quotes =
+          found_.needed_quotes || (found_.quoted_comma && (layout_.has_crlf || !may_escape));
+    if (!dialect_.quotes && found_.faults < bare.faults) {
+      // More rows have the header's width with quotes, unless escapes give them that too.
+      TRY(const Evidence dump, Weigh(/*quotes=*/false, options_.escapes.value_or(true)));
+      dialect_.quotes = found_.faults < dump.faults;
+    }
+    if (!dialect_.quotes) {
+      if (found_.quoted) Tell(found_.quoted, "quotes are read as text; --quotes yes removes them");
+      found_ = bare;
+    } else if (!layout_.has_crlf) {
+      Tell(found_.quoted, "quotes are assumed to enclose the cell; --quotes no keeps them");
+    }
+    return {};
+  }
+
+  Result<bool> HasEscapes() {
+    if (found_.no_escape || !file_.marks().backslash) return false;
+    if (found_.faults > 0 || found_.last_backslash) {
+      TRY(const Evidence with, Weigh(dialect_.quotes, /*escapes=*/true));
+      if (with.faults != found_.faults) return with.faults < found_.faults;
+    }
+    if (found_.null_mark && !dialect_.quotes) return true;
+    const Place any = found_.mysql_escape    ? found_.mysql_escape
+                      : found_.common_escape ? found_.common_escape
+                      : found_.path          ? found_.path
+                                             : found_.rare_escape;
+    if (!any) return false;
+    // With quotes, MySQL writes line breaks and tabs as they are. It writes no header.
+    const bool is_like_mysql = found_.mysql_escape && !found_.common_escape && !found_.path;
+    const bool is_outfile =
+        found_.null_mark || (layout_.header_line == 0 && !found_.bare_backslash);
+    if (MayBeDump() ? found_.mysql_escape || (found_.common_escape && !found_.path)
+                    : is_like_mysql && is_outfile) {
+      Tell(
+          any,
+          "backslashes are read as escapes, as psql and MySQL write them; --escapes no keeps them");
+      return true;
+    }
+    if (MayBeDump() && !found_.path)
+      return Fail(Code::kInvalid,
+                  "{}: the backslash may be text or an escape; specify it with --escapes no or "
+                  "--escapes yes",
+                  Describe(any));
+    if (HasBareTabs() || is_like_mysql)
+      Tell(any, "backslashes are read as text; for a dump of psql or MySQL, use --escapes yes");
+    return false;
+  }
+
+  /// `mysql --batch` writes NULL, and so does phpMyAdmin, which quotes all else. Programs that
+  /// write \N do not, nor those that write lone backslashes between tabs.
+  void SettleNullWord() {
+    if (!found_.null_word || found_.null_mark) return;
+    if (HasBareTabs() ? dialect_.escapes || (MayBeDump() && !found_.bare_backslash)
+                      : found_.quoted && !found_.bare_value) {
+      dialect_.null_word = "NULL";
+      Tell(found_.null_word, "NULL is read as no value; --null '' keeps it as text");
+    } else {
+      Tell(found_.null_word, "NULL is read as text; with --null NULL it is no value");
+    }
+  }
+
+  [[nodiscard]] std::string Describe(const Place& place) const {
+    return fmt::format("line {}, {}", place.line, layout_.columns.Describe(place.column));
+  }
+  void Tell(const Place& place, std::string_view what) {
+    layout_.notes.push_back(fmt::format("{}: {}", Describe(place), what));
+  }
+
+  TextFile& file_;
+  const FileOptions& options_;
+  Layout& layout_;
+  Dialect& dialect_;  // of `layout_`
+  Evidence found_;    // without escapes, and with quotes until the file turns out to have none
+};
+
+/// A Django dump may hold all tables of a site, whose primary keys overlap. Picks the one to
+/// import.
+Result<void> SettleModel(TextFile& file, const FileOptions& options, Layout& layout) {
+  constexpr size_t kModelsMax = 10'000;
+  std::set<std::string> models;
+  std::set<std::string> fitting;
+  bool has_logins = false;
+  TRY_VOID(ForEachRecord(file, layout.dialect, 1, [&](Record& record) -> Result<bool> {
+    const Result<JsonRow> row = ParseJsonLine(record.text);
+    if (!row) return true;
+    if (row->writer != Writer::kDjango) return !models.empty();
+    const auto has = [&row](const char* name) { return std::ranges::count(row->names, name) > 0; };
+    const bool has_login = has("email") || has("username") || has("last_login");
+    const bool is_user = row->model.ends_with(".user") || (has("password") && has_login);
+    has_logins |= has_login;
+    if (options.model.empty() ? is_user && options.kind == Kind::kUsers
+                              : Folded(row->model) == Folded(options.model))
+      fitting.insert(row->model);
+    models.insert(row->model);
+    return models.size() < kModelsMax;
+  }));
+  if (models.empty()) return {};
+  if (models.size() == 1 && options.model.empty() && (has_logins || options.kind == Kind::kFriends))
+    fitting = models;
+  if (fitting.size() != 1) {
+    std::string names;
+    for (const std::string& model : fitting.empty() ? models : fitting)
+      names += " " + Quoted(model);
+    return Fail(Code::kInvalid, "the file has several Django models; set --model to one of{}",
+                names);
+  }
+  layout.model = *fitting.begin();
+  if (models.size() > 1)
+    layout.notes.push_back(
+        fmt::format("objects of other models than {} are skipped; --model selects another",
+                    Quoted(layout.model)));
+  return {};
+}
+
+}  // namespace
+
+Result<void> SettleDialect(TextFile& file, const FileOptions& options, Layout& layout) {
+  if (layout.is_json) TRY_VOID(SettleModel(file, options, layout));
+  if (!options.model.empty() && layout.model.empty())
+    return Fail(Code::kInvalid, "--model applies only to the JSON of Django's dumpdata");
+  if (layout.is_plain_csv) layout.dialect.null_word = options.null_word.value_or("");
+  if (layout.is_json || layout.is_plain_csv) return {};
+  layout.dialect.cr_ends_line = layout.has_only_cr || layout.dialect.separator != '\t';
+  layout.dialect.quotes = options.quotes.value_or(true);
+  return Judge(file, options, layout).Settle();
+}
+
+}  // namespace cloakroom::tables

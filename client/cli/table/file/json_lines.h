@@ -1,0 +1,54 @@
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "client/cli/table/file/columns.h"
+#include "client/cli/table/file/splitter.h"
+#include "store/base/result.h"
+
+namespace cloakroom::tables {
+
+using Field = std::pair<std::string_view, std::string_view>;
+
+/// One line of JSON, as a header and a row.
+///
+///   {"id": 7, "email": "ana@example.org"}                      flat
+///   {"id": "7", "fields": {"email": "ana@example.org"}}        as an export writes it
+///   {"id": "7", "fields": [[{"base64": "/w=="}, "a value"]]}   with a name that is not UTF-8
+///   {"model": "auth.user", "pk": 7, "fields": {...}}           as Django writes it
+///
+/// {"base64": ...} may stand for any string.
+struct JsonRow {
+  std::vector<std::string> names;
+  std::vector<Cell> cells;
+  Writer writer = Writer::kUnknown;
+  std::string model;  // of Django
+};
+
+/// Whether values are nested so deeply that a recursive walk through them could overflow the stack.
+[[nodiscard]] bool IsJsonTooDeep(std::string_view json);
+[[nodiscard]] bool IsJson(std::string_view text);
+/// Whether a member of this name may be the list of rows, as in {"users": [...]}.
+[[nodiscard]] bool NamesRows(std::string_view member);
+/// Sets where the rows are in a JSON file that begins with `head`.
+void FindJsonRows(std::string_view head, Dialect& dialect);
+
+/// Sources in `map` such as `profile.email` become columns too.
+///   is_in_array  the file is an array of such objects; for the advice in an error
+///   errors       kInvalid  the line is not a JSON object, or one that holds many users
+[[nodiscard]] Result<JsonRow> ParseJsonLine(std::string_view line,
+                                            std::span<const Mapping> map = {},
+                                            bool is_in_array = false);
+
+/// Rewrites JSON with \u escapes for all characters that could control a terminal.
+[[nodiscard]] std::string WithPrintableJson(std::string_view line);
+/// Appends a user as a line that ParseJsonLine reads back byte for byte.
+void AppendJsonUser(std::string& out, std::string_view id, std::span<const Field> fields);
+/// Appends a flat line. The names must be UTF-8.
+void AppendJsonLine(std::string& out, std::span<const Field> fields);
+
+}  // namespace cloakroom::tables

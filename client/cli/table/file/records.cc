@@ -1,0 +1,189 @@
+#include "client/cli/table/file/records.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "client/cli/table/file/json_lines.h"
+
+namespace cloakroom::tables {
+namespace {
+
+constexpr size_t kRecordBytesMax = size_t{8} << 20;
+
+uint64_t LineEndsIn(std::string_view text, bool cr_ends_line) {
+  if (text.find('\n') == text.npos && text.find('\r') == text.npos) return 0;
+  uint64_t count = 0;
+  for (size_t i = 0; i < text.size(); ++i)
+    if (text[i] == '\n' || (cr_ends_line && text[i] == '\r' && text.substr(i + 1, 1) != "\n"))
+      ++count;
+  return count;
+}
+
+/// Whether a record is blank, or one of the marks with which psql and DOS end their data.
+bool SaysNothing(const Record& record) {
+  return record.width == 0 || record.text == "\\." || record.text == "\x1A";
+}
+
+/// Whether `rest`, the text after `record`, begins with a line that is no row, and so may belong to
+/// the last cell. Nothing: more text is needed.
+std::optional<bool> BeginsWithFragment(std::string_view rest, bool is_all, const Record& record,
+                                       const Dialect& dialect) {
+  if (dialect.quotes || dialect.escapes || record.cells.size() < 2 || record.width == 0)
+    return false;
+  rest.remove_prefix(std::min(rest.find_first_not_of(" \r\n\x1A"), rest.size()));
+  const size_t end = dialect.cr_ends_line ? rest.find_first_of("\r\n") : rest.find('\n');
+  if (end == rest.npos && !is_all) return std::nullopt;
+  const std::string_view line = rest.substr(0, end);
+  if (Trimmed(line).empty() || Trimmed(line) == "\\.") return false;
+  const auto cells = static_cast<size_t>(std::ranges::count(line, dialect.separator)) + 1;
+  const auto is_number = [&dialect](std::string_view text) {
+    return std::ranges::all_of(text.substr(0, text.find(dialect.separator)), absl::ascii_isdigit);
+  };
+  return cells == 1 || (cells != record.cells.size() && is_number(record.text) && !is_number(line));
+}
+
+/// Cuts a JSON document into rows by its brackets, and holds one row at a time. A row's line breaks
+/// become spaces, so that it can be parsed and refused like a JSON line.
+class JsonCutter {
+ public:
+  JsonCutter(size_t depth, std::string_view member) : depth_(depth), member_(member) {}
+
+  Result<void> Run(TextFile& file, FunctionRef<Result<bool>(Record& record)> take) {
+    std::string piece;
+    for (bool has_more = true; has_more; piece.clear()) {
+      TRY(has_more, file.Read(piece));
+      for (const char c : piece) {
+        const Step step = Feed(c);
+        if (step == Step::kInvalid)
+          return Fail(Code::kInvalid, "line {}: it is not valid JSON", line_);
+        if (step == Step::kOtherRows)
+          return Fail(Code::kInvalid,
+                      "line {}: not all rows are in {}; extract one list, for example with jq",
+                      line_, Quoted(member_));
+        if (step == Step::kGoesOn) continue;
+        record_.text = row_;
+        TRY(const bool goes_on, take(record_));
+        if (!goes_on) return {};
+        row_.clear();
+      }
+      if (std::max({row_.size(), key_.size(), closers_.size()}) > kRecordBytesMax)
+        return Fail(Code::kInvalid, "line {}: a value has more than {} bytes", line_,
+                    kRecordBytesMax);
+    }
+    if (closers_.empty()) return {};
+    return Fail(Code::kInvalid, "line {}: the JSON is not closed, as if the file was truncated",
+                line_);
+  }
+
+ private:
+  enum class Step : uint8_t { kGoesOn, kEndsRow, kInvalid, kOtherRows };
+
+  Step Feed(char c) {
+    if (is_in_string_) return FeedString(c);
+    if (c == '\n') ++line_;
+    if (c == ' ' || c == '\t' || c == '\r' || c == '\n' || c == '\x1A') {
+      if (!row_.empty() && row_.back() != ' ') row_ += ' ';
+      return Step::kGoesOn;
+    }
+    if (closers_.empty() && c != (depth_ == 1 ? '[' : '{')) return Step::kInvalid;
+    const bool is_closer = c == ']' || c == '}';
+    const bool is_between_rows = closers_.size() == depth_ && (depth_ < 2 || key_ == member_);
+    const bool is_delimiter = is_between_rows && (is_closer || c == ',');
+    if (depth_ == 2 && closers_.size() == 1 && SkipsRows(c)) return Step::kOtherRows;
+    if (row_.empty()) record_.line = line_;
+    if (!is_delimiter && (is_between_rows || !row_.empty())) row_ += c;
+    if (c == '"') {
+      is_in_string_ = true;
+      is_key_new_ = row_.empty() && closers_.size() == 1;
+      if (is_key_new_) key_.clear();
+    } else if (c == '[' || c == '{') {
+      closers_ += c == '[' ? ']' : '}';
+    } else if (is_closer) {
+      if (closers_.back() != c) return Step::kInvalid;
+      closers_.pop_back();
+    }
+    const bool ends_value = is_delimiter || (is_closer && closers_.size() == depth_);
+    return ends_value && !row_.empty() ? Step::kEndsRow : Step::kGoesOn;
+  }
+
+  /// Whether `c`, directly in the outer object, opens a second list or closes an object without
+  /// one.
+  bool SkipsRows(char c) {
+    if (c == '}') return !std::exchange(has_member_, false);
+    if (c != '[') return false;
+    has_member_ |= key_ == member_;
+    return std::exchange(is_key_new_, false) && key_ != member_ && NamesRows(key_);
+  }
+
+  Step FeedString(char c) {
+    is_in_string_ = is_escaped_ || c != '"';
+    is_escaped_ = !is_escaped_ && c == '\\';
+    if (!row_.empty())
+      row_ += c;
+    else if (is_in_string_ && closers_.size() == 1)
+      key_ += c;
+    return c == '\n' ? Step::kInvalid : Step::kGoesOn;
+  }
+
+  const size_t depth_;
+  const std::string_view member_;
+  std::string closers_;  // of the open brackets
+  std::string key_;      // the last string of the outer object
+  std::string row_;
+  Record record_;
+  uint64_t line_ = 1;
+  bool has_member_ = false;  // the outer object has had `member_`
+  bool is_key_new_ = false;  // no list has followed `key_` yet
+  bool is_in_string_ = false;
+  bool is_escaped_ = false;
+};
+
+}  // namespace
+
+Result<void> ForEachRecord(TextFile& file, const Dialect& dialect, uint64_t first_line,
+                           FunctionRef<Result<bool>(Record& record)> take) {
+  file.Rewind();
+  if (dialect.json_depth)
+    return JsonCutter(*dialect.json_depth, dialect.json_member).Run(file, take);
+  Splitter splitter(dialect);
+  Record record;
+  record.line = 1;
+  std::string buffer;
+  size_t at = 0;
+  for (bool has_more = true; has_more || at < buffer.size();) {
+    const std::string_view text = std::string_view(buffer).substr(at);
+    // A quote that stays open for this long is a stray one.
+    const bool is_long = text.size() > kRecordBytesMax;
+    const std::optional<size_t> size = splitter.Split(text, !has_more || is_long, record);
+    const std::optional<bool> precedes_fragment =
+        size ? BeginsWithFragment(text.substr(*size), !has_more || is_long, record, dialect)
+             : std::nullopt;
+    if (!size || !precedes_fragment) {
+      buffer.erase(0, std::exchange(at, 0));
+      // The record is split anew each time, so it gets twice the text.
+      for (const size_t wanted = 2 * buffer.size(); has_more && buffer.size() <= wanted;) {
+        TRY(has_more, file.Read(buffer));
+      }
+      continue;
+    }
+    if (is_long && *size == text.size())
+      return Fail(Code::kInvalid, "line {}: it has more than {} bytes", record.line,
+                  kRecordBytesMax);
+    at += *size;
+    const uint64_t next_line = record.line + 1 + LineEndsIn(record.text, dialect.cr_ends_line);
+    if (record.line >= first_line && !SaysNothing(record)) {
+      record.precedes_fragment = *precedes_fragment;
+      TRY(const bool goes_on, take(record));
+      if (!goes_on) break;
+      record.follows_fragment = !dialect.quotes && !dialect.escapes && record.cells.size() == 1;
+    }
+    record.line = next_line;
+  }
+  return {};
+}
+
+}  // namespace cloakroom::tables

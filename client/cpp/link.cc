@@ -1,0 +1,309 @@
+#include "client/cpp/link.h"
+
+#include <poll.h>
+#include <strings.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <charconv>
+#include <cstring>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "client/cpp/dialer.h"
+#include "client/cpp/tls_socket.h"
+#include "store/base/result.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kPartBytes = size_t{16} << 10;  // a record of TLS
+constexpr std::chrono::milliseconds kProbeTimeout{1000};
+
+const char* SocketError() {
+  return errno == EAGAIN ? "the server has not answered in time" : std::strerror(errno);
+}
+
+timeval ToTimeval(std::chrono::milliseconds span) {
+  return {.tv_sec = span.count() / 1000, .tv_usec = span.count() % 1000 * 1000};
+}
+
+bool IsAnyOf(std::string_view command, std::initializer_list<std::string_view> names) {
+  return std::ranges::any_of(names, [command](std::string_view name) {
+    return command.size() == name.size() &&
+           strncasecmp(command.data(), name.data(), name.size()) == 0;
+  });
+}
+
+/// Whether a second execution of the command does no harm.
+bool IsRepeatable(std::string_view command) {
+  return IsAnyOf(
+      command, {"PING", "GET", "SESSION.GET", "SESSION.LIST", "SESSION.WHY", "SESSION.ENDED",
+                "SESSION.CHECK", "USER.GET", "USER.FIND", "USER.SCAN", "USER.COUNT", "FRIEND.CHECK",
+                "FRIEND.LIST", "FRIEND.COUNT", "FRIEND.SCAN"});
+}
+
+/// The first word of an error reply. Empty for other replies.
+std::string_view ErrorCodeOf(const redisReply& reply) {
+  if (reply.type != REDIS_REPLY_ERROR) return {};
+  const std::string_view error(reply.str, reply.len);
+  return error.substr(0, error.find(' '));
+}
+
+/// Whether the targets lead to one server, such as the IPv4 and IPv6 addresses of localhost.
+bool IsOneServer(const std::vector<DialTarget>& targets) {
+  return targets.size() == 1 || (targets.size() == 2 && targets[0].host == targets[1].host &&
+                                 targets[0].family != targets[1].family);
+}
+
+redisContext* ConnectUnix(const Endpoint& endpoint) {
+  const char* const path = endpoint.socket.c_str();
+  return endpoint.timeout.count() > 0
+             ? redisConnectUnixWithTimeout(path, ToTimeval(endpoint.timeout))
+             : redisConnectUnix(path);
+}
+
+}  // namespace
+
+std::string Endpoint::Address() const {
+  if (!socket.empty()) return socket;
+  if (nodes.empty()) return fmt::format("{}:{}", host, port);
+  std::string all;
+  for (const Node& node : nodes)
+    all += fmt::format("{}{}:{}", all.empty() ? "" : ", ", node.host, node.port);
+  return all;
+}
+
+// Connecting
+
+Result<Link> Link::Connect(const Endpoint& endpoint) { return Connect(endpoint, {}); }
+
+/// `last_peer` is tried after all other addresses.
+Result<Link> Link::Connect(const Endpoint& endpoint, std::string_view last_peer) {
+  Result<Link> link = endpoint.socket.empty() ? ConnectTcp(endpoint, last_peer)
+                                              : Adopt(ConnectUnix(endpoint), endpoint, nullptr);
+  if (link) return link;
+  return Fail(link.error().code, "cannot connect to {}: {}", endpoint.Address(),
+              link.error().message);
+}
+
+Result<Link> Link::ConnectTcp(const Endpoint& endpoint, std::string_view last_peer) {
+  TRY(std::vector<DialTarget> targets, ResolveTargets(endpoint));
+  if (!IsOneServer(targets)) {
+    const auto last = std::ranges::find(targets, last_peer, &DialTarget::address);
+    if (last != targets.end()) std::rotate(targets.begin(), std::next(last), targets.end());
+    // The kernel accepts connections for a frozen server too, so one that responds goes first.
+    Endpoint brief = endpoint;
+    if (brief.timeout.count() == 0 || brief.timeout > kProbeTimeout) brief.timeout = kProbeTimeout;
+    std::span<const DialTarget> left = targets;
+    while (const Result<Dialed> dialed = DialAny(left, brief.timeout)) {
+      left = left.subspan(dialed->index);
+      Result<Link> probe = Adopt(redisConnectFd(dialed->fd), brief, &left.front());
+      // QUIT needs no account, and an HTTP port responds to it too.
+      if (probe && probe->Write("QUIT\r\n\r\n") && probe->Receive()) {
+        std::rotate(targets.begin(), targets.end() - std::ssize(left), targets.end());
+        break;
+      }
+      left = left.subspan(1);
+    }
+  }
+  TRY(const Dialed dialed, DialAny(targets, endpoint.timeout));
+  TRY(Link link, Adopt(redisConnectFd(dialed.fd), endpoint, &targets[dialed.index]));
+  link.peers_ = targets.size();
+  return link;
+}
+
+/// Sets up a new connection. `target` is nullptr for a unix socket.
+Result<Link> Link::Adopt(redisContext* context, const Endpoint& endpoint,
+                         const DialTarget* target) {
+  if (context == nullptr) return Fail(Code::kUnavailable, "out of memory");
+  Link link(context);
+  if (context->err != 0) return Fail(Code::kUnavailable, "{}", context->errstr);
+  link.endpoint_ = std::make_unique<Endpoint>(endpoint);
+  if (endpoint.timeout.count() > 0) {
+    redisSetTimeout(context, ToTimeval(endpoint.timeout));
+    link.timeout_ms_ = static_cast<int>(endpoint.timeout.count());
+  }
+  if (target == nullptr) return link;
+  link.peer_ = target->address;
+  if (endpoint.tls) {
+    TRY(std::unique_ptr<TlsSocket> tls, TlsSocket::Open(context->fd, target->host, *endpoint.tls));
+    link.tls_.reset(tls.release());
+  }
+  return link;
+}
+
+Result<void> Link::LogIn() {
+  const auto call = [this](const std::vector<std::string>& words) -> Result<void> {
+    TRY(const ReplyPtr reply, Exchange(words));
+    if (reply->type != REDIS_REPLY_ERROR) return {};
+    return Fail(Code::kVerbatim, "{}", std::string_view(reply->str, reply->len));
+  };
+  const Endpoint& endpoint = *endpoint_;
+  if (!endpoint.password.empty() || !endpoint.user.empty()) {
+    std::vector<std::string> words = {"AUTH"};
+    if (!endpoint.user.empty()) words.push_back(endpoint.user);
+    words.push_back(endpoint.password);
+    if (const auto done = call(words); !done)
+      return Fail(done.error().code, "{}: {}", endpoint.Address(), done.error().message);
+  }
+  if (endpoint.database == 0) return {};
+  return call({"SELECT", std::to_string(endpoint.database)});
+}
+
+Result<Link> Link::Open(const Endpoint& endpoint) {
+  TRY(Link link, Connect(endpoint));
+  TRY_VOID(link.LogIn());
+  return link;
+}
+
+Link Link::OnSocket(int fd) { return Link(redisConnectFd(fd)); }
+
+// Reconnecting
+
+Result<void> Link::Reconnect() {
+  if (endpoint_ == nullptr) return Fail(Code::kUnavailable, "cannot reconnect without an address");
+  TRY(Link next, Connect(*endpoint_, peer_));
+  peer_ = next.peer_;  // if this node refuses the login, the next attempt goes to another
+  TRY_VOID(next.LogIn());
+  std::swap(*this, next);
+  return {};
+}
+
+/// Also detects a connection that the server has closed while it was idle.
+bool Link::IsBroken() const {
+  pollfd file{.fd = socket(), .events = POLLRDHUP, .revents = 0};
+  return lost_ || poll(&file, 1, 0) > 0;
+}
+
+void Link::TrackTransaction(std::string_view command) {
+  if (IsAnyOf(command, {"EXEC", "DISCARD", "RESET"})) transaction_ = Transaction::kNone;
+  if (transaction_ == Transaction::kQueuing) return;
+  if (IsAnyOf(command, {"MULTI"})) transaction_ = Transaction::kQueuing;
+  if (IsAnyOf(command, {"WATCH"})) transaction_ = Transaction::kWatching;
+  if (IsAnyOf(command, {"UNWATCH"})) transaction_ = Transaction::kNone;
+}
+
+/// Keeps the account or database that a successful command has chosen.
+void Link::TrackLogin(std::span<const std::string> words) {
+  const std::string& last = words.back();
+  if (IsAnyOf(words[0], {"SELECT"}))
+    std::from_chars(last.data(), last.data() + last.size(), endpoint_->database);
+  if (IsAnyOf(words[0], {"HELLO"})) {
+    for (size_t i = 2; i + 2 < words.size(); i += 2)  // the other option is SETNAME name
+      if (IsAnyOf(words[i], {"AUTH"})) return TrackLogin(words.subspan(i, 3));
+  }
+  if (IsAnyOf(words[0], {"RESET"})) {
+    endpoint_->database = 0;
+    endpoint_->user = endpoint_->password = "";
+  }
+  if (!IsAnyOf(words[0], {"AUTH"})) return;
+  endpoint_->user = words.size() > 2 ? words[1] : "";
+  endpoint_->password = last;
+}
+
+// Commands
+
+Result<ReplyPtr> Link::Call(std::span<const std::string> words) {
+  if (endpoint_ == nullptr || words.empty()) return Exchange(words);
+  // On a new connection, the rest of a transaction would run unguarded.
+  const bool reconnects = endpoint_->reconnect && transaction_ == Transaction::kNone;
+  TrackTransaction(words[0]);  // even if no connection can be made
+  for (size_t attempt = 1;; ++attempt) {
+    if (reconnects && IsBroken()) TRY_VOID(Reconnect());
+    Result<ReplyPtr> reply = Exchange(words);
+    const std::string_view error = reply ? ErrorCodeOf(**reply) : "";
+    if (reply && error.empty() && transaction_ != Transaction::kQueuing) TrackLogin(words);
+    if (!reconnects) return reply;
+    const bool is_refused = IsAnyOf(error, {"LOADING", "READONLY", "MASTERDOWN"});
+    if (is_refused || error == "CLUSTERDOWN") static_cast<void>(Lose((*reply)->str));
+    if (!lost_) return reply;
+    // A script can return any error after it has written.
+    const bool tries_all = is_refused && !IsAnyOf(words[0], {"EVAL", "EVALSHA", "FCALL"});
+    if (tries_all ? attempt >= peers_ : attempt > 1 || !IsRepeatable(words[0])) return reply;
+  }
+}
+
+Result<ReplyPtr> Link::Exchange(std::span<const std::string> words) {
+  TRY_VOID(Send(words));
+  return Next();
+}
+
+Result<void> Link::Send(std::span<const std::string> words) {
+  if (!words.empty()) TrackTransaction(words[0]);
+  std::string request = fmt::format("*{}\r\n", words.size());
+  for (const std::string& word : words) request += fmt::format("${}\r\n{}\r\n", word.size(), word);
+  return Write(request);
+}
+
+Result<void> Link::Transmit(std::string_view bytes, bool receives) {
+  if (lost_) return tl::unexpected(*lost_);
+  while (!bytes.empty()) {
+    pollfd file{.fd = socket(), .events = POLLIN | POLLOUT, .revents = 0};
+    if (receives && poll(&file, 1, timeout_ms_) == 0)
+      return Lose("the server is not reading requests");
+    if (file.revents == POLLIN) {
+      TRY_VOID(Receive());
+    } else if (tls_ != nullptr) {
+      const std::string_view part = bytes.substr(0, kPartBytes);
+      if (const Result<void> sent = tls_->Write(part); !sent) return Lose(sent.error().message);
+      bytes.remove_prefix(part.size());
+    } else {
+      const ssize_t size =
+          send(file.fd, bytes.data(), bytes.size(), MSG_NOSIGNAL | (receives ? MSG_DONTWAIT : 0));
+      if (size < 0 && errno != EINTR && !(receives && errno == EAGAIN)) return Lose(SocketError());
+      if (size > 0) bytes.remove_prefix(static_cast<size_t>(size));
+    }
+  }
+  return {};
+}
+
+bool Link::HasReply(std::chrono::milliseconds patience) const {
+  pollfd file{.fd = context_->fd, .events = POLLIN, .revents = 0};
+  return poll(&file, 1, static_cast<int>(patience.count())) > 0;
+}
+
+Result<ReplyPtr> Link::Next() {
+  if (lost_) return tl::unexpected(*lost_);
+  void* reply = nullptr;
+  while (redisReaderGetReply(context_->reader, &reply) == REDIS_OK) {
+    if (reply != nullptr) return ReplyPtr(static_cast<redisReply*>(reply));
+    TRY_VOID(Receive());
+  }
+  return Lose(context_->reader->errstr, "the port is not a client port");
+}
+
+Result<void> Link::Receive() {
+  std::array<char, kPartBytes> part;
+  TRY(const size_t size_bytes, Read(part));
+  if (redisReaderFeed(context_->reader, part.data(), size_bytes) == REDIS_OK) return {};
+  return Lose(context_->reader->errstr);
+}
+
+Result<size_t> Link::Read(std::span<char> out) {
+  if (tls_ != nullptr) {
+    const Result<size_t> size_bytes = tls_->Read(out);
+    return size_bytes ? size_bytes : Lose(size_bytes.error().message);
+  }
+  ssize_t size_bytes = 0;
+  do {
+    size_bytes = read(socket(), out.data(), out.size());
+  } while (size_bytes < 0 && errno == EINTR);
+  if (size_bytes > 0) return static_cast<size_t>(size_bytes);
+  return Lose(size_bytes == 0 ? "Server closed the connection" : SocketError());
+}
+
+void Link::FreeTls::operator()(TlsSocket* tls) const { delete tls; }
+
+/// A reply that comes late must not be taken for that of the next command.
+tl::unexpected<Error> Link::Lose(std::string_view reason, const char* what) {
+  if (!lost_) lost_ = Fail(Code::kUnavailable, "{}: {}", what, reason).value();
+  return tl::unexpected(*lost_);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,160 @@
+#include "redis_compat/connections/blocked_clients.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/coding.h"
+
+namespace cloakroom {
+
+BlockedClients::BlockedClients(Dispatcher& dispatcher, Waiters& suspended, ConnectionQueues& queues,
+                               ReplyWriter& replies)
+    : shard_(dispatcher.shard()),
+      meter_(dispatcher.meter()),
+      suspended_(suspended),
+      queues_(queues),
+      replies_(replies),
+      lines_(0, KeyedHash{shard_.keys().hash_seed()}) {}
+
+BlockedClients::~BlockedClients() {
+  if (!waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
+}
+
+const std::string& BlockedClients::NameOf(uint32_t db, ValueType type, std::string_view key) {
+  name_.clear();
+  AppendInt(name_, db);
+  name_ += static_cast<char>(type);
+  return name_ += key;
+}
+
+void BlockedClients::Suspend(Connection& connection, const Command* command, Args words,
+                             size_t bytes, Queue queue) {
+  ClientState& client = connection.client;
+  if (client.wait.pop_stage() == Wait::Pop::kNone && command != nullptr &&
+      (command->spec->flags & kBlocking) != 0 && !client.in_multi)
+    client.wait.pop().stage = Wait::Pop::kNotRun;
+  const bool on_keys = client.wait.pop_stage() == Wait::Pop::kOnKeys && queue == Queue::kSuspended;
+  if (queue == Queue::kSuspended)
+    suspended_.Suspend(connection);
+  else
+    queues_.Suspend(connection, queue);
+  if (client.wait.pop_stage() != Wait::Pop::kNone && connection.peer_ended)
+    return CloseGone(connection);
+  if (!on_keys) return;
+  Add(connection, words);
+  client.wait.pop().request_bytes = bytes;
+  // A node sends something behind a blocking command only to end its wait.
+  const bool is_recalled = client.is_forwarded && connection.input().size() > bytes;
+  const TimeMs until_ms = client.wait.until_ms;
+  if (is_recalled || (until_ms != kNoDeadline && until_ms <= shard_.steady()))
+    Unblock(connection, false);
+}
+
+void BlockedClients::Unblock(Connection& connection, bool with_error) {
+  ClientState& client = connection.client;
+  Remove(connection);
+  client.last_active_ms = shard_.steady();
+  if (with_error) meter_.CountError(kUnblockedReply);
+  const std::string_view null = client.protocol == 3 ? "_\r\n" : "*-1\r\n";
+  if (client.reply_mode == ReplyMode::kOn)
+    connection.output.Writer(replies_.pool()) += with_error ? kUnblockedReply : null;
+  if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
+  replies_.NeedsFlush(connection);
+  connection.ParseAgain();
+  connection.Skip(client.wait.pop().request_bytes);
+  client.wait.End();
+  suspended_.Forget(connection);
+  queues_.Resume(connection);
+}
+
+void BlockedClients::CloseGone(Connection& connection) {
+  if (connection.client.wait.pop_stage() >= Wait::Pop::kForwarded) return queues_.Close(connection);
+  Remove(connection);
+  replies_.CloseAfterReply(connection);
+}
+
+/// Puts a client at the end of the lines that its Wait::pop names among `words`, unless it
+/// stands in them already.
+void BlockedClients::Add(Connection& connection, Args words) {
+  constexpr size_t kBytesPerKey = 64;  // at least: clients of the same key share a list
+  if (waiters_.empty()) shard_.keys().AddChangeObserver(*this);
+  const auto [at, is_new] = waiters_.try_emplace(&connection);
+  if (!is_new) return;
+  ClientState& client = connection.client;
+  for (const std::string_view key :
+       words.words().subspan(client.wait.pop().first_key, client.wait.pop().keys)) {
+    Lines::value_type& line =
+        *lines_.try_emplace(NameOf(client.db, client.wait.pop().type, key)).first;
+    std::list<Connection*>& clients = line.second.clients;
+    if (!clients.empty() && clients.back() == &connection) continue;  // the key is named twice
+    at->second.emplace_back(&line, clients.insert(clients.end(), &connection));
+    connection.blocked_bytes += kBytesPerKey + key.size();
+  }
+}
+
+void BlockedClients::Remove(Connection& connection) {
+  const auto at = waiters_.find(&connection);
+  if (at == waiters_.end()) return;
+  for (const auto& [line, place] : at->second) {
+    const bool was_first = place == line->second.clients.begin();
+    line->second.clients.erase(place);
+    if (line->second.clients.empty())
+      lines_.erase(lines_.find(line->first));
+    else if (was_first)
+      MarkReady(*line);  // the key may exist, and Serve may have waited for this client
+  }
+  connection.blocked_bytes = 0;
+  waiters_.erase(at);
+  if (waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
+}
+
+// Keys that come
+
+void BlockedClients::WillApply(const Op& op) {
+  if (op.kind == OpKind::kListSplice) {
+    MarkReady(op.db, ValueType::kList, op.key);
+  } else if (op.kind == OpKind::kSortedAdd) {
+    MarkReady(op.db, ValueType::kSortedSet, op.key);
+  } else if (op.kind == OpKind::kRename || op.kind == OpKind::kCopy) {
+    MarkReady(op.db2, ValueType::kList, op.key2);
+    MarkReady(op.db2, ValueType::kSortedSet, op.key2);
+  } else if (op.kind == OpKind::kSwapDb) {
+    for (Lines::value_type& line : lines_) MarkReady(line);
+  }
+}
+
+void BlockedClients::MarkReady(uint32_t db, ValueType type, std::string_view key) {
+  const auto line = lines_.find(NameOf(db, type, key));
+  if (line != lines_.end()) MarkReady(*line);
+}
+
+void BlockedClients::MarkReady(Lines::value_type& line) {
+  if (!std::exchange(line.second.is_ready, true)) ready_.push_back(line.first);
+}
+
+void BlockedClients::Serve(FunctionRef<void(Connection&, std::string_view key)> run) {
+  const Keyspace& keys = shard_.keys();
+  for (; !ready_.empty(); ready_.pop_front()) {
+    const std::string& name = ready_.front();
+    const auto db = LoadInt<uint32_t>(name.data());
+    const auto type = static_cast<ValueType>(name[sizeof db]);
+    const KeyRef key = keys.Ref(std::string_view(name).substr(sizeof db + 1));
+    const Connection* last = nullptr;
+    for (auto line = lines_.find(name); line != lines_.end(); line = lines_.find(name)) {
+      Connection& first = *line->second.clients.front();
+      const Entry* const entry = keys.Find(db, key, shard_.now());
+      if (first.queue == Queue::kClosing || first.queue == Queue::kClosed) {
+        Remove(first);
+      } else if (entry != nullptr && entry->type() == type &&
+                 (first.queue == Queue::kSuspended || first.queue == Queue::kFresh) &&
+                 std::exchange(last, &first) != &first) {
+        run(first, key.bytes);
+      } else {  // there is nothing to pop, or the first client cannot yet and will run again
+        line->second.is_ready = false;
+        break;
+      }
+    }
+  }
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,185 @@
+#include "redis_compat/connections/buffers/output_buffer.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "store/base/check.h"
+
+namespace cloakroom {
+
+std::string StringPool::Take() {
+  std::string text;
+  if (free_.empty()) {
+    text.reserve(kBytesMin);
+  } else {
+    text = std::move(free_.back());
+    free_.pop_back();
+    unused_ = std::min(unused_, free_.size());
+  }
+  return text;
+}
+
+void StringPool::DropUnused() {
+  const size_t dropped = (unused_ + 7) / 8;
+  free_.erase(free_.begin(), free_.begin() + static_cast<std::ptrdiff_t>(dropped));
+  unused_ = free_.size();
+}
+
+void StringPool::Give(std::string text) {
+  if (text.capacity() < kBytesMin || text.capacity() > kBytesMax || free_.size() == kStringsMax)
+    return;
+  text.clear();
+  free_.push_back(std::move(text));
+}
+
+// Stays out of line, so that Writer is inlined.
+[[gnu::noinline]] void OutputBuffer::TakeMemory(StringPool& pool) {
+  if (text_.empty()) text_ = pool.Take();
+}
+
+size_t OutputBuffer::Releasable(Reached reached) {
+  size_t satisfied = 0;
+  while (satisfied < holds_.size() && reached(holds_[satisfied].level, holds_[satisfied].sequence))
+    ++satisfied;
+  holds_.erase(holds_.begin(), holds_.begin() + static_cast<std::ptrdiff_t>(satisfied));
+  const size_t ready = holds_.empty() ? text_.size() : holds_.front().offset;
+  return awaits_replicas() ? std::min(ready, replica_holds_->Releasable(text_.size())) : ready;
+}
+
+void OutputBuffer::HoldForReplicas(ReplicaHold hold) {
+  if (!awaits_replicas()) replica_holds_ = std::make_unique<ReplicaHolds>();
+  replica_holds_->Add(std::move(hold));
+}
+
+/// Replaces replies by errors if replicas did not acknowledge them in time. Returns the new length
+/// of the first `ready` bytes.
+size_t OutputBuffer::PutErrors(size_t ready) {
+  const size_t told = replica_holds_->PutErrors(text_, ready);
+  for (Hold& hold : holds_) hold.offset += told - ready;
+  replica_holds_->Left(told);
+  if (replica_holds_->empty()) replica_holds_.reset();
+  return told;
+}
+
+/// Removes the first `bytes` of the text, by copying the smaller part.
+std::string OutputBuffer::TakeFront(size_t bytes) {
+  for (Hold& hold : holds_) hold.offset -= bytes;
+  if (bytes > text_.size() / 2) {
+    std::string front = std::exchange(text_, text_.substr(bytes));
+    front.resize(bytes);
+    return front;
+  }
+  std::string front = text_.substr(0, bytes);
+  text_.erase(0, bytes);
+  return front;
+}
+
+OutputBuffer::Backlog& OutputBuffer::EnsureBacklog() {
+  if (backlog_ == nullptr) backlog_ = std::make_unique<Backlog>();
+  return *backlog_;
+}
+
+void OutputBuffer::Write(Stream& stream, std::string bytes, size_t from) {
+  EnsureBacklog().writing = AllocationSize(bytes.capacity());
+  stream.Write(std::move(bytes), from);
+}
+
+void OutputBuffer::Enqueue(Chunk chunk) {
+  constexpr size_t kCopiedBytesMax = size_t{2} << 20;
+  if (chunk.text.size() <= kCopiedBytesMax) chunk.text.shrink_to_fit();
+  Backlog& backlog = EnsureBacklog();
+  backlog.holds += chunk.holds.size();
+  backlog.bytes += chunk.text.size() + (chunk.shared ? chunk.shared->size() : 0);
+  if (!chunk.text.empty()) backlog.allocated += AllocationSize(chunk.text.capacity());
+  if (chunk.shared) backlog.allocated += kSharedPieceBytes;
+  backlog.chunks.push_back(std::move(chunk));
+}
+
+void OutputBuffer::AppendShared(std::shared_ptr<const std::string> message) {
+  DCHECK(!awaits_replicas());
+  Enqueue({.text = std::exchange(text_, {}),
+           .shared = std::move(message),
+           .holds = std::exchange(holds_, {})});
+}
+
+size_t OutputBuffer::FlushQueue(Stream& stream, Reached reached) {
+  const size_t before = queued_bytes();
+  for (auto at = backlog_->chunks.begin(); backlog_->holds > 0; ++at) {
+    backlog_->holds -= std::erase_if(
+        at->holds, [&](const Hold& hold) { return reached(hold.level, hold.sequence); });
+    if (!at->holds.empty()) break;
+  }
+  while (stream.Unwritten() == 0 && !backlog_->chunks.empty()) {
+    Chunk& chunk = backlog_->chunks.front();
+    if (!chunk.holds.empty()) break;
+    if (std::string text = std::exchange(chunk.text, {}); !text.empty()) {
+      backlog_->bytes -= text.size();
+      backlog_->allocated -= AllocationSize(text.capacity());
+      if (const size_t taken = stream.TryWrite(text); taken < text.size())
+        Write(stream, std::move(text), taken);
+      if (chunk.shared) continue;
+    } else {
+      const std::string_view rest = std::string_view(*chunk.shared).substr(chunk.shared_sent);
+      const size_t taken = stream.TryWrite(rest);
+      // The stream reports free space only after it has written a buffer of its own.
+      const std::string_view piece = rest.substr(taken, kSharedPieceBytes - 1);
+      if (!piece.empty()) Write(stream, std::string(piece), 0);
+      backlog_->bytes -= taken + piece.size();
+      chunk.shared_sent += taken + piece.size();
+      if (chunk.shared_sent < chunk.shared->size()) continue;
+      backlog_->allocated -= kSharedPieceBytes;
+    }
+    backlog_->chunks.pop_front();
+  }
+  if (stream.Unwritten() == 0 && backlog_->chunks.empty()) backlog_.reset();
+  return before - queued_bytes();
+}
+
+size_t OutputBuffer::Flush(Stream& stream, StringPool& pool, Reached reached) {
+  constexpr size_t kChunkBytesMin = size_t{256} << 10;
+  const size_t sent = backlog_ != nullptr ? FlushQueue(stream, reached) : 0;
+  if (text_.empty()) {
+    if (memory_bytes() > 0) pool.Give(std::exchange(text_, {}));
+    return sent;
+  }
+  const bool is_writing = backlog_ != nullptr || stream.Unwritten() > 0;
+  if (is_writing && text_.size() < kChunkBytesMin) return sent;
+  size_t ready = held() ? Releasable(reached) : text_.size();
+  if (ready == 0) return sent;
+  if (awaits_replicas()) [[unlikely]]
+    ready = PutErrors(ready);
+  if (is_writing) {
+    Enqueue({.text = TakeFront(ready)});
+    return sent;
+  }
+  const size_t taken = stream.TryWrite(std::string_view(text_).substr(0, ready));
+  if (taken < ready) {
+    Write(stream, TakeFront(ready), taken);
+  } else if (ready == text_.size()) {
+    pool.Give(std::exchange(text_, {}));
+  } else {
+    text_.erase(0, ready);
+    for (Hold& hold : holds_) hold.offset -= ready;
+  }
+  return sent + ready;
+}
+
+void OutputBuffer::Clear() {
+  backlog_.reset();
+  std::string().swap(text_);
+  holds_ = {};
+  replica_holds_.reset();
+}
+
+bool OutputWatch::Exceeded(const OutputLimit& limit, size_t pending_bytes, TimeMs now) {
+  if (limit.hard_bytes > 0 && pending_bytes >= limit.hard_bytes) return true;
+  if (limit.soft_bytes == 0 || pending_bytes < limit.soft_bytes) {
+    soft_since_ms_ = 0;
+    return false;
+  }
+  if (soft_since_ms_ == 0) soft_since_ms_ = now;
+  return now - soft_since_ms_ > limit.soft_seconds * 1000;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,168 @@
+#pragma once
+
+#include <bit>
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "redis_compat/config/settings.h"
+#include "redis_compat/connections/buffers/replica_holds.h"
+#include "store/base/function_ref.h"
+#include "store/base/time.h"
+#include "store/env/network.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// What the allocator takes for a buffer. It has four size classes for each doubling.
+[[nodiscard]] inline size_t AllocationSize(size_t bytes) {
+  if (bytes < 8) return bytes;
+  const size_t step = std::bit_floor(bytes) / 4;
+  return (bytes + step - 1) & ~(step - 1);
+}
+
+/// Empty strings with memory, for reuse. An idle connection has none. A busy one takes the string
+/// that was used last.
+class StringPool {
+ public:
+  [[nodiscard]] std::string Take();
+  void Give(std::string text);
+  /// Frees an eighth of the strings that were not taken since the last call, so that memory from a
+  /// burst is given back. Called some ten times a second.
+  void DropUnused();
+  /// O(strings).
+  [[nodiscard]] size_t bytes() const {
+    size_t sum = 0;
+    for (const std::string& text : free_) sum += text.capacity();
+    return sum;
+  }
+
+ private:
+  static constexpr size_t kStringsMax = 256;
+  static constexpr size_t kBytesMin = 1024;
+  static constexpr size_t kBytesMax = size_t{64} << 10;
+
+  std::vector<std::string> free_;  // the one used last is at the back
+  size_t unused_ = 0;              // how many at the front were not taken since DropUnused
+};
+
+/// The replies of a connection that are not sent, in order. A reply that depends on a record is
+/// held until the record has reached its level. Everything after it is held, too.
+class OutputBuffer {
+ public:
+  /// Whether a record has reached a level.
+  using Reached = FunctionRef<bool(AckLevel level, uint64_t sequence)>;
+
+  /// The end of the buffer, for new replies. The reference is valid until Flush.
+  [[nodiscard]] std::string& Writer(StringPool& pool) {
+    if (text_.capacity() <= kNoMemory) TakeMemory(pool);
+    return text_;
+  }
+
+  /// Holds the output from `offset` until record `sequence` has reached `level`. `offset` is an
+  /// earlier size().
+  void HoldFrom(size_t offset, AckLevel level, uint64_t sequence) {
+    if (!holds_.empty() && holds_.back().level == level && holds_.back().sequence >= sequence)
+      return;  // that hold covers this output, too
+    holds_.push_back({offset, level, sequence});
+  }
+
+  /// The memory that AppendShared takes in this buffer.
+  static constexpr size_t kSharedPieceBytes = 4096;
+  /// Appends a message without copying it. Earlier offsets become invalid.
+  ///   precondition  !awaits_replicas()
+  void AppendShared(std::shared_ptr<const std::string> message);
+
+  /// Holds a reply, and the output after it, until CheckAcks releases it.
+  void HoldForReplicas(ReplicaHold hold);
+  [[nodiscard]] bool awaits_replicas() const { return replica_holds_ != nullptr; }
+  /// Asks for a verdict on replies that wait for replicas. Returns whether a reply still waits.
+  bool CheckAcks(ReplicaHolds::Verdict verdict) { return replica_holds_->CheckAcks(verdict); }
+  /// See ReplicaHolds::TakeUndelivered.
+  void TakeUndelivered(std::vector<ReplicaHold>& into) {
+    if (awaits_replicas()) replica_holds_->TakeUndelivered(into);
+  }
+
+  /// Gives the stream the output that is not held, as far as it takes it. Returns how much that
+  /// was.
+  size_t Flush(Stream& stream, StringPool& pool, Reached reached);
+
+  /// Drops all output.
+  void Clear();
+
+  [[nodiscard]] size_t size() const { return text_.size(); }
+  /// Output that has left Writer() and waits for the stream.
+  [[nodiscard]] size_t queued_bytes() const { return backlog_ == nullptr ? 0 : backlog_->bytes; }
+  /// All memory of the output, including the buffer that the stream is writing.
+  [[nodiscard]] size_t allocated_bytes() const {
+    return AllocationSize(memory_bytes()) +
+           (backlog_ == nullptr ? 0 : backlog_->allocated + backlog_->writing);
+  }
+  [[nodiscard]] bool empty() const { return text_.empty(); }
+  /// Whether any output is held.
+  [[nodiscard]] bool held() const {
+    return !holds_.empty() || awaits_replicas() || (backlog_ != nullptr && backlog_->holds > 0);
+  }
+  /// The memory for replies that wait for replicas.
+  [[nodiscard]] size_t hold_bytes() const {
+    return awaits_replicas() ? replica_holds_->memory_bytes() : 0;
+  }
+  [[nodiscard]] size_t memory_bytes() const {
+    return text_.capacity() > kNoMemory ? text_.capacity() : 0;
+  }
+
+ private:
+  struct Hold {
+    size_t offset;
+    AckLevel level;
+    uint64_t sequence;
+  };
+  static constexpr size_t kNoMemory = 15;  // capacity of a std::string without allocated memory
+
+  void TakeMemory(StringPool& pool);
+  [[nodiscard]] size_t Releasable(Reached reached);
+  [[nodiscard]] size_t PutErrors(size_t ready);
+  [[nodiscard]] std::string TakeFront(size_t bytes);
+  void Write(Stream& stream, std::string bytes, size_t from);
+  [[nodiscard]] size_t FlushQueue(Stream& stream, Reached reached);
+
+  struct Chunk {
+    std::string text{};
+    std::shared_ptr<const std::string> shared{};  // follows the text; may be nullptr
+    size_t shared_sent = 0;
+    std::vector<Hold> holds{};  // each holds the whole chunk
+  };
+  void Enqueue(Chunk chunk);
+
+  // The backlog of a slow reader is kept in chunks. One string would be copied as it grows, and
+  // freed only when all of it is sent.
+  struct Backlog {
+    std::list<Chunk> chunks;
+    size_t holds = 0;
+    size_t bytes = 0;
+    size_t allocated = 0;
+    size_t writing = 0;  // allocated for the chunk that the stream has
+  };
+  [[nodiscard]] Backlog& EnsureBacklog();
+
+  std::unique_ptr<Backlog> backlog_;  // nullptr: the stream has taken everything
+  std::string text_;
+  std::vector<Hold> holds_;
+  std::unique_ptr<ReplicaHolds> replica_holds_;  // nullptr: no reply waits for replicas
+};
+
+/// Checks the unsent output of one client against its limit.
+class OutputWatch {
+ public:
+  /// Whether `pending_bytes` of unsent output exceed the limit at `now`: the hard limit, or the
+  /// soft limit for longer than soft_seconds.
+  [[nodiscard]] bool Exceeded(const OutputLimit& limit, size_t pending_bytes, TimeMs now);
+
+ private:
+  TimeMs soft_since_ms_ = 0;  // when the soft limit was exceeded; 0: it is not
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,78 @@
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <vector>
+
+#include "redis_compat/config/settings.h"
+#include "redis_compat/connections/connection.h"
+#include "redis_compat/dispatch/buffer_budget.h"
+
+namespace cloakroom {
+
+/// Counts the memory of all connections for maxmemory-clients, and finds the largest of them.
+/// Connections are in buckets by the power of two of their size. So an update is O(1), and Largest
+/// does not look at small ones.
+class ClientMemory {
+ public:
+  /// The objects of a connection, without its buffers.
+  static constexpr size_t kConnectionBytes = 1024;
+
+  ClientMemory(BufferBudget& budget, const Settings& settings)
+      : budget_(budget), settings_(settings) {}
+
+  /// Updates the memory of `connection`. O(1), and almost free if nothing has changed.
+  void Count(Connection& connection) {
+    const ClientState& client = connection.client;
+    const size_t others = connection.forwarded_bytes + connection.gathered_bytes +
+                          connection.blocked_bytes + client.queue.memory_bytes() +
+                          client.watched_memory_bytes + client.subscription_memory_bytes;
+    const size_t allocated = others + AllocationSize(connection.input().own_bytes()) +
+                             connection.output.allocated_bytes() +
+                             sizeof(std::string_view) * connection.parser().words();
+    if (allocated != client.buffer_bytes) [[unlikely]]
+      budget_.Charge(connection.client, allocated);
+    const size_t bytes =
+        kConnectionBytes + connection.input().kept_bytes() + connection.counted_output + others;
+    const bool evictable = connection.memory.bucket != Connection::Memory::kNoBucket;
+    if (bytes != connection.memory.bytes || evictable == client.no_evict) [[unlikely]]
+      Recount(connection, bytes);
+  }
+  /// Removes a connection that ends.
+  void Forget(Connection& connection);
+
+  /// The memory of all connections.
+  [[nodiscard]] size_t bytes() const { return bytes_; }
+  /// With maxmemory-clients auto, buffers do not count towards maxmemory. So a slow client causes
+  /// neither evictions nor refused writes.
+  [[nodiscard]] size_t counted_bytes() const { return settings_.clients_memory_auto ? 0 : bytes_; }
+  [[nodiscard]] size_t uncounted_bytes() const {
+    return settings_.clients_memory_auto ? budget_.used() : 0;
+  }
+  [[nodiscard]] BufferBudget& budget() const { return budget_; }
+
+  /// The limit that maxmemory-clients sets for all connections together. 0: no limit.
+  [[nodiscard]] static size_t LimitOf(const Settings& settings);
+
+  /// One of the largest connections that may be evicted, or nullptr if there is none.
+  [[nodiscard]] Connection* Largest() const;
+  /// The connections above `bytes` that may be evicted, roughly the largest first. Below 32 KiB,
+  /// this visits all connections.
+  [[nodiscard]] std::vector<Connection*> Above(size_t bytes) const;
+
+ private:
+  // The first bucket is for up to 32 KiB, the last for more than 4 GiB.
+  static constexpr size_t kBuckets = 19;
+  static constexpr unsigned kFirstBits = 15;
+  static constexpr size_t kLooksMax = 64;
+
+  void Recount(Connection& connection, size_t bytes);
+  void Leave(Connection& connection);
+
+  BufferBudget& budget_;
+  const Settings& settings_;
+  std::array<std::vector<Connection*>, kBuckets> buckets_;
+  size_t bytes_ = 0;
+};
+
+}  // namespace cloakroom

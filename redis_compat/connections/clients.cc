@@ -1,0 +1,282 @@
+#include "redis_compat/connections/clients.h"
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "redis_compat/connections/listening/file_limit.h"
+#include "redis_compat/connections/refusals.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kClosingMaxMs = 30'000;  // for a peer to take the last replies
+constexpr size_t kVisitsMin = 5;          // in each call of VisitSome
+// How long a connection above maxclients may take until its first request, and until it has become
+// a replica.
+constexpr TimeMs kSilentMs = 500;
+constexpr TimeMs kOverLimitMs = 2000;
+
+}  // namespace
+
+Clients::Clients(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, const Settings& settings,
+                 Accounts& accounts, Replication* replication)
+    : turn_(turn),
+      dispatcher_(dispatcher),
+      settings_(settings),
+      accounts_(accounts),
+      replication_(replication),
+      tls_(env.tls),
+      peers_(env.clock, dispatcher.shard(), replication, [this] { return next_id_++; }),
+      monitors_(turn),
+      pause_(env.scheduler, [&turn] {
+        turn.waiters().Wake(await::Event::kUnpaused);
+        turn.waiters().Wake(await::Slot{});
+      }) {}
+
+Clients::~Clients() {
+  for (auto& [id, connection] : connections_) dispatcher_.executor().Leave(connection->client);
+}
+
+void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
+  const bool with_tls = tls_ != nullptr && tls_->MaySpeakTls(tls_mode);
+  const size_t replicas = replication_ == nullptr ? 0 : replication_->feeds().size();
+  const size_t files =
+      connections_.size() - over_limit_.size() - forwarded_ + kReplicaFiles * replicas;
+  const bool full = files >= settings_.clients_max;
+  // The peer may be a replica. Its first request will show that.
+  const size_t late = kReplicaFiles * (over_limit_.size() + 1);
+  if (full && (replication_ == nullptr || files + late > settings_.clients_max + kOverLimitFiles)) {
+    if (!with_tls) static_cast<void>(stream->TryWrite(kTooManyClients));
+    ++turn_.counters().refused_connections;
+    return;
+  }
+  const bool denied =
+      settings_.protected_mode && accounts_.default_user().IsOpen() && !stream->info().loopback;
+  if (denied && !with_tls) {
+    static_cast<void>(stream->TryWrite(kProtectedMode));
+    ++turn_.counters().refused_connections;
+    return;
+  }
+  if (!full && !denied) ++turn_.counters().accepted_connections;
+  stream->SetKeepAlive(settings_.tcp_keepalive_s);
+  if (with_tls)
+    stream = tls_->Accept(std::move(stream), tls_mode,
+                          [this, id = next_id_](const TlsPeer& peer) { Secured(id, peer); });
+  Connection& connection = Add(std::move(stream));
+  accounts_.LogOut(connection.client);
+  connection.client.cluster_aware = cluster_aware;
+  connection.over_limit = full;
+  if (full) over_limit_.push_back(&connection);
+  Log(LogLevel::kVerbose, "Accepted {}", connection.client.address);
+  if (denied)
+    turn_.replies().RefuseConnection(connection, kProtectedMode);  // sent after the handshake
+}
+
+/// Logs a client in as the user that its certificate names, if tls-auth-clients-user asks for that.
+void Clients::Secured(uint64_t id, const TlsPeer& peer) {
+  std::span<const std::string> names;
+  if (settings_.tls.user_from == TlsSettings::UserFrom::kUri) names = peer.uris;
+  if (settings_.tls.user_from == TlsSettings::UserFrom::kCommonName && !peer.common_name.empty())
+    names = {&peer.common_name, 1};
+  const auto found = connections_.find(id);
+  if (found == connections_.end()) return;
+  ClientState& client = found->second->client;
+  client.has_tls = !peer.is_clear;
+  if (names.empty()) return;
+  for (const std::string& name : names)
+    if (accounts_.LogIn(client, name)) return;
+  accounts_.LogDenial(client, DenialReason::kAuth, "tls-cert", names.back(), CheckedAt::kArrival);
+}
+
+Connection& Clients::Add(StreamPtr stream) {
+  const uint64_t id = next_id_++;
+  auto owned =
+      std::make_unique<Connection>(id, std::move(stream), turn_, dispatcher_.shard().steady());
+  Connection& connection = *owned;
+  connection.SetReading(true);
+  turn_.client_memory().Count(connection);
+  connections_.emplace_hint(connections_.end(), id, std::move(owned));
+  return connection;
+}
+
+ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) {
+  ClientState& client = Add(std::move(stream)).client;
+  ++forwarded_;
+  client.is_forwarded = true;
+  client.ceiling = greeting.ceiling;
+  client.confirmed_at = greeting.confirmed_at;
+  accounts_.Adopt(client, greeting.user);
+  client.address = greeting.address;
+  client.name = greeting.name;
+  client.db = greeting.db;
+  client.protocol = greeting.protocol;
+  client.no_touch = greeting.no_touch;
+  client.no_evict = greeting.no_evict;
+  client.takes_write_marks = greeting.shard != kNoShard;
+  client.loss = greeting.last_write.loss;
+  client.written = greeting.last_write.sequence;
+  // WAIT must cover what the client has written to an earlier primary, which was before this
+  // record.
+  if (greeting.has_written && greeting.last_write == LastWrite())
+    client.written = dispatcher_.shard().newest().sequence;
+  return client;
+}
+
+void Clients::AcceptNode(StreamPtr stream) {
+  ClientState& client = Add(std::move(stream)).client;
+  client.authenticated = true;
+  client.user.clear();
+}
+
+void Clients::EndForwarded() {
+  if (forwarded_ == 0) return;
+  for (auto& [id, connection] : connections_)
+    if (connection->client.is_forwarded) turn_.replies().EndForwarded(*connection);
+}
+
+void Clients::Destroy(Connection& connection) {
+  monitors_.Remove(connection);
+  if (connection.client.becomes_replica) peers_.NoteUser(connection.client);
+  Log(LogLevel::kVerbose, "Client closed connection id={} addr={}", connection.client.id,
+      connection.client.address);
+  std::erase(over_limit_, &connection);
+  if (connection.client.is_forwarded) --forwarded_;
+  connections_.erase(connection.client.id);
+}
+
+void Clients::Housekeep() {
+  VisitSome();
+  turn_.evictor().EvictStuck();
+  RefuseOverLimit();
+}
+
+// Visits a tenth of the clients, from newer to older. In the other direction, a steady stream of
+// new connections would keep a round from ending.
+void Clients::VisitSome() {
+  const TimeMs now = dispatcher_.shard().steady();
+  size_t visits = std::min(connections_.size(), std::max(connections_.size() / 10, kVisitsMin));
+  auto at = connections_.lower_bound(visited_id_);
+  for (; visits > 0; --visits) {
+    if (at == connections_.begin()) at = connections_.end();
+    --at;
+    visited_id_ = at->first;
+    Visit(*at->second, now);
+  }
+}
+
+void Clients::Visit(Connection& connection, TimeMs now) {
+  using Queue = Connection::Queue;
+  if (connection.queue == Queue::kClosed) return;
+  if (connection.PendingBytes() > 0 && turn_.replies().CheckOutputLimit(connection)) return;
+  if (connection.AwaitsReader())
+    turn_.replies().NeedsFlush(connection);  // its share may have grown
+  if (connection.queue == Queue::kClosing && now - connection.closing_since_ms > kClosingMaxMs) {
+    turn_.queues().Close(connection);
+    return;
+  }
+  const TimeMs timeout_ms = TimeMs{settings_.timeout_s} * 1000;
+  const bool waits = connection.queue == Queue::kSuspended || connection.forwarded_bytes > 0 ||
+                     connection.client.is_blocked() || connection.client.takes_dump;
+  if (timeout_ms > 0 && !connection.client.monitor && !connection.client.subscribed() && !waits &&
+      !connection.client.is_forwarded && now - connection.client.last_active_ms > timeout_ms) {
+    Log(LogLevel::kVerbose, "Closing idle client {}", connection.client.address);
+    turn_.queues().Close(connection);
+  }
+}
+
+void Clients::RefuseOverLimit() {
+  const TimeMs now = dispatcher_.shard().steady();
+  for (Connection* const connection : over_limit_) {
+    const ClientState& client = connection->client;
+    const TimeMs age_ms = now - client.created_ms;
+    const bool unknown = client.commands > 0 && !client.authenticated;
+    if (unknown || age_ms > (client.commands == 0 ? kSilentMs : kOverLimitMs))
+      turn_.replies().RefuseConnection(*connection, kTooManyClients);
+  }
+}
+
+void Clients::ForEach(FunctionRef<void(ClientState&)> visit) {
+  for (auto& [id, connection] : connections_) {
+    if (connection->queue == Connection::Queue::kClosed) continue;
+    ClientState& client = connection->client;
+    const InputBuffer& input = connection->input();
+    client.memory_bytes = connection->memory.bytes;
+    client.query_buffer_bytes = input.size();
+    client.query_buffer_free_bytes = input.own_bytes() - std::min(input.own_bytes(), input.size());
+    client.output_buffer_bytes = connection->PendingBytes();
+    client.output_buffer_max_bytes =
+        std::max(client.output_buffer_max_bytes, connection->output.memory_bytes());
+    visit(client);
+  }
+  peers_.ForEach(visit);
+}
+
+ClientState* Clients::Find(uint64_t id) {
+  const auto found = connections_.find(id);
+  if (found == connections_.end() || found->second->queue >= Connection::Queue::kClosing)
+    return nullptr;
+  return &found->second->client;
+}
+
+size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
+  const TimeMs now = dispatcher_.shard().steady();
+  size_t killed = 0;
+  for (auto& [id, connection] : connections_) {
+    if (connection->queue == Connection::Queue::kClosed || !filter.Matches(connection->client, now))
+      continue;
+    ++killed;
+    if (&connection->client == &self) {
+      connection->client.close_after_reply = true;
+      continue;
+    }
+    turn_.queues().Close(*connection);
+    dispatcher_.executor().Leave(connection->client);  // PUBLISH must not count it any more
+  }
+  return killed + peers_.Kill(filter);
+}
+
+void Clients::DirtyWatches() {
+  for (auto& [id, connection] : connections_)
+    if (!connection->client.watched.empty()) connection->client.watch_dirty = true;
+}
+
+void Clients::Push(ClientState& client, std::string_view message) {
+  turn_.replies().Push(*client.connection, message);
+}
+
+bool Clients::Unblock(uint64_t id, bool with_error) {
+  const auto found = connections_.find(id);
+  return found != connections_.end() && turn_.Unblock(*found->second, with_error);
+}
+
+void Clients::Pause(PauseMode mode, TimeMs until_ms) {
+  pause_.Begin(mode, until_ms, dispatcher_.shard().steady());
+}
+
+void Clients::StartMonitor(ClientState& client) {
+  if (client.connection != nullptr) monitors_.Add(*client.connection);
+}
+
+size_t Clients::UnsentBytes() const {
+  size_t bytes = 0;
+  for (const auto& [id, connection] : connections_)
+    if (connection->queue != Connection::Queue::kClosed)
+      bytes += connection->PendingBytes() +
+               (connection->client.is_blocked() ? 0 : connection->forwarded_bytes);
+  return bytes;
+}
+
+size_t Clients::CountWaiting() const {
+  return static_cast<size_t>(std::ranges::count_if(connections_, [](const auto& each) {
+    const Connection& connection = *each.second;
+    // A client that this node forwards to itself has two connections.
+    if (connection.client.is_blocked()) return !connection.client.also_writes_here;
+    return connection.queue == Connection::Queue::kSuspended &&
+           connection.client.wait.room() == nullptr;
+  }));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,73 @@
+#include "redis_compat/connections/loop_meter.h"
+
+#include <algorithm>
+
+namespace cloakroom {
+
+void LoopMeter::AddSlice(std::string_view event, int64_t span_us) {
+  if (events_ != nullptr && events_->IsLong(span_us)) [[unlikely]]
+    events_->Add(event, span_us, clock_.WallMs() / 1000);
+  upkeep_us_ += span_us;
+  metrics_.upkeep_sum_us += span_us;
+  metrics_.upkeep_max_us = std::max(metrics_.upkeep_max_us, span_us);
+}
+
+void LoopMeter::AddSweep(int64_t began_us, int64_t ended_us, bool cut) {
+  AddSlice("expire-cycle", ended_us - began_us);
+  metrics_.sweep_sum_us += ended_us - began_us;
+  metrics_.sweeps_cut += cut ? 1 : 0;
+}
+
+void LoopMeter::Mark() {
+  marked_cpu_us_ = clock_.ThreadCpuUs();
+  since_mark_us_ = 0;
+}
+
+void LoopMeter::Begin(int64_t now_us) {
+  since_us_ = now_us;
+  since_mark_us_ += std::min(now_us - waits_us_, kWaitUs);
+  if (since_mark_us_ >= kMarkUs) Mark();
+}
+
+// A turn cannot use more processor time than it lasts. So only a turn that lasts longer than the
+// present maximum needs a reading. The turns since the mark are assumed to have used the processor
+// all the time. They are short, so the error is small.
+void LoopMeter::NoteCpu(int64_t span_us) {
+  if (span_us <= metrics_.turn_max_cpu_us) {
+    since_mark_us_ += span_us;
+    return;
+  }
+  const int64_t before_us = marked_cpu_us_ + since_mark_us_;
+  Mark();
+  const int64_t own_us = std::min(span_us, marked_cpu_us_ - before_us);
+  metrics_.turn_max_cpu_us = std::max(metrics_.turn_max_cpu_us, own_us);
+}
+
+void LoopMeter::TurnEnded(uint32_t commands, bool goes_on) {
+  Wake();
+  const int64_t now_us = clock_.MonotonicUs();
+  const int64_t span_us = now_us - since_us_;
+  ++metrics_.turns;
+  size_t bound = 0;  // nearly always the first: a turn is short
+  while (bound < LoopMetrics::kTurnBoundsUs.size() && span_us > LoopMetrics::kTurnBoundsUs[bound])
+    ++bound;
+  ++metrics_.turns_by_bound[bound];
+  metrics_.turn_sum_us += span_us;
+  if (span_us > metrics_.turn_max_us) {
+    metrics_.turn_max_us = span_us;
+    metrics_.turn_max_commands = commands;
+    metrics_.turn_max_upkeep_us = upkeep_us_;
+  }
+  NoteCpu(span_us);
+  upkeep_us_ = 0;
+  since_us_ = -1;
+  waits_us_ = now_us;
+  if (goes_on) Begin(now_us);
+}
+
+void LoopMeter::Reset() {
+  metrics_ = {};
+  Mark();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,23 @@
+#include "redis_compat/connections/monitors.h"
+
+namespace cloakroom {
+
+void Monitors::Add(Connection& connection) {
+  if (connection.client.monitor) return;
+  connection.client.monitor = true;
+  monitors_.push_back(&connection);
+}
+
+void Monitors::Feed(std::string_view line) {
+  std::erase_if(monitors_, [](const Connection* each) { return !each->client.monitor; });
+  for (Connection* const monitor : monitors_) {
+    if (monitor->queue == Connection::Queue::kClosed ||
+        !turn_.replies().AdmitMessage(*monitor, line.size()))
+      continue;
+    monitor->output.Writer(turn_.replies().pool()).append(line);
+    turn_.replies().NeedsFlush(*monitor);
+    turn_.replies().CheckOutputLimit(*monitor);
+  }
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,63 @@
+#include "redis_compat/connections/peer_nodes.h"
+
+#include <fmt/format.h>
+
+#include <string_view>
+#include <vector>
+
+namespace cloakroom {
+
+void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
+  if (replication_ == nullptr) return;
+  const TimeMs now = shard_.steady();
+  replication_->feeds().ForEach([&](const ReplicationFeeds::Replica& replica) {
+    ClientState peer;
+    peer.peer = ClientState::Peer::kReplica;
+    peer.id = replica.client_id;
+    peer.address = replica.address;
+    peer.authenticated = true;
+    if (const auto at = users_.find(peer.id); at != users_.end()) peer.user = at->second;
+    peer.created_ms = now - replica.age_ms;
+    peer.last_active_ms = now - replica.silent_ms;
+    peer.last_command = "replicate";
+    visit(peer);
+  });
+  const ReplicaLink* const link = replication_->link();
+  if (link == nullptr || !link->online()) return;
+  if (primary_id_ == 0) primary_id_ = take_id_();
+  const int64_t now_us = clock_.MonotonicUs();
+  ClientState peer;
+  peer.peer = ClientState::Peer::kPrimary;
+  peer.id = primary_id_;
+  peer.address = fmt::format("{}:{}", link->primary().host, link->primary().port);
+  peer.authenticated = true;
+  peer.user.clear();
+  peer.created_ms = now - (now_us - link->up_since_us()) / 1000;
+  peer.last_active_ms = now - (now_us - link->heard_us()) / 1000;
+  visit(peer);
+}
+
+void PeerNodes::NoteUser(const ClientState& replica) {
+  std::map<uint64_t, std::string> users = {{replica.id, replica.user}};
+  ForEach([&users](ClientState& peer) { users.emplace(peer.id, peer.user); });
+  users_ = std::move(users);
+}
+
+size_t PeerNodes::Kill(const ClientFilter& filter) {
+  std::vector<ClientState> peers;
+  ForEach([&](ClientState& peer) {
+    if (filter.Matches(peer, shard_.steady())) peers.push_back(peer);
+  });
+  for (const ClientState& peer : peers) End(peer);
+  return peers.size();
+}
+
+void PeerNodes::End(const ClientState& peer) {
+  constexpr std::string_view kReason = "a client asked to close it";
+  if (peer.peer == ClientState::Peer::kReplica)
+    replication_->feeds().Drop(peer.id, kReason);
+  else
+    replication_->DropPrimary(kReason);
+}
+
+}  // namespace cloakroom

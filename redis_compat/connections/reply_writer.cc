@@ -1,0 +1,289 @@
+#include "redis_compat/connections/reply_writer.h"
+
+#include <algorithm>
+
+#include "redis_compat/connections/client_greeting.h"
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+
+ReplyWriter::ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& scheduler,
+                         const Settings& settings, ConnectionQueues& queues,
+                         ClientMemory& client_memory, ConnectionCounters& counters)
+    : shard_(shard),
+      meter_(meter),
+      scheduler_(scheduler),
+      settings_(settings),
+      queues_(queues),
+      client_memory_(client_memory),
+      counters_(counters) {}
+
+// Like the reply to a read, a message depends on the newest change before it. So a client that
+// hears of a change finds it, even after a crash.
+void ReplyWriter::Push(Connection& connection, std::string_view message) {
+  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
+  const AckLevel level = shard_.durability().promised();
+  if (level != AckLevel::kMemory && shard_.Reached(level) < shard_.last_change())
+    connection.output.HoldFrom(connection.output.size(), level, shard_.last_change());
+  if (const ReplicaAcks& acks = shard_.replica_acks(); acks.readers_lag())
+    connection.output.HoldFrom(connection.output.size(), AckLevel::kReaders, acks.session_change());
+  if (!AppendMessage(connection, message)) return;
+  NeedsFlush(connection);
+  if (!in_turn_) {
+    pushed_late_ = true;
+    scheduler_.RequestTurn();
+  }
+  if (connection.PendingBytes() > kOutputUnchecked)
+    CheckOutputLimit(connection, !connection.client.takes_dump);
+}
+
+/// Once other clients hold much memory, the subscribers share one copy of a large message. Returns
+/// false if the client was closed.
+bool ReplyWriter::AppendMessage(Connection& connection, std::string_view message) {
+  BufferBudget& budget = client_memory_.budget();
+  const ClientState& client = connection.client;
+  if (message.size() < kOutputUnchecked || !budget.limited() || client.takes_dump ||
+      connection.output.awaits_replicas() ||
+      budget.used() - client.buffer_bytes <= BufferBudget::kReservedBytes) {
+    if (!AdmitMessage(connection, message.size())) return false;
+    connection.output.Writer(pool_).append(message);
+    return true;
+  }
+  std::weak_ptr<const std::string>& last = shared_[client.protocol == 3 ? 1 : 0];
+  std::shared_ptr<const std::string> copy = last.lock();
+  const size_t allocated = copy && *copy == message ? 0 : AllocationSize(message.size() + 1);
+  if (!AdmitGrowth(connection, message.size(), allocated + OutputBuffer::kSharedPieceBytes))
+    return false;
+  if (allocated > 0) last = copy = budget.Share(message, allocated);
+  connection.output.AppendShared(std::move(copy));
+  client_memory_.Count(connection);
+  return true;
+}
+
+void ReplyWriter::CloseAfterReply(Connection& connection) {
+  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
+  if (connection.queue == Queue::kScript) return queues_.Close(connection);
+  connection.SetReading(false);
+  connection.closing_since_ms = shard_.steady();
+  queues_.MoveTo(connection, Queue::kClosing);
+  NeedsFlush(connection);
+}
+
+void ReplyWriter::RefuseConnection(Connection& connection, std::string_view error) {
+  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
+  ++counters_.refused_connections;
+  connection.output.Writer(pool_).append(error);
+  CloseAfterReply(connection);
+}
+
+size_t ReplyWriter::LimitedReplyBytes(const Connection& connection) const {
+  constexpr size_t kKernelBytes = size_t{8} << 20;  // leave at once, before clients are evicted
+  size_t most = kAnyReplyBytes;
+  if (const uint64_t hard_bytes = LimitOf(connection).hard_bytes; hard_bytes != 0)
+    most = std::clamp<size_t>(hard_bytes, kOutputUnchecked, most);
+  if (ClientMemory::LimitOf(settings_) != 0 && !connection.client.no_evict)
+    most = std::min(most, ClientMemory::LimitOf(settings_) + kKernelBytes);
+  return most;
+}
+
+void ReplyWriter::CloseForReply(Connection& connection, size_t reply_bytes) {
+  const uint64_t hard_bytes = LimitOf(connection).hard_bytes;
+  const bool by_own_limit = hard_bytes != 0 && reply_bytes >= hard_bytes;
+  Log(LogLevel::kWarning,
+      "Client id={} addr={} name={} cmd={} omem={} closed for overcoming of {}.",
+      connection.client.id, connection.client.address, connection.client.name,
+      connection.client.last_command, reply_bytes,
+      by_own_limit ? "output buffer limits" : "maxmemory-clients");
+  ++(by_own_limit ? counters_.output_buffer_limit_disconnections : counters_.evicted_clients);
+  queues_.Close(connection);
+}
+
+bool ReplyWriter::CheckOutputLimit(Connection& connection, bool is_pushed) {
+  const size_t pending_bytes = connection.PendingBytes();
+  // Subscribers and monitors get output without requests, so not serving them does not stop it.
+  const bool unasked = is_pushed || connection.client.monitor || connection.client.subscribed();
+  const bool hopeless = unasked && TooMuchUnsent(connection);
+  if (!hopeless && !connection.watch.Exceeded(LimitOf(connection), pending_bytes, shard_.steady()))
+    return false;
+  Log(LogLevel::kWarning,
+      "Client id={} addr={} name={} cmd={} omem={} closed for overcoming of output buffer limits.",
+      connection.client.id, connection.client.address, connection.client.name,
+      connection.client.last_command, pending_bytes);
+  ++counters_.output_buffer_limit_disconnections;
+  queues_.Close(connection);
+  return true;
+}
+
+bool ReplyWriter::TooMuchUnsent(const Connection& connection) const {
+  const OutputLimit& limit = LimitOf(connection);
+  size_t most = std::max<size_t>({kOutputMax, limit.hard_bytes, limit.soft_bytes});
+  if (unsent_bytes_ > kOutputTotalMax) most = std::min(most, kOutputEnough);
+  return connection.PendingBytes() >= most;
+}
+
+bool ReplyWriter::AdmitMessage(Connection& connection, size_t bytes) {
+  if (!client_memory_.budget().limited() || connection.client.takes_dump) return true;
+  std::string& out = connection.output.Writer(pool_);
+  const size_t size = out.size() + bytes;
+  if (size <= out.capacity()) return true;
+  const size_t growth = std::max(size, 2 * out.capacity());
+  if (!AdmitGrowth(connection, bytes, AllocationSize(growth))) return false;
+  out.reserve(growth);
+  client_memory_.Count(connection);
+  return true;
+}
+
+/// Whether a message of `bytes` may take `allocated` more memory. If not, closes its receiver.
+bool ReplyWriter::AdmitGrowth(Connection& connection, size_t bytes, size_t allocated) {
+  BufferBudget& budget = client_memory_.budget();
+  const ClientState& client = connection.client;
+  const size_t pending = connection.PendingBytes();
+  const bool keeps_up = connection.stream().Unwritten() == 0 || pending <= 2 * bytes;
+  const size_t room = client.no_evict ? budget.HardRoom()
+                      : keeps_up      ? budget.BurstRoomFor(client)
+                                      : budget.RoomFor(client);
+  const bool is_small = pending + bytes <= BufferBudget::kSmallBytes &&
+                        (budget.HardRoom() > 0 || budget.used() <= BufferBudget::kReservedBytes);
+  // Each client leaves a part of its backlog free, so the slowest one is closed first.
+  if (is_small || allocated + pending / 2 <= room) return true;
+  CloseForReply(connection, pending + bytes);
+  return false;
+}
+
+size_t ReplyWriter::OutputShare() const {
+  return std::max(kOutputUnchecked, client_memory_.budget().RoomWithin(2) / 2);
+}
+
+bool ReplyWriter::IsThrottled(const Connection& connection) const {
+  return connection.PendingBytes() >= OutputShare() && !TakeBurst(connection);
+}
+
+bool ReplyWriter::TakeBurst(const Connection& connection) const {
+  if (MayReadAhead(connection) || TooMuchUnsent(connection) || connection.client.is_forwarded)
+    return false;
+  BufferBudget& budget = client_memory_.budget();
+  return budget.HardRoom() >= 3 * connection.output.size() &&
+         budget.TakePipelineBurst(connection.client, connection.PendingBytes());
+}
+
+bool ReplyWriter::MayReadAhead(const Connection& connection) const {
+  const size_t most = std::min<size_t>({client_memory_.budget().RoomWithin(3) / 4, kOutputMax,
+                                        settings_.query_buffer_bytes_max / 2});
+  return connection.input().size() <= std::max(most, BufferBudget::kSmallBytes / 2) &&
+         !TooMuchUnsent(connection);
+}
+
+void ReplyWriter::CloseUnanswered() {
+  if (HoldsLease() || InjectBug(Bug::kServesLate)) return;
+  for (Connection* const connection : flushing_) {
+    if (connection->leased && connection->PendingBytes() > 0) {
+      // The other node answers the client.
+      if (connection->client.is_forwarded)
+        static_cast<void>(connection->stream().TryWrite({&kRepliesLost, 1}));
+      queues_.Close(*connection);
+    }
+    connection->leased = false;  // what follows are the replies of another primary
+  }
+}
+
+void ReplyWriter::CloseHeld() {
+  for (Connection* const connection : flushing_)
+    if (connection->output.held()) queues_.Close(*connection);
+}
+
+void ReplyWriter::Answered(Connection& connection, bool continues) {
+  if (connection.queue == Queue::kClosed) return;
+  meter_.Wake();
+  NeedsFlush(connection);
+  scheduler_.RequestTurn();
+  if (connection.PendingBytes() > kOutputUnchecked && CheckOutputLimit(connection)) return;
+  if (!continues || connection.queue != Queue::kForwarding) return;
+  queues_.Resume(connection);
+}
+
+void ReplyWriter::EndForwarded(Connection& connection) {
+  if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
+  // The script of this client has not ended, so it cannot be said whether it is executed.
+  if (connection.queue == Queue::kScript) return queues_.Close(connection);
+  // A blocked command has no reply yet, so the farewell needs no lease.
+  if (connection.PendingBytes() == 0) connection.leased = false;
+  const bool has_begun = connection.client.wait.has_call();
+  connection.output.Writer(pool_).push_back(has_begun ? kRepliesLost : kFarewell);
+  CloseAfterReply(connection);
+}
+
+void ReplyWriter::Drained(Connection& connection) {
+  meter_.Wake();
+  ++counters_.writes;  // the kernel had not taken these bytes at once
+  NeedsFlush(connection);
+  scheduler_.RequestTurn();
+}
+
+void ReplyWriter::FlushIdle() {
+  answers_ = !may_answer_ || may_answer_();
+  size_t kept = 0;
+  for (Connection* const connection : flushing_) {
+    const bool waits = connection->leased && !answers_;
+    if (connection->queue == Queue::kIdle && !connection->output.held() && !waits) {
+      connection->flushing = false;
+      Flush(*connection);
+    } else {
+      flushing_[kept++] = connection;
+    }
+  }
+  flushing_.resize(kept);
+}
+
+void ReplyWriter::EndTurn() {
+  if (before_sending_ && !flushing_.empty()) before_sending_();
+  answers_ = !may_answer_ || may_answer_();
+  const size_t count = flushing_.size();
+  for (size_t i = 0; i < count; ++i) {
+    Connection& connection = *flushing_[i];
+    connection.flushing = false;
+    if (connection.queue == Queue::kClosed) continue;
+    Flush(connection);
+    const bool waits = connection.leased && !answers_;
+    if (connection.output.held() || waits) NeedsFlush(connection);  // the next turn checks it again
+  }
+  flushing_.erase(flushing_.begin(), flushing_.begin() + static_cast<std::ptrdiff_t>(count));
+  in_turn_ = false;
+}
+
+void ReplyWriter::Flush(Connection& connection) {
+  if (connection.leased && !answers_ && !InjectBug(Bug::kServesLate)) [[unlikely]]
+    return;
+  const size_t sent_bytes = connection.output.Flush(
+      connection.stream(), pool_,
+      [this](AckLevel level, uint64_t sequence) { return shard_.HasReached(level, sequence); });
+  if (sent_bytes > 0) ++counters_.writes;
+  connection.client.net_output_bytes += sent_bytes;
+  counters_.net_output_bytes += sent_bytes;
+
+  const size_t pending_bytes = connection.PendingBytes();
+  if (pending_bytes == 0) connection.leased = false;
+  unsent_bytes_ += pending_bytes - connection.counted_output;
+  connection.counted_output = pending_bytes;
+  // Requests that are left from an earlier turn are in memory of the connection's own.
+  if (!connection.touched && connection.input().own_bytes() > 0) connection.LeaveArena();
+  client_memory_.Count(connection);
+  if (connection.queue == Queue::kClosing && pending_bytes == 0 &&
+      connection.forwarded_bytes == 0) {
+    queues_.Close(connection);
+  } else if (connection.queue == Queue::kStalled) {
+    const bool wait = TooMuchUnsent(connection) || IsThrottled(connection);
+    connection.SetReading(!wait || MayReadAhead(connection));
+    if (!wait) queues_.MoveTo(connection, Queue::kBacklog);
+  } else if (connection.queue == Queue::kForwarding &&
+             connection.client.wait.pop_stage() == Wait::Pop::kNone) {
+    connection.SetReading(connection.AwaitsReader() && MayReadAhead(connection));
+  }
+}
+
+void ReplyWriter::Forget(Connection& connection) {
+  if (connection.flushing) std::erase(flushing_, &connection);
+  unsent_bytes_ -= connection.counted_output;
+}
+
+}  // namespace cloakroom

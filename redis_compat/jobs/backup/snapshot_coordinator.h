@@ -1,0 +1,77 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "redis_compat/jobs/backup/snapshot_context.h"
+
+namespace cloakroom {
+
+/// Leads all primaries through the snapshot of one client, and relays their images.
+class SnapshotCoordinator {
+ public:
+  /// See SnapshotControl::Begin.
+  SnapshotCoordinator(const SnapshotContext& context, uint64_t client,
+                      std::optional<std::string> file);
+
+  void OnReply(NodeId from, const SnapshotMessage& reply);
+  /// Begins attempts, repeats requests and checks timeouts. Called at least ten times a second.
+  void Tick();
+  /// See SnapshotControl::Read.
+  [[nodiscard]] Result<const SnapshotChunk*> Read(uint64_t number);
+  /// Fails the snapshot, unless it has ended.
+  void Abort(std::string_view reason);
+
+  [[nodiscard]] JobId job() const { return job_; }
+  [[nodiscard]] const SnapshotInfo& info() const { return info_; }
+  [[nodiscard]] size_t MemoryBytes() const;
+
+ private:
+  using Verb = SnapshotMessage::Verb;
+  using Status = SnapshotMessage::Status;
+  enum class Phase : uint8_t { kBackoff, kPrepare, kPause, kCapture, kDeliver, kEnded };
+  /// The primary of the image with the same index.
+  struct Source {
+    NodeId node = kNoNode;
+    bool is_done = false;  // with the current phase
+    int64_t asked_us = 0;
+    int64_t heard_us = 0;
+    uint64_t position = 0;  // see SnapshotMessage
+    uint64_t percent = 0;
+    std::string chunk{};  // that the client has yet to read
+  };
+
+  void BeginAttempt();
+  void ChooseSources(const Topology& topology);
+  void Enter(Phase phase);
+  [[nodiscard]] Verb VerbFor(const Source& source) const;
+  void Ask(Source& source);
+  void OnDelivery(Source& source, const SnapshotMessage& reply);
+  void Retry();
+  void ReleaseSources();
+  void End(Result<void> outcome);
+  [[nodiscard]] bool AllDone() const;
+  [[nodiscard]] bool IsOverdue() const;
+  [[nodiscard]] int64_t ReadDeadlineUs() const;
+  [[nodiscard]] std::string Blame(const Source& source, std::string_view reason) const;
+
+  const SnapshotContext& context_;
+  const uint64_t client_;
+  const std::optional<std::string> file_;
+  JobId job_;  // kNoJob: it has ended
+  Phase phase_ = Phase::kBackoff;
+  int64_t deadline_us_;     // for the cut; afterwards for the client's next read
+  int64_t attempt_us_ = 0;  // when the backoff ends, or has ended
+  std::string obstacle_ = "the topology keeps changing";  // the last reason to wait or to retry
+  bool is_busy_ = false;                                  // the obstacle is another image
+  uint64_t version_ = 0;                                  // of the attempt's topology
+  SnapshotInfo info_;
+  std::vector<Source> sources_;
+  SnapshotChunk chunk_;  // that the client has read last
+  uint64_t chunks_read_ = 0;
+  Result<void> outcome_;
+};
+
+}  // namespace cloakroom

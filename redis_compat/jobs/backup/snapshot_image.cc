@@ -1,0 +1,110 @@
+#include "redis_compat/jobs/backup/snapshot_image.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+#include "store/env/disk_path.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kSnapshotUnits = 64;       // of one Step
+constexpr size_t kSnapshotMemoryShare = 8;  // old values may use this fraction of the used memory
+
+/// Empty if the server is configured to keep its data off the disk.
+std::string SpillPathOf(const SnapshotContext& context) {
+  const PersistenceOptions& options = context.settings.persistence;
+  return context.persistence != nullptr && options.keeps() ? options.directory + "/backup.spill"
+                                                           : "";
+}
+
+}  // namespace
+
+SnapshotImage::SnapshotImage(const SnapshotContext& context, std::string path)
+    : context_(context), path_(std::move(path)), unread_(env_, SpillPathOf(context)) {
+  DCHECK(!shard_.has_interruptible_capture());
+  shard_.SetInterruptibleCapture(
+      [this] { End(Fail(Code::kUnavailable, "it is stopping, or replacing its data")); });
+}
+
+void SnapshotImage::Capture(uint64_t snapshot_id) {
+  DCHECK(holds_capture_ && saver_ == nullptr && scan_ == nullptr);
+  HistoryId history{'S', 'N', 'A', 'P', 'S', 'H', 'O', 'T'};
+  StoreInt(history.data() + 8, snapshot_id);
+  const RecordHeader newest = shard_.newest();
+  const ImageHeader header{history,
+                           newest.sequence,
+                           newest.epoch,
+                           newest.time_ms,
+                           shard_.clock().offsets().At(newest.time_ms),
+                           shard_.clock().clock_skew_ms()};
+  waiting_bytes_max_ = std::max<size_t>(options_.image_waiting_bytes,
+                                        shard_.Measure().Used() / kSnapshotMemoryShare);
+  if (path_.empty()) {
+    scan_ =
+        std::make_unique<ImageScan>(shard_.keys(), header, ImageScan::Options{options_.zstd_level});
+    return;
+  }
+  saver_ = std::make_unique<ImageSaver>(
+      *env_.disk, shard_.keys(), header,
+      ImageSaver::Options{path_, options_.zstd_level, [this] { env_.scheduler.RequestTurn(); }},
+      [this](const Result<ImageInfo>& saved) { OnSaved(saved); });
+}
+
+void SnapshotImage::OnSaved(const Result<ImageInfo>& saved) {
+  if (!saved) return End(tl::unexpected(saved.error()));
+  EndCapture();
+  // The backup directory may be new.
+  env_.disk->SyncDirectory(DirectoryOf(DirectoryOf(path_)),
+                           [this, alive = std::weak_ptr(alive_)](Result<void> synced) {
+                             if (!alive.expired()) End(std::move(synced));
+                           });
+}
+
+bool SnapshotImage::Step() {
+  if (!unread_.status()) End(unread_.status());
+  if (!holds_capture_) return false;
+  const size_t waiting = saver_ != nullptr
+                             ? saver_->WaitingBytes()
+                             : MemoryBytes() - std::min(MemoryBytes(), 2 * scan_->largest_bytes());
+  if (waiting > waiting_bytes_max_) {
+    End(Fail(Code::kUnavailable,
+             "the backup is too slow for the rate of writes: old values take {} bytes of memory, "
+             "and the limit is {}",
+             waiting, waiting_bytes_max_));
+    return false;
+  }
+  if (saver_ != nullptr) return saver_->Step(kSnapshotUnits);
+  const bool has_room = unread_.size() < SpillQueue::kReadAheadBytes;
+  const bool is_scanned = has_room && scan_->Step(kSnapshotUnits);
+  unread_.Push(scan_->Take());
+  if (is_scanned) End({});
+  return has_room && !is_scanned;
+}
+
+uint64_t SnapshotImage::percent() const {
+  return scan_ == nullptr ? 100 : scan_->entries() * 100 / (scan_->entries_expected() + 1);
+}
+
+size_t SnapshotImage::MemoryBytes() const {
+  if (saver_ != nullptr) return saver_->MemoryBytes();
+  return unread_.memory_bytes() + (scan_ == nullptr ? 0 : scan_->memory_bytes());
+}
+
+void SnapshotImage::End(Result<void> outcome) {
+  EndCapture();
+  if (!outcome) unread_.Clear();
+  outcome_ = std::move(outcome);
+  context_.waiters.Wake(await::Event::kSaveEnded);
+  env_.scheduler.RequestTurn();
+}
+
+void SnapshotImage::EndCapture() {
+  saver_.reset();
+  scan_.reset();
+  if (std::exchange(holds_capture_, false)) shard_.SetInterruptibleCapture(nullptr);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "redis_compat/jobs/backup/snapshot_context.h"
+#include "redis_compat/jobs/backup/spill_queue.h"
+#include "store/shard/shard.h"
+#include "store/snapshot/image_saver.h"
+
+namespace cloakroom {
+
+/// One shard's image of a snapshot, on its way to a file or to a reader. It reserves the shard's
+/// only capture when it is constructed, so that Capture need not wait.
+class SnapshotImage {
+ public:
+  /// `path` is empty if the image is taken from unread().
+  ///   precondition  no other capture is running
+  SnapshotImage(const SnapshotContext& context, std::string path);
+  ~SnapshotImage() { EndCapture(); }
+  SnapshotImage(const SnapshotImage&) = delete;
+  SnapshotImage& operator=(const SnapshotImage&) = delete;
+
+  /// Fixes the image as the state of this moment, between two records. Does not block.
+  void Capture(uint64_t snapshot_id);
+  /// Scans a little, unless enough bytes are waiting. Returns whether there is more to do now.
+  bool Step();
+
+  [[nodiscard]] const std::string& path() const { return path_; }
+  [[nodiscard]] bool is_opening() const { return saver_ != nullptr && !saver_->is_open(); }
+  /// Has a value when the scan is complete and its file durable, or when it has failed.
+  [[nodiscard]] const std::optional<Result<void>>& outcome() const { return outcome_; }
+  [[nodiscard]] SpillQueue& unread() { return unread_; }
+  [[nodiscard]] uint64_t percent() const;
+  [[nodiscard]] size_t MemoryBytes() const;
+
+ private:
+  void OnSaved(const Result<ImageInfo>& saved);
+  void End(Result<void> outcome);
+  void EndCapture();
+
+  const SnapshotContext& context_;
+  const ServerEnv& env_ = context_.env;
+  Shard& shard_ = context_.shard;
+  const PersistenceOptions& options_ = context_.settings.persistence;
+  const std::string path_;
+  bool holds_capture_ = true;
+  size_t waiting_bytes_max_ = 0;
+  std::unique_ptr<ImageSaver> saver_;  // with a path
+  std::unique_ptr<ImageScan> scan_;    // without a path
+  SpillQueue unread_;
+  std::optional<Result<void>> outcome_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "redis_compat/jobs/backup/snapshot_context.h"
+#include "redis_compat/jobs/backup/snapshot_image.h"
+
+namespace cloakroom {
+
+/// A primary's side of a snapshot: it pauses, captures its shard and delivers the image, for one
+/// coordinator at a time.
+class SnapshotSource {
+ public:
+  /// A pause ends by itself after this time. The rest of the promised 100 ms is for a late timer
+  /// and for the commands that have queued up.
+  static constexpr TimeMs kPauseMaxMs = 85;
+
+  explicit SnapshotSource(const SnapshotContext& context);
+
+  /// Called between two records.
+  void OnRequest(NodeId from, const SnapshotMessage& request);
+  /// Drops the snapshot if its coordinator is silent.
+  void Expire();
+  /// Continues the image. Returns whether there is more to do now.
+  bool Step();
+
+  [[nodiscard]] bool idle() const { return state_ == State::kIdle; }
+  [[nodiscard]] bool is_paused() const { return state_ == State::kPaused; }
+  [[nodiscard]] bool is_saving() const { return !idle() && !image_->outcome(); }
+  [[nodiscard]] bool writes_file() const { return !idle() && !image_->path().empty(); }
+  [[nodiscard]] size_t MemoryBytes() const { return idle() ? 0 : image_->MemoryBytes(); }
+
+ private:
+  using Verb = SnapshotMessage::Verb;
+  using Status = SnapshotMessage::Status;
+  enum class State : uint8_t { kIdle, kPrepared, kPaused, kCaptured, kDelivering };
+
+  [[nodiscard]] std::optional<SnapshotMessage> Answer(const SnapshotMessage& request);
+  [[nodiscard]] std::optional<SnapshotMessage> Refusal(const SnapshotMessage& request) const;
+  [[nodiscard]] SnapshotMessage Prepare(const SnapshotMessage& request);
+  [[nodiscard]] SnapshotMessage Pause(const SnapshotMessage& request);
+  [[nodiscard]] SnapshotMessage Capture(const SnapshotMessage& request);
+  [[nodiscard]] std::optional<SnapshotMessage> Read(const SnapshotMessage& request);
+  void Release();
+
+  const SnapshotContext& context_;
+  const std::unique_ptr<Timer> pause_timer_;
+  State state_ = State::kIdle;
+  uint64_t id_ = 0;  // of the current attempt, or the last one
+  NodeId coordinator_ = kNoNode;
+  int64_t heard_us_ = 0;
+  std::optional<SnapshotImage> image_;  // unless idle
+  SnapshotCounts counts_{};
+  size_t wanted_bytes_ = 0;  // by a read that has no reply yet
+  SnapshotMessage chunk_;    // the last reply to a read, in case it is lost
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,100 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "redis_compat/command/args.h"
+#include "redis_compat/command/cluster/cluster_settings.h"
+#include "redis_compat/command/registry.h"
+#include "store/base/position.h"
+
+namespace cloakroom {
+
+// What a cluster of several shards takes, judged by the slots of keys alone. Forwarding refuses by
+// these rules, and ShardForecast counts by them.
+
+inline constexpr std::string_view kCrossSlot =
+    "CROSSSLOT Keys in request don't hash to the same slot";
+
+/// Why several shards refuse a command. Nodes send each other the numbers: never reuse one.
+enum class Obstacle : uint8_t {
+  kNone = 0,
+  kKeys = 1,           // it has keys of several slots, and cannot be split
+  kTransaction = 2,    // a transaction of several slots, while CLUSTER SET MULTI is REFUSE
+  kWatch = 3,          // a transaction of several slots that depends on watched keys
+  kNested = 4,         // it needs other shards, and is part of a transaction or script
+  kScriptKeys = 5,     // a script uses keys of several slots
+  kScriptAsksAll = 6,  // a script calls a command that asks all shards
+  kPattern = 7,        // a pattern of SORT leaves the slot of the key
+  kAllDatabases = 8,   // SWAPDB
+  kLargeValue = 9,     // the value is too large to be sent to another slot
+  kClusterClient = 10  // it has keys of several slots, and came through cluster-client-port
+};
+
+/// Where a command belongs.
+struct KeyPlace {
+  enum class Kind : uint8_t {
+    kSlot,     // all keys are in `slot`
+    kHome,     // it has no key, and any shard can answer it
+    kSplit,    // its keys are in several slots, and it can be split
+    kSends,    // it sends a value from `slot` to another: see kSendsValue
+    kAll,      // all shards answer it together
+    kCrossed,  // its keys are in several slots, and it cannot be split
+  };
+  Kind kind = Kind::kHome;
+  uint32_t slot = 0;
+
+  /// Why the command is refused outside of a transaction.
+  ///   cluster_aware  it came through cluster-client-port
+  [[nodiscard]] Obstacle ObstacleFor(bool cluster_aware) const {
+    if (kind == Kind::kCrossed) return Obstacle::kKeys;
+    const bool has_several = kind == Kind::kSplit || kind == Kind::kSends;
+    return has_several && cluster_aware ? Obstacle::kClusterClient : Obstacle::kNone;
+  }
+};
+
+/// Decides about a command that needs the data.
+///   first_key  the first key with its position, if it is known. Else its `bytes` are empty
+[[nodiscard]] KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key);
+
+/// Whether the command is about one user whose sessions or history may be in any shard.
+[[nodiscard]] bool IsScattered(const TopologySettings& settings, const CommandSpec& spec,
+                               Args words);
+
+/// Whether the shards execute their parts of a transaction: CLUSTER SET MULTI SPLIT has said so,
+/// and each node would take a part. `topology` may be nullptr.
+[[nodiscard]] bool SplitsTransactions(const Topology* topology);
+
+/// The slots that a transaction uses.
+class QueueSlots {
+ public:
+  /// What besides its commands decides about a transaction.
+  struct Terms {
+    bool watches = false;
+    bool cluster_aware = false;
+    bool splits = false;  // see SplitsTransactions
+  };
+
+  /// Adds a command that needs the data, and belongs to `place`.
+  void Add(const Command& command, Args words, KeyPlace place);
+  void AddSlot(uint32_t slot) {
+    if (slots_.empty() || slots_.back() != slot) slots_.push_back(slot);
+  }
+
+  /// A slot may be there several times, unless it is the only one.
+  [[nodiscard]] const std::vector<uint32_t>& slots() const { return slots_; }
+  /// The first command that no transaction may have, even if that is split. nullptr: none.
+  [[nodiscard]] const Command* misfit() const { return misfit_; }
+  [[nodiscard]] Obstacle ObstacleFor(const Terms& terms) const;
+  /// The error for an obstacle other than kNone.
+  [[nodiscard]] std::string ErrorOf(Obstacle obstacle) const;
+
+ private:
+  std::vector<uint32_t> slots_;
+  const Command* misfit_ = nullptr;
+  KeyPlace::Kind misfit_kind_{};
+};
+
+}  // namespace cloakroom

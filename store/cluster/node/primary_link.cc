@@ -1,0 +1,135 @@
+#include "store/cluster/node/primary_link.h"
+
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/inject_bug.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr TimeMs kReconnectMs = 50;
+constexpr TimeMs kFarewellMs = 2000;
+
+}  // namespace
+
+PrimaryLink::PrimaryLink(Scheduler& scheduler, NodeLinks& links, Events events)
+    : scheduler_(scheduler),
+      links_(links),
+      events_(std::move(events)),
+      retry_(scheduler.MakeTimer([this] { Connect(); })),
+      farewell_(scheduler.MakeTimer([this] { former_.reset(); })) {}
+
+void PrimaryLink::SetPrimary(NodeId node, const PeerAddress& address) {
+  if (node == node_ && address == address_) return;
+  node_ = node;
+  address_ = address;
+  Retire();
+  if (node_ != kNoNode && is_needed_) Connect();
+}
+
+void PrimaryLink::SetEpoch(ShardId shard, uint64_t epoch) {
+  label_ = {.run = links_.identity().run, .shard = shard, .epoch = epoch};
+  SendLabel();
+}
+
+/// A request is repeated only on a new channel. Those of the former connection are given up all at
+/// once, so it is fenced before the first of their requests is repeated.
+void PrimaryLink::SendLabel() {
+  if (!label_ || channels_ == nullptr) return;
+  label_->number = made_;
+  label_->draining = former_ != nullptr && former_->channels() > 0 ? former_number_ : 0;
+  channels_->SetLabel(*label_);
+}
+
+void PrimaryLink::KeepConnected() {
+  if (!std::exchange(is_needed_, true) && node_ != kNoNode) Connect();
+}
+
+bool PrimaryLink::TakeUsed() { return channels_ ? channels_->TakeUsed() : is_needed_; }
+
+/// Opens no more channels on the present way.
+void PrimaryLink::Retire() {
+  detour_.reset();
+  retry_->Stop();
+  connecting_.reset();
+  returning_.reset();
+  if (channels_ == nullptr) return;
+  former_number_ = made_++;
+  former_ = std::move(channels_);
+  farewell_->Start(kFarewellMs);
+}
+
+void PrimaryLink::SetDetour(const PeerAddress& via) {
+  if (!is_needed_ && node_ != kNoNode) detour_ = via;  // for the first client
+  if (detour_ || node_ == kNoNode) return;
+  Log(LogLevel::kWarning,
+      "The primary {}:{} cannot be reached from here. Clients are forwarded through {}:{}",
+      address_.host, address_.port, via.host, via.port);
+  detour_ = via;
+  retry_->Stop();
+  channels_.reset();
+  Connect();
+}
+
+void PrimaryLink::TryDirect() {
+  if (!is_needed_) detour_.reset();
+  if (!detour_ || returning_ != nullptr || InjectBug(Bug::kStaysOnDetour)) return;
+  returning_ = links_.Open(address_, node_, LinkUse::kCommands, [this](Result<StreamPtr> stream) {
+    const ConnectingPtr ended = std::move(returning_);
+    if (!stream) return;
+    Log(LogLevel::kNotice, "The primary {}:{} is directly reachable again", address_.host,
+        address_.port);
+    Retire();
+    events_.returned();
+    Connected(std::move(stream));
+  });
+}
+
+void PrimaryLink::Connect() {
+  DCHECK(node_ != kNoNode && channels_ == nullptr);  // new clients have one way to the primary
+  auto done = [this](Result<StreamPtr> stream) { Connected(std::move(stream)); };
+  connecting_ = detour_
+                    ? links_.Open(*detour_, InjectBug(Bug::kDetourHasNoTarget) ? kNoNode : node_,
+                                  LinkUse::kForPrimary, std::move(done))
+                    : links_.Open(address_, node_, LinkUse::kCommands, std::move(done));
+}
+
+void PrimaryLink::Connected(Result<StreamPtr> stream) {
+  const ConnectingPtr ended = std::move(connecting_);
+  if (!stream) return Lost(stream.error().message);
+  last_error_.clear();
+  channels_ = Over(*std::move(stream));
+  SendLabel();
+  events_.up();
+}
+
+StreamMultiplexerPtr PrimaryLink::Over(StreamPtr stream) {
+  return StreamMultiplexer::Over(
+      scheduler_, std::move(stream),
+      {.accepted = [](const LinkChannelPtr& /*channel*/, std::string_view /*greeting*/) {},
+       .broken =
+           [this, number = ++made_](const std::string& reason) {
+             if (number == made_) Lost(reason);  // otherwise it was that to a former primary
+           }});
+}
+
+void PrimaryLink::Lost(const std::string& reason) {
+  if (reason != last_error_)
+    Log(LogLevel::kWarning, "Clients cannot be forwarded to the primary {}:{}: {}", address_.host,
+        address_.port, reason);
+  last_error_ = reason;
+  detour_.reset();
+  returning_.reset();
+  channels_.reset();
+  if (node_ != kNoNode) retry_->Start(kReconnectMs);
+}
+
+StreamPtr PrimaryLink::Open(std::string_view greeting) {
+  KeepConnected();
+  SendLabel();
+  return channels_ ? channels_->Open(greeting) : nullptr;
+}
+
+}  // namespace cloakroom

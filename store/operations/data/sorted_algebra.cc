@@ -1,0 +1,137 @@
+#include "store/operations/data/sorted_algebra.h"
+
+#include <algorithm>
+#include <cmath>
+#include <optional>
+#include <unordered_map>
+
+#include "store/base/hash.h"
+#include "store/collections/set_value.h"
+#include "store/collections/sorted_value.h"
+#include "store/collections/value_types.h"
+
+namespace cloakroom {
+namespace {
+
+using MemberPlaces = std::unordered_map<std::string_view, size_t, KeyedHash>;
+
+bool IsPlainSet(const WeightedSet& set) {
+  return set.entry != nullptr && set.entry->type() == ValueType::kSet;
+}
+
+/// Visits the members as long as `visit` returns true. They are valid as long as `names`.
+void WhileScored(const WeightedSet& set, MemberList& names, FunctionRef<bool(Scored)> visit) {
+  if (!IsPlainSet(set)) {
+    const ItemView items(set.entry);
+    return items.While(items.all(), false,
+                       [&visit](std::string_view item) { return visit(Scored::Of(item)); });
+  }
+  bool goes_on = true;
+  uint64_t cursor = 0;
+  do {
+    cursor = SetScan(*set.entry, cursor, [&](std::string_view member) {
+      names.Add(*set.entry, member);
+      goes_on = goes_on && visit({names.views().back(), 1});
+    });
+  } while (cursor != 0 && goes_on);
+}
+
+std::optional<double> ScoreIn(const WeightedSet& set, std::string_view member) {
+  if (!IsPlainSet(set)) return SortedScore(set.entry, member);
+  return SetContains(*set.entry, member) ? std::optional(1.0) : std::nullopt;
+}
+
+double ZeroIfNan(double score) { return std::isnan(score) ? 0 : score; }
+
+double Weighted(double score, const WeightedSet& set, Aggregate aggregate) {
+  return aggregate == Aggregate::kCount ? set.weight : score * set.weight;
+}
+
+double Aggregated(double so_far, double score, Aggregate aggregate) {
+  if (aggregate == Aggregate::kMin) return score < so_far ? score : so_far;
+  if (aggregate == Aggregate::kMax) return score > so_far ? score : so_far;
+  return ZeroIfNan(so_far + score);
+}
+
+/// Sums depend on their order. This one is Redis's.
+void PutSmallestFirst(std::vector<WeightedSet>& sets) {
+  std::vector<std::pair<size_t, size_t>> order;  // size, place
+  order.reserve(sets.size());
+  for (const WeightedSet& set : sets) order.emplace_back(set.size(), order.size());
+  std::sort(order.begin(), order.end());
+  const std::vector<WeightedSet> given = sets;
+  for (size_t i = 0; i < sets.size(); ++i) sets[i] = given[order[i].second];
+}
+
+void PutInOrder(ScoredList& list) { std::sort(list.members.begin(), list.members.end()); }
+
+}  // namespace
+
+size_t WeightedSet::size() const {
+  return entry == nullptr ? 0 : TypeOf(entry->type()).Size(*entry, kBeforeAllDeadlines);
+}
+
+ScoredList UniteScores(std::vector<WeightedSet> sets, Aggregate aggregate, uint64_t seed) {
+  PutSmallestFirst(sets);
+  ScoredList result;
+  MemberPlaces places(sets.back().size(), KeyedHash{seed});
+  for (const WeightedSet& set : sets) {
+    WhileScored(set, result.names, [&](Scored each) {
+      each.score = ZeroIfNan(Weighted(each.score, set, aggregate));
+      const auto [place, is_new] = places.try_emplace(each.member, result.members.size());
+      if (is_new) result.members.push_back(each);
+      double& score = result.members[place->second].score;
+      if (!is_new) score = Aggregated(score, each.score, aggregate);
+      return true;
+    });
+  }
+  PutInOrder(result);
+  return result;
+}
+
+ScoredList IntersectScores(std::vector<WeightedSet> sets, Aggregate aggregate, size_t count_max) {
+  PutSmallestFirst(sets);
+  ScoredList result;
+  WhileScored(sets[0], result.names, [&](Scored each) {
+    each.score = ZeroIfNan(Weighted(each.score, sets[0], aggregate));
+    for (size_t i = 1; i < sets.size(); ++i) {
+      const std::optional<double> score = ScoreIn(sets[i], each.member);
+      if (!score) return true;
+      each.score = Aggregated(each.score, Weighted(*score, sets[i], aggregate), aggregate);
+    }
+    result.members.push_back(each);
+    return result.members.size() < count_max;
+  });
+  PutInOrder(result);
+  return result;
+}
+
+// Each other set is either walked or asked, whichever takes fewer steps.
+ScoredList SubtractScores(const std::vector<WeightedSet>& sets, uint64_t seed) {
+  ScoredList result;
+  const size_t size = sets[0].size();
+  MemberPlaces walked(0, KeyedHash{seed});
+  std::vector<WeightedSet> asked;
+  for (size_t i = 1; i < sets.size(); ++i) {
+    if (sets[i].size() >= size) {
+      asked.push_back(sets[i]);
+      continue;
+    }
+    WhileScored(sets[i], result.names, [&walked](Scored each) {
+      walked.try_emplace(each.member);
+      return true;
+    });
+  }
+  WhileScored(sets[0], result.names, [&](Scored each) {
+    const auto has_it = [&](const WeightedSet& set) {
+      return ScoreIn(set, each.member).has_value();
+    };
+    if (!walked.contains(each.member) && std::ranges::none_of(asked, has_it))
+      result.members.push_back(each);
+    return true;
+  });
+  PutInOrder(result);
+  return result;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,221 @@
+#include "store/operations/sessions/quota.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include <type_traits>
+#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/logout_quota.h"
+#include "store/sessions/value/session_draft.h"
+#include "store/sessions/value/spent_token.h"
+
+namespace cloakroom {
+namespace {
+
+// If the quota was lowered, one command ends so many visitors, or as many as it needs for itself.
+constexpr uint64_t kVisitorsAtOnceMax = 256;
+
+/// Sessions and bytes that are wanted. 0 or less: none.
+struct Amount {
+  int64_t sessions = 0;
+  int64_t bytes = 0;
+
+  [[nodiscard]] bool any() const { return sessions > 0 || bytes > 0; }
+  void TakeOff(uint64_t session_bytes) {
+    --sessions;
+    bytes -= static_cast<int64_t>(session_bytes);
+  }
+};
+
+/// By how much `need` exceeds the quota, beside what is there. A part that does not grow is free.
+Amount Excess(const SessionQuota& quota, uint64_t sessions, uint64_t bytes, const Amount& need) {
+  const auto over = [](uint64_t limit, uint64_t used, int64_t more) -> int64_t {
+    if (limit == 0 || more <= 0) return 0;
+    return static_cast<int64_t>(used) + more - static_cast<int64_t>(limit);
+  };
+  return {over(quota.sessions, sessions, need.sessions), over(quota.bytes, bytes, need.bytes)};
+}
+
+/// How long the token of an evicted visitor stays a tombstone. A flood must not fill the memory
+/// with tombstones, so only some leave one within the tombstone time.
+TimeMs TombstoneMs(const Namespace& ns, const SessionPolicy& policy, TimeMs now) {
+  constexpr uint64_t kSessionsForEach = 8;
+  constexpr uint64_t kLeast = 100;
+  QuotaNotes& notes = ns.quota_notes;
+  if (now >= notes.tombstones_until) {
+    notes.tombstones_until = now + policy.tombstone_ms;
+    notes.tombstones_left = std::max(ns.counts.live / kSessionsForEach, kLeast);
+  }
+  if (notes.tombstones_left == 0) return 0;
+  --notes.tombstones_left;
+  return policy.tombstone_ms;
+}
+
+/// Ends visitors until the excess is gone. Visitors that are on their way to another shard are
+/// spared. If there are no others, the quota is exceeded for that time.
+void EndVisitors(const SessionSpace& space, const QuotaChange& change, Amount need, Amount excess,
+                 TimeMs now, WriteBatch& batch) {
+  const Namespace& ns = *change.ns;
+  if (excess.sessions <= 0) need.sessions = 0;
+  if (excess.bytes <= 0) need.bytes = 0;
+  std::vector<SessionKey> ended;
+  space.quotas().OldestVisitors(ns, now, [&](const SessionKey& key) {
+    if (change.old != nullptr && key == change.old->key) return true;
+    const SessionSpace::Found found = space.Find(key, now);
+    if (IsLeaving(space, found, now)) return true;
+    ended.push_back(key);
+    const uint64_t bytes = space.BytesOf(*found.entry);
+    need.TakeOff(bytes);
+    excess.TakeOff(bytes);
+    return excess.any() && (ended.size() < kVisitorsAtOnceMax || need.any());
+  });
+  if (space.work().exceeded()) return;  // a discarded attempt must not use up tombstones
+  for (const SessionKey& key : ended)
+    Add(batch,
+        SessionEndOp{key, SessionEnd::kEvicted, now + TombstoneMs(ns, space.PolicyOf(&ns), now)});
+}
+
+tl::unexpected<Error> Refusal(const SessionQuota& whole, const SessionQuota& part,
+                              const Amount& excess) {
+  const bool of_sessions = excess.sessions > 0;
+  const uint64_t limit = of_sessions ? whole.sessions : whole.bytes;
+  const uint64_t here = of_sessions ? part.sessions : part.bytes;
+  return Fail(Code::kVerbatim, "QUOTA {} {} of the namespace leaves no room for {}{}",
+              of_sessions ? "max-sessions" : "max-memory", limit,
+              of_sessions ? "another session" : "this write",
+              here == limit ? "" : " in this shard, whose part is " + std::to_string(here));
+}
+
+/// Fails if the command has exceeded its WorkLimit. No client sees this error.
+Result<void> CheckWork(const SessionSpace& space) {
+  if (space.work().exceeded()) return Fail(Code::kUnavailable, "the quota is being recounted");
+  return {};
+}
+
+void TakeOffEvicted(const SessionSpace& space, const QuotaChange& change, std::string_view user,
+                    TimeMs now, Amount& amount) {
+  for (const SessionHandle& handle : change.evicted)
+    if (const auto key = space.users().FindHandle(*change.ns, user, handle, now))
+      amount.TakeOff(space.BytesOf(*space.Find(*key, now).entry));
+}
+
+/// `bytes` tells what the session of `user` counts for after the change.
+Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::string_view user,
+                 FunctionRef<uint64_t()> bytes, TimeMs now, WriteBatch& batch) {
+  const Namespace* const ns = change.ns;
+  const SessionQuota& whole = space.PolicyOf(ns).quota;
+  if (ns != nullptr && (change.old == nullptr || change.old->view.user != user))
+    TRY_VOID(FitTombstones(space, *ns, user.empty(), now, batch));
+  const uint64_t old_bytes = change.old == nullptr ? 0 : space.BytesOf(*change.old->entry);
+  Amount need;
+  if (whole.sessions != 0 && change.old == nullptr) need.sessions = 1;
+  if (whole.bytes != 0)
+    need.bytes = static_cast<int64_t>(bytes()) - static_cast<int64_t>(old_bytes);
+  if (!need.any()) return {};
+  const SessionQuota quota = space.quotas().PartOf(whole);
+  // These counts include expired sessions and those of other shards, so they are an upper bound.
+  SessionCounts counts = ns == nullptr ? SessionCounts() : ns->counts;
+  if (!Excess(quota, counts.live, counts.bytes, need).any()) [[likely]]
+    return {};
+  if (ns == nullptr) return Refusal(whole, quota, Excess(quota, 0, 0, need));
+
+  TakeOffEvicted(space, change, user, now, need);
+  counts = space.OwnCountsOf(ns, now);
+  TRY_VOID(CheckWork(space));
+  const Amount excess = Excess(quota, counts.live, counts.bytes, need);
+  if (!excess.any()) return {};
+  space.quotas().NoteCrowded(*ns, now);
+  const bool is_visitor = change.old != nullptr && change.old->view.anonymous();
+  const Amount lacking =
+      Excess(quota, counts.live - counts.anonymous,
+             counts.bytes - counts.anonymous_bytes + (is_visitor ? old_bytes : 0), need);
+  if (lacking.any()) {
+    ++ns->counters.refused;
+    batch.Clear();
+    return Refusal(whole, quota, lacking);
+  }
+  EndVisitors(space, change, need, excess, now, batch);
+  return CheckWork(space);
+}
+
+/// Fit for an op that sets meta and fields.
+template <typename ItemsOp>
+Result<void> FitItems(const SessionSpace& space, const QuotaChange& change, std::string_view user,
+                      const ItemsOp& op, TimeMs now, WriteBatch& batch) {
+  const auto bytes = [&] {
+    SessionDraft draft;
+    if (change.old != nullptr) draft.Load(change.old->view, *change.ns->names);
+    draft.head.user = user;
+    draft.SetItems(op);
+    if constexpr (std::is_same_v<ItemsOp, SessionPlaceOp>)
+      for (const PlacedToken& token : op.tokens) draft.spent += token.key.view();
+    if (change.merge != nullptr) draft.SetItems(*change.merge);
+    return draft.CountedBytes();
+  };
+  return Fit(space, change, user, bytes, now, batch);
+}
+
+}  // namespace
+
+Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change, const SessionPutOp& op,
+                      TimeMs now, WriteBatch& batch) {
+  return FitItems(space, change, op.user, op, now, batch);
+}
+
+Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                      const SessionMergeOp& op, TimeMs now, WriteBatch& batch) {
+  // Deleting always works, although the version of a deletion may be longer than a short value.
+  if (op.meta.empty() && op.fields.empty()) return {};
+  return FitItems(space, change, change.old->view.user, op, now, batch);
+}
+
+Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                      const SessionRotateOp& op, TimeMs now, WriteBatch& batch) {
+  if (change.old->view.spent_count() >= SpentToken::kMax)
+    TRY_VOID(FitTombstones(space, *change.ns, op.user.empty(), now, batch));
+  const auto bytes = [&] {
+    const SessionView& old = change.old->view;
+    const size_t spent = std::min<size_t>(old.spent_count() + 1, SpentToken::kMax);
+    uint64_t whole = space.BytesOf(*change.old->entry);
+    if (change.merge != nullptr) {
+      SessionDraft draft;
+      draft.Load(old, *change.ns->names);
+      draft.SetItems(*change.merge);
+      whole = draft.CountedBytes();
+    }
+    return whole + CountedHeadBytes(op.user.size(), spent) -
+           CountedHeadBytes(old.user.size(), old.spent_count());
+  };
+  return Fit(space, change, op.user, bytes, now, batch);
+}
+
+Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
+                      const SessionPlaceOp& op, TimeMs now, WriteBatch& batch) {
+  return FitItems(space, change, op.user, op, now, batch);
+}
+
+Result<void> CheckQuotaAfterEviction(const SessionSpace& space, const QuotaChange& change,
+                                     std::string_view user, uint64_t bytes, TimeMs now) {
+  const Namespace* const ns = change.ns;
+  const SessionQuota& whole = space.PolicyOf(ns).quota;
+  if (!whole.any()) return {};
+  const SessionQuota quota = space.quotas().PartOf(whole);
+  const Amount need{1, static_cast<int64_t>(bytes)};
+  Amount lacking = Excess(quota, 0, 0, need);
+  if (ns != nullptr) {
+    WriteBatch unused;
+    TRY_VOID(FitTombstones(space, *ns, false, now, unused));
+    if (!Excess(quota, ns->counts.live, ns->counts.bytes, need).any()) return {};
+    const SessionCounts counts = space.OwnCountsOf(ns, now);
+    TRY_VOID(CheckWork(space));
+    lacking =
+        Excess(quota, counts.live - counts.anonymous, counts.bytes - counts.anonymous_bytes, need);
+    TakeOffEvicted(space, change, user, now, lacking);
+    if (lacking.any()) ++ns->counters.refused;
+  }
+  if (lacking.any()) return Refusal(whole, quota, lacking);
+  return {};
+}
+
+}  // namespace cloakroom

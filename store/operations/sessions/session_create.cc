@@ -1,0 +1,164 @@
+#include <algorithm>
+
+#include "store/base/hash.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/undelivered.h"
+
+namespace cloakroom {
+namespace {
+
+using TokenState = SessionSpace::TokenState;
+
+uint64_t ItemBytes(const SessionView& session, const FieldNames& names, bool meta, bool fields) {
+  uint64_t bytes = 0;
+  const auto add = [&bytes](const SessionItem& item) { bytes += item.Bytes(); };
+  if (meta) ForEachStoredMeta(session, names, add);
+  if (fields) ForEachStoredField(session, names, add);
+  return bytes;
+}
+
+/// A new session by the request and the policy. The caller fills in key, handle and version.
+Result<SessionPutOp> Draft(const SessionSpace& space, const Namespace* ns,
+                           const SessionRequest& request, TimeMs now) {
+  const SessionPolicy& policy = space.PolicyOf(ns);
+  const bool anonymous = request.user.empty();
+  SessionPutOp op;
+  op.ns = request.ns;
+  op.user = request.user;
+  op.created = op.seen = op.abs_start = now;
+  // An anonymous visitor has never shown a password.
+  TRY(op.auth_at,
+      CheckAuthAt(space, ns, request.user, request.auth_at, anonymous ? TimeMs{0} : now, now));
+  op.idle_ms = request.idle_ms.value_or(anonymous ? policy.anon_idle_ms : policy.idle_ms);
+  op.abs_ms = request.abs_ms.value_or(anonymous ? policy.anon_abs_ms : policy.abs_ms);
+  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  op.version = 1;
+  op.has_meta = op.has_fields = true;
+  op.meta = request.meta.value_or(WordSpan());
+  op.fields = request.fields.value_or(WordSpan());
+  TRY_VOID(CheckPairs(0, op.meta, op.fields, policy));
+  return op;
+}
+
+TimeMs DeadlineOfPut(const SessionPutOp& op) {
+  return std::min(op.seen + op.idle_ms, op.abs_start + op.abs_ms);
+}
+
+/// What a PUT changes in a live session. To give an anonymous session its user is a login: the
+/// lifetimes start again, with those for users.
+Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::Found& found,
+                                 const SessionRequest& request, TimeMs now) {
+  const SessionView& old = found.view;
+  const Namespace& ns = space.NamespaceOf(old);
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  const bool login = old.anonymous() && !request.user.empty();
+  if (!login && old.user != request.user)
+    return Fail(Code::kUserMismatch, "the session belongs to another user");
+  if (login && old.logged_out != 0)
+    return Fail(Code::kUserMismatch, "the session was logged out: log in with SESSION.ROTATE");
+  if (login && policy.strict_login)
+    return Fail(Code::kUserMismatch, "strict-login: log the user in with SESSION.ROTATE");
+
+  SessionPutOp op = UnchangedPut(space, found);
+  op.user = request.user;
+  op.seen = now;
+  TRY(op.auth_at,
+      CheckAuthAt(space, &ns, request.user, request.auth_at, login ? now : old.auth_at, now));
+  // Whoever has planted the old token may know the new one, too.
+  if (found.old_token && (login || op.auth_at > old.auth_at))
+    return Fail(Code::kUserMismatch,
+                "this token was replaced: log in with the new one, or with SESSION.ROTATE");
+  op.idle_ms = request.idle_ms.value_or(login ? policy.idle_ms : old.idle_ms);
+  if (login) {
+    op.abs_start = now;
+    op.abs_ms = request.abs_ms.value_or(policy.abs_ms);
+  } else if (request.abs_ms && now + *request.abs_ms < old.abs()) {
+    op.abs_ms = now + *request.abs_ms - old.abs_start;
+  }
+  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  op.has_meta = request.meta.has_value();
+  op.has_fields = request.fields.has_value();
+  op.meta = request.meta.value_or(WordSpan());
+  op.fields = request.fields.value_or(WordSpan());
+  op.version = old.version + (login || op.has_meta || op.has_fields ? 1 : 0);
+  if (op.has_meta || op.has_fields)
+    TRY_VOID(CheckPairs(ItemBytes(old, *ns.names, !op.has_meta, !op.has_fields), op.meta, op.fields,
+                        policy));
+  return op;
+}
+
+}  // namespace
+
+Result<MintedSession> CreateSession(const SessionSpace& space, const SessionRequest& request,
+                                    TimeMs now, Random& random, WriteBatch& batch) {
+  const Namespace* const ns = space.FindNamespace(request.ns);
+  TRY(SessionPutOp op, Draft(space, ns, request, now));
+  MintedSession minted;
+  TRY(minted.evicted, MakeRoom(space, ns, request.user, request.cap, nullptr, now, batch));
+  uint16_t slot = 0;
+  if (request.user.empty()) {
+    random.Fill(&slot, sizeof slot);
+    const std::optional<uint16_t> open = space.OpenSlot(slot % kSlotCount, random);
+    if (!open) return Fail(Code::kVerbatim, "TRYAGAIN All slots of this shard are migrating");
+    slot = *open;
+  } else {
+    slot = SlotOf(request.user);
+  }
+  if (space.PolicyOf(ns).quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {ns, nullptr, minted.evicted}, op, now, batch));
+  minted.token = MintToken(slot, random);
+  op.key = KeyOfToken(minted.token);
+  space.PrefetchBucket(op.key);  // the op will add the session there
+  op.handle = minted.handle = DerivedHandle(op.key);
+  minted.version = op.version;
+  minted.deadline = DeadlineOfPut(op);
+  minted.abs = op.abs_start + op.abs_ms;
+  Add(batch, op);
+  return minted;
+}
+
+Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken& token,
+                                    const SessionRequest& request, const PutCondition& condition,
+                                    TimeMs now, Random& random, WriteBatch& batch) {
+  FoundSession found = FindSession(space, token.key, now);
+  // If a session has ended or was rotated, only its own namespace may learn that, and act on it.
+  if (found.state != TokenState::kLive && found.entry != nullptr &&
+      space.NamespaceOf(found.view).name == request.ns)
+    found = LookUp(space, ShownToken(token.text, token.key), true, now, batch);
+  if (found.reused_elsewhere) space.NoteReuseElsewhere(*found.elsewhere, request.ns);
+  if (found.state == TokenState::kEnded || found.state == TokenState::kSpent) return NoSession();
+  const bool exists = found.state == TokenState::kLive;
+  if (exists ? condition.only_new : condition.only_existing) return PutSessionResult{};
+  if (exists && space.NamespaceOf(found.view).name != request.ns)
+    return Fail(Code::kUserMismatch, "the session belongs to another namespace");
+  if (found.old_token) TRY_VOID(CheckSlotIsOpen(space, token.key, found));
+  if (exists) TRY_VOID(CheckVersion(found.view, condition.version));
+  if (!exists && condition.version.value_or(0) != 0) return NoSession();
+
+  const Namespace* const ns = space.FindNamespace(request.ns);
+  TRY(SessionPutOp op,
+      exists ? Replacement(space, found, request, now) : Draft(space, ns, request, now));
+  std::vector<SessionHandle> evicted;
+  if (!exists || found.view.user != request.user) {
+    TRY(evicted, MakeRoom(space, ns, request.user, request.cap, nullptr, now, batch));
+  }
+  if (space.PolicyOf(ns).quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {ns, exists ? &found : nullptr, evicted}, op, now, batch));
+  if (!exists) {
+    op.key = token.key;
+    // The handle is random and not derived from the key. If the token can be guessed, so can the
+    // key, and a derived handle would confirm the guess.
+    op.handle = MintHandle(random);
+    op.by_put = true;
+  } else if (found.view.user != op.user || op.auth_at > found.view.auth_at) {
+    ForgetUndeliveredRotation(space, found, now, batch);
+  }
+  Add(batch, op);
+  return PutSessionResult{true, op.version, DeadlineOfPut(op)};
+}
+
+}  // namespace cloakroom

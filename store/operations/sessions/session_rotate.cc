@@ -1,0 +1,187 @@
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "store/base/hash.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/undelivered.h"
+
+namespace cloakroom {
+namespace {
+
+/// A token is in its user's slot. An anonymous session keeps the slot that it has. So does one that
+/// PUT has made far from its user.
+uint16_t SlotFor(const SessionSpace& space, std::string_view user, const SessionKey& token) {
+  return user.empty() || !space.Owns(SlotOf(user)) ? token.slot() : SlotOf(user);
+}
+
+std::string Successor(const ShownToken& token, const SessionNonce& nonce,
+                      const RotateRequest& request) {
+  if (!request.IsLogin()) return SuccessorToken(token.text, nonce);
+  return LoginToken(request.login_key, token.text, nonce, request.user.value_or(""));
+}
+
+/// The new token that an earlier call of this rotation has made, if it never reached a client and
+/// still leads to the session. Otherwise no value.
+std::optional<std::string> UndeliveredSuccessor(const SessionSpace& space, const ShownToken& token,
+                                                const RotateRequest& request, TimeMs now) {
+  const FoundSession found = FindSession(space, token.key, now, token.ns);
+  if (!HasUndeliveredToken(space, found, now)) [[likely]]
+    return std::nullopt;
+  const SessionKey before = found.view.spent_key(found.view.spent_count() - 1);
+  std::string successor = Successor(token, space.Find(before, now).nonce, request);
+  if (KeyOfToken(successor) != found.key) return std::nullopt;
+  return successor;
+}
+
+/// The reply to a repeated rotation: `successor`, which an earlier call has made.
+MintedSession SameAnswer(std::string successor, const OpenedSession& opened) {
+  const SessionView& view = opened.found.view;
+  MintedSession minted;
+  minted.token = std::move(successor);
+  minted.handle = view.handle();
+  minted.version = view.version;
+  minted.deadline = opened.deadline;
+  minted.abs = view.abs();
+  return minted;
+}
+
+/// The token that an earlier call of this rotation has given to the session, if the caller may have
+/// it again. Otherwise no value.
+std::optional<std::string> EarlierSuccessor(const SessionSpace& space, const ShownToken& token,
+                                            const RotateRequest& request, TimeMs now) {
+  if (!request.to) return UndeliveredSuccessor(space, token, request, now);
+  const FoundSession found = FindSession(space, token.key, now, token.ns);
+  if (found.entry == nullptr || !IsRepeated(found, request.to->key, request.user))
+    return std::nullopt;
+  return std::string(request.to->text);
+}
+
+/// The reply to a rotation of a token in its grace. What it changes is not lost.
+Result<MintedSession> RotateInGrace(const SessionSpace& space, const ShownToken& token,
+                                    OpenedSession opened, const SetSessionRequest& changes,
+                                    TimeMs now, WriteBatch& batch) {
+  SessionView& view = opened.found.view;
+  TRY(view.version, SetSession(space, token, changes, now, batch));
+  const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(view));
+  const std::pair before(view.idle_ms, view.abs_ms);
+  SetLifetimes(changes, policy, now, view);
+  if (before != std::pair(view.idle_ms, view.abs_ms) ||
+      SlideIsDue(view, opened.deadline, policy, now))
+    opened.deadline = SlidDeadline(view, now);
+  return SameAnswer(SuccessorToken(token.text, opened.found.nonce), opened);
+}
+
+/// Checks that the new token can be in this shard now.
+Result<void> CheckPlace(const SessionSpace& space, const RotateRequest& request,
+                        std::string_view user, bool login, TimeMs now) {
+  if (!request.to && user.empty()) return {};
+  const uint16_t slot = request.to ? request.to->key.slot() : SlotOf(user);
+  if (space.Owns(slot) && !space.IsOpen(slot))
+    return Fail(Code::kVerbatim, "TRYAGAIN The {}'s slot is migrating to another shard",
+                request.to ? "id" : "user");
+  if (!space.Owns(slot) && (login || request.to))
+    return Fail(Code::kVerbatim,
+                "CROSSSLOT The {} to another shard, so this cannot be part of a transaction or "
+                "script",
+                request.to ? "id belongs" : "user's sessions belong");
+  return request.to ? CheckUnused(space, request.to->key, now) : Result<void>();
+}
+
+}  // namespace
+
+bool IsRepeated(const SessionSpace::Found& found, const SessionKey& id,
+                std::optional<std::string_view> user) {
+  return found.key == id && found.nonce.Names(id) &&
+         user.value_or(found.view.user) == found.view.user;
+}
+
+Result<void> CheckRotation(const SessionSpace::Found& found, const RotateRequest& request) {
+  if (request.user && *request.user != found.view.user && !found.view.anonymous())
+    return Fail(Code::kUserMismatch, "the session belongs to another user");
+  // The session's token cannot be told, and to replace it would log out whoever has it.
+  if (found.old_token && (found.nonce.chosen() || (request.to && !request.IsLogin())))
+    return Fail(Code::kNoSession, "another ROTATE has replaced this token");
+  return CheckVersion(found.view, request.changes.if_version);
+}
+
+bool Disarms(const SessionSpace& space, const SessionView& session, const RotateRequest& request,
+             TimeMs now) {
+  if (!space.had_store_forms() || !request.IsLogin()) return false;
+  for (size_t i = 0; i < session.spent_count(); ++i)
+    if (space.Find(session.spent_key(i), now).nonce.ends_ms() != 0) return true;
+  return false;
+}
+
+Result<void> CheckUnused(const SessionSpace& space, const SessionKey& id, TimeMs now) {
+  if (space.Find(id, now).state == SessionSpace::TokenState::kUnknown) return {};
+  return IdExists();
+}
+
+Result<MintedSession> RotateSession(const SessionSpace& space, const ShownToken& token,
+                                    const RotateRequest& request, TimeMs now, Random& random,
+                                    WriteBatch& batch) {
+  if (std::optional<std::string> earlier = EarlierSuccessor(space, token, request, now)) {
+    TRY(const OpenedSession opened, OpenSession(space, *earlier, true, true, now, batch));
+    return SameAnswer(*std::move(earlier), opened);
+  }
+  const bool checked = request.IsLogin();
+  TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  TRY_VOID(CheckRotation(opened.found, request));
+  if (opened.found.old_token && !checked)
+    return RotateInGrace(space, token, opened, request.changes, now, batch);
+
+  const SessionView& view = opened.found.view;
+  const Namespace& ns = space.NamespaceOf(view);
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  const std::string_view user = request.user.value_or(view.user);
+  const bool login = user != view.user;
+  TRY_VOID(CheckPlace(space, request, user, login, now));
+  TRY(std::optional<SessionMergeOp> merge, MergeOf(space, opened.found, request.changes));
+  SessionRotateOp op;
+  op.key = opened.found.key;
+  op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(checked, policy))
+                        : MintNonce(SlotFor(space, user, token.key), random);
+  // Nothing else in the op shows a password check in the same millisecond as the last one.
+  op.disarms = Disarms(space, view, request, now) || (checked && space.writer().reports_logins());
+  op.grace_until = checked ? now : now + request.grace_ms.value_or(policy.grace_ms);
+  op.tombstone_ms = policy.tombstone_ms;
+  op.user = user;
+  op.seen = now;
+  TRY(op.auth_at,
+      CheckAuthAt(space, &ns, user, request.auth_at, checked ? now : view.auth_at, now));
+  op.abs_start = checked ? now : view.abs_start;
+  op.idle_ms = login ? policy.idle_ms : view.idle_ms;
+  op.abs_ms = login ? policy.abs_ms : view.abs_ms;
+  SetLifetimes(request.changes, policy, now, op);
+  op.version = view.version + (login || merge ? 1 : 0);
+
+  MintedSession minted;
+  if (login || request.cap) {
+    const SessionKey* const self = login ? nullptr : &opened.found.key;
+    TRY(minted.evicted, MakeRoom(space, &ns, user, request.cap, self, now, batch));
+  }
+  if (policy.quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {&ns, &opened.found, minted.evicted, merge ? &*merge : nullptr}, op,
+                      now, batch));
+  minted.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
+  op.next = KeyOfToken(minted.token);
+  space.PrefetchBucket(op.next);  // the op will add the session there
+  minted.handle = view.handle();
+  minted.version = op.version;
+  minted.abs = op.abs_start + op.abs_ms;
+  minted.deadline = std::min(now + op.idle_ms, minted.abs);
+  Add(batch, op);
+  if (merge) {
+    merge->key = op.next;
+    Add(batch, *merge);
+  }
+  return minted;
+}
+
+}  // namespace cloakroom

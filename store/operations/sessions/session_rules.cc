@@ -1,0 +1,295 @@
+#include "store/operations/sessions/session_rules.h"
+
+#include <algorithm>
+#include <set>
+
+#include "store/base/inject_bug.h"
+#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/logout_quota.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/undelivered.h"
+#include "store/sessions/value/session_draft.h"
+
+namespace cloakroom {
+
+TimeMs SlidDeadline(const SessionView& session, TimeMs now) {
+  return std::min(now + session.idle_ms, session.abs());
+}
+
+TimeMs UntilSlide(const SessionView& session, TimeMs deadline, const SessionPolicy& policy,
+                  TimeMs now) {
+  constexpr TimeMs kQuantumPartOfIdle = 20;  // 5 %
+  const TimeMs quantum = std::min(policy.quantum_ms, session.idle_ms / kQuantumPartOfIdle);
+  return std::max(quantum, TimeMs{1}) - (SlidDeadline(session, now) - deadline);
+}
+
+SessionHandle HandleAfterEnd(SessionKey key, const SessionHandle& handle) {
+  std::ranges::copy(handle.bytes, key.bytes.end() - SessionHandle::kBytes);
+  return DerivedHandle(key);
+}
+
+int64_t AuthMark(const SessionView& session) {
+  constexpr uint64_t kPrime = (uint64_t{1} << 31) - 1;
+  constexpr uint64_t kFactor = 1'583'458'089;
+  // A move does not shift an AUTHAT near 0 exactly, so all very early ones count as the same.
+  const auto auth_ms =
+      static_cast<uint64_t>(std::max<TimeMs>(session.auth_at - session.created + kSpanMsMax, 0));
+  const auto start_ms = static_cast<uint64_t>(session.abs_start - session.created);
+  return static_cast<int64_t>(1 + (start_ms % kPrime * kFactor + auth_ms) % kPrime);
+}
+
+SessionPutOp UnchangedPut(const SessionSpace& space, const SessionSpace::Found& found) {
+  const SessionView& session = found.view;
+  SessionPutOp op;
+  op.key = found.key;
+  op.ns = space.NamespaceOf(session).name;
+  op.user = session.user;
+  op.handle = session.handle();
+  op.created = session.created;
+  op.seen = session.seen;
+  op.auth_at = session.auth_at;
+  op.abs_start = session.abs_start;
+  op.idle_ms = session.idle_ms;
+  op.abs_ms = session.abs_ms;
+  op.version = session.version;
+  op.by_put = (session.flags & SessionView::kByPut) != 0;
+  return op;
+}
+
+FoundSession FindSession(const SessionSpace& space, const SessionKey& token, TimeMs now,
+                         std::string_view only_ns) {
+  FoundSession found{space.Find(token, now)};
+  if (found.entry != nullptr && !only_ns.empty() && space.NamespaceOf(found.view).name != only_ns)
+    found = {};
+  if (found.entry == nullptr) return found;
+  found.cut = CutToPreset(space.PolicyOf(&space.NamespaceOf(found.view)), found.view.idle_ms,
+                          found.view.abs_ms);
+  if (found.cut && found.view.deadline() <= now) found.state = SessionSpace::TokenState::kEnded;
+  return found;
+}
+
+void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch) {
+  SessionPutOp op = UnchangedPut(space, found);
+  if (found.state == SessionSpace::TokenState::kEnded) {
+    // The end is not in the past: nodes differ in how much of the past they have freed.
+    op.idle_ms = space.View(*found.entry).idle_ms;
+    op.abs_ms = now - op.abs_start;
+  }
+  Add(batch, op);
+}
+
+Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,
+                             const SessionSpace::Found& found) {
+  const uint16_t slot = found.key.slot();
+  if (slot == token.slot() || space.IsOpen(slot)) return {};
+  if (!space.Owns(slot)) return NoSession();
+  return Fail(Code::kVerbatim, "TRYAGAIN The session is migrating to another shard");
+}
+
+bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
+               std::string_view only_ns) {
+  if (!space.IsOpen(found.key.slot())) {
+    space.NoteReuseElsewhere(found.key, only_ns);
+    return false;
+  }
+  const Namespace& ns = space.NamespaceOf(found.view);
+  space.CountReuse(ns);
+  return space.PolicyOf(&ns).on_reuse == OnReuse::kRevoke;
+}
+
+bool Follows(const SessionSpace& space, const ShownToken& token, const SessionSpace::Found& found,
+             TimeMs now) {
+  const SessionView& session = found.view;
+  if (token.if_spent != IfSpent::kFollow || session.anonymous() || IsLeaving(space, found, now))
+    return false;
+  // A rotation without a grace period may have granted rights that older tokens must not get.
+  for (size_t i = session.spent_count(); i-- > 0;) {
+    const std::optional<SpentToken> spent = space.SpentAt(session.spent_key(i), now);
+    if (!spent || spent->grace_until <= spent->rotated_at) return false;
+    if (session.spent_key(i) == token.key) return spent->rotated_at >= session.login_changed_at();
+  }
+  return false;
+}
+
+FoundSession LookUp(const SessionSpace& space, const ShownToken& token, bool may_write, TimeMs now,
+                    WriteBatch& batch) {
+  FoundSession found = FindSession(space, token.key, now, token.ns);
+  if (found.state == SessionSpace::TokenState::kLive) [[likely]]
+    return found;
+  if (found.state == SessionSpace::TokenState::kEnded && found.cut && may_write)
+    AddCut(space, found, now, batch);
+  if (found.state == SessionSpace::TokenState::kSpent && Follows(space, token, found, now)) {
+    found.state = SessionSpace::TokenState::kLive;
+    found.old_token = true;
+  }
+  if (token.if_spent != IfSpent::kReuse) return found;
+  if (found.reused_elsewhere && may_write) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
+  if (found.state != SessionSpace::TokenState::kSpent || HasUndeliveredToken(space, found, now) ||
+      IsLeaving(space, found, now))
+    return found;
+  const Namespace& ns = space.NamespaceOf(found.view);
+  if (!may_write)
+    space.CountReuse(ns);
+  else if (NoteReuse(space, found, token.ns))
+    AddEnd(space, ns, found.key, SessionEnd::kReused, now, batch);
+  return found;
+}
+
+bool SyncsRevocations(const SessionPolicy& policy) {
+  return policy.ack != PolicyAck::kMemory && policy.ack != PolicyAck::kOs &&
+         !InjectBug(Bug::kRevokesWithoutSync);
+}
+
+void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
+            SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by) {
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  const bool has_details = LogsEndDetails(space, policy);
+  if (reason == SessionEnd::kReused)
+    batch.Require(SyncsRevocations(policy) ? AckLevel::kSafe : AckLevel::kReplicas);
+  if (reason == SessionEnd::kReused && !has_details) reason = SessionEnd::kRevoked;
+  Add(batch, SessionEndOp{key, reason, now + policy.tombstone_ms, has_details ? by : ""});
+}
+
+Result<void> CheckAfterRevokeAll(const SessionSpace& space, const Namespace* ns,
+                                 std::optional<AuthTime> given, TimeMs now) {
+  if (!given || ns == nullptr) return {};
+  const TimeMs revoked = space.users().RevokedAt(*ns, kEveryUser, now);
+  if (revoked == 0 || given->earliest > revoked) return {};
+  return Fail(Code::kRevoked, "AUTHAT is {} ms before the last REVOKEALL, not after it",
+              revoked - given->earliest);
+}
+
+Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns, std::string_view user,
+                           std::optional<AuthTime> given, TimeMs otherwise, TimeMs now) {
+  if (!given) return otherwise;
+  if (ns != nullptr && !user.empty()) {
+    // A shared revocation may be that of another user. So it refuses only new logins.
+    const TimeMs revoked = otherwise == now || given->at > otherwise
+                               ? LastRevocation(space, *ns, user, now)
+                               : space.users().RevokedAt(*ns, user, now);
+    if (revoked != 0 && given->earliest <= revoked)
+      return Fail(Code::kRevoked, "AUTHAT is {} ms before the user's last REVOKE ALL, not after it",
+                  revoked - given->earliest);
+    TRY_VOID(CheckAfterRevokeAll(space, ns, given, now));
+  }
+  return std::min(given->at, now);
+}
+
+namespace {
+
+// How sessions over the cap are ended. Up to kEndedEachMax get an op each. If there are more, and
+// at most kKeptMax stay, one op ends them all. Otherwise kEndedAtOnceMax end at a time.
+constexpr size_t kEndedEachMax = 32;
+constexpr size_t kKeptMax = 256;
+constexpr size_t kEndedAtOnceMax = 256;
+
+/// Ends the `over` least recently seen sessions of a user, except `self`, by one op, so that `max`
+/// - 1 others stay. The sessions in `cut` have ended and do not count. The op names the sessions by
+/// the order of their last use. If several were used in this millisecond, `self` may not be the
+/// newest, and the op would end it too. Then this ends none and returns no value.
+std::optional<std::vector<SessionHandle>> Trim(const SessionSpace& space, const Namespace& ns,
+                                               std::string_view user, size_t max, size_t over,
+                                               const SessionKey* self,
+                                               const std::set<SessionKey>& cut, TimeMs now,
+                                               WriteBatch& batch) {
+  std::vector<SessionHandle> evicted;
+  for (const UserSession& oldest :
+       space.users().Oldest(ns, user, now, self, std::min(over, kEvictedListedMax) + cut.size())) {
+    if (cut.count(oldest.key) == 0 && evicted.size() < std::min(over, kEvictedListedMax))
+      evicted.push_back(oldest.handle);
+  }
+  std::vector<UserSessions::LiveSession> newest =
+      space.users().Newest(ns, user, now, nullptr, max + 1 + cut.size());
+  std::erase_if(newest, [&](const UserSession& session) { return cut.count(session.key) > 0; });
+  if (self != nullptr)
+    std::erase_if(newest, [&](const UserSession& session) { return session.key == *self; });
+  const UserSession& last = newest[max - 1];
+  if (self != nullptr) {
+    const SessionView session = space.Find(*self, now).view;
+    if (SeenSerial(now, session.serial) < last.order()) return std::nullopt;
+    Add(batch, SessionSlideOp{*self, now, session.idle_ms});
+  }
+  Add(batch, SessionTrimUserOp{ns.name, user, last.seen, last.serial,
+                               now + space.PolicyOf(&ns).tombstone_ms});
+  return evicted;
+}
+
+/// Ends sessions of a user whose lifetimes are over because a newer preset has cut them. Such
+/// sessions count as live until they are used. Looks only at the least recently seen ones.
+std::set<SessionKey> EndOverByPreset(const SessionSpace& space, const Namespace& ns,
+                                     std::string_view user, TimeMs now, WriteBatch& batch) {
+  std::set<SessionKey> ended;
+  if (space.PolicyOf(&ns).preset == PolicyPreset::kNone) return ended;
+  for (const UserSession& oldest : space.users().Oldest(ns, user, now, nullptr, kEndedAtOnceMax)) {
+    const FoundSession found = FindSession(space, oldest.key, now);
+    if (!found.cut || found.state != SessionSpace::TokenState::kEnded) continue;
+    AddCut(space, found, now, batch);
+    ended.insert(oldest.key);
+  }
+  return ended;
+}
+
+}  // namespace
+
+Result<std::vector<SessionHandle>> MakeRoom(const SessionSpace& space, const Namespace* ns,
+                                            std::string_view user, std::optional<SessionCap> cap,
+                                            const SessionKey* self, TimeMs now, WriteBatch& batch) {
+  std::vector<SessionHandle> evicted;
+  const SessionPolicy& policy = space.PolicyOf(ns);
+  if (!cap) cap = SessionCap{policy.max, policy.on_limit};
+  if (ns == nullptr || user.empty() || cap->max == 0) return evicted;
+  size_t live = space.users().Count(*ns, user, now);
+  if (self == nullptr) ++live;
+  if (live <= cap->max) return evicted;
+  const std::set<SessionKey> cut = EndOverByPreset(space, *ns, user, now, batch);
+  live -= cut.size();
+  if (live <= cap->max) return evicted;
+  if (cap->on_limit == OnLimit::kReject) return Fail(Code::kSessionLimit, "{}", cap->max);
+  if (!InjectBug(Bug::kEvictionIsAsynchronous)) batch.Require(AckLevel::kReplicas);
+  const size_t over = live - cap->max;
+  if (over > kEndedEachMax && cap->max <= kKeptMax)
+    if (auto trimmed = Trim(space, *ns, user, cap->max, over, self, cut, now, batch))
+      return *std::move(trimmed);
+  for (const UserSession& oldest :
+       space.users().Oldest(*ns, user, now, self, std::min(over + cut.size(), kEndedAtOnceMax))) {
+    if (cut.count(oldest.key) > 0) continue;
+    AddEnd(space, *ns, oldest.key, SessionEnd::kEvicted, now, batch);
+    evicted.push_back(oldest.handle);
+  }
+  return evicted;
+}
+
+Result<void> CheckVersion(const SessionView& session, std::optional<int64_t> wanted) {
+  const bool fits = session.logged_out == 0
+                        ? !wanted || *wanted == session.version
+                        : wanted && *wanted >= session.logged_out && *wanted <= session.version;
+  if (fits) [[likely]]
+    return {};
+  return Fail(Code::kVersionConflict, "{}", session.version);
+}
+
+Result<void> CheckSize(uint64_t bytes, const SessionPolicy& policy) {
+  if (bytes <= policy.max_bytes) return {};
+  return Fail(Code::kTooBig,
+              "{} bytes is the limit: session fields and meta too large ({} bytes). Store less, or "
+              "raise max-bytes with SESSION.POLICY",
+              policy.max_bytes, bytes);
+}
+
+Result<void> CheckPairs(uint64_t kept, WordSpan meta, WordSpan fields,
+                        const SessionPolicy& policy) {
+  uint64_t at_most = kept;
+  for (const std::string_view word : meta) at_most += word.size();
+  for (const std::string_view word : fields) at_most += word.size();
+  if (at_most <= policy.max_bytes) [[likely]]
+    return {};
+  for (const WordSpan words : {meta, fields}) {
+    SessionItems items;
+    for (size_t i = 0; i < words.size(); i += 2) items.Set(words[i], words[i + 1]);
+    kept += items.Bytes();
+  }
+  return CheckSize(kept, policy);
+}
+
+}  // namespace cloakroom

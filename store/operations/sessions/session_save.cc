@@ -1,0 +1,236 @@
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "store/base/inject_bug.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/undelivered.h"
+#include "store/sessions/value/session_draft.h"
+
+namespace cloakroom {
+namespace {
+
+using TokenState = SessionSpace::TokenState;
+
+/// What a save does to the fields of a session. Fields are names and values in turn.
+class SavedFields {
+ public:
+  /// `old` is nullptr if there is no session.
+  SavedFields(const SessionSpace& space, const SessionView* old, const SaveRequest& request) {
+    SessionItems before;
+    if (old != nullptr)
+      ForEachField(*old, *space.NamespaceOf(*old).names, [&](SessionItem item) {
+        item.name = texts_.emplace_back(item.name);
+        item.value = texts_.emplace_back(item.value);
+        before.Append(item);
+      });
+    SessionDraft draft;
+    if (!request.replaces) draft.fields = before;
+    draft.SetItems(SessionMergeOp{{}, 0, request.deleted, {}, request.fields});
+    SessionItems after = Ordered(draft.fields, request.order);
+
+    for (const SessionItem& item : before.all())
+      if (!item.deleted && after.Find(item.name) == nullptr) deleted_.push_back(item.name);
+    // A merge leaves each field at the place that it has or had, and appends new ones.
+    size_t last_place = 0;
+    for (const SessionItem& item : after.all()) {
+      all_.insert(all_.end(), {item.name, item.value});
+      const SessionItem* const known = before.Find(item.name);
+      if (known == nullptr || known->deleted || known->value != item.value)
+        changed_.insert(changed_.end(), {item.name, item.value});
+      const size_t place =
+          known == nullptr ? before.all().size() : static_cast<size_t>(known - before.all().data());
+      is_merge_ = is_merge_ && place >= last_place;
+      last_place = place;
+    }
+  }
+
+  [[nodiscard]] WordSpan all() const { return all_; }
+  [[nodiscard]] WordSpan changed() const { return changed_; }
+  /// The names of the fields that are gone.
+  [[nodiscard]] WordSpan deleted() const { return deleted_; }
+  /// Whether a merge of the differences gives the fields in the right order.
+  [[nodiscard]] bool is_merge() const { return is_merge_; }
+
+ private:
+  /// The fields that are not deleted: those in `order` first, then the others.
+  static SessionItems Ordered(SessionItems& fields, WordSpan order) {
+    SessionItems ordered;
+    const auto add = [&ordered](const SessionItem* item) {
+      if (item != nullptr && !item->deleted) ordered.Set(item->name, item->value);
+    };
+    for (const std::string_view name : order) add(fields.Find(name));
+    for (const SessionItem& item : fields.all()) add(&item);
+    return ordered;
+  }
+
+  std::deque<std::string> texts_;
+  std::vector<std::string_view> all_;
+  std::vector<std::string_view> changed_;
+  std::vector<std::string_view> deleted_;
+  bool is_merge_ = true;
+};
+
+/// Whether `request` has ended the session that it names already, and only its reply was lost.
+bool RepeatsEnd(const SessionSpace& space, const SessionSpace::Found& found,
+                const SaveRequest& request) {
+  if ((!request.user && !request.restarts) ||
+      found.view.handle() != HandleAfterEnd(found.key, *request.handle) ||
+      found.view.user != request.user.value_or(found.view.user))
+    return false;
+  const SavedFields fields(space, &found.view, request);
+  return fields.changed().empty() && fields.deleted().empty();
+}
+
+/// Whether `id` has had a session a short while ago, in this namespace or perhaps in another.
+bool HasTombstone(const SessionSpace& space, const ShownToken& id, TimeMs now) {
+  return FindSession(space, id.key, now, id.ns).state != TokenState::kUnknown ||
+         FindSession(space, ScopedKey(id.key, id.ns), now, id.ns).state != TokenState::kUnknown;
+}
+
+/// The key at which `id` gets a new session.
+SessionKey FreeKey(const SessionSpace& space, const ShownToken& id, TimeMs now) {
+  const SessionSpace::Found found = space.Find(id.key, now);
+  const bool is_free = found.entry == nullptr && !found.elsewhere;
+  return is_free && id.text.size() >= kForeignTokenCharsMin ? id.key : ScopedKey(id.key, id.ns);
+}
+
+/// Stores a session as a whole, under the lifetimes of a new one if it is new or has a new login.
+///   old  the live session of the id, or nullptr
+Result<SavedSession> Rewrite(const SessionSpace& space, const ShownToken& id,
+                             const FoundSession* old, const SaveRequest& request, WordSpan fields,
+                             TimeMs now, Random& random, WriteBatch& batch) {
+  const Namespace* const ns = space.FindNamespace(id.ns);
+  const SessionPolicy& policy = space.PolicyOf(ns);
+  const std::string_view old_user = old == nullptr ? "" : old->view.user;
+  const std::string_view user = request.user.value_or(old_user);
+  const bool begins = old == nullptr || request.restarts || user != old_user;
+  const bool is_login = begins && !user.empty();
+  const bool ends = request.restarts || (user != old_user && !old_user.empty());
+
+  SessionPutOp op = old == nullptr ? SessionPutOp() : UnchangedPut(space, *old);
+  if (old == nullptr) {
+    op.key = FreeKey(space, id, now);
+    op.handle = MintHandle(random);
+  } else if (ends) {
+    op.handle = HandleAfterEnd(op.key, op.handle);
+  }
+  if (begins) {
+    op.created = op.abs_start = now;
+    op.idle_ms = user.empty() ? policy.anon_idle_ms : policy.idle_ms;
+    TRY(op.auth_at, CheckAuthAt(space, ns, user, is_login ? request.auth_at : std::nullopt,
+                                is_login ? now : TimeMs{0}, now));
+  }
+  op.ns = id.ns;
+  op.seen = now;
+  SetLifetimes({.idle_ms = request.idle_ms, .abs_ms = kSpanMsMax}, policy, now, op);
+  ++op.version;
+  op.by_put = op.has_fields = op.orders_fields = true;
+  op.has_meta = !request.meta.empty();
+  op.meta = request.meta;
+  op.fields = fields;
+  TRY_VOID(CheckPairs(0, op.meta, op.fields, policy));
+
+  std::vector<SessionHandle> evicted;
+  if (is_login) {
+    const SessionKey* const self = user == old_user ? &op.key : nullptr;
+    TRY(evicted, MakeRoom(space, ns, user, std::nullopt, self, now, batch));
+  }
+  // The quota must not refuse a logout as it would a new anonymous session.
+  op.user = user.empty() ? old_user : user;
+  if (policy.quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {ns, old, evicted}, op, now, batch));
+  op.user = user;
+
+  if (old != nullptr && begins) {
+    ForgetUndeliveredRotation(space, *old, now, batch);
+    // A put changes neither one user into another nor the rule that a logout leaves for writes.
+    if (user.empty() && !old_user.empty())
+      Add(batch, SessionLogoutOp{op.key, op.handle, op.idle_ms, op.abs_ms, op.version});
+    else if (ends || old->view.logged_out != 0)
+      AddEnd(space, *ns, op.key, SessionEnd::kDestroyed, now, batch);
+  }
+  Add(batch, op);
+  return SavedSession{op.handle, user, is_login, old != nullptr && ends};
+}
+
+/// Changes a live session that keeps its user, or loses it.
+Result<SavedSession> Merge(const SessionSpace& space, const ShownToken& id,
+                           const SessionSpace::Found& found, const SaveRequest& request, TimeMs now,
+                           WriteBatch& batch) {
+  const SessionView& old = found.view;
+  const bool logout = request.user.value_or(old.user) != old.user;
+  TRY_VOID(SetSession(space, id,
+                      {.if_version = old.version,
+                       .deleted = request.deleted,
+                       .meta = request.meta,
+                       .fields = request.fields,
+                       .idle_ms = request.idle_ms,
+                       .abs_ms = kSpanMsMax,
+                       .logout = logout},
+                      now, batch));
+  if (!logout) return SavedSession{old.handle(), old.user};
+  return SavedSession{.handle = HandleAfterEnd(found.key, old.handle()), .has_ended = true};
+}
+
+}  // namespace
+
+ShownToken TokenOfId(const SessionSpace& space, ShownToken id, TimeMs now) {
+  if (FindSession(space, id.key, now, id.ns).state == TokenState::kLive) [[likely]]
+    return id;
+  const SessionKey scoped = ScopedKey(id.key, id.ns);
+  if (space.Find(scoped, now).state == TokenState::kLive) id.key = scoped;
+  return id;
+}
+
+Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const ShownToken& id,
+                                                const SaveRequest& request, TimeMs now,
+                                                Random& random, WriteBatch& batch) {
+  const ShownToken token = TokenOfId(space, id, now);
+  const Result<OpenedSession> opened = OpenSession(space, token, false, true, now, batch);
+  if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
+  if (!opened) {
+    if (request.handle || request.only_existing) return std::nullopt;
+    if (request.only_new) {
+      // A session that moves here from another store may hide a login, so REVOKEALL covers it.
+      TRY_VOID(CheckAfterRevokeAll(space, space.FindNamespace(id.ns), request.auth_at, now));
+      if (HasTombstone(space, id, now)) return std::nullopt;
+    }
+    const SavedFields fields(space, nullptr, request);
+    return Rewrite(space, id, nullptr, request, fields.all(), now, random, batch);
+  }
+
+  const FoundSession& found = opened->found;
+  const SessionView& old = found.view;
+  if (request.only_new) return std::nullopt;
+  if (request.handle && *request.handle != old.handle() && !InjectBug(Bug::kSavesOverLogout)) {
+    if (RepeatsEnd(space, found, request)) return SavedSession{old.handle(), old.user, false, true};
+    return std::nullopt;
+  }
+  const std::string_view user = request.user.value_or(old.user);
+  const bool logs_in = !user.empty() && user != old.user;
+  // Whoever has planted an id that was replaced may know the new one, too.
+  if (found.old_token && (logs_in || request.restarts)) return std::nullopt;
+  if (logs_in && !request.restarts && space.PolicyOf(&space.NamespaceOf(old)).strict_login)
+    return Fail(Code::kUserMismatch, "strict-login: a login must replace the session's id");
+  // The data of two users never merge.
+  if (logs_in && !old.anonymous() && !request.replaces) return std::nullopt;
+
+  const bool continues = !logs_in && !request.restarts;
+  if (continues && !request.replaces && request.order.empty()) [[likely]]
+    return Merge(space, token, found, request, now, batch);
+  const SavedFields fields(space, &old, request);
+  if (!continues || !fields.is_merge())
+    return Rewrite(space, id, &found, request, fields.all(), now, random, batch);
+  // Unlike a rewrite, a merge that logs out needs no free memory.
+  SaveRequest difference = request;
+  difference.deleted = fields.deleted();
+  difference.fields = fields.changed();
+  return Merge(space, token, found, difference, now, batch);
+}
+
+}  // namespace cloakroom

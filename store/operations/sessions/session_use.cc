@@ -1,0 +1,280 @@
+#include <algorithm>
+#include <set>
+#include <string>
+
+#include "store/base/number.h"
+#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/logout_quota.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/session.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/token.h"
+#include "store/operations/sessions/undelivered.h"
+#include "store/sessions/value/session_draft.h"
+#include "store/table/access_clock.h"
+
+namespace cloakroom {
+namespace {
+
+using TokenState = SessionSpace::TokenState;
+
+/// Notes a use for eviction. Between two slides only the entry's access clock knows of it, which is
+/// not state.
+void NoteUse(const OpenedSession& opened, TimeMs now) {
+  opened.found.entry->set_clock(AccessClock::Idle(0, now));
+}
+
+/// Records a use at `now`, if it is due, and also that the session's lifetimes were cut.
+void RecordUse(const SessionSpace& space, OpenedSession& opened, TimeMs now, WriteBatch& batch) {
+  const SessionView& view = opened.found.view;
+  if (opened.found.cut) [[unlikely]]
+    AddCut(space, opened.found, now, batch);
+  const SessionPolicy& policy = space.PolicyOf(&space.NamespaceOf(view));
+  if (!SlideIsDue(view, opened.deadline, policy, now)) return;
+  Add(batch, SessionSlideOp{opened.found.key, now, view.idle_ms});
+  opened.seen = now;
+  opened.deadline = SlidDeadline(view, now);
+}
+
+void Slide(const SessionSpace& space, OpenedSession& opened, TimeMs now, WriteBatch& batch) {
+  NoteUse(opened, now);
+  RecordUse(space, opened, now, batch);
+}
+
+Result<void> CheckVersions(const SessionView& session, const FieldNames& names,
+                           const SetSessionRequest& request) {
+  const auto conflict = [&] { return Fail(Code::kVersionConflict, "{}", session.version); };
+  if (!request.since) return CheckVersion(session, request.if_version);
+  const int64_t since = *request.since;
+  if (since > session.version || since < session.logged_out) return conflict();
+  // Old deletions are not known one by one, but only by the latest version among them. So this may
+  // report a conflict too often, but never too seldom.
+  std::set<std::string_view> unknown(request.unchanged.begin(), request.unchanged.end());
+  bool changed = false;
+  ForEachStoredField(session, names, [&](const SessionItem& item) {
+    if (unknown.erase(item.name) > 0 && item.version > since) changed = true;
+  });
+  if (changed || (!unknown.empty() && session.forgotten > since)) return conflict();
+  return {};
+}
+
+/// Checks the size that the session would have.
+Result<void> CheckMerged(const SessionSpace::Found& found, const FieldNames& names,
+                         const SessionMergeOp& op, const SessionPolicy& policy) {
+  const SessionView& session = found.view;
+  uint64_t added = 0;
+  for (const std::string_view word : op.meta) added += word.size();
+  for (const std::string_view word : op.fields) added += word.size();
+  if (ItemBytesBound(session, *found.entry) + added <= policy.max_bytes) [[likely]]
+    return {};
+
+  uint64_t before = 0;
+  const auto add = [&before](const SessionItem& item) { before += item.Bytes(); };
+  ForEachStoredMeta(session, names, add);
+  ForEachStoredField(session, names, add);
+  SessionDraft draft;
+  draft.Load(session, names);
+  draft.SetItems(op);
+  // If the policy has become tighter, a session may still shrink towards it.
+  const uint64_t after = draft.meta.Bytes() + draft.fields.Bytes();
+  return after < before ? Result<void>() : CheckSize(after, policy);
+}
+
+/// Adds a merge, and the use of the session, if the policy has room for it.
+Result<void> AddMerge(const SessionSpace& space, const Namespace& ns, OpenedSession& opened,
+                      const SessionMergeOp& op, TimeMs now, WriteBatch& batch) {
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  TRY_VOID(CheckMerged(opened.found, *ns.names, op, policy));
+  if (policy.quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {&ns, &opened.found}, op, now, batch));
+  Slide(space, opened, now, batch);
+  Add(batch, op);
+  return {};
+}
+
+/// Whether the session has a field with one of these names.
+bool AnyPresent(const SessionView& session, const FieldNames& names, WordSpan wanted) {
+  if (wanted.empty()) return false;
+  const std::set<std::string_view> set(wanted.begin(), wanted.end());
+  bool any = false;
+  ForEachStoredField(session, names, [&](const SessionItem& item) {
+    if (!item.deleted && set.count(item.name) > 0) any = true;
+  });
+  return any;
+}
+
+/// The op that logs a session out. The visitor gets another handle, because the old one has ended.
+SessionLogoutOp LogoutOf(const SessionSpace::Found& found, const SetSessionRequest& request,
+                         const SessionPolicy& policy) {
+  SessionLogoutOp op{.key = found.key,
+                     .handle = HandleAfterEnd(found.key, found.view.handle()),
+                     .idle_ms = request.idle_ms.value_or(policy.anon_idle_ms),
+                     .abs_ms = request.abs_ms.value_or(policy.anon_abs_ms),
+                     .version = found.view.version + 1};
+  CutToPreset(policy, op.idle_ms, op.abs_ms);
+  return op;
+}
+
+/// Adds the use of a session, with the lifetimes that `request` names.
+void SlideWith(const SessionSpace& space, OpenedSession& opened, const SetSessionRequest& request,
+               TimeMs now, WriteBatch& batch) {
+  if (!request.idle_ms && !request.abs_ms) [[likely]]
+    return Slide(space, opened, now, batch);
+  const SessionView& view = opened.found.view;
+  SessionPutOp op = UnchangedPut(space, opened.found);
+  SetLifetimes(request, space.PolicyOf(&space.NamespaceOf(view)), now, op);
+  if (op.idle_ms == view.idle_ms && op.abs_ms == view.abs_ms)
+    return Slide(space, opened, now, batch);
+  NoteUse(opened, now);
+  op.seen = now;
+  Add(batch, op);
+}
+
+}  // namespace
+
+Result<std::optional<SessionMergeOp>> MergeOf(const SessionSpace& space,
+                                              const SessionSpace::Found& found,
+                                              const SetSessionRequest& request) {
+  const Namespace& ns = space.NamespaceOf(found.view);
+  if (request.meta.empty() && request.fields.empty() &&
+      !AnyPresent(found.view, *ns.names, request.deleted))
+    return std::nullopt;
+  const SessionMergeOp op = {found.key, found.view.version + 1, request.deleted, request.meta,
+                             request.fields};
+  TRY_VOID(CheckMerged(found, *ns.names, op, space.PolicyOf(&ns)));
+  return op;
+}
+
+Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& token, bool slide,
+                                  bool may_write, TimeMs now, WriteBatch& batch, bool note_use) {
+  OpenedSession opened{LookUp(space, token, may_write, now, batch), 0, 0};
+  if (opened.found.state != TokenState::kLive) {
+    if (IsLeaving(space, opened.found, now))
+      return Fail(Code::kVerbatim, "TRYAGAIN The session is migrating to another shard");
+    return NoSession();
+  }
+  if (opened.found.old_token) [[unlikely]]
+    TRY_VOID(CheckSlotIsOpen(space, token.key, opened.found));
+  opened.seen = opened.found.view.seen;
+  opened.deadline =
+      opened.found.cut ? opened.found.view.deadline() : opened.found.entry->deadline();
+  if (slide && note_use) NoteUse(opened, now);
+  if (slide && may_write) RecordUse(space, opened, now, batch);
+  return opened;
+}
+
+Result<uint32_t> SetSession(const SessionSpace& space, const ShownToken& token,
+                            const SetSessionRequest& request, TimeMs now, WriteBatch& batch) {
+  TRY(OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  const SessionView& view = opened.found.view;
+  const Namespace& ns = space.NamespaceOf(view);
+  TRY_VOID(CheckVersions(view, *ns.names, request));
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, opened.found, request));
+  if (merge && policy.quota.any()) [[unlikely]]
+    TRY_VOID(FitQuota(space, {&ns, &opened.found}, *merge, now, batch));
+  if (request.logout) [[unlikely]] {
+    ForgetUndeliveredRotation(space, opened.found, now, batch);
+    Add(batch, LogoutOf(opened.found, request, policy));
+  } else {
+    SlideWith(space, opened, request, now, batch);
+  }
+  if (merge) Add(batch, *merge);
+  return view.version + (merge || request.logout ? 1 : 0);
+}
+
+Result<int64_t> IncrementSession(const SessionSpace& space, const ShownToken& token,
+                                 std::string_view field, int64_t increment, TimeMs now,
+                                 WriteBatch& batch) {
+  TRY(OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  const SessionView& view = opened.found.view;
+  const Namespace& ns = space.NamespaceOf(view);
+  int64_t value = 0;
+  bool integer = true;
+  ForEachField(view, *ns.names, [&](const SessionItem& item) {
+    if (!item.deleted && item.name == field) integer = ParseInteger(item.value, value);
+  });
+  if (!integer) return Fail(Code::kInvalid, "the field's value is not an integer");
+  if (__builtin_add_overflow(value, increment, &value))
+    return Fail(Code::kInvalid, "increment or decrement would overflow");
+  const std::string text = std::to_string(value);
+  const std::string_view pair[] = {field, text};
+  const SessionMergeOp op = {opened.found.key, view.version + 1, {}, {}, pair};
+  TRY_VOID(AddMerge(space, ns, opened, op, now, batch));
+  return value;
+}
+
+Result<TimeMs> TouchSession(const SessionSpace& space, const ShownToken& token,
+                            std::optional<TimeMs> idle_ms, TimeMs now, WriteBatch& batch) {
+  TRY(OpenedSession opened, OpenSession(space, token, !idle_ms, true, now, batch));
+  SessionView& view = opened.found.view;
+  if (idle_ms) CutToPreset(space.PolicyOf(&space.NamespaceOf(view)), *idle_ms, view.abs_ms);
+  if (idle_ms && *idle_ms != view.idle_ms) {
+    NoteUse(opened, now);
+    if (opened.found.cut) AddCut(space, opened.found, now, batch);
+    view.idle_ms = *idle_ms;
+    Add(batch, SessionSlideOp{opened.found.key, now, view.idle_ms});
+    opened.deadline = SlidDeadline(view, now);
+  } else if (idle_ms) {
+    Slide(space, opened, now, batch);
+  }
+  return opened.deadline - now;
+}
+
+std::optional<SessionKey> HeirOf(const SessionSpace& space, const SessionKey& token, TimeMs now) {
+  std::optional<SessionKey> heir;
+  // Tokens may be used again when they are forgotten, so the way might be a circle.
+  for (size_t steps = 0; steps < 2 * SpentToken::kMax; ++steps) {
+    const std::optional<SpentToken> spent = space.SpentAt(heir.value_or(token), now);
+    if (!spent) return heir;
+    const bool may_end =
+        spent->nonce.ends_ms() != 0 && now < spent->rotated_at + spent->nonce.ends_ms();
+    if (!may_end && now >= spent->grace_until) break;
+    heir = spent->session;
+    if (!space.Owns(heir->slot())) return heir;
+  }
+  return std::nullopt;
+}
+
+size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> tokens, TimeMs now,
+                       WriteBatch& batch) {
+  // An old and a new token may name one session, and a token may be given twice.
+  std::set<SessionKey> ended;
+  size_t lived = 0;
+  for (const ShownToken& token : tokens) {
+    const FoundSession found = FindSession(space, token.key, now, token.ns);
+    const std::optional<SessionKey> heir = found.state == TokenState::kLive && !found.old_token
+                                               ? std::nullopt
+                                               : HeirOf(space, token.key, now);
+    const bool may_reuse = token.if_spent == IfSpent::kReuse;
+    if (found.reused_elsewhere && !heir && may_reuse)
+      space.NoteReuseElsewhere(*found.elsewhere, token.ns);
+    // The owner of the heir's slot ends the session. What is here may be a copy on its way.
+    if (found.entry == nullptr || (heir && !space.IsOpen(heir->slot()))) continue;
+    // An anonymous session may be what the caller's own SET ... LOGOUT has left.
+    const bool is_followed = found.state == TokenState::kSpent && !may_reuse &&
+                             space.IsOpen(found.key.slot()) &&
+                             (found.view.anonymous() || Follows(space, token, found, now));
+    const bool live = found.state == TokenState::kLive || HasUndeliveredToken(space, found, now) ||
+                      IsLeaving(space, found, now) || is_followed ||
+                      (found.state == TokenState::kSpent && heir == found.key);
+    const bool spent = !live && found.state == TokenState::kSpent;
+    const Namespace& ns = space.NamespaceOf(found.view);
+    if (spent && !(may_reuse && NoteReuse(space, found, token.ns))) continue;
+    if (tokens.size() > 1 && !ended.insert(found.key).second) continue;
+    if (!live && !spent) {
+      AddCut(space, found, now, batch);
+      continue;
+    }
+    const SessionEnd reason = live ? SessionEnd::kDestroyed : SessionEnd::kRevoked;
+    if (found.view.anonymous() && SparesTombstone(space, ns, now))
+      Add(batch, SessionEndOp{found.key, reason, now});
+    else
+      AddEnd(space, ns, found.key, live ? reason : SessionEnd::kReused, now, batch);
+    if (live) ++lived;
+  }
+  return lived;
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,55 @@
+#include "store/operations/sessions/undelivered.h"
+
+#include "store/op/session_op.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/operations/sessions/token.h"
+
+namespace cloakroom {
+namespace {
+
+bool IsCurrent(const SessionSpace::Found& found) {
+  return found.state == SessionSpace::TokenState::kLive && !found.old_token;
+}
+
+}  // namespace
+
+void EndUndeliveredSession(const SessionSpace& space, const SessionKey& token, TimeMs now,
+                           WriteBatch& batch) {
+  const SessionSpace::Found found = space.Find(token, now);
+  if (!IsCurrent(found)) return;
+  AddEnd(space, space.NamespaceOf(found.view), token, SessionEnd::kDestroyed, now, batch);
+}
+
+// Replicas and restarts keep the mark of a user until its time is over. So the note is a mark for a
+// user who does not exist. The name of that user is computed from the session's key.
+void NoteUndeliveredRotation(const SessionSpace& space, const SessionKey& token, TimeMs now,
+                             WriteBatch& batch) {
+  const SessionSpace::Found found = space.Find(token, now);
+  if (!IsCurrent(found)) return;
+  const std::string name = NameInSlot(token);
+  SessionMarkUserOp op;
+  op.ns = space.NamespaceOf(found.view).name;
+  op.user = name;
+  op.until = now + kUndeliveredMs;
+  op.tombstone_until = now;
+  Add(batch, op);
+}
+
+void ForgetUndeliveredRotation(const SessionSpace& space, const SessionSpace::Found& found,
+                               TimeMs now, WriteBatch& batch) {
+  if (found.view.spent_count() == 0) return;
+  const Namespace& ns = space.NamespaceOf(found.view);
+  const std::string name = NameInSlot(found.key);
+  if (space.users().RevokedAt(ns, name, now) != 0)
+    Add(batch, UserRevokedOp{.ns = ns.name, .user = name});
+}
+
+bool HasUndeliveredToken(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
+  if (found.state != SessionSpace::TokenState::kSpent) return false;
+  const TimeMs noted =
+      space.users().RevokedAt(space.NamespaceOf(found.view), NameInSlot(found.key), now);
+  // A slot move never erases a mark, so a note that was forgotten during one may still be here.
+  return noted != 0 && noted >= found.view.login_changed_at();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,263 @@
+#include "store/sessions/value/session_value.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "store/base/check.h"
+#include "store/base/coding.h"
+#include "store/base/prefetch.h"
+#include "store/sessions/value/session_counts.h"
+#include "store/sessions/value/session_text.h"
+#include "store/sessions/value/spent_token.h"
+#include "store/table/compressed_values.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr uint64_t kU40Mask = (uint64_t{1} << 40) - 1;
+
+// A lookup prefetches only the start of an entry. After a long value, a walk prefetches further.
+constexpr size_t kLongValueBytes = 256;
+constexpr size_t kPrefetchAheadBytes = 2048;
+
+/// Reads what SessionDraft::Encode has written, from front to back. It checks nothing again.
+class Cursor {
+ public:
+  explicit Cursor(const char* at) : at_(at) {}
+  uint64_t Varint() {
+    uint64_t value = 0;
+    at_ = GetVarint(at_, at_ + kVarintBytesMax, &value);
+    DCHECK(at_ != nullptr);
+    return value;
+  }
+  uint64_t Bits(size_t bytes) {
+    uint64_t value = 0;
+    std::memcpy(&value, at_, bytes);
+    at_ += bytes;
+    return value;
+  }
+  TimeMs Time() { return static_cast<TimeMs>(Bits(kU48)); }
+  std::string_view Bytes(uint64_t size) {
+    const std::string_view bytes(at_, size);
+    at_ += size;
+    return bytes;
+  }
+  const char*& at() { return at_; }
+
+ private:
+  const char* at_;
+};
+
+/// The position of a walk over the items.
+struct ItemCursor {
+  const char* name;
+  const char* value;
+};
+
+/// Reads the next item. Unpacks its value into `buffer`, unless that is nullptr.
+SessionItem NextItem(ItemCursor& cursor, const FieldNames& names, bool versions,
+                     SessionText* buffer) {
+  SessionItem item;
+  const char* const name = cursor.name;
+  item.name = names.Read(cursor.name);
+  item.stored_name = {name, static_cast<size_t>(cursor.name - name)};
+  item.version = 1;
+  if (versions) {
+    uint64_t version = 0;
+    cursor.value = GetVarint(cursor.value, cursor.value + kVarintBytesMax, &version);
+    item.version = static_cast<uint32_t>(version);
+  }
+  const StoredText stored(cursor.value);
+  item.stored_value = stored.bytes();
+  item.deleted = stored.deleted();
+  if (buffer != nullptr) item.value = stored.Text(*buffer);
+  cursor.value += item.stored_value.size();
+  return item;
+}
+
+const char* PlainValues(const SessionView& session) {
+  if (session.compressed_entry == nullptr) [[likely]]
+    return session.values;
+  const Entry& entry = *session.compressed_entry;
+  return session.compressed->PlainRest(entry, HeadBytes(session, entry)).data();
+}
+
+void WalkMeta(const SessionView& session, const FieldNames& names, SessionText* buffer,
+              FunctionRef<void(const SessionItem&)> visit) {
+  if (session.meta_count == 0) return;
+  ItemCursor cursor{session.names, PlainValues(session)};
+  for (uint32_t left = session.meta_count; left > 0; --left)
+    visit(NextItem(cursor, names, false, buffer));
+}
+
+void WalkFields(const SessionView& session, const FieldNames& names, SessionText* buffer,
+                FunctionRef<void(const SessionItem&)> visit) {
+  ItemCursor cursor{session.names, PlainValues(session)};
+  for (uint32_t left = session.meta_count; left > 0; --left) {
+    FieldNames::Skip(cursor.name);
+    cursor.value += StoredText(cursor.value).bytes().size();
+  }
+  const bool versions = (session.flags & SessionView::kVersions) != 0;
+  const char* prefetched = cursor.value;
+  for (uint32_t left = session.field_count; left > 0; --left) {
+    const SessionItem item = NextItem(cursor, names, versions, buffer);
+    if (item.stored_value.size() > kLongValueBytes && left > 1) {
+      prefetched = std::max(prefetched, cursor.value);
+      for (; prefetched < cursor.value + kPrefetchAheadBytes; prefetched += 64)
+        Prefetch(prefetched);
+    }
+    visit(item);
+  }
+}
+
+}  // namespace
+
+SessionHandle SessionView::handle() const {
+  if (own_handle != nullptr) return SessionHandle::FromBytes({own_handle, SessionHandle::kBytes});
+  return DerivedHandle(SessionKey::FromBytes(key));
+}
+
+SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
+                        CompressedValues* compressed) {
+  DCHECK(entry.type() == ValueType::kSession);
+  const TimeMs deadline = entry.deadline();
+  SessionView session;
+  session.key = entry.key();
+  Cursor in(session.key.end());
+  const auto flags = static_cast<uint8_t>(in.Bits(1));
+  session.flags = flags;
+  session.shape = static_cast<uint32_t>(in.Varint());
+  session.version = static_cast<uint32_t>(in.Varint());
+  session.serial = in.Varint();
+  session.created =
+      deadline - static_cast<TimeMs>((static_cast<uint64_t>(deadline) - in.Bits(kU40)) & kU40Mask);
+  session.user = in.Bytes(in.Varint());
+
+  const auto fill = [&session](const SessionShape& shape) {
+    session.ns = shape.ns;
+    session.idle_ms = shape.idle_ms;
+    session.abs_ms = shape.abs_ms;
+    session.meta_count = shape.meta_count;
+    session.field_count = shape.field_count;
+    session.names = shape.names;
+    session.description = shape.description;
+    session.shape_number = shape.number;
+  };
+  if (session.shape != 0) [[likely]]
+    fill(shapes.At(session.shape));
+  else
+    fill(SessionShape::Read(in.Bytes(in.Varint())));
+
+  if ((flags & SessionView::kHandle) != 0)
+    session.own_handle = in.Bytes(SessionHandle::kBytes).data();
+  session.seen = (flags & SessionView::kSeen) != 0 ? in.Time() : deadline - session.idle_ms;
+  session.abs_start = (flags & SessionView::kAbsStart) != 0 ? in.Time() : session.created;
+  session.auth_at = session.anonymous() ? 0 : session.abs_start;
+  if ((flags & SessionView::kAuthAt) != 0) session.auth_at = in.Time();
+  if ((flags & SessionView::kSpent) != 0) session.spent = in.Bytes(in.Bits(1) * SessionKey::kBytes);
+  if ((flags & SessionView::kVersions) != 0) {
+    const uint64_t both = in.Varint();
+    session.forgotten = static_cast<uint32_t>(both);
+    session.logged_out = static_cast<uint32_t>(both >> 32);
+  }
+  session.values = in.at();
+  if (entry.compressed()) [[unlikely]] {
+    session.compressed_entry = &entry;
+    session.compressed = compressed;
+  }
+  return session;
+}
+
+std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body,
+                                            uint32_t meta_count, uint32_t field_count) {
+  const auto has = [flags](uint8_t flag) { return (flags & flag) != 0; };
+  SessionBody out;
+  ByteReader in(body);
+  bool well_formed = in.Varint() <= UINT32_MAX;  // the version
+  out.serial = in.Varint();
+  (void)in.Bytes(kU40);
+  out.user = in.Sized();
+  out.options_at = static_cast<size_t>(in.at() - body.data());
+  if (has(SessionView::kHandle)) (void)in.Bytes(SessionHandle::kBytes);
+  for (const uint8_t flag : {SessionView::kSeen, SessionView::kAbsStart, SessionView::kAuthAt})
+    if (has(flag)) (void)in.Bytes(kU48);
+  if (has(SessionView::kSpent)) {
+    const auto count = in.Int<uint8_t>();
+    well_formed = well_formed && count > 0 && count <= SpentToken::kMax;
+    out.spent = in.Bytes(count * SessionKey::kBytes);
+  }
+  if (has(SessionView::kVersions)) out.is_logged_out = in.Varint() > UINT32_MAX;
+  for (uint64_t left = uint64_t{meta_count} + field_count; left > 0 && in.ok(); --left) {
+    const bool is_field = left <= field_count;
+    if (is_field && has(SessionView::kVersions))
+      well_formed = well_formed && in.Varint() <= UINT32_MAX;
+    const size_t size = StoredText::CheckedSize(in.at(), in.at() + in.left());
+    if (size == 0) return std::nullopt;
+    const bool may_be_gone = is_field && has(SessionView::kVersions);
+    if (StoredText(in.at()).deleted() && !may_be_gone) return std::nullopt;
+    (void)in.Bytes(size);
+  }
+  if (!well_formed || !in.ok() || in.left() > 0) return std::nullopt;
+  return out;
+}
+
+void StoreOrdered(Entry& entry, bool ordered) {
+  char& flags = *entry.value_data();
+  flags =
+      static_cast<char>(ordered ? flags | SessionView::kOrdered : flags & ~SessionView::kOrdered);
+}
+
+size_t SessionItem::Bytes() const {
+  if (deleted) return 0;
+  return name.size() +
+         (stored_value.empty() ? value.size() : StoredText(stored_value.data()).TextSize());
+}
+
+uint64_t ItemBytesBound(const SessionView& session, const Entry& entry) {
+  // A name is in the dictionary, or else written out in the shape's description.
+  const uint64_t count = uint64_t{session.meta_count} + session.field_count;
+  return entry.plain_size() * kTextPerStoredMax + count * FieldNames::kNameBytesMax +
+         session.description.size();
+}
+
+uint64_t CountedBytes(const SessionView& session, const Entry& entry, const SessionShapes& shapes,
+                      const FieldNames& names) {
+  const uint64_t name_bytes = session.shape != 0
+                                  ? shapes.At(session.shape).name_bytes
+                                  : NameBytes(SessionShape::Read(session.description), names);
+  const uint64_t value_bytes = entry.plain_size() - HeadBytes(session, entry);
+  const uint64_t free_bytes = session.may_have_deleted() ? session.field_count : 0;
+  return CountedHeadBytes(session.user.size(), session.spent_count()) + name_bytes + value_bytes -
+         free_bytes;
+}
+
+void ForEachStoredMeta(const SessionView& session, const FieldNames& names,
+                       FunctionRef<void(const SessionItem&)> visit) {
+  WalkMeta(session, names, nullptr, visit);
+}
+
+void ForEachStoredField(const SessionView& session, const FieldNames& names,
+                        FunctionRef<void(const SessionItem&)> visit) {
+  WalkFields(session, names, nullptr, visit);
+}
+
+void ForEachMeta(const SessionView& session, const FieldNames& names,
+                 FunctionRef<void(const SessionItem&)> visit) {
+  SessionText buffer;
+  WalkMeta(session, names, &buffer, visit);
+}
+
+[[gnu::flatten]] void ForEachField(const SessionView& session, const FieldNames& names,
+                                   FunctionRef<void(const SessionItem&)> visit) {
+  SessionText buffer;
+  WalkFields(session, names, &buffer, visit);
+}
+
+void ReleaseShape(const SessionView& session, SessionShapes& shapes, FieldNames& names) {
+  if (session.shape != 0)
+    shapes.Release(session.shape, names);
+  else
+    ReleaseNames(SessionShape::Read(session.description), names);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,177 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "store/base/function_ref.h"
+#include "store/base/time.h"
+#include "store/op/session_key.h"
+#include "store/sessions/value/field_names.h"
+#include "store/sessions/value/session_shape.h"
+#include "store/table/entry.h"
+
+namespace cloakroom {
+
+class CompressedValues;
+
+/// The place of a session in the order of its user's sessions. They are ordered by last use, and
+/// those used in one millisecond by when they were made.
+using SeenSerial = std::pair<TimeMs, uint64_t>;
+
+/// The value of an entry of type kSession, little-endian:
+///
+///   0      1
+///   +------+-------+---------+--------+---------+-------+---------+-------------+----------------+
+///   | flag | shape | version | serial | created | user  | options | meta values | fields' values |
+///   +------+-------+---------+--------+---------+-------+---------+-------------+----------------+
+///     u8    varint   varint    varint    u40      sized   by flag
+///
+///   shape    the id of a SessionShape; 0: its description comes before the options, sized
+///   created  its low bits; it is less than 34 years before the entry's deadline
+///   values   see session_text.h
+///
+/// Each option is there only if its flag is set. They have the order of the flags:
+///
+///   kHandle    handle 12 B               else: derived from the key
+///   kSeen      seen u48                  else: deadline - idle
+///   kAbsStart  abs_start u48             else: created
+///   kAuthAt    auth_at u48               else: abs_start, or 0 if the session is anonymous
+///   kSpent     count u8, 18 B a key      the spent tokens
+///   kVersions  varint                    else: each field has version 1, and none is deleted
+///
+/// The varint of kVersions is `forgotten` + 2^32 * `logged_out`. With kVersions, the value of each
+/// field follows the field's version, a varint.
+///
+/// All before the values is the head. It stays as it is when the entry is compressed.
+///
+/// Most sessions need 11 bytes and the user's name, without their values. A slide changes nothing
+/// but the entry's deadline.
+struct SessionView {
+  static constexpr uint8_t kByPut = 1;
+  /// The user's sessions are ordered by last use, so the index must get each slide.
+  static constexpr uint8_t kOrdered = 2;
+  static constexpr uint8_t kHandle = 4;
+  static constexpr uint8_t kSeen = 8;
+  static constexpr uint8_t kAbsStart = 16;
+  static constexpr uint8_t kAuthAt = 32;
+  static constexpr uint8_t kSpent = 64;
+  static constexpr uint8_t kVersions = 128;
+
+  uint8_t flags = 0;
+  uint32_t version = 0;
+  uint32_t shape = 0;         // 0: the session has the description
+  uint64_t shape_number = 0;  // SessionShape::number
+  uint64_t serial =
+      0;  // sessions are numbered as they are made; a later revocation covers this one
+  TimeMs seen = 0;
+  TimeMs created = 0;
+  TimeMs idle_ms = 0;
+  TimeMs abs_ms = 0;
+  uint32_t ns = 0;  // a Namespace's id, local to the process
+  std::string_view key;
+  std::string_view user;
+  const char* own_handle = nullptr;  // nullptr: derived from the key
+  TimeMs abs_start = 0;
+  TimeMs auth_at = 0;
+  uint32_t forgotten = 0;   // the latest version among deletions that were dropped
+  uint32_t logged_out = 0;  // the version that ended its login; 0: none since the last login
+  std::string_view spent;   // their keys, SessionKey::kBytes each, oldest first
+  uint32_t meta_count = 0;
+  uint32_t field_count = 0;      // including deleted ones
+  std::string_view description;  // of the shape
+  const char* names = nullptr;   // in `description`
+  const char* values = nullptr;  // in the entry, so they may be compressed
+  // Both are nullptr unless the values are compressed.
+  const Entry* compressed_entry = nullptr;
+  CompressedValues* compressed = nullptr;
+
+  [[nodiscard]] SessionHandle handle() const;
+  [[nodiscard]] SeenSerial order() const { return {seen, serial}; }
+  [[nodiscard]] bool anonymous() const { return user.empty(); }
+  [[nodiscard]] TimeMs abs() const { return abs_start + abs_ms; }
+  /// The time of the last login, password check or logout.
+  [[nodiscard]] TimeMs login_changed_at() const { return std::max(abs_start, auth_at); }
+  /// When the session ends by its lifetimes and `seen`.
+  [[nodiscard]] TimeMs deadline() const { return seen + idle_ms < abs() ? seen + idle_ms : abs(); }
+  /// False: no field is deleted.
+  [[nodiscard]] bool may_have_deleted() const { return (flags & kVersions) != 0; }
+  [[nodiscard]] size_t spent_count() const { return spent.size() / SessionKey::kBytes; }
+  [[nodiscard]] SessionKey spent_key(size_t i) const {
+    return SessionKey::FromBytes(spent.substr(i * SessionKey::kBytes));
+  }
+};
+
+/// Reads an entry of type kSession. The views point into the entry and into its shape. O(1).
+///   compressed  needed only to read the values of a compressed entry
+[[nodiscard]] SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
+                                      CompressedValues* compressed = nullptr);
+
+/// The size of the head of the session in `entry`.
+[[nodiscard]] inline size_t HeadBytes(const SessionView& session, const Entry& entry) {
+  return static_cast<size_t>(session.values - entry.stored().data());
+}
+
+/// The bytes of a session after the id of its shape, without a description. They come from outside
+/// and are checked.
+struct SessionBody {
+  uint64_t serial = 0;
+  std::string_view user;
+  std::string_view spent;  // as in SessionView
+  size_t options_at = 0;   // where a description would be
+  bool is_logged_out = false;
+};
+/// Checks the body of a session with these flags and numbers of items. No value: it is malformed.
+/// O(items).
+[[nodiscard]] std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body,
+                                                          uint32_t meta_count,
+                                                          uint32_t field_count);
+
+/// Sets the flag kOrdered in place.
+void StoreOrdered(Entry& entry, bool ordered);
+
+/// One meta or field of a session.
+struct SessionItem {
+  std::string_view name;
+  std::string_view value;  // valid during the visit only
+  uint32_t version = 0;    // fields only
+  bool deleted = false;    // fields only: the field was deleted by `version`
+  // The stored forms of name and value. Empty: not stored yet.
+  std::string_view stored_name;
+  std::string_view stored_value;
+
+  /// The size of name and value, which max-bytes limits. 0: the item is deleted.
+  [[nodiscard]] size_t Bytes() const;
+};
+
+/// An upper bound for the sum of Bytes() over meta and fields. O(1).
+[[nodiscard]] uint64_t ItemBytesBound(const SessionView& session, const Entry& entry);
+
+/// The bytes that a session counts for in its namespace: CountedHeadBytes, its names, and its
+/// stored values. The first byte of a field's version is free, so that a session does not grow when
+/// it begins to store versions. O(1) if its shape is shared, else O(names).
+[[nodiscard]] uint64_t CountedBytes(const SessionView& session, const Entry& entry,
+                                    const SessionShapes& shapes, const FieldNames& names);
+
+// The functions that visit items expand compressed values into a buffer that all sessions share.
+// So the items are valid until those of another session are visited.
+
+/// Visits the meta of a session in the order in which the names were first set.
+void ForEachMeta(const SessionView& session, const FieldNames& names,
+                 FunctionRef<void(const SessionItem&)> visit);
+/// Visits the fields of a session in that order too, including deleted ones.
+void ForEachField(const SessionView& session, const FieldNames& names,
+                  FunctionRef<void(const SessionItem&)> visit);
+
+/// Visit meta or fields without decoding the values: `value` is empty.
+void ForEachStoredMeta(const SessionView& session, const FieldNames& names,
+                       FunctionRef<void(const SessionItem&)> visit);
+void ForEachStoredField(const SessionView& session, const FieldNames& names,
+                        FunctionRef<void(const SessionItem&)> visit);
+
+/// Takes back a session's use of its shape, or of the names, because the session is erased.
+void ReleaseShape(const SessionView& session, SessionShapes& shapes, FieldNames& names);
+
+}  // namespace cloakroom

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "store/base/result.h"
+#include "store/env/disk.h"
+#include "store/snapshot/image_blocks.h"
+#include "store/snapshot/image_format.h"
+
+namespace cloakroom {
+
+/// Reads the blocks of an image's file in order. Blocks. It reads through a window of 1 MiB, or of
+/// one block if that is larger. It never allocates more for a file than that, or than its size.
+class ImageReader {
+ public:
+  /// Opens the file and checks its header.
+  ///   errors  kNotFound, kIo  the file cannot be read
+  ///           kUnavailable    a newer build has written it
+  ///           kDamaged        it is no image
+  [[nodiscard]] static Result<ImageReader> Open(Disk& disk, const std::string& path);
+
+  [[nodiscard]] const ImageHeader& header() const { return header_; }
+
+  /// Reads the next block.
+  ///   returns  its items, valid until the next call; no value: the image has ended, the end agrees
+  ///            with the blocks, and nothing follows it
+  ///   errors   kDamaged  with the file, the offset, and what was expected
+  ///            kIo
+  [[nodiscard]] Result<std::optional<std::string_view>> Next();
+  /// What the end says. Valid once Next has returned no value.
+  [[nodiscard]] const ImageEnd& end() const { return checker_.end(); }
+
+  [[nodiscard]] const std::string& path() const { return path_; }
+  [[nodiscard]] uint64_t read_bytes() const { return offset_; }
+  [[nodiscard]] uint64_t size_bytes() const { return size_bytes_; }
+
+  /// An error for the newest block that says where it is. `reason` says what is wrong.
+  [[nodiscard]] tl::unexpected<Error> Damaged(std::string_view reason,
+                                              Code code = Code::kDamaged) const;
+
+ private:
+  ImageReader(std::string path, DiskFilePtr file, uint64_t size_bytes)
+      : path_(std::move(path)), file_(std::move(file)), size_bytes_(size_bytes) {}
+
+  [[nodiscard]] Result<std::string_view> Bytes(uint64_t offset, uint64_t size);
+
+  std::string path_;
+  DiskFilePtr file_;
+  uint64_t size_bytes_;
+  ImageHeader header_;
+  ImageBlocks checker_{0};
+  uint64_t offset_ = 0;
+  uint64_t block_at_ = 0;  // the offset of the block that Next returned last
+  uint32_t blocks_ = 0;
+  bool ended_ = false;
+  std::string window_;
+  uint64_t window_at_ = 0;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,286 @@
+#include "store/snapshot/recovery.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/base/check.h"
+#include "store/base/log.h"
+#include "store/op/op_reader.h"
+
+namespace cloakroom {
+namespace {
+
+/// Checks the form of a record's ops, on which Apply relies. A checksum finds damage, but not an op
+/// of a newer build.
+Result<void> CheckOps(const RecordHeader& header, std::string_view ops) {
+  OpReader reader(ops);
+  Op op;
+  while (reader.Next(op)) {
+  }
+  if (reader.ok()) return {};
+  return Fail(Code::kDamaged,
+              "record {} of the log contains an operation that this build does not support; "
+              "nothing was changed",
+              header.sequence);
+}
+
+/// How many bytes of the log follow record `sequence`, to show the progress. Damage of the log is
+/// reported when it is read.
+uint64_t LogBytesAfter(Disk& disk, const std::string& directory, uint64_t sequence) {
+  const auto segments = ListWalSegments(disk, directory);
+  uint64_t bytes = 0;
+  for (size_t i = segments ? segments->size() : 0; i-- > 0;) {
+    bytes += (*segments)[i].empty ? 0 : (*segments)[i].size_bytes;
+    if ((*segments)[i].first <= sequence + 1) break;
+  }
+  return bytes;
+}
+
+}  // namespace
+
+Recovery::Recovery(Disk& disk, Options options) : disk_(&disk), options_(std::move(options)) {
+  SetOffsets(std::move(options_.offsets));
+}
+
+void Recovery::SetOffsets(WallOffsets offsets) {
+  options_.offsets = std::move(offsets);
+  if (options_.until.time_ms) last_ms_ = options_.offsets.LastAt(*options_.until.time_ms);
+}
+
+bool Recovery::Keeps(const RecordHeader& header) const {
+  const RecoverUntil& until = options_.until;
+  return (!until.sequence || header.sequence <= *until.sequence) && header.time_ms <= last_ms_;
+}
+
+Result<void> Recovery::Open() {
+  TRY(ImageList found, ListImages(*disk_, options_.directory));
+  if (options_.read_only) found.unfinished.clear();
+  for (const std::string& path : found.unfinished) {
+    Log(LogLevel::kNotice, "Removing {}, a snapshot that was never finished", path);
+    TRY_VOID(disk_->RemoveNow(path));
+  }
+  images_ = std::move(found.images);
+  if (!options_.backup.empty()) images_ = {{.path = options_.backup}};
+  return OpenImage();
+}
+
+/// Opens the newest image that can be loaded. If there is none, the log must begin with record 1.
+Result<void> Recovery::OpenImage() {
+  while (!images_.empty()) {
+    const ImageFile file = images_.front();
+    images_.erase(images_.begin());
+    Result<ImageLoader> loader = ImageLoader::Open(*disk_, file.path, options_.now);
+    if (!loader) {
+      TRY_VOID(SkipImage(file, loader.error()));
+      continue;
+    }
+    const ImageHeader& header = loader->header();
+    if (options_.offsets.empty()) {
+      SetOffsets(WallOffsets(header.ahead_ms));
+      clock_skew_ms_ = header.clock_skew_ms;
+    }
+    if (!Keeps({header.sequence, header.epoch, header.time_ms})) {
+      later_.push_back(file);
+      continue;
+    }
+    image_file_ = file;
+    image_size_bytes_ =
+        loader->size_bytes() + LogBytesAfter(*disk_, options_.log_directory, header.sequence);
+    image_.emplace(*std::move(loader));
+    return {};
+  }
+  return OpenLog();
+}
+
+Result<void> Recovery::SkipImage(const ImageFile& file, const Error& error) {
+  if ((error.code != Code::kDamaged && error.code != Code::kIo) || !options_.backup.empty())
+    return tl::unexpected(error);
+  Log(LogLevel::kWarning, "{}: falling back to the previous snapshot", error.message);
+  if (!damage_) damage_ = error;
+  if (error.code == Code::kDamaged)
+    damaged_.push_back(file.path);
+  else
+    unread_.push_back(file);
+  return {};
+}
+
+Result<bool> Recovery::Step(uint64_t bytes, const Target& target) {
+  return image_ ? StepImage(bytes, target) : StepLog(bytes, target);
+}
+
+Result<bool> Recovery::StepImage(uint64_t bytes, const Target& target) {
+  Result<bool> more = image_->Step(target.keys, bytes);
+  if (!more) {
+    TRY_VOID(SkipImage(image_file_, more.error()));
+    image_.reset();
+    image_size_bytes_ = 0;
+    target.keys.Reset();
+    TRY_VOID(OpenImage());
+    return true;
+  }
+  image_read_bytes_ = image_->read_bytes();
+  if (*more) return true;
+  const ImageHeader& header = image_->header();
+  image_history_ = header.history;
+  result_.newest = {header.sequence, header.epoch, header.time_ms};
+  image_size_bytes_ = image_->size_bytes();
+  result_.entries = image_->entries();
+  result_.expired = image_->expired();
+  target.loaded(result_.newest);
+  image_.reset();
+  TRY_VOID(OpenLog());
+  return true;
+}
+
+Result<void> Recovery::OpenLog() {
+  const uint64_t from = result_.newest.sequence + 1;
+  const bool is_before_images = from == 1 && !later_.empty();
+  const auto too_early = [this] {
+    return Fail(Code::kOutOfRange,
+                "the recovery target is older than all retained data: the oldest snapshot is {}. "
+                "Nothing was changed",
+                later_.back().path);
+  };
+  Result<WalRecovery> log = WalRecovery::Open(*disk_, options_.log_directory, from);
+  if (!log) {
+    if (damage_) return Fail(log.error().code, "{}; and {}", damage_->message, log.error().message);
+    if (is_before_images && log.error().code != Code::kIo) return too_early();
+    return tl::unexpected(log.error());
+  }
+  const auto& segments = log->reader().segments();
+  const bool any = std::any_of(segments.begin(), segments.end(),
+                               [](const WalSegment& segment) { return !segment.empty; });
+  // Without an image and without the log's beginning, nothing says what was there before.
+  if (from == 1 && !any && damage_) return tl::unexpected(*damage_);
+  if (is_before_images && !any) return too_early();
+  log_.emplace(*std::move(log));
+  return {};
+}
+
+Result<bool> Recovery::StepLog(uint64_t bytes, const Target& target) {
+  std::optional<Error> wrong;
+  TRY(const bool more, log_->Step(bytes, [&](const RecordHeader& header, std::string_view ops) {
+    if (!Keeps(header)) {
+      result_.went_back = true;
+      return false;
+    }
+    auto good = CheckOps(header, ops);
+    if (good && result_.records == 0) good = CheckHistory();
+    if (good && header.sequence != result_.newest.sequence + 1)
+      good = Fail(Code::kDamaged, "record {} of the log follows record {}", header.sequence,
+                  result_.newest.sequence);
+    if (!good) {
+      wrong = std::move(good).error();
+      return false;
+    }
+    target.replay(header, ops);
+    result_.newest = header;
+    ++result_.records;
+    result_.log_bytes += kWalFrameBytes + ops.size();
+    return true;
+  }));
+  if (wrong) return tl::unexpected(*std::move(wrong));
+  // Nobody wants to go back to an empty state.
+  if (result_.went_back && result_.newest.sequence == 0)
+    return Fail(Code::kOutOfRange,
+                "the recovery target is older than all retained data. Nothing was changed");
+  if (!more) TRY_VOID(CheckEnd());
+  return more;
+}
+
+/// Checks at the end of the log whether it covers the images that could not be read, and reaches
+/// the point that was asked for.
+Result<void> Recovery::CheckEnd() {
+  const RecoverUntil& until = options_.until;
+  const RecordHeader& newest = result_.newest;
+  for (const ImageFile& file : unread_) {
+    if (file.sequence <= newest.sequence) continue;
+    if (!result_.went_back && (!until.sequence || file.sequence <= *until.sequence))
+      return Fail(Code::kIo, "{}; without it there is nothing after record {}. Nothing was changed",
+                  damage_->message, newest.sequence);
+    later_.push_back(file);
+  }
+  if (result_.went_back) return {};
+  // If a sequence number was meant as a time, it must not bring back what should be undone.
+  if (until.sequence && newest.sequence < *until.sequence)
+    return Fail(Code::kOutOfRange,
+                "record {} does not exist: the newest is {}, of unix time {} ms. Nothing was "
+                "changed (a time is given in milliseconds, or as a date)",
+                *until.sequence, newest.sequence, WallOf(newest));
+  if (until.time_ms && newest.sequence == 0)
+    return Fail(Code::kOutOfRange,
+                "{} holds no snapshot and no log to recover from. Nothing was changed",
+                options_.directory);
+  if (until.time_ms && newest.time_ms < last_ms_ && later_.empty())
+    Log(LogLevel::kWarning, "There is no record as late as {} ms, the newest is {}, of {} ms",
+        *until.time_ms, newest.sequence, WallOf(newest));
+  return {};
+}
+
+/// Checks at the first record after an image whether the two belong together.
+Result<void> Recovery::CheckHistory() const {
+  const WalReader& reader = log_->reader();
+  const WalSegment& segment = reader.segments()[reader.location().segment];
+  if (!image_history_ || segment.header.history == *image_history_) return {};
+  return Fail(Code::kDamaged,
+              "{} does not belong to {}: it has a different history. Nothing was changed; move the "
+              "foreign file away",
+              segment.path, image_file_.path);
+}
+
+Result<Recovered> Recovery::Finish() {
+  CHECK(!options_.read_only);
+  TRY(result_.log, log_->Finish());
+  const bool replayed = result_.records > 0;
+  result_.history = replayed || !image_history_ ? result_.log.history : image_history_;
+  // Records of the log from before the image do not count.
+  if (result_.log.newest.sequence < result_.newest.sequence) {
+    result_.log_is_short =
+        !result_.log.segments.empty() && result_.log.reaches < result_.newest.sequence;
+    result_.log.newest = result_.newest;
+  }
+  TRY_VOID(SetImagesAside());
+  return result_;
+}
+
+/// Renames images after the point that was gone back to, because the next start must not load them.
+/// Renames damaged images, because they must not count as kept: the log is kept back to the oldest
+/// kept image.
+Result<void> Recovery::SetImagesAside() {
+  if (later_.empty() && damaged_.empty()) return {};
+  for (const std::string& path : damaged_) {
+    Log(LogLevel::kWarning, "{} is damaged: renamed to {}.damaged", path, path);
+    const uint64_t last = ParseImageName(path.substr(path.rfind('/') + 1)).value_or(0);
+    if (last > result_.newest.sequence && !result_.went_back)
+      Log(LogLevel::kWarning,
+          "Only that snapshot had records {} to {}: they are LOST, because no log contains them",
+          result_.newest.sequence + 1, last);
+    TRY_VOID(disk_->RenameNow(path, path + ".damaged"));
+  }
+  for (const ImageFile& file : later_) {
+    result_.went_back = true;
+    Log(LogLevel::kNotice, "{} is newer than the recovery target: renamed to {}.undone", file.path,
+        file.path);
+    TRY_VOID(disk_->RenameNow(file.path, file.path + ".undone"));
+  }
+  return disk_->SyncDirectoryNow(options_.directory);
+}
+
+uint64_t Recovery::read_bytes() const {
+  return image_read_bytes_ + (log_ ? log_->read_bytes() : 0);
+}
+
+uint64_t Recovery::size_bytes() const {
+  return std::max(image_size_bytes_ + (log_ ? log_->size_bytes() : 0), read_bytes());
+}
+
+Result<bool> HasNoState(Disk& disk, const std::string& directory,
+                        const std::string& log_directory) {
+  TRY(const ImageList found, ListImages(disk, directory));
+  if (!found.images.empty()) return false;
+  TRY(const std::vector<WalSegment> segments, ListWalSegments(disk, log_directory));
+  return std::all_of(segments.begin(), segments.end(),
+                     [](const WalSegment& segment) { return segment.empty; });
+}
+
+}  // namespace cloakroom
