@@ -24,7 +24,7 @@
 #include "client/cli/commands/table_command.h"
 #include "client/cli/commands/users_command.h"
 #include "client/cli/shell/shell.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "redis_compat/resp/redis_url.h"
 #include "store/base/version.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "store/base/result_type.h"
 
 namespace cloakroom {

@@ -2,7 +2,7 @@
 
 #include <hiredis/hiredis.h>
 
-#include "client/cpp/session_client.h"
+#include "client/session_client.h"
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
 

@@ -6,7 +6,7 @@
 #include <type_traits>
 #include <vector>
 
-#include "client/cpp/session_client.h"
+#include "client/session_client.h"
 
 namespace cloakroom {
 inline namespace client_library {

@@ -1,4 +1,4 @@
-#include "client/cpp/row_client.h"
+#include "client/row_client.h"
 
 #include <algorithm>
 #include <array>

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "store/base/result_type.h"
 
 struct ssl_st;  // OpenSSL's SSL

@@ -6,7 +6,7 @@
 #include <iterator>
 #include <sstream>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 int main(int argc, char** argv) {
   cloakroom::Endpoint endpoint{.password = "secret", .reconnect = true};

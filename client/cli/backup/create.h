@@ -4,7 +4,7 @@
 #include <string>
 
 #include "client/cli/backup/catalog.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 namespace cloakroom::backups {
 

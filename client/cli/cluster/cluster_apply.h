@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "client/cli/cluster/cluster_moves.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 namespace cloakroom {
 

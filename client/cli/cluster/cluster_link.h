@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "client/cli/cluster/cluster_report.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 namespace cloakroom {
 

@@ -30,7 +30,7 @@
 #include "client/cli/cluster/cluster_progress.h"
 #include "client/cli/cluster/cluster_report.h"
 #include "client/cli/format/text_layout.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 namespace cloakroom {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "client/cli/cluster/cluster_progress.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 namespace cloakroom {
 

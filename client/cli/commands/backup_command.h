@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 namespace cloakroom {
 

@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 namespace cloakroom {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "store/env/clock.h"
 #include "store/uv/uv_loop.h"
 

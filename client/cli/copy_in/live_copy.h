@@ -4,7 +4,7 @@
 
 #include "client/cli/copy_in/target_view.h"
 #include "client/cli/table/meter.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 

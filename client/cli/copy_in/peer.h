@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "client/cli/table/requests.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 

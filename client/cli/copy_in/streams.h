@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/cli/copy_in/source.h"
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "redis_compat/migrate/follower_link.h"
 #include "store/tls/tls_network.h"
 #include "store/uv/uv_clock.h"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/function_ref.h"
 

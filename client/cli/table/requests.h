@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "store/base/result.h"
 
 namespace cloakroom::tables {

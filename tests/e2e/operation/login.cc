@@ -5,7 +5,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "client/cpp/session_client.h"
+#include "client/session_client.h"
 
 int main(int argc, char** argv) {
   cloakroom::Endpoint endpoint{.port = std::atoi(argv[1])};

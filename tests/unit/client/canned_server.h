@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/check.h"
 

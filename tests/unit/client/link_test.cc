@@ -1,4 +1,4 @@
-#include "client/cpp/link.h"
+#include "client/link.h"
 
 #include <gtest/gtest.h>
 #include <sys/wait.h>

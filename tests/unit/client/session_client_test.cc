@@ -1,4 +1,4 @@
-#include "client/cpp/session_client.h"
+#include "client/session_client.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "client/cpp/link.h"
-#include "client/cpp/session_client.h"
+#include "client/link.h"
+#include "client/session_client.h"
 #include "store/base/result_type.h"
 #include "store/base/time.h"
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/cpp/link.h"
+#include "client/link.h"
 #include "store/base/result_type.h"
 #include "store/base/time.h"
 
