@@ -13,43 +13,43 @@
 namespace cloakroom {
 namespace {
 
-using nlohmann::json;
+using Json = nlohmann::json;
 
 constexpr uint64_t kDefaultFailoverTimeoutMs = 500;
 constexpr size_t kShownIdDigits = 16;  // the others are 0
 
 /// Values are copied recursively, so a reply that is nested too deeply counts as null.
-json ParseReply(std::string_view text) {
-  return tables::IsJsonTooDeep(text) ? json() : json::parse(text, nullptr, false);
+Json ParseReply(std::string_view text) {
+  return tables::IsJsonTooDeep(text) ? Json() : Json::parse(text, nullptr, false);
 }
 
 /// The member `name` of an object, or null if there is none.
-json Member(const json& object, const char* name) {
+Json Member(const Json& object, const char* name) {
   const auto found = object.find(name);
-  return found == object.end() ? json() : *found;
+  return found == object.end() ? Json() : *found;
 }
 
-std::string Text(const json& object, const char* name) {
-  const json member = Member(object, name);
+std::string Text(const Json& object, const char* name) {
+  const Json member = Member(object, name);
   return member.is_string() ? member.get<std::string>() : std::string();
 }
 
-uint64_t Number(const json& object, const char* name) {
-  const json member = Member(object, name);
+uint64_t Number(const Json& object, const char* name) {
+  const Json member = Member(object, name);
   return member.is_number_unsigned() ? member.get<uint64_t>() : 0;
 }
 
-uint16_t Port(const json& object, const char* name) {
+uint16_t Port(const Json& object, const char* name) {
   const uint64_t port = Number(object, name);
   return port <= UINT16_MAX ? static_cast<uint16_t>(port) : 0;
 }
 
-bool Flag(const json& object, const char* name) {
-  const json member = Member(object, name);
+bool Flag(const Json& object, const char* name) {
+  const Json member = Member(object, name);
   return member.is_boolean() && member.get<bool>();
 }
 
-ClusterReport::Node ReadNode(const json& object) {
+ClusterReport::Node ReadNode(const Json& object) {
   ClusterReport::Node node;
   node.id = Text(object, "id");
   node.host = Text(object, "host");
@@ -70,7 +70,7 @@ ClusterReport::Node ReadNode(const json& object) {
   return node;
 }
 
-ClusterReport::Shard ReadShard(const json& object) {
+ClusterReport::Shard ReadShard(const Json& object) {
   ClusterReport::Shard shard;
   shard.id = Number(object, "id");
   shard.epoch = Number(object, "epoch");
@@ -79,7 +79,7 @@ ClusterReport::Shard ReadShard(const json& object) {
   shard.friend_slots =
       object.contains("friend_slots") ? Number(object, "friend_slots") : shard.slots;
   shard.dedicated = !Text(object, "dedicated").empty();
-  if (const json weight = Member(object, "weight"); weight.is_number())
+  if (const Json weight = Member(object, "weight"); weight.is_number())
     shard.weight = weight.get<double>();
   shard.leaves = Flag(object, "leaves");
   shard.moves = Flag(object, "moves");
@@ -125,11 +125,11 @@ std::string ShardTable(const ClusterReport& report) {
   return TextTable(rows);
 }
 
-void AddOwnerRows(std::vector<TextRow>& rows, const std::string& prefix, const json& owner) {
+void AddOwnerRows(std::vector<TextRow>& rows, const std::string& prefix, const Json& owner) {
   rows.push_back({prefix + "shard", Member(owner, "shard").dump()});
   if (Member(owner, "moving_to").is_number())
     rows.back().back() += fmt::format(", moving to shard {}", Number(owner, "moving_to"));
-  for (const json& node : Member(owner, "nodes"))
+  for (const Json& node : Member(owner, "nodes"))
     rows.push_back({prefix + Text(node, "role"), NameOf(ReadNode(node))});
 }
 
@@ -148,7 +148,7 @@ bool ClusterReport::SeparatesFriends() const {
 }
 
 Result<ClusterReport> ReadClusterReport(std::string_view text) {
-  const json object = ParseReply(text);
+  const Json object = ParseReply(text);
   if (!object.is_object())
     return Fail(Code::kUnavailable, "CLUSTER STATUS did not return a JSON object");
   ClusterReport report;
@@ -156,9 +156,9 @@ Result<ClusterReport> ReadClusterReport(std::string_view text) {
   report.version = Number(object, "version");
   report.placement = Text(object, "placement");
   report.self = Text(object, "self");
-  for (const json& node : Member(object, "nodes"))
+  for (const Json& node : Member(object, "nodes"))
     if (node.is_object()) report.nodes.push_back(ReadNode(node));
-  for (const json& shard : Member(object, "shards"))
+  for (const Json& shard : Member(object, "shards"))
     if (shard.is_object()) report.shards.push_back(ReadShard(shard));
   report.slots_to_move = Number(object, "slots_to_move");
   report.move_bytes_left = Number(object, "move_bytes_left");
@@ -166,12 +166,12 @@ Result<ClusterReport> ReadClusterReport(std::string_view text) {
   report.move_seconds_left = Number(object, "move_seconds_left");
   report.failover_timeout_ms = Number(object, "failover_timeout_ms");
   report.moves_stopped = Flag(object, "moves_stopped");
-  for (const json& ns : Member(object, "scattered"))
+  for (const Json& ns : Member(object, "scattered"))
     if (ns.is_string()) report.scattered.push_back(ns.get<std::string>());
-  for (const json& row : Member(object, "second_shard_refuses"))
+  for (const Json& row : Member(object, "second_shard_refuses"))
     if (row.is_object())
       report.refusals.push_back({Text(row, "command"), Number(row, "calls"), Text(row, "remedy")});
-  for (const json& warning : Member(object, "warnings"))
+  for (const Json& warning : Member(object, "warnings"))
     if (warning.is_string()) report.warnings.push_back(warning.get<std::string>());
   return report;
 }
@@ -236,28 +236,28 @@ std::string ClusterTables(const ClusterReport& report) {
 }
 
 std::string LocationText(std::string_view reply) {
-  const json location = ParseReply(reply);
+  const Json location = ParseReply(reply);
   const uint64_t slot = Number(location, "slot");
   std::vector<TextRow> rows = {
       {"slot", std::to_string(slot)},
       {"point", fmt::format("{}, {:.1f} degrees on the ring", Text(location, "point"),
                             360.0 * static_cast<double>(slot) / kSlotCount)}};
   AddOwnerRows(rows, "", location);
-  const json shard = Member(location, "shard");
-  if (const json node = Member(location, "virtual_node"); node.is_object())
+  const Json shard = Member(location, "shard");
+  if (const Json node = Member(location, "virtual_node"); node.is_object())
     rows.push_back(
         {"next virtual node",
          fmt::format(
              "of shard {}, at slot {}{}", Number(node, "shard"), Number(node, "slot"),
              Member(node, "shard") == shard ? "" : "; balancing placed the slot elsewhere")});
-  if (const json friends = Member(location, "friends"); Member(friends, "shard") != shard)
+  if (const Json friends = Member(location, "friends"); Member(friends, "shard") != shard)
     AddOwnerRows(rows, "friendships: ", friends);
   return TextTable(rows);
 }
 
 std::string PlanText(std::string_view reply) {
-  const json plan = ParseReply(reply);
-  const auto cell = [](const json& object, const char* name) {
+  const Json plan = ParseReply(reply);
+  const auto cell = [](const Json& object, const char* name) {
     return std::to_string(Number(object, name));
   };
   const auto counted = [&plan](const char* name, const char* noun) {
@@ -267,15 +267,15 @@ std::string PlanText(std::string_view reply) {
                                  counted("add", "shard"), counted("nodes_per_shard", "node"),
                                  counted("slots_to_move", "slot"), Text(plan, "placement"));
   std::vector<TextRow> rows = {{"shard", "slots now", "slots after"}};
-  for (const json& shard : Member(plan, "shards"))
+  for (const Json& shard : Member(plan, "shards"))
     rows.push_back({cell(shard, "id"), cell(shard, "slots"), cell(shard, "slots_after")});
   text += TextTable(rows);
   rows = {{"from", "to", "slots"}};
-  for (const json& move : Member(plan, "moves"))
+  for (const Json& move : Member(plan, "moves"))
     rows.push_back({cell(move, "from"), cell(move, "to"),
                     cell(move, "slots") + (Flag(move, "friends") ? " friend slots" : "")});
   if (rows.size() > 1) text += "\n" + TextTable(rows);
-  for (const json& warning : Member(plan, "warnings"))
+  for (const Json& warning : Member(plan, "warnings"))
     if (warning.is_string()) text += "\nwarning: " + warning.get<std::string>() + "\n";
   return text;
 }
