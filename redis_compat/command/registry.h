@@ -10,6 +10,7 @@
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/reply.h"
+#include "redis_compat/command/routing.h"
 #include "store/base/result.h"
 #include "store/op/session_key.h"
 
@@ -55,51 +56,32 @@ enum CommandFlag : uint64_t {
   // Uses what only the primary has, though no entries: scripts, watches, replicas.
   kPrimaryOnly = 1 << 24,
   kEndsSessions = 1 << 25,  // in a cluster, its reply waits for the copies in step
-  // In a cluster of several shards, a command needs keys of one slot, unless it has one of these.
-  kSplitsKeys = 1 << 26,         // each shard gets the keys of its slots
-  kAsksAllShards = 1 << 27,      // all shards answer it together
-  kHasCursor = 1 << 28,          // the shard answers at which its cursor continues
-  kOfUserAnywhere = 1 << 29,     // all shards, if the namespace has sessions far from their users
-  kCursorFirst = 1 << 30,        // its cursor is word 1, not behind CURSOR; goes with kHasCursor
-  kShowsSlots = 1ULL << 31,      // tells who owns the slots, so it waits for the topology
-  kEndsWhereBegun = 1ULL << 32,  // its job stays on this node, whoever owns the slot meanwhile
-  kAwaitsWrites = 1ULL << 33,    // is about the client's earlier writes, also the forwarded ones
   // Transactions.
-  kNotQueued = 1ULL << 34,  // runs at once inside MULTI
-  kEndsQueue = 1ULL << 35,  // leaves no queue, so it needs no memory; goes with kNotQueued
-  kRunsQueue = 1ULL << 36,  // executes the queued commands, and has their properties
-  kWatches = 1ULL << 37,
-  kUnwatches = 1ULL << 38,         // ends the watches outside MULTI
-  kUnwatchesInMulti = 1ULL << 39,  // ends them inside MULTI
-  kSelectsDb = 1ULL << 40,         // word 1 is the database of the commands that follow
+  kNotQueued = 1 << 26,  // runs at once inside MULTI
+  kEndsQueue = 1 << 27,  // leaves no queue, so it needs no memory; goes with kNotQueued
+  kRunsQueue = 1 << 28,  // executes the queued commands, and has their properties
+  kWatches = 1 << 29,
+  kUnwatches = 1 << 30,            // ends the watches outside MULTI
+  kUnwatchesInMulti = 1ULL << 31,  // ends them inside MULTI
+  kSelectsDb = 1ULL << 32,         // word 1 is the database of the commands that follow
   // Room in memory and in the log.
-  kMayGrow = 1ULL << 41,       // may need memory, although it has no kDenyOom
-  kCopiesValues = 1ULL << 42,  // may log far more than its own words
-  kStoresUnion = 1ULL << 43,   // its first key gets at most the members of all the others
-  kStoresSubset = 1ULL << 44,  // its first key gets at most the members of the second
+  kMayGrow = 1ULL << 33,       // may need memory, although it has no kDenyOom
+  kCopiesValues = 1ULL << 34,  // may log far more than its own words
+  kStoresUnion = 1ULL << 35,   // its first key gets at most the members of all the others
+  kStoresSubset = 1ULL << 36,  // its first key gets at most the members of the second
   // What ACL checks besides keys.
-  kNamesChannel = 1ULL << 45,     // word 1 is a channel
-  kNamesChannels = 1ULL << 46,    // all words from 1 on are channels
-  kNamesPatterns = 1ULL << 47,    // all words from 1 on are patterns of channels
-  kAboveMaxClients = 1ULL << 48,  // a connection above maxclients may send it: replicas do
-  kFloatIncrement = 1ULL << 49,   // COMMAND DOCS shows its argument "increment" as a double
-  kReadsByPatterns = 1ULL << 50,  // reads keys that no word names
+  kNamesChannel = 1ULL << 37,     // word 1 is a channel
+  kNamesChannels = 1ULL << 38,    // all words from 1 on are channels
+  kNamesPatterns = 1ULL << 39,    // all words from 1 on are patterns of channels
+  kAboveMaxClients = 1ULL << 40,  // a connection above maxclients may send it: replicas do
+  kFloatIncrement = 1ULL << 41,   // COMMAND DOCS shows its argument "increment" as a double
+  kReadsByPatterns = 1ULL << 42,  // reads keys that no word names
   // Ids, users and friendships.
-  kOfRows = 1ULL << 51,       // is of these families; with kWrite, its reply waits until it is safe
-  kNeverMoved = 1ULL << 52,   // is forwarded also for a cluster-aware client
-  kAsksHome = 1ULL << 53,     // may ask another shard, which only a primary can
-  kFriendSlots = 1ULL << 54,  // its cursor is about friend slots; goes with kHasCursor
+  kOfRows = 1ULL << 43,  // is of these families; with kWrite, its reply waits until it is safe
   // Has no key. COMMAND shows word 1 as one, because some cluster-aware libraries need a slot.
-  kShowsKey = 1ULL << 55,
-  kOfHistory = 1ULL << 56,  // all shards, also if only ended sessions are far from their users
-  // Its two keys may be in two slots, outside of transactions and scripts. It belongs to the shard
-  // of the first, which sends the value on.
-  kSendsValue = 1ULL << 57,
-  kCallsByHash = 1ULL << 58,     // word 1 is the SHA-1 of a script; goes with kRunsScripts
-  kDeliversLater = 1ULL << 59,   // its change reaches other shards while its reply is held
-  kCountsSessions = 1ULL << 60,  // all shards together must see each session exactly once
-  // Runs despite a RestoreMark, at the primary of the key slot or friend slot in word 1.
-  kRestoresBackup = 1ULL << 61,
+  kShowsKey = 1ULL << 44,
+  kCallsByHash = 1ULL << 45,     // word 1 is the SHA-1 of a script; goes with kRunsScripts
+  kRestoresBackup = 1ULL << 46,  // runs despite a RestoreMark
 };
 /// The flags of commands that do not use the state. They are allowed while the state is loading,
 /// and on a replica without a primary.
@@ -142,23 +124,6 @@ inline constexpr std::string_view kTipAllShards =
 inline constexpr std::string_view kTipShardReports =
     "nondeterministic_output request_policy:all_shards response_policy:special";
 
-/// How the replies of several shards become one.
-enum class ReplyMerge : uint8_t {
-  kByType,  // numbers add up, arrays are joined, and of other replies any one that is not null
-  kSumOfAttempts,    // numbers add up, also those of attempts that had to be repeated
-  kLeast,            // the least number
-  kEachSum,          // the numbers at each place of the arrays add up
-  kEachLeast,        // the least number at each place of the arrays
-  kByKeys,           // the elements in the order of the command's keys
-  kSortedUnion,      // all elements, sorted, each once
-  kAnySuccess,       // a reply that is no error, if there is one
-  kSamePolicy,       // the policy of a namespace, which all shards must agree on
-  kNewestSessions,   // a list of sessions, last seen first, with a cursor for each shard
-  kScannedSessions,  // the sessions before the least cursor of all shards
-  kNewestEnded,      // the history of a user, the newest first
-  kCardinality,      // the count of the union of HyperLogLogs; each part is the GET of one key
-};
-
 /// One row of a family's table, with all facts about a command. COMMAND, COMMAND DOCS, ACL
 /// categories, slot routing and help derive from it.
 struct CommandSpec {
@@ -177,8 +142,7 @@ struct CommandSpec {
   Handler handler;
   /// The tips for proxies that COMMAND shows, separated by blanks.
   std::string_view tips{};
-  /// For kSplitsKeys, kAsksAllShards and kOfUserAnywhere.
-  ReplyMerge merge = ReplyMerge::kByType;
+  Routing routing{};
   std::span<const CommandSpec> subcommands = {};
   /// Appends the indexes of the key words. Returns false if `args` are wrong. nullptr: `keys` tells
   /// them.
@@ -202,6 +166,11 @@ struct CommandSpec {
   [[nodiscard]] constexpr CommandSpec With(decltype(footprint) its_footprint) const {
     CommandSpec row = *this;
     row.footprint = its_footprint;
+    return row;
+  }
+  [[nodiscard]] constexpr CommandSpec With(const Routing& its_routing) const {
+    CommandSpec row = *this;
+    row.routing = its_routing;
     return row;
   }
 };

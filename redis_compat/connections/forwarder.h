@@ -24,14 +24,14 @@ class Forwarder {
   /// no reply must come before its own. Otherwise Take decides.
   [[nodiscard]] bool IsPlainlyHere(const Connection& connection, const CommandSpec& spec,
                                    const KeyRef& first_key) const {
-    constexpr uint64_t kSpecial =
-        kMovableKeys | kOfUserAnywhere | kAsksAllShards | kPrimaryOnly | kDeliversLater;
+    const Routing& routing = spec.routing;
+    const bool is_plain = (spec.flags & (kMovableKeys | kPrimaryOnly)) == 0 &&
+                          !routing.asks_all() && !routing.may_scatter() && !routing.delivers_later;
     const ClientState& client = connection.client;
     const uint32_t slot = first_key.position.slot;
-    return held_ != nullptr && !misroutes_ && (spec.flags & kSpecial) == 0 &&
-           spec.keys.first == spec.keys.last && first_key.bytes.data() != nullptr &&
-           !client.in_multi && !client.queues_for_primary && connection.route == nullptr &&
-           owned_[slot] && !(*held_)[slot];
+    return held_ != nullptr && !misroutes_ && is_plain && spec.keys.first == spec.keys.last &&
+           first_key.bytes.data() != nullptr && !client.in_multi && !client.queues_for_primary &&
+           connection.route == nullptr && owned_[slot] && !(*held_)[slot];
   }
   /// Decides about the next request of a client.
   ///   command  nullptr: unknown, or the request is malformed

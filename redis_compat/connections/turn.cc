@@ -32,7 +32,7 @@ bool IsHttp(std::string_view word) {
 /// Whether the command may take long, and would be sent again if this primary were lost.
 bool MayStallNextPrimary(const Command* command) {
   if (command == nullptr || (command->spec->flags & kFast) != 0) return false;
-  return IsRepeatable(*command->spec) || (command->spec->flags & kAsksAllShards) != 0;
+  return IsRepeatable(*command->spec) || command->spec->routing.asks_all();
 }
 
 /// Gives the watchdog the request as the forwarding node keeps it: for EXEC, the whole transaction.
@@ -359,9 +359,8 @@ bool Turn::Forwards(const Item& item) {
     return false;
   // SCRIPT KILL is meant for the script that makes this node answer BUSY. So like an unknown
   // command, it only waits for earlier replies.
-  constexpr uint64_t kKillsScripts = kAllowBusy | kAsksAllShards;
-  if (command != nullptr && (command->spec->flags & kKillsScripts) == kKillsScripts &&
-      dispatcher_.busy())
+  if (command != nullptr && (command->spec->flags & kAllowBusy) != 0 &&
+      command->spec->routing.asks_all() && dispatcher_.busy())
     command = nullptr;
   switch (forwarder_->Take(connection, command, Words(item), item.prepared.first_key,
                            connection.input().unread().substr(0, item.bytes))) {

@@ -241,7 +241,8 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
   if (client.wait.suspended()) [[unlikely]]
     return {.postponed = true};
   client.wait.End();
-  if (command != nullptr && (command->spec->flags & (kOfRows | kSendsValue)) != 0)
+  if (command != nullptr &&
+      ((command->spec->flags & kOfRows) != 0 || command->spec->routing.sends_value()))
     rows().EndCommand(client.id);
   if (client.reply_mode != ReplyMode::kOn) [[unlikely]] {
     out.resize(start);

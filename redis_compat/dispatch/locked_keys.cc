@@ -24,7 +24,7 @@ Result<bool> AwaitKeysOf(LeavingValues& leaving, uint64_t client, const CommandS
 
 Result<bool> AwaitLockedKeys(LeavingValues& leaving, const ClientState& client,
                              const Command& command, Args args) {
-  const bool has_own_lock = client.wait.has_call() && (command.spec->flags & kSendsValue) != 0;
+  const bool has_own_lock = client.wait.has_call() && command.spec->routing.sends_value();
   if (has_own_lock) return false;
   if (!client.in_multi) return AwaitKeysOf(leaving, client.id, *command.spec, args);
   if ((command.spec->flags & kRunsQueue) == 0) return false;

@@ -31,7 +31,7 @@ size_t FirstKeyAt(const CommandSpec& spec, Args args) {
 std::optional<Error> Redirection(const ClientState& client, Args args, const CommandSpec& spec,
                                  const Registry& registry, ClusterControl& cluster) {
   const size_t at = FirstKeyAt(spec, args);
-  const bool stays = ((spec.flags & kNeverMoved) != 0 && !client.in_multi) ||
+  const bool stays = (spec.routing.IsNeverRedirected(args) && !client.in_multi) ||
                      (client.reads_here && AllowsStaleRead(spec, args, registry, cluster));
   if (at == 0 || !NeedsPrimary(spec) || stays) return std::nullopt;
   return MovedTo(

@@ -281,10 +281,10 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
 std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spec) {
   const Keyspace& keys = std::as_const(parts_.shard).keys();
   const bool has_many = !keys.sessions().OwnsAll();
-  const bool is_scattered = has_many && (spec.flags & kOfUserAnywhere) != 0 &&
-                            IsScattered(parts_.server.cluster->topology()->settings, spec, args) &&
+  const bool is_scattered = has_many && spec.routing.may_scatter() &&
+                            spec.routing.IsScattered(*parts_.server.cluster->topology(), args) &&
                             !InjectBug(Bug::kScriptLeavesShardOut);
-  if (((spec.flags & (kAsksAllShards | kHasCursor)) != 0 || is_scattered) &&
+  if ((spec.routing.asks_all() || spec.routing.has_cursor() || is_scattered) &&
       (spec.flags & kPubsub) == 0 &&
       !(caller_->cluster_aware && (spec.flags & kReadonly) != 0 && !IsOfNamespaces(spec))) {
     if (has_many)
@@ -343,7 +343,8 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, siz
   } else {
     client_.output_bytes_max = room_bytes;
     // SCAN then ends with this shard. CallRefusal must not redirect the next command.
-    client_.cluster_aware = caller_->cluster_aware && (command->spec->flags & kCursorFirst) != 0;
+    client_.cluster_aware = caller_->cluster_aware && command->spec->routing.has_cursor() &&
+                            !IsOfNamespaces(*command->spec);
     call_(client_, args, *command, FirstKey(*command->spec, args), out);
     client_.cluster_aware = false;
   }

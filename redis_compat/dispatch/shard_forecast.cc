@@ -61,7 +61,7 @@ void ShardForecast::NoteCommand(const ClientState& client, const Command& comman
   const bool is_script = (spec.flags & kRunsScripts) != 0;
   Obstacle obstacle = is_script ? std::exchange(in_script_, Obstacle::kNone) : Obstacle::kNone;
   // NoteQueue and the script's runner judge what they call.
-  const bool is_free = client.in_exec || ((spec.flags & kSplitsKeys) != 0 && !client.cluster_aware);
+  const bool is_free = client.in_exec || (spec.routing.split != nullptr && !client.cluster_aware);
   keys_.clear();
   if (!is_free && FindKeys(spec, words, keys_) && keys_.size() > 1 && !HasManyShards())
     if (const Obstacle its = PlaceOf(spec, words, {}).ObstacleFor(client.cluster_aware);

@@ -154,10 +154,7 @@ void ClientRoutes::RepeatReads() {
   for (Connection* const connection : std::vector(context_.large_reads)) {
     ClientRoute& route = *connection->route;
     route.order().RepeatRead([&](const Command& command, Args words, bool silent) {
-      if ((command.spec->flags & kSplitsKeys) != 0)
-        gatherer_.AskByKeys(route, command, words, silent);
-      else
-        gatherer_.AskAll(route, command, words, silent);
+      gatherer_.Ask(route, command, words, silent);
     });
   }
   RetrySoon();

@@ -28,12 +28,6 @@ Forwarder::Verdict AwaitReplies(Connection& connection, size_t unanswered = 0) {
 /// Whether the command goes to the owner of `to.slot`.
 bool HasSlot(SlotRouter::Route to) { return to.kind == Kind::kSlot || to.kind == Kind::kSends; }
 
-std::string_view LostJobError(const CommandSpec& spec) {
-  if ((spec.flags & kSendsValue) != 0)
-    return "UNCERTAIN The primary was lost: the command may or may not have been executed";
-  return "UNCERTAIN The primary was lost: the login may or may not have succeeded";
-}
-
 }  // namespace
 
 Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
@@ -98,10 +92,11 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
     if (HasBegun(client, *command))
-      return Refuse(connection, command, std::string(LostJobError(spec)));
+      return Refuse(connection, command, std::string(spec.routing.lost_job_error));
     const bool is_blind = router_.moves() == 0 && control_.cluster->expects_topology() &&
                           !InjectBug(Bug::kAnswersBeforeTopology);
-    if (is_blind && (NeedsPrimary(spec) || (spec.flags & (kRunsQueue | kShowsSlots)) != 0) &&
+    if (is_blind &&
+        (NeedsPrimary(spec) || (spec.flags & kRunsQueue) != 0 || spec.routing.shows_topology) &&
         (client.authenticated || !control_.users.PasswordRequired()))
       return AwaitTopology(connection, *command);
   }
@@ -115,7 +110,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
   }
   if (connection.route != nullptr && command != nullptr) {
     if (!IsRepeatable(*command->spec)) connection.route->NoteWrite();
-    if ((command->spec->flags & kAwaitsWrites) != 0 && !connection.route->BeforeWait(is_here()))
+    if (command->spec->routing.awaits_writes && !connection.route->BeforeWait(is_here()))
       return Verdict::kWait;
   }
   if (!GoesToPrimary(connection, command, words)) return RunHere(connection, command, false);
@@ -189,13 +184,11 @@ bool Forwarding::LacksRight(const ClientState& client, const Command* command, A
 bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args words) const {
   if (command == nullptr || client.in_multi) return false;
   const CommandSpec& spec = *command->spec;
-  if ((spec.flags & kNeverMoved) != 0 || (!is_here() && UsesSessions(spec))) return true;
-  if ((spec.flags & kHasCursor) != 0 && IsOfNamespaces(spec))
-    for (size_t i = 2; i < words.size(); ++i)
-      if (words.Is(i, "ALL")) return true;
-  if ((spec.flags & kHasCursor) != 0) return false;
+  const Routing& routing = spec.routing;
+  if (routing.IsNeverRedirected(words) || (!is_here() && UsesSessions(spec))) return true;
+  if (routing.has_cursor()) return false;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
-  if ((spec.flags & (kAsksAllShards | kOfUserAnywhere)) == 0 && !is_keyless) return false;
+  if (!routing.asks_all() && !routing.may_scatter() && !is_keyless) return false;
   if ((spec.flags & kPubsub) == 0 && !IsOfNamespaces(spec)) return false;
   const Kind kind = router_.Find(spec, words, {}).kind;
   if ((spec.flags & kPubsub) != 0) return kind == Kind::kAll && router_.has_many();
@@ -214,7 +207,7 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
   PrimaryChannel& channel = route.To(shard);
   if (channel.full()) [[unlikely]]
     return AwaitReplies(connection, route.order().unanswered() / 2);
-  if ((spec.flags & kPrimaryOnly) != 0) channel.NoteWatch(spec);
+  if ((spec.flags & (kWatches | kUnwatches)) != 0) channel.NoteWatch(spec);
   const ForwardedRequests::Request request{
       .silent = Count(connection.client, command),
       .repeatable = IsRepeatable(spec),
@@ -252,7 +245,8 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
   if (!connection.client.reads_here && (!settings_.replica_reads || settings_.apply_delay_s > 0))
     return false;
   // A replica may not have heard yet that a namespace is scattered.
-  if ((spec.flags & (kAsksHome | kOfUserAnywhere)) != 0 && router_.has_many()) return false;
+  if ((spec.routing.asks_other_shard || spec.routing.may_scatter()) && router_.has_many())
+    return false;
   // Only the primary knows who has written, and its broadcasts may be ahead of this copy.
   const TrackingMode* const tracking = connection.client.tracking;
   if (tracking != nullptr && (tracking->bcast || tracking->noloop)) return false;
@@ -325,7 +319,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
   const bool is_idle = route == nullptr || route->order().idle();
   if (const bool has_slot = HasSlot(to); has_slot || to.kind == Kind::kHome) {
     ShardId shard = has_slot ? router_.OwnerOf(to.slot) : router_.keyless();
-    if ((spec.flags & kPrimaryOnly) != 0) {  // WATCH and UNWATCH
+    if ((spec.flags & (kWatches | kUnwatches)) != 0) {
       // EXEC runs here for the own shard, so its WATCH must not take the loopback channel.
       if (!is_idle && is_here() && shard == router_.own()) return AwaitReplies(connection);
       const PrimaryChannel* const watching = route == nullptr ? nullptr : route->watching();
@@ -340,7 +334,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec, words))
       return RunHere(connection, &command, false);
     // A request is in flight until its reply only if it takes a channel, even to this node.
-    if (is_idle && is_here() && shard == router_.own() && (spec.flags & kDeliversLater) == 0) {
+    if (is_idle && is_here() && shard == router_.own() && !spec.routing.delivers_later) {
       if (has_slot && IsHeld(to.slot)) return Verdict::kPaused;
       connection.client.queues_for_primary = false;
       return Verdict::kHere;
@@ -359,10 +353,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   const bool silent = Count(connection.client, command);
   if ((spec.flags & kReadonly) != 0) routes_.Of(connection).order().KeepRead(command, words);
-  if (to.kind == Kind::kAll)
-    routes_.gatherer().AskAll(routes_.Of(connection), command, words, silent);
-  else
-    routes_.gatherer().AskByKeys(routes_.Of(connection), command, words, silent);
+  routes_.gatherer().Ask(routes_.Of(connection), command, words, silent);
   return Verdict::kForwarded;
 }
 
@@ -419,13 +410,11 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   }
   if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
   SlotRouter::Route to = router_.Find(spec, words, first_key);
-  if ((spec.flags & kOfUserAnywhere) != 0 && client.takes_write_marks) {
-    // A node that asks all shards first asks each for the owners. A suspended command runs twice.
-    if (client.last_command != command->full_name)
-      client.is_gathered = client.last_command == "cluster|owners";
+  if (spec.routing.may_scatter() && client.takes_write_marks) {
+    const bool is_part = IsPartOfFanOut(client, *command);
     // The two nodes may disagree on whether the namespace is scattered. The one that believes so
     // asks all shards.
-    if (to.kind == Kind::kAll && !client.is_gathered) {
+    if (to.kind == Kind::kAll && !is_part) {
       // This node would confirm the revocation to the other shards.
       if ((spec.flags & kWrite) != 0 && words.size() > 2 &&
           AsksToConfirm(client, dispatcher_.shard(), control_.cluster, words[1], words[2],
@@ -433,11 +422,11 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
         return Verdict::kElsewhere;
       return TakeOfMany(connection, *command, words, to, {});
     }
-    if (client.is_gathered && AllSupport(*control_.cluster->topology(), Feature::kSessionTransits))
+    if (is_part && AllSupport(*control_.cluster->topology(), Feature::kSessionTransits))
       to.kind = Kind::kAll;
   }
   if (to.kind == Kind::kAll && (spec.flags & kWrite) != 0 && AnyHeld()) return Verdict::kPaused;
-  if ((spec.flags & kHasCursor) != 0 && client.cluster_aware) return Verdict::kHere;
+  if (spec.routing.has_cursor() && client.cluster_aware) return Verdict::kHere;
   if (to.kind == Kind::kHome || to.kind == Kind::kAll) return Verdict::kHere;
   if (to.ObstacleFor(!client.is_forwarded) != Obstacle::kNone)
     return Misroute(std::string(kCrossSlot));

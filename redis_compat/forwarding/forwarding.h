@@ -91,7 +91,7 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] Verdict TakeBoundSlots(ClientState& client, std::span<const uint32_t> slots);
   /// Whether this node has begun the command's job. It ends here, whoever owns the slot meanwhile.
   [[nodiscard]] static bool HasBegun(const ClientState& client, const Command& command) {
-    return client.wait.has_call() && (command.spec->flags & kEndsWhereBegun) != 0;
+    return client.wait.has_call() && !command.spec->routing.lost_job_error.empty();
   }
   [[nodiscard]] Verdict RunHere(Connection& connection, const Command* command, bool for_primary);
   [[nodiscard]] Verdict TakeOfMany(Connection& connection, const Command& command, Args words,

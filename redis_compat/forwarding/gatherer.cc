@@ -10,6 +10,7 @@
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/cluster/shared_scripts.h"
 #include "redis_compat/resp/command_text.h"
+#include "redis_compat/routing/split.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/session_transits.h"
@@ -22,23 +23,13 @@ constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
 constexpr std::string_view kNoOp = "CLUSTER MYID\r\n";
 constexpr std::string_view kShardIsSilent = "-CLUSTERDOWN The shard is unreachable\r\n";
 
-/// Whether the command is a SESSION.CHECK with the option PARTIAL, before or after its pairs.
-bool AllowsPartial(const CommandSpec& spec, Args words) {
-  std::vector<size_t> users;
-  if (spec.merge != ReplyMerge::kByKeys || !IsOfNamespaces(spec) || !FindKeys(spec, words, users))
-    return false;
-  for (size_t i = 2; i < words.size(); ++i)
-    if ((i < users.front() || i > users.back() + 1) && words.Is(i, "PARTIAL")) return true;
-  return false;
-}
-
 /// The CLUSTER TRANSITS that follows a command to all shards. Empty: none does.
 std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args words,
                             TimeMs delay_ms) {
   std::string bytes;
   std::vector<size_t> users;
   (void)FindKeys(spec, words, users);
-  if ((spec.flags & (kOfUserAnywhere | kCountsSessions)) != 0 &&
+  if (spec.routing.on_transit != Routing::OnTransit::kNever &&
       AllSupport(topology, Feature::kSessionTransits))
     AppendCommand(bytes,
                   {"CLUSTER", "TRANSITS", words.size() > 1 && IsOfNamespaces(spec) ? words[1] : "",
@@ -63,20 +54,36 @@ void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
 
 }  // namespace
 
+bool IsPartOfFanOut(ClientState& client, const Command& command) {
+  // A suspended command runs again, and is then its own predecessor.
+  if (client.last_command != command.full_name)
+    client.is_gathered = client.last_command == "cluster|owners";
+  return client.is_gathered;
+}
+
+void Gatherer::Ask(ClientRoute& route, const Command& command, Args words, bool silent) {
+  const bool is_split = command.spec->routing.split != nullptr &&
+                        router_.Find(*command.spec, words, {}).kind != KeyPlace::Kind::kAll;
+  if (is_split) return AskByKeys(route, command, words, silent);
+  AskAll(route, command, words, silent, 0);
+}
+
+/// Sends each slot the part of a command that concerns its keys.
 void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent) {
   DCHECK(route.order().idle());
-  route.order().Gather(std::make_unique<Gathering>(command.spec->merge, 0, silent));
+  const Routing& routing = command.spec->routing;
+  route.order().Gather(std::make_unique<Gathering>(routing, 0, silent));
   Gathering& all = *route.order().gathering();
-  all.allows_partial = AllowsPartial(*command.spec, words);
+  all.allows_partial = routing.AllowsPartial(words);
   std::set<ShardId> dead;
   if (all.allows_partial)
     for (const ShardId shard : router_.shards())
       if (!IsThere(shard)) dead.insert(shard);
-  std::vector<SlotRouter::Part> parts = SlotRouter::Split(*command.spec, words);
+  std::vector<CommandPart> parts = routing.split(*command.spec, words);
   const auto is_dead = [&](const auto& part) { return dead.contains(router_.OwnerOf(part.slot)); };
   if (std::ranges::all_of(parts, is_dead)) dead.clear();  // only a reply concludes a gathering
   std::string bytes;
-  for (SlotRouter::Part& part : parts) {
+  for (CommandPart& part : parts) {
     bytes.clear();
     AppendCommand(bytes, part.words);
     const ShardId owner = router_.OwnerOf(part.slot);
@@ -107,28 +114,28 @@ bool Gatherer::IsThere(ShardId shard) {
   });
 }
 
+/// Sends a command to all shards. Before and after it, each reports its view of the slot owners.
+///   delay_ms  for how long the shards then keep the command's sessions from changing shards
 void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bool silent,
                       TimeMs delay_ms) {
-  auto gathering = std::make_unique<Gathering>(command.spec->merge, random_.Draw(), silent);
+  const Routing& routing = command.spec->routing;
+  auto gathering = std::make_unique<Gathering>(routing, random_.Draw(), silent);
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
   if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
   gathering->began_us = clock_.MonotonicUs();
   gathering->until_us = gathering->began_us + kPrimaryWaitMs * 1000;
   route.order().Gather(std::move(gathering));
   Gathering& all = *route.order().gathering();
-  all.allows_partial = AllowsPartial(*command.spec, words);
+  all.allows_partial = routing.AllowsPartial(words);
   const bool repeatable = IsRepeatable(*command.spec);
   // This node must agree, too: it leaves out the shards that it believes to have no slots.
   if (of_data)
     all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
   const std::string transits =
       TransitsRequest(*control_.cluster->topology(), *command.spec, words, delay_ms);
-  const bool lists_namespaces =
-      command.spec->merge == ReplyMerge::kSortedUnion && IsOfNamespaces(*command.spec);
   std::string bytes;
   for (const ShardId shard : router_.shards()) {
-    // A dedicated shard adds the namespaces of its friendships, but its outage causes no error.
-    if (lists_namespaces && !router_.HasSlots(shard) && !SeemsDead(shard)) {
+    if (routing.asks_dedicated && !router_.HasSlots(shard) && !SeemsDead(shard)) {
       bytes.clear();
       AppendCommand(bytes, words.words());
       route.To(shard).Forward(
@@ -151,8 +158,8 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
     };
     if (of_data) ask(kOwners, all.ExpectOwners(), true);
     bytes.clear();
-    if (command.spec->merge == ReplyMerge::kNewestSessions) {
-      const std::vector<std::string> its = Gathering::ListWordsFor(shard, words);
+    if (routing.args_for != nullptr) {
+      const std::vector<std::string> its = routing.args_for(shard, words);
       AppendCommand(bytes, std::vector<std::string_view>(its.begin(), its.end()));
     } else {
       AppendCommand(bytes, words.words());
@@ -161,7 +168,7 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
     ask(bytes, all.Expect(shard), repeatable || of_data);
     if (!of_data) continue;
     ask(kOwners, all.ExpectOwners(), true);
-    // A primary takes whatever follows CLUSTER OWNERS for a part of a gathering.
+    // Without a further request, IsPartOfFanOut would hold for the client's next command.
     if (transits.empty())
       ask(kNoOp, all.ExpectIgnored(), true);
     else
@@ -186,8 +193,7 @@ std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gat
     if (!last.OverlapsTransit(round_us) || InjectBug(Bug::kMissesSessionInTransit))
       return last.Reply();
     if (last.attempts() >= kTransitAttempts) {
-      // Statistics are not worth delaying logins any longer.
-      if ((command->spec->flags & (kWrite | kOfUserAnywhere)) == 0) return last.Reply();
+      if (command->spec->routing.on_transit == Routing::OnTransit::kFewTimes) return last.Reply();
       if (is_late) return "-PARTIAL Sessions keep moving between shards: repeat the command\r\n";
     }
     // The first round may have been slow only because a shard was paused.
@@ -223,7 +229,8 @@ bool Gatherer::SendRound(ClientRoute& route, bool silent) {
   const std::vector<SplitTransaction::Part> parts =
       route.order().split()->NextRound([this](ShardId shard) { return SeemsDead(shard); });
   if (parts.empty()) return false;
-  route.order().Gather(std::make_unique<Gathering>(ReplyMerge::kByType, 0, silent));
+  static constexpr Routing kUnmerged;  // SplitTransaction reads each reply
+  route.order().Gather(std::make_unique<Gathering>(kUnmerged, 0, silent));
   for (const SplitTransaction::Part& part : parts) {
     const size_t number = route.order().gathering()->Expect(part.shard);
     route.To(part.shard)

@@ -11,6 +11,10 @@
 
 namespace cloakroom {
 
+/// At a primary: whether the forwarding node has sent this command to all shards. That node marks
+/// such a command by sending CLUSTER OWNERS just before it.
+[[nodiscard]] bool IsPartOfFanOut(ClientState& client, const Command& command);
+
 /// Sends a command or a transaction to several shards. A Gathering on the client's route takes
 /// their replies.
 ///   silent  the client gets no reply: see CLIENT REPLY
@@ -25,12 +29,8 @@ class Gatherer {
         router_(router),
         primaries_(primaries) {}
 
-  /// Sends each slot the part of a command that concerns its keys.
-  void AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent);
-  /// Sends a command to all shards. Before and after it, each tells who owns which slot for it.
-  ///   delay_ms  for how long the shards then keep the sessions that it concerns from leaving
-  void AskAll(ClientRoute& route, const Command& command, Args words, bool silent,
-              TimeMs delay_ms = 0);
+  /// Splits a command by its keys or sends it to all shards, as its Routing says.
+  void Ask(ClientRoute& route, const Command& command, Args words, bool silent);
   /// Takes the client's queue, and sends each shard its part.
   void AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
                    const FootprintContext& context, bool silent);
@@ -38,6 +38,8 @@ class Gatherer {
   [[nodiscard]] std::optional<std::string> Conclude(ClientRoute& route, const Gathering& last);
 
  private:
+  void AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent);
+  void AskAll(ClientRoute& route, const Command& command, Args words, bool silent, TimeMs delay_ms);
   [[nodiscard]] bool IsThere(ShardId shard);
   [[nodiscard]] bool SeemsDead(ShardId shard) const;
   [[nodiscard]] std::optional<std::string> ReplyOrRepeat(ClientRoute& route, const Gathering& last);

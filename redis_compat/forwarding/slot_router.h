@@ -52,24 +52,14 @@ class SlotRouter {
   [[nodiscard]] uint64_t moves() const { return moves_; }
   /// See SplitsTransactions.
   [[nodiscard]] bool splits() const { return splits_; }
-  [[nodiscard]] const TopologySettings& settings() const { return settings_; }
+  [[nodiscard]] const TopologySettings& settings() const { return topology_.settings; }
 
   using Route = KeyPlace;
   /// As PlaceOf, but it knows which namespaces have sessions in all shards.
   [[nodiscard]] Route Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const;
 
-  /// A part of a command that is split: its words, and which of the keys it has.
-  struct Part {
-    uint32_t slot = 0;
-    std::vector<std::string_view> words;
-    std::vector<size_t> keys;  // counted from 0, in the order of the whole command
-  };
-  /// Splits a command whose route is kSplit. Each part has the keys of one slot.
-  [[nodiscard]] static std::vector<Part> Split(const CommandSpec& spec, Args words);
-
  private:
   std::array<SlotMap, 2> owners_;  // of key slots, and of friend slots
-  std::vector<SlotRange> friend_slots_;
   std::vector<ShardId> shards_ = {0};
   std::set<ShardId> with_slots_ = {0};
   ShardId own_ = kNoShard;
@@ -77,8 +67,7 @@ class SlotRouter {
   uint64_t owners_number_ = 0;
   uint64_t moves_ = 0;
   bool splits_ = false;
-  bool gathers_scans_ = false;
-  TopologySettings settings_;
+  Topology topology_;
   SlotSet own_slots_;
 };
 

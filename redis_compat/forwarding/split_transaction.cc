@@ -11,6 +11,7 @@
 #include "redis_compat/resp/command_text.h"
 #include "redis_compat/resp/reply_reader.h"
 #include "redis_compat/routing/slot_rule.h"
+#include "redis_compat/routing/split.h"
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
@@ -120,8 +121,8 @@ void SplitTransaction::Divide() {
     }
     const CommandSpec& spec = SpecOf(piece);
     Step& step = steps_[piece.step];
-    step.pieces = std::make_unique<Gathering>(spec.merge, 0, false);
-    for (SlotRouter::Part& part : SlotRouter::Split(spec, Args(piece.words)))
+    step.pieces = std::make_unique<Gathering>(spec.routing, 0, false);
+    for (CommandPart& part : spec.routing.split(spec, Args(piece.words)))
       pieces.push_back({.step = piece.step,
                         .words = std::move(part.words),
                         .slots = {part.slot},

@@ -22,8 +22,7 @@ TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& ro
       if (router.has_many() || !reads_here(spec, words)) needs_primary_ = true;
       if (!IsRepeatable(spec)) repeatable_ = false;
       KeyPlace place = router.Find(spec, words, {});
-      if ((spec.flags & kOfUserAnywhere) != 0 &&
-          (scattered.contains("") || scattered.contains(words[1])))
+      if (spec.routing.may_scatter() && (scattered.contains("") || scattered.contains(words[1])))
         place.kind = KeyPlace::Kind::kAll;
       slots_.Add(command, words, place);
       const Footprint its = FootprintOf(spec, words, context);

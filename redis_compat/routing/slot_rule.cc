@@ -3,46 +3,27 @@
 #include <algorithm>
 
 #include "store/base/hash.h"
+#include "store/base/number.h"
 #include "store/cluster/topology/features.h"
+#include "store/table/table.h"
 
 namespace cloakroom {
-namespace {
 
-// A cursor of a scan, below 2^53, begins with the slot at which it continues.
-constexpr unsigned kSlotOfCursorShift = 39;
-
-/// Where a scan continues. SCAN has its cursor first, others have it behind the word CURSOR.
-uint32_t SlotOfCursor(const CommandSpec& spec, Args words) {
-  int64_t cursor = 0;
-  if ((spec.flags & kCursorFirst) != 0 && words.size() > 1) (void)ParseInteger(words[1], cursor);
-  for (size_t i = 2; (spec.flags & kCursorFirst) == 0 && i + 1 < words.size(); ++i) {
-    // A field or a pattern may be spelled like an option.
-    if (words.Is(i, "CURSOR"))
-      (void)ParseInteger(words[++i], cursor);
-    else if (words.Is(i, "MATCH"))
-      i += 2;
-    else if (int64_t count = 0;
-             words.Is(i, "FIELDS") && ParseInteger(words[++i], count) && count > 0)
-      i += static_cast<size_t>(count);
-  }
-  const uint64_t slot = static_cast<uint64_t>(cursor) >> kSlotOfCursorShift;
-  const uint32_t first = (spec.flags & kFriendSlots) != 0 ? kSlotCount : 0;
-  return first + (slot < kSlotCount ? static_cast<uint32_t>(slot) : 0);
+uint32_t SlotOfCursor(std::string_view cursor) {
+  int64_t number = 0;
+  (void)ParseInteger(cursor, number);
+  const uint64_t slot = static_cast<uint64_t>(number) >> Table::kSlotOfCursorShift;
+  return slot < kSlotCount ? static_cast<uint32_t>(slot) : 0;
 }
 
-}  // namespace
-
 KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key) {
-  if ((spec.flags & kPubsub) != 0 && (spec.flags & kAsksAllShards) != 0)
-    return {KeyPlace::Kind::kAll, 0};
+  const Routing& routing = spec.routing;
+  if (routing.asks_all()) return {KeyPlace::Kind::kAll, 0};
   const bool one_key = spec.keys.first != 0 && spec.keys.first == spec.keys.last;
   if (one_key && (spec.flags & kMovableKeys) == 0 && first_key.bytes.data() != nullptr) [[likely]]
     return {KeyPlace::Kind::kSlot, first_key.position.slot};
-  if ((spec.flags & kHasCursor) != 0) return {KeyPlace::Kind::kSlot, SlotOfCursor(spec, words)};
-  if ((spec.flags & kAsksAllShards) != 0) return {KeyPlace::Kind::kAll, 0};
-  if (int64_t slot = 0;
-      (spec.flags & kRestoresBackup) != 0 && words.size() > 1 && ParseInteger(words[1], slot))
-    return {KeyPlace::Kind::kSlot, static_cast<uint32_t>(slot) % kAllSlotCount};
+  if (const auto slot = routing.locate == nullptr ? std::nullopt : routing.locate(words))
+    return {KeyPlace::Kind::kSlot, *slot};
   if (const auto at = static_cast<size_t>(spec.keys.first);
       one_key && (spec.flags & kMovableKeys) == 0 && spec.find_keys == nullptr && at < words.size())
     return {KeyPlace::Kind::kSlot, SlotOf(words[at])};
@@ -56,16 +37,8 @@ KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key) {
   const bool in_one =
       std::all_of(keys.begin(), keys.end(), [&](size_t key) { return SlotOf(words[key]) == slot; });
   if (in_one) return {KeyPlace::Kind::kSlot, slot};
-  if ((spec.flags & kSendsValue) != 0) return {KeyPlace::Kind::kSends, slot};
-  return {(spec.flags & kSplitsKeys) != 0 ? KeyPlace::Kind::kSplit : KeyPlace::Kind::kCrossed,
-          slot};
-}
-
-bool IsScattered(const TopologySettings& settings, const CommandSpec& spec, Args words) {
-  if ((spec.flags & kOfUserAnywhere) == 0 || words.size() < 2) return false;
-  return IsScattered(settings, words[1]) ||
-         ((spec.flags & kOfHistory) != 0 &&
-          settings.contains(NamespaceSetting(kScatteredHistorySetting, words[1])));
+  if (routing.sends_value()) return {KeyPlace::Kind::kSends, slot};
+  return {routing.split != nullptr ? KeyPlace::Kind::kSplit : KeyPlace::Kind::kCrossed, slot};
 }
 
 bool SplitsTransactions(const Topology* topology) {
@@ -77,7 +50,7 @@ void QueueSlots::Add(const Command& command, Args words, KeyPlace place) {
   const CommandSpec& spec = *command.spec;
   const bool publishes = (spec.flags & kPubsub) != 0;  // see EventRelay::Publish
   if (place.kind == kHome || publishes) return;
-  if ((spec.flags & kHasCursor) != 0) place.kind = kAll;
+  if (spec.routing.has_cursor()) place.kind = kAll;
   if (place.kind == kSlot) return AddSlot(place.slot);
   if (place.kind == kSplit) {
     std::vector<size_t> keys;

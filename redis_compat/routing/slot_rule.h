@@ -39,7 +39,7 @@ struct KeyPlace {
     kSlot,     // all keys are in `slot`
     kHome,     // it has no key, and any shard can answer it
     kSplit,    // its keys are in several slots, and it can be split
-    kSends,    // it sends a value from `slot` to another: see kSendsValue
+    kSends,    // it sends a value from `slot` to another: see Routing::Scope::kFirstKey
     kAll,      // all shards answer it together
     kCrossed,  // its keys are in several slots, and it cannot be split
   };
@@ -59,9 +59,8 @@ struct KeyPlace {
 ///   first_key  the first key with its position, if it is known. Else its `bytes` are empty
 [[nodiscard]] KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key);
 
-/// Whether the command is about one user whose sessions or history may be in any shard.
-[[nodiscard]] bool IsScattered(const TopologySettings& settings, const CommandSpec& spec,
-                               Args words);
+/// The slot at which a scan continues. 0 if the cursor is invalid.
+[[nodiscard]] uint32_t SlotOfCursor(std::string_view cursor);
 
 /// Whether the shards execute their parts of a transaction: CLUSTER SET MULTI SPLIT has said so,
 /// and each node would take a part. `topology` may be nullptr.

@@ -100,8 +100,8 @@ Tracker* Tracking::OwnerOf(const ClientState& client) {
 // Commands
 
 bool Tracking::ReadsKeys(const CommandSpec& spec) {
-  return (spec.flags & (kReadonly | kSessionKeys | kRunsScripts | kAsksAllShards)) == kReadonly &&
-         !IsOfNamespaces(spec);
+  return (spec.flags & (kReadonly | kSessionKeys | kRunsScripts)) == kReadonly &&
+         !spec.routing.asks_all() && !IsOfNamespaces(spec);
 }
 
 void Tracking::NoteRead(const ClientState& client, const CommandSpec& spec, Args args,
@@ -125,7 +125,8 @@ void Tracking::NoteRead(const ClientState& client, const CommandSpec& spec, Args
 void Tracking::NoteForwarded(const ClientState& client, const CommandSpec& spec) {
   using enum Tracker::Request;
   Tracker& tracker = *TrackerOf(client);
-  tracker.last_forwarded = (spec.flags & (kBlocking | kAwaitsWrites)) != 0 ? kWait : kOther;
+  tracker.last_forwarded =
+      (spec.flags & kBlocking) != 0 || spec.routing.awaits_writes ? kWait : kOther;
   const bool may_read = ReadsKeys(spec) || (spec.flags & (kRunsScripts | kRunsQueue)) != 0;
   if (may_read && tracker.tracks_reads()) {
     tracker.last_forwarded = kTrackedRead;

@@ -12,7 +12,7 @@ import sizes
 STATE = ["store/keyspace", "store/collections", "store/sessions", "store/table", "store/op"]
 # What every family of commands uses.
 COMMANDS = ["redis_compat/modules", "redis_compat/acl", "redis_compat/command",
-            "redis_compat/routing", "redis_compat/dispatch/executor.h",
+            "redis_compat/routing", "redis_compat/resp", "redis_compat/dispatch/executor.h",
             "store/cluster/topology/features.h"]
 # Who may include whom. A folder may always include itself and store/base. An entry with a name at
 # its end allows that one file. docs/architecture.md has a picture of this.
@@ -71,7 +71,7 @@ MAY_INCLUDE = {
                              "store/replication/replication_status.h",
                              "store/cluster/topology/topology.h", "store/env/network.h"],
     "redis_compat/routing": ["redis_compat/command", "redis_compat/resp", "store/cluster/topology",
-                             "store/cluster/logins/session_transits.h"],
+                             "store/table/table.h"],
     "redis_compat/tracking": [*STATE, "redis_compat/acl", "redis_compat/command",
                               "redis_compat/resp", "store/shard/shard.h",
                               "store/cluster/topology/topology.h", "redis_compat/routing"],
@@ -129,7 +129,7 @@ MAY_INCLUDE = {
                                 "redis_compat/config", "redis_compat/dispatch", "redis_compat/resp",
                                 "store/cluster/ring", "store/cluster/rows",
                                 "store/cluster/slots/slot_plan.h",
-                                "store/cluster/logins/session_transits.h", "store/hyperloglog",
+                                "store/cluster/logins/session_transits.h",
                                 "store/cluster/topology", "store/shard/shard.h", "store/env",
                                 "redis_compat/routing"],
     "redis_compat/jobs": ["redis_compat/resp",

@@ -239,12 +239,14 @@ constexpr CommandSpec kClusterSubcommands[] = {
     Row("setslot", -4, kChange, "3.0.0", "Sets the migration state of a slot.",
         "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>",
         InCluster<Unneeded<kSlotsInstead>>),
-    Row("shards", 2, kStale | kShowsSlots, "7.0.0", "Lists the shards and their slots.", "",
-        InCluster<ClusterShards>, kTipVaries),
+    Row("shards", 2, kStale, "7.0.0", "Lists the shards and their slots.", "",
+        InCluster<ClusterShards>, kTipVaries)
+        .With(Routing{.shows_topology = true}),
     Row("slaves", 3, kAdmin | kStale, "3.0.0", "Lists the replicas of a node.", "node-id",
         InCluster<ClusterReplicas>, kTipVaries),
-    Row("slots", 2, kStale | kShowsSlots, "3.0.0", "Lists which nodes have which slots.", "",
-        InCluster<ClusterSlots>, kTipVaries),
+    Row("slots", 2, kStale, "3.0.0", "Lists which nodes have which slots.", "",
+        InCluster<ClusterSlots>, kTipVaries)
+        .With(Routing{.shows_topology = true}),
     Row("status", 2, kLoading | kStale, "7.0.0",
         "Returns the state of the cluster in JSON, with warnings.", "", InCluster<ClusterStatus>),
     Row("transits", 5, kStale | kNoScript | kNoMulti | kSkipMonitor, "7.0.0",

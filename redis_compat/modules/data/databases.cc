@@ -52,11 +52,14 @@ Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
   return is_complete ? reply.Ok() : ReplyEnded(0, false, reply);
 }
 
+constexpr Routing kFlushAllRouting{.scope = Routing::Scope::kAllShards,
+                                   .on_transit = Routing::OnTransit::kUntilTimeout};
+
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kDatabases[] = {
     {"dbsize",
      1,
-     kReadonly | kFast | kAsksAllShards,
+     kReadonly | kFast,
      {},
      "keyspace",
      "server",
@@ -64,10 +67,11 @@ constexpr CommandSpec kDatabases[] = {
      "Counts the keys of the database",
      "",
      DbSize,
-     "request_policy:all_shards response_policy:agg_sum"},
+     "request_policy:all_shards response_policy:agg_sum",
+     kToAllShards},
     {"flushall",
      -1,
-     kWrite | kAsksAllShards | kCountsSessions,
+     kWrite,
      {},
      "keyspace dangerous",
      "server",
@@ -75,10 +79,11 @@ constexpr CommandSpec kDatabases[] = {
      "Deletes every key of every database, and ends every session",
      "[ASYNC | SYNC]",
      FlushAll,
-     kTipAllShards},
+     kTipAllShards,
+     kFlushAllRouting},
     {"flushdb",
      -1,
-     kWrite | kAsksAllShards,
+     kWrite,
      {},
      "keyspace dangerous",
      "server",
@@ -86,7 +91,8 @@ constexpr CommandSpec kDatabases[] = {
      "Deletes every key of the database",
      "[ASYNC | SYNC]",
      FlushDb,
-     kTipAllShards},
+     kTipAllShards,
+     kToAllShards},
     {"swapdb",
      3,
      kWrite | kFast,

@@ -6,6 +6,10 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/resp/reply_reader.h"
+#include "redis_compat/routing/merge.h"
+#include "redis_compat/routing/split.h"
+#include "store/base/hash.h"
 #include "store/base/number.h"
 #include "store/hyperloglog/hyperloglog.h"
 #include "store/operations/data/string.h"
@@ -84,6 +88,35 @@ Result<void> PfCount(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(count);
 }
 
+/// The counts of several slots cannot be added up, so the forwarding node reads each value.
+std::vector<CommandPart> OneGetPerKey(const CommandSpec& /*spec*/, Args args) {
+  std::vector<CommandPart> parts;
+  for (const std::string_view key : args.From(1)) parts.push_back({SlotOf(key), {"GET", key}, {}});
+  return parts;
+}
+
+/// The first key that fails decides the error, as on a standalone server.
+std::string CountUnion(const ShardReplies& replies) {
+  HyperLogLog::Registers registers{};
+  const auto merge = [&registers](std::string_view bytes) -> Result<void> {
+    TRY(const HyperLogLog hll, HyperLogLog::Parse(bytes));
+    hll.MergeInto(registers);
+    return hll.CheckRuns();
+  };
+  for (const ShardReply& reply : replies.all) {
+    if (reply.failed()) return std::string(reply.bytes);
+    if (IsNilReply(reply.bytes)) continue;
+    if (const Result<void> done = merge(FirstToken(reply.bytes).text); !done)
+      return "-" + done.error().message + "\r\n";
+  }
+  return fmt::format(":{}\r\n", HyperLogLog::Estimate(registers));
+}
+
+constexpr Routing kPfCountRouting{
+    .split = OneGetPerKey, .merge = CountUnion, .merge_failed = [](const ShardReplies& replies) {
+      return std::optional(CountUnion(replies));
+    }};
+
 /// PFMERGE destkey [sourcekey ...] -> OK.
 Result<void> PfMerge(CommandContext& ctx, Args args, Reply& reply) {
   HyperLogLog::Registers registers{};
@@ -151,9 +184,9 @@ constexpr uint64_t kWritesHll = kWrite | kDenyOom | kCopiesValues;
 constexpr CommandSpec kHyperLogLogs[] = {
     {"pfadd", -2, kWritesHll | kFast, kFirstKey.As("RW insert"), "hyperloglog", "hyperloglog",
      "2.8.9", "Adds elements to a HyperLogLog", "key [element [element ...]]", PfAdd},
-    {"pfcount", -2, kReadonly | kSplitsKeys, KeyRange{1, -1, 1, "RW access"}, "hyperloglog",
-     "hyperloglog", "2.8.9", "Estimates the number of distinct elements in HyperLogLogs",
-     "key [key ...]", PfCount, "", ReplyMerge::kCardinality},
+    {"pfcount", -2, kReadonly, KeyRange{1, -1, 1, "RW access"}, "hyperloglog", "hyperloglog",
+     "2.8.9", "Estimates the number of distinct elements in HyperLogLogs", "key [key ...]", PfCount,
+     "", kPfCountRouting},
     {"pfdebug", 3, kWritesHll | kAdmin, KeyRange{2, 2, 1, "RW access"}, "hyperloglog",
      "hyperloglog", "2.8.9", "Shows or changes the encoding of a HyperLogLog", "subcommand key",
      PfDebug},

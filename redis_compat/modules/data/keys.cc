@@ -9,6 +9,7 @@
 #include "redis_compat/modules/data/listed_keys.h"
 #include "redis_compat/modules/data/scan_options.h"
 #include "redis_compat/modules/data/send_value.h"
+#include "redis_compat/routing/split.h"
 #include "store/collections/value_types.h"
 #include "store/operations/data/distinct.h"
 #include "store/operations/data/key.h"
@@ -201,7 +202,7 @@ constexpr std::string_view kTipSum = "request_policy:multi_shard response_policy
 constexpr CommandSpec kKeys[] = {
     {.name = "copy",
      .arity = -3,
-     .flags = kWrite | kDenyOom | kCopiesValues | kToOtherShards,
+     .flags = kWrite | kDenyOom | kCopiesValues,
      .keys = kFirstTwoKeys.As("RO access", "OW update"),
      .categories = "keyspace",
      .group = "generic",
@@ -209,11 +210,12 @@ constexpr CommandSpec kKeys[] = {
      .summary = "Copies a value, with its expiry, to another key",
      .syntax = "source destination [DB destination-db] [REPLACE]",
      .handler = Copy,
+     .routing = kSendsValue,
      .possible_ops = PossibleCopy},
-    {"del", -2, kWrite | kSplitsKeys, kAllKeys.As("RM delete"), "keyspace", "generic", "1.0.0",
-     "Deletes keys", "key [key ...]", Del, kTipSum},
-    {"exists", -2, kReadonly | kFast | kSplitsKeys, kAllKeys.As("RO"), "keyspace", "generic",
-     "1.0.0", "Returns how many of the keys exist", "key [key ...]", Exists, kTipSum},
+    {"del", -2, kWrite, kAllKeys.As("RM delete"), "keyspace", "generic", "1.0.0", "Deletes keys",
+     "key [key ...]", Del, kTipSum, kSplitByKeys},
+    {"exists", -2, kReadonly | kFast, kAllKeys.As("RO"), "keyspace", "generic", "1.0.0",
+     "Returns how many of the keys exist", "key [key ...]", Exists, kTipSum, kSplitByKeys},
     {.name = "move",
      .arity = 3,
      .flags = kWrite | kFast,
@@ -227,7 +229,7 @@ constexpr CommandSpec kKeys[] = {
      .possible_ops = PossibleMove},
     {"randomkey",
      1,
-     kReadonly | kAsksAllShards,
+     kReadonly,
      {},
      "keyspace",
      "generic",
@@ -235,10 +237,11 @@ constexpr CommandSpec kKeys[] = {
      "Returns a random key",
      "",
      RandomKey,
-     "request_policy:all_shards nondeterministic_output"},
+     "request_policy:all_shards nondeterministic_output",
+     kToAllShards},
     {.name = "rename",
      .arity = 3,
-     .flags = kWrite | kMayGrow | kToOtherShards,
+     .flags = kWrite | kMayGrow,
      .keys = kFirstTwoKeys.As("RW access delete", "OW update"),
      .categories = "keyspace",
      .group = "generic",
@@ -246,10 +249,11 @@ constexpr CommandSpec kKeys[] = {
      .summary = "Renames a key, and replaces a key that has the new name",
      .syntax = "key newkey",
      .handler = Rename,
+     .routing = kSendsValue,
      .possible_ops = PossibleRename},
     {.name = "renamenx",
      .arity = 3,
-     .flags = kWrite | kFast | kMayGrow | kToOtherShards,
+     .flags = kWrite | kFast | kMayGrow,
      .keys = kFirstTwoKeys.As("RW access delete", "OW insert"),
      .categories = "keyspace",
      .group = "generic",
@@ -257,15 +261,16 @@ constexpr CommandSpec kKeys[] = {
      .summary = "Renames a key, if no key has the new name",
      .syntax = "key newkey",
      .handler = RenameNx,
+     .routing = kSendsValue,
      .possible_ops = PossibleRename},
-    {"touch", -2, kReadonly | kFast | kSplitsKeys, kAllKeys.As("RO"), "keyspace", "generic",
-     "3.2.1", "Returns how many of the keys exist, and marks them as used", "key [key ...]", Touch,
-     kTipSum},
+    {"touch", -2, kReadonly | kFast, kAllKeys.As("RO"), "keyspace", "generic", "3.2.1",
+     "Returns how many of the keys exist, and marks them as used", "key [key ...]", Touch, kTipSum,
+     kSplitByKeys},
     {"type", 2, kReadonly | kFast, kFirstKey.As("RO"), "keyspace", "generic", "1.0.0",
      "Returns the type of a value", "key", Type},
-    {"unlink", -2, kWrite | kFast | kSplitsKeys, kAllKeys.As("RM delete"), "keyspace", "generic",
-     "4.0.0", "Deletes keys; their memory is freed in the background", "key [key ...]", Del,
-     kTipSum},
+    {"unlink", -2, kWrite | kFast, kAllKeys.As("RM delete"), "keyspace", "generic", "4.0.0",
+     "Deletes keys; their memory is freed in the background", "key [key ...]", Del, kTipSum,
+     kSplitByKeys},
 };
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/listed_keys.h"
 #include "redis_compat/modules/data/scan_options.h"
+#include "redis_compat/routing/slot_rule.h"
 #include "store/collections/value_types.h"
 #include "store/operations/data/key.h"
 
@@ -76,11 +77,15 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
   return {};
 }
 
+constexpr Routing kScanRouting{.scope = Routing::Scope::kCursor, .locate = [](Args args) {
+                                 return std::optional(args.size() > 1 ? SlotOfCursor(args[1]) : 0);
+                               }};
+
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kScan[] = {
     {"keys",
      2,
-     kReadonly | kAsksAllShards,
+     kReadonly,
      {},
      "keyspace dangerous",
      "generic",
@@ -88,10 +93,11 @@ constexpr CommandSpec kScan[] = {
      "Lists all keys that match a pattern",
      "pattern",
      Keys,
-     "request_policy:all_shards nondeterministic_output_order"},
+     "request_policy:all_shards nondeterministic_output_order",
+     kToAllShards},
     {"scan",
      -2,
-     kReadonly | kHasCursor | kCursorFirst,
+     kReadonly,
      {},
      "keyspace",
      "generic",
@@ -99,7 +105,8 @@ constexpr CommandSpec kScan[] = {
      "Incrementally returns the keys",
      "cursor [MATCH pattern] [COUNT count] [TYPE type]",
      Scan,
-     "nondeterministic_output request_policy:special"},
+     "nondeterministic_output request_policy:special",
+     kScanRouting},
 };
 
 }  // namespace

@@ -9,8 +9,11 @@
 
 namespace cloakroom {
 
-/// The flags of a command that calls SendValue.
-inline constexpr uint64_t kToOtherShards = kSendsValue | kEndsWhereBegun;
+/// The routing of a command that calls SendValue.
+inline constexpr Routing kSendsValue{
+    .scope = Routing::Scope::kFirstKey,
+    .lost_job_error =
+        "UNCERTAIN The primary was lost: the command may or may not have been executed"};
 
 enum class Sent : uint8_t {
   kHere,     // no other shard is concerned: the handler executes the command itself

@@ -8,6 +8,8 @@
 #include "redis_compat/modules/data/set_options.h"
 #include "redis_compat/modules/data/string_limit.h"
 #include "redis_compat/modules/data/sum_errors.h"
+#include "redis_compat/routing/merge.h"
+#include "redis_compat/routing/split.h"
 #include "store/base/number.h"
 #include "store/operations/data/distinct.h"
 #include "store/operations/data/string.h"
@@ -342,7 +344,7 @@ constexpr CommandSpec kStrings[] = {
      "Adds to a floating-point number", "key increment", IncrByFloat},
     {"mget",
      -2,
-     kReadonly | kFast | kSplitsKeys,
+     kReadonly | kFast,
      {1, -1, 1},
      "string",
      "string",
@@ -351,10 +353,10 @@ constexpr CommandSpec kStrings[] = {
      "key [key ...]",
      MGet,
      "request_policy:multi_shard",
-     ReplyMerge::kByKeys},
+     {.split = SplitBySlot, .merge = MergeByKeys}},
     {"mset",
      -3,
-     kStore | kSplitsKeys,
+     kStore,
      {1, -1, 2, "OW update"},
      "string",
      "string",
@@ -362,7 +364,8 @@ constexpr CommandSpec kStrings[] = {
      "Sets several strings",
      "key value [key value ...]",
      MSet,
-     "request_policy:multi_shard response_policy:all_succeeded"},
+     "request_policy:multi_shard response_policy:all_succeeded",
+     kSplitByKeys},
     {"msetnx",
      -3,
      kStore,

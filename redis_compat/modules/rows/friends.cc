@@ -6,6 +6,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/rows/row_command.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_routing.h"
 #include "redis_compat/routing/footprint.h"
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/rows/shard_rows.h"
@@ -173,8 +174,19 @@ RowKey FriendsAtHomeOf(Args args) {
   return FriendListKey(pair.ns, pair.user, FriendState::kFriends);
 }
 
-constexpr uint64_t kReadsFriends = kReadonly | kNeverMoved;
-constexpr uint64_t kWritesFriends = kWrite | kNeverMoved | kDeliversLater;
+constexpr Routing kFriendScanRouting{
+    .scope = Routing::Scope::kCursor,
+    .locate = [](Args args) { return std::optional(kSlotCount + *LocateCursorOption(args)); },
+    .is_never_redirected = WhateverArgs};
+
+/// A write also changes the other user's side of the friendship, which may be in another shard.
+constexpr CommandSpec FriendCommand(std::string_view name, int arity, uint64_t flags,
+                                    std::string_view categories, RowKey (*row_key)(Args),
+                                    std::string_view summary, std::string_view syntax,
+                                    Handler handler) {
+  return RowCommand(name, arity, flags, categories, 2, row_key, summary, syntax, handler)
+      .With(Routing{.is_never_redirected = WhateverArgs, .delivers_later = (flags & kWrite) != 0});
+}
 
 // Writes of one pair have the same home, and those of different pairs are independent.
 constexpr auto kOfPair = FixedFootprint<Footprint::kFriendWrites>;
@@ -182,36 +194,37 @@ constexpr auto kOfLists = FixedFootprint<Footprint::kFriendReads, Footprint::kFr
 constexpr auto kOfAllPairs = FixedFootprint<Footprint::kFriendWrites, Footprint::kFriendWrites>;
 
 constexpr CommandSpec kFriends[] = {
-    RowCommand("friend.add", -4, kWritesFriends | kDenyOom | kFast, "friend", 2, FriendsAtHomeOf,
-               "Creates a friendship or a friend request",
-               "ns user other [ASK] [NX] [SINCE unix-time-milliseconds]", FriendAdd)
+    FriendCommand("friend.add", -4, kWrite | kDenyOom | kFast, "friend", FriendsAtHomeOf,
+                  "Creates a friendship or a friend request",
+                  "ns user other [ASK] [NX] [SINCE unix-time-milliseconds]", FriendAdd)
         .With(kOfPair),
-    RowCommand("friend.remove", 4, kWritesFriends | kFast, "friend", 2, FriendsAtHomeOf,
-               "Removes a friendship or a friend request", "ns user other", FriendRemove)
+    FriendCommand("friend.remove", 4, kWrite | kFast, "friend", FriendsAtHomeOf,
+                  "Removes a friendship or a friend request", "ns user other", FriendRemove)
         .With(kOfPair),
-    RowCommand("friend.check", -4, kReadsFriends | kFast, "friend", 2, FriendsOf,
-               "Returns the friendship state between a user and other users",
-               "ns user other [other ...]", FriendCheck)
+    FriendCommand("friend.check", -4, kReadonly | kFast, "friend", FriendsOf,
+                  "Returns the friendship state between a user and other users",
+                  "ns user other [other ...]", FriendCheck)
         .With(kOfLists),
-    RowCommand("friend.list", -3, kReadsFriends, "friend", 2, FriendsOf,
-               "Lists a user's friends or requests, newest first",
-               "ns user [STATE <FRIENDS | SENT | RECEIVED>] [CURSOR cursor] [COUNT count]",
-               FriendList)
+    FriendCommand("friend.list", -3, kReadonly, "friend", FriendsOf,
+                  "Lists a user's friends or requests, newest first",
+                  "ns user [STATE <FRIENDS | SENT | RECEIVED>] [CURSOR cursor] [COUNT count]",
+                  FriendList)
         .With(kOfLists),
-    RowCommand("friend.count", 3, kReadsFriends | kFast, "friend", 2, FriendsOf,
-               "Counts a user's friends and requests", "ns user", FriendCount)
+    FriendCommand("friend.count", 3, kReadonly | kFast, "friend", FriendsOf,
+                  "Counts a user's friends and requests", "ns user", FriendCount)
         .With(kOfLists),
-    RowCommand("friend.clear", 3, kWritesFriends, "friend", 2, FriendsOf,
-               "Removes up to 1000 friendships and requests of a user, and returns how many remain",
-               "ns user", FriendClear)
+    FriendCommand(
+        "friend.clear", 3, kWrite, "friend", FriendsOf,
+        "Removes up to 1000 friendships and requests of a user, and returns how many remain",
+        "ns user", FriendClear)
         .With(kOfAllPairs),
-    RowCommand("friend.scan", -2, kReadsFriends | kHasCursor | kFriendSlots, "friend dangerous", 0,
-               nullptr, "Incrementally lists the users who have friends or requests",
+    RowCommand("friend.scan", -2, kReadonly, "friend dangerous", 0, nullptr,
+               "Incrementally lists the users who have friends or requests",
                "ns [CURSOR cursor] [COUNT count]", FriendScan)
+        .With(kFriendScanRouting)
         .With(kOfLists),
-    RowCommand("friend.repair", 4, kWritesFriends | kMayGrow, "friend dangerous", 2,
-               FriendsAtHomeOf, "Repairs a friendship whose two sides differ", "ns user other",
-               FriendRepair)
+    FriendCommand("friend.repair", 4, kWrite | kMayGrow, "friend dangerous", FriendsAtHomeOf,
+                  "Repairs a friendship whose two sides differ", "ns user other", FriendRepair)
         .With(kOfPair),
 };
 

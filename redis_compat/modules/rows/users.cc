@@ -11,6 +11,7 @@
 #include "redis_compat/modules/rows/row_command.h"
 #include "redis_compat/modules/rows/user_filter.h"
 #include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_routing.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "redis_compat/routing/footprint.h"
 #include "store/cluster/rows/shard_rows.h"
@@ -368,20 +369,20 @@ constexpr CommandSpec WithSecrets(CommandSpec spec,
   return spec;
 }
 
-constexpr CommandSpec UserDeleteCommand() {
-  CommandSpec spec = RowCommand(
-      "user.delete", 3, kWrite | kFast | kOfUserAnywhere | kOfHistory, "user", 2, UserOf,
-      "Deletes a user record, and ends all of the user's sessions", "ns user-id", UserDelete);
-  spec.merge = ReplyMerge::kSumOfAttempts;
-  return spec.With(FixedFootprint<Footprint::kLists, kAnyValue>);
-}
+constexpr Routing kUserLookupRouting{.is_never_redirected = WhateverArgs, .asks_other_shard = true};
+constexpr Routing kUserScanRouting{.scope = Routing::Scope::kCursor,
+                                   .locate = LocateCursorOption,
+                                   .is_never_redirected = WhateverArgs};
+constexpr Routing kUserDeleteRouting{.is_scattered = HistoryIsScattered,
+                                     .on_transit = Routing::OnTransit::kUntilTimeout,
+                                     .sums_attempts = true};
 
 constexpr CommandSpec UserCountCommand() {
-  CommandSpec spec =
-      RowCommand("user.count", 2, kReadonly | kFast | kAsksAllShards | kNeverMoved | kShowsKey,
-                 "user", 0, nullptr, "Counts the users of a namespace", "ns", UserCount);
+  CommandSpec spec = RowCommand("user.count", 2, kReadonly | kFast | kShowsKey, "user", 0, nullptr,
+                                "Counts the users of a namespace", "ns", UserCount);
   spec.since = "0.3.0";
-  return spec;
+  return spec.With(
+      Routing{.scope = Routing::Scope::kAllShards, .is_never_redirected = WhateverArgs});
 }
 
 constexpr CommandSpec kUsers[] = {
@@ -391,32 +392,38 @@ constexpr CommandSpec kUsers[] = {
                     .With(UserCreateFootprint)),
     RowCommand("user.get", -3, kReadonly | kFast, "user", 2, UserOf, "Reads a user record",
                "ns user-id [FIELDS n field [field ...]]", UserGet),
-    WithSecrets(RowCommand("user.find", -4, kReadonly | kFast | kNeverMoved | kAsksHome, "user", 3,
-                           IndexEntryOf, "Finds a user record by a unique field, such as email",
+    WithSecrets(RowCommand("user.find", -4, kReadonly | kFast, "user", 3, IndexEntryOf,
+                           "Finds a user record by a unique field, such as email",
                            "ns field value [FIELDS n field [field ...]]", UserFind)
+                    .With(kUserLookupRouting)
                     .With(UserLookupFootprint),
                 RedactUser<3, 4>),
-    WithSecrets(
-        RowCommand("user.id", 4, kReadonly | kFast | kNeverMoved | kAsksHome, "user", 3,
-                   IndexEntryOf, "Finds a user by a unique field, without returning any fields",
-                   "ns field value", UserIdOf)
-            .With(UserLookupFootprint),
-        RedactUser<3, 4>),
+    WithSecrets(RowCommand("user.id", 4, kReadonly | kFast, "user", 3, IndexEntryOf,
+                           "Finds a user by a unique field, without returning any fields",
+                           "ns field value", UserIdOf)
+                    .With(kUserLookupRouting)
+                    .With(UserLookupFootprint),
+                RedactUser<3, 4>),
     WithSecrets(RowCommand("user.set", -3, kWrite | kMayGrow | kFast, "user", 2, UserOf,
                            "Sets and deletes fields of a user record",
                            "ns user-id [IFVER version] [DEL n field [field ...]] "
                            "[FIELDS n field value [field value ...]]",
                            UserSet)
                     .With(UserSetFootprint)),
-    UserDeleteCommand(),
+    RowCommand("user.delete", 3, kWrite | kFast, "user", 2, UserOf,
+               "Deletes a user record, and ends all of the user's sessions", "ns user-id",
+               UserDelete)
+        .With(kUserDeleteRouting)
+        .With(FixedFootprint<Footprint::kLists, kAnyValue>),
     UserCountCommand(),
     WithSecrets(
         RowCommand(
-            "user.scan", -2, kReadonly | kHasCursor | kNeverMoved, "user dangerous", 0, nullptr,
+            "user.scan", -2, kReadonly, "user dangerous", 0, nullptr,
             "Incrementally lists or searches the users of a namespace",
             "ns [CURSOR cursor] [COUNT count] [MATCH field pattern [MATCH field pattern ...]] "
             "[NOCASE] [WITHSCANNED] [FIELDS n field [field ...]]",
-            UserScan),
+            UserScan)
+            .With(kUserScanRouting),
         RedactUser<2, 2>),
     RowCommand("user.repair", 3, kWrite | kMayGrow, "user dangerous", 2, UserOf,
                "Rebuilds the index entries for a user's unique fields", "ns user-id", UserRepair)

@@ -150,8 +150,7 @@ Result<void> PubSubHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 constexpr KeyRange kAllWords{1, -1, 1, "not_key"};
 constexpr uint64_t kPubsubAnytime = kPubsub | kLoading | kStale;
 constexpr uint64_t kSubscriber = kPubsubAnytime | kNoScript | kForSubscribers;
-constexpr uint64_t kPublisher =
-    kPubsubAnytime | kFast | kMayReplicate | kAsksAllShards | kNamesChannel;
+constexpr uint64_t kPublisher = kPubsubAnytime | kFast | kMayReplicate | kNamesChannel;
 
 constexpr CommandSpec PubsubRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
                                 std::string_view since, std::string_view summary,
@@ -201,10 +200,12 @@ constexpr CommandSpec kPubSubCommands[] = {
               "Unsubscribes from shard channels", "[shardchannel [shardchannel ...]]",
               SUnsubscribe),
     PubsubRow("publish", 3, kPublisher, kNoKeys, "2.0.0",
-              "Sends a message to the subscribers of a channel", "channel message", Publish),
+              "Sends a message to the subscribers of a channel", "channel message", Publish)
+        .With(kToAllShards),
     PubsubRow("spublish", 3, kPublisher, {1, 1, 1, "not_key"}, "7.0.0",
               "Sends a message to the subscribers of a shard channel", "shardchannel message",
-              SPublish),
+              SPublish)
+        .With(kToAllShards),
     ContainerRow("pubsub", "pubsub", "2.8.0", "Lists channels and counts subscribers",
                  kPubsubCommands),
 };

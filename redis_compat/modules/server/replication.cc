@@ -8,6 +8,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/routing/merge.h"
 #include "store/base/text/host_name.h"
 
 namespace cloakroom {
@@ -252,6 +253,8 @@ Result<void> Replicate(CommandContext& ctx, Args args, Reply& /*reply*/) {
 }
 
 constexpr uint64_t kReplicationAdmin = kAdmin | kNoScript;
+constexpr Routing kWaitRouting{
+    .scope = Routing::Scope::kAllShards, .merge = MergeLeast, .awaits_writes = true};
 constexpr std::string_view kTipLeast = "request_policy:all_shards response_policy:agg_min";
 
 }  // namespace
@@ -301,7 +304,7 @@ void RegisterReplication(Registry& registry) {
        AnswerRole},
       {"wait",
        3,
-       kNoScript | kPrimaryOnly | kAsksAllShards | kAwaitsWrites,
+       kNoScript | kPrimaryOnly,
        {},
        "slow connection",
        "generic",
@@ -310,10 +313,10 @@ void RegisterReplication(Registry& registry) {
        "numreplicas timeout",
        WaitForReplicas,
        kTipLeast,
-       ReplyMerge::kLeast},
+       kWaitRouting},
       {"waitaof",
        4,
-       kNoScript | kPrimaryOnly | kAsksAllShards | kAwaitsWrites,
+       kNoScript | kPrimaryOnly,
        {},
        "slow connection",
        "generic",
@@ -322,7 +325,7 @@ void RegisterReplication(Registry& registry) {
        "numlocal numreplicas timeout",
        WaitAof,
        kTipLeast,
-       ReplyMerge::kEachLeast},
+       kWaitRouting},
       {"replicate",
        2,
        kReplicationAdmin | kNoMulti | kAboveMaxClients,

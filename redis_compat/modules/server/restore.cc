@@ -128,6 +128,13 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
 
 void RedactRestore(std::span<std::string> words) { words.back() = kRedacted; }
 
+/// Argument 1 is a key slot or a friend slot.
+std::optional<uint32_t> LocateRestoredSlot(Args args) {
+  int64_t slot = 0;
+  if (args.size() < 2 || !ParseInteger(args[1], slot)) return std::nullopt;
+  return static_cast<uint32_t>(slot) % kAllSlotCount;
+}
+
 }  // namespace
 
 void RegisterRestore(Registry& registry) {
@@ -135,7 +142,7 @@ void RegisterRestore(Registry& registry) {
   static const CommandSpec kRestore[] = {
       {.name = "backup.restore",
        .arity = 3,
-       .flags = kAdmin | kNoScript | kNoMulti | kMayReplicate | kNeverMoved | kRestoresBackup,
+       .flags = kAdmin | kNoScript | kNoMulti | kMayReplicate | kRestoresBackup,
        .keys = kNoKeys,
        .categories = "",
        .group = "server",
@@ -143,6 +150,7 @@ void RegisterRestore(Registry& registry) {
        .summary = "Applies a step of `cloakroom-cli backup restore` to the shard of a slot",
        .syntax = "slot request",
        .handler = BackupRestore,
+       .routing = {.locate = LocateRestoredSlot, .is_never_redirected = WhateverArgs},
        .redact = RedactRestore}};
   registry.Add(kRestore);
 }

@@ -16,6 +16,7 @@
 #include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/await_scripts.h"
+#include "redis_compat/routing/merge.h"
 #include "redis_compat/script/script_engine.h"
 #include "redis_compat/script/sha1_text.h"
 
@@ -174,10 +175,16 @@ Result<void> ScriptHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
                     {"LOAD <script>", "Caches a script for EVALSHA without running it."}});
 }
 
+/// SCRIPT KILL succeeds only in the shard that runs the script.
+std::optional<std::string> AnyKilled(const ShardReplies& replies) {
+  for (const ShardReply& reply : replies.all)
+    if (!reply.failed()) return std::string(reply.bytes);
+  return std::nullopt;
+}
+
 constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint64_t flags,
                                 std::string_view summary, std::string_view syntax, Handler handler,
-                                std::string_view tips = {},
-                                ReplyMerge merge = ReplyMerge::kByType) {
+                                std::string_view tips = {}, const Routing& routing = {}) {
   return {.name = name,
           .arity = arity,
           .flags = flags,
@@ -189,22 +196,24 @@ constexpr CommandSpec ScriptRow(std::string_view name, int arity, uint64_t flags
           .syntax = syntax,
           .handler = handler,
           .tips = tips,
-          .merge = merge};
+          .routing = routing};
 }
 
 constexpr CommandSpec kScript[] = {
-    ScriptRow("load", 3, kNoScript | kStale | kPrimaryOnly | kAsksAllShards,
-              "Caches a script for EVALSHA", "script", ScriptLoad, kTipAllNodes),
+    ScriptRow("load", 3, kNoScript | kStale | kPrimaryOnly, "Caches a script for EVALSHA", "script",
+              ScriptLoad, kTipAllNodes, kToAllShards),
     ScriptRow("debug", 3, kNoScript, "Accepts only NO, because there is no debugger",
               "<YES | SYNC | NO>", ScriptDebug),
-    ScriptRow("exists", -3, kNoScript | kPrimaryOnly | kAsksAllShards,
-              "Checks which scripts are cached", "sha1 [sha1 ...]", ScriptExists,
-              "request_policy:all_shards response_policy:agg_logical_and", ReplyMerge::kEachLeast),
-    ScriptRow("flush", -2, kNoScript | kPrimaryOnly | kAsksAllShards, "Empties the script cache",
-              "[ASYNC | SYNC]", ScriptFlush, kTipAllNodes),
-    ScriptRow("kill", 2, kNoScript | kAllowBusy | kPrimaryOnly | kAsksAllShards,
+    ScriptRow("exists", -3, kNoScript | kPrimaryOnly, "Checks which scripts are cached",
+              "sha1 [sha1 ...]", ScriptExists,
+              "request_policy:all_shards response_policy:agg_logical_and",
+              {.scope = Routing::Scope::kAllShards, .merge = MergeLeast}),
+    ScriptRow("flush", -2, kNoScript | kPrimaryOnly, "Empties the script cache", "[ASYNC | SYNC]",
+              ScriptFlush, kTipAllNodes, kToAllShards),
+    ScriptRow("kill", 2, kNoScript | kAllowBusy | kPrimaryOnly,
               "Stops a slow script that has changed nothing", "", ScriptKill,
-              "request_policy:all_shards response_policy:one_succeeded", ReplyMerge::kAnySuccess),
+              "request_policy:all_shards response_policy:one_succeeded",
+              {.scope = Routing::Scope::kAllShards, .merge_failed = AnyKilled}),
     ScriptRow("help", 2, kLoading | kStale, "Lists the subcommands", "", ScriptHelp),
 };
 

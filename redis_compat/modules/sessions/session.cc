@@ -6,6 +6,7 @@
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/sessions/session_args.h"
 #include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_routing.h"
 #include "store/operations/sessions/token.h"
 #include "store/sessions/session_space.h"
 
@@ -39,7 +40,7 @@ constexpr KeyRange kSecond = {2, 2, 1};
 
 constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
                                  std::string_view summary, std::string_view syntax, Handler handler,
-                                 ReplyMerge merge = ReplyMerge::kByType) {
+                                 const Routing& routing = {}) {
   CommandSpec row{};
   row.name = name;
   row.arity = arity;
@@ -51,18 +52,21 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flag
   row.summary = summary;
   row.syntax = syntax;
   row.handler = handler;
-  row.merge = merge;
+  row.routing = routing;
   row.redact = RedactSession;
-  if (keys.first != 0) row.flags |= kSessionKeys | kNeverMoved;
-  if ((flags & (kOfUserAnywhere | kHasCursor)) != 0)
-    row.footprint = FixedFootprint<Footprint::kLists>;
+  if (keys.first != 0) {
+    row.flags |= kSessionKeys;
+    row.routing.is_never_redirected = WhateverArgs;
+  }
+  if (routing.may_scatter()) row.footprint = FixedFootprint<Footprint::kLists>;
   return row;
 }
 
 /// A row whose first key is a token.
 constexpr CommandSpec TokenRow(std::string_view name, int arity, uint64_t flags, KeyRange keys,
-                               std::string_view summary, std::string_view syntax, Handler handler) {
-  CommandSpec row = SessionRow(name, arity, flags, keys, summary, syntax, handler);
+                               std::string_view summary, std::string_view syntax, Handler handler,
+                               const Routing& routing = {}) {
+  CommandSpec row = SessionRow(name, arity, flags, keys, summary, syntax, handler, routing);
   row.token_key = KeyOfToken;
   return row.With(SessionReadFootprint);
 }
@@ -74,10 +78,9 @@ bool FindDestroyed(Args args, std::vector<size_t>& keys) {
 }
 
 constexpr CommandSpec DestroyRow() {
-  CommandSpec row = TokenRow("session.destroy", -2,
-                             kEnd | kUserSessions | kMovableKeys | kSplitsKeys | kEndsWhereBegun,
-                             kTokens, "Logs out: ends the sessions of these tokens",
-                             "token [token ...] [FOLLOW] [NS ns]", SessionDestroy);
+  CommandSpec row = TokenRow("session.destroy", -2, kEnd | kUserSessions | kMovableKeys, kTokens,
+                             "Logs out: ends the sessions of these tokens",
+                             "token [token ...] [FOLLOW] [NS ns]", SessionDestroy, kDestroyRouting);
   row.find_keys = FindDestroyed;
   // An old id ends its session in whichever slot ROTATE TO has taken it.
   return row.With(FixedFootprint<Footprint::kTokens, Footprint::kSessions>);
@@ -85,12 +88,10 @@ constexpr CommandSpec DestroyRow() {
 
 // Libraries refuse keys of several slots, so COMMAND shows the namespace as the key.
 constexpr CommandSpec CheckRow() {
-  CommandSpec row =
-      SessionRow("session.check", -4,
-                 kReadonly | kSessionKeys | kNeverMoved | kSplitsKeys | kOfUserAnywhere | kShowsKey,
-                 {0, 0, 2}, "Checks whether sessions are still live, by user and handle",
-                 "ns [TOUCH] [PARTIAL] USERS n user handle [user handle ...]", SessionCheck,
-                 ReplyMerge::kByKeys);
+  CommandSpec row = SessionRow("session.check", -4, kReadonly | kSessionKeys | kShowsKey, {0, 0, 2},
+                               "Checks whether sessions are still live, by user and handle",
+                               "ns [TOUCH] [PARTIAL] USERS n user handle [user handle ...]",
+                               SessionCheck, kCheckRouting);
   row.since = "0.3.0";
   row.find_keys = FindCheckedUsers;
   return row;
@@ -149,13 +150,13 @@ constexpr CommandSpec kSession[] = {
              "Resets a session's idle timeout, and returns its TTL in milliseconds",
              "token [IDLE seconds] [FOLLOW] [NS ns]", SessionTouch),
     TokenRow(
-        "session.rotate", -2, kGrow | kEndsSessions | kUserSessions | kEndsWhereBegun, kFirstKey,
+        "session.rotate", -2, kGrow | kEndsSessions | kUserSessions, kFirstKey,
         "Replaces a session's token with a new one",
         "token [TO id] [USER user] [REAUTH] [AUTHAT unix-time-milliseconds] [GRACE milliseconds] "
         "[MAX n <EVICT | REJECT>] [IFVER version] [IDLE seconds] [ABS seconds] "
         "[DEL n field [field ...]] [META n name value [name value ...]] "
         "[FIELDS n field value [field value ...]] [NS ns]",
-        Limited<SessionRotate>)
+        Limited<SessionRotate>, kRotateRouting)
         .With(SessionRotateFootprint),
     DestroyRow(),
     Newer(TokenRow("session.load", -3, kReadonly | kFast, kSecond,
@@ -172,38 +173,34 @@ constexpr CommandSpec kSession[] = {
                    Limited<SessionSave>)
               .With(SessionSaveFootprint),
           "0.4.0"),
-    SessionRow("session.list", -3, kReadonly | kUserSessions | kOfUserAnywhere, kSecond,
+    SessionRow("session.list", -3, kReadonly | kUserSessions, kSecond,
                "Lists a user's sessions, most recently used first, without their tokens",
-               "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList,
-               ReplyMerge::kNewestSessions),
-    Dangerous(SessionRow("session.scan", -2, kReadonly | kHasCursor | kOfUserAnywhere, kNoKeys,
-                         "Incrementally lists the sessions of a namespace",
-                         "ns [CURSOR cursor] [COUNT count] [ALL]", SessionScan,
-                         ReplyMerge::kScannedSessions)),
-    SessionRow("session.revoke", -4, kEnd | kUserSessions | kOfUserAnywhere, kSecond,
+               "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList, kListRouting),
+    Dangerous(SessionRow(
+        "session.scan", -2, kReadonly, kNoKeys, "Incrementally lists the sessions of a namespace",
+        "ns [CURSOR cursor] [COUNT count] [ALL]", SessionScan, kSessionScanRouting)),
+    SessionRow("session.revoke", -4, kEnd | kUserSessions, kSecond,
                "Ends a user's sessions, all or by handle, and counts them",
                "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token | EXCEPTHANDLE handle] "
                "[NOSYNC]",
-               SessionRevoke, ReplyMerge::kSumOfAttempts),
-    Dangerous(SessionRow("session.revokeall", 2,
-                         kEnd | kAsksAllShards | kCountsSessions | kShowsKey, kNoKeys,
+               SessionRevoke, kRevokeRouting),
+    Dangerous(SessionRow("session.revokeall", 2, kEnd | kShowsKey, kNoKeys,
                          "Ends all sessions of a namespace", "ns", Limited<SessionRevokeAll>,
-                         ReplyMerge::kSumOfAttempts)),
-    SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kAsksAllShards | kShowsKey,
-               kNoKeys, "Shows or sets the session policy of a namespace",
-               "ns [SET name value [name value ...]]", SessionPolicyCommand,
-               ReplyMerge::kSamePolicy),
-    SessionRow("session.namespaces", 1, kReadonly | kAsksAllShards, kNoKeys,
+                         kRevokeAllRouting)),
+    SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kShowsKey, kNoKeys,
+               "Shows or sets the session policy of a namespace",
+               "ns [SET name value [name value ...]]", SessionPolicyCommand, kPolicyRouting),
+    SessionRow("session.namespaces", 1, kReadonly, kNoKeys,
                "Lists the namespaces that have sessions, rows or a policy", "", SessionNamespaces,
-               ReplyMerge::kSortedUnion),
-    SessionRow("session.stats", -1, kReadonly | kAsksAllShards | kCountsSessions, kNoKeys,
+               kNamespacesRouting),
+    SessionRow("session.stats", -1, kReadonly, kNoKeys,
                "Counts the sessions of one namespace, or of all", "[ns]", Limited<SessionStats>,
-               ReplyMerge::kEachSum),
+               kStatsRouting),
     Newer(TokenRow("session.why", -2, kReadonly | kFast, kFirstKey,
                    "Returns the reason why a session ended", "token [NS ns]", SessionWhy)),
-    Newer(SessionRow("session.ended", 3, kReadonly | kOfUserAnywhere | kOfHistory, kSecond,
+    Newer(SessionRow("session.ended", 3, kReadonly, kSecond,
                      "Lists a user's ended sessions, the newest first", "ns user", SessionEnded,
-                     ReplyMerge::kNewestEnded)),
+                     kEndedRouting)),
     CheckRow(),
     Newer(SessionRow("session.help", 1, kAnytime, kNoKeys, "Prints this help", "", SessionHelp)),
 };

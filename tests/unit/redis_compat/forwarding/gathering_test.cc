@@ -13,12 +13,12 @@ namespace cloakroom {
 namespace {
 
 /// How the replies to a command are merged. `name` is its full name.
-ReplyMerge MergeOf(std::string_view name) {
+const Routing& MergeOf(std::string_view name) {
   Registry registry;
   RegisterAllModules(registry);
   const std::string_view words[] = {name.substr(0, name.find('|')),
                                     name.substr(name.find('|') + 1)};
-  return registry.Resolve(Args(words))->spec->merge;
+  return registry.Resolve(Args(words))->spec->routing;
 }
 
 /// The client's reply if the shards give these replies.
@@ -157,11 +157,11 @@ TEST(GatheringTest, ACursorHasAPartForEachShard) {
   EXPECT_EQ(gathering.Reply(), "*2\r\n$12\r\n0:40-7,2:9-1\r\n*2\r\n" + Listed(50) + Listed(45));
   const std::vector<std::string_view> words = {"session.list", "web",         "ana", "COUNT", "5",
                                                "cursor",       "0:40-7,2:9-1"};
-  EXPECT_EQ(Gathering::ListWordsFor(0, Args(words)).back(), "40-7");
-  EXPECT_EQ(Gathering::ListWordsFor(1, Args(words)).back(), "0-0");
-  EXPECT_EQ(Gathering::ListWordsFor(2, Args(words)).back(), "9-1");
+  EXPECT_EQ(MergeOf("session.list").args_for(0, Args(words)).back(), "40-7");
+  EXPECT_EQ(MergeOf("session.list").args_for(1, Args(words)).back(), "0-0");
+  EXPECT_EQ(MergeOf("session.list").args_for(2, Args(words)).back(), "9-1");
   const std::string_view suffixed[] = {"session.list", "web", "ana", "cursor", "0:40-7@f3"};
-  EXPECT_EQ(Gathering::ListWordsFor(1, Args(suffixed)).back(), "0-0@f3");
+  EXPECT_EQ(MergeOf("session.list").args_for(1, Args(suffixed)).back(), "0-0@f3");
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "redis_compat/modules/all_modules.h"
+#include "redis_compat/routing/split.h"
 #include "store/base/hash.h"
 
 namespace cloakroom {
@@ -65,9 +66,9 @@ TEST_F(SlotRouterTest, ACursorBeginsWithItsSlot) {
 
 TEST_F(SlotRouterTest, APartHasTheKeysOfOneSlot) {
   const std::vector<std::string_view> words = {"MSET", "{a}1", "x", "b", "y", "{a}2", "z"};
-  const auto parts = SlotRouter::Split(*registry.Resolve(Args(words))->spec, Args(words));
+  const auto parts = SplitBySlot(*registry.Resolve(Args(words))->spec, Args(words));
   ASSERT_EQ(parts.size(), 2U);
-  for (const SlotRouter::Part& part : parts) {
+  for (const CommandPart& part : parts) {
     const bool is_a = part.slot == SlotOf("a");
     EXPECT_EQ(part.words, is_a ? std::vector<std::string_view>({"MSET", "{a}1", "x", "{a}2", "z"})
                                : std::vector<std::string_view>({"MSET", "b", "y"}));
@@ -78,7 +79,7 @@ TEST_F(SlotRouterTest, APartHasTheKeysOfOneSlot) {
 TEST_F(SlotRouterTest, WordsBehindTheKeysConcernAllParts) {
   const std::vector<std::string_view> words = {"SESSION.DESTROY", "token-1", "token-2", "NS",
                                                "web"};
-  for (const auto& part : SlotRouter::Split(*registry.Resolve(Args(words))->spec, Args(words))) {
+  for (const auto& part : SplitBySlot(*registry.Resolve(Args(words))->spec, Args(words))) {
     ASSERT_EQ(part.words.size(), 4U);
     EXPECT_EQ(part.words[3], "web");
   }

@@ -75,7 +75,7 @@ class SplitTransactionTest : public testing::Test {
   }
 
   void Answer(const std::vector<std::optional<std::string_view>>& replies) {
-    Gathering gathering(ReplyMerge::kByType, 0, false);
+    Gathering gathering(kToAllShards, 0, false);
     for (const auto& reply : replies) {
       const size_t part = gathering.Expect(0);
       if (reply)

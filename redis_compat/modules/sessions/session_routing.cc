@@ -1,0 +1,226 @@
+#include "redis_compat/modules/sessions/session_routing.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <set>
+
+#include "redis_compat/command/cluster/cluster_settings.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/resp/reply_reader.h"
+#include "redis_compat/routing/slot_rule.h"
+#include "store/base/format.h"
+#include "store/base/inject_bug.h"
+#include "store/base/number.h"
+#include "store/cluster/topology/features.h"
+
+namespace cloakroom {
+namespace {
+
+using EncodedSessions = std::vector<std::string_view>;
+
+/// The value of `name` in a session's map. Nested maps hold client data, and are not searched.
+ReplyToken PropertyOf(std::string_view session, std::string_view name) {
+  const std::vector<std::string_view> items = EncodedElements(session);
+  for (size_t i = 0; i + 1 < items.size(); i += 2)
+    if (FirstToken(items[i]).text == name) return FirstToken(items[i + 1]);
+  return {};
+}
+
+/// Two shards may report a session that is in transit. The first copy stays.
+void DropRepeatedSessions(EncodedSessions& sessions) {
+  std::set<std::string_view> handles;
+  std::erase_if(sessions, [&](std::string_view session) {
+    return !handles.insert(PropertyOf(session, "handle").text).second;
+  });
+}
+
+void SortNewestFirst(EncodedSessions& sessions, std::string_view time) {
+  std::vector<std::pair<int64_t, std::string_view>> timed;
+  timed.reserve(sessions.size());
+  for (const auto session : sessions) timed.emplace_back(PropertyOf(session, time).number, session);
+  std::ranges::stable_sort(timed, std::greater(), [](const auto& each) { return each.first; });
+  for (size_t i = 0; i < timed.size(); ++i) sessions[i] = timed[i].second;
+}
+
+std::string EncodeSessionPage(std::string_view cursor, EncodedSessions sessions) {
+  DropRepeatedSessions(sessions);
+  return fmt::format("*2\r\n${}\r\n{}\r\n{}", cursor.size(), cursor, EncodeArray(sessions));
+}
+
+/// The error that says how the shards' policies differ. Empty: they do not.
+std::string PolicyDifference(const ShardReplies& replies) {
+  for (const ShardReply& reply : replies.all) {
+    const std::vector<std::string_view> first = EncodedElements(replies.all.front().bytes);
+    const std::vector<std::string_view> its = EncodedElements(reply.bytes);
+    for (size_t i = 1; i < std::min(first.size(), its.size()); i += 2)
+      if (first[i] != its[i])
+        return fmt::format(
+            "-PARTIAL {} is {} in shard {} and {} in shard {}, because a change has not "
+            "reached all shards: SET it again\r\n",
+            FirstToken(first[i - 1]).text, FirstToken(first[i]).text, replies.all.front().shard,
+            FirstToken(its[i]).text, reply.shard);
+  }
+  return {};
+}
+
+}  // namespace
+
+bool SessionsAreScattered(const Topology& topology, Args args) {
+  return IsScattered(topology.settings, args[1]);
+}
+
+bool HistoryIsScattered(const Topology& topology, Args args) {
+  return SessionsAreScattered(topology, args) ||
+         topology.settings.contains(NamespaceSetting(kScatteredHistorySetting, args[1]));
+}
+
+bool AnyPartWasResent(const ShardReplies& replies) {
+  return std::ranges::any_of(
+      replies.all, [](const ShardReply& reply) { return reply.was_resent && !reply.failed(); });
+}
+
+// SESSION.LIST. The merged cursor has "shard:cursor" for each shard with more sessions, separated
+// by commas.
+
+std::vector<std::string> ListArgsFor(uint32_t shard, Args args) {
+  constexpr std::string_view kEndCursor = "0-0";
+  std::vector<std::string> its(args.words().begin(), args.words().end());
+  for (size_t i = 3; i + 1 < its.size(); i += 2) {
+    if (!args.Is(i, "CURSOR") || its[i + 1].find(':') == std::string_view::npos) continue;
+    const std::string name = std::to_string(shard) + ":";
+    std::string_view rest = args[i + 1];
+    its[i + 1] = kEndCursor;
+    // From the suffix, a shard that had no more sessions notices that slots have moved.
+    its[i + 1] += rest.substr(std::min(rest.rfind('@'), rest.size()));
+    while (!rest.empty()) {
+      const std::string_view part = rest.substr(0, rest.find(','));
+      if (part.starts_with(name)) its[i + 1] = part.substr(name.size());
+      rest.remove_prefix(std::min(part.size() + 1, rest.size()));
+    }
+  }
+  return its;
+}
+
+std::string MergeListed(const ShardReplies& replies) {
+  EncodedSessions sessions;
+  std::string cursor;
+  for (const ShardReply& reply : replies.all) {
+    const std::vector<std::string_view> page = EncodedElements(reply.bytes);
+    std::ranges::copy(EncodedElements(page.back()), std::back_inserter(sessions));
+    if (const std::string_view its = FirstToken(page.front()).text; its != "0")
+      AppendFormat(cursor, "{}{}:{}", cursor.empty() ? "" : ",", reply.shard, its);
+  }
+  SortNewestFirst(sessions, "seen");
+  return EncodeSessionPage(cursor.empty() ? "0" : cursor, std::move(sessions));
+}
+
+// SESSION.SCAN
+
+std::optional<uint32_t> LocateCursorOption(Args args) {
+  std::string_view cursor;
+  for (size_t i = 2; i + 1 < args.size(); ++i) {
+    // A field or a pattern may be spelled like an option.
+    if (args.Is(i, "CURSOR"))
+      cursor = args[++i];
+    else if (args.Is(i, "MATCH"))
+      i += 2;
+    else if (int64_t count = 0; args.Is(i, "FIELDS") && ParseInteger(args[++i], count) && count > 0)
+      i += static_cast<size_t>(count);
+  }
+  return SlotOfCursor(cursor);
+}
+
+bool ScanIsScattered(const Topology& topology, Args args) {
+  return SessionsAreScattered(topology, args) && AllSupport(topology, Feature::kScanByUser) &&
+         !InjectBug(Bug::kScansByToken);
+}
+
+bool ScansAllShards(Args args) {
+  for (size_t i = 2; i < args.size(); ++i)
+    if (args.Is(i, "ALL")) return true;
+  return false;
+}
+
+// The page ends at the least cursor of all shards. The next page has the sessions after it.
+std::string MergeScanned(const ShardReplies& replies) {
+  int64_t end = INT64_MAX;
+  for (const ShardReply& reply : replies.all) {
+    const std::vector<std::string_view> page = EncodedElements(reply.bytes);
+    int64_t cursor = 0;
+    if (page.size() != 3 || !ParseInteger(FirstToken(page[0]).text, cursor))
+      return std::string(reply.bytes);  // a shard with all slots sends no positions
+    if (cursor != 0) end = std::min(end, cursor);
+  }
+  EncodedSessions sessions;
+  for (const ShardReply& reply : replies.all) {
+    const std::vector<std::string_view> page = EncodedElements(reply.bytes);
+    const std::vector<std::string_view> positions = EncodedElements(page[1]);
+    const EncodedSessions its = EncodedElements(page[2]);
+    for (size_t i = 0; i < std::min(its.size(), positions.size()); ++i)
+      if (FirstToken(positions[i]).number < end) sessions.push_back(its[i]);
+  }
+  return EncodeSessionPage(std::to_string(end == INT64_MAX ? 0 : end), std::move(sessions));
+}
+
+// SESSION.CHECK
+
+bool HasPartialOption(Args args) {
+  std::vector<size_t> users;
+  if (!FindCheckedUsers(args, users)) return false;
+  for (size_t i = 2; i < args.size(); ++i)
+    if ((i < users.front() || i > users.back() + 1) && args.Is(i, "PARTIAL")) return true;
+  return false;
+}
+
+std::optional<std::string> MergePartialMarks(const ShardReplies& replies) {
+  if (replies.allows_partial && !std::ranges::all_of(replies.all, &ShardReply::failed)) {
+    constexpr std::string_view kUnknownMark = ":0\r\n";
+    std::vector<std::string_view> marks = ElementsByKeys(replies, kUnknownMark);
+    const auto may_have_any = [](const auto& reply) {
+      return reply.failed() && reply.keys.empty();
+    };
+    if (!replies.owners_agree || std::ranges::any_of(replies.all, may_have_any))
+      std::ranges::replace_if(marks, IsNilReply, kUnknownMark);
+    return EncodeArray(marks);
+  }
+  const ShardReply* const failed = replies.FirstFailed();
+  if (failed == nullptr || !failed->keys.empty() || !failed->bytes.starts_with("-TRYAGAIN"))
+    return std::nullopt;
+  return std::string(failed->bytes);
+}
+
+bool AllSessionsFound(const ShardReplies& replies) {
+  return std::ranges::none_of(ElementsByKeys(replies), IsNilReply);
+}
+
+// SESSION.ENDED, POLICY and NAMESPACES
+
+std::string MergeEnded(const ShardReplies& replies) {
+  constexpr size_t kListedMax = 20;  // as many as one shard keeps
+  EncodedSessions sessions = JoinedElements(replies);
+  DropRepeatedSessions(sessions);
+  SortNewestFirst(sessions, "ended");
+  sessions.resize(std::min(sessions.size(), kListedMax));
+  return EncodeArray(sessions);
+}
+
+std::string MergePolicies(const ShardReplies& replies) {
+  const std::string difference = PolicyDifference(replies);
+  return difference.empty() ? std::string(replies.all.front().bytes) : difference;
+}
+
+bool PolicyMayBeChanging(const ShardReplies& replies) {
+  constexpr int kAttemptsMax = 5;
+  return replies.attempt < kAttemptsMax && !PolicyDifference(replies).empty();
+}
+
+std::string MergeNamespaces(const ShardReplies& replies) {
+  std::vector<std::string_view> names = JoinedElements(replies);
+  std::ranges::sort(names, {}, [](std::string_view name) { return FirstToken(name).text; });
+  names.erase(std::unique(names.begin(), names.end()), names.end());
+  return EncodeArray(names);
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,89 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "redis_compat/command/routing.h"
+#include "redis_compat/routing/merge.h"
+#include "redis_compat/routing/split.h"
+
+namespace cloakroom {
+
+// How the session commands reach other shards. A user's sessions are in the user's slot, unless the
+// namespace is scattered. Routing has the contracts of the functions.
+
+[[nodiscard]] bool SessionsAreScattered(const Topology& topology, Args args);
+/// Also true if only ended sessions may be outside their users' slots.
+[[nodiscard]] bool HistoryIsScattered(const Topology& topology, Args args);
+/// On a new channel, a primary cannot tell a part of a fan-out from a client's command, and so
+/// answers for all shards.
+[[nodiscard]] bool AnyPartWasResent(const ShardReplies& replies);
+
+[[nodiscard]] std::vector<std::string> ListArgsFor(uint32_t shard, Args args);
+[[nodiscard]] std::string MergeListed(const ShardReplies& replies);
+inline constexpr Routing kListRouting{.is_scattered = SessionsAreScattered,
+                                      .args_for = ListArgsFor,
+                                      .merge = MergeListed,
+                                      .on_transit = Routing::OnTransit::kUntilTimeout,
+                                      .needs_repeat = AnyPartWasResent};
+
+[[nodiscard]] std::optional<uint32_t> LocateCursorOption(Args args);
+[[nodiscard]] bool ScanIsScattered(const Topology& topology, Args args);
+[[nodiscard]] bool ScansAllShards(Args args);
+[[nodiscard]] std::string MergeScanned(const ShardReplies& replies);
+inline constexpr Routing kSessionScanRouting{.scope = Routing::Scope::kCursor,
+                                             .locate = LocateCursorOption,
+                                             .is_scattered = ScanIsScattered,
+                                             .is_never_redirected = ScansAllShards,
+                                             .merge = MergeScanned,
+                                             .on_transit = Routing::OnTransit::kUntilTimeout,
+                                             .needs_repeat = AnyPartWasResent};
+
+[[nodiscard]] bool HasPartialOption(Args args);
+[[nodiscard]] std::optional<std::string> MergePartialMarks(const ShardReplies& replies);
+[[nodiscard]] bool AllSessionsFound(const ShardReplies& replies);
+inline constexpr Routing kCheckRouting{.is_scattered = SessionsAreScattered,
+                                       .split = SplitCountedKeys,
+                                       .allows_partial = HasPartialOption,
+                                       .is_never_redirected = WhateverArgs,
+                                       .merge = MergeByKeys,
+                                       .merge_failed = MergePartialMarks,
+                                       .on_transit = Routing::OnTransit::kUntilTimeout,
+                                       .is_complete = AllSessionsFound};
+
+[[nodiscard]] std::string MergeEnded(const ShardReplies& replies);
+inline constexpr Routing kEndedRouting{.is_scattered = HistoryIsScattered,
+                                       .merge = MergeEnded,
+                                       .on_transit = Routing::OnTransit::kUntilTimeout};
+
+[[nodiscard]] std::string MergePolicies(const ShardReplies& replies);
+[[nodiscard]] bool PolicyMayBeChanging(const ShardReplies& replies);
+inline constexpr Routing kPolicyRouting{.scope = Routing::Scope::kAllShards,
+                                        .merge = MergePolicies,
+                                        .needs_repeat = PolicyMayBeChanging};
+
+[[nodiscard]] std::string MergeNamespaces(const ShardReplies& replies);
+// A dedicated shard knows the namespaces of its friendships.
+inline constexpr Routing kNamespacesRouting{
+    .scope = Routing::Scope::kAllShards, .asks_dedicated = true, .merge = MergeNamespaces};
+
+// Statistics are not worth delaying logins for long.
+inline constexpr Routing kStatsRouting{.scope = Routing::Scope::kAllShards,
+                                       .merge = MergeSums,
+                                       .on_transit = Routing::OnTransit::kFewTimes};
+
+inline constexpr Routing kRevokeRouting{.is_scattered = SessionsAreScattered,
+                                        .on_transit = Routing::OnTransit::kUntilTimeout,
+                                        .sums_attempts = true};
+inline constexpr Routing kRevokeAllRouting{.scope = Routing::Scope::kAllShards,
+                                           .on_transit = Routing::OnTransit::kUntilTimeout,
+                                           .sums_attempts = true};
+
+inline constexpr Routing kRotateRouting{
+    .lost_job_error = "UNCERTAIN The primary was lost: the login may or may not have succeeded"};
+inline constexpr Routing kDestroyRouting{.split = SplitBySlot,
+                                         .lost_job_error = kRotateRouting.lost_job_error};
+
+}  // namespace cloakroom

@@ -1,0 +1,62 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace cloakroom {
+
+/// One shard's reply to a command, or to a part of it.
+struct ShardReply {
+  uint32_t shard = 0;
+  std::span<const size_t> keys;  // see CommandPart; empty if the shard got the whole command
+  std::string_view bytes;        // in RESP
+  bool was_resent = false;       // on a new channel, without the requests before it
+
+  [[nodiscard]] bool failed() const { return bytes.front() == '-'; }
+};
+
+/// The replies of one attempt, in the order of the requests. A merge gets at least one.
+struct ShardReplies {
+  std::vector<ShardReply> all;
+  bool owners_agree = true;  // all shards had the same view of the slot owners
+  bool allows_partial = false;
+  int attempt = 1;
+  std::optional<int64_t> earlier_sum;  // see Routing::sums_attempts; none if no shard succeeded
+  uint64_t random = 0;
+
+  /// The first error, or nullptr.
+  [[nodiscard]] const ShardReply* FirstFailed() const {
+    const auto found = std::ranges::find_if(all, &ShardReply::failed);
+    return found == all.end() ? nullptr : &*found;
+  }
+};
+
+// Values of Routing::merge.
+
+/// Adds up integers and joins arrays. Of other replies, it picks one that is not null.
+[[nodiscard]] std::string MergeByType(const ShardReplies& replies);
+/// Adds up integers, or the integers at each index of arrays.
+[[nodiscard]] std::string MergeSums(const ShardReplies& replies);
+/// Takes the least integer, or the least at each index of arrays.
+[[nodiscard]] std::string MergeLeast(const ShardReplies& replies);
+/// Puts the elements in the order of the command's keys.
+[[nodiscard]] std::string MergeByKeys(const ShardReplies& replies);
+
+// For other merges. Elements stay encoded in RESP.
+
+/// An element for each key. If several shards got a key, a value wins over a null.
+///   if_failed  the element for the keys of a part that has failed
+[[nodiscard]] std::vector<std::string_view> ElementsByKeys(const ShardReplies& replies,
+                                                           std::string_view if_failed = {});
+/// The elements of all replies, one reply after the other.
+[[nodiscard]] std::vector<std::string_view> JoinedElements(const ShardReplies& replies);
+[[nodiscard]] std::string EncodeArray(const std::vector<std::string_view>& elements);
+[[nodiscard]] bool IsNilReply(std::string_view reply);
+
+}  // namespace cloakroom
