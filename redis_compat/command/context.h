@@ -84,19 +84,15 @@ struct CommandContext {
   /// Where the command's key events are collected, or nullptr if nobody listens.
   KeyEventList* events = nullptr;
 
-  /// Drops the command's batch and reply. The handler returns, and runs again when the client is
-  /// woken for `reason`. Not allowed inside a transaction or script.
-  Result<void> Suspend(const WaitReason& reason) const {
-    batch.Clear();
-    client.wait.reason = reason;
-    return {};
+  /// See Wait::Suspend.
+  [[nodiscard]] tl::unexpected<Error> Suspend(const WaitReason& reason) const {
+    return client.wait.Suspend(reason);
   }
-  /// Backs off after a conflict with another node, whose end nobody announces.
-  void RetryAfter(TimeMs delay_ms) const {
+  /// Suspends the command for a while, if nobody announces what it waits for.
+  [[nodiscard]] tl::unexpected<Error> RetryAfter(TimeMs delay_ms) const {
     client.wait.until_ms = shard.steady() + delay_ms;
-    Suspend(await::Timeout{});
+    return Suspend(await::Timeout{});
   }
-  [[nodiscard]] bool suspended() const { return client.wait.suspended(); }
 
   [[nodiscard]] uint32_t db() const { return client.db; }
   /// A time that the client has sent, in store time. For a client that decides expiry, none is

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <variant>
 
+#include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/table/entry.h"
 
@@ -58,6 +59,20 @@ struct Timeout {};
 using WaitReason = std::variant<std::monostate, await::Job, await::Event, await::Keys, await::Room,
                                 await::ReplyRoom, await::Slot, await::RemoteCall, await::Timeout>;
 
+/// The code with which a suspended command leaves its handler, so that TRY propagates it. No client
+/// sees it. It is not a member of Code, which the client library exports.
+inline constexpr auto kSuspendedCode = static_cast<Code>(0xff);
+
+template <typename T>
+[[nodiscard]] bool IsSuspended(const Result<T>& result) {
+  return !result && result.error().code == kSuspendedCode;
+}
+/// Ignores a failure, but propagates a suspension.
+template <typename T>
+[[nodiscard]] Result<void> IgnoreFailure(const Result<T>& result) {
+  return IsSuspended(result) ? Fail(kSuspendedCode, "") : Result<void>();
+}
+
 /// The state of a suspended command. It stays in its client's input, and runs again from the start
 /// when it is woken. That may happen early, so a handler checks its condition each time.
 struct Wait {
@@ -96,6 +111,12 @@ struct Wait {
   TimeMs until_ms = kNoDeadline;  // steady time at which it is woken, whatever the reason
   std::variant<std::monostate, Job, Call, CopyOut, Promotion, Freeing, Pop> progress;
 
+  /// Suspends the command until it is woken for `why`. The handler must return the result, and its
+  /// batch and reply are dropped. Not allowed inside a transaction or script.
+  [[nodiscard]] tl::unexpected<Error> Suspend(const WaitReason& why) {
+    reason = why;
+    return Fail(kSuspendedCode, "");
+  }
   [[nodiscard]] bool suspended() const { return reason.index() != 0; }
   [[nodiscard]] const await::Room* room() const { return std::get_if<await::Room>(&reason); }
   /// The command's progress, which is created on first use.

@@ -135,8 +135,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   const bool was_counted = client.wait.pop_stage() == Wait::Pop::kOnKeys;  // when it began to wait
   Result<void> done = command.spec->handler(ctx, args, reply);
   reply.Flush();
-  if (reply.is_cut() && reply.bytes_max() < client.output_bytes_max && done && !ctx.suspended())
-      [[unlikely]]
+  if (reply.is_cut() && reply.bytes_max() < client.output_bytes_max && done) [[unlikely]]
     done = MakeRoomForReply(ctx, args, reply, start);
   if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, args);
   if (batch_.has_sequences() && done) [[unlikely]]
@@ -150,14 +149,15 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     done = MakeRoomInLog(shard_, ctx);
   reply.Flush();
   const bool of_script = scripts_ != nullptr && scripts_->Is(client);
-  if (done && !ctx.suspended() && reply.is_cut()) [[unlikely]] {
+  if (done && reply.is_cut()) [[unlikely]] {
     if (of_script)
       done = Fail(Code::kOutOfRange, "the reply of '{}' is larger than script-memory-max",
                   command.full_name);
     else
       client.reply_is_cut = true;
   }
-  if (ctx.suspended()) [[unlikely]] {
+  DCHECK(IsSuspended(done) == client.wait.suspended());
+  if (client.wait.suspended()) [[unlikely]] {
     CHECK(!client.in_exec);
     batch_.Clear();
     static_cast<void>(rows_->outbox().TakeDelivery());
@@ -287,7 +287,7 @@ Result<void> Executor::ExecuteForPrimary(ClientState& client, Args args, const C
                      *this, command, uncounted, first_key);
   ctx.events = key_events_.ListFor(reply);
   Result<void> done = spec.handler(ctx, args, reply);
-  CHECK(!ctx.suspended());
+  CHECK(!IsSuspended(done));
   meter_.CountCall(command, 0);
   if (!done) {
     ++command.stats.failed;

@@ -74,12 +74,10 @@ Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size
     if (reply.out().size() <= bytes || client.in_exec) return {};
   } else if (allocated <= budget.Capacity(value_bytes)) {
     budget.NoteShortage();
-    if (can_wait) {
-      client.wait.reason =
-          await::ReplyRoom{allocated, value_bytes, ctx.shard.steady() + kReplyRoomWaitMs};
-      client.wait.until_ms = ctx.shard.steady() + kReplyRoomPollMs;
-    }
-    return tl::unexpected(ReplyCrowdedOut());
+    if (!can_wait) return tl::unexpected(ReplyCrowdedOut());
+    client.wait.until_ms = ctx.shard.steady() + kReplyRoomPollMs;
+    return ctx.Suspend(
+        await::ReplyRoom{allocated, value_bytes, ctx.shard.steady() + kReplyRoomWaitMs});
   }
   return tl::unexpected(ReplyTooLarge());
 }

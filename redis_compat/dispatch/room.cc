@@ -28,7 +28,7 @@ Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
   const LogRoom room = shard.durability().MakeLogRoom(bytes);
   if (room == LogRoom::kYes || (room == LogRoom::kLater && (client.is_script || client.in_exec)))
     return {};
-  if (room == LogRoom::kLater) client.wait.reason = await::Room{.log_bytes = bytes};
+  if (room == LogRoom::kLater) return client.wait.Suspend(await::Room{.log_bytes = bytes});
   return Fail(Code::kRefused, "{}", shard.durability().log_denial());
 }
 
@@ -59,7 +59,7 @@ Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
         ctx.executor.buffers().TakeScratch(plan.bytes() + (kBatchCopies + 2) * probe.log_bytes));
     const Shard::Room room = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
     if (room == Shard::Room::kYes) return {};
-    if (room == Shard::Room::kLater) client.wait.reason = await::Room{.memory_bytes = reserved};
+    if (room == Shard::Room::kLater) return ctx.Suspend(await::Room{.memory_bytes = reserved});
     if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
   }
 }
@@ -128,7 +128,8 @@ Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
   if (std::holds_alternative<std::monostate>(progress))
     progress = Wait::Freeing{ctx.shard.steady() + kWaitMaxMs};
   const auto* const freeing = std::get_if<Wait::Freeing>(&progress);
-  if (freeing != nullptr && ctx.shard.steady() < freeing->gives_up_ms) ctx.RetryAfter(kPollMs);
+  if (freeing != nullptr && ctx.shard.steady() < freeing->gives_up_ms)
+    return ctx.RetryAfter(kPollMs);
   return fits;
 }
 
@@ -138,7 +139,7 @@ Result<void> MakeRoomInMemory(Shard& shard, CommandContext& ctx, Args args, Repl
   for (int runs = 0; !ctx.batch.empty() && !shard.budget().Fits(ctx.batch.reach()); ++runs) {
     const Shard::Room room = shard.Reserve(ctx.batch, ctx.client.input_memory_bytes, reserved);
     if (room == Shard::Room::kYes) return {};
-    if (room == Shard::Room::kLater) ctx.client.wait.reason = await::Room{.memory_bytes = reserved};
+    if (room == Shard::Room::kLater) return ctx.Suspend(await::Room{.memory_bytes = reserved});
     if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
     TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
   }
@@ -157,7 +158,7 @@ Result<void> MakeRoomForQueue(Shard& shard, const CommandContext& ctx) {
   // The log comes first, because evicted entries are lost even if the log has no room.
   Result<void> fits = FitQueueInLog(ctx, shard);
   if (fits) fits = FitQueueInMemory(ctx, shard);
-  if (fits || ctx.suspended()) return fits;
+  if (fits || IsSuspended(fits)) return fits;
   ctx.executor.Forget(ctx.client);
   return Fail(Code::kExecAbort, "Transaction discarded because of: {}", ErrorLine(fits.error()));
 }

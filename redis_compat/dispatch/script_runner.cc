@@ -213,8 +213,7 @@ Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& c
   if (parts_.shard.HasLogRoom(bytes) ||
       parts_.shard.durability().MakeLogRoom(bytes) != LogRoom::kLater)
     return {};
-  client.wait.reason = await::Room{.log_bytes = bytes};
-  return Fail(Code::kRefused, "");
+  return client.wait.Suspend(await::Room{.log_bytes = bytes});
 }
 
 bool ScriptRunner::MayHaveSecrets() {

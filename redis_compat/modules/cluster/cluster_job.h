@@ -17,8 +17,8 @@ Result<void> RunClusterJob(CommandContext& ctx, Reply& reply, Begin begin) {
     TRY_VOID(begin());
     return reply.Ok();
   }
-  TRY(const auto done, AwaitJob(ctx, begin));
-  return done ? reply.Ok() : Result<void>();
+  TRY_VOID(AwaitJob(ctx, begin));
+  return reply.Ok();
 }
 
 }  // namespace cloakroom

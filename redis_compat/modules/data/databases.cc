@@ -47,7 +47,6 @@ Result<void> FlushDb(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> FlushAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(ParseFlushMode(ctx, args));
   TRY(const bool is_complete, AwaitDepartures(ctx, "", ""));
-  if (ctx.suspended()) return {};
   ctx.batch.FlushAll();
   return is_complete ? reply.Ok() : ReplyEnded(0, false, reply);
 }

@@ -171,10 +171,7 @@ Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
     cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, draw);
     if (cursor == 0) ++ends;
   }
-  if (chosen == nullptr && ends < 2) {
-    ctx.RetryAfter(1);
-    return {};
-  }
+  if (chosen == nullptr && ends < 2) return ctx.RetryAfter(1);
   ctx.client.wait.End();  // a transaction or script may call it again
   return chosen == nullptr ? reply.Null() : reply.Bulk(chosen->key());
 }

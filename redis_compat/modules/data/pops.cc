@@ -31,8 +31,7 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
     // The turn's time is rounded down, and the wait must not be too short.
     if (timeout_ms != 0) client.wait.until_ms = ctx.shard.steady() + timeout_ms + 1;
   }
-  ctx.Suspend(await::Keys{});
-  return PopSource{};
+  return ctx.Suspend(await::Keys{});
 }
 
 Result<size_t> ParseCount(Args args, size_t i, std::string_view error) {

@@ -16,23 +16,14 @@
 namespace cloakroom {
 namespace {
 
-Sent Suspend(CommandContext& ctx, const WaitReason& reason) {
-  ctx.Suspend(reason);
-  return Sent::kNotDone;
-}
-
-Sent TryAgainSoon(CommandContext& ctx) {
-  constexpr TimeMs kPauseMs = 2;
-  ctx.RetryAfter(kPauseMs);
-  return Sent::kNotDone;
-}
+constexpr TimeMs kSendRetryMs = 2;
 
 Result<Sent> AwaitSent(CommandContext& ctx) {
   auto outcome = ctx.executor.rows().leaving().TakeOutcome(ctx.client.id);
-  if (!outcome) return Suspend(ctx, await::RemoteCall{ctx.client.id});
+  if (!outcome) return ctx.Suspend(await::RemoteCall{ctx.client.id});
   ctx.client.wait.End();
   TRY(const LeavingValues::Outcome known, *std::move(outcome));
-  if (known == LeavingValues::Outcome::kAgain) return TryAgainSoon(ctx);
+  if (known == LeavingValues::Outcome::kAgain) return ctx.RetryAfter(kSendRetryMs);
   return known == LeavingValues::Outcome::kDone ? Sent::kDone : Sent::kNotDone;
 }
 
@@ -79,10 +70,10 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
   ShardRows& rows = ctx.executor.rows();
   if (rows.Serves(slot)) return Sent::kHere;
   LeavingValues::Source from{ctx.db(), std::string(args[1]), std::string(is_member ? args[3] : "")};
-  if (rows.Owns(slot)) return Suspend(ctx, await::Slot{});
+  if (rows.Owns(slot)) return ctx.Suspend(await::Slot{});
   if (cluster->logins() != nullptr && cluster->logins()->AwaitHandover(ctx.client.id))
-    return Suspend(ctx, await::RemoteCall{ctx.client.id});
-  if (!rows.leaving().MayBegin(from)) return TryAgainSoon(ctx);
+    return ctx.Suspend(await::RemoteCall{ctx.client.id});
+  if (!rows.leaving().MayBegin(from)) return ctx.RetryAfter(kSendRetryMs);
   ctx.Touch(*source);
   offer.key = args[2];
   offer.ops = *std::move(ops);

@@ -18,7 +18,7 @@ inline constexpr Routing kSendsValue{
 enum class Sent : uint8_t {
   kHere,     // no other shard is concerned: the handler executes the command itself
   kDone,     // the other shard has the value
-  kNotDone,  // the destination exists, the source lacks the member, or the client waits
+  kNotDone,  // the destination exists, or the source lacks the member
 };
 
 /// Sends the value of the key args[1] to the key args[2], if that belongs to another shard.

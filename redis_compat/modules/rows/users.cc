@@ -201,10 +201,7 @@ Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
     TRY(UserPage first, BeginUserPage(ctx, args[1], options));
     page = &progress.emplace<UserPage>(std::move(first));
   }
-  if (!ContinueUserPage(ctx, WantedFields(options), *page)) {
-    ctx.RetryAfter(1);
-    return {};
-  }
+  if (!ContinueUserPage(ctx, WantedFields(options), *page)) return ctx.RetryAfter(1);
   reply.Array(options.has(kOptScanned) ? 3 : 2);
   reply.BulkInteger(page->cursor);
   reply.Array(page->found_count);
@@ -293,7 +290,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   const RowKey key = UserKey(args[1], args[2]);
   if (IsLocked(ctx, key)) return AwaitRows(ctx);
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
-  if (ctx.suspended() || AsksToConfirm(ctx, args[1], args[2], reply)) return {};
+  if (AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const bool is_home = ctx.executor.rows().Owns(key.slot());
   const UserRow old = is_home ? UserRow::At(ctx.keys, key) : UserRow();
   if (old.exists())

@@ -22,20 +22,18 @@ namespace cloakroom {
 namespace {
 
 /// Changes the users as `plan` says. In a cluster the client waits until that is agreed on.
-///   plan     returns the changes. It is called again if another node was faster
-///   returns  whether the change is made. If not, the handler runs again
+///   plan  returns the changes. It is called again if another node was faster
 template <typename Plan>
-Result<bool> ChangeUsers(CommandContext& ctx, Plan plan) {
+Result<void> ChangeUsers(CommandContext& ctx, Plan plan) {
   const auto begin = [&]() -> Result<JobId> {
     TRY(const AclUsers changes, plan());
     return ctx.server.users.Change(changes, ctx.client);
   };
   const auto ended = AwaitJob(ctx, begin);
-  if (ended) return ended->has_value();
-  if (ended.error().code != Code::kVersionConflict) return tl::unexpected(ended.error());
   constexpr TimeMs kLookAgainMs = 20;
-  ctx.RetryAfter(kLookAgainMs);
-  return false;
+  if (!ended && ended.error().code == Code::kVersionConflict) return ctx.RetryAfter(kLookAgainMs);
+  TRY_VOID(ended);
+  return {};
 }
 
 /// ACL SETUSER name [rule ...] -> OK. A wrong rule changes nothing.
@@ -56,8 +54,8 @@ Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
     }
     return AclUsers{{std::string(args[2]), std::make_shared<const AclUser>(std::move(user))}};
   };
-  TRY(const bool done, ChangeUsers(ctx, plan));
-  return done ? reply.Ok() : Result<void>();
+  TRY_VOID(ChangeUsers(ctx, plan));
+  return reply.Ok();
 }
 
 /// ACL DELUSER name [name ...] -> how many were removed.
@@ -71,8 +69,8 @@ Result<void> AclDelUser(CommandContext& ctx, Args args, Reply& reply) {
     ctx.client.wait.Progress<Wait::Job>().count = static_cast<int64_t>(changes.size());
     return changes;
   };
-  TRY(const bool done, ChangeUsers(ctx, plan));
-  return done ? reply.Integer(ctx.client.wait.Progress<Wait::Job>().count) : Result<void>();
+  TRY_VOID(ChangeUsers(ctx, plan));
+  return reply.Integer(ctx.client.wait.Progress<Wait::Job>().count);
 }
 
 /// ACL LOAD -> OK. A wrong line changes nothing. As in Redis 7, the clients of all users but the
@@ -86,8 +84,7 @@ Result<void> AclLoad(CommandContext& ctx, Args /*args*/, Reply& reply) {
           "performed";
     return changes;
   };
-  TRY(const bool done, ChangeUsers(ctx, plan));
-  if (!done) return {};
+  TRY_VOID(ChangeUsers(ctx, plan));
   for (const auto& [name, user] : ctx.server.users.accounts().users()) {
     ClientFilter filter;
     filter.user = name;

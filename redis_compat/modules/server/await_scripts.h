@@ -9,7 +9,7 @@ namespace cloakroom {
 
 /// Prepares a command that needs the scripts with these hashes. A node of a cluster asks the others
 /// for those that it lacks. Within a transaction nothing can wait, so EXEC calls this for all.
-///   returns  whether the command must wait for that. Then the handler returns, and runs again
-[[nodiscard]] bool AwaitsScripts(CommandContext& ctx, std::span<const std::string_view> shas);
+[[nodiscard]] Result<void> AwaitScripts(CommandContext& ctx,
+                                        std::span<const std::string_view> shas);
 
 }  // namespace cloakroom

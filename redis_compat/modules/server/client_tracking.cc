@@ -119,8 +119,7 @@ Result<void> ClientTracking(CommandContext& ctx, Args args, Reply& reply) {
   TimeMs& until_ms = TrackerOf(client)->starts_until_ms;
   if (until_ms == 0) until_ms = ctx.shard.steady() + kConfirmMs;
   if (ctx.shard.steady() >= until_ms) return reply.Ok();
-  ctx.RetryAfter(1);
-  return {};
+  return ctx.RetryAfter(1);
 }
 
 Result<void> ClientCaching(CommandContext& ctx, Args args, Reply& reply) {

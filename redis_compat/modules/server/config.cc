@@ -60,8 +60,8 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
     TRY(const JobId job, ctx.server.options.Set(settings));
     return ctx.client.in_exec ? kNoJob : job;  // nothing can wait in a transaction
   };
-  TRY(const auto done, AwaitJob(ctx, set));
-  return done ? reply.Ok() : Result<void>();
+  TRY_VOID(AwaitJob(ctx, set));
+  return reply.Ok();
 }
 
 /// If the words are not in pairs, a password with a blank may have come as several words.

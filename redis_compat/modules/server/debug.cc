@@ -18,9 +18,9 @@ namespace {
 Result<void> Digest(CommandContext& ctx, Reply& reply) {
   if (ctx.client.in_exec)
     return Fail(Code::kInvalid, "DEBUG DIGEST is not allowed inside a transaction");
-  TRY(const std::optional<std::string> digest,
+  TRY(const std::string digest,
       AwaitJob(ctx, [&ctx]() -> Result<JobId> { return ctx.server.persistence.BeginDigest(); }));
-  return digest ? reply.Simple(*digest) : Result<void>();
+  return reply.Simple(digest);
 }
 
 bool IsLocal(const ClientState& client) {

@@ -12,9 +12,9 @@ namespace {
 
 /// SAVE -> OK when an image and the dump file are safe on disk. Other clients are served meanwhile.
 Result<void> Save(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY(const auto saved,
+  TRY_VOID(
       AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kImageAndDump); }));
-  return saved ? reply.Ok() : Result<void>();
+  return reply.Ok();
 }
 
 constexpr int64_t kKeepMax = 1'000'000;
@@ -46,8 +46,7 @@ Result<void> Backup(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(CheckHasData(ctx.shard, ctx.server.cluster));
     return ctx.server.persistence.BeginBackup(args[1], static_cast<uint32_t>(keep));
   };
-  TRY(const auto saved, AwaitJob(ctx, begin));
-  if (!saved) return {};
+  TRY_VOID(AwaitJob(ctx, begin));
   return HasAllData(ctx.server.cluster) ? FinishBackup(ctx, reply) : reply.Ok();
 }
 

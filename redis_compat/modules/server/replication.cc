@@ -159,17 +159,16 @@ Result<void> AnswerRole(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return {};
 }
 
-/// Whether the client must wait: the condition `enough` is not met, and its time is not over. A
-/// timeout of 0 ms means no limit. Inside EXEC no command waits.
-bool WaitsOn(CommandContext& ctx, bool enough, int64_t timeout_ms) {
-  if (enough || ctx.client.in_exec) return false;
+/// Suspends the command unless `enough` holds or its time is over. A timeout of 0 ms means no
+/// limit. Inside EXEC no command waits.
+Result<void> AwaitEnough(CommandContext& ctx, bool enough, int64_t timeout_ms) {
+  if (enough || ctx.client.in_exec) return {};
   TimeMs& until_ms = ctx.client.wait.until_ms;
   if (until_ms == kNoDeadline)
     until_ms = ctx.shard.steady() +
                (timeout_ms == 0 ? kTimeoutMaxMs : std::min(timeout_ms, kTimeoutMaxMs));
-  if (ctx.shard.steady() >= until_ms) return false;
-  ctx.Suspend(await::Event::kAcknowledged);
-  return true;
+  if (ctx.shard.steady() >= until_ms) return {};
+  return ctx.Suspend(await::Event::kAcknowledged);
 }
 
 Result<int64_t> Timeout(Args args, size_t at) {
@@ -208,7 +207,7 @@ Result<void> WaitForReplicas(CommandContext& ctx, Args args, Reply& reply) {
   if (!HasWrites(ctx)) return reply.Integer(0);
   const auto count =
       static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.written, false));
-  if (WaitsOn(ctx, count >= wanted, timeout_ms)) return {};
+  TRY_VOID(AwaitEnough(ctx, count >= wanted, timeout_ms));
   return reply.Integer(count);
 }
 
@@ -233,7 +232,7 @@ Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
                 ? 1
                 : 0;
     count = static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.written, true));
-    if (WaitsOn(ctx, local >= local_wanted && count >= wanted, timeout_ms)) return {};
+    TRY_VOID(AwaitEnough(ctx, local >= local_wanted && count >= wanted, timeout_ms));
   }
   reply.Array(2);
   reply.Integer(local);

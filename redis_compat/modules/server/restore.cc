@@ -112,10 +112,9 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
   RestoreStatus status = target.Status(/*with_slots=*/request.verb == kStatus);
   if (is_new) {
     const auto done = AwaitJob(ctx, [&] { return BeginRestoreJob(ctx, request, status.warning); });
-    if (!done && done.error().code != Code::kInvalid)
+    if (!done && !IsSuspended(done) && done.error().code != Code::kInvalid)
       return Fail(Code::kVerbatim, "TRYAGAIN {}", done.error().message);
     TRY_VOID(done);
-    if (ctx.suspended()) return {};
     TRY_VOID(target.Apply(request));
     if (request.verb != kOpen) status.mark = RestoreMark::Of(ctx.keys);
   }

@@ -97,7 +97,7 @@ Result<void> EvalHash(CommandContext& ctx, Args args, bool reads_only, Reply& re
   const Result<const Script*> script = FindScript(ctx, args[1]);
   if (script) [[likely]]
     return RunScript(ctx, args, **script, keys, reads_only, reply);
-  if (AwaitsScripts(ctx, args.From(1).first(1))) return {};
+  TRY_VOID(AwaitScripts(ctx, args.From(1).first(1)));
   return tl::unexpected(script.error());
 }
 
@@ -126,7 +126,7 @@ Result<void> ScriptLoad(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SCRIPT EXISTS sha1 [sha1 ...] -> 1 or 0 for each.
 Result<void> ScriptExists(CommandContext& ctx, Args args, Reply& reply) {
-  if (AwaitsScripts(ctx, args.From(2))) return {};
+  TRY_VOID(AwaitScripts(ctx, args.From(2)));
   TRY_VOID(reply.Array(args.size() - 2));
   for (const std::string_view sha : args.From(2))
     TRY_VOID(reply.Integer(FindScript(ctx, sha) ? 1 : 0));
@@ -144,8 +144,8 @@ Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
     const JobId job = shared == nullptr ? kNoJob : shared->Flush();
     return ctx.client.in_exec ? kNoJob : job;
   };
-  TRY(const auto done, AwaitJob(ctx, flush));
-  return done ? reply.Ok() : Result<void>();
+  TRY_VOID(AwaitJob(ctx, flush));
+  return reply.Ok();
 }
 
 /// SCRIPT KILL -> OK. Ends the slow script that is under way, if it has changed nothing.
@@ -245,9 +245,9 @@ constexpr CommandSpec kScripting[] = {
 
 }  // namespace
 
-bool AwaitsScripts(CommandContext& ctx, std::span<const std::string_view> shas) {
+Result<void> AwaitScripts(CommandContext& ctx, std::span<const std::string_view> shas) {
   SharedScripts* const shared = SharedScriptsOf(ctx);
-  if (shared == nullptr || ctx.client.in_exec) return false;
+  if (shared == nullptr || ctx.client.in_exec) return {};
   const auto search = [&]() -> Result<JobId> {
     std::vector<std::string> missing;
     for (const std::string_view sha : shas)
@@ -256,8 +256,7 @@ bool AwaitsScripts(CommandContext& ctx, std::span<const std::string_view> shas) 
         missing.emplace_back(sha);
     return missing.empty() ? kNoJob : shared->Search(std::move(missing));
   };
-  static_cast<void>(AwaitJob(ctx, search));  // a search that was long ago has ended, too
-  return ctx.suspended();
+  return IgnoreFailure(AwaitJob(ctx, search));  // a search that was long ago has ended, too
 }
 
 void RegisterScripting(Registry& registry) { registry.Add(kScripting); }

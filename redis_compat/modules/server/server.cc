@@ -33,18 +33,14 @@ Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
 }
 
 /// Saves an image before SHUTDOWN if there is a log. The log must be on disk before the image, so
-/// clients are served until the image is safe. Returns whether the server may stop.
-Result<bool> SaveBehindLog(CommandContext& ctx, bool force) {
+/// clients are served until the image is safe.
+Result<void> SaveBehindLog(CommandContext& ctx, bool force) {
   const PersistenceStatus status = ctx.server.persistence.status();
-  if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob &&
-      (status.saving || status.saving_backup)) {
-    ctx.Suspend(await::Event::kSaveEnded);  // that image lacks the newest changes
-    return false;
-  }
+  if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob && (status.saving || status.saving_backup))
+    return ctx.Suspend(await::Event::kSaveEnded);  // that image lacks the newest changes
   const auto saved =
       AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kImage); });
-  if (saved) return saved->has_value();
-  if (force) return true;
+  if (saved || force || IsSuspended(saved)) return IgnoreFailure(saved);
   return Fail(Code::kUnavailable, "Errors trying to SHUTDOWN. Check logs.");
 }
 
@@ -76,8 +72,7 @@ Result<void> Shutdown(CommandContext& ctx, Args args, Reply& /*reply*/) {
   const ScriptRunner* const scripts = ctx.executor.started_scripts();
   if (scripts != nullptr && scripts->busy() && !no_save) return Fail(Code::kBusy, "");
   if (save && ctx.server.persistence.status().log) {
-    TRY(const bool stops, SaveBehindLog(ctx, force));
-    if (!stops) return {};
+    TRY_VOID(SaveBehindLog(ctx, force));
     return ctx.server.process.Shutdown(ShutdownSave::kNo, force);
   }
   return ctx.server.process.Shutdown(save      ? ShutdownSave::kYes

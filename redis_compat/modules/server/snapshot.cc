@@ -20,12 +20,12 @@ Result<SnapshotControl*> SnapshotsOf(CommandContext& ctx) {
   return snapshots;
 }
 
-/// Records the time of a complete backup. A failure does not fail that. False: the client waits.
-bool RecordBackup(CommandContext& ctx) {
+/// Records the time of a complete backup. A failure does not fail that.
+Result<void> RecordBackup(CommandContext& ctx) {
   ctx.client.wait.Progress<Wait::Job>().count = 1;
-  const auto noted = AwaitJob(
-      ctx, [&ctx] { return Result<JobId>(ctx.server.persistence.NoteBackup(ctx.server.cluster)); });
-  return !noted || *noted;
+  return IgnoreFailure(AwaitJob(ctx, [&ctx] {
+    return Result<JobId>(ctx.server.persistence.NoteBackup(ctx.server.cluster));
+  }));
 }
 
 /// Adds the accounts of a standalone server in the form that a cluster stores. A default user that
@@ -43,8 +43,7 @@ void AddAccountSettings(ServerControl& server, std::map<std::string, std::string
 /// image.
 Result<void> SnapshotBegin(CommandContext& ctx, Args /*args*/, Reply& reply) {
   TRY(SnapshotControl* const snapshots, SnapshotsOf(ctx));
-  TRY(const auto cut, AwaitJob(ctx, [&] { return snapshots->Begin(ctx.client.id, std::nullopt); }));
-  if (!cut) return {};
+  TRY_VOID(AwaitJob(ctx, [&] { return snapshots->Begin(ctx.client.id, std::nullopt); }));
   SnapshotInfo info = snapshots->InfoOf(ctx.client.id);
   if (info.cluster == kNoCluster) AddAccountSettings(ctx.server, info.settings);
   reply.Array(5);
@@ -109,7 +108,8 @@ constexpr CommandSpec kSnapshotCommands[] = {
 std::span<const CommandSpec> SnapshotSubcommands() { return kSnapshotCommands; }
 
 Result<void> FinishBackup(CommandContext& ctx, Reply& reply) {
-  return RecordBackup(ctx) ? reply.Ok() : Result<void>();
+  TRY_VOID(RecordBackup(ctx));
+  return reply.Ok();
 }
 
 Result<void> BackupCluster(CommandContext& ctx, std::string_view name, Reply& reply) {
@@ -117,11 +117,9 @@ Result<void> BackupCluster(CommandContext& ctx, std::string_view name, Reply& re
     return Fail(Code::kUnavailable, "This instance has cluster support disabled");
   TRY(SnapshotControl* const snapshots, SnapshotsOf(ctx));
   if (ctx.client.wait.Progress<Wait::Job>().count == 0) {
-    TRY(const auto saved,
-        AwaitJob(ctx, [&] { return snapshots->Begin(ctx.client.id, std::string(name)); }));
-    if (!saved) return {};
+    TRY_VOID(AwaitJob(ctx, [&] { return snapshots->Begin(ctx.client.id, std::string(name)); }));
   }
-  if (!RecordBackup(ctx)) return {};
+  TRY_VOID(RecordBackup(ctx));
   std::string text;
   for (const SnapshotInfo::Image& image : snapshots->InfoOf(ctx.client.id).images)
     text += fmt::format("shard {}: {} in the backup-dir of {}\n", image.shard, name, image.address);

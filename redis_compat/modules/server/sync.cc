@@ -47,21 +47,18 @@ Result<void> PSync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
   return RefuseRedisReplica(ctx);
 }
 
-/// Has all slots rest with their owners. Returns whether they do, and a dump file can begin now.
-/// If not, the client waits.
-Result<bool> RestSlots(CommandContext& ctx) {
+/// Waits until slot migration is paused and a dump file can begin.
+Result<void> RestSlots(CommandContext& ctx) {
   ClusterControl& cluster = *ctx.server.cluster;
   const TimeMs steady = ctx.shard.steady();
   // While the client waits for an image, the value is new each second. That prolongs the rest.
-  TRY(const auto rests, AwaitJob(ctx, [&] {
-        return cluster.requests().Set(SlotRest::SettingOf(cluster.self()),
-                                      fmt::format("{} {}", ctx.client.id, steady / 1000));
-      }));
-  if (!rests) return false;
-  if (!ctx.server.persistence.IsSaving()) return true;
+  TRY_VOID(AwaitJob(ctx, [&] {
+    return cluster.requests().Set(SlotRest::SettingOf(cluster.self()),
+                                  fmt::format("{} {}", ctx.client.id, steady / 1000));
+  }));
+  if (!ctx.server.persistence.IsSaving()) return {};
   ctx.client.wait.until_ms = steady + 1000;
-  ctx.Suspend(await::Event::kSaveEnded);
-  return false;
+  return ctx.Suspend(await::Event::kSaveEnded);
 }
 
 /// Answers with a dump file that has no key, and no checksum.
@@ -84,8 +81,7 @@ Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
   if (topology != nullptr && !AllSupport(*topology, Feature::kSlotRest))
     return Fail(Code::kUnavailable,
                 "This backup needs all nodes upgraded. Use cloakroom-cli cluster backup");
-  TRY(const bool may_begin, RestSlots(ctx));
-  if (!may_begin) return {};
+  TRY_VOID(RestSlots(ctx));
   const TopologyShard* const shard = topology->ShardWith(cluster.self());
   if (shard != nullptr && shard->primary != cluster.self())
     return Fail(Code::kUnavailable,

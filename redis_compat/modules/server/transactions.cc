@@ -19,13 +19,13 @@ Result<void> Multi(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Ok();
 }
 
-/// Whether EXEC must wait for scripts that its queue calls by their hashes.
-bool AwaitsQueuedScripts(CommandContext& ctx) {
-  if (!ctx.client.queue.AnyHas(kRunsScripts)) return false;
+/// Waits for the scripts that the queue calls by their hashes.
+Result<void> AwaitQueuedScripts(CommandContext& ctx) {
+  if (!ctx.client.queue.AnyHas(kRunsScripts)) return {};
   std::vector<std::string_view> shas;
   for (const MultiQueue::Queued& queued : ctx.client.queue.commands())
     if (CallsByHash(*queued.command->spec)) shas.push_back(queued.words[1]);
-  return AwaitsScripts(ctx, shas);
+  return AwaitScripts(ctx, shas);
 }
 
 /// EXEC -> the replies of the queued commands; nil if a watched key has changed.
@@ -39,7 +39,7 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
     return Fail(Code::kExecAbort,
                 "Transaction discarded: it has commands for the primary and others for this node");
   }
-  if (AwaitsQueuedScripts(ctx)) return {};
+  TRY_VOID(AwaitQueuedScripts(ctx));
   // Eviction for the queue may remove a watched key.
   if (!ctx.executor.watches().Broken(client)) TRY_VOID(ctx.executor.MakeRoomForQueue(ctx));
   if (ctx.executor.watches().Broken(client)) {

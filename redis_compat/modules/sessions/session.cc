@@ -23,8 +23,7 @@ Result<void> Limited(CommandContext& ctx, Args args, Reply& reply) {
   if (!work.End()) [[unlikely]] {
     // The delay must not count as a timeout of another shard.
     if (auto* const call = std::get_if<Wait::Call>(&ctx.client.wait.progress)) call->since_ms = 0;
-    ctx.RetryAfter(1);
-    done = {};
+    done = ctx.RetryAfter(1);
   }
   return done;
 }

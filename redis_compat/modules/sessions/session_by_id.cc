@@ -92,8 +92,7 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
     return reply.Null();
   }
   if (saved->is_login) {
-    TRY(const bool agree, others.AgreeToPut(id.ns, TokenOfId(space, id, ctx.now), saved->user));
-    if (!agree) return {};
+    TRY_VOID(others.AgreeToPut(id.ns, TokenOfId(space, id, ctx.now), saved->user));
     if (others.NeedsEvictions()) others.Evict(TokenOfId(space, id, ctx.now).key);
   }
   if (saved->has_ended) ctx.ends_login = true;

@@ -84,7 +84,6 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
   if (const ClusterControl* const cluster = ctx.server.cluster)
     TRY_VOID(CheckSupport(cluster->topology(), Feature::kSessionChecks, "SESSION.CHECK needs"));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
-  if (ctx.suspended()) return {};
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* const ns = space.FindNamespace(args[1]);
   const WordSpan pairs = options.handles;

@@ -54,7 +54,6 @@ Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
-  if (ctx.suspended()) return {};
   const std::vector<std::string> records =
       EndedOfUser(ctx.keys.sessions(), args[1], args[2], ctx.now);
   reply.Array(records.size());

@@ -140,8 +140,7 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SessionOptions options,
       ParseSessionOptions(args, 3, kOptCursor | kOptCount | kOptCurrent));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
-  if (!ctx.suspended()) AwaitEvictions(ctx, args[1], args[2]);
-  if (ctx.suspended()) return {};
+  TRY_VOID(AwaitEvictions(ctx, args[1], args[2]));
   const SessionSpace& space = ctx.keys.sessions();
   NamedSession current;
   if (options.has(kOptCurrent))
@@ -173,24 +172,24 @@ Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
                 "invalid CURSOR, must be 0 or the cursor returned by the previous call");
   const ScanScope scope = ScopeOf(ctx, options);
   if (scope == ScanScope::kOwnRun) TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
-  if (ctx.suspended()) return {};
   const SessionSpace& space = ctx.keys.sessions();
   std::shared_ptr<SlotSearch>& search = ctx.client.wait.Progress<Wait::Call>().search;
   if (search == nullptr) search = std::make_shared<SlotSearch>();
   ScanPage page = ScanSessions(space, args[1], scope, static_cast<uint64_t>(cursor), options.count,
                                ctx.now, *search);
-  if (search->order != 0) {
-    ctx.RetryAfter(1);
-    return {};
-  }
+  if (search->order != 0) return ctx.RetryAfter(1);
   const bool is_part = scope == ScanScope::kPartOfAll;
   const bool is_first_run = ctx.client.wait.until_ms == kNoDeadline;
+  bool is_unanswered = false;
   std::erase_if(page.sessions, [&](const ScanPage::Session& each) {
     // The gathering drops the second copy of a user's session, which has the same position.
     if (is_part && !space.View(*each.entry).anonymous()) return false;
-    return HasArrivedElsewhere(ctx, SessionKey::FromBytes(each.entry->key()), is_first_run);
+    const std::optional<bool> has_arrived =
+        HasArrivedElsewhere(ctx, SessionKey::FromBytes(each.entry->key()), is_first_run);
+    is_unanswered |= !has_arrived;
+    return has_arrived.value_or(false);
   });
-  if (ctx.suspended()) return {};
+  if (is_unanswered) TRY_VOID(AwaitOtherShard(ctx, kSecondMs));
   reply.Array(is_part ? 3 : 2);
   reply.BulkInteger(static_cast<int64_t>(page.cursor));
   if (is_part) {
@@ -218,9 +217,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
     return Fail(Code::kInvalid, "ALL or HANDLE is required");
   OtherShards others(ctx, options);
   TRY(const std::optional<SessionKey> separated, others.FindSeparated(args[1], args[2]));
-  if (ctx.suspended()) return {};
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
-  if (ctx.suspended()) return {};
   if (options.has(kOptAll) && AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const SessionSpace& space = ctx.keys.sessions();
   // The command frees memory by ending sessions, so its row has no kDenyOom.
@@ -247,7 +244,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], ""));
-  if (ctx.suspended() || AsksToConfirm(ctx, args[1], kEveryUser, reply)) return {};
+  if (AsksToConfirm(ctx, args[1], kEveryUser, reply)) return {};
   WaitUntilFinal(ctx, args[1]);
   const uint64_t ended =
       RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, ctx.client.user);
@@ -335,7 +332,6 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply) {
     ns = space.FindNamespace(args[1]);
   }
   TRY(const bool is_complete, AwaitDepartures(ctx, args.size() == 2 ? args[1] : "", ""));
-  if (ctx.suspended()) return {};
   if (!is_complete) return ReplyEnded(0, false, reply);
   if (args.size() == 1 || ns != nullptr) {
     counts = space.OwnCountsOf(ns, ctx.now);

@@ -105,11 +105,9 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY(MintedSession minted,
       CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options), ctx.now,
                     ctx.random, ctx.batch));
-  TRY(const bool agree, others.AgreeToCreate(args[1], args[2]));
-  if (!agree) return {};
+  TRY_VOID(others.AgreeToCreate(args[1], args[2]));
   if (!minted.evicted.empty() || others.NeedsEvictions()) [[unlikely]] {
     TRY_VOID(AwaitReplicasToEvict(ctx, args[1]));
-    if (ctx.suspended()) return {};
     EvictElsewhere(ctx, others, minted);
   }
   WaitAsPolicySays(ctx, args[1]);
@@ -147,8 +145,7 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
                               ctx.random, ctx.batch);
   if (!put) return Refuse(ctx, put.error(), reply);
   if (!put->done) return reply.Null();
-  TRY(const bool agree, others.AgreeToPut(args[1], TokenAt(ctx, args, 2), args[3]));
-  if (!agree) return {};
+  TRY_VOID(others.AgreeToPut(args[1], TokenAt(ctx, args, 2), args[3]));
   if (others.NeedsEvictions()) others.Evict(TokenAt(ctx, args, 2).key);
   WaitAsPolicySays(ctx, args[1]);
   reply.Map(2);
@@ -177,16 +174,14 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   others.FindEarlierLogin(args[1]);
   const ShownToken token = TokenAt(ctx, args, 1, options);
   const UndeliveredToken& undelivered = request.IsLogin() && !request.to ? kLoggedIn : kRotated;
-  if (const std::optional<Result<MintedSession>> far = others.LogInFar(token, request)) {
-    if (ctx.suspended()) return {};
-    if (!*far) return tl::unexpected(far->error());
-    EvictElsewhere(ctx, others, **far);
-    return ReplyMinted(ctx, **far, undelivered, reply);
+  TRY(const std::optional<MintedSession> far, others.LogInFar(token, request));
+  if (far) {
+    EvictElsewhere(ctx, others, *far);
+    return ReplyMinted(ctx, *far, undelivered, reply);
   }
   auto rotated = RotateSession(ctx.keys.sessions(), token, request, ctx.now, ctx.random, ctx.batch);
   if (!rotated) return Refuse(ctx, rotated.error(), reply);
-  TRY(const bool agree, others.AgreeToRotate(token));
-  if (!agree) return {};
+  TRY_VOID(others.AgreeToRotate(token));
   EvictElsewhere(ctx, others, *rotated);
   if (ctx.client.in_exec && SlotOf(rotated->token) != token.key.slot())
     static_cast<void>(ctx.executor.forecast().Refuses(ctx.command, Obstacle::kNested));

@@ -49,8 +49,7 @@ Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, 
                 "NOREPLICAS The session has a new token, which repeating the ROTATE returns, but "
                 "one of its two shards had fewer than {} replicas in sync for {} ms",
                 policy->ack_replicas, waited_ms);
-  ctx.RetryAfter(std::clamp<TimeMs>(waited_ms, 1, 20));
-  return {};
+  return ctx.RetryAfter(std::clamp<TimeMs>(waited_ms, 1, 20));
 }
 
 bool IsLive(const SessionSpace::Found& found) {
@@ -90,38 +89,34 @@ CrossShardLogins* OtherShards::logins() const {
 ///   self      the session that is rotated, if the user has it already
 ///   is_stray  it will be outside the user's slot. No client may learn of it before all primaries
 ///             know that the namespace is scattered
-Result<bool> OtherShards::Agree(std::string_view ns, std::string_view user,
+Result<void> OtherShards::Agree(std::string_view ns, std::string_view user,
                                 std::optional<SessionHandle> self, bool is_stray) {
   const bool is_admitted = !is_stray || logins()->Admit(ns);
-  if (!is_admitted && !ctx_.client.in_exec) {
-    ctx_.Suspend(await::Event::kNodeAnswered);
-    return false;
-  }
-  TRY(const bool agree, CheckUserElsewhere(ns, user, self, is_stray));
+  if (!is_admitted && !ctx_.client.in_exec) return ctx_.Suspend(await::Event::kNodeAnswered);
+  TRY_VOID(CheckUserElsewhere(ns, user, self, is_stray));
   if (!is_admitted && !InjectBug(Bug::kMissesFirstStray))
     HoldReply(ctx_, [cluster = cluster_, name = std::string(ns)]() -> std::optional<std::string> {
       if (cluster->serves() && cluster->logins()->Admit(name)) return "";
       return std::nullopt;
     });
-  return agree;
+  return {};
 }
 
 /// Has other shards check the cap and AUTHAT, unless this one can do so alone.
-Result<bool> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_view user,
+Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_view user,
                                              std::optional<SessionHandle> self, bool is_stray) {
-  if (checks_ == nullptr) return true;
+  if (checks_ == nullptr) return {};
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionPolicy& policy = sessions.PolicyOf(sessions.FindNamespace(ns));
   SessionCap cap = self ? SessionCap() : SessionCap{policy.max, policy.on_limit};
   if (options_.has(kOptMax)) cap = options_.cap;
   if (cap.max != 0 && !is_stray && !IsScattered(cluster_->topology()->settings, ns)) {
     TRY_VOID(AwaitCurrentTopology(ctx_, ns));
-    if (ctx_.suspended()) return false;
     cap = {};  // one shard has all sessions of the user
   }
   // Only the user's shard is sure to know of a REVOKE ALL.
   const bool may_be_revoked = options_.has(kOptAuthAt) && !sessions.IsOpen(SlotOf(user));
-  if (cap.max == 0 && (!may_be_revoked || goes_far_)) return true;
+  if (cap.max == 0 && (!may_be_revoked || goes_far_)) return {};
   if (ctx_.client.in_exec)
     return Fail(Code::kVerbatim,
                 "CROSSSLOT Other shards must check {}, so this cannot be part of a transaction or "
@@ -134,39 +129,36 @@ Result<bool> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
                                       .cap = cap,
                                       .self = self,
                                       .destination = destination_});
-  if (!outcome) {
-    ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-    return false;
-  }
+  if (!outcome) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
   TRY_VOID(*outcome);
   user_ = user;
   needs_evictions_ = checks_->NeedsEvictions(ctx_.client.id);
-  return true;
+  return {};
 }
 
-Result<bool> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& token,
+Result<void> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& token,
                                      std::string_view user) {
-  if (logins() == nullptr || user.empty()) return true;
+  if (logins() == nullptr || user.empty()) return {};
   const SessionSpace::Found found = ctx_.keys.sessions().Find(token.key, ctx_.now);
   if (IsLive(found) && found.view.user == user) {
     // Only a later AUTHAT is a login, so only that is worth refusing a transaction.
     const TimeMs known = ctx_.ToWall(found.view.auth_at);
     if (!options_.has(kOptAuthAt) || options_.auth_at == known ||
         (ctx_.client.in_exec && options_.auth_at < known))
-      return true;
+      return {};
     return CheckUserElsewhere(ns, user, found.view.handle(), false);
   }
   return Agree(ns, user, std::nullopt, token.key.slot() != SlotOf(user));
 }
 
-Result<bool> OtherShards::AgreeToRotate(const ShownToken& token) {
-  if (logins() == nullptr) return true;
+Result<void> OtherShards::AgreeToRotate(const ShownToken& token) {
+  if (logins() == nullptr) return {};
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionSpace::Found found = FindSession(sessions, token.key, ctx_.now, token.ns);
-  if (!IsLive(found)) return true;  // the command repeats an earlier one, or will be refused
+  if (!IsLive(found)) return {};  // the command repeats an earlier one, or will be refused
   const std::string_view ns = sessions.NamespaceOf(found.view).name;
   const std::string_view user = found.view.anonymous() ? options_.user : found.view.user;
-  if (user.empty()) return true;
+  if (user.empty()) return {};
   return Agree(ns, user, found.view.anonymous() ? std::nullopt : std::optional(found.view.handle()),
                options_.has(kOptTo) && SlotOf(options_.token) != SlotOf(user));
 }
@@ -247,8 +239,7 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
     TRY_VOID(MergeOf(sessions, found, changes));
     TRY_VOID(logins()->CheckSize(found.key, merge.bytes().size()));
   }
-  TRY(const bool agree, AgreeToRotate(token));
-  if (!agree) return {};
+  TRY_VOID(AgreeToRotate(token));
   const std::optional<SessionCap> part_of_cap =
       NeedsEvictions() ? checks_->CapOfDestination(ctx_.client.id) : std::nullopt;
   Wait::Call& call = ctx_.client.wait.Progress<Wait::Call>();
@@ -277,7 +268,7 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
   return {};
 }
 
-std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& token,
+Result<std::optional<MintedSession>> OtherShards::LogInFar(const ShownToken& token,
                                                            const RotateRequest& request) {
   if (logins() == nullptr || (!request.user && !request.to) || ctx_.client.in_exec)
     return std::nullopt;
@@ -288,34 +279,27 @@ std::optional<Result<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     if (!logins()->IsFar(place)) {
       // While the slot is on its way, nobody can say whose it will be.
       if (sessions.IsOpen(SlotOf(place))) return std::nullopt;
-      ctx_.Suspend(await::Slot{});
-      return MintedSession();
+      return ctx_.Suspend(await::Slot{});
     }
     const FoundSession found = FindSession(sessions, token.key, ctx_.now, token.ns);
     if (found.entry == nullptr) return std::nullopt;
     // A stray stays where it is.
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
-    if (logins()->AwaitHandover(ctx_.client.id)) {
-      ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-      return MintedSession();
-    }
-    if (const Result<void> started = StartFar(token, request, found); !started)
-      return tl::unexpected(started.error());
-    if (job == 0) return MintedSession();
+    if (logins()->AwaitHandover(ctx_.client.id))
+      return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
+    TRY_VOID(StartFar(token, request, found));
   }
   std::optional<Result<MintedSession>> outcome = logins()->OutcomeOf(job, ctx_.client.id);
-  if (!outcome) {
-    ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-    return MintedSession();
-  }
+  if (!outcome) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
   if (*outcome) {
     const Result<void> acked = AwaitReplicas(ctx_, *logins(), job, SlotOf((*outcome)->token));
-    if (ctx_.suspended()) return MintedSession();
+    if (IsSuspended(acked)) return tl::unexpected(acked.error());
     if (!acked) outcome = tl::unexpected(acked.error());
   }
   job = 0;
   needs_evictions_ = ctx_.client.wait.Progress<Wait::Call>().evictions != nullptr;
-  return outcome;
+  TRY(MintedSession login, *std::move(outcome));
+  return login;
 }
 
 Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
@@ -334,10 +318,8 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
         local.push_back(key);
     }
     if (heirs.empty()) return 0;
-    if (!ctx_.client.in_exec && logins()->AwaitHandover(ctx_.client.id)) {
-      ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-      return 0;
-    }
+    if (!ctx_.client.in_exec && logins()->AwaitHandover(ctx_.client.id))
+      return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     // The tokens' slot may move while the command waits, so the job ends all their sessions.
     if (!ctx_.client.in_exec) heirs.insert(heirs.begin(), local.begin(), local.end());
     if (ctx_.client.is_script)
@@ -348,10 +330,7 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
     if (ctx_.client.in_exec) return 0;
   }
   const std::optional<Result<size_t>> ended = logins()->EndedBy(job, ctx_.client.id);
-  if (!ended) {
-    ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-    return 0;
-  }
+  if (!ended) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
   job = 0;
   return *ended;
 }
@@ -403,10 +382,7 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
           "a transaction or script");
     const std::optional<Result<SessionKey>> resolved =
         checks_->Resolve(ctx_.client.id, user, token);
-    if (!resolved) {
-      ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-      return std::nullopt;
-    }
+    if (!resolved) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     TRY(token, *resolved);
     token = follow(token);
     if (!sessions.Owns(token.slot())) return std::nullopt;

@@ -25,24 +25,23 @@ void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns);
 /// for one run of the handler. Without other shards it agrees to everything.
 ///
 /// The functions AgreeTo... are called when the command has filled its batch. If other shards must
-/// be asked first, they clear the batch and return false. The client then waits, and the handler
-/// runs again. Their errors are those of UserChecks::Check.
+/// be asked first, they suspend the command. Their errors are those of UserChecks::Check.
 class OtherShards {
  public:
   OtherShards(CommandContext& ctx, const SessionOptions& options);
   ~OtherShards() {
-    if (checks_ != nullptr && !ctx_.suspended()) checks_->End(ctx_.client.id);
+    if (checks_ != nullptr && !ctx_.client.wait.suspended()) checks_->End(ctx_.client.id);
   }
   OtherShards(const OtherShards&) = delete;
   OtherShards& operator=(const OtherShards&) = delete;
 
-  [[nodiscard]] Result<bool> AgreeToCreate(std::string_view ns, std::string_view user) {
-    if (checks_ == nullptr) return true;
+  [[nodiscard]] Result<void> AgreeToCreate(std::string_view ns, std::string_view user) {
+    if (checks_ == nullptr) return {};
     return Agree(ns, user, std::nullopt, false);
   }
-  [[nodiscard]] Result<bool> AgreeToPut(std::string_view ns, const ShownToken& token,
+  [[nodiscard]] Result<void> AgreeToPut(std::string_view ns, const ShownToken& token,
                                         std::string_view user);
-  [[nodiscard]] Result<bool> AgreeToRotate(const ShownToken& token);
+  [[nodiscard]] Result<void> AgreeToRotate(const ShownToken& token);
   /// Whether other shards must evict sessions for the login to which they have agreed.
   [[nodiscard]] bool NeedsEvictions() const { return needs_evictions_; }
   /// Makes the reply anew from the handles that other shards have evicted.
@@ -56,7 +55,7 @@ class OtherShards {
   /// Logs a visitor in whose user belongs to another shard, or gives a session a chosen token of
   /// another shard, if that is so. The client waits for it.
   ///   returns  no value: RotateSession can do it here, or must refuse it
-  [[nodiscard]] std::optional<Result<MintedSession>> LogInFar(const ShownToken& token,
+  [[nodiscard]] Result<std::optional<MintedSession>> LogInFar(const ShownToken& token,
                                                               const RotateRequest& request);
 
   /// Ends the sessions that have gone from `tokens` to other shards: see HeirOf. The client waits
@@ -79,9 +78,9 @@ class OtherShards {
   [[nodiscard]] std::vector<std::string> AllowedNamespaces() const;
   [[nodiscard]] Result<void> StartFar(const ShownToken& token, const RotateRequest& request,
                                       const SessionSpace::Found& found);
-  [[nodiscard]] Result<bool> Agree(std::string_view ns, std::string_view user,
+  [[nodiscard]] Result<void> Agree(std::string_view ns, std::string_view user,
                                    std::optional<SessionHandle> self, bool is_stray);
-  [[nodiscard]] Result<bool> CheckUserElsewhere(std::string_view ns, std::string_view user,
+  [[nodiscard]] Result<void> CheckUserElsewhere(std::string_view ns, std::string_view user,
                                                 std::optional<SessionHandle> self, bool is_stray);
 
   CommandContext& ctx_;

@@ -107,7 +107,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   }
   const SessionView& session = opened->found.view;
   const bool mark = options.has(kOptMark);
-  if (mark && AwaitDistinctMark(ctx, session)) return {};
+  if (mark) TRY_VOID(AwaitDistinctMark(ctx, session));
   const Namespace& ns = space.NamespaceOf(session);
   const bool data =
       !options.has(kOptNoData) && (!options.has(kOptIfNewer) || session.version > options.if_newer);
@@ -187,9 +187,7 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   if (ctx.keys.sessions().had_store_forms()) {
     const WordSpan words = args.words().subspan(1, end - 1);
     TRY(is_complete, AwaitDepartures(ctx, words));
-    if (ctx.suspended()) return {};
     TRY(elsewhere, others.emplace(ctx, options).EndHeirs(words));
-    if (ctx.suspended()) return {};
   }
   std::vector<ShownToken> tokens;
   tokens.reserve(end - 1);

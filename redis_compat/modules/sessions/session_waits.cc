@@ -23,30 +23,32 @@ CrossShardLogins* LoginsOfPrimary(const CommandContext& ctx) {
                                                                             : cluster->logins();
 }
 
-/// Suspends the command, unless it has waited for `limit_ms` in all. Returns how long it has
-/// waited.
-Result<TimeMs> SuspendUpTo(CommandContext& ctx, TimeMs limit_ms) {
+/// Sets the command's deadline to `limit_ms` after it began to wait. Returns whether that is still
+/// to come.
+Result<bool> MayWaitUpTo(CommandContext& ctx, TimeMs limit_ms) {
   if (ctx.client.in_exec)
     return Fail(Code::kVerbatim, "TRYAGAIN A transaction or script cannot wait for other shards");
   TimeMs& since_ms = ctx.client.wait.Progress<Wait::Call>().since_ms;
   if (since_ms == 0) since_ms = ctx.shard.steady();
   ctx.client.wait.until_ms = since_ms + limit_ms;
-  if (ctx.shard.steady() < ctx.client.wait.until_ms) ctx.Suspend(await::RemoteCall{ctx.client.id});
-  return ctx.shard.steady() - since_ms;
+  return ctx.shard.steady() < ctx.client.wait.until_ms;
 }
 
 }  // namespace
+
+Result<void> AwaitOtherShard(CommandContext& ctx, TimeMs limit_ms) {
+  TRY(const bool may_wait, MayWaitUpTo(ctx, limit_ms));
+  return may_wait ? ctx.Suspend(await::RemoteCall{ctx.client.id}) : Result<void>();
+}
 
 Result<void> AwaitCurrentTopology(CommandContext& ctx, std::string_view ns) {
   const ClusterControl* const cluster = ctx.server.cluster;
   if (LoginsOfPrimary(ctx) == nullptr || cluster->knows_newest_topology() ||
       IsScattered(cluster->topology()->settings, ns))
     return {};
-  TRY_VOID(SuspendUpTo(ctx, kOtherShardMs));
-  if (!ctx.suspended())
-    return Fail(Code::kVerbatim, "TRYAGAIN The topology of this primary is out of date");
-  ctx.Suspend(await::Event::kNodeAnswered);
-  return {};
+  TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
+  if (may_wait) return ctx.Suspend(await::Event::kNodeAnswered);
+  return Fail(Code::kVerbatim, "TRYAGAIN The topology of this primary is out of date");
 }
 
 Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::string_view user) {
@@ -55,13 +57,15 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   if (!user.empty()) TRY_VOID(AwaitCurrentTopology(ctx, ns));
   // A revocation would end the sessions of slots that have just arrived, and no shard count them.
   if (ctx.client.is_forwarded && !ctx.client.in_exec && ctx.server.cluster->takes_over_slots())
-    TRY_VOID(SuspendUpTo(ctx, kNewOwnerWaitMs));
+    TRY_VOID(AwaitOtherShard(ctx, kNewOwnerWaitMs));
   if (!logins->IsLeaving(ns, user, ctx.client.id)) return true;
-  TRY(TimeMs waited_ms, SuspendUpTo(ctx, kOtherShardMs));
-  if (IsRepeatable(*ctx.command.spec)) waited_ms = std::min(waited_ms, kStatsDelayMaxMs);
+  TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
+  if (!may_wait) return false;
   // The delay grows until it outlasts the departures in progress.
-  if (ctx.suspended()) logins->transits().DelayDepartures(ns, user, waited_ms + 1);
-  return false;
+  TimeMs waited_ms = ctx.shard.steady() - ctx.client.wait.Progress<Wait::Call>().since_ms;
+  if (IsRepeatable(*ctx.command.spec)) waited_ms = std::min(waited_ms, kStatsDelayMaxMs);
+  logins->transits().DelayDepartures(ns, user, waited_ms + 1);
+  return ctx.Suspend(await::RemoteCall{ctx.client.id});
 }
 
 Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
@@ -69,7 +73,7 @@ Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
   if (logins == nullptr || logins->idle()) return true;
   for (const std::string_view token : tokens) {
     if (!logins->IsLeaving(KeyOfToken(token), ctx.client.id)) continue;
-    TRY_VOID(SuspendUpTo(ctx, kOtherShardMs));
+    TRY_VOID(AwaitOtherShard(ctx, kOtherShardMs));
     return false;
   }
   return true;
@@ -82,12 +86,13 @@ bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view us
   return true;
 }
 
-void AwaitEvictions(CommandContext& ctx, std::string_view ns, std::string_view user) {
+Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns, std::string_view user) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   const UserChecks* const checks = logins == nullptr ? nullptr : ctx.server.cluster->user_checks();
-  if (checks == nullptr || ctx.client.in_exec || !checks->IsEvicting(ns, user)) return;
+  if (checks == nullptr || ctx.client.in_exec || !checks->IsEvicting(ns, user)) return {};
   logins->transits().Note(ns, user);  // other shards may have answered already
-  if (SuspendUpTo(ctx, kOtherShardMs) && ctx.suspended()) ctx.RetryAfter(1);
+  TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
+  return may_wait ? ctx.RetryAfter(1) : Result<void>();
 }
 
 Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns) {
@@ -97,40 +102,34 @@ Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns) {
   if (policy.ack != PolicyAck::kReplicas || ctx.client.in_multi) return {};
   const size_t replicas = ctx.shard.replica_acks().CountAt(ctx.shard.newest().epoch, 0);
   if (replicas >= policy.ack_replicas) return {};
-  if (!ctx.client.in_exec)
-    TRY_VOID(SuspendUpTo(ctx, policy.ack_timeout_ms == 0 ? kSpanMsMax : policy.ack_timeout_ms));
-  if (!ctx.suspended())
-    return Fail(Code::kVerbatim,
-                "NOREPLICAS The login would evict a session, but only {} of {} replicas are "
-                "connected: nothing was changed",
-                replicas, policy.ack_replicas);
-  ctx.RetryAfter(kRetryMs);
-  return {};
+  const TimeMs limit_ms = policy.ack_timeout_ms == 0 ? kSpanMsMax : policy.ack_timeout_ms;
+  if (MayWaitUpTo(ctx, limit_ms).value_or(false)) return ctx.RetryAfter(kRetryMs);
+  return Fail(Code::kVerbatim,
+              "NOREPLICAS The login would evict a session, but only {} of {} replicas are "
+              "connected: nothing was changed",
+              replicas, policy.ack_replicas);
 }
 
 Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key) {
   constexpr TimeMs kWaitMaxMs = 250;
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins != nullptr && logins->IsLeaving(key, ctx.client.id))
-    TRY_VOID(SuspendUpTo(ctx, kWaitMaxMs));
-  if (ctx.suspended()) return {};
+    TRY_VOID(AwaitOtherShard(ctx, kWaitMaxMs));
   return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
 }
 
-bool AwaitDistinctMark(CommandContext& ctx, const SessionView& session) {
+Result<void> AwaitDistinctMark(CommandContext& ctx, const SessionView& session) {
   const ClientState& client = ctx.client;
   if (session.login_changed_at() >= ctx.now && client.wait.until_ms == kNoDeadline &&
       !client.in_exec && !client.in_multi && !ctx.shard.following())
-    ctx.RetryAfter(1);
-  return ctx.suspended();
+    return ctx.RetryAfter(1);
+  return {};
 }
 
-bool HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks) {
+std::optional<bool> HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr || logins->idle() || ctx.client.in_exec) return false;
-  const std::optional<bool> has_arrived = logins->HasArrived(key, asks, ctx.client.id);
-  if (!has_arrived) static_cast<void>(SuspendUpTo(ctx, kSecondMs));
-  return has_arrived.value_or(false);
+  return logins->HasArrived(key, asks, ctx.client.id);
 }
 
 Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply) {

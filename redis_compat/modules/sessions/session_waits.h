@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string_view>
 
 #include "redis_compat/command/context.h"
@@ -11,8 +12,10 @@
 namespace cloakroom {
 
 // What a command waits for so that it misses no session of another shard. Each function Await...
-// may suspend the command, so the handler checks CommandContext::suspended next. A transaction or
-// script cannot be suspended, and gets TRYAGAIN instead.
+// may suspend the command. A transaction or script cannot be suspended, and gets TRYAGAIN instead.
+
+/// Waits for another shard's answer. Succeeds when the command has waited for `limit_ms` in all.
+[[nodiscard]] Result<void> AwaitOtherShard(CommandContext& ctx, TimeMs limit_ms);
 
 /// Waits until this primary can rely on its topology to tell whether `ns` is scattered.
 [[nodiscard]] Result<void> AwaitCurrentTopology(CommandContext& ctx, std::string_view ns);
@@ -31,7 +34,8 @@ namespace cloakroom {
 
 /// Waits until the logins of `user` in this shard have made their evictions in other shards, so
 /// that no list shows more sessions than the limit.
-void AwaitEvictions(CommandContext& ctx, std::string_view ns, std::string_view user);
+[[nodiscard]] Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns,
+                                          std::string_view user);
 
 /// For a login that would evict a session, and that NOREPLICAS would undo: waits until as many
 /// replicas are connected as `ack` asks for.
@@ -43,13 +47,14 @@ void AwaitEvictions(CommandContext& ctx, std::string_view ns, std::string_view u
 [[nodiscard]] Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key);
 
 /// Delays the command once if the session's password was checked in this millisecond, because a
-/// further check within it would not change the AuthMark. Returns whether it has done so.
-[[nodiscard]] bool AwaitDistinctMark(CommandContext& ctx, const SessionView& session);
+/// further check within it would not change the AuthMark.
+[[nodiscard]] Result<void> AwaitDistinctMark(CommandContext& ctx, const SessionView& session);
 
-/// Whether the session at `key` is leaving this shard, and its destination already has it. May
-/// suspend the command. False if the destination does not answer within a second.
+/// Whether the session at `key` is leaving this shard, and its destination already has it. No
+/// value: the destination has not answered yet.
 ///   asks  whether this is the first run of the command
-[[nodiscard]] bool HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks);
+[[nodiscard]] std::optional<bool> HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key,
+                                                      bool asks);
 
 /// Replies with the count of a command that has ended sessions, or with PARTIAL if AwaitDepartures
 /// has timed out. The batch is committed in both cases.
