@@ -7,23 +7,23 @@
 
 namespace cloakroom {
 
-/// Gets all changes, so that it can keep a copy elsewhere up to date: each op, and the ends of
-/// sessions that no op names. It does not get what ends at its deadline. The functions are called
-/// while the keyspace changes. They may read the databases, but apply nothing.
+/// Observes every op and every session that ends without an op of its own, to keep a remote
+/// copy up to date. Expiry is not reported. The functions are called while the keyspace
+/// changes: they may read the databases, but must not apply ops.
 class ChangeObserver {
  public:
   virtual ~ChangeObserver() = default;
   /// Called before `op` is applied.
   virtual void WillApply(const Op& op) = 0;
-  /// A session was destroyed, revoked or evicted. If one revocation has ended many sessions, they
-  /// are reported over time: see SessionSpace::IsFreeingRevoked.
+  /// A session was destroyed, revoked or evicted. The sessions of a bulk revocation are
+  /// reported gradually: see SessionSpace::IsFreeingRevoked.
   virtual void SessionEnded(const SessionKey& key) = 0;
-  /// The entry of a token changes along with its session, in any way, also by expiry. The token may
-  /// be in another slot than the session, and no op need name it.
+  /// A token's entry changes as a side effect of a change to its session, including expiry. The
+  /// token may be in a different slot than the session, and need not appear in any op.
   virtual void TokenChanged(const SessionKey& /*key*/) {}
 };
 
-/// Hands on what it gets to several observers.
+/// Forwards each call to several observers.
 class ChangeObservers final : public ChangeObserver {
  public:
   void Add(ChangeObserver& observer) { observers_.push_back(&observer); }

@@ -10,26 +10,26 @@
 
 namespace cloakroom {
 
-/// A histogram of sessions by deadline, exact to the millisecond. It tells how many have expired
-/// without reading any session. A deadline that only one session has takes about 7 bytes, and one
-/// that thousands share about 20. A change is O(log n).
+/// A histogram of sessions by deadline, exact to the millisecond. It counts expired sessions
+/// without reading them. A deadline takes about 7 bytes for one session, and about 20 for
+/// thousands. A change is O(log n).
 class DeadlineCounts {
  public:
-  /// The histogram includes its allocations in `memory_bytes`, which must outlive it.
+  /// Adds its allocations to `memory_bytes`, which must outlive the histogram.
   explicit DeadlineCounts(size_t& memory_bytes) : memory_bytes_(memory_bytes) {}
   DeadlineCounts(DeadlineCounts&& other) noexcept;
   DeadlineCounts& operator=(DeadlineCounts&&) = delete;
   ~DeadlineCounts() { Clear(); }
 
-  /// Replaces a session, which must have been added, by another. Either may be empty.
+  /// Replaces `before`, which must have been added, with `after`. Either may be empty.
   void Replace(const CountedSession& before, const CountedSession& after);
   /// Removes a few hundred deadlines from this histogram and from `whole`, which includes it.
   void DrainFrom(DeadlineCounts& whole);
   void Clear();
 
   [[nodiscard]] const SessionCounts& total() const { return total_; }
-  /// The sessions whose deadline is after `time`. Takes one step for every few hundred deadlines
-  /// since the `time` of the last call, or since 0 if the time has gone back.
+  /// Counts the sessions whose deadline is after `time`. Takes one step per few hundred
+  /// deadlines since the previous call's `time`, or since 0 if `time` has decreased.
   [[nodiscard]] SessionCounts LiveAt(TimeMs time) const;
 
  private:
@@ -59,10 +59,10 @@ class DeadlineCounts {
   void Change(Key key, uint64_t sessions, uint64_t bytes);
   /// Splits, merges or erases a chunk whose size has changed.
   void Rebalance(Chunks::iterator at);
-  /// Gives a chunk room for `size` cells, and few more. 0 frees the cells.
+  /// Sets a chunk's capacity to slightly more than `size` cells. 0 frees the cells.
   void Reserve(Chunk& chunk, size_t size);
 
-  /// The sessions that LiveAt has found expired. Change keeps this up to date.
+  /// Caches the sum of the sessions that LiveAt found expired. Change keeps it up to date.
   struct Prefix {
     SessionCounts sum;  // of the keys below `end`
     Key end = 0;
@@ -76,12 +76,12 @@ class DeadlineCounts {
   mutable Prefix expired_;
 };
 
-/// Counts tombstones by when they end, because a tombstone does not know its namespace. Each counts
-/// for up to a sixteenth longer than it lasts, so the memory does not grow with their number.
+/// Counts a namespace's tombstones by expiry time, since a tombstone does not store its namespace.
+/// Lifetimes are rounded up by at most a sixteenth, so memory does not grow with the count.
 class TombstoneCount {
  public:
   void Add(uint64_t count, TimeMs until, TimeMs now);
-  /// How many have not ended by `now`, which never goes back.
+  /// The number of tombstones that are unexpired at `now`. `now` must never decrease.
   [[nodiscard]] uint64_t At(TimeMs now);
 
  private:

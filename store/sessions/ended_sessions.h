@@ -11,34 +11,34 @@ namespace cloakroom {
 
 class SessionSpace;
 
-// Reads the history. A session gets its record when it is freed, and each role frees when it likes.
-// So these functions also make the records of sessions that have ended and are still in memory.
-// Records are the bytes of EncodeEnded.
+// Reads the session history. A record is stored when its session is freed, which happens at a
+// different time on each node. These functions therefore also build the records of ended
+// sessions that are still in memory. Records are encoded by EncodeEnded.
 
-/// What decides how long the records of a namespace are kept.
+/// The settings that determine how long a namespace's records are kept.
 struct Retention {
   TimeMs history_ms = 0;
   uint32_t policy_id = 0;
   const HistoryCuts* cuts = nullptr;
 };
 
-/// The record of a session that has ended. No value: it has none at `now`.
+/// The record of an ended session, or nullopt if no record is retained at `now`.
 [[nodiscard]] std::optional<std::string> RecordOf(const SessionTable& sessions,
                                                   const SessionView& session,
                                                   const SessionEnding& ending, TimeMs now);
-/// The record of an ended session in `table`, under the retention of an earlier moment.
+/// Like the above, for a session in `table` and a `retention` that was saved earlier.
 [[nodiscard]] std::optional<std::string> RecordOf(const Namespace& ns, const Retention& retention,
                                                   const Table& table, const SessionView& session,
                                                   const SessionEnding& ending, TimeMs now);
 
-/// The records of a user in the shard's own slots, the newest first.
+/// The records of a user in the shard's own slots, newest first.
 [[nodiscard]] std::vector<std::string> EndedOfUser(const SessionSpace& space, std::string_view ns,
                                                    std::string_view user, TimeMs now);
-/// The records to which a token leads, the newest first.
+/// The records of the sessions that had `token`, newest first.
 [[nodiscard]] std::vector<std::string> EndedOfToken(const SessionSpace& space,
                                                     const SessionKey& token, TimeMs now);
 
-/// Sorts records, the newest first, and keeps as many as a user may have.
+/// Sorts `records` newest first and truncates them to the per-user limit.
 void KeepNewest(std::vector<std::string>& records);
 
 }  // namespace cloakroom

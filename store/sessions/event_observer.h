@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-/// What can happen to a session, apart from its use.
+/// The kinds of session events. Merely using a session is not an event.
 enum class SessionChange : uint8_t {
   kCreated,
   kSet,
@@ -26,31 +26,30 @@ struct LoginEvent {
   std::string_view ns;
   std::string_view user{};  // empty for kEndAll
   SessionHandle handle{};
-  std::string_view reason{};  // of an end
-  std::string_view by{};      // the account that has revoked
+  std::string_view reason{};  // for kEnd and kEndAll
+  std::string_view by{};      // the revoking account
   TimeMs at = 0;              // store time; 0: now
 };
 
-/// Is told of the key events that do not follow from a command alone: the ends of keys by expiry or
-/// eviction, and all changes of sessions. Every role reports the same expiries, because each node
-/// frees by itself what is dead by the log's time. The functions are called while the keyspace
-/// changes. They may neither read it nor apply to it.
+/// Observes the events that cannot be derived from a command alone: key expiry, key eviction
+/// and all session changes. Primaries and replicas report the same expiries, because each frees
+/// expired data by the log's time. The functions are called while the keyspace changes, so they
+/// must not read or modify it.
 class EventObserver {
  public:
   virtual ~EventObserver() = default;
-  /// Called once for each key that is past its deadline when it is freed, or when an op meets it.
+  /// Called once per expired key, when it is freed or an op encounters it.
   virtual void KeyExpired(uint32_t db, std::string_view key) = 0;
-  /// Called when fields of a hash are freed that are past their deadlines.
-  ///   key_ends  they were its last fields. KeyExpired is not called then
+  /// Called when expired fields of a hash are freed.
+  ///   key_ends  no field is left. KeyExpired is not called in that case
   virtual void FieldsExpired(uint32_t db, std::string_view key, bool key_ends) = 0;
   /// Called on a primary only.
   virtual void KeyEvicted(uint32_t db, std::string_view key) = 0;
-  /// An end is reported when the session is freed. If one revocation has ended many sessions, they
-  /// are reported over time.
+  /// A session's end is reported when it is freed, so a bulk revocation is reported gradually.
   virtual void SessionChanged(std::string_view ns, const SessionHandle& handle,
                               SessionChange change) = 0;
 
-  /// Whether LoginChanged is to be called.
+  /// Whether LoginChanged should be called.
   [[nodiscard]] virtual bool watches_logins() const { return false; }
   /// Called once for each event, in the shard that owns the session. No kEnd follows a kEndAll.
   virtual void LoginChanged(const LoginEvent& /*event*/) {}

@@ -26,12 +26,11 @@
 
 namespace cloakroom {
 
-/// A name that no namespace has, because it is too long. A token that is confined to it is unknown.
+/// A name too long for any namespace. A lookup that is confined to it finds no token.
 inline constexpr std::array<char, 256> kNoNamespaceBytes{};
 inline constexpr std::string_view kNoNamespace(kNoNamespaceBytes.data(), kNoNamespaceBytes.size());
 
-/// What happened to sessions since the process started. Counters are not state: they are never
-/// logged, and are not in digests.
+/// Session events since the process started. Counters are local: they are not logged or digested.
 struct SessionCounters {
   uint64_t created = 0;
   uint64_t destroyed = 0;
@@ -39,16 +38,15 @@ struct SessionCounters {
   uint64_t evicted = 0;
   uint64_t revoked = 0;
   uint64_t reuse = 0;
-  uint64_t refused = 0;  // commands, by the quota
-  uint64_t logins = 0;   // sessions that have got a user, at their creation or later
-  uint64_t logouts = 0;  // sessions of users, by DESTROY and SET ... LOGOUT
+  uint64_t refused = 0;  // commands rejected by the quota
+  uint64_t logins = 0;   // sessions that were given a user, at creation or later
+  uint64_t logouts = 0;  // user sessions ended by DESTROY or SET ... LOGOUT
 
   SessionCounters& operator+=(const SessionCounters& other);
 };
 
-/// Ends many sessions at once. A revocation covers the sessions that have a lower serial, except
-/// those that it spares. So the set of covered sessions never grows. A revocation is kept while
-/// sessions that it covers are still in memory.
+/// Ends many sessions at once. A revocation covers all sessions with a lower serial except the
+/// spared ones, so the covered set never grows. It is kept until all covered sessions are freed.
 struct Revocation {
   uint64_t serial = 0;
   TimeMs time = 0;
@@ -58,13 +56,13 @@ struct Revocation {
   std::vector<uint64_t> spared{};  // serials, ascending
 };
 
-/// What a process has found out about a namespace for its quota. None of it is state.
+/// Per-process bookkeeping for a namespace's quota. It is not replicated or persisted.
 struct QuotaNotes {
   bool has_ordered_visitors = false;  // the VisitorOrder has or had sessions of the namespace
-  // How many more evicted visitors leave a tombstone until `tombstones_until`.
+  // How many more evictions of anonymous sessions may leave a tombstone before `tombstones_until`.
   uint64_t tombstones_left = 0;
   TimeMs tombstones_until = 0;
-  // The tombstones that this process has made while the namespace had a quota.
+  // The tombstones that this process has created while the namespace had a quota.
   TombstoneCount of_visitors;
   TombstoneCount of_users;
   [[nodiscard]] TombstoneCount& TombstonesOf(bool anonymous) {
@@ -77,20 +75,20 @@ struct QuotaNotes {
 struct Namespace {
   std::string name;
   uint32_t id = 0;
-  std::optional<SessionPolicy> policy;  // without a value, the policy of kDefaultNamespace holds
+  std::optional<SessionPolicy> policy;  // nullopt: the policy of kDefaultNamespace applies
   std::unique_ptr<FieldNames> names;
 
-  // Sessions in memory that no revocation covers. They include dead ones that are not freed yet.
+  // Sessions in memory that no revocation covers, including expired ones.
   SessionCounts counts;
   mutable SessionCounters counters;
-  uint64_t strays = 0;  // sessions in memory that have a user, and are not in that user's slot
+  uint64_t strays = 0;  // scattered sessions: those in memory outside their user's slot
 
-  // Oldest first. The user revocations are those of users who had many sessions.
+  // Oldest first. `user_revocations` has only users who had many sessions.
   std::vector<Revocation> revocations;
   std::map<std::string, std::vector<Revocation>, std::less<>> user_revocations;
 
-  /// The tombstone times of earlier policies, oldest first. Each held until `until`. A session that
-  /// expired by then is remembered for the time that the policy said at its end, not later.
+  /// The tombstone lifetime of an earlier policy that applied until `until`, listed oldest
+  /// first. An expired session gets the lifetime that was in force when it expired.
   struct PastTombstone {
     TimeMs until = 0;
     TimeMs tombstone_ms = 0;
@@ -101,12 +99,12 @@ struct Namespace {
 
   /// The first revocation that covers a session of `user` with this serial, or nullptr.
   [[nodiscard]] const Revocation* Covering(std::string_view user, uint64_t serial) const;
-  /// The id of the namespace whose policy holds in this one.
+  /// The id of the namespace whose policy applies to this one.
   [[nodiscard]] uint32_t policy_id() const { return policy ? id : 0; }
 };
 
-/// The namespaces by name and by id. The first session or policy makes a namespace. It stays,
-/// because it has the counters that SESSION.STATS shows. FLUSHALL frees those without a policy.
+/// The namespaces by name and id. A namespace is created with its first session or policy, and
+/// is kept for the counters of SESSION.STATS. FLUSHALL frees those without a policy.
 class Namespaces {
  public:
   /// `seed` keys the hashes of the names.
@@ -119,7 +117,7 @@ class Namespaces {
   [[nodiscard]] SessionShapes& shapes() { return shapes_; }
   [[nodiscard]] const SessionShapes& shapes() const { return shapes_; }
 
-  /// The policy that holds in `ns`. nullptr: the namespace does not exist yet.
+  /// The policy in force in `ns`. Pass nullptr for a namespace that does not exist yet.
   [[nodiscard]] const SessionPolicy& PolicyOf(const Namespace* ns) const;
   void SetPolicy(std::string_view name, const SessionPolicy& policy, TimeMs time);
   /// Sets the policy of a namespace that is being loaded, and so has no earlier policy.
@@ -129,19 +127,19 @@ class Namespaces {
   /// The policy that waits for the most replicas.
   [[nodiscard]] const SessionPolicy& MostReplicas() const;
 
-  /// Counts a session that comes into memory (+1) or leaves it (-1), if it is a stray.
+  /// Counts an added (+1) or freed (-1) session if it is scattered (outside its user's slot).
   void CountStray(const SessionView& session, int change);
-  /// The names of the namespaces that have strays.
+  /// The names of the namespaces that have scattered sessions.
   [[nodiscard]] const std::set<std::string>& with_strays() const { return with_strays_; }
 
   /// How long a session of `ns` that expires at `deadline` stays a tombstone.
   [[nodiscard]] TimeMs TombstoneAt(const Namespace& ns, TimeMs deadline) const;
-  /// Forgets the tombstone times that no session needs any more. Call it when everything that
-  /// expired by `now` is freed.
+  /// Drops past tombstone lifetimes that are no longer needed. Call it once all sessions that
+  /// expired by `now` are freed.
   void ForgetPastTombstones(TimeMs now);
 
-  /// Removes all namespaces but keeps the policies, because all sessions were flushed. Returns the
-  /// old namespaces, with which the flushed sessions are read until they are freed.
+  /// Resets the namespaces for FLUSHALL, keeping the policies. Returns the old namespaces,
+  /// which are needed to read the flushed sessions until those are freed.
   [[nodiscard]] std::unique_ptr<Namespaces> Flush();
 
   void ForEach(FunctionRef<void(Namespace&)> visit);
@@ -151,7 +149,7 @@ class Namespaces {
   [[nodiscard]] size_t size() const { return ids_.size(); }
   /// Counters of namespaces that FLUSHALL freed.
   [[nodiscard]] const SessionCounters& freed_counters() const { return freed_counters_; }
-  /// About how much memory names and dictionaries take.
+  /// Approximate memory of the names and dictionaries.
   [[nodiscard]] size_t bytes() const;
 
  private:

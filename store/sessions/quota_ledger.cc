@@ -13,9 +13,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kListedStepsEach = 1024;  // buckets in which a command looks for visitors at once
-// After so many visitors that were used meanwhile, the least recently used of them is good enough.
-// The first number holds until the first visit of a call, the second between its visits.
+constexpr size_t kListedStepsEach = 1024;  // buckets per step of a command's search
+// After this many anonymous sessions with a stale position, the oldest of them is good enough.
+// The first limit applies before a call's first visit, the second between its visits.
 constexpr size_t kFirstMovesMax = 4096;
 constexpr size_t kLaterMovesMax = 16;
 // For how long a namespace counts as crowded after it has reached its quota.
@@ -163,7 +163,7 @@ bool QuotaLedger::any() const {
   return found;
 }
 
-// Visitors
+// Anonymous sessions
 
 void QuotaLedger::SetPolicy(const SessionPolicyOp& op, TimeMs time) {
   const bool had_quota = sessions_.PolicyOf(sessions_.FindNamespace(op.ns)).quota.any();

@@ -71,7 +71,7 @@ void SessionCapture::TakeEntry(const Entry& entry) {
   CHECK(view.spent_count() <= spent.size());
   for (size_t i = 0; i < view.spent_count(); ++i) {
     const Entry* const token = table_->Find(view.spent_key(i).ref());
-    // Invariant: a spent token is unchanged until its session has been handed out.
+    // Invariant: a rotated token is unchanged until its session has been emitted.
     CHECK(token != nullptr && token->value_size() == SpentToken::kBytes);
     spent[i] = SpentToken::Read(*token);
   }

@@ -12,24 +12,23 @@
 
 namespace cloakroom {
 
-/// Hands out what a SessionSpace holds at one moment. It is a part of KeyspaceCapture. A session
-/// that had ended by then, by time or by a revocation, is handed out as its tombstones and its
-/// record. The spent tokens of a session come with it. So whoever changes a spent token, or the
-/// shape of a session, first calls Table::WillChange for the session. FLUSHALL keeps its tables and
-/// namespaces until the capture is done with them.
+/// Emits a point-in-time view of a SessionSpace, as part of a KeyspaceCapture. A session that
+/// had expired or been revoked by then is emitted as its tombstones and its history record.
+/// Rotated tokens are emitted with their session, so call Table::WillChange for the session
+/// before changing its shape or one of its rotated tokens. FLUSHALL keeps the old tables and
+/// namespaces until the capture has finished with them.
 class SessionCapture {
  public:
-  /// Begins a capture of the state as of `time`. Hands out the namespaces at once: O(namespaces).
+  /// Begins a capture of the state as of `time`. Emits the namespaces immediately: O(namespaces).
   SessionCapture(SessionSpace& space, TimeMs time, CaptureSink& sink);
   ~SessionCapture();
   SessionCapture(const SessionCapture&) = delete;
   SessionCapture& operator=(const SessionCapture&) = delete;
 
-  /// Hands out about `budget` entries. See TableCapture::Step.
+  /// Emits about `budget` entries. See TableCapture::Step.
   bool Step(size_t& budget);
   [[nodiscard]] size_t expected() const { return expected_; }
 
-  /// About how much memory the capture takes until it is done.
   [[nodiscard]] size_t memory_bytes() const {
     return (sessions_ == nullptr ? 0 : sessions_->memory_bytes()) +
            (users_ == nullptr ? 0 : users_->memory_bytes());

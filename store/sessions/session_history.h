@@ -17,22 +17,22 @@
 
 namespace cloakroom {
 
-/// The records of ended sessions that have been freed: the newest few of each user. It knows
-/// nothing of sessions. Readers get the bytes of EncodeEnded, also of records whose time has come.
-/// The bytes are valid during the visit only.
+/// Stores the history records of freed sessions, keeping the newest few per user. It does not
+/// access sessions. Callbacks receive the bytes of EncodeEnded, which are valid only during the
+/// call, and may include expired records that are not swept yet.
 class SessionHistory {
  public:
   static constexpr size_t kUserRecordsMax = 20;
   using Visit = FunctionRef<void(std::string_view record)>;
 
   [[nodiscard]] bool empty() const { return records_.empty(); }
-  /// About how much memory the records take.
+  /// Approximate memory of the records.
   [[nodiscard]] size_t bytes() const { return bytes_; }
-  /// How many records are not in the slot of their user, by namespace. None of the numbers is 0.
+  /// The number of records outside their user's slot, by namespace. Has no zero counts.
   [[nodiscard]] const std::map<std::string, size_t>& strays() const { return strays_; }
-  /// When the first record is due, or kNoDeadline.
+  /// The earliest expiry time of a record, or kNoDeadline.
   [[nodiscard]] TimeMs NextDue() const { return empty() ? kNoDeadline : by_until_.begin()->first; }
-  /// The record that is due first. Precondition: there is one.
+  /// The record that expires first. Precondition: not empty.
   [[nodiscard]] EndedSession First() const;
 
   void ForEachOfUser(std::string_view ns, std::string_view user, Visit visit) const;
@@ -44,17 +44,17 @@ class SessionHistory {
   void Add(std::string record);
   /// Erases the records of a user, or the one with `handle`.
   void Forget(const SessionForgetOp& op);
-  /// Has the records of the namespaces for which `applies` is true end `history_ms` after their
-  /// sessions at the latest. Readers see that at once, and Sweep rewrites the records. `applies`
-  /// is kept until then, and its answers must not change.
+  /// Limits the retention of existing records to `history_ms` after their session's end, in the
+  /// namespaces that `applies` selects. Readers see the change immediately, and Sweep rewrites
+  /// the records later. `applies` is kept until then, and its results must not change.
   void Shorten(TimeMs history_ms, std::function<bool(std::string_view ns)> applies);
-  /// Erases records that are due at `now`, and rewrites shortened ones: up to `budget` in all.
-  /// False: more is left.
+  /// Erases expired records and rewrites shortened ones, up to `budget` in total. Returns false
+  /// if work remains.
   bool Sweep(TimeMs now, size_t budget);
 
-  /// Hands out each record that is there now, once: in StepCapture, or before it is erased.
+  /// Passes each current record to `take` once: in StepCapture, or just before it is erased.
   void BeginCapture(std::function<void(std::string_view record)> take);
-  /// Hands out about `budget` records, and takes their number off `budget`. True: all are done.
+  /// Emits about `budget` records and deducts them from `budget`. Returns true when done.
   bool StepCapture(size_t& budget);
   void EndCapture() { capture_.reset(); }
   [[nodiscard]] bool captured() const { return capture_.has_value(); }
@@ -63,24 +63,24 @@ class SessionHistory {
   using Number = uint64_t;  // counts the records as they are added, from 1
   using User = std::pair<std::string_view, std::string_view>;  // namespace and name, in a record
   struct Shortening {
-    Number last = 0;  // the newest record that it concerns
+    Number last = 0;  // the newest record that it affects
     TimeMs history_ms = 0;
     std::function<bool(std::string_view ns)> applies;
   };
   using Shortenings = std::vector<Shortening>;
   struct Capture {
     std::function<void(std::string_view record)> take;
-    Number next = 0;  // those before it are handed out
+    Number next = 0;  // earlier records have been emitted
     Number last = 0;
-    Shortenings shortenings;  // as they were at its start
+    Shortenings shortenings;  // as of the start of the capture
   };
   /// A record with `shortenings` applied. Its `until` is 0 if one of them erases it.
   [[nodiscard]] EndedSession Shortened(Number number, const Shortenings& shortenings) const;
   /// Visits a record with `shortenings` applied, unless one of them erases it.
   void Read(Number number, const Shortenings& shortenings, Visit visit) const;
-  /// Applies the shortenings to up to `budget` records. False: more is left.
+  /// Applies the shortenings to up to `budget` records. Returns false if work remains.
   bool Rewrite(size_t budget);
-  /// Adds a record to the indexes, or takes it out of them.
+  /// Adds a record to the indexes, or removes it.
   void Index(Number number, std::string_view bytes, bool adds);
   void Erase(Number number);
 
@@ -97,15 +97,15 @@ class SessionHistory {
   std::optional<Capture> capture_;
 };
 
-/// Limits the records of sessions that had ended before a change of the history, and are not freed
-/// yet. So they get the same records as on a node that had freed them before the change.
+/// Applies a history change (a "cut") to sessions that ended before it but are freed after it.
+/// They thus get the same records as on a node that freed them before the change.
 class HistoryCuts {
  public:
   struct Cut {
     TimeMs time = 0;        // of the change
-    uint64_t serial = 0;    // the newest one at the change
+    uint64_t serial = 0;    // the newest serial at the change
     TimeMs history_ms = 0;  // how long the records are kept at most
-    uint64_t number = 0;    // counts the cuts; set when one is added
+    uint64_t number = 0;    // sequence number, set when the cut is added
   };
 
   [[nodiscard]] bool empty() const { return newest_.number == 0; }
@@ -113,12 +113,12 @@ class HistoryCuts {
   void AddForPolicy(uint32_t policy_id, const Cut& cut);
   /// Gives the cuts of the default policy to a namespace that gets a policy of its own.
   void Inherit(uint32_t ns);
-  /// Denies a record to the sessions of a user that have ended by `time` and `serial`.
+  /// Suppresses the records of a user's sessions that had ended by `time` and `serial`.
   void AddForUser(uint32_t ns, std::string_view user, TimeMs time, uint64_t serial);
-  /// Call this when an op sets a deadline. One that is not after the cuts exempts the session from
-  /// them, because it was live when they were added.
+  /// Call this when an op sets a deadline. A deadline that is not after the cuts exempts the
+  /// session from them, because the session was live when they were added.
   void NoteDeadline(const SessionKey& key, TimeMs deadline);
-  /// Call this when a session leaves memory.
+  /// Call this when a session is removed from memory.
   void NoteRemoved(const SessionKey& key) { exempt_.erase(key); }
   void ForEachExempt(FunctionRef<void(const SessionKey&)> visit) const;
   /// Call this when all sessions that have ended by `now` are freed.
@@ -126,8 +126,7 @@ class HistoryCuts {
     if (!empty() && newest_.time <= now) *this = {};
   }
 
-  /// How long a record of the namespace `ns` may be kept at most. Reads its key, user, end and
-  /// serial.
+  /// The maximum retention of `record`. Reads only its key, user, end time and serial.
   [[nodiscard]] TimeMs LimitMs(uint32_t ns, uint32_t policy_id, const EndedSession& record) const;
 
  private:

@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-// More namespaces than an image could name. So a damaged id cannot ask for more memory than this.
+// Exceeds any snapshot's namespace count, and bounds the memory that a damaged id can claim.
 constexpr uint32_t kNamespaceIdMax = 1 << 22;
 
 bool IsTime(uint64_t ms) { return ms <= static_cast<uint64_t>(kDeadlineMax); }

@@ -17,9 +17,9 @@
 
 namespace cloakroom {
 
-/// Fills an empty SessionSpace with what a SessionCapture has handed out. It is a part of
-/// KeyspaceLoader. Derived data (the users' index, counts, the wheel) is built again. The bytes
-/// come from outside, so everything is checked. After an error the space must be discarded.
+/// Loads the output of a SessionCapture into an empty SessionSpace, as part of a
+/// KeyspaceLoader. Rebuilds derived data: the user index, counts and timer wheel. The input is
+/// untrusted and fully validated. After an error the space must be discarded.
 ///   errors  kDamaged  with the reason
 class SessionLoader {
  public:
@@ -32,7 +32,7 @@ class SessionLoader {
   [[nodiscard]] Result<void> AddNamespace(uint32_t id, std::string_view name,
                                           const SessionPolicy* policy);
 
-  /// The parts that many sessions share. The namespace has the number that it has in the capture.
+  /// A SessionShape. `ns` is the namespace's id in the capture.
   struct Shape {
     uint32_t ns = 0;
     uint64_t idle_ms = 0;
@@ -40,9 +40,9 @@ class SessionLoader {
     uint32_t meta_count = 0;
     std::span<const std::string_view> names;  // of meta, then of fields
   };
-  /// Makes a shape for the sessions that follow. The first has number 1.
+  /// Adds a shape for the sessions that follow. Shapes are numbered from 1.
   [[nodiscard]] Result<void> AddShape(const Shape& shape);
-  /// Forgets the newest shape.
+  /// Removes the most recently added shape.
   void DropShape();
   [[nodiscard]] size_t shapes() const { return shapes_.size(); }
 
@@ -54,8 +54,7 @@ class SessionLoader {
     std::string_view body;              // see SessionBody
     std::span<const SpentToken> spent;  // one for each key in the body; `session` is set by Add
   };
-  /// Takes about 400 ns, mostly to wait for the index. It takes less if the keys come in the order
-  /// of their slots.
+  /// Takes about 400 ns, mostly for cache misses in the index, and less if keys are in slot order.
   [[nodiscard]] Result<void> Add(const Session& session);
   [[nodiscard]] Result<void> AddTombstone(const SessionKey& key, TimeMs until,
                                           const SpentToken* spent = nullptr);
@@ -66,8 +65,8 @@ class SessionLoader {
  private:
   struct Loaded {
     uint32_t ns = 0;
-    uint32_t id = 0;          // the space's shape, which counts this use; 0: not shared
-    std::string description;  // counts a use of each name, if not shared
+    uint32_t id = 0;          // holds a reference to the space's shape; 0: not shared
+    std::string description;  // if not shared: holds a reference to each name
     uint32_t meta_count = 0;
     uint32_t field_count = 0;
   };

@@ -15,8 +15,8 @@
 
 namespace cloakroom {
 
-/// Applies the ops that end many sessions at once. A few sessions are freed on the spot. For more,
-/// a Revocation hides them from readers, and stands until Sweep has freed them.
+/// Applies the ops that end many sessions at once. A few sessions are freed immediately. Larger
+/// numbers are hidden from readers by a Revocation until Sweep has freed them.
 class SessionRevoker {
  public:
   SessionRevoker(SessionTable& sessions, UserSessions& users, QuotaLedger& quotas,
@@ -27,20 +27,19 @@ class SessionRevoker {
   void TrimUser(const RecordHeader& header, const SessionTrimUserOp& op);
   void RevokeNamespace(const RecordHeader& header, const SessionMarkNamespaceOp& op);
 
-  /// Frees covered sessions, and takes the work off `budget`. False: more is left.
+  /// Frees covered sessions and deducts the work from `budget`. Returns false if work remains.
   bool Sweep(TimeMs now, size_t& budget);
   /// Whether Sweep has work.
   [[nodiscard]] bool busy() const { return walking_ || users_.has_set_aside(); }
-  /// Gives up the walk, because all sessions were flushed.
+  /// Cancels the sweep because all sessions were flushed.
   void Flush() { walking_ = false; }
 
  private:
-  /// Ends the session at `key` as `ending` says, unless it has ended before.
+  /// Frees the session at `key` with `ending`, or with its own ending if it has already ended.
   void End(const SessionKey& key, const SessionEnding& ending, TimeMs now);
-  /// Has `revocation` cover the ordered sessions of a user, and sets their order aside. Returns how
-  /// many sessions ended.
+  /// Detaches a user's ManySessions under `revocation`. Returns how many sessions ended.
   size_t RevokeMany(Namespace& ns, std::string_view user, const Revocation& revocation);
-  /// Takes a session that a revocation spares out of its user's order. AddToIndex must follow.
+  /// Removes a spared session from its user's ManySessions. AddToIndex must follow.
   void TakeOutOfOrder(const SessionKey& key);
   bool Walk(TimeMs now, size_t& budget);
 
@@ -48,8 +47,7 @@ class SessionRevoker {
   UserSessions& users_;
   QuotaLedger& quotas_;
   SessionWriter& writer_;
-  // The walk over all sessions that frees those which revocations of namespaces cover, up to
-  // walk_serial_.
+  // The table scan that frees sessions covered by namespace revocations up to `walk_serial_`.
   bool walking_ = false;
   uint64_t walk_cursor_ = 0;
   uint64_t walk_serial_ = 0;

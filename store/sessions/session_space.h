@@ -23,11 +23,11 @@
 
 namespace cloakroom {
 
-/// The sessions of a shard: a SessionTable with what is derived from it, and the ops that change
-/// both. Only Keyspace calls the mutators; all others get a const reference.
+/// The sessions of a shard: a SessionTable, its indexes and counts, and the code that applies
+/// ops to them. Only Keyspace calls the mutators; all other code gets a const reference.
 class SessionSpace final : public SessionTable {
  public:
-  /// `compressed_values` outlives the space. nullptr: no session is ever compressed.
+  /// `compressed_values` must outlive the space. nullptr disables compression.
   explicit SessionSpace(uint64_t seed, CompressedValues* compressed_values = nullptr);
   ~SessionSpace();
 
@@ -37,26 +37,25 @@ class SessionSpace final : public SessionTable {
   [[nodiscard]] SessionWriter& writer() { return writer_; }
   [[nodiscard]] const SessionWriter& writer() const { return writer_; }
 
-  /// Applies one op of a kind from kSessionFirst up.
+  /// Applies one session op (kind kSessionFirst or above).
   void Apply(const RecordHeader& header, const Op& op);
   /// Ends every session. Policies stay. O(namespaces): Sweep frees the memory.
   void FlushAll();
-  /// The namespaces with which `entries` is read: the present table, or one that was flushed while
-  /// it was captured.
+  /// The namespaces needed to read `entries`: the current table, or one flushed during a capture.
   [[nodiscard]] const Namespaces& NamespacesOf(const Table& entries) const;
 
   // Freeing, and memory.
 
-  /// Frees what is dead at `now`, in about `budget` units of work. False: more is left.
+  /// Frees ended entries, doing about `budget` units of work. Returns false if work remains.
   bool Sweep(TimeMs now, size_t budget);
-  /// Whether a revocation of many sessions has left some that are not freed yet.
+  /// Whether sessions of a bulk revocation are still waiting to be freed.
   [[nodiscard]] bool IsFreeingRevoked() const { return revoker_.busy(); }
   /// See Keyspace::MarkStablePages.
   void MarkStablePages();
   /// The earliest deadline, or kNoDeadline.
   [[nodiscard]] TimeMs NextDue() const;
   [[nodiscard]] Table::Memory memory() const;
-  /// The parts of that memory, without flushed sessions that are not freed yet.
+  /// A breakdown of memory(), excluding flushed sessions that are not freed yet.
   struct Parts {
     Table::Memory sessions;
     Table::Memory user_index;
@@ -67,15 +66,15 @@ class SessionSpace final : public SessionTable {
   /// users whose sessions are not freed yet).
   [[nodiscard]] MemoryUse Use() const;
 
-  // Anonymous sessions, those without a user, for eviction.
+  // Anonymous sessions, for eviction.
 
-  /// How many are in memory, including some that are dead. O(namespaces).
+  /// The number of anonymous sessions in memory, including some that have ended. O(namespaces).
   [[nodiscard]] size_t StoredAnonymous() const;
   using VisitAnonymous = FunctionRef<void(const Entry&, TimeMs last_use)>;
-  /// Visits about `count` random live anonymous sessions. False: there are too few to find so many.
+  /// Visits about `count` random live anonymous sessions. Returns false if it finds too few.
   bool DrawAnonymous(TimeMs now, size_t count, DrawBits draw, VisitAnonymous visit) const;
-  /// Visits the live anonymous sessions in the next buckets after `cursor` and advances it. A walk
-  /// begins and ends at 0.
+  /// Visits the live anonymous sessions in the next buckets after `cursor` and advances it. A
+  /// scan begins and ends at 0.
   ///   steps    how many buckets at most
   ///   returns  how many buckets were visited
   size_t WalkAnonymous(TimeMs now, size_t steps, uint64_t& cursor, VisitAnonymous visit) const;
@@ -86,8 +85,7 @@ class SessionSpace final : public SessionTable {
   [[nodiscard]] SessionCounts CountsOf(const Namespace* ns, TimeMs now) const {
     return quotas_.CountsOf(ns, now);
   }
-  /// As CountsOf, without the sessions that are on their way between shards and belong to the
-  /// other. Subject to work().
+  /// Like CountsOf, but excludes migrating sessions that another shard owns. Bounded by work().
   [[nodiscard]] SessionCounts OwnCountsOf(const Namespace* ns, TimeMs now) const;
   /// The counters of one namespace, or of all (nullptr).
   [[nodiscard]] SessionCounters CountersOf(const Namespace* ns) const;
@@ -95,22 +93,22 @@ class SessionSpace final : public SessionTable {
     const Namespace* ns = nullptr;
     SessionCounts counts;
   };
-  /// The first `limit` namespaces by name, including those that have no session any more.
+  /// The first `limit` namespaces by name, including those without sessions.
   [[nodiscard]] std::vector<CountedNamespace> CountByName(TimeMs now, size_t limit) const;
   [[nodiscard]] size_t NamespaceCount() const { return namespaces().size(); }
-  /// Counts the use of a spent token. Counters are no state, so that readers may change them.
+  /// Counts the reuse of a rotated token. Counters are local, so readers may update them.
   void CountReuse(const Namespace& ns) const { ++ns.counters.reuse; }
 
   // For tests.
 
-  /// Emits the state as of `now`, one line a fact, in no order. Two spaces that have applied the
-  /// same ops emit the same lines, however much each has freed. O(all).
+  /// Emits the state at `now` as unordered lines of text. Two spaces that have applied the same
+  /// ops emit the same lines, however much each has freed. O(all).
   void Describe(TimeMs now, FunctionRef<void(std::string_view line)> emit) const;
-  /// How the index of users and the counts differ from what is built from the sessions. O(all).
+  /// Rebuilds the user index and the counts from the sessions, and lists differences. O(all).
   [[nodiscard]] std::vector<std::string> Inconsistencies() const;
 
  private:
-  /// What FlushAll has taken from the parts. It is freed in slices.
+  /// Data that FlushAll has detached. It is freed incrementally.
   struct FlushedSpace {
     Flushed sessions;
     UserSessions::Flushed users;
@@ -120,11 +118,11 @@ class SessionSpace final : public SessionTable {
     }
   };
   bool SweepFlushed(size_t& budget);
-  /// Frees about `budget` entries that are due. False: more are due.
+  /// Frees about `budget` expired entries. Returns false if more are due.
   bool FreeDue(TimeMs now, size_t budget);
 
-  // Roles differ in which ended sessions they have freed, and so in the records that they have. An
-  // op that changes records first frees the sessions that would add to them, or adds a cut.
+  // Nodes free ended sessions at different times, so their stored history records differ. An op
+  // that changes records first frees the sessions that would add to them, or adds a cut.
 
   void ApplyToHistory(TimeMs time, const Op& op);
   void Place(TimeMs time, const SessionPlaceOp& op);
@@ -137,7 +135,7 @@ class SessionSpace final : public SessionTable {
   SessionWriter writer_{*this, users_, quotas_};
   SessionRevoker revoker_{*this, users_, quotas_, writer_};
   std::deque<FlushedSpace> flushed_;
-  std::vector<std::string_view> words_;  // of the op that is being applied; kept for its memory
+  std::vector<std::string_view> words_;  // reused buffer for the current op's strings
 };
 
 }  // namespace cloakroom

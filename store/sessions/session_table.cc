@@ -91,8 +91,7 @@ SessionTable::Found SessionTable::Find(const SessionKey& token, TimeMs now) cons
   return found;
 }
 
-/// Finds the session of a spent token that it does not list, as it has come from another shard, or
-/// has gone to one.
+/// Resolves a rotated token that its session does not list, because the session changed shards.
 void SessionTable::FollowSpent(const Entry& entry, TimeMs now, Found& found) const {
   const SpentToken spent = SpentToken::Read(entry);
   const Found session = Find(spent.session, now);
@@ -250,7 +249,7 @@ void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
   out.op.forgotten = view.forgotten;
   out.op.logged_out = view.logged_out;
   out.op.by_put = (view.flags & SessionView::kByPut) != 0;
-  // The visits unpack values into a buffer of their own, so the values are copied.
+  // ForEachMeta and ForEachField decode into a temporary buffer, so the values are copied.
   size_t count = view.meta_count + size_t{view.field_count};
   if (out.values.size() < count) out.values.resize(count);
   out.parts.meta.clear();

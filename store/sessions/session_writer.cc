@@ -236,7 +236,7 @@ void SessionWriter::ChangeSpent(std::string_view keys, FunctionRef<void(SpentTok
 }
 
 void SessionWriter::EndGraces(const SessionKey& key, const SessionView& session, TimeMs now) {
-  sessions_.table().WillChange(key.ref());  // its spent tokens change with it
+  sessions_.table().WillChange(key.ref());  // its rotated tokens change with it
   ChangeSpent(session.spent, [now](SpentToken& spent) {
     spent.grace_until = std::min(spent.grace_until, now);
     if (spent.nonce.chosen()) spent.nonce.set_ends_ms(0);
@@ -351,15 +351,16 @@ void SessionWriter::End(TimeMs time, const SessionEndOp& op) {
 }
 
 void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op) {
-  sessions_.table().WillChange(op.key.ref());  // its spent tokens change with it
+  sessions_.table().WillChange(op.key.ref());  // its rotated tokens change with it
   Entry* old_entry = sessions_.At(op.key);
   const SessionView old = sessions_.View(*old_entry);
   Namespace& ns = sessions_.namespaces().At(old.ns);
   CHECK(ClearPlace(op.next, header.time_ms) == nullptr);
   Report(old, SessionChange::kRotated);
 
-  // The spent tokens stay with the session. The grace of an older one ends with that of the newest
-  // at the latest. Otherwise the older token would give access when the newer one no longer does.
+  // The rotated tokens stay with the session. The grace of an older one ends with that of the
+  // newest at the latest. Otherwise the older token would give access when the newer one no
+  // longer does.
   draft_.Load(old, *ns.names);
   if (old.spent_count() >= SpentToken::kMax) {
     const SessionKey oldest = old.spent_key(0);
@@ -506,8 +507,8 @@ void SessionWriter::RemoveSpent(const SessionKey& token, const SessionKey& sessi
   Store(session, entry);
 }
 
-// A session that has been rotated several times since it was sent may come under a token that this
-// shard has never heard of. A twin may also be the unswept copy of a session that has left.
+// A session that has been rotated several times since it was sent may come under a token that
+// this shard has never seen. A twin may also be the unswept copy of a session that has left.
 void SessionWriter::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
   if (op.user.empty()) return;
   const Namespace& ns = sessions_.namespaces().Make(op.ns);

@@ -19,20 +19,18 @@
 
 namespace cloakroom {
 
-/// Makes, changes and frees single sessions. Each change reaches the table, the user's index, the
-/// counts and the observers together. The caller of a function that may end a session calls
-/// SessionTable::EndSpentTokens afterwards.
+/// Creates, changes and frees single sessions, keeping the table, user index, counts and observers
+/// consistent. After calling a function that may end a session, call SessionTable::EndSpentTokens.
 class SessionWriter {
  public:
   SessionWriter(SessionTable& sessions, UserSessions& users, QuotaLedger& quotas)
       : sessions_(sessions), users_(users), quotas_(quotas) {}
 
-  /// Sets the observer of session events. nullptr: none, which costs nothing.
+  /// Either observer may be nullptr, which costs nothing.
   void set_observer(EventObserver* observer) { observer_ = observer; }
-  /// Sets the observer of changed sessions. nullptr: none, which costs nothing.
   void set_change_observer(ChangeObserver* observer) { changes_ = observer; }
 
-  /// Whether the observer wants LoginEvents. New ops must then carry the details of these.
+  /// Whether the observer wants LoginEvents. New ops must then include the event details.
   [[nodiscard]] bool reports_logins() const {
     return observer_ != nullptr && observer_->watches_logins();
   }
@@ -50,50 +48,48 @@ class SessionWriter {
   void Logout(TimeMs time, const SessionLogoutOp& op);
   void Place(TimeMs time, const SessionPlaceOp& op);
 
-  /// Frees the session in `entry`: updates counts, index and names, and leaves a tombstone until
-  /// its time.
+  /// Frees the session in `entry`, updates the counts, indexes and name dictionary, and leaves
+  /// a tombstone until `ending.tombstone_until`.
   void Free(const KeyRef& key, Entry* entry, const SessionEnding& ending, TimeMs now);
   /// Gives the newest serial to a session that a revocation spares.
   void Renumber(const SessionKey& key);
   /// Inserts and counts a session that is encoded already. AddToIndex must follow.
   Entry* Insert(const SessionKey& key, std::string_view value, TimeMs deadline);
-  /// Adds a session to those of its user, or to the visitors. False: the user has a session with
-  /// the same handle or order. Ops never lead to that.
+  /// Adds a session to the user index, or to the LRU order if it is anonymous. Returns false if
+  /// the user has a session with the same handle or order, which ops never cause.
   [[nodiscard]] bool AddToIndex(const SessionKey& key, Entry* entry);
 
  private:
-  /// Frees what is dead at `key`. Returns the live session there, or nullptr.
+  /// Frees any ended entry at `key`. Returns the live session at `key`, or nullptr.
   [[nodiscard]] Entry* ClearPlace(const SessionKey& key, TimeMs now);
   /// Writes `draft_` into `entry`, or into a new entry if that is nullptr, and sets its deadline.
   Entry* Store(const SessionKey& key, Entry* entry);
-  /// Writes `value_`, whose head has `head_bytes`, into a compressed entry. Values that are the
-  /// same stay compressed.
+  /// Writes `value_`, whose head has `head_bytes`, into a compressed entry. Unchanged values
+  /// stay compressed.
   Entry* OverwriteCompressed(const SessionKey& key, Entry* entry, size_t kept, size_t head_bytes);
   /// Writes `value_` into `entry`.
   Entry* Overwrite(const SessionKey& key, Entry* entry);
-  /// Counts a session again after a change.
   void Recount(const Entry& entry, const SessionView& session, const CountedSession& before);
-  /// Takes a session out of the counts and the indexes. False: a revocation covers it.
+  /// Removes a session from the counts and indexes. Returns false if a revocation covers it.
   bool Withdraw(const SessionKey& key, const Entry& entry, const SessionView& session);
   /// Adds an ended session to the history, if its namespace has one.
   void Remember(const SessionView& session, const SessionEnding& ending, TimeMs now);
-  /// Ends the grace of all earlier tokens of the session at `key`, as each login does. None
-  /// of them can end the session afterwards.
+  /// Ends the grace periods of the session's rotated tokens, as every login does. None of these
+  /// tokens can end the session afterwards.
   void EndGraces(const SessionKey& key, const SessionView& session, TimeMs now);
-  /// Calls `change` for each of `keys`, which are the spent tokens of a session.
+  /// Calls `change` for each of `keys`, which are the rotated tokens of a session.
   void ChangeSpent(std::string_view keys, FunctionRef<void(SpentToken&)> change);
 
-  // Sessions that go from one shard to another.
+  // Sessions that move between shards.
   void PlaceSession(TimeMs time, const SessionPlaceOp& op);
-  /// Erases what is at `key`, without a trace. Spent tokens of a session stay until `until`.
+  /// Erases the entry at `key` without a tombstone. A session's rotated tokens stay until `until`.
   void Vacate(const SessionKey& key, TimeMs time, TimeMs until);
-  /// Erases the sessions that `op` describes and that are still here under an older token.
+  /// Erases stale copies of the session in `op` that are stored under an older token.
   void VacateTwins(TimeMs time, const SessionPlaceOp& op);
-  /// Has a session forget one of its spent tokens.
+  /// Removes `token` from the session's list of rotated tokens.
   void RemoveSpent(const SessionKey& token, const SessionKey& session);
 
-  /// Reports a change of a session to the observer. Call it before the change: the view must be
-  /// valid.
+  /// Reports a change to the observer. Call it before the change, while the view is still valid.
   void Report(const SessionView& session, SessionChange change) const {
     if (observer_ == nullptr) [[likely]]
       return;
@@ -112,7 +108,7 @@ class SessionWriter {
   QuotaLedger& quotas_;
   EventObserver* observer_ = nullptr;
   ChangeObserver* changes_ = nullptr;
-  // Buffers, kept for their memory.
+  // Reused buffers.
   SessionDraft draft_;
   std::string value_;
 };

@@ -36,16 +36,16 @@ struct UserSession {
 
 class ManySessions;
 
-/// Maps (namespace, user) to the user's sessions, and to when all of them were last revoked.
-/// Everything except that revocation is derived from the sessions. Most users have no entry here,
-/// but only pairs in UserRefs. A user with many sessions or a revocation has an entry. Its key is
-/// the namespace's id (varint) and the user. Its deadline is the revocation's end. Its value is
+/// Maps (namespace, user) to the user's sessions and the time of the user's last revocation.
+/// Everything except that time is derived from the sessions. Most users have only pairs in
+/// UserRefs. A user with a revocation or with many ("ordered") sessions has a table entry. Its
+/// key is the namespace id (varint) and the user, its deadline is the revocation's expiry, and
+/// its value is
 ///
 ///   flags u8 | revoked_at u48, if revoked | a pointer to ManySessions, if ordered
 class UserIndex {
  public:
-  /// The index orders the sessions of a user who has more than this. When only half as many are
-  /// left, it stops.
+  /// A user's sessions move to a ManySessions above this count, and back at half of it.
   static constexpr size_t kFewMax = 32;
 
   explicit UserIndex(uint64_t hash_seed);
@@ -55,17 +55,17 @@ class UserIndex {
 
   struct User {
     TimeMs revoked_at = 0;               // 0: never, or too long ago
-    TimeMs revoked_until = 0;            // the first moment without the revocation
+    TimeMs revoked_until = 0;            // when the revocation expires (exclusive)
     const ManySessions* many = nullptr;  // nullptr: the user has few sessions
   };
   [[nodiscard]] User Find(uint32_t ns, std::string_view user) const;
 
-  /// The places of the sessions of a user who has few. A place may lead to another user's session.
+  /// The session positions of a user with few sessions. May include other users' sessions.
   [[nodiscard]] std::vector<BriefPosition> Few(uint32_t ns, std::string_view user) const;
-  /// Prefetch in two steps, as Table does, what Few, AddFew and RemoveFew read for users of `slot`.
+  /// Prefetch the data that Few, AddFew and RemoveFew read for `slot`, in two steps like Table.
   void PrefetchBucket(uint16_t slot) const { refs_.PrefetchBucket(slot); }
   void PrefetchEntry(uint16_t slot) const { refs_.PrefetchEntry(slot); }
-  /// Adds a session of a user who has few. Returns how many the user has, or a little more.
+  /// Adds a session of a user with few. Returns the user's session count, or slightly more.
   size_t AddFew(uint32_t ns, std::string_view user, const SessionKey& key);
   void RemoveFew(uint32_t ns, std::string_view user, const SessionKey& key);
   [[nodiscard]] size_t few() const { return refs_.size(); }
@@ -75,47 +75,45 @@ class UserIndex {
   using OrderedUser = std::tuple<uint32_t, uint16_t, uint32_t, std::string>;
   [[nodiscard]] const std::set<OrderedUser>& ordered_users() const { return ordered_users_; }
 
-  /// Puts `sessions` in order, so that the user has many from now on. False: two of them have the
-  /// same handle or order, and nothing has changed.
-  ///   precondition  none of `sessions` is among the few
+  /// Creates the user's ManySessions from `sessions`. Returns false and changes nothing if two
+  /// of them have the same handle or order.
+  ///   precondition  none of `sessions` is in UserRefs
   [[nodiscard]] bool Order(uint32_t ns, std::string_view user,
                            const std::vector<UserSession>& sessions, uint64_t made_at);
-  /// Makes ordered sessions few again if so few are left. Returns their keys, or none if nothing
-  /// has changed.
+  /// Moves a user's sessions back to UserRefs if few enough remain. Returns the moved keys.
   std::vector<SessionKey> Unorder(uint32_t ns, std::string_view user);
-  /// Adds a session to the ordered ones of its user. False: one has the same handle or order.
+  /// Returns false if the user has a session with the same handle or order.
   [[nodiscard]] bool AddOrdered(uint32_t ns, std::string_view user, const UserSession& session);
-  /// Removes an ordered session. False: it is not there, because a revocation has set it aside.
+  /// Returns false if the session is not indexed because a revocation has detached it.
   bool RemoveOrdered(uint32_t ns, std::string_view user, const SessionKey& key,
                      const SessionHandle& handle);
-  /// Records the last use and the deadline of an ordered session.
   void SetTimes(uint32_t ns, std::string_view user, const SessionHandle& handle, TimeMs seen,
                 TimeMs deadline);
   /// Updates ManySessions::counted for an ordered session that is added, changed or removed.
   void Recount(uint32_t ns, std::string_view user, const CountedSession& before,
                const CountedSession& after);
-  /// Takes away the ordered sessions of a user in O(1). nullptr: the user has none. The caller must
-  /// destroy them before the index.
+  /// Detaches a user's ordered sessions in O(1), or returns nullptr if there are none. The
+  /// caller must destroy them before the index.
   std::unique_ptr<ManySessions> Detach(uint32_t ns, std::string_view user);
 
-  /// Stores a revocation: all sessions were revoked at `time`. It is remembered until `until`.
+  /// Records that all of the user's sessions were revoked at `time`. Kept until `until`.
   void NoteRevoked(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);
 
-  /// Stores a revocation that another shard had, or forgets the one that is here if `time` is 0.
+  /// Stores a revocation from another shard, or erases the local one if `time` is 0.
   void Remember(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);
 
-  /// About how much memory the revocations of a namespace take.
+  /// Approximate memory of a namespace's revocations.
   [[nodiscard]] uint64_t RevocationBytes(uint32_t ns) const {
     return ns < revocation_bytes_.size() ? revocation_bytes_[ns] : 0;
   }
 
-  /// Forgets the revocations that have ended by `now`. False: more are due.
+  /// Erases the revocations that have expired by `now`. Returns false if more are due.
   bool Sweep(TimeMs now, size_t budget);
   [[nodiscard]] TimeMs NextDue() const { return table_.NextDue(); }
   bool Compact(size_t budget);
   void MarkStablePages() { table_.MarkStablePages(); }
-  /// Frees up to `budget` users of an index that was set aside. True: none is left. `take` gets the
-  /// ordered sessions, because freeing those of one user may be too much for one slice.
+  /// Frees up to `budget` users of a flushed index. Returns true when none is left. Passes
+  /// ordered sessions to `take`, because even one user's may be too many to free in one step.
   bool Drain(size_t budget, FunctionRef<void(std::unique_ptr<ManySessions>)> take);
 
   [[nodiscard]] Table::Memory memory() const;
@@ -132,14 +130,13 @@ class UserIndex {
     TimeMs revoked_until = 0;
   };
   [[nodiscard]] static RevokedUser ReadRevoked(const Entry& entry);
-  /// Visits some entries of the users of `slots`, and returns the next cursor: see
-  /// Table::ScanSlots.
+  /// Visits some entries of users in `slots` and returns the next cursor. See Table::ScanSlots.
   uint64_t ScanSlots(const SlotSet& slots, uint64_t cursor,
                      FunctionRef<void(const Entry&)> visit) const {
     return table_.ScanSlots(slots, false, 0, cursor, [&visit](Entry& entry) { visit(entry); });
   }
 
-  /// Visits every user who has a revocation or many sessions, in no order. O(those).
+  /// Visits every user who has a revocation or many sessions, in no order. O(such users).
   void ForEach(
       FunctionRef<void(uint32_t ns, std::string_view user, const User& sessions)> visit) const;
 
@@ -147,7 +144,7 @@ class UserIndex {
   [[nodiscard]] KeyRef Ref(uint32_t ns, std::string_view user) const;
   [[nodiscard]] static Position Locate(const void* seed, std::string_view key);
   [[nodiscard]] OrderedUser NameOf(uint32_t ns, std::string_view user) const;
-  /// Writes the whole value of a user. Makes the entry if needed, and erases it if nothing is left.
+  /// Writes a user's value. Creates the entry if needed, and erases it if the value is empty.
   void Write(const KeyRef& key, Entry* entry, TimeMs revoked_at, ManySessions* many);
 
   uint64_t seed_;

@@ -15,18 +15,18 @@
 
 namespace cloakroom {
 
-/// Maps users to the places of their sessions, in seven bytes each. It is a bag of pairs: a user's
-/// position, of which 16 bits are stored, and a session's brief position. So a lookup may sometimes
-/// return the session of another user. The caller must look at the session, which names its owner.
+/// Maps users to the positions of their sessions, in seven bytes per session. It is a multiset
+/// of pairs: 16 bits of the user's position (the tag), and the session's BriefPosition. Tags
+/// can collide, so the caller must check the user of each session that a lookup returns.
 ///
 /// The pairs of a slot are stored in leaves. A slot has one leaf while it has few pairs. Then the
 /// number of leaves grows by linear hashing (Litwin, 1980), which splits one leaf at a time. A leaf
 /// is an entry of a table. Its key is the slot (u16) and the leaf's number (varint). Its value is
 ///
-///   pairs: tag u16 | brief bits u32 [| slot u16]     up to three free places (tag 0) at the end
+///   pairs: tag u16 | brief bits u32 [| slot u16]     up to three unused pairs (tag 0) at the end
 ///
-/// A session may be in another slot than its user, if its token was made elsewhere. Its pair is in
-/// a leaf whose key has the highest bit of the slot set, and includes the session's slot.
+/// A session with an externally generated token may be outside its user's slot. Its pair then
+/// includes the session's slot, and is in a leaf whose key has the slot's highest bit set.
 class UserRefs {
  public:
   /// `seed` keys the positions of the leaves, and must outlive this object.
@@ -36,15 +36,14 @@ class UserRefs {
   size_t Add(const Position& user, const Position& session);
   /// Removes a pair, which must have been added.
   void Remove(const Position& user, const Position& session);
-  /// Appends the places of what may be the user's sessions. O(pairs in a leaf).
+  /// Appends the positions of the user's candidate sessions. O(pairs in a leaf).
   void Find(const Position& user, std::vector<BriefPosition>& out) const;
 
-  /// The users of a slot have an order that no split or merge of leaves changes. It depends on the
-  /// seed, and several users may have the same number.
+  /// Users have a scan order within their slot that is stable across leaf splits and merges. It
+  /// depends on the seed, and several users may share an order number.
   static constexpr uint32_t kOrders = 1 << 16;
   [[nodiscard]] static uint16_t OrderOf(const Position& user);
-  /// Visits the pairs of the users of `slot` whose order is at least `from` and below the result.
-  /// O(pairs in a leaf).
+  /// Visits the pairs in `slot` whose order is in [from, return value). O(pairs in a leaf).
   uint32_t Scan(uint16_t slot, uint32_t from,
                 FunctionRef<void(uint16_t order, const BriefPosition& place)> visit) const;
 
@@ -56,7 +55,7 @@ class UserRefs {
   [[nodiscard]] size_t size() const { return size_; }
   [[nodiscard]] Table::Memory memory() const;
   bool Compact(size_t budget) { return table_.Compact(budget); }
-  /// Frees about `budget` leaves. True: none is left.
+  /// Frees about `budget` leaves. Returns true when none is left.
   bool Drain(size_t budget);
 
  private:
@@ -64,9 +63,9 @@ class UserRefs {
     uint32_t pairs = 0;
     uint32_t leaves = 0;
   };
-  /// The pairs of one slot whose sessions are in the same slot, or those whose sessions are not.
+  /// One slot's pairs: either those whose sessions are in that slot, or those in other slots.
   struct Group {
-    uint16_t id;  // with which the keys of its leaves begin
+    uint16_t id;  // the key prefix of its leaves
     size_t pair_bytes;
     Slot& slot;
   };
@@ -83,7 +82,7 @@ class UserRefs {
 
   const uint64_t* seed_;
   Table table_;
-  std::unique_ptr<Slot[]> near_;  // by slot; made with the first pair
+  std::unique_ptr<Slot[]> near_;  // by slot; allocated with the first pair
   std::unique_ptr<Slot[]> far_;
   size_t size_ = 0;
   mutable std::array<char, sizeof(uint16_t) + kVarintBytesMax> key_{};  // the key of the newest Ref

@@ -22,9 +22,9 @@
 
 namespace cloakroom {
 
-/// The sessions of each user. Keeps a UserIndex in agreement with a SessionTable: the index has
-/// every session in memory that has a user and that no revocation covers, and a session has the
-/// flag kOrdered unless it is among its user's few.
+/// Queries sessions by user, and keeps a UserIndex consistent with a SessionTable. The index
+/// has every session in memory that has a user and that no revocation covers. A session has the
+/// flag kOrdered unless it is indexed in UserRefs.
 class UserSessions {
  public:
   explicit UserSessions(SessionTable& sessions);
@@ -35,7 +35,7 @@ class UserSessions {
   struct LiveSession : UserSession {
     const Entry* entry = nullptr;
   };
-  /// Up to `limit` sessions, last seen first, beginning after `after` (nullptr: from the first).
+  /// Up to `limit` sessions, most recently seen first, starting after `after` if given.
   [[nodiscard]] std::vector<LiveSession> Newest(const Namespace& ns, std::string_view user,
                                                 TimeMs now, const SeenSerial* after,
                                                 size_t limit) const;
@@ -46,26 +46,26 @@ class UserSessions {
   [[nodiscard]] std::optional<SessionKey> FindHandle(const Namespace& ns, std::string_view user,
                                                      const SessionHandle& handle, TimeMs now) const;
 
-  /// The indexed sessions with this handle, dead or alive, in any slot.
+  /// The indexed sessions with this handle, in any slot, including ended ones.
   [[nodiscard]] std::vector<SessionKey> KeysOfHandle(const Namespace& ns, std::string_view user,
                                                      const SessionHandle& handle) const;
-  /// Sessions of a user that have ended and are still in memory, in any slot. Of ordered sessions,
-  /// it leaves out those whose records would be displaced by newer ones.
+  /// A user's ended sessions that are still in memory, in any slot. Omits ordered sessions
+  /// whose history records would be displaced by newer ones.
   [[nodiscard]] std::set<SessionKey> DeadOf(const Namespace& ns, std::string_view user,
                                             TimeMs now) const;
-  /// Whether a user has ordered sessions, including those that were set aside.
+  /// Whether a user has ordered sessions, including detached ones.
   [[nodiscard]] bool HasOrdered(const Namespace& ns, std::string_view user) const;
 
-  /// When all sessions of the user were last revoked. 0: never, or longer ago than is kept.
+  /// When all of the user's sessions were last revoked. 0 if never, or no longer remembered.
   [[nodiscard]] TimeMs RevokedAt(const Namespace& ns, std::string_view user, TimeMs now) const;
-  /// About how much memory the times of RevokedAt take for all users of a namespace.
+  /// Approximate memory of the revocation times of all users in a namespace.
   [[nodiscard]] uint64_t RevocationBytes(const Namespace& ns) const {
     return index_->RevocationBytes(ns.id);
   }
   /// Visits some users of `slots` whose sessions were revoked, and returns the next cursor.
   uint64_t ScanRevoked(const SlotSet& slots, uint64_t cursor, TimeMs now,
                        FunctionRef<void(const UserRevokedOp& revoked)> visit) const;
-  /// What ScanRevoked says of one user. `at` is 0 if there is nothing to say.
+  /// The op that ScanRevoked would report for one user. `at` is 0 if there is no revocation.
   [[nodiscard]] UserRevokedOp RevocationOf(const Namespace& ns, std::string_view user,
                                            TimeMs now) const;
 
@@ -73,48 +73,48 @@ class UserSessions {
 
   [[nodiscard]] const UserIndex& index() const { return *index_; }
   [[nodiscard]] UserIndex& index() { return *index_; }
-  /// The ordered sessions of a user. nullptr: the user has few, or a revocation of the namespace
-  /// covers the ordered ones.
+  /// A user's ordered sessions. nullptr if the user has few, or a namespace revocation covers
+  /// them.
   [[nodiscard]] const ManySessions* ManyOf(const Namespace& ns, std::string_view user) const;
-  /// Visits the sessions of a user who has few, including dead and covered ones. `visit` must not
-  /// change anything.
+  /// Visits the sessions of a user with few, including ended ones. `visit` must not modify
+  /// anything.
   void ForEachFew(const Namespace& ns, std::string_view user,
                   SessionTable::VisitSession visit) const;
 
-  /// Adds the session in `entry`, which has a user. False: the user has a session with the same
-  /// handle or order. Ops never lead to that.
+  /// Adds a session that has a user. Returns false if the user has a session with the same
+  /// handle or order, which ops never cause.
   [[nodiscard]] bool Add(const SessionKey& key, Entry& entry, const SessionView& session);
   /// Removes a session that has a user, and that was counted as `counted`.
   void Remove(const SessionKey& key, const SessionView& session, const CountedSession& counted);
 
-  /// Takes the ordered sessions from a user, and has `revocation` stand until they are freed. O(1).
+  /// Detaches a user's ordered sessions, and keeps `revocation` until they are freed. O(1).
   ManySessions& SetAside(Namespace& ns, std::string_view user, const Revocation& revocation);
-  /// Hands about `budget` sessions that were set aside to `release`, which frees those that have
-  /// ended. False: more is left.
+  /// Passes about `budget` detached sessions to `release`, which frees those that have ended.
+  /// Returns false if work remains.
   bool SweepSetAside(size_t& budget, FunctionRef<void(const SessionKey&, Entry*)> release);
   [[nodiscard]] bool has_set_aside() const { return !set_aside_.empty(); }
-  /// About how much memory the orders take that were set aside. O(their users).
+  /// Approximate memory of the detached indexes. O(their users).
   [[nodiscard]] size_t SetAsideBytes() const;
 
-  /// Ordered sessions that a revocation has taken from their user. They are freed in slices.
+  /// Ordered sessions that a revocation has detached from their user. Freed incrementally.
   struct Detached {
     uint32_t ns = 0;
     std::string user;
-    uint64_t serial = 0;  // of the user's revocation; 0: one of the namespace covers them
+    uint64_t serial = 0;  // of the user's revocation; 0: a namespace revocation covers them
     std::unique_ptr<ManySessions> sessions;
   };
   struct Flushed {
     std::unique_ptr<UserIndex> index;
     std::deque<Detached> set_aside;  // their nodes are in the index
-    /// Frees about `budget` users and sessions. True: none is left.
+    /// Frees about `budget` users and sessions. Returns true when none is left.
     bool Drain(size_t budget);
   };
-  /// Hands over all users, and goes on with none. O(1).
+  /// Detaches and returns the whole index, leaving an empty one. O(1).
   [[nodiscard]] Flushed Flush();
 
   /// Emits the lines of SessionSpace::Describe that are about users. O(all).
   void Describe(TimeMs now, FunctionRef<void(std::string_view line)> emit) const;
-  /// Adds to `wrong` how the index differs from one that is built from the sessions. O(all).
+  /// Rebuilds the index from the sessions and appends any differences to `wrong`. O(all).
   void AddInconsistencies(std::vector<std::string>& wrong) const;
 
  private:
@@ -124,8 +124,8 @@ class UserSessions {
   /// The live sessions of a user who has few, in the shard's own slots.
   [[nodiscard]] std::vector<LiveSession> LiveFew(const Namespace& ns, std::string_view user,
                                                  TimeMs now) const;
-  /// Puts the sessions of a user in order if they are no longer few. False: two have the same
-  /// handle or order.
+  /// Moves a user's sessions to a ManySessions if they exceed kFewMax. Returns false if two
+  /// have the same handle or order.
   [[nodiscard]] bool OrderMany(const Namespace& ns, std::string_view user);
   /// The users of all sessions in memory, with their namespaces. O(all).
   [[nodiscard]] std::set<std::pair<uint32_t, std::string>> Owners() const;

@@ -13,14 +13,14 @@
 
 namespace cloakroom {
 
-/// The anonymous sessions of the namespaces that have a quota, least recently used first. A use of
-/// a session changes nothing here. So a session stands at or before its true place, and the reader
-/// who finds it too far in front moves it. Every call is O(log n).
+/// The anonymous sessions of namespaces with a quota, least recently used first. The order is
+/// updated lazily: using a session does not move it, so it is at or before its true position. A
+/// reader that finds it too early moves it. Every call is O(log n).
 class VisitorOrder {
  public:
   struct Place {
     uint32_t ns = 0;
-    TimeMs used = 0;  // the session was last used then, or later
+    TimeMs used = 0;  // a lower bound of the session's last use
     uint64_t serial = 0;
     friend bool operator<(const Place& a, const Place& b) {
       return std::tie(a.ns, a.used, a.serial) < std::tie(b.ns, b.used, b.serial);
@@ -36,23 +36,22 @@ class VisitorOrder {
   VisitorOrder(const VisitorOrder&) = delete;
   VisitorOrder& operator=(const VisitorOrder&) = delete;
 
-  /// Adds a session, unless it is here.
+  /// Add ignores a session that is already present, and Remove one that is absent.
   void Add(const SessionView& session);
-  /// Removes a session, if it is here.
   void Remove(const SessionView& session);
   void Remove(const Place& place);
-  /// Moves a visitor to the place for `used`.
+  /// Moves a session to the position for the last-use time `used`.
   void Move(Visitor& visitor, TimeMs used);
-  /// The first visitor of the same namespace behind `after` whose slot is wanted. Each visitor that
-  /// is passed over costs O(1).
+  /// The first session after `after` in the same namespace whose slot is `wanted`. Each skipped
+  /// session costs O(1).
   [[nodiscard]] std::optional<Visitor> Next(const Place& after,
                                             FunctionRef<bool(uint32_t slot)> wanted) const;
   [[nodiscard]] bool Has(const SessionView& session) const;
 
   [[nodiscard]] size_t size() const;
-  /// About how much memory the order takes. O(1).
+  /// Approximate memory of the order. O(1).
   [[nodiscard]] size_t bytes() const;
-  /// Removes up to `budget` sessions. True: none is left.
+  /// Removes up to `budget` sessions. Returns true when none is left.
   bool Drain(size_t budget);
 
  private:

@@ -8,21 +8,22 @@
 
 namespace cloakroom {
 
-/// Bounds the work that a command spends on recounting moved slots, or on finding a visitor to
-/// evict. A reader that exceeds the limit keeps its progress, and stops with a wrong result. The
-/// caller of End must then discard that result, and retry. Outside Begin and End there is no limit.
+/// Bounds the work that a command spends on recounting migrated slots or finding an anonymous
+/// session to evict. A reader that exceeds the limit saves its progress and returns an invalid
+/// result, which the caller of End must discard before retrying. The limit applies only between
+/// Begin and End.
 class WorkLimit {
  public:
   /// The limit of one command. A unit is about one entry read from memory.
   static constexpr size_t kUnits = 8192;
 
-  /// `now` identifies the turn. After one command has exceeded its limit, the others of that turn
-  /// get a much smaller one, so that many retries together do not block the loop either.
+  /// `now` identifies the event-loop iteration. Once a command exceeds its limit, later commands
+  /// of the iteration get a much smaller one, so that many retries cannot block the loop either.
   void Begin(TimeMs now) {
     now_ = now;
     left_ = now == exceeded_at_ ? kUnits / 32 : kUnits;
   }
-  /// Grants the full limit, to a caller that bounds its own time in a turn.
+  /// Grants the full limit, to a caller that bounds its own time per iteration.
   void BeginSlice() { left_ = kUnits; }
   /// Lifts the limit. Returns false if it was exceeded.
   [[nodiscard]] bool End() {
@@ -30,7 +31,7 @@ class WorkLimit {
     return !std::exchange(exceeded_, false);
   }
 
-  /// Asks for `units` of work. False: the reader must stop.
+  /// Consumes `units` of work. Returns false if the reader must stop.
   [[nodiscard]] bool Spend(size_t units) {
     if (units > left_) {
       exceeded_ = true;

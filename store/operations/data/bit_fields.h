@@ -17,7 +17,7 @@ struct BitField {
   bool is_signed = false;
 };
 
-/// What a field gets when a number does not fit: its lowest bits, the nearest limit, or nothing.
+/// How to handle a number that does not fit: keep its low bits, clamp it, or skip the write.
 enum class BitOverflow : uint8_t { kWrap, kSaturate, kFail };
 
 /// Reads and changes the fields of one bitmap for one command. Reads see the changes so far.
@@ -27,7 +27,7 @@ class BitFields {
   explicit BitFields(const LocatedKey& at);
 
   [[nodiscard]] int64_t Get(BitField field) const;
-  /// Sets the field. An unsigned field takes a negative `value` for a very large one.
+  /// Sets the field. An unsigned field treats a negative `value` as a very large one.
   ///   returns  the old value; nullopt if `value` does not fit and `overflow` is kFail
   std::optional<int64_t> Set(BitField field, int64_t value, BitOverflow overflow);
   /// Adds `by` to the field.
@@ -36,8 +36,8 @@ class BitFields {
 
   /// Whether a field was set to another value, or set at all in a string that grows.
   [[nodiscard]] bool changed() const { return differs_ || (stored_ && size_ > value_.size()); }
-  /// Adds the changes to `batch`. The string grows to hold each field that Set or Add has named,
-  /// also if the number did not fit.
+  /// Adds the changes to `batch`. The string grows to hold every field passed to Set or Add,
+  /// even if the number did not fit.
   void Write(WriteBatch& batch) const;
 
  private:

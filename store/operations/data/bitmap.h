@@ -14,14 +14,14 @@ namespace cloakroom {
 /// A bitmap is a string. Bit 0 is the highest bit of its first byte, and all bits beyond its end
 /// are 0.
 
-/// The bits from `begin` up to `end`, which is not included.
+/// The bits in [begin, end).
 struct BitRange {
   uint64_t begin = 0;
   uint64_t end = 0;
 };
 
-/// The bits of the units `first` to `last` of `value`, both included. Negative places count from
-/// the end: -1 is the last unit. Places outside of the string are moved to its nearest end.
+/// The bits of the units `first` to `last` (inclusive) of `value`. Negative indexes count from
+/// the end: -1 is the last unit. Indexes outside the string are clamped.
 ///   unit_bits  1 or 8
 [[nodiscard]] BitRange BitsBetween(std::string_view value, int64_t first, int64_t last,
                                    int unit_bits);

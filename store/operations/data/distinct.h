@@ -10,13 +10,12 @@ namespace cloakroom {
 
 /// A growing set of borrowed strings in order of insertion: an open-addressed index over a vector.
 ///
-/// `seed` keys the hash, so that no client can aim for collisions. Verbs pass the keyed hash of the
-/// command's own key, which outsiders do not know either.
+/// `seed` keys the hash, so that clients cannot force collisions. Operations pass the keyed
+/// hash of the command's key, which is also secret.
 class Distinct {
  public:
   explicit Distinct(uint64_t seed) : seed_(seed) {}
 
-  /// Makes room for `count` strings, so that they are added without growing.
   void Reserve(size_t count);
 
   /// Adds `text` unless the set has it. Its bytes must outlive the set. Returns whether it was
@@ -28,8 +27,8 @@ class Distinct {
   [[nodiscard]] const std::vector<std::string_view>& items() const { return items_; }
 
  private:
-  /// A place in the index. 0: empty. Otherwise the low half is 1 + the index of the item, and the
-  /// high half has bits of its hash.
+  /// An index cell: 0 if empty, else hash bits in the high half and item index + 1 in the low
+  /// half.
   using Cell = uint64_t;
 
   [[nodiscard]] size_t Probe(std::string_view text, uint64_t hash) const;
@@ -40,19 +39,18 @@ class Distinct {
   std::vector<Cell> cells_;  // a power of two, at most half full
 };
 
-/// Tells the first occurrence of each word in a command from its repeats. A verb needs this because
-/// it does not see its own batch, and would count each repeat as another change. The words stand at
-/// places 0, stride, 2 * stride, ...
+/// Detects repeated arguments of a command. An operation does not see its own batch, so it would
+/// otherwise count each repeat as another change. Considers the indexes 0, stride, 2 * stride, ...
 class FirstOccurrences {
  public:
   FirstOccurrences(std::span<const std::string_view> words, size_t stride, uint64_t seed)
       : words_(words), stride_(stride), seen_(seed) {}
 
-  /// Whether words[place] occurs at no earlier place. Call it once a place, in ascending order.
+  /// Whether `words[place]` is a first occurrence. Call it once per index, in ascending order.
   [[nodiscard]] bool IsFirst(size_t place);
 
  private:
-  // Up to so many words, comparing is cheaper than hashing, and allocates nothing.
+  // Up to this many arguments, comparing is cheaper than hashing, and allocates nothing.
   static constexpr size_t kCompareMax = 16;
 
   std::span<const std::string_view> words_;

@@ -15,13 +15,13 @@
 namespace cloakroom {
 
 /// Every function below expects `at.entry` to be nullptr or of type kHash. Callers check it.
-/// Fields that are dead at `now` count as absent.
+/// Fields that have expired at `now` count as absent.
 
 /// Sets fields, and creates the hash if absent. If a field is given twice, its last value counts.
 /// The fields lose their deadlines.
 ///   fields_values  field, value, field, value, ...; at least one pair
 ///   returns        how many fields are new
-///   cost           one lookup a pair
+///   cost           one lookup per pair
 size_t SetFields(const LocatedKey& at, std::span<const std::string_view> fields_values, TimeMs now,
                  WriteBatch& batch);
 
@@ -53,8 +53,8 @@ size_t DeleteFields(const LocatedKey& at, std::span<const std::string_view> fiel
                                                       long double by, TimeMs now,
                                                       WriteBatch& batch);
 
-/// `count` different random pairs, or all of them if there are no more. Those of a packed hash come
-/// in its own order. The views are valid until the next Apply.
+/// `count` distinct random fields with their values, or all if the hash has no more. A compact
+/// hash yields them in stored order. The views are valid until the next Apply.
 ///   cost  O(count) for a small part of a large hash, else O(size)
 [[nodiscard]] std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now,
                                                 DrawBits draw);

@@ -13,7 +13,7 @@ std::optional<Element> FindLiveField(const LocatedKey& at, std::string_view fiel
   return at.entry == nullptr ? std::nullopt : HashFind(*at.entry, field, now);
 }
 
-/// Deletes `fields`, and notes it in `changes`.
+/// Deletes `fields`, and records that in `changes`.
 void EndFields(const LocatedKey& at, std::span<const std::string_view> fields, TimeMs now,
                WriteBatch& batch, FieldChanges& changes) {
   const size_t deleted = DeleteFields(at, fields, now, batch);

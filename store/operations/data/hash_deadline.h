@@ -10,10 +10,10 @@
 
 namespace cloakroom {
 
-/// The deadlines of single fields of a hash. Every function below expects `at.entry` to be nullptr
-/// or of type kHash. A field that is named twice is treated twice, one time after the other.
+/// The deadlines of single fields of a hash. Every function below expects `at.entry` to be
+/// nullptr or of type kHash. A field that is named twice is processed twice, in order.
 
-/// What has happened to a field. The numbers are those that Redis answers.
+/// The outcome for one field. The numbers are those of the Redis reply.
 enum class FieldChange : int8_t {
   kNoField = -2,
   kHadNoDeadline = -1,
@@ -24,26 +24,24 @@ enum class FieldChange : int8_t {
 
 struct FieldChanges {
   std::vector<FieldChange> each;  // in the order of the fields
-  bool changed = false;           // a field has got another deadline
+  bool changed = false;           // a field's deadline changed
   bool deleted = false;           // a field was deleted
   bool key_ends = false;          // no field is left
 };
 
-/// Gives each of `fields` a deadline, if `rule` allows it. A deadline up to `now` deletes the
-/// field.
+/// Sets the deadlines of `fields` if `rule` allows. A deadline at or before `now` deletes a field.
 ///   deadline  store time, up to kDeadlineMax
-///   cost      one lookup a field
+///   cost      one lookup per field
 FieldChanges ExpireFields(const LocatedKey& at, std::span<const std::string_view> fields,
                           TimeMs deadline, const DeadlineRule& rule, TimeMs now, WriteBatch& batch);
 
-/// Removes the deadlines of `fields`.
 FieldChanges PersistFields(const LocatedKey& at, std::span<const std::string_view> fields,
                            TimeMs now, WriteBatch& batch);
 
-/// Sets fields with a deadline, and creates the hash if absent. A deadline up to `now` deletes the
-/// fields instead.
+/// Sets fields with a deadline, and creates the hash if absent. A deadline at or before `now`
+/// deletes the fields instead.
 ///   fields_values  field, value, field, value, ...; at least one pair
-///   returns        what has happened to the fields as a whole; `each` is empty
+///   returns        the overall outcome; `each` is empty
 FieldChanges SetExpiringFields(const LocatedKey& at,
                                std::span<const std::string_view> fields_values, TimeMs deadline,
                                TimeMs now, WriteBatch& batch);

@@ -10,7 +10,7 @@
 
 namespace cloakroom {
 
-/// A key of a database, and the entry that lives there. nullptr: there is none.
+/// A key of a database, and its live entry or nullptr.
 struct LocatedKey {
   uint32_t db = 0;
   const KeyRef& key;
@@ -28,24 +28,24 @@ struct DeadlineRule {
   [[nodiscard]] bool Allows(TimeMs current, TimeMs deadline) const;
 };
 
-/// Gives a live key a deadline, if `rule` allows it. A deadline up to `now` deletes the key.
+/// Sets a live key's deadline if `rule` allows. A deadline at or before `now` deletes the key.
 ///   deadline  store time, any value; above kDeadlineMax it becomes kDeadlineMax
 ///   returns   whether the key was changed or deleted
 bool ExpireKey(const LocatedKey& at, TimeMs deadline, const DeadlineRule& rule, TimeMs now,
                WriteBatch& batch);
 
-/// Removes the deadline. False: there is no key, or it has no deadline.
+/// Removes the deadline. Returns false if the key is absent or has no deadline.
 bool PersistKey(const LocatedKey& at, WriteBatch& batch);
 
 /// Moves the entry and its deadline to `to`, and replaces any entry there.
-///   precondition  from.entry lives, and the two keys differ
+///   precondition  from.entry is live, and the two keys differ
 void RenameKey(const LocatedKey& from, const LocatedKey& to, WriteBatch& batch);
 
 /// Copies the entry and its deadline to `to`, and replaces any entry there.
-///   precondition  from.entry lives, and the two keys differ
+///   precondition  from.entry is live, and the two keys differ
 void CopyKey(const LocatedKey& from, const LocatedKey& to, WriteBatch& batch);
 
-/// The deadline that an entry stores for `deadline`. Entries have 48 bits of milliseconds.
+/// Clamps `deadline` to the 48 bits of milliseconds that an entry can store.
 [[nodiscard]] inline TimeMs StorableDeadline(TimeMs deadline) {
   return deadline < kDeadlineMax ? deadline : kDeadlineMax;
 }

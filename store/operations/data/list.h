@@ -12,26 +12,26 @@
 
 namespace cloakroom {
 
-// Unless it says otherwise, a function below expects `at.entry` to be nullptr or a list.
+// Unless stated otherwise, the functions below expect `at.entry` to be nullptr or a list.
 
-/// An end of a list, or of a sorted set, whose front has the least scores.
+/// An end of a list or sorted set. The front of a sorted set has the lowest scores.
 enum class End : uint8_t { kFront, kBack };
 
-/// The `count` items at an end of `size`, or all if there are no more.
+/// The range of up to `count` items at one end of a sequence of `size` items.
 [[nodiscard]] inline ItemRange RangeAt(End end, size_t count, size_t size) {
   count = std::min(count, size);
   return {end == End::kFront ? 0 : size - count, count};
 }
 
-/// The items from `start` to `stop`, both included, of `size`. Negative ones count from the back.
+/// The range `start` to `stop` (inclusive) of `size` items. Negative indexes count from the back.
 [[nodiscard]] ItemRange RangeBetween(int64_t start, int64_t stop, size_t size);
 
-/// Adds the elements one after the other at an end, and creates the list if absent.
+/// Pushes the elements in order at one end, and creates the list if absent.
 void PushElements(const LocatedKey& at, End end, std::span<const std::string_view> elements,
                   WriteBatch& batch);
 
-/// Visits the indexes of the elements that equal `wanted`, as long as `visit` returns true. Looks
-/// only at `looked_max` elements, beginning at `from`.
+/// Visits the indexes of the elements that equal `wanted`, while `visit` returns true. Examines
+/// at most `looked_max` elements, beginning at `from`.
 void FindElements(const ItemView& list, std::string_view wanted, End from, size_t looked_max,
                   FunctionRef<bool(size_t index)> visit);
 

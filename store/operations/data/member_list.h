@@ -13,8 +13,8 @@
 
 namespace cloakroom {
 
-/// Members of sets, as views that are valid until the next Apply. The members of an intset exist as
-/// text only while they are visited. So the list keeps copies of them.
+/// A list of set members, as views that are valid until the next Apply. The members of an
+/// intset exist as text only while they are visited, so the list copies those.
 class MemberList {
  public:
   MemberList() = default;

@@ -7,16 +7,15 @@
 
 namespace cloakroom {
 
-/// Two ways to draw `count` different elements out of `size`. Picking until enough of them differ
-/// is good if few are wanted. The other way is one walk that decides for each element (Knuth, TAOCP
-/// 3.4.2, algorithm S).
+/// Two ways to sample `count` distinct elements out of `size`: repeated random picks, which suit
+/// small counts, or a single pass that decides for each element (Knuth, TAOCP 3.4.2, algorithm S).
 
-/// Whether picking is the better way. Then at most one pick in three meets an element again.
+/// Whether random picks are the better method. At most one pick in three is then a repeat.
 [[nodiscard]] inline bool IsSmallPart(size_t count, size_t size) { return count <= size / 3; }
 
-/// Calls `pick` until it has returned true `count` times, which means that it has met a new
-/// element. Gives up and returns false if picks repeat themselves far more often than expected.
-/// Picks are only nearly uniform. The walk does not have this weakness.
+/// Calls `pick`, which returns true for a new element, until it has found `count`. Returns
+/// false if picks repeat far more often than expected, which can happen because they are only
+/// nearly uniform. Algorithm S does not have this weakness.
 template <typename Pick>
 [[nodiscard]] bool PickDistinct(size_t count, Pick&& pick) {
   constexpr size_t kTriesEach = 8;

@@ -28,11 +28,11 @@ size_t RemoveMembers(const LocatedKey& at, std::span<const std::string_view> mem
 bool MoveMember(const LocatedKey& from, const LocatedKey& to, std::string_view member,
                 WriteBatch& batch);
 
-/// `count` different random members. If there are no more, all of them in the set's order.
+/// `count` distinct random members, or all in stored order if the set has no more.
 ///   cost  O(count) for a small part of the set, else O(size)
 [[nodiscard]] MemberList SampleMembers(const LocatedKey& at, size_t count, DrawBits draw);
 
-/// Removes `count` different random members and returns them. Deletes a set that is left empty.
+/// Removes `count` distinct random members and returns them. Deletes a set that is left empty.
 [[nodiscard]] MemberList PopMembers(const LocatedKey& at, size_t count, DrawBits draw,
                                     WriteBatch& batch);
 

@@ -8,14 +8,14 @@
 
 namespace cloakroom {
 
-/// Set operations. `sets` are entries of type kSet. nullptr stands for an absent key, which is an
-/// empty set. A result that has only integers, and few, is in ascending order where Redis's is.
+/// Set operations. `sets` are entries of type kSet. nullptr stands for an absent key, which is
+/// an empty set. A small all-integer result is sorted in the same cases as in Redis.
 
 /// The members that all of `sets` have, in the order of the smallest.
 ///   cost  O(size of the smallest * sets)
 [[nodiscard]] MemberList Intersect(std::span<const Entry* const> sets);
 
-/// How many members Intersect returns. Counts up to `limit`. 0: no limit.
+/// The size of the intersection, counted up to `limit` (0: no limit).
 [[nodiscard]] size_t CountIntersection(std::span<const Entry* const> sets, size_t limit);
 
 /// The members that any of `sets` has. O(sum of the sizes). `seed` keys the hash, as in Distinct.

@@ -12,19 +12,19 @@ namespace cloakroom {
 
 /// An input of a union, intersection or difference of sorted sets.
 struct WeightedSet {
-  const Entry* entry = nullptr;  // a sorted set; a set, whose scores are 1; nullptr: it is empty
+  const Entry* entry = nullptr;  // a sorted set, a set (all scores 1), or nullptr (empty)
   double weight = 1;
 
   [[nodiscard]] size_t size() const;
 };
 
-/// How the weighted scores of a member in several sets become one. kCount adds up the weights.
+/// How a member's weighted scores from several sets are combined. kCount sums the weights.
 enum class Aggregate : uint8_t { kSum, kMin, kMax, kCount };
 
 /// A result, in the order of a sorted set. It is valid until the keyspace changes.
 struct ScoredList {
   std::vector<Scored> members;
-  MemberList names;  // holds those that an input had to spell out
+  MemberList names;  // owns the text of members that come from intsets
 };
 
 /// `seed` keys a temporary hash table.
@@ -33,7 +33,7 @@ struct ScoredList {
 /// Stops when it has found `count_max` members.
 [[nodiscard]] ScoredList IntersectScores(std::vector<WeightedSet> sets, Aggregate aggregate,
                                          size_t count_max);
-/// The members that only the first set has, with their scores there.
+/// The members that only the first set has, with their scores in it.
 [[nodiscard]] ScoredList SubtractScores(const std::vector<WeightedSet>& sets, uint64_t seed);
 
 }  // namespace cloakroom

@@ -83,7 +83,7 @@ Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> member
     if (changes) AddScores(at, {&next, 1}, ListpackPrefix(at.entry, {&next, 1}, limits), batch);
     return put;
   }
-  // A member may come again, and the verb does not see its own batch.
+  // A member may be repeated, and the operation does not see its own batch.
   std::unordered_map<std::string_view, size_t, KeyedHash> places(members.size(),
                                                                  KeyedHash{at.key.position.hash});
   std::vector<Scored> changes;

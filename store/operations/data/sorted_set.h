@@ -16,7 +16,7 @@
 
 namespace cloakroom {
 
-// Unless it says otherwise, a function below expects `at.entry` to be nullptr or a sorted set.
+// Unless stated otherwise, the functions below expect `at.entry` to be nullptr or a sorted set.
 
 /// The options of ZADD.
 struct ScoreRules {
@@ -29,10 +29,10 @@ struct ScoreRules {
 struct ScoresPut {
   size_t added = 0;
   size_t changed = 0;
-  std::optional<double> score;  // of the last member that the rules did not hold back
+  std::optional<double> score;  // of the last member that the rules did not skip
 };
 /// Adds members or changes their scores, one after the other. Creates the set if absent.
-///   errors  kInvalid  an increment has made NaN
+///   errors  kInvalid  an increment produced NaN
 [[nodiscard]] Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> members,
                                           const ScoreRules& rules, const PackedLimits& limits,
                                           WriteBatch& batch);
@@ -41,8 +41,8 @@ struct ScoresPut {
 size_t RemoveScores(const LocatedKey& at, std::span<const std::string_view> members,
                     WriteBatch& batch);
 
-/// Replaces the entry of the key, of any type, with a sorted set of `members`, which differ.
-/// Without members the key is deleted.
+/// Replaces the entry of the key, of any type, with a sorted set of distinct `members`. Without
+/// members the key is deleted.
 void StoreScores(const LocatedKey& at, std::span<const Scored> members, const PackedLimits& limits,
                  WriteBatch& batch);
 
@@ -61,11 +61,12 @@ struct MemberBound {
 [[nodiscard]] ItemRange RanksBetween(const ItemView& set, ScoreBound min, ScoreBound max);
 [[nodiscard]] ItemRange RanksBetween(const ItemView& set, MemberBound min, MemberBound max);
 
-/// `count` different random members. If there are no more, all of them, from the last to the first.
+/// `count` distinct random members, or all in reverse order if the set has no more.
 ///   cost  O(count log size) for a small part of the set, else O(size)
 [[nodiscard]] std::vector<Scored> SampleScores(const ItemView& set, size_t count, DrawBits draw);
 
-/// How many of `members` Redis adds to `set`, which may be nullptr, before that becomes a skiplist.
+/// How many of `members` Redis would add to `set` (may be nullptr) before converting to a
+/// skiplist.
 [[nodiscard]] size_t ListpackPrefix(const Entry* set, std::span<const Scored> members,
                                     const PackedLimits& limits);
 

@@ -13,14 +13,14 @@
 
 namespace cloakroom {
 
-/// The most bytes that one entry can hold as a string, whatever limit is configured.
+/// The maximum size of a string entry, regardless of the configured limit.
 inline constexpr uint64_t kStringBytesMax = std::numeric_limits<uint32_t>::max();
 
 /// Every function below expects `at.entry` to be nullptr or of type kString. Callers check it.
 
-/// Sets the key to `value` with `deadline`, and replaces an entry of any type. kNoDeadline: the key
-/// never expires. A deadline that is not after `now` deletes the key. Only then is `at.entry` read,
-/// so a plain SET need not look the key up. O(1) and the copy.
+/// Sets the key to `value` with `deadline`, and replaces an entry of any type. kNoDeadline: the
+/// key never expires. A deadline that is not after `now` deletes the key. Only then is
+/// `at.entry` read, so a plain SET need not look the key up. O(value size).
 void SetString(const LocatedKey& at, std::string_view value, TimeMs deadline, TimeMs now,
                WriteBatch& batch);
 
@@ -54,11 +54,11 @@ void SetString(const LocatedKey& at, std::string_view value, TimeMs deadline, Ti
 void PatchString(const LocatedKey& at, std::string_view value, size_t head_bytes,
                  WriteBatch& batch);
 
-/// The bytes from `first` to `last`, both included. Negative places count from the end: -1 is the
-/// last byte. Places outside of the string are left out.
+/// The bytes from `first` to `last` (inclusive). Negative indexes count from the end: -1 is the
+/// last byte. Indexes outside the string are ignored.
 [[nodiscard]] std::string_view StringRange(std::string_view value, int64_t first, int64_t last);
 
-/// The answer of OBJECT ENCODING for the string in `entry`: "int", "embstr" or "raw".
+/// The reply of OBJECT ENCODING for the string in `entry`: "int", "embstr" or "raw".
 [[nodiscard]] std::string_view StringEncoding(const Entry& entry);
 
 }  // namespace cloakroom

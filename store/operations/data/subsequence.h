@@ -10,11 +10,11 @@
 namespace cloakroom {
 
 /// The limits of LongestCommonSubsequence: each length, and the product of both. Within them a
-/// search takes some milliseconds and at most 40 MB.
+/// search takes a few milliseconds and at most 40 MB.
 inline constexpr uint64_t kSubsequenceBytesMax = 1 << 20;
 inline constexpr uint64_t kSubsequenceProductMax = 1 << 27;
 
-/// Bytes that stand in a row in both strings.
+/// A run of consecutive bytes that both strings contain.
 struct CommonRun {
   size_t in_first = 0;
   size_t in_second = 0;
@@ -23,8 +23,8 @@ struct CommonRun {
   friend bool operator==(const CommonRun&, const CommonRun&) = default;
 };
 
-/// A longest common subsequence of two strings, as runs from the last to the first. Of several
-/// it is the one that Redis finds.
+/// A longest common subsequence of two strings, as runs from the last to the first. Ties are
+/// broken as in Redis.
 ///   errors  kOutOfRange  the strings are beyond the limits above
 ///   cost    O(product of the lengths / 64)
 [[nodiscard]] Result<std::vector<CommonRun>> LongestCommonSubsequence(std::string_view first,

@@ -10,23 +10,23 @@
 
 namespace cloakroom {
 
-// A quota also bounds what its namespace remembers of logouts. No logout is refused for that, and
-// no tombstone of a user ends early.
+// A namespace's quota also bounds its tombstones and revocation records. This never causes a
+// logout to be rejected, or a user's tombstone to expire early.
 
-/// How many tombstones of users a namespace may have in this shard, and how many of visitors.
-///   precondition  it has a quota
+/// The tombstone limit of `ns` in this shard, separately for user and anonymous sessions.
+///   precondition  `ns` has a quota
 [[nodiscard]] uint64_t TombstonesMax(const SessionSpace& space, const Namespace& ns);
 
-/// Checks that a namespace with a quota may get a token that will leave a tombstone.
+/// Checks that a namespace with a quota may issue a token that will leave a tombstone.
 ///   errors  kVerbatim  QUOTA. The batch is cleared
 [[nodiscard]] Result<void> FitTombstones(const SessionSpace& space, const Namespace& ns,
                                          bool anonymous, TimeMs now, WriteBatch& batch);
 
-/// Whether a visitor's logout leaves no tombstone, so that there is room for new visitors.
+/// Whether an anonymous logout should skip its tombstone, to leave capacity for new sessions.
 [[nodiscard]] bool SparesTombstone(const SessionSpace& space, const Namespace& ns, TimeMs now);
 
-/// Whether a revocation of `user` must be remembered under SharedRevocationName, because the
-/// quota or the memory has no room for the user's own name.
+/// Whether a revocation of `user` must be recorded under SharedRevocationName, because the
+/// quota or the memory limit does not allow another per-user record.
 [[nodiscard]] bool SharesRevocation(const SessionSpace& space, const Namespace& ns,
                                     std::string_view user, bool memory_is_full, TimeMs now);
 /// A name in the slot of `user`, which stands for all users of that slot.

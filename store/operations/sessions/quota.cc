@@ -13,7 +13,7 @@
 namespace cloakroom {
 namespace {
 
-// If the quota was lowered, one command ends so many visitors, or as many as it needs for itself.
+// After a quota is lowered, a command evicts this many anonymous sessions, or more if it needs to.
 constexpr uint64_t kVisitorsAtOnceMax = 256;
 
 /// Sessions and bytes that are wanted. 0 or less: none.
@@ -37,8 +37,8 @@ Amount Excess(const SessionQuota& quota, uint64_t sessions, uint64_t bytes, cons
   return {over(quota.sessions, sessions, need.sessions), over(quota.bytes, bytes, need.bytes)};
 }
 
-/// How long the token of an evicted visitor stays a tombstone. A flood must not fill the memory
-/// with tombstones, so only some leave one within the tombstone time.
+/// How long the token of an evicted anonymous session stays a tombstone. A flood must not fill
+/// the memory with tombstones, so only some leave one within the tombstone time.
 TimeMs TombstoneMs(const Namespace& ns, const SessionPolicy& policy, TimeMs now) {
   constexpr uint64_t kSessionsForEach = 8;
   constexpr uint64_t kLeast = 100;
@@ -52,8 +52,8 @@ TimeMs TombstoneMs(const Namespace& ns, const SessionPolicy& policy, TimeMs now)
   return policy.tombstone_ms;
 }
 
-/// Ends visitors until the excess is gone. Visitors that are on their way to another shard are
-/// spared. If there are no others, the quota is exceeded for that time.
+/// Evicts anonymous sessions until the excess is gone, sparing those that are moving to another
+/// shard. If there are no others, the quota is temporarily exceeded.
 void EndVisitors(const SessionSpace& space, const QuotaChange& change, Amount need, Amount excess,
                  TimeMs now, WriteBatch& batch) {
   const Namespace& ns = *change.ns;

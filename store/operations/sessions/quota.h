@@ -12,20 +12,20 @@
 
 namespace cloakroom {
 
-/// Keeps a namespace within max-sessions and max-memory. A verb calls FitQuota last of all its
-/// checks, with the op that it is about to add, if the policy has a quota.
+/// Keeps a namespace within max-sessions and max-memory. If the policy has a quota, an
+/// operation calls FitQuota as its last check, with the op that it is about to add.
 ///
-/// A change that takes no more than it frees always fits. For any other, the namespace's least
-/// recently used anonymous sessions end, in the same batch. If the sessions of users leave no room,
-/// nothing ends and the change is refused.
+/// A change that frees at least as much as it adds always fits. Otherwise the least recently
+/// used anonymous sessions are evicted in the same batch. If user sessions alone leave too
+/// little capacity, nothing is evicted and the change is rejected.
 struct QuotaChange {
   const Namespace* ns = nullptr;             // nullptr: the namespace does not exist yet
   const SessionSpace::Found* old = nullptr;  // the session that changes; nullptr: it is new
-  std::span<const SessionHandle> evicted{};  // what the cap of the op's user has ended in the batch
+  std::span<const SessionHandle> evicted{};  // ended in this batch by the session limit
   const SessionMergeOp* merge = nullptr;     // follows a rotation or an arrival in the batch
 };
 
-///   errors  kVerbatim  QUOTA. The batch is cleared, so that the cap ends nothing either
+///   errors  kVerbatim  QUOTA. The batch is cleared, so the session limit evicts nothing either
 [[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                                     const SessionPutOp& op, TimeMs now, WriteBatch& batch);
 [[nodiscard]] Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,

@@ -16,48 +16,47 @@
 
 namespace cloakroom {
 
-/// Functions that work on one session by its token. Each reads the sessions as they are at `now`
-/// and adds ops to `batch`.
+/// Operations on one session, identified by its token. Each reads the sessions as of `now` and
+/// adds ops to `batch`.
 ///
-/// A function that fails leaves the batch as it was, with one exception: it may return kNoSession
-/// and add the end of the session to the batch. Then the caller must commit the batch together with
-/// the refusal. This happens if a spent token was shown and the policy says `on-reuse revoke`. It
-/// also happens if a preset that is newer than the session has ended it.
+/// A failed operation leaves the batch unchanged, with one exception: it may return kNoSession
+/// and add an op that ends the session, which the caller must commit despite the error. This
+/// happens if a rotated token is reused under `on-reuse revoke`, or if the session has timed
+/// out under a preset that is newer than the session.
 ///
-/// A function that makes a session or makes it larger may also end anonymous sessions, or fail, for
-/// the quota of the namespace: see quota.h.
+/// An operation that creates or enlarges a session may also evict anonymous sessions, or fail,
+/// because of the namespace's quota: see quota.h.
 
 inline constexpr TimeMs kSpanMsMax = 10 * 365 * kDayMs;  // the longest IDLE and ABS
 inline constexpr TimeMs kGraceMsMax = kDayMs;
 inline constexpr uint32_t kCapMax = 1'000'000'000;
-/// A login may end any number of sessions, but its reply names only so many.
+/// A login may end any number of sessions, but its reply lists at most this many.
 inline constexpr size_t kEvictedListedMax = 1000;
 
-/// How many live sessions a user may have. A `max` of 0 means no limit.
+/// The session limit of a user. A `max` of 0 means no limit.
 struct SessionCap {
   uint32_t max = 0;
   OnLimit on_limit = OnLimit::kEvict;
   friend bool operator==(const SessionCap&, const SessionCap&) = default;
 };
 
-/// When a user has logged in. If the clock that says so was set back since, the login may have been
-/// as early as `earliest`.
+/// The time of a login. If the wall clock was set back since, it may be as early as `earliest`.
 struct AuthTime {
   TimeMs at = 0;
   TimeMs earliest = 0;
 
   AuthTime(TimeMs time) : at(time), earliest(time) {}  // NOLINT
   AuthTime(TimeMs time, TimeMs its_earliest) : at(time), earliest(its_earliest) {}
-  /// The time that a client names by the wall clock. If that clock was set back, a login before a
-  /// REVOKE ALL must not seem to be later. So the time is also converted with `largest_ahead`, the
-  /// largest offset of the last minute.
+  /// Converts a client's wall-clock time. If that clock was set back, a login before a REVOKE
+  /// ALL must not appear to be after it. `earliest` therefore uses `largest_ahead`, the largest
+  /// wall clock offset of the last minute.
   [[nodiscard]] static AuthTime OfWall(TimeMs wall, TimeMs ahead, TimeMs largest_ahead) {
     return {FromWall(wall, ahead), FromWall(wall, largest_ahead)};
   }
 };
 
-/// What a command says about the session that it creates or replaces. Parts without a value come
-/// from the namespace's policy, or stay as they are in the session.
+/// The parameters for creating or replacing a session. Unset members come from the namespace's
+/// policy, or keep the session's current value.
 struct SessionRequest {
   std::string_view ns;
   std::string_view user;            // empty: anonymous
@@ -69,7 +68,7 @@ struct SessionRequest {
   std::optional<WordSpan> fields;  // name, value, name, value, ...
 };
 
-/// A session whose token the reply returns.
+/// A session with a newly issued token, for the reply.
 struct MintedSession {
   std::string token;
   SessionHandle handle;
@@ -81,8 +80,7 @@ struct MintedSession {
 
 /// Creates a session with a new token.
 ///   errors  kRevoked       auth_at is not after the user's last REVOKE ... ALL
-///           kSessionLimit  the user has as many sessions as the cap allows, and the cap says
-///                          reject
+///           kSessionLimit  the user is at the session limit, and `on_limit` is kReject
 ///           kTooBig        fields and meta exceed the policy's max-bytes
 [[nodiscard]] Result<MintedSession> CreateSession(const SessionSpace& space,
                                                   const SessionRequest& request, TimeMs now,
@@ -94,13 +92,13 @@ struct PutCondition {
   std::optional<int64_t> version;
 };
 struct PutSessionResult {
-  bool done = false;  // false: NX or XX has prevented it
+  bool done = false;  // false: NX or XX prevented the write
   uint32_t version = 0;
   TimeMs deadline = 0;
 };
-/// Creates the session of a token that was made elsewhere, or replaces the given parts of it.
+/// Creates a session with an externally generated token, or replaces the given parts of it.
 ///   errors  those of CreateSession, and
-///           kNoSession        the token's session ended a short while ago, or has a newer token
+///           kNoSession        the token's session ended recently, or has a newer token
 ///           kUserMismatch     the session belongs to another user or namespace; or strict-login
 ///                             forbids giving an anonymous session its user without a new token
 ///           kVersionConflict  the session does not have the wanted version
@@ -110,11 +108,10 @@ struct PutSessionResult {
                                                   const PutCondition& condition, TimeMs now,
                                                   Random& random, WriteBatch& batch);
 
-/// What a token leads to by the rules of its namespace. A session may have longer lifetimes than
-/// the policy's preset allows. It is then found with the allowed ones, and as ended if it is over
-/// by them.
+/// A token lookup with the namespace's preset applied. Timeouts that exceed the preset's limits
+/// are clamped, and the session is reported as ended if it has expired under the clamped ones.
 struct FoundSession : SessionSpace::Found {
-  bool cut = false;  // the session is stored with longer lifetimes
+  bool cut = false;  // the stored timeouts were clamped
 };
 
 /// A live session as it is after the command. `seen` and `deadline` include the slide.
@@ -123,10 +120,11 @@ struct OpenedSession {
   TimeMs seen = 0;
   TimeMs deadline = 0;
 };
-/// Finds the live session of a token, and may record its use ("slide").
+/// Finds the live session of a token, and may record its use, which extends ("slides") its
+/// deadline.
 ///   slide      record the use, if that moves the deadline by at least min(quantum-ms, 5 % of idle)
-///   may_write  false: add nothing to `batch`, not even the end of a session whose token is reused
-///   note_use   false: eviction does not learn of the use; it does so only with `slide`
+///   may_write  false: add nothing to `batch`, not even a revocation for token reuse
+///   note_use   with `slide`, also update the access clock that eviction uses
 ///   errors     kNoSession
 [[nodiscard]] Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& token,
                                                 bool slide, bool may_write, TimeMs now,
@@ -134,18 +132,18 @@ struct OpenedSession {
 
 struct SetSessionRequest {
   std::optional<int64_t> if_version{};
-  std::optional<int64_t> since{};  // the version since which `unchanged` must be so
+  std::optional<int64_t> since{};  // `unchanged` must be unmodified since this version
   WordSpan unchanged{};
   WordSpan deleted{};
   WordSpan meta{};
   WordSpan fields{};
   std::optional<TimeMs> idle_ms{};  // in [1, kSpanMsMax]
   std::optional<TimeMs> abs_ms{};   // in [1, kSpanMsMax]; counts from the login
-  bool logout = false;              // the session goes on as a visitor's
+  bool logout = false;              // the session becomes anonymous
 };
 /// Merges fields and meta into a session, and records its use. Returns the new version. After a
-/// logout, a change must name a version that is not older than the logout. So must PutSession and
-/// RotateSession.
+/// logout, this function, PutSession and RotateSession require a version that is not older than
+/// the logout.
 ///   errors  kNoSession, kVersionConflict, kTooBig
 [[nodiscard]] Result<uint32_t> SetSession(const SessionSpace& space, const ShownToken& token,
                                           const SetSessionRequest& request, TimeMs now,
@@ -157,8 +155,7 @@ struct SetSessionRequest {
                                                std::string_view field, int64_t increment,
                                                TimeMs now, WriteBatch& batch);
 
-/// Records the use of a session. Gives it another idle time if `idle_ms` has a value. Returns how
-/// many milliseconds are left.
+/// Records a session's use, sets its idle timeout if given, and returns the milliseconds left.
 ///   errors  kNoSession
 [[nodiscard]] Result<TimeMs> TouchSession(const SessionSpace& space, const ShownToken& token,
                                           std::optional<TimeMs> idle_ms, TimeMs now,
@@ -177,9 +174,9 @@ struct RotateRequest {
   /// Whether a password was checked for this rotation.
   [[nodiscard]] bool IsLogin() const { return user || reauth || auth_at; }
 };
-/// Gives the session a new token. A client that repeats the rotation with its old token within the
-/// grace gets the same new token again. So does a client that has never received the new token (see
-/// NoteUndeliveredRotation), and one that has chosen the token and names the same one again.
+/// Gives the session a new token. Repeating the rotation with the old token returns the same
+/// new token during the grace period, if the new token was never delivered (see
+/// NoteUndeliveredRotation), or if the client chooses the same token again.
 ///   errors  kNoSession, kUserMismatch, kRevoked, kSessionLimit, kVersionConflict, kTooBig
 ///           kVerbatim  EXISTS: the chosen token is known already
 [[nodiscard]] Result<MintedSession> RotateSession(const SessionSpace& space,
@@ -187,20 +184,20 @@ struct RotateRequest {
                                                   const RotateRequest& request, TimeMs now,
                                                   Random& random, WriteBatch& batch);
 
-/// Sessions by id. An id is any text, and names one session in each namespace, which is `id.ns`.
-/// The session is stored as if the id were its token, so all other functions reach it. If the id is
-/// too short for that, or the token was in use, the session is stored under the id's ScopedKey.
+/// Sessions by id. An id is arbitrary text that names one session per namespace (`id.ns`). The
+/// session is stored as if the id were its token, so all other operations can reach it. If the id
+/// is too short for that, or the token was in use, the session is stored under the id's ScopedKey.
 
-/// The token with the key of the id's session.
+/// Returns `id` with the key under which its session is stored.
 [[nodiscard]] ShownToken TokenOfId(const SessionSpace& space, ShownToken id, TimeMs now);
 
 struct SaveRequest {
-  bool only_new = false;  // also not under an id that has just ended
+  bool only_new = false;  // also rejects an id that has just ended
   bool only_existing = false;
-  std::optional<SessionHandle> handle{};  // only into this session
+  std::optional<SessionHandle> handle{};  // saves only if the handle matches
   bool replaces = false;                  // all other fields are deleted
   bool restarts = false;                  // the session ends, and a new one takes its id and fields
-  std::optional<std::string_view> user{};  // empty: nobody. No value: the user stays
+  std::optional<std::string_view> user{};  // empty: anonymous. nullopt: keep the user
   std::optional<AuthTime> auth_at{};       // counts only for a login
   std::optional<TimeMs> idle_ms{};         // in [1, kSpanMsMax]
   WordSpan deleted{};
@@ -212,12 +209,12 @@ struct SavedSession {
   SessionHandle handle;
   std::string_view user{};
   bool is_login = false;
-  bool has_ended = false;  // the previous session of the id has
+  bool has_ended = false;  // the id's previous session was ended
 };
-/// Creates the session of an id, even over a tombstone, or merges changes into it. Only a preset
-/// gives it an absolute timeout. To remove or change its user ends it, and a session with a new
-/// handle continues. Repeating a request gives the same result.
-///   returns  no value if a condition of the request does not hold
+/// Creates the session of an id, even over a tombstone, or merges changes into it. It has an
+/// absolute timeout only under a preset. Removing or changing its user ends it and continues
+/// with a new handle. Repeating a request gives the same result.
+///   returns  nullopt if a condition of the request does not hold
 ///   errors   those of CreateSession, and
 ///            kUserMismatch  strict-login forbids giving the session a user
 [[nodiscard]] Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space,
@@ -226,9 +223,9 @@ struct SavedSession {
                                                               TimeMs now, Random& random,
                                                               WriteBatch& batch);
 
-/// Where a DESTROY of `token` is to end a session, if a rotation to a chosen token has replaced it
-/// a short while ago, and no login has followed, or if it is in its grace. The key may be in
-/// another shard, and spent there.
+/// The key of the successor session that a DESTROY of the rotated `token` must end, if any.
+/// This applies during the grace period, and after a recent rotation to a chosen token with no
+/// login since. The key may belong to another shard, and may have been rotated there.
 [[nodiscard]] std::optional<SessionKey> HeirOf(const SessionSpace& space, const SessionKey& token,
                                                TimeMs now);
 

@@ -30,7 +30,7 @@ Result<SessionPutOp> Draft(const SessionSpace& space, const Namespace* ns,
   op.ns = request.ns;
   op.user = request.user;
   op.created = op.seen = op.abs_start = now;
-  // An anonymous visitor has never shown a password.
+  // An anonymous session has never had a password check.
   TRY(op.auth_at,
       CheckAuthAt(space, ns, request.user, request.auth_at, anonymous ? TimeMs{0} : now, now));
   op.idle_ms = request.idle_ms.value_or(anonymous ? policy.anon_idle_ms : policy.idle_ms);

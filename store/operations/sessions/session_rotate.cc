@@ -14,8 +14,8 @@
 namespace cloakroom {
 namespace {
 
-/// A token is in its user's slot. An anonymous session keeps the slot that it has. So does one that
-/// PUT has made far from its user.
+/// A token is in its user's slot. An anonymous session keeps the slot that it has. So does one
+/// that PUT created outside its user's slot.
 uint16_t SlotFor(const SessionSpace& space, std::string_view user, const SessionKey& token) {
   return user.empty() || !space.Owns(SlotOf(user)) ? token.slot() : SlotOf(user);
 }

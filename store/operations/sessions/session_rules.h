@@ -14,7 +14,7 @@ namespace cloakroom {
 /// The deadline of a session after a use at `now`.
 [[nodiscard]] TimeMs SlidDeadline(const SessionView& session, TimeMs now);
 
-/// For how many milliseconds at least no use moves the deadline far enough to be recorded.
+/// A lower bound of the time until a use moves the deadline far enough to be recorded.
 [[nodiscard]] TimeMs UntilSlide(const SessionView& session, TimeMs deadline,
                                 const SessionPolicy& policy, TimeMs now);
 /// Whether a use at `now` is recorded.
@@ -30,31 +30,30 @@ namespace cloakroom {
 [[nodiscard]] SessionPutOp UnchangedPut(const SessionSpace& space,
                                         const SessionSpace::Found& found);
 
-/// Finds what a token leads to, and counts nothing. With `only_ns`, the token of another
-/// namespace's session is unknown. Empty: any namespace.
+/// Looks up a token without side effects. If `only_ns` is not empty, tokens of other namespaces
+/// are reported as unknown.
 [[nodiscard]] FoundSession FindSession(const SessionSpace& space, const SessionKey& token,
                                        TimeMs now, std::string_view only_ns = {});
-/// Records that a session's lifetimes were cut. A session that is over by them ends at `now`,
-/// through its deadline.
+/// Adds an op that stores a session's clamped timeouts. If the session has expired under them,
+/// its deadline becomes `now`.
 ///   precondition  found.cut
 void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch);
 
-/// Whether `token`, which has found its session as spent, still reaches it: see IfSpent::kFollow.
+/// Whether the rotated `token` still gives access to its session: see IfSpent::kFollow.
 [[nodiscard]] bool Follows(const SessionSpace& space, const ShownToken& token,
                            const SessionSpace::Found& found, TimeMs now);
 
-/// Finds what a token leads to. If a spent token counts as reuse and the policy says so, the end
-/// of its session is added to `batch`. The end of a session that a preset has cut short is added
-/// too. `may_write` false: nothing is added.
+/// Looks up a token. If `may_write`, adds an op that ends the session when the policy revokes
+/// on reuse of a rotated token, or when the session has expired under a preset.
 [[nodiscard]] FoundSession LookUp(const SessionSpace& space, const ShownToken& token,
                                   bool may_write, TimeMs now, WriteBatch& batch);
 
-/// Checks that `token`, which is in its grace, may use its session. The two may be in different
-/// slots, and what is here may be a copy of a session that is moving.
+/// Checks that `token`, which is in its grace period, may use its session. The session may be
+/// in a different slot that is migrating, in which case the local entry may be only a copy.
 [[nodiscard]] Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,
                                            const SessionSpace::Found& found);
 
-/// Counts the use of a spent token, or leaves that to the owner of a session that is moving.
+/// Counts the reuse of a rotated token, or defers it to the owner if the session is migrating.
 ///   returns  whether the caller must end the session
 [[nodiscard]] bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
                              std::string_view only_ns);
@@ -66,49 +65,49 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
 void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& key,
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by = {});
 
-/// Whether ops tell a reuse from a revocation, and name the revoking account. Old builds cannot
-/// read that, so it is logged only for the history and for LoginEvents.
+/// Whether ops distinguish reuse from revocation, and name the revoking account. Older versions
+/// cannot read these details, so they are logged only for the history and for LoginEvents.
 [[nodiscard]] inline bool LogsEndDetails(const SessionSpace& space, const SessionPolicy& policy) {
   return policy.history_ms != 0 || space.writer().reports_logins();
 }
 
-/// A number in [1, 2^31) that only a password check changes. It is made of time differences, which
-/// neither a step of the clock nor a move to another shard affects. All builds must agree on it.
+/// A number in [1, 2^31) that only a password check changes. It is derived from time differences,
+/// so clock steps and moves between shards do not affect it. All versions must agree on it.
 [[nodiscard]] int64_t AuthMark(const SessionView& session);
 
 /// Checks that `given`, if it has a value, is after the last REVOKEALL.
 ///   errors  kRevoked
 [[nodiscard]] Result<void> CheckAfterRevokeAll(const SessionSpace& space, const Namespace* ns,
                                                std::optional<AuthTime> given, TimeMs now);
-/// When the user has logged in: `given`, but at most `now`. Without `given` it is `otherwise`.
+/// Validates and returns the login time: `given` clamped to `now`, or `otherwise` if not given.
 ///   errors  kRevoked  the login is not after the user's last REVOKE ... ALL, or the last REVOKEALL
 [[nodiscard]] Result<TimeMs> CheckAuthAt(const SessionSpace& space, const Namespace* ns,
                                          std::string_view user, std::optional<AuthTime> given,
                                          TimeMs otherwise, TimeMs now);
 
-/// Makes room for one more session of `user`, by ending the least recently seen ones. `self`, if
-/// not nullptr, is a session of the user that counts already and stays. Returns the handles of the
-/// ended sessions, least recently seen first, at most kEvictedListedMax. A call costs little,
-/// however many sessions end: if the cap is more than 256, at most 256 end at a time.
+/// Enforces the session limit for one more session of `user` by evicting the least recently
+/// seen ones. `self`, if given, is an already counted session that is kept. Returns up to
+/// kEvictedListedMax evicted handles, least recently seen first. The cost is bounded: if the
+/// limit is above 256, one call evicts at most 256 sessions.
 ///   errors  kSessionLimit
 [[nodiscard]] Result<std::vector<SessionHandle>> MakeRoom(
     const SessionSpace& space, const Namespace* ns, std::string_view user,
     std::optional<SessionCap> cap, const SessionKey* self, TimeMs now, WriteBatch& batch);
 
-/// Checks that a session has the version `wanted`, if there is one. A session that was logged out
-/// needs one, and any from that of the logout on will do.
+/// Checks that a session has the version `wanted`, if given. A logged-out session requires
+/// `wanted`, and accepts any version since the logout.
 ///   errors  kVersionConflict
 [[nodiscard]] Result<void> CheckVersion(const SessionView& session, std::optional<int64_t> wanted);
 
-/// The op for what `request` changes in the fields and meta of a live session, with the next
-/// version. No value: it changes nothing.
+/// The op that applies the field and meta changes of `request` to a live session at the next
+/// version, or nullopt if nothing changes.
 ///   errors  kTooBig
 [[nodiscard]] Result<std::optional<SessionMergeOp>> MergeOf(const SessionSpace& space,
                                                             const SessionSpace::Found& found,
                                                             const SetSessionRequest& request);
 
-/// Gives `op` the lifetimes that `request` names, cut to the preset. An absolute end that has
-/// passed becomes `now`, because nodes differ in how much of the past they have freed.
+/// Sets the timeouts of `request` in `op`, clamped to the preset. An absolute deadline in the
+/// past becomes `now`, because nodes differ in how much expired data they have freed.
 template <typename SessionOp>
 void SetLifetimes(const SetSessionRequest& request, const SessionPolicy& policy, TimeMs now,
                   SessionOp& op) {
@@ -118,22 +117,22 @@ void SetLifetimes(const SetSessionRequest& request, const SessionPolicy& policy,
   op.abs_ms = std::max(op.abs_ms, now - op.abs_start);
 }
 
-/// Checks that the live session that a token has opened may be rotated, here or to another shard.
+/// Checks that the live session `found` may be rotated, within this shard or to another.
 ///   errors  kNoSession, kUserMismatch, kVersionConflict
 [[nodiscard]] Result<void> CheckRotation(const SessionSpace::Found& found,
                                          const RotateRequest& request);
-/// Whether a rotation to the chosen token `id` has been made already. `found` is what its old token
-/// leads to, which is a session.
+/// Whether the rotation to the chosen token `id` has already happened. `found` is the session
+/// that the old token resolves to.
 [[nodiscard]] bool IsRepeated(const SessionSpace::Found& found, const SessionKey& id,
                               std::optional<std::string_view> user);
-/// For how long a DESTROY of a token ends the session after its rotation to a chosen one.
+/// How long after a rotation to a chosen token a DESTROY of the old token still ends the session.
 [[nodiscard]] inline TimeMs EndsMs(bool is_login, const SessionPolicy& policy) {
   return is_login ? 0 : policy.tombstone_ms;
 }
-/// Whether a rotation must keep the session's earlier tokens from ending it.
+/// Whether a rotation must revoke the ability of earlier tokens to end the session.
 [[nodiscard]] bool Disarms(const SessionSpace& space, const SessionView& session,
                            const RotateRequest& request, TimeMs now);
-/// Checks that no session has or had a token that a client has chosen.
+/// Checks that no session has or had the client-chosen token `id`.
 ///   errors  kVerbatim  EXISTS
 [[nodiscard]] Result<void> CheckUnused(const SessionSpace& space, const SessionKey& id, TimeMs now);
 

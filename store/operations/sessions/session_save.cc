@@ -16,7 +16,7 @@ namespace {
 
 using TokenState = SessionSpace::TokenState;
 
-/// What a save does to the fields of a session. Fields are names and values in turn.
+/// What a save does to the fields of a session. Fields are alternating names and values.
 class SavedFields {
  public:
   /// `old` is nullptr if there is no session.

@@ -19,8 +19,7 @@ namespace {
 
 using TokenState = SessionSpace::TokenState;
 
-/// Notes a use for eviction. Between two slides only the entry's access clock knows of it, which is
-/// not state.
+/// Records a use for eviction. Between slides it is stored only in the entry's local access clock.
 void NoteUse(const OpenedSession& opened, TimeMs now) {
   opened.found.entry->set_clock(AccessClock::Idle(0, now));
 }
@@ -81,7 +80,7 @@ Result<void> CheckMerged(const SessionSpace::Found& found, const FieldNames& nam
   return after < before ? Result<void>() : CheckSize(after, policy);
 }
 
-/// Adds a merge, and the use of the session, if the policy has room for it.
+/// Adds a merge, and the use of the session, if the policy's limits allow it.
 Result<void> AddMerge(const SessionSpace& space, const Namespace& ns, OpenedSession& opened,
                       const SessionMergeOp& op, TimeMs now, WriteBatch& batch) {
   const SessionPolicy& policy = space.PolicyOf(&ns);
@@ -104,7 +103,7 @@ bool AnyPresent(const SessionView& session, const FieldNames& names, WordSpan wa
   return any;
 }
 
-/// The op that logs a session out. The visitor gets another handle, because the old one has ended.
+/// The op that logs a session out. The anonymous session gets a new handle.
 SessionLogoutOp LogoutOf(const SessionSpace::Found& found, const SetSessionRequest& request,
                          const SessionPolicy& policy) {
   SessionLogoutOp op{.key = found.key,
@@ -250,7 +249,7 @@ size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> to
     const bool may_reuse = token.if_spent == IfSpent::kReuse;
     if (found.reused_elsewhere && !heir && may_reuse)
       space.NoteReuseElsewhere(*found.elsewhere, token.ns);
-    // The owner of the heir's slot ends the session. What is here may be a copy on its way.
+    // The owner of the successor's slot ends the session. The local entry may be a migrating copy.
     if (found.entry == nullptr || (heir && !space.IsOpen(heir->slot()))) continue;
     // An anonymous session may be what the caller's own SET ... LOGOUT has left.
     const bool is_followed = found.state == TokenState::kSpent && !may_reuse &&

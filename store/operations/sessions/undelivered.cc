@@ -20,8 +20,8 @@ void EndUndeliveredSession(const SessionSpace& space, const SessionKey& token, T
   AddEnd(space, space.NamespaceOf(found.view), token, SessionEnd::kDestroyed, now, batch);
 }
 
-// Replicas and restarts keep the mark of a user until its time is over. So the note is a mark for a
-// user who does not exist. The name of that user is computed from the session's key.
+// A user's revocation survives replication and restarts until it expires. The undelivered marker
+// is therefore stored as a revocation of a fictitious user, named after the session's key.
 void NoteUndeliveredRotation(const SessionSpace& space, const SessionKey& token, TimeMs now,
                              WriteBatch& batch) {
   const SessionSpace::Found found = space.Find(token, now);
@@ -48,7 +48,7 @@ bool HasUndeliveredToken(const SessionSpace& space, const SessionSpace::Found& f
   if (found.state != SessionSpace::TokenState::kSpent) return false;
   const TimeMs noted =
       space.users().RevokedAt(space.NamespaceOf(found.view), NameInSlot(found.key), now);
-  // A slot move never erases a mark, so a note that was forgotten during one may still be here.
+  // Slot migration never erases a revocation, so a marker cleared during one may still exist.
   return noted != 0 && noted >= found.view.login_changed_at();
 }
 

@@ -8,9 +8,9 @@
 
 namespace cloakroom {
 
-/// What to do with new tokens that never reached a client. The command that made such a token has
-/// changed the state, but an error has replaced its reply (see `ack replicas N` of a policy). The
-/// functions that take a batch add nothing to it if the session has ended meanwhile.
+/// Handles new tokens that never reached a client: the command changed the state, but an error
+/// replaced its reply (see the policy `ack replicas N`). These functions add nothing to `batch`
+/// if the session has ended in the meantime.
 
 /// How long a client can ask again for the new token of a rotation.
 inline constexpr TimeMs kUndeliveredMs = kMinuteMs;
@@ -19,17 +19,17 @@ inline constexpr TimeMs kUndeliveredMs = kMinuteMs;
 void EndUndeliveredSession(const SessionSpace& space, const SessionKey& token, TimeMs now,
                            WriteBatch& batch);
 
-/// Notes that `token`, the new token of a rotated session, never reached a client. For
+/// Records that `token`, the new token of a rotated session, never reached a client. For
 /// kUndeliveredMs, the holder of the old token can repeat the rotation to get the new one.
 void NoteUndeliveredRotation(const SessionSpace& space, const SessionKey& token, TimeMs now,
                              WriteBatch& batch);
 
-/// Whether `found` was found by a spent token, and the session's newest token never reached a
-/// client. The owner then has only the spent token, so showing it does not count as reuse.
+/// Whether `found` was reached by a rotated token whose session's newest token was never
+/// delivered. The client then has only the rotated token, so presenting it is not reuse.
 [[nodiscard]] bool HasUndeliveredToken(const SessionSpace& space, const SessionSpace::Found& found,
                                        TimeMs now);
 
-/// Makes sure that no earlier token can obtain the present one of a session that gets a login.
+/// Call this at a login, so that no earlier token can obtain the session's current one.
 void ForgetUndeliveredRotation(const SessionSpace& space, const SessionSpace::Found& found,
                                TimeMs now, WriteBatch& batch);
 

@@ -62,7 +62,7 @@ class SessionScanner {
   static constexpr unsigned kSeedShift = 28;
   static constexpr size_t kReadMax = 10'000;  // a namespace may have few of all sessions
 
-  /// Whether a session is found by its user. A stray's user is outside the run.
+  /// Whether a session is found by its user. A scattered one's user is outside the run.
   [[nodiscard]] bool IsOfUser(const SessionView& session) const {
     return !session.anonymous() &&
            (scope_ != ScanScope::kOwnRun ||

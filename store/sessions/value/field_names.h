@@ -12,34 +12,32 @@
 
 namespace cloakroom {
 
-/// The names of fields and meta that the sessions of one namespace share. Each is stored once, with
-/// a count of its uses. Names beyond the first few thousand, and long ones, are stored in the
-/// sessions themselves. So an application with endlessly many names cannot grow the dictionary
-/// without limit.
+/// A reference-counted dictionary of the field and meta names in one namespace. Long names, and
+/// names beyond the first few thousand, are stored inline in the sessions, so an application
+/// cannot grow the dictionary without limit.
 ///
-/// In a value, a name is a varint: id * 2, or else size * 2 + 1 with the bytes after it.
+/// In a value, a name is a varint: id * 2, or else size * 2 + 1 followed by the bytes.
 class FieldNames {
  public:
   static constexpr size_t kNamesMax = 4096;
   static constexpr size_t kNameBytesMax = 128;
 
-  /// `seed` keys the hash of the names, so that no client can aim for collisions.
+  /// `seed` keys the hash of the names, so that clients cannot force collisions.
   explicit FieldNames(uint64_t seed) : ids_(0, KeyedHash{seed}) {}
 
-  /// Appends `name` and counts one use of it.
+  /// Appends the encoded `name` and adds a reference to it.
   void Append(std::string& out, std::string_view name);
 
-  /// Reads a name and moves `at` past it. The view is valid as long as the name is used.
+  /// Reads a name and moves `at` past it. The view is valid while the name is referenced.
   [[nodiscard]] std::string_view Read(const char*& at) const;
 
-  /// Moves `at` past a name.
   static void Skip(const char*& at);
 
-  /// Takes back one use of the name at `at`.
+  /// Drops one reference to the name at `at`.
   void Release(const char* at);
 
   [[nodiscard]] size_t size() const { return ids_.size(); }
-  /// About how much memory the dictionary takes.
+  /// Approximate memory of the dictionary.
   [[nodiscard]] size_t bytes() const { return bytes_; }
 
  private:

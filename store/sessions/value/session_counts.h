@@ -7,16 +7,16 @@
 
 namespace cloakroom {
 
-/// The bytes that a session counts for, beside the names and the stored values of its fields and
-/// meta. They depend on the session alone, and not on what it shares with others in this process.
-/// So they are the same on every role, after a restart, and in another shard.
+/// The bytes charged to a session in addition to the names and stored values of its fields and
+/// meta. The charge ignores what sessions share in this process, so it is the same on replicas,
+/// after a restart and in another shard.
 [[nodiscard]] constexpr uint64_t CountedHeadBytes(size_t user_bytes, size_t spent_tokens) {
-  constexpr uint64_t kSessionBytes = 80;  // its entry, and its places in the indexes and the wheel
-  constexpr uint64_t kSpentBytes = 100;   // the entry of a spent token, and its key in the session
+  constexpr uint64_t kSessionBytes = 80;  // its entry, index entries and timer
+  constexpr uint64_t kSpentBytes = 100;   // a rotated token's entry, and its key in the session
   return kSessionBytes + user_bytes + spent_tokens * kSpentBytes;
 }
 
-/// How many sessions there are, and the bytes that they count for.
+/// Numbers of sessions, and the bytes charged to them.
 struct SessionCounts {
   uint64_t live = 0;
   uint64_t anonymous = 0;
@@ -45,7 +45,7 @@ struct SessionCounts {
   friend bool operator==(const SessionCounts&, const SessionCounts&) = default;
 };
 
-/// What the counts know of one session. The default is empty, and counts for nothing.
+/// One session's contribution to SessionCounts. The default is empty and contributes nothing.
 struct CountedSession {
   TimeMs deadline = 0;
   uint64_t bytes = 0;

@@ -15,23 +15,22 @@
 
 namespace cloakroom {
 
-/// Items by name, in order. A few items are searched one by one, many through a tree.
+/// A session's fields or meta in insertion order. Lookup is linear for few items, else by tree.
 class SessionItems {
  public:
   void Clear();
   void Append(const SessionItem& item);
   /// The item of `name`, or nullptr.
   [[nodiscard]] SessionItem* Find(std::string_view name);
-  /// Sets the item of `name`. Appends it if there is none.
+  /// Sets the item of `name`, appending it if absent.
   void Set(std::string_view name, std::string_view value, uint32_t version = 0);
   /// Marks `item` as deleted, with `version` as the version that deleted it.
   static void Delete(SessionItem& item, uint32_t version);
-  /// Removes the items for which `gone` returns true.
   void RemoveIf(FunctionRef<bool(const SessionItem&)> gone);
 
   [[nodiscard]] std::vector<SessionItem>& all() { return items_; }
   [[nodiscard]] const std::vector<SessionItem>& all() const { return items_; }
-  /// How many bytes the names and values of items take that are not deleted. max-bytes limits this.
+  /// The total size of the names and values of undeleted items, which max-bytes limits.
   [[nodiscard]] uint64_t Bytes() const;
 
  private:
@@ -40,10 +39,10 @@ class SessionItems {
   static constexpr size_t kSearched = 32;
 };
 
-/// A session taken apart, so that it can be changed and encoded again.
+/// A decoded session that can be modified and encoded again.
 struct SessionDraft {
-  SessionView head;                         // without its meta, fields, spent keys and handle
-  std::optional<SessionHandle> own_handle;  // without a value, it is derived from the key
+  SessionView head;                         // without its meta, fields, rotated keys and handle
+  std::optional<SessionHandle> own_handle;  // nullopt: derived from the key
   std::string spent;
   SessionItems meta;  // stored items have `stored_value` instead of `value`
   SessionItems fields;
@@ -52,26 +51,25 @@ struct SessionDraft {
   void Load(const SessionView& session, const FieldNames& names);
   void Clear();
 
-  /// Change meta and fields as an op says. The op's bytes must stay valid while the draft is used.
+  /// Apply an op's changes to meta and fields. The op's bytes must outlive the draft's use.
   void SetItems(const SessionPutOp& op);
   void SetItems(const SessionMergeOp& op);
   void SetItems(const SessionPlaceOp& op);
-  /// What CountedBytes will say of the encoded session. O(items).
+  /// The bytes that will be charged to the encoded session. O(items).
   [[nodiscard]] uint64_t CountedBytes() const;
 
-  /// Drops the oldest deletions if their names take too much room. `forgotten` notes up to which
-  /// version.
+  /// Drops the oldest deletion markers if their names take too much space, and records the
+  /// newest dropped version in `forgotten`.
   void ForgetDeletions();
 
-  /// Appends the session's value to `out`. If a session was loaded, the new value takes over its
-  /// use of a shape and of names. So the caller must replace the old value, or stop counting it.
-  /// Returns the size of the head.
+  /// Appends the encoded session to `out` and returns the size of its head. The new value takes
+  /// over a loaded session's shape and name references, so the caller must replace the old
+  /// value or stop counting it.
   size_t Encode(SessionShapes& shapes, FieldNames& names, std::string& out) const;
 
  private:
   /// Whether the draft has the shape of the loaded session.
   [[nodiscard]] bool KeepsShape() const;
-  /// Whether the draft has the shape `shape`.
   [[nodiscard]] bool Fits(const SessionShape& shape, const FieldNames& names) const;
   void AppendShape(SessionShapes& shapes, FieldNames& names, std::string& shape,
                    std::string& description) const;
@@ -79,10 +77,10 @@ struct SessionDraft {
   std::optional<SessionView> loaded_;
 };
 
-/// Writes the new value of `entry` to `out`, which it replaces, with some fields set by `version`.
-/// This is what most updates need. False: the session lacks one of the fields, and must be taken
-/// apart. Then the contents of `out` are undefined.
-///   pairs  names and values; if a name comes twice, the last value counts
+/// The fast path for updates: replaces `out` with the value of `entry` in which existing fields
+/// are set at `version`. Returns false if a field is missing, in which case `out` is undefined
+/// and the caller must use a SessionDraft.
+///   pairs  names and values; for a repeated name, the last value wins
 ///   cost   O(fields * pairs)
 [[nodiscard]] bool ReplaceFields(const Entry& entry, const SessionView& session,
                                  const FieldNames& names, uint32_t version, WordSpan pairs,

@@ -15,7 +15,8 @@
 
 namespace cloakroom {
 
-/// The parts that sessions share if the same code of an application has made them. Its bytes are
+/// What sessions created by the same application code typically have in common: namespace,
+/// timeouts and item names. Its encoding, the "description", is
 ///
 ///   ns varint | idle varint | abs varint | meta count varint | field count varint |
 ///   names of meta | names of fields (see FieldNames)
@@ -27,7 +28,7 @@ struct SessionShape {
   uint32_t field_count = 0;      // including deleted ones
   const char* names = nullptr;   // of meta, then of fields; points into `description`
   std::string_view description;  // the bytes of the shape
-  uint64_t number = 0;           // of a shared shape, and never given to another; 0: not shared
+  uint64_t number = 0;           // unique and never reused; 0: not shared
   uint64_t name_bytes = 0;       // of a shared shape: see NameBytes
 
   /// Decodes a description. O(1).
@@ -36,37 +37,37 @@ struct SessionShape {
   void AppendHead(std::string& out) const;
 };
 
-/// The shapes that sessions share. Each is stored once, with a count of its uses. So a session has
-/// a short number instead of its lifetimes and names.
+/// A reference-counted dictionary of shapes. A session stores a short id instead of its
+/// timeouts and item names.
 ///
-/// A shape is shared from its second use on, if that comes soon enough. There may be any number of
-/// shapes that only one session has, for example if its absolute end was shortened. To share one of
-/// them costs more than it saves, and together they would leave no room for others. Such a shape is
-/// stored in its session. So are long shapes, and those of a namespace that has too many.
+/// A shape is shared from its second use, if that follows soon enough. Any number of shapes may
+/// be used only once, for example when absolute timeouts are shortened. Sharing those would
+/// cost more than it saves and fill the dictionary, so they are stored inline in the session.
+/// So are long shapes, and those of a namespace that has too many.
 class SessionShapes {
  public:
   static constexpr size_t kShapesMax = 4096;  // of one namespace
   static constexpr size_t kDescriptionBytesMax = 512;
-  /// A shape is shared if about so many other new shapes, or fewer, come before its second use.
+  /// A shape is shared if at most about this many new shapes appear before its second use.
   static constexpr size_t kRecentMax = 1024;
 
   /// `seed` keys the hash of the descriptions.
   explicit SessionShapes(uint64_t seed) : seed_(seed), ids_(0, KeyedHash{seed}) {}
 
-  /// Counts one use of a shape and returns its id, from 1 on. `description` counts one use of each
-  /// of its names, which the shape takes over. 0: the shape is not shared, and those uses stay with
-  /// the caller.
+  /// Adds a reference to a shape and returns its id (from 1). The shape takes over the name
+  /// references that `description` holds. Returns 0 if the shape is not shared, in which case
+  /// the caller keeps those references.
   [[nodiscard]] uint32_t Use(std::string_view description, FieldNames& names);
-  /// Counts one more use of a shape that is used already.
+  /// Adds a reference to a shape that is already shared.
   void UseAgain(uint32_t id) { ++shapes_[id - 1]->uses; }
   /// The shape that was used last, which most likely fits the next session too. 0: there is none.
   [[nodiscard]] uint32_t newest() const { return newest_; }
-  /// Takes back one use of a shape.
+  /// Drops one reference to a shape.
   void Release(uint32_t id, FieldNames& names);
   [[nodiscard]] const SessionShape& At(uint32_t id) const { return shapes_[id - 1]->shape; }
 
   [[nodiscard]] size_t size() const { return ids_.size(); }
-  /// About how much memory the shapes take.
+  /// Approximate memory of the shapes.
   [[nodiscard]] size_t bytes() const { return bytes_; }
 
  private:
@@ -79,7 +80,7 @@ class SessionShapes {
   };
 
   uint64_t seed_;
-  // Parts of the hashes of shapes that were used once lately. The hash chooses the place.
+  // Partial hashes of shapes that were recently used once, indexed by hash.
   std::array<uint32_t, kRecentMax> recent_{};
   // The keys are views of the bytes in shapes_.
   std::unordered_map<std::string_view, uint32_t, KeyedHash> ids_;
@@ -94,7 +95,7 @@ class SessionShapes {
 /// The sum of the lengths of a shape's names. O(names).
 [[nodiscard]] uint64_t NameBytes(const SessionShape& shape, const FieldNames& names);
 
-/// Takes back one use of each name of a shape.
+/// Drops one reference to each name of a shape.
 void ReleaseNames(const SessionShape& shape, FieldNames& names);
 
 }  // namespace cloakroom

@@ -23,7 +23,7 @@ constexpr uint8_t kLongLineCode = 220;
 constexpr uint8_t kLongHexCode = 221;
 constexpr uint8_t kLongCode = 255;
 
-// Packing shorter texts gains nothing.
+// Encoding shorter texts compactly saves nothing.
 constexpr uint32_t kPackedCharsMin = 4;
 constexpr size_t kPackedCharsMax = std::tuple_size_v<SessionText>;
 constexpr size_t kUuidBytes = 16;
@@ -215,7 +215,8 @@ std::string_view UuidText(const char* bytes, SessionText& buffer) {
 char* Pack(char* out, std::string_view text) {
   const size_t size = text.size();
   const bool digit = kHex.BitsOf(text[0]) != kNotInAlphabet;
-  // An integer is never longer than its digits packed as hex, which are shorter than six bits each.
+  // An integer is never longer than its digits encoded as hex, which are shorter than six bits
+  // each.
   if ((digit || text[0] == '-') && size <= kIntegerTextMax)
     if (char* const end = PutIntegerBytes(out, text)) return end;
   if (digit && size % 2 == 0 && kHex.Has(text)) return PutHex(out, text);

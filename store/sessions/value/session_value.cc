@@ -54,7 +54,7 @@ struct ItemCursor {
   const char* value;
 };
 
-/// Reads the next item. Unpacks its value into `buffer`, unless that is nullptr.
+/// Reads the next item. Decodes its value into `buffer`, unless that is nullptr.
 SessionItem NextItem(ItemCursor& cursor, const FieldNames& names, bool versions,
                      SessionText* buffer) {
   SessionItem item;

@@ -17,8 +17,7 @@ namespace cloakroom {
 
 class CompressedValues;
 
-/// The place of a session in the order of its user's sessions. They are ordered by last use, and
-/// those used in one millisecond by when they were made.
+/// A session's sort key among its user's sessions: last use, then serial (creation order).
 using SeenSerial = std::pair<TimeMs, uint64_t>;
 
 /// The value of an entry of type kSession, little-endian:
@@ -29,29 +28,29 @@ using SeenSerial = std::pair<TimeMs, uint64_t>;
 ///   +------+-------+---------+--------+---------+-------+---------+-------------+----------------+
 ///     u8    varint   varint    varint    u40      sized   by flag
 ///
-///   shape    the id of a SessionShape; 0: its description comes before the options, sized
-///   created  its low bits; it is less than 34 years before the entry's deadline
+///   shape    the id of a SessionShape; 0: a sized description precedes the options
+///   created  the low bits of a time less than 34 years before the entry's deadline
 ///   values   see session_text.h
 ///
-/// Each option is there only if its flag is set. They have the order of the flags:
+/// Each option is present only if its flag is set. Options are in the order of the flags:
 ///
 ///   kHandle    handle 12 B               else: derived from the key
 ///   kSeen      seen u48                  else: deadline - idle
 ///   kAbsStart  abs_start u48             else: created
 ///   kAuthAt    auth_at u48               else: abs_start, or 0 if the session is anonymous
-///   kSpent     count u8, 18 B a key      the spent tokens
+///   kSpent     count u8, 18 B a key      the rotated tokens
 ///   kVersions  varint                    else: each field has version 1, and none is deleted
 ///
 /// The varint of kVersions is `forgotten` + 2^32 * `logged_out`. With kVersions, the value of each
 /// field follows the field's version, a varint.
 ///
-/// All before the values is the head. It stays as it is when the entry is compressed.
+/// Everything before the values is the "head", which is never compressed.
 ///
-/// Most sessions need 11 bytes and the user's name, without their values. A slide changes nothing
-/// but the entry's deadline.
+/// Most heads take 11 bytes plus the user's name. Extending the idle timeout (a "slide")
+/// changes only the entry's deadline.
 struct SessionView {
   static constexpr uint8_t kByPut = 1;
-  /// The user's sessions are ordered by last use, so the index must get each slide.
+  /// The user's sessions are ordered by last use, so each slide must update the index.
   static constexpr uint8_t kOrdered = 2;
   static constexpr uint8_t kHandle = 4;
   static constexpr uint8_t kSeen = 8;
@@ -62,10 +61,9 @@ struct SessionView {
 
   uint8_t flags = 0;
   uint32_t version = 0;
-  uint32_t shape = 0;         // 0: the session has the description
+  uint32_t shape = 0;         // 0: the description is stored inline
   uint64_t shape_number = 0;  // SessionShape::number
-  uint64_t serial =
-      0;  // sessions are numbered as they are made; a later revocation covers this one
+  uint64_t serial = 0;        // creation order; see Revocation
   TimeMs seen = 0;
   TimeMs created = 0;
   TimeMs idle_ms = 0;
@@ -78,7 +76,7 @@ struct SessionView {
   TimeMs auth_at = 0;
   uint32_t forgotten = 0;   // the latest version among deletions that were dropped
   uint32_t logged_out = 0;  // the version that ended its login; 0: none since the last login
-  std::string_view spent;   // their keys, SessionKey::kBytes each, oldest first
+  std::string_view spent;   // rotated tokens' keys, SessionKey::kBytes each, oldest first
   uint32_t meta_count = 0;
   uint32_t field_count = 0;      // including deleted ones
   std::string_view description;  // of the shape
@@ -94,9 +92,9 @@ struct SessionView {
   [[nodiscard]] TimeMs abs() const { return abs_start + abs_ms; }
   /// The time of the last login, password check or logout.
   [[nodiscard]] TimeMs login_changed_at() const { return std::max(abs_start, auth_at); }
-  /// When the session ends by its lifetimes and `seen`.
+  /// The expiry time according to the timeouts and `seen`.
   [[nodiscard]] TimeMs deadline() const { return seen + idle_ms < abs() ? seen + idle_ms : abs(); }
-  /// False: no field is deleted.
+  /// If false, no field is deleted.
   [[nodiscard]] bool may_have_deleted() const { return (flags & kVersions) != 0; }
   [[nodiscard]] size_t spent_count() const { return spent.size() / SessionKey::kBytes; }
   [[nodiscard]] SessionKey spent_key(size_t i) const {
@@ -114,8 +112,8 @@ struct SessionView {
   return static_cast<size_t>(session.values - entry.stored().data());
 }
 
-/// The bytes of a session after the id of its shape, without a description. They come from outside
-/// and are checked.
+/// The validated parts of an untrusted session body: the bytes after the shape id, without a
+/// description.
 struct SessionBody {
   uint64_t serial = 0;
   std::string_view user;
@@ -123,16 +121,15 @@ struct SessionBody {
   size_t options_at = 0;   // where a description would be
   bool is_logged_out = false;
 };
-/// Checks the body of a session with these flags and numbers of items. No value: it is malformed.
-/// O(items).
+/// Validates a session body with these flags and item counts. nullopt if malformed. O(items).
 [[nodiscard]] std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body,
                                                           uint32_t meta_count,
                                                           uint32_t field_count);
 
-/// Sets the flag kOrdered in place.
+/// Sets or clears the flag kOrdered in place.
 void StoreOrdered(Entry& entry, bool ordered);
 
-/// One meta or field of a session.
+/// One field or meta item of a session.
 struct SessionItem {
   std::string_view name;
   std::string_view value;  // valid during the visit only
@@ -149,19 +146,19 @@ struct SessionItem {
 /// An upper bound for the sum of Bytes() over meta and fields. O(1).
 [[nodiscard]] uint64_t ItemBytesBound(const SessionView& session, const Entry& entry);
 
-/// The bytes that a session counts for in its namespace: CountedHeadBytes, its names, and its
-/// stored values. The first byte of a field's version is free, so that a session does not grow when
-/// it begins to store versions. O(1) if its shape is shared, else O(names).
+/// The bytes charged to a session in its namespace: CountedHeadBytes, its names and its stored
+/// values. The first byte of a field's version is not charged, so the charge does not grow when
+/// a session starts storing versions. O(1) if its shape is shared, else O(names).
 [[nodiscard]] uint64_t CountedBytes(const SessionView& session, const Entry& entry,
                                     const SessionShapes& shapes, const FieldNames& names);
 
-// The functions that visit items expand compressed values into a buffer that all sessions share.
-// So the items are valid until those of another session are visited.
+// The functions below decompress values into a buffer that all sessions share, so items are
+// valid only until another session's items are visited.
 
 /// Visits the meta of a session in the order in which the names were first set.
 void ForEachMeta(const SessionView& session, const FieldNames& names,
                  FunctionRef<void(const SessionItem&)> visit);
-/// Visits the fields of a session in that order too, including deleted ones.
+/// Like ForEachMeta, for the fields. Includes deleted ones.
 void ForEachField(const SessionView& session, const FieldNames& names,
                   FunctionRef<void(const SessionItem&)> visit);
 
@@ -171,7 +168,7 @@ void ForEachStoredMeta(const SessionView& session, const FieldNames& names,
 void ForEachStoredField(const SessionView& session, const FieldNames& names,
                         FunctionRef<void(const SessionItem&)> visit);
 
-/// Takes back a session's use of its shape, or of the names, because the session is erased.
+/// Drops the references that an erased session holds to its shape or names.
 void ReleaseShape(const SessionView& session, SessionShapes& shapes, FieldNames& names);
 
 }  // namespace cloakroom
