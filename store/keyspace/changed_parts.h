@@ -16,14 +16,14 @@
 
 namespace cloakroom {
 
-/// Names a part of the state. When it is sent, its current value is sent.
+/// Identifies a part of the state. Sending a part always sends its current value.
 struct StatePart {
   enum class Kind : uint8_t {
     kKey,          // a whole key, or its deletion
     kElement,      // an element of a large collection
     kBytes,        // bytes of a large string
     kDeadline,     // the deadline of a large value
-    kListChanges,  // what the ListMirror of a large list has noted
+    kListChanges,  // the changes that a large list's ListMirror has recorded
     kSession,      // `key` is a SessionKey
     kRevoked,      // when the sessions of the user `key` in the namespace `element` were revoked
     kPolicy,       // the policy of the namespace `key`
@@ -37,19 +37,18 @@ struct StatePart {
   uint64_t size_bytes = 0;
 
   [[nodiscard]] std::string Name() const;
-  /// Parses a name that Name() has made. The result points into `name`.
+  /// Parses a name that Name() returned. The result points into `name`.
   [[nodiscard]] static StatePart Of(std::string_view name);
 };
 
-/// Whether a value is so large that it is sent in parts, and only its changed parts are sent again.
+/// Whether a value is large enough to be sent in parts, so that only changed parts are resent.
 [[nodiscard]] bool IsSentInParts(const Entry& entry);
 
-/// The parts of a keyspace that have changed since a copy got them. Each part is listed once,
-/// however often it changes. Observes the keyspace as long as it exists.
+/// Lists the parts of a keyspace that have changed since they were copied, each part at most
+/// once. Observes the keyspace for the lifetime of this object.
 class ChangedParts final : public ChangeObserver {
  public:
-  /// `bytes_max` limits the memory for names. When more has changed, the list is dropped: see
-  /// overrun().
+  /// `bytes_max` limits the memory for names. Above it the list is dropped: see overrun().
   ///   slots  only changes in these slots are listed. Revocations and policies are listed as well.
   ///          nullptr: all changes of keys and sessions, but none of rows
   ChangedParts(Keyspace& keys, uint64_t hash_seed, size_t bytes_max,
@@ -62,13 +61,13 @@ class ChangedParts final : public ChangeObserver {
     if (Concerns(part)) Add(part.Name());
   }
   void Add(std::string name);
-  /// Removes any part from the list. No part waits forever. Returns false if the list is empty.
+  /// Removes an arbitrary part, without starving any. Returns false if the list is empty.
   [[nodiscard]] bool Take(std::string& name);
   [[nodiscard]] size_t size() const { return noted_.size() + taken_.size(); }
 
-  /// Has a new mirror follow the large list with the part `name`, until that is listed again.
+  /// Starts a new ListMirror for the large list `name`. It lasts until that key is listed again.
   void BeginMirror(const std::string& name);
-  /// nullptr: the key is listed to be sent whole, or is no large list.
+  /// Returns nullptr if the key is listed to be sent whole, or is not a large list.
   [[nodiscard]] ListMirror* FindMirror(const std::string& name);
 
   /// Databases that were flushed or swapped. They must be flushed in the copy first.
@@ -78,7 +77,7 @@ class ChangedParts final : public ChangeObserver {
   /// Whether there is anything to send.
   [[nodiscard]] bool any() const { return size() > 0 || !flushed.empty() || !replaced.empty(); }
 
-  /// Whether the list lacks changes. The copy must then be made anew, after Clear.
+  /// Whether changes were dropped. The caller must then call Clear and restart the copy.
   [[nodiscard]] bool overrun() const { return overrun_; }
   void Clear();
 

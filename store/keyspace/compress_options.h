@@ -9,16 +9,16 @@
 
 namespace cloakroom {
 
-/// When idle values are compressed. None of it is part of the state.
+/// Settings for compressing idle values. They are local, and not part of the replicated state.
 struct CompressOptions {
-  /// For how long nobody must have used an entry. No value: nothing is compressed.
+  /// How long an entry must be unused before it is compressed. nullopt disables compression.
   std::optional<TimeMs> idle_ms;
-  /// With so many idle values, a namespace or key prefix is a kind and can get a dictionary.
+  /// The number of idle values that a namespace or key prefix needs for its own dictionary.
   uint32_t samples_min = 64;
-  /// The memory into which the tables must fit. 0: any. A small one also limits how much memory
-  /// dictionaries and samples take.
+  /// The memory limit of the tables, or 0 for none. A small limit also bounds the memory of
+  /// dictionaries and samples.
   size_t table_bytes_max = 0;
-  /// Runs its argument on another thread. Empty: dictionaries are learned on the caller's.
+  /// Runs its argument on another thread. If empty, dictionaries are trained on the caller's.
   std::function<void(std::function<void()>)> offload;
 };
 

@@ -13,41 +13,43 @@
 
 namespace cloakroom {
 
-/// The table of one database, and the two things that must follow the collections in it:
+/// The table of one database, and two things that are derived from its collections:
 ///
 /// - the sum of the memory of all large collections that its entries own;
 /// - a timer for each hash whose fields have deadlines, set to the earliest of them.
 ///
-/// So a collection comes, changes and goes through the functions here. A string needs only table().
+/// Collections must therefore be added, changed and erased through this class. Strings need
+/// only table().
 class Database {
  public:
-  /// nullptr: the database is unused. The functions that change it, or sum over it, need a table.
+  /// nullptr if the database is unused. Functions that modify it or sum over it need a table.
   [[nodiscard]] Table* table() const { return table_.get(); }
-  /// The keys that have a timer for their fields, with its deadline. nullptr: none ever had one.
+  /// The keys with a field timer, and its deadline. nullptr if no key ever had one.
   [[nodiscard]] const Table* field_timers() const { return field_timers_.get(); }
 
-  /// Makes the table. `options` must outlive the database.
+  /// Creates the table. `options` must outlive the database.
   void Open(const Table::Options& options);
-  /// Sets all entries aside, and leaves the database unused. O(1).
+  /// Moves all entries to `detached`, and leaves the database unused. O(1).
   void Flush(DetachedTables& detached);
 
-  /// Takes over the value of a new entry of `key`, which was moved, copied or loaded.
+  /// Starts tracking the value of a new entry that was moved, copied or loaded.
   void Adopt(const KeyRef& key, const Entry& entry);
-  /// Gives up the value of the entry of `key`, which another entry has taken over.
+  /// Stops tracking a value whose ownership has passed to another entry.
   void Disown(const KeyRef& key, const Entry& entry);
-  /// Gives up the value of an entry that is about to be replaced, and sets its Collection aside.
+  /// Stops tracking a value that is about to be replaced, and detaches its Collection.
   void Release(const KeyRef& key, const Entry& entry, DetachedTables& detached);
   void Erase(const KeyRef& key, Entry* entry, DetachedTables& detached);
 
-  /// Applies the op of a collection. False: no element is left, and the caller erases the entry.
+  /// Applies a collection op. Returns false if no element is left: the caller must erase the
+  /// entry.
   [[nodiscard]] bool Apply(const Op& op, const KeyRef& key, CollectionEdit& edit);
-  /// Frees dead fields of a hash that lives on. See HashFreeDead.
+  /// Frees expired fields of a hash that still has live ones. See HashFreeDead.
   void FreeDeadFields(const KeyRef& key, CollectionEdit& edit, size_t budget);
-  /// Erases up to `budget` timers that are due at `now`, and adds their keys to `due`. The caller
-  /// must erase each hash or free its dead fields. False: more are due.
+  /// Erases up to `budget` timers that are due at `now`, and adds their keys to `due`. The
+  /// caller must erase each hash or free its expired fields. Returns false if more are due.
   bool FireFieldTimers(TimeMs now, size_t budget, std::vector<std::string>& due);
 
-  // Table's functions of the same names, for all that the database has.
+  // Like the Table functions of the same names, but for the whole database.
   bool Compact(size_t budget);
   void MarkStablePages();
   [[nodiscard]] TimeMs NextDue() const;

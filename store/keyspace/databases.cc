@@ -14,7 +14,7 @@ namespace {
 // A string of this size or more gets a new block if one of another size replaces it. Resizing the
 // block might copy the old string for nothing.
 constexpr size_t kCopyBytesMax = 4096;
-constexpr size_t kPackedBytesAUnit = 256;  // of a packed hash, for one unit of a sweep's budget
+constexpr size_t kPackedBytesAUnit = 256;  // of a compact hash, per unit of a sweep's budget
 
 Position LocateWithSeed(const void* hash_seed, std::string_view key) {
   return LocateKey(key, *static_cast<const uint64_t*>(hash_seed));

@@ -22,8 +22,8 @@
 
 namespace cloakroom {
 
-/// All keys of a Keyspace: its numbered databases, those of rows, and what they have set aside.
-/// Applies the ops of keys, and frees the keys and fields that are dead.
+/// All keys of a Keyspace: the numbered databases, the row databases and detached tables.
+/// Applies key ops, and frees expired keys and fields.
 class Databases {
  public:
   /// `compressed` must outlive this.
@@ -32,7 +32,7 @@ class Databases {
   Databases(const Databases&) = delete;
   Databases& operator=(const Databases&) = delete;
 
-  /// What is no part of the state.
+  /// Local settings, which are not part of the replicated state.
   struct Settings {
     PackedLimits limits;
     AccessClock access;
@@ -42,7 +42,7 @@ class Databases {
   };
   [[nodiscard]] Settings& settings() { return settings_; }
 
-  /// How many numbered databases there are.
+  /// The number of numbered databases, excluding row databases.
   [[nodiscard]] uint32_t size() const { return count_; }
   [[nodiscard]] uint64_t hash_seed() const { return hash_seed_; }
   [[nodiscard]] KeyRef Ref(std::string_view key) const { return {key, LocateKey(key, hash_seed_)}; }
@@ -57,35 +57,34 @@ class Databases {
   [[nodiscard]] const NamespaceCounts& friend_lists() const { return friend_lists_; }
   [[nodiscard]] size_t CounterBytes() const { return users_.bytes() + friend_lists_.bytes(); }
 
-  /// The time of the record that is being applied, or was applied last. What is dead by then is
-  /// gone for ops.
+  /// The time of the current or last applied record. Ops treat data expired by then as absent.
   [[nodiscard]] TimeMs time() const { return time_; }
-  /// Whether there ever was a list or a sorted set.
+  /// Whether a list or sorted set has ever existed.
   [[nodiscard]] bool had_sequences() const { return had_sequences_; }
   void AdvanceTo(TimeMs time) {
-    // Invariant: the log's time never goes back. What was dead earlier is freed for good.
+    // Invariant: the log's time never goes back. Expired data may already be freed.
     CHECK(time >= time_);
     time_ = time;
   }
 
-  /// Applies an op that names one key. The other ops of keys have the functions below.
+  /// Applies a single-key op. The other key ops have their own functions below.
   void ApplyToKey(const Op& op, const KeyRef& key);
   void Rename(const Op& op, const KeyRef& key, const KeyRef& key2);
   void Copy(const Op& op, const KeyRef& key, const KeyRef& key2);
   void FlushDb(uint32_t db);
   void SwapDb(uint32_t db, uint32_t db2);
 
-  /// Adds a key of an image. `make` inserts its entry into the table that it gets, and returns it.
+  /// Adds a key from a snapshot. `make` inserts the entry into the given table and returns it.
   /// Precondition: `key` is absent.
   void Load(uint32_t db, const KeyRef& key, TimeMs deadline,
             FunctionRef<Entry*(Table&, const CollectionEdit::Context&)> make);
 
-  /// The units of work for one table before the next one's turn.
+  /// The units of work rotated on one table before moving to the next.
   static constexpr size_t kSlice = 64;
-  /// Frees a slice of what is dead at `now` in each database. Returns what is left of `budget`, and
-  /// clears `done` if more is dead.
+  /// Frees one slice of expired data in each database. Returns the remaining budget, and clears
+  /// `done` if more has expired.
   size_t FireDue(TimeMs now, size_t budget, bool& done);
-  /// Compacts the databases in turns. Returns what is left of `budget`. `done`: no work is left.
+  /// Compacts the databases round-robin. Returns the remaining budget. `done`: no work is left.
   size_t Compact(size_t budget, bool& done);
   void MarkStablePages();
 
@@ -93,7 +92,7 @@ class Databases {
   [[nodiscard]] uint64_t expired_fields() const { return expired_fields_; }
 
  private:
-  /// nullptr: the entries of `db` are not counted by namespace.
+  /// Returns nullptr if the entries of `db` are not counted by namespace.
   [[nodiscard]] NamespaceCounts* CountsOf(uint32_t db) {
     return db == kUsersDb ? &users_ : db == kFriendsDb ? &friend_lists_ : nullptr;
   }
@@ -105,17 +104,16 @@ class Databases {
   void Delete(const Op& op, const KeyRef& key);
   void EditCollection(const Op& op, const KeyRef& key);
 
-  // Steps of several ops.
+  // Helpers shared by several ops.
   Database& Writable(uint32_t db);
-  /// The entry of `key` that lives at time(), or nullptr. Erases a dead one first.
+  /// The entry of `key` if it is live at time(), or nullptr. Erases an expired entry.
   Entry* Live(Database& database, const KeyRef& key);
-  /// As Live, for an op that changes a part of the value. Expands a compressed one.
+  /// Like Live, but decompresses the value, for an op that changes part of it.
   Entry* LivePlain(Database& database, const KeyRef& key);
-  /// Replaces `key2` of the op by a new entry in the shape of `key`'s, without its value. nullptr:
-  /// the two keys are the same.
+  /// Replaces `key2` with an uninitialized entry of the same type, encoding and size as that of
+  /// `key`. Returns nullptr if the two keys are the same.
   Entry* MakeTarget(const Op& op, const KeyRef& key, const KeyRef& key2);
   [[nodiscard]] CollectionEdit::Context EditContext(TimeMs now);
-  /// Sets the access clock of a new entry.
   void InitClock(const Entry& entry) const { entry.set_clock(settings_.access.Fresh(time_)); }
   /// Sets the access clock of an entry that an op has changed. CommandContext sets it for reads.
   void UpdateClock(const Entry& entry) const {
@@ -125,12 +123,11 @@ class Databases {
   void ReportTouched(uint32_t db, std::string_view key) {
     if (settings_.observer != nullptr) settings_.observer->KeyTouched(db, key);
   }
-  /// Counts and reports an expiry. The entry does not live at `now`, and is about to be erased or
-  /// replaced.
+  /// Counts and reports the expiry of an entry that is about to be erased or replaced.
   void ReportExpired(const Database& database, const Entry& entry, TimeMs now);
   void ReportExpiredFields(const Database& database, std::string_view key, size_t count,
                            bool key_ends);
-  /// Precondition: it is a numbered database. Nothing expires in the others.
+  /// Precondition: `database` is a numbered database. Nothing expires in the others.
   [[nodiscard]] uint32_t NumberOf(const Database& database) const {
     return static_cast<uint32_t>(&database - databases_.data()) - kRowDatabases;
   }
@@ -146,7 +143,7 @@ class Databases {
 
   const uint64_t hash_seed_;
   const uint32_t count_;
-  std::vector<Database> databases_;  // those of rows, then the numbered ones
+  std::vector<Database> databases_;  // the row databases, then the numbered ones
   TimeMs time_ = 0;
   Settings settings_;
   const Table::Options table_options_;

@@ -10,23 +10,22 @@
 
 namespace cloakroom {
 
-/// Tables that no reader can reach: flushed databases, and the insides of erased collections. They
-/// are freed in slices. Setting one aside is O(1). A table that a TableCapture still reads is kept
+/// Tables that readers can no longer reach: flushed databases and erased collections. Detaching
+/// one is O(1), and it is freed incrementally. A table that a TableCapture still reads is kept
 /// until the capture is done.
 class DetachedTables {
  public:
   /// Adds a flushed database. `inside` is the memory of the collections that its entries point to.
   void Add(std::unique_ptr<Table> table, const Table::Memory& inside);
-  /// Adds the inside of a collection. A small one is freed at once.
+  /// Adds an erased collection. A small one is freed immediately.
   void Add(std::unique_ptr<Collection> collection);
 
-  /// Frees about `budget` entries. Returns what is left of `budget`.
+  /// Frees about `budget` entries. Returns the remaining budget.
   size_t Drain(size_t budget);
-  /// Frees everything at once, except what is being captured. A database without collections is
-  /// freed a page at a time.
+  /// Frees all tables except captured ones. A database without collections is freed page by page.
   void FreeAll();
 
-  /// How many entries wait to be freed. O(tables that wait).
+  /// The number of entries waiting to be freed. O(detached tables).
   [[nodiscard]] size_t size() const;
   [[nodiscard]] bool empty() const {
     return databases_.empty() && collections_.empty() && held_databases_.empty() &&
@@ -35,7 +34,7 @@ class DetachedTables {
   /// Whether Drain has nothing to do at the moment. Captured tables may still wait.
   [[nodiscard]] bool Drained() const { return databases_.empty() && collections_.empty(); }
   [[nodiscard]] Table::Memory memory() const;
-  /// How many entries have been freed here.
+  /// The total number of entries freed so far.
   [[nodiscard]] uint64_t freed() const { return freed_; }
 
  private:

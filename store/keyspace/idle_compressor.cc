@@ -74,14 +74,14 @@ size_t IdleCompressor::KeptOf(const Entry& entry) const {
   return entry.type() == ValueType::kSession ? HeadBytes(sessions_.View(entry), entry) : 0;
 }
 
-/// For how long nobody has used the entry, at least. Clocks are coarse.
+/// A lower bound of the entry's idle time, since access clocks are coarse.
 TimeMs IdleCompressor::UnusedFor(const Entry& entry, TimeMs now) const {
   if (entry.type() != ValueType::kSession)
     return databases_.settings().access.UnusedFor(entry, now);
   return std::max<TimeMs>(now - SessionSpace::LastUse(entry, sessions_.View(entry), now), 0);
 }
 
-/// No value: the entry is not to be compressed now. Notes when one in use will be idle.
+/// Returns nullopt if the entry should not be compressed now. Records when it will become idle.
 std::optional<IdleCompressor::Idle> IdleCompressor::AsIdle(const Entry& entry, TimeMs now) {
   if (entry.compressed() || !MayCompress(entry)) return std::nullopt;
   Idle idle;

@@ -19,12 +19,12 @@ namespace cloakroom {
 class Databases;
 class SessionSpace;
 
-/// Compresses the values that nobody uses, and expands those that are in use again. Users know
-/// this as packing. It changes no state, so each node does it by itself.
+/// Compresses idle values, and decompresses those that are in use again (the `pack-*` options).
+/// This does not change the replicated state, so each node does it independently.
 ///
-/// A pass walks over the index of each table. With an idle entry it also takes the idle ones on the
-/// same page. Entries that were written together are idle together, so whole pages become free, and
-/// compacting need not move what is about to shrink.
+/// A pass scans the index of each table. When it finds an idle entry, it also compresses the
+/// idle entries on the same page. Entries written together become idle together, so whole pages
+/// are freed and compaction need not move entries that are about to shrink.
 class IdleCompressor {
  public:
   IdleCompressor(Databases& databases, SessionSpace& sessions, CompressedValues& values);
@@ -32,58 +32,58 @@ class IdleCompressor {
   void set_options(const CompressOptions& options);
   [[nodiscard]] const CompressOptions& options() const { return options_; }
 
-  /// Counts changes of the state, by which a value may have come that could be compressed.
+  /// Counts state changes, each of which may have added a compressible value.
   void NoteChanges(uint64_t count) { changes_ += count; }
-  /// Counts a client's read of a compressed entry. After the third one, Step expands the entry. The
-  /// count begins anew when a pass finds the entry idle.
+  /// Counts a client's read of a compressed entry. After the third read, Step decompresses the
+  /// entry. The count is reset when a pass finds the entry idle.
   void NoteRead(uint32_t db, const Entry& entry);
 
   /// Whether Step has work. O(1).
   [[nodiscard]] bool IsDue(TimeMs now) const;
-  /// Works for about `budget` microseconds. False: more is left to do.
-  ///   room_bytes  how much memory expanded entries may take
+  /// Works for about `budget` microseconds. Returns false if work remains.
+  ///   room_bytes  how much memory decompressed entries may take
   bool Step(TimeMs now, size_t budget, size_t room_bytes);
 
-  /// Has Step make a pass for which all entries are idle, because data must be taken that fits only
+  /// Schedules a pass that treats all entries as idle, for incoming data that only fits
   /// compressed.
   void Hurry();
-  /// Compresses a state that is being loaded, idle or not, if it comes near `table_bytes_max`. It
-  /// may fit only in that form. Works in proportion to how much the state has grown.
+  /// Compresses data during loading, idle or not, once it approaches `table_bytes_max`, since
+  /// it may only fit compressed. The work is proportional to the growth since the last call.
   ///   used_bytes   of the keyspace
-  ///   is_complete  nothing more is loaded
+  ///   is_complete  loading has finished
   ///   returns      whether a pass is under way. Another call continues it, and so does Step
   bool Relieve(size_t used_bytes, bool is_complete);
 
-  /// About how much memory it has taken for work that has not saved anything yet. A memory limit
-  /// must not count it, or a full server would evict what is about to shrink.
+  /// Approximate memory of compression work that has not saved anything yet. A memory limit
+  /// must exclude it, or a full server would evict entries that are about to shrink.
   [[nodiscard]] size_t AdvanceBytes() const;
 
   struct Figures : CompressedValues::Figures {
-    uint64_t expanded_for_good = 0;  // entries that were read again and again
+    uint64_t expanded_for_good = 0;  // entries decompressed after repeated reads
     uint64_t passes = 0;
     std::vector<std::string> incompressible;  // see ValueKinds::Incompressible
   };
   [[nodiscard]] Figures figures() const;
 
  private:
-  /// An entry as the walk sees it.
+  /// An entry that is eligible for compression.
   struct Idle {
-    size_t kept = 0;             // bytes of the value that stay as they are
+    size_t kept = 0;             // leading bytes of the value that stay uncompressed
     std::string_view kind_name;  // a view into the entry or its namespace
   };
-  /// A key of a table, which may be gone when its turn comes.
+  /// A queued key, which may have been deleted by the time it is processed.
   struct Queued {
     Position position;
     uint32_t key_at = 0;
     uint32_t key_bytes = 0;
-    bool leads = false;  // the walk has found it, so the others on its page are not queued yet
+    bool leads = false;  // found by the scan, so the rest of its page is not queued yet
   };
   struct Wanted {
     uint32_t table = 0;
     std::string key;
   };
 
-  /// Tables have the numbers of their databases. That of the sessions comes last.
+  /// Tables are numbered like their databases. The session table comes last.
   [[nodiscard]] uint32_t sessions_table() const;
   [[nodiscard]] uint32_t TableAfter(uint32_t number) const;
   [[nodiscard]] Table* TableAt(uint32_t number) const;
@@ -113,7 +113,7 @@ class IdleCompressor {
   uint64_t passes_ = 0;
   uint64_t changes_ = 0;
 
-  // The pass that is under way, or was the last one.
+  // The current or most recent pass.
   bool in_pass_ = false;
   bool hurries_ = false;  // all entries count as idle
   uint32_t table_ = 0;
@@ -126,16 +126,16 @@ class IdleCompressor {
   uint64_t began_changes_ = 0;
   uint64_t visited_ = 0;
 
-  // The memory of a state that is being loaded.
+  // Memory use during loading.
   size_t relieved_bytes_ = 0;  // after the last call of Relieve
-  size_t hurried_bytes_ = 0;   // the least since its last pass began
+  size_t hurried_bytes_ = 0;   // the minimum since Relieve last began a pass
   bool relieves_ = false;      // Relieve calls Step
 
-  size_t settled_overhead_ = 0;  // of dictionaries and buffers, when there last was no work
+  size_t settled_overhead_ = 0;  // of dictionaries and buffers, when last idle
 
   // The next pass.
-  bool repeats_ = true;           // it begins at once
-  std::optional<TimeMs> needed_;  // it is needed from then on, even if nothing changes
+  bool repeats_ = true;           // begins immediately
+  std::optional<TimeMs> needed_;  // when it is due even if nothing changes
   TimeMs not_before_ = 0;
 };
 

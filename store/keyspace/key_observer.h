@@ -5,17 +5,17 @@
 
 namespace cloakroom {
 
-/// Gets every key that an op changes, for WATCH. An expiry is not an op and is not reported: a
-/// client that watches a live key checks at its EXEC whether the key still lives. The functions are
-/// called within Apply. They may read the keyspace, but not apply to it.
+/// Observes every key that an op changes, for WATCH. Expiry is not an op and is not reported,
+/// so EXEC checks whether a watched key is still live. The functions are called within Apply:
+/// they may read the keyspace, but must not apply ops.
 class KeyObserver {
  public:
   virtual ~KeyObserver() = default;
   /// Called after the change. A rename reports both of its keys, a copy only the new one.
   virtual void KeyTouched(uint32_t db, std::string_view key) = 0;
-  /// Called before the keys of `db` are flushed. Those that exist at that moment change.
+  /// Called before the keys of `db` are flushed. All existing keys count as changed.
   virtual void DatabaseFlushed(uint32_t db) = 0;
-  /// Called before the two databases change places.
+  /// Called before the two databases are swapped.
   virtual void DatabasesSwapped(uint32_t db, uint32_t db2) = 0;
 };
 

@@ -15,8 +15,8 @@ namespace cloakroom {
   return {SlotOf(key), HashBytes(key, hash_seed)};
 }
 
-/// The positions of the keys in a record, in order. On a primary they come with the batch.
-/// Otherwise `known` is empty, and they are computed here.
+/// Yields the positions of a record's keys, in order. A primary passes those of its batch as
+/// `known`. If `known` is empty, the keys are hashed here.
 class KeyPositions {
  public:
   KeyPositions(uint64_t hash_seed, std::span<const Position> known)

@@ -342,8 +342,7 @@ bool Keyspace::Sweep(TimeMs now, size_t budget) {
   return none_due && compact && detached.Drained() && !ChunkArena::Get().NeedsPurge();
 }
 
-/// Frees due entries of the databases and the sessions in turns, a slice at a time. Returns what is
-/// left of `budget`.
+/// Frees due entries, alternating between databases and sessions. Returns the remaining budget.
 size_t Keyspace::Impl::SweepDue(TimeMs now, size_t budget, bool& done) {
   done = false;
   while (!done && budget > 0) {

@@ -10,17 +10,17 @@
 namespace cloakroom {
 
 /// A digest of everything that readers can see in a keyspace at one moment, taken while the
-/// keyspace continues to change. It covers keys and fields with their deadlines, sessions with all
-/// their parts, tombstones, marks and policies. It does not cover access clocks. Equal states have
-/// equal digests, in whatever order they were made and however they are stored. The digest of an
-/// empty keyspace is 0.
+/// keyspace continues to change. It covers keys and fields with their deadlines, sessions with
+/// all their parts, tombstones, revocations and policies. It does not cover access clocks.
+/// Equal states have equal digests, in whatever order they were built and however they are
+/// stored. The digest of an empty keyspace is 0.
 class KeyspaceDigest {
  public:
-  /// Begins a digest of the state as of `time`. The conditions of KeyspaceCapture hold here too.
+  /// Begins a digest of the state as of `time`. The conditions of KeyspaceCapture apply.
   KeyspaceDigest(Keyspace& keys, TimeMs time);
   ~KeyspaceDigest();
 
-  /// Continues for about `budget` entries or elements, under 1 us each. True: the digest is done.
+  /// Processes about `budget` entries or elements, under 1 us each. Returns true when done.
   [[nodiscard]] bool Step(size_t budget);
   /// The digest as 32 hex digits.
   ///   precondition  Step has returned true

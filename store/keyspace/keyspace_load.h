@@ -15,11 +15,11 @@
 
 namespace cloakroom {
 
-/// Fills an empty keyspace with what a KeyspaceCapture has handed out, in the same order. Only
-/// images and full syncs are loaded this way. Everything else changes a keyspace through Apply. The
-/// bytes come from outside, so everything is checked. After an error the keyspace must be Reset.
+/// Loads the output of a KeyspaceCapture, in the same order, into an empty keyspace. Only
+/// snapshots and full resyncs bypass Apply in this way. The input is untrusted and fully
+/// validated. After an error the keyspace must be Reset.
 ///   errors  kDamaged      with the reason
-///           kUnavailable  the keyspace has fewer databases
+///           kUnavailable  the keyspace has too few databases
 class KeyspaceLoader {
  public:
   /// `time` is that of the capture. It becomes the time of the newest record.
@@ -39,13 +39,13 @@ class KeyspaceLoader {
     std::string_view value;
   };
   [[nodiscard]] Result<void> Add(const Stored& entry);
-  /// Begins a large entry. Its number is how many large entries began before it: `entry.number` is
-  /// ignored. The keyspace gets the entry once all its parts are added.
+  /// Begins a large entry, which is inserted once all its parts are added. Large entries are
+  /// numbered from 0 in the order of these calls; `entry.number` is ignored.
   [[nodiscard]] Result<void> Begin(const LargeEntry& entry);
   [[nodiscard]] Result<void> AddBytes(uint64_t number, std::string_view bytes);
   /// `has_value`: the element comes with a value, which may be empty.
   [[nodiscard]] Result<void> AddElement(uint64_t number, const Element& element, bool has_value);
-  /// Ends the load.
+  /// Completes the load.
   ///   errors  kDamaged  a large entry lacks some of its parts
   [[nodiscard]] Result<void> Finish() const;
 
@@ -71,7 +71,7 @@ class KeyspaceLoader {
   const TimeMs time_;
   SessionLoader sessions_;
   uint64_t begun_ = 0;
-  std::unordered_map<uint64_t, Large> large_;  // those that lack some of their parts
+  std::unordered_map<uint64_t, Large> large_;  // incomplete entries, by number
 };
 
 }  // namespace cloakroom

@@ -13,26 +13,25 @@ namespace cloakroom {
 
 class CopySink;
 
-/// What a live copy has of a large list. The elements of a list have no names, so their changes
-/// cannot be listed as those of other collections. Instead the mirror knows which part of the list
-/// the copy has:
+/// Tracks how much of a large list a live copy has received. List elements have no names, so
+/// their changes cannot be listed like those of other collections. The mirror instead tracks
+/// the copied range:
 ///
 ///   the list           | to send |   copied   | to send |
 ///   the copy     | stale         |   copied   | stale |
 ///
-/// A push or pop only moves these borders. So a busy queue costs no memory here, and what passes
-/// through it between two pieces is never sent. Changes within the copied part are kept until they
-/// are sent.
+/// A push or pop only moves these boundaries. A busy queue therefore costs no memory here, and
+/// elements that are pushed and popped between two pieces are never sent. Changes inside the
+/// copied range are buffered until they are sent.
 ///
-/// Unlike other parts, a piece must arrive exactly once. If one may be lost, begin with a new
-/// mirror.
+/// Unlike other parts, a piece must arrive exactly once. If one may be lost, start a new mirror.
 class ListMirror {
  public:
-  /// Notes an op that is about to change `list`.
+  /// Records an op that is about to change `list`.
   void WillApply(const Op& op, const Entry& list);
   /// Whether the copy has no element to keep. The next piece then begins a new key.
   [[nodiscard]] bool empty() const { return begin_ == end_; }
-  /// Sends about `bytes_max` of what the copy lacks. True: it equals `list` then.
+  /// Sends about `bytes_max` of missing data. Returns true if the copy then equals `list`.
   ///   deadline  see CopySink
   bool SendPiece(uint32_t db, const Entry& list, size_t bytes_max, TimeMs deadline, CopySink& sink);
 

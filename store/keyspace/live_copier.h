@@ -16,22 +16,21 @@
 
 namespace cloakroom {
 
-/// Copies a keyspace that continues to change. It walks the tables as SCAN does, and notes what
-/// changes meanwhile. Both give names of parts. The owner takes them in the order that suits its
-/// copy, and passes them to Send.
+/// Copies a keyspace while it keeps changing. It scans the tables like SCAN and records
+/// concurrent changes. Both yield StatePart names, which the caller takes in any order that
+/// suits the destination and passes to Send.
 ///
-/// A part is sent as it is at that moment, and sets a value instead of changing it. So it does no
-/// harm to send one again. Large lists are the exception: see ListMirror. When nothing is left to
-/// send, the copy equals the keyspace.
+/// A part is sent as its current absolute value, so resending it is harmless. Large lists are
+/// the exception: see ListMirror. When nothing is left to send, the copy equals the keyspace.
 class LiveCopier {
  public:
   struct Options {
     uint64_t hash_seed = 0;
     size_t changes_bytes_max = size_t{64} << 20;  // see ChangedParts
-    /// The slots to copy, with their rows, tombstones and revocations. They outlive the copier.
+    /// The slots to copy, with their rows, tombstones and revocations. Must outlive the copier.
     /// nullptr: all keys and live sessions of the shard.
     const SlotSet* slots = nullptr;
-    /// Whether a value that is sent in pieces gets no deadline. False: the first piece has it.
+    /// If true, a value sent in pieces gets no deadline. Otherwise its first piece carries it.
     bool holds_back_deadlines = false;
   };
   /// A scan of one table.
@@ -43,38 +42,38 @@ class LiveCopier {
   };
   static constexpr size_t kPieceBytes = size_t{64} << 10;
 
-  /// Notes changes from now on.
+  /// Starts recording changes.
   LiveCopier(Keyspace& keys, const Options& options);
 
-  /// Begins a copy of everything, and forgets what was left to send.
+  /// Starts a full copy, and discards everything that was waiting to be sent.
   void WalkAll();
-  /// Scans a table from its beginning, after all others.
+  /// Queues another scan of a table, after all pending scans.
   void WalkAgain(const Walk& walk);
-  /// Has TakeFound return `part` before the walk goes on.
+  /// Queues `part` for TakeFound to return before the scan continues.
   void AddFound(const StatePart& part) { found_.push_back(part.Name()); }
-  /// Whether names are still to be found or taken.
+  /// Whether a scan is unfinished or has found names that were not taken yet.
   [[nodiscard]] bool walking() const { return !walks_.empty() || !found_.empty(); }
   /// Finds the next few names, or none. Precondition: walking(), and TakeFound has returned false.
   void Scan(TimeMs now);
-  /// Takes a name that Scan has found. False: there is none.
+  /// Takes a name that Scan has found. Returns false if there is none.
   [[nodiscard]] bool TakeFound(std::string& name);
 
   [[nodiscard]] ChangedParts& changes() { return changes_; }
   [[nodiscard]] const ChangedParts& changes() const { return changes_; }
 
-  /// Sends the part `name`. False: it is a large value, which waits for SendPiece instead.
+  /// Sends the part `name`. Returns false if it is a large value, which is queued for SendPiece.
   bool Send(const std::string& name, TimeMs now, CopySink& sink);
   /// Sends the next kPieceBytes or so of a large value, and returns its name.
   ///   precondition  has_pieces()
   std::string SendPiece(TimeMs now, CopySink& sink);
   [[nodiscard]] bool has_pieces() const { return !large_.empty(); }
-  /// Lists the values that wait for SendPiece as changes, because their pieces may be lost.
+  /// Marks the values queued for SendPiece as changed, because sent pieces may have been lost.
   void RestartPieces();
 
-  /// How many changes and large values wait.
+  /// The number of changes and large values that are waiting to be sent.
   [[nodiscard]] size_t waiting() const { return changes_.size() + large_.size(); }
-  /// How many keys and sessions were taken since WalkAll, and how many there were then. Only for a
-  /// copy without `slots`.
+  /// The number of keys and sessions taken since WalkAll, and their total at that time. Only
+  /// valid for a copy without `slots`.
   [[nodiscard]] uint64_t taken() const { return taken_; }
   [[nodiscard]] uint64_t total() const { return total_; }
 

@@ -11,9 +11,9 @@
 
 namespace cloakroom {
 
-/// Counts the entries of a database of rows by namespace and slot. The slots are kept apart because
-/// a shard also stores rows of slots that are arriving or have left. Below, `own` selects the slots
-/// that count, and nullptr selects all.
+/// Counts the entries of a row database by namespace and slot. Counts are per slot because a
+/// shard also stores rows of incoming and outgoing slots. `own` selects the slots to count
+/// (nullptr: all).
 class NamespaceCounts {
  public:
   explicit NamespaceCounts(uint32_t db) : db_(db) {}
@@ -22,11 +22,11 @@ class NamespaceCounts {
   void Remove(const KeyRef& key);
   void Clear() { *this = NamespaceCounts(db_); }
 
-  /// Reads one counter without `own`, and otherwise at most one for each slot.
+  /// O(1) if `own` is nullptr, otherwise O(slots).
   [[nodiscard]] uint64_t Count(std::string_view ns, const SlotSet* own) const;
   /// Visits the namespaces whose count is not 0.
   void ForEach(const SlotSet* own, FunctionRef<void(std::string_view)> visit) const;
-  /// An estimate of the memory of the counters.
+  /// Approximate memory of the counters.
   [[nodiscard]] size_t bytes() const { return bytes_; }
 
  private:

@@ -9,14 +9,14 @@
 
 namespace cloakroom {
 
-/// Says that a backup is being restored into this shard: see store/restore/README.md. It is an
-/// entry of the state, so every log, image and replica has the mark that matches its data.
+/// Marks that a backup is being restored into this shard: see store/restore/README.md. It is
+/// stored as an entry, so every log, snapshot and replica has the mark that matches its data.
 struct RestoreMark {
   enum class Stage : uint8_t {
     kNone,      // there is no mark
     kLoading,   // this shard has a part of its data
-    kLoaded,    // it has all of its data
-    kSettling,  // all shards have theirs, and complete what was in flight between them
+    kLoaded,    // this shard has all of its data
+    kSettling,  // all shards are loaded, and are completing in-flight cross-shard requests
   };
   Stage stage = Stage::kNone;
   uint64_t run = 0;    // the random id of the only process that may continue
@@ -30,11 +30,11 @@ struct RestoreMark {
   [[nodiscard]] static RestoreMark Read(ByteReader& in);
 
   [[nodiscard]] bool exists() const { return stage != Stage::kNone; }
-  /// Whether any shard may lack data, so that nothing but the restore may change this one.
+  /// Whether any shard may lack data, in which case only the restore may change this shard.
   [[nodiscard]] bool is_partial() const { return exists() && stage != Stage::kSettling; }
 };
 
-/// Whether clients are refused because of a restore. Cheap enough to ask for each command.
+/// Whether clients are refused because of a restore. Cheap enough to call for each command.
 [[nodiscard]] bool HasRestoreMark(const Keyspace& keys);
 /// Whether this is the key of the mark, which belongs to its shard and not to a slot.
 [[nodiscard]] bool IsRestoreMark(uint32_t db, std::string_view key);

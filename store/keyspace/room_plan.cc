@@ -47,8 +47,8 @@ size_t EntryRoom(size_t key_bytes, size_t value_bytes) {
   return Allocated(Entry::BlockBytes(key_bytes, value_bytes)) + kIndexBytes;
 }
 
-/// Whether the merge of a logout adds so little that it needs no room. That happens once for each
-/// login, and a full shard takes no logins.
+/// Whether a logout's merge is small enough to be exempt from the memory limit. That happens
+/// once per login, and a full shard accepts no logins.
 bool FitsLogout(const SessionSpace& sessions, const SessionMergeOp& merge) {
   const Entry& entry = *sessions.At(merge.key);
   const SessionView session = sessions.View(entry);

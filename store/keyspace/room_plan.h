@@ -12,24 +12,22 @@
 
 namespace cloakroom {
 
-/// How much more memory a keyspace will hold once several batches are applied one after the other.
-/// None of them is applied yet. The result is an upper bound at every moment between the first and
-/// the last.
+/// Estimates the additional memory that a keyspace needs for a sequence of batches that are not
+/// applied yet. The result is an upper bound at every point in the sequence.
 ///
-/// Memory that was counted for a key stays reserved for it. What the key gives up serves what is
-/// stored there later.
+/// Memory that was counted for a key stays reserved for it, and later writes to the key reuse it.
 class RoomPlan {
  public:
   explicit RoomPlan(const Keyspace& keys) : keys_(keys) {}
 
-  /// Adds the next batch, with its positions. Its ops may read keys that an earlier batch makes.
-  /// O(ops and elements), with one lookup each.
+  /// Adds the next batch, with its positions. Its ops may read keys that an earlier batch
+  /// creates. O(ops and elements), with one lookup each.
   void Add(std::string_view ops, std::span<const Position> positions);
-  /// Plans that `target` will hold what all `sources` hold by then. This stands in for ops that are
-  /// not known yet. Returns an upper bound of those bytes. O(sources).
+  /// Plans for `target` to hold the union of `sources`, in place of ops that are not known yet.
+  /// Returns an upper bound of the union's size in bytes. O(sources).
   size_t Unite(uint32_t db, const KeyRef& target, std::span<const KeyRef> sources);
 
-  /// Whether any of the batches has named `key`.
+  /// Whether any of the batches refers to `key`.
   [[nodiscard]] bool Names(uint32_t db, const KeyRef& key) const {
     return Find(db, key) != nullptr;
   }
@@ -39,13 +37,13 @@ class RoomPlan {
   /// A key as it will be after the batches that were added.
   struct Planned {
     size_t value = 0;       // bytes of the value in its block
-    size_t saved = 0;       // how many more it has when it is expanded
+    size_t saved = 0;       // additional bytes when decompressed
     size_t holds = 0;       // the entry with all that it points to; 0: there is none
     size_t reserved = 0;    // bytes that were counted for the key, or that it held before
     size_t members = 0;     // of a small collection, at most
     bool is_table = false;  // a large collection
     bool armed = false;
-    bool timed = false;  // a hash of which a field has a deadline
+    bool timed = false;  // a hash with a field deadline
   };
 
   [[nodiscard]] static uint64_t IdOf(uint32_t db, const KeyRef& key);
@@ -54,9 +52,9 @@ class RoomPlan {
   Planned& Of(uint32_t db, const KeyRef& key, const Entry* entry);
   Planned& Of(uint32_t db, const KeyRef& key);
 
-  /// Notes that `at` will hold `holds` bytes. If they exceed its reserve, it grows to `claimed`.
+  /// Records that `at` will hold `holds` bytes. If that exceeds its reserve, reserves `claimed`.
   void Claim(Planned& at, size_t holds, size_t claimed);
-  /// Plans that a compressed value is expanded, because an op changes a part of it.
+  /// Plans the decompression of a value, because an op changes part of it.
   void Expand(Planned& at);
   void Arm(Planned& at);
   void ArmFields(Planned& at, const KeyRef& key);
@@ -70,7 +68,7 @@ class RoomPlan {
 
   const Keyspace& keys_;
   size_t bytes_ = 0;
-  // Most batches name one key. They allocate nothing here.
+  // The first key is stored inline, so the common single-key batch allocates nothing.
   std::optional<uint64_t> first_id_;
   Planned first_;
   std::unordered_map<uint64_t, Planned> others_;

@@ -16,18 +16,20 @@
 
 namespace cloakroom {
 
-/// The start of `key` that it probably shares with the keys of similar values, such as `sess:` or
+/// The prefix that `key` probably shares with the keys of similar values, such as `sess:` or
 /// `shop:cache:`. It ends before the first part that looks like an id.
 [[nodiscard]] std::string_view KeyPrefix(std::string_view key);
 
-/// Sorts idle values into kinds, and gets each kind a dictionary. A kind is a namespace, or a type
-/// with a key prefix. Rare ones, and those beyond kKindsMax, share the kind with the empty name.
+/// Groups idle values into kinds, and trains a compression dictionary for each. A kind is a
+/// namespace, or a type with a key prefix. Rare kinds and those beyond kKindsMax share the kind
+/// with the empty name.
 ///
 ///   sampling --> learning --> compressing --> (now and then, or if it gets worse) sampling
 ///                   |
 ///                   +--> resting, because the values do not shrink --> sampling
 ///
-/// A walk over all entries, a pass, shows it the values. A kind lives until the end of a pass.
+/// The compressor supplies values during a pass over all entries. Kinds are removed only at the
+/// end of a pass.
 class ValueKinds {
  public:
   static constexpr size_t kKindsMax = 32;
@@ -37,41 +39,40 @@ class ValueKinds {
   ValueKinds(CompressedValues& values, const CompressOptions& options);
   ~ValueKinds();
 
-  ///   changes  see Keyspace::Impl::changes
-  ///   wakes    ends the rest of all kinds
+  ///   changes  the total of IdleCompressor::NoteChanges
+  ///   wakes    returns all resting kinds to sampling
   void BeginPass(TimeMs now, uint64_t changes, bool wakes);
   /// The kind of an idle value.
-  ///   counts  false: this pass has asked about the same value before
+  ///   counts  false if this pass has already looked up the same value
   [[nodiscard]] Kind& Of(ValueType type, std::string_view name, bool counts);
-  /// The dictionary with which values of this kind are compressed. No value: none is at present.
+  /// The dictionary for this kind, or nullopt if its values are currently not compressed.
   [[nodiscard]] static std::optional<uint8_t> DictionaryOf(const Kind& kind);
   /// Whether values that did not shrink get another try, because the kind has a new dictionary.
   [[nodiscard]] static bool Retries(const Kind& kind);
-  /// Shows the kind an idle value, before it is compressed or in place of that.
+  /// Offers an idle value as a training sample, whether or not it is then compressed.
   void Offer(Kind& kind, std::string_view value);
-  /// Says how many bytes a value has taken before and after it was compressed.
+  /// Records a value's size before and after compression.
   void Note(Kind& kind, size_t plain_bytes, size_t stored_bytes);
-  /// Returns when the kinds need the next pass. No value: when the keyspace has changed.
+  /// Returns when the next pass is needed, or nullopt if only after the keyspace changes.
   [[nodiscard]] std::optional<TimeMs> EndPass();
 
-  /// Takes over what was learned, and begins to learn for the next kind.
-  ///   at_once  learns on this thread
-  ///   returns  whether values wait for a pass because of it
+  /// Starts training for the next kind, or installs the result of a finished training.
+  ///   at_once  train on this thread
+  ///   returns  whether the result calls for another pass
   [[nodiscard]] bool Learn(TimeMs now, bool at_once);
-  /// Whether a kind learns, or waits for its turn to.
+  /// Whether any kind is training or waiting to train.
   [[nodiscard]] bool learns() const { return learners_ > 0; }
-  /// Forgets all kinds.
   void Clear();
 
   /// The names of the kinds whose values do not shrink.
   [[nodiscard]] std::vector<std::string> Incompressible() const;
   [[nodiscard]] size_t sample_bytes() const;
-  /// The memory of the samples, and the most that the lesson under way takes.
+  /// The memory of the samples, plus an upper bound for the running training.
   [[nodiscard]] size_t WorkBytes() const;
 
  private:
   struct Lesson;
-  /// Counts a name that has no kind. Names that share a place take counts from each other.
+  /// Counts a name that has no kind yet. Names that collide decrement each other's count.
   struct Candidate {
     uint32_t hash = 0;
     uint32_t count = 0;
@@ -92,9 +93,9 @@ class ValueKinds {
   TimeMs pass_began_ = 0;
   uint64_t pass_changes_ = 0;
   size_t samplers_ = 0;             // kinds that hold samples
-  size_t learners_ = 0;             // those of them that have enough
-  std::shared_ptr<Lesson> lesson_;  // nullptr: nothing is being learned
-  Kind* pupil_ = nullptr;           // whose lesson it is
+  size_t learners_ = 0;             // kinds that hold enough samples to train
+  std::shared_ptr<Lesson> lesson_;  // the running training, or nullptr
+  Kind* pupil_ = nullptr;           // the kind that is being trained
 };
 
 }  // namespace cloakroom

@@ -8,17 +8,17 @@
 
 namespace cloakroom {
 
-/// The fields whose values are compared after FoldText, without the spaces at their ends.
+/// The fields whose values are trimmed of spaces and compared after FoldText.
 inline constexpr std::string_view kFoldedFields[] = {"email", "username"};
 
 [[nodiscard]] inline bool IsFoldedField(std::string_view field) {
   return std::ranges::count(kFoldedFields, field) > 0;
 }
 
-/// Unicode's NFKC case folding. Characters that this build does not know stay as they are. No
-/// value: `text` is not UTF-8.
+/// Applies Unicode NFKC case folding, leaving characters unknown to this build unchanged.
+/// Returns nullopt if `text` is not UTF-8.
 [[nodiscard]] std::optional<std::string> FoldText(std::string_view text);
-/// FoldText, decoded.
+/// Like FoldText, but returns code points.
 [[nodiscard]] std::optional<std::u32string> FoldToCodePoints(std::string_view text);
 
 /// Whether the field is folded, and a later version of Unicode may fold `value` differently.

@@ -11,15 +11,15 @@
 
 namespace cloakroom {
 
-/// What one user is to another. The numbers are part of the formats.
+/// One user's relationship to another. The numbers are part of the formats.
 enum class FriendState : uint8_t { kNone = 0, kFriends = 1, kSent = 2, kReceived = 3 };
-/// The states for which a user has a list.
+/// The states that have a list per user.
 inline constexpr FriendState kFriendLists[] = {FriendState::kFriends, FriendState::kSent,
                                                FriendState::kReceived};
 
 [[nodiscard]] std::string_view FriendStateName(FriendState state);
 
-/// One of the two rows of a pair.
+/// One user's side of a friendship or friend request. Each pair of users has two rows.
 struct FriendRow {
   FriendState state = FriendState::kNone;
   TimeMs since = 0;  // by the wall clock
@@ -29,19 +29,18 @@ struct FriendRow {
   friend bool operator==(const FriendRow&, const FriendRow&) = default;
 };
 
-/// Two users of a namespace. The row of a pair is the one in the lists of `user`.
+/// Two users of a namespace. The pair's row is the one stored in the lists of `user`.
 struct FriendPair {
   std::string_view ns;
   std::string_view user;
   std::string_view other;
 
   [[nodiscard]] FriendPair Mirrored() const { return {ns, other, user}; }
-  /// Whether `user` is the smaller id, whose slot decides about the pair.
+  /// Whether `user` is the smaller id, whose slot owns the pair and decides its changes.
   [[nodiscard]] bool IsAtHome() const {
     return user.size() != other.size() ? user.size() < other.size() : user < other;
   }
   [[nodiscard]] FriendPair AtHome() const { return IsAtHome() ? *this : Mirrored(); }
-  /// The slot of the row.
   [[nodiscard]] uint32_t slot() const { return SlotIn(kFriendsDb, SlotOf(user)); }
 };
 
@@ -49,11 +48,11 @@ struct FriendPair {
 [[nodiscard]] RowKey FriendListKey(std::string_view ns, std::string_view user, FriendState state);
 
 [[nodiscard]] FriendRow FindFriendRow(const Keyspace& keys, const FriendPair& pair);
-/// Replaces the row of `pair`, and not the other one. kNone removes it.
+/// Replaces the row of `pair`, but not the mirrored row. kNone removes it.
 void PutFriendRow(const Keyspace& keys, const FriendPair& pair, const FriendRow& row,
                   WriteBatch& batch);
 
-/// How many users a list has. O(1).
+/// The number of users in a list. O(1).
 [[nodiscard]] size_t CountFriends(const Keyspace& keys, const RowKey& list);
 
 struct FriendPage {
@@ -63,7 +62,7 @@ struct FriendPage {
 
 /// At most `count` users of a list, newest first, from `cursor` on ("0": the start).
 ///   count   above 0
-///   errors  kInvalid  no page has returned this cursor
+///   errors  kInvalid  `cursor` is malformed
 ///   cost    O(log size + count)
 [[nodiscard]] Result<FriendPage> ListFriends(const Keyspace& keys, const RowKey& list,
                                              std::string_view cursor, size_t count);

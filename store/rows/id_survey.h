@@ -14,21 +14,21 @@ namespace cloakroom {
 /// How many ids a sequence skips after a recovery, unless the operator chooses another number.
 inline constexpr int64_t kIdMarginDefault = 1'000'000;
 
-/// Finds the highest ids that surviving data names, and from them where each sequence can safely
-/// continue. The rules are in docs/tables.md, under "After lost data".
+/// Scans the surviving data for the highest ids in use, so that each sequence can continue
+/// safely. The rules are in docs/tables.md, under "After lost data".
 class IdSurvey {
  public:
   using Values = std::map<std::string, int64_t, std::less<>>;
 
-  /// Scans a few thousand rows or sessions of `keys`, whoever owns their slots. Returns false when
-  /// the scan is complete. A further call starts another scan, whose results are added.
+  /// Scans a few thousand rows or sessions of `keys`, regardless of slot ownership. Returns false
+  /// when the scan is complete. A further call starts another scan, whose results are added.
   [[nodiscard]] bool Step(const Keyspace& keys, TimeMs now);
-  /// Ignores an id that no sequence can have issued.
+  /// Records an id in use, unless no sequence can have issued it.
   void NoteId(std::string_view ns, std::string_view id);
   void NoteSequence(std::string_view name, int64_t last);
 
-  /// The new last value of each sequence, at most kIdMax. Includes a sequence for each namespace
-  /// with numeric ids, because its own may be lost.
+  /// The new last value of each sequence, at most kIdMax. Includes a sequence for each
+  /// namespace with numeric ids, because the namespace's sequence may have been lost.
   ///   margin  0 to kIdMax
   [[nodiscard]] Values Skipped(int64_t margin) const;
   /// The last value for a lost sequence whose name is unknown.
@@ -45,7 +45,7 @@ class IdSurvey {
   Values sequences_;
   Values highest_;                // id, by namespace
   int64_t highest_anywhere_ = 0;  // of `highest_`
-  int64_t highest_claim_ = 0;     // in the unique index, which does not tell the namespace
+  int64_t highest_claim_ = 0;     // in the unique index, which does not store the namespace
   int64_t highest_near_end_ = 0;  // of the ids close to kIdMax, which the other fields omit
   std::set<std::string> tables_;
 

@@ -10,14 +10,14 @@
 
 namespace cloakroom {
 
-/// The last value of a sequence: the largest integer that JavaScript keeps apart from the next.
+/// The maximum value of a sequence: JavaScript's Number.MAX_SAFE_INTEGER.
 inline constexpr int64_t kIdMax = (int64_t{1} << 53) - 1;
 
 [[nodiscard]] inline RowKey SequenceKey(std::string_view name) {
   return RowKey::In(kSequencesDb, SlotOf(name), name);
 }
 
-/// Hands out the next `count` values of a sequence, all above `above`.
+/// Issues the next `count` values of a sequence, all above `above`.
 ///   count, above  0 to kIdMax
 ///   returns       the first of them
 ///   errors        kOutOfRange  the last would be above kIdMax
@@ -27,7 +27,7 @@ inline constexpr int64_t kIdMax = (int64_t{1} << 53) - 1;
 /// Raises the last value of a sequence to at least `last`, which is at most kIdMax.
 void SkipIds(const Keyspace& keys, std::string_view sequence, int64_t last, WriteBatch& batch);
 
-/// Makes UUIDs of version 7 (RFC 9562) that rise, whatever the clock does:
+/// Generates version 7 UUIDs (RFC 9562) that increase even if the clock goes back:
 ///
 ///   unix milliseconds (48 bits) | 7 | counter (12) | variant | counter (30) | random (32)
 ///

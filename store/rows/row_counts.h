@@ -7,14 +7,13 @@
 
 namespace cloakroom {
 
-/// A figure of INFO and of the metrics.
 struct RowCount {
   std::string_view name;
   std::string_view meaning;
   size_t count = 0;
 };
 
-/// How many entries of each kind the slots of this shard have.
+/// Counts the rows in this shard's slots, for INFO and the metrics.
 [[nodiscard]] inline std::array<RowCount, 5> CountRows(const Keyspace& keys) {
   return {{{"table_users", "Users.", keys.OwnSize(kUsersDb)},
            {"table_unique_index_entries", "Unique values of users.", keys.OwnSize(kUniqueDb)},

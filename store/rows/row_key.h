@@ -10,31 +10,31 @@
 
 namespace cloakroom {
 
-/// What the key of a row names. README.md says what `rest` is in each database.
+/// The parts of a row's key. README.md describes `rest` for each database.
 struct RowName {
   std::string_view ns;
   std::string_view user;
   std::string_view rest{};
 
-  /// The parts of a key that RowKey::Of has made. They point into `key`.
+  /// Parses a key that RowKey::Of built. The views point into `key`.
   [[nodiscard]] static RowName Of(std::string_view key);
 };
 
-/// The key of an entry in a database of rows. It begins with a hash tag that leads to its slot.
+/// The key of an entry in a row database. It begins with a hash tag that selects its slot.
 struct RowKey {
   uint32_t db = 0;
   std::string bytes{};
 
   /// The key of `name`, in the slot of its user.
   [[nodiscard]] static RowKey Of(uint32_t db, const RowName& name);
-  /// The key that has `tail` behind the tag of `key_slot`.
+  /// The tag of `key_slot` followed by `tail`.
   [[nodiscard]] static RowKey In(uint32_t db, uint32_t key_slot, std::string_view tail = {});
 
-  /// The key slot or friend slot whose owner has the entry.
+  /// The key slot or friend slot that determines which shard owns the entry.
   [[nodiscard]] uint32_t slot() const { return SlotIn(db, SlotOf(bytes)); }
   [[nodiscard]] RowName name() const { return RowName::Of(bytes); }
 
-  /// The entry, which may be compressed, or nullptr.
+  /// The entry (possibly compressed), or nullptr.
   [[nodiscard]] const Entry* Find(const Keyspace& keys) const {
     return keys.FindStored(db, keys.Ref(bytes));
   }

@@ -13,27 +13,27 @@
 
 namespace cloakroom {
 
-/// The most bytes of a user's names and values together.
+/// The maximum total size of a user record's field names and values.
 inline constexpr size_t kUserRowBytesMax = size_t{64} << 10;
-/// The most fields of a user that begin with kUniquePrefix.
+/// The maximum number of fields with kUniquePrefix in a user record.
 inline constexpr size_t kUniqueFieldsMax = 8;
 
 [[nodiscard]] inline RowKey UserKey(std::string_view ns, std::string_view id) {
   return RowKey::Of(kUsersDb, {ns, id});
 }
 
-/// A value that only one user may have.
+/// A field value that only one user may have.
 struct UniqueValue {
   std::string field;
   RowKey index;
 };
 
-/// Reads a user, who is stored as one string:
+/// A view of a user record, which is stored as one string:
 ///
-///   version varint | count varint | so many names and values, each sized, ascending by name
+///   version varint | count varint | `count` sized names and values, ascending by name
 class UserRow {
  public:
-  /// The row of no user: version 0, and no fields.
+  /// An absent record: version 0, and no fields.
   UserRow() = default;
   explicit UserRow(std::string_view bytes);
   /// The row at `key`. It is valid until two more are read: see Keyspace::Plain.
@@ -44,7 +44,7 @@ class UserRow {
   [[nodiscard]] size_t size() const { return size_; }
   [[nodiscard]] std::string_view bytes() const { return bytes_; }
 
-  /// Calls `visit` with the name and the value of each field.
+  /// Calls `visit(name, value)` for each field, in name order.
   template <typename Visit>
   void ForEach(const Visit& visit) const {
     for (ByteReader in(fields_); in.left() > 0;) {
@@ -55,10 +55,10 @@ class UserRow {
 
   [[nodiscard]] std::optional<std::string_view> ValueOf(std::string_view field) const;
 
-  /// The bytes of the next version, in which `deleted` are deleted and then `fields_values` are
-  /// set. Of a name that is given twice, the last value counts.
-  ///   errors  kTooBig      it has more than kUserRowBytesMax
-  ///           kOutOfRange  it has more than kUniqueFieldsMax
+  /// Encodes the next version, with `deleted` removed and then `fields_values` set. For a
+  /// repeated name, the last value wins.
+  ///   errors  kTooBig      the result exceeds kUserRowBytesMax
+  ///           kOutOfRange  the result exceeds kUniqueFieldsMax
   ///   cost    O(n log n) of all names
   [[nodiscard]] Result<std::string> Next(std::span<const std::string_view> deleted,
                                          std::span<const std::string_view> fields_values) const;
@@ -66,9 +66,10 @@ class UserRow {
   /// The unique values that are not empty, ascending by field.
   ///   errors  those of IndexKey
   [[nodiscard]] Result<std::vector<UniqueValue>> UniqueValues(std::string_view ns) const;
-  /// Whether `index` is the key of one of them.
+  /// Whether `index` is the index key of one of the record's unique values.
   [[nodiscard]] bool Has(std::string_view ns, std::string_view index) const;
-  /// As Has, but also true if a writer with a newer Unicode may have derived `index` from a value.
+  /// Like Has, but also true if a writer with a newer Unicode may have derived `index` from a
+  /// value.
   [[nodiscard]] bool MayHave(std::string_view ns, std::string_view index) const;
 
  private:
