@@ -6,8 +6,8 @@
 
 namespace cloakroom {
 
-/// Ends the process as a failed operator new does, unless `succeeded`. For malloc, mmap and the
-/// allocations of libraries.
+/// Unless `succeeded`, terminates the process like a failed operator new. For malloc, mmap and
+/// allocations inside libraries.
 inline void CheckAllocation(bool succeeded) {
   if (succeeded) [[likely]]
     return;

@@ -10,8 +10,8 @@ namespace cloakroom {
 inline constexpr char kBase64Url[] =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// Writes `bytes` as base64url without padding. Every three bytes become four characters.
-/// Precondition: `size` is a multiple of three, and `out` has room.
+/// Encodes `bytes` as base64url without padding. Precondition: `size` is a multiple of 3, and `out`
+/// has space for size / 3 * 4 characters.
 inline void PutBase64Url(char* out, const unsigned char* bytes, size_t size) {
   DCHECK(size % 3 == 0);
   for (size_t i = 0; i < size; i += 3, out += 4) {

@@ -5,7 +5,6 @@
 
 namespace cloakroom {
 
-/// Prints the broken invariant and aborts the process.
 [[noreturn]] inline void CheckFailed(const char* what, const char* file, int line) {
   std::fprintf(stderr, "%s:%d: broken invariant: %s\n", file, line, what);
   std::fflush(stderr);

@@ -12,12 +12,11 @@ namespace cloakroom {
 
 static_assert(std::endian::native == std::endian::little, "stored integers are little-endian");
 
-/// The longest varint has 64 bits in groups of seven.
 inline constexpr size_t kVarintBytesMax = 10;
-inline constexpr size_t kU40 = 5;  // the bytes of a 40-bit number
-inline constexpr size_t kU48 = 6;  // the bytes of a 48-bit number
+inline constexpr size_t kU40 = 5;  // size of a 40-bit integer
+inline constexpr size_t kU48 = 6;  // size of a 48-bit integer
 
-/// Writes `value` as an LEB128 varint at `out`, which has room for it. Returns the byte after it.
+/// Writes an LEB128 varint at `out`, which must have enough space. Returns the end of the output.
 inline char* PutVarint(char* out, uint64_t value) {
   while (value >= 0x80) {
     *out++ = static_cast<char>(value | 0x80);
@@ -27,13 +26,13 @@ inline char* PutVarint(char* out, uint64_t value) {
   return out;
 }
 
-/// How many bytes PutVarint writes.
+/// The encoded size of `value`.
 [[nodiscard]] inline size_t VarintBytes(uint64_t value) {
   return 1 + static_cast<size_t>(std::bit_width(value | 1) - 1) / 7;
 }
 
-/// Reads a varint from [at, end). Returns the byte after it. nullptr: it is cut off, does not fit
-/// 64 bits, or is longer than necessary (each number has one form).
+/// Reads a varint from [at, end) and returns its end. Returns nullptr if the varint is truncated,
+/// overflows 64 bits, or is not in its shortest form.
 [[nodiscard]] inline const char* GetVarint(const char* at, const char* end, uint64_t* value) {
   if (at < end && static_cast<unsigned char>(*at) < 0x80) [[likely]] {
     *value = static_cast<unsigned char>(*at);
@@ -90,8 +89,8 @@ inline void AppendSized(std::string& out, std::string_view bytes) {
   out.append(bytes);
 }
 
-/// Reads encoded bytes from front to back. After the first malformed or missing part, the reader
-/// has failed for good, and each read returns zero or empty. So check ok() once, at the end.
+/// A bounds-checked sequential decoder. Errors are sticky: after malformed or missing input, every
+/// read returns zero or empty, so it is enough to check ok() at the end.
 class ByteReader {
  public:
   explicit ByteReader(std::string_view bytes)
@@ -121,10 +120,10 @@ class ByteReader {
     at_ += size;
     return bytes;
   }
-  /// A varint size and that many bytes.
+  /// Reads a varint length and that many bytes.
   [[nodiscard]] std::string_view Sized() { return Bytes(Varint()); }
 
-  /// Marks the reader as failed, because the caller has found the contents malformed.
+  /// Lets the caller mark the input as malformed.
   void Fail() {
     ok_ = false;
     at_ = end_;

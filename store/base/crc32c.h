@@ -5,12 +5,11 @@
 
 namespace cloakroom {
 
-/// CRC-32C (Castagnoli; RFC 3720, appendix B.4) of `bytes`. `crc` is the sum of the bytes before
-/// them: Crc32c(b, Crc32c(a)) is the sum of a and b together. If the processor has an instruction
-/// for it, this does about 8 bytes in 3 cycles.
+/// CRC-32C (Castagnoli; RFC 3720, appendix B.4) of `bytes`, extending `crc`: Crc32c(b, Crc32c(a))
+/// is the checksum of a followed by b. About 8 bytes per 3 cycles with hardware support.
 [[nodiscard]] uint32_t Crc32c(std::string_view bytes, uint32_t crc = 0);
 
-/// Crc32c by tables, for processors without the instruction and for tests.
+/// Table-driven Crc32c, for tests and for processors without the instruction.
 [[nodiscard]] uint32_t Crc32cByTable(std::string_view bytes, uint32_t crc = 0);
 
 }  // namespace cloakroom

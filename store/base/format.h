@@ -10,18 +10,17 @@
 
 namespace cloakroom {
 
-/// AppendFormat for arguments that are packed already.
+/// AppendFormat with type-erased arguments.
 void AppendFormatted(std::string& out, fmt::string_view format, fmt::format_args args);
 
-/// Appends what fmt::format would return. fmt::format_to does the same, but each file that calls it
-/// compiles all of fmt again, which takes seconds.
+/// Appends the result of fmt::format. Avoids fmt::format_to, which adds seconds of compile time to
+/// every file that calls it.
 template <typename... T>
 void AppendFormat(std::string& out, fmt::format_string<T...> format, T&&... args) {
   AppendFormatted(out, format, fmt::make_format_args(args...));
 }
 
-/// The texts with `separator` between them. fmt::join would add a second to each unit's
-/// compilation.
+/// Joins `texts` with `separator`. Avoids fmt::join, which adds a second of compile time per file.
 template <typename Texts>
 [[nodiscard]] std::string JoinText(const Texts& texts, std::string_view separator) {
   std::string joined;
@@ -30,10 +29,10 @@ template <typename Texts>
   return joined;
 }
 
-/// A wall-clock time as "2026-12-31 01:00:05 UTC".
+/// Formats a wall-clock time as "2026-12-31 01:00:05 UTC".
 [[nodiscard]] std::string UtcText(TimeMs wall_ms);
 
-/// `bytes` as two lower-case digits each.
+/// Encodes `bytes` as lower-case hex.
 [[nodiscard]] std::string HexText(std::string_view bytes);
 
 }  // namespace cloakroom

@@ -6,7 +6,7 @@
 
 namespace cloakroom {
 
-/// Borrows a callable for the length of one call. Two words, no allocation. Never store one.
+/// A non-owning reference to a callable, for use as a parameter. Never allocates. Do not store it.
 template <typename Signature>
 class FunctionRef;
 

@@ -6,7 +6,7 @@
 
 namespace cloakroom {
 
-/// How many slots the keyspace has, as in Redis Cluster.
+/// The number of hash slots, as in Redis Cluster.
 inline constexpr uint32_t kSlotCount = 16384;
 
 /// CRC16/XMODEM (polynomial 0x1021, start 0, not reflected), the checksum of the Redis Cluster
@@ -14,13 +14,13 @@ inline constexpr uint32_t kSlotCount = 16384;
 [[nodiscard]] uint16_t Crc16(std::string_view bytes);
 
 /// The Redis Cluster slot of `key`: the CRC16 of its first {tag}, mod 16384. If there is no tag or
-/// the first one is empty, the whole key counts.
+/// the first one is empty, the whole key is hashed.
 [[nodiscard]] uint16_t SlotOf(std::string_view key);
 
-/// The 64-bit XXH3 hash of `bytes`, keyed with `seed`, so that outsiders cannot aim for collisions.
+/// The 64-bit XXH3 hash of `bytes`. A secret `seed` keeps clients from constructing collisions.
 [[nodiscard]] uint64_t HashBytes(std::string_view bytes, uint64_t seed);
 
-/// HashBytes for standard hash maps whose keys come from outside. It looks up views.
+/// A hasher for standard containers with untrusted keys. Supports lookup by string_view.
 struct KeyedHash {
   using is_transparent = void;
   uint64_t seed;

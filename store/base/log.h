@@ -8,22 +8,22 @@
 
 namespace cloakroom {
 
-/// The levels from the most verbose to the most urgent. They have the names of option loglevel.
+/// From most verbose to most urgent. The names match the values of the `loglevel` option.
 enum class LogLevel : uint8_t { kDebug, kVerbose, kNotice, kWarning };
 
-/// Takes one line without its line break.
+/// Receives one log line, without the line break.
 using LogSink = void (*)(LogLevel level, std::string_view line);
 
-/// Sets where log lines go. Before the first call, and for nullptr, they are dropped.
+/// Sets the destination of log lines. With nullptr, the default, they are dropped.
 void SetLogSink(LogSink sink);
 
-/// Drops lines below `least`, which is kNotice at first.
+/// Drops lines below `least`. The default is kNotice.
 void SetLogLevel(LogLevel least);
 
 [[nodiscard]] bool LogEnabled(LogLevel level);
 void LogLine(LogLevel level, std::string_view line);
 
-/// Logs one line. Never pass a secret: no password, no token, no value.
+/// Logs one line. Never pass passwords, tokens or stored values.
 template <typename... Args>
 void Log(LogLevel level, fmt::format_string<Args...> format, Args&&... args) {
   if (LogEnabled(level)) LogLine(level, fmt::format(format, std::forward<Args>(args)...));

@@ -5,8 +5,8 @@
 
 namespace cloakroom {
 
-/// The processor time of the main thread, for whoever runs the loop. The kernel tells it only to
-/// that thread, so a StandbyThread gets the last reading.
+/// The CPU usage of the main thread. The kernel reports it only to that thread, so a StandbyThread
+/// gets the most recent reading.
 [[nodiscard]] inline rusage MainThreadUsage() {
   static rusage usage{};
   if (gettid() == getpid()) getrusage(RUSAGE_THREAD, &usage);

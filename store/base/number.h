@@ -6,23 +6,23 @@
 
 namespace cloakroom {
 
-/// Numbers as Redis reads and writes them: what a counter may hold, and what INCR accepts.
+/// Parsing and formatting of numbers, compatible with Redis.
 
-/// Reads a signed 64-bit integer in its only form: no blanks, no `+`, no leading zero, no `-0`.
-/// False: `text` is anything else, and `out` is unchanged.
+/// Parses a signed 64-bit integer in canonical form: no whitespace, `+`, leading zeros or `-0`. On
+/// failure, returns false and leaves `out` unchanged.
 [[nodiscard]] bool ParseInteger(std::string_view text, int64_t& out);
 
-/// Reads a floating-point number as strtold does in the C locale ("1e3", "0x1p3" and "inf" too).
-/// False: it has blanks around it, or is NaN, or too large or too small to represent.
+/// Parses a floating-point number like strtold in the C locale, including "1e3", "0x1p3" and "inf".
+/// Rejects surrounding whitespace, NaN, overflow and underflow.
 [[nodiscard]] bool ParseLongDouble(std::string_view text, long double& out);
 
-/// Reads a score, by the same rules.
+/// Parses a score by the rules of ParseLongDouble.
 [[nodiscard]] bool ParseDouble(std::string_view text, double& out);
-/// Reads a bound of scores, or a weight of SORT. Redis is less strict about these: an empty text
-/// is 0, blanks may come first, a NUL ends the text, and what is too large is infinite.
+/// Parses a score bound or a SORT weight, for which Redis is more lenient: an empty string is 0,
+/// leading whitespace is allowed, a NUL ends the input, and overflow yields infinity.
 [[nodiscard]] bool ParseLooseDouble(std::string_view text, double& out);
 
-/// A double as Redis 7.0 writes it: %.17g.
+/// Formats a double like Redis 7.0 (%.17g).
 class DoubleText {
  public:
   explicit DoubleText(double value);
@@ -33,7 +33,7 @@ class DoubleText {
   size_t size_;
 };
 
-/// `value` as INCRBYFLOAT and HINCRBYFLOAT store it: %.17Lf without trailing zeros, never "-0".
+/// Formats `value` like INCRBYFLOAT and HINCRBYFLOAT: %.17Lf without trailing zeros, never "-0".
 [[nodiscard]] std::string FormatLongDouble(long double value);
 
 }  // namespace cloakroom

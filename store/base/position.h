@@ -5,7 +5,7 @@
 
 namespace cloakroom {
 
-/// Where an entry is in a table: its slot, then a keyed hash.
+/// The location of an entry in a table: its slot, then a keyed hash.
 ///
 ///   prefix (64 bits)   slot (14) | hash bits 63..14 (50)   order of the index, splits, SCAN
 ///   bucket             hash bits 5..0                      which of a segment's 64 buckets
@@ -16,7 +16,7 @@ struct Position {
 
   [[nodiscard]] uint64_t Prefix() const { return (uint64_t{slot} << 50) | (hash >> 14); }
   [[nodiscard]] uint32_t Bucket() const { return static_cast<uint32_t>(hash & 63); }
-  /// The tag is never 0, which marks an empty place.
+  /// Never 0, which marks an empty place in a bucket.
   [[nodiscard]] uint8_t Tag() const {
     const auto tag = static_cast<uint8_t>(hash >> 6);
     return tag == 0 ? uint8_t{1} : tag;
@@ -24,17 +24,16 @@ struct Position {
   friend bool operator==(const Position&, const Position&) = default;
 };
 
-/// The position of a key that belongs to no cluster slot (a field of a large hash, a member of a
-/// set). The whole hash is the prefix. Bucket and tag are its lowest bits, which are the last to
-/// tell segments apart. Bits that all keys of a segment share would lead them all to one bucket.
+/// The position of a key without a cluster slot, such as a field of a large hash or a set member.
+/// The whole hash is the prefix. Bucket and tag use its lowest bits, because the keys of a segment
+/// share the high bits and would otherwise all land in one bucket.
 [[nodiscard]] inline Position PositionOfHash(uint64_t hash) {
   constexpr uint64_t kBucketAndTag = (uint64_t{1} << 14) - 1;
   return Position{static_cast<uint16_t>(hash >> 50), (hash << 14) | (hash & kBucketAndTag)};
 }
 
-/// A position in six bytes. It is enough to find an entry's bucket, and nearly always enough to
-/// tell the entry from others. One prefix leads to several segments only in a slot of more than 100
-/// million entries.
+/// A Position truncated to six bytes. It identifies an entry's bucket, and almost always the entry.
+/// A truncated prefix spans several segments only in a slot with over 100 million entries.
 struct BriefPosition {
   static constexpr uint32_t kPrefixBits = 32;
 
@@ -45,7 +44,7 @@ struct BriefPosition {
     const auto head = static_cast<uint32_t>(position.hash >> 46);
     return {position.slot, head << 14 | position.Bucket() << 8 | position.Tag()};
   }
-  /// The first of the positions that this may stand for, and their first prefix.
+  /// The lowest Position that truncates to this value. Prefix() returns its prefix.
   [[nodiscard]] Position First() const {
     return {slot, uint64_t{bits >> 14} << 46 | uint64_t{Tag()} << 6 | Bucket()};
   }

@@ -2,9 +2,8 @@
 
 namespace cloakroom {
 
-/// Prefetches the cache line of `at`. Any address is allowed. To the optimizer a prefetch has no
-/// effect. So it would drop calls of functions that do nothing else, and searches that only lead to
-/// a prefetch. The empty instruction prevents that.
+/// Prefetches the cache line of `at`, which may be any address. The empty asm keeps the optimizer
+/// from dropping functions and lookups whose only effect is a prefetch.
 inline void Prefetch(const void* at) {
   __builtin_prefetch(at);
   asm volatile("");

@@ -8,13 +8,13 @@
 
 namespace cloakroom {
 
-// Writers for what each request builds many times, straight into memory that has room.
+// Fast writers for the request path. The caller provides enough space at `out`.
 
 /// The longest integer has a sign and 19 digits.
 inline constexpr size_t kIntegerTextMax = 20;
 
-/// Writes the decimal form of `value` at `out` and returns its end. May write beyond that end, but
-/// at most kIntegerTextMax bytes in all. For a timestamp it takes a third as long as std::to_chars.
+/// Writes `value` in decimal and returns the end of the text. May write past that end, but at most
+/// kIntegerTextMax bytes in total. Three times as fast as std::to_chars for a timestamp.
 [[nodiscard]] char* PutLongInteger(char* out, int64_t value);
 [[nodiscard]] inline char* PutInteger(char* out, int64_t value) {
   if (static_cast<uint64_t>(value) >= 10) return PutLongInteger(out, value);
@@ -22,8 +22,8 @@ inline constexpr size_t kIntegerTextMax = 20;
   return out + 1;
 }
 
-/// Copies `bytes` to `out` and returns the byte after them. Up to 32 bytes cost no call. Most words
-/// are short, and then the call would be most of the cost.
+/// Copies `bytes` to `out` and returns the end of the output. Up to 32 bytes are copied inline,
+/// because most arguments are short and a call to memcpy would dominate the cost.
 [[nodiscard]] inline char* PutBytes(char* out, std::string_view bytes) {
   const char* const from = bytes.data();
   const size_t size = bytes.size();

@@ -6,19 +6,18 @@
 
 namespace cloakroom {
 
-/// A source of randomness, which returns 64 random bits a call. A Random can be passed as one. Code
-/// that may not include env takes this instead of a Random.
+/// Returns 64 random bits per call. Code that may not depend on store/env takes this instead of a
+/// Random, which converts to it.
 using DrawBits = FunctionRef<uint64_t()>;
 
-/// Mixes the bits of `x`. Different inputs give different results.
+/// A bijective bit mixer.
 [[nodiscard]] constexpr uint64_t MixBits(uint64_t x) {
   x = (x ^ (x >> 30)) * 0xBF58476D1CE4E5B9;
   x = (x ^ (x >> 27)) * 0x94D049BB133111EB;
   return x ^ (x >> 31);
 }
 
-/// The next 64 bits of SplitMix64, a small and fast generator that is no good for secrets. Equal
-/// states give equal bits.
+/// Returns the next output of SplitMix64, a fast deterministic generator. Not for secrets.
 [[nodiscard]] constexpr uint64_t SplitMix64(uint64_t& state) {
   return MixBits(state += 0x9E3779B97F4A7C15);
 }

@@ -10,14 +10,14 @@
 
 namespace cloakroom {
 
-/// Builds the failed side of a Result: return Fail(Code::kOutOfRange, "IDLE {} s, ...", n);
+/// Builds a failed Result: return Fail(Code::kOutOfRange, "IDLE {} s, ...", n);
 template <typename... Args>
 [[nodiscard]] tl::unexpected<Error> Fail(Code code, fmt::format_string<Args...> format,
                                          Args&&... args) {
   return tl::unexpected<Error>(Error{code, fmt::format(format, std::forward<Args>(args)...)});
 }
 
-/// Builds the failed side of a Result from a message without arguments.
+/// Builds a failed Result from a preformatted message.
 [[nodiscard]] inline tl::unexpected<Error> Fail(Code code, std::string_view message) {
   return tl::unexpected<Error>(Error{code, std::string(message)});
 }
@@ -32,11 +32,11 @@ template <typename... Args>
     return tl::unexpected<::cloakroom::Error>(std::move(temp).error()); \
   declaration = *std::forward<decltype(temp)>(temp)
 
-/// TRY(const int64_t n, args.Integer(1)): declares n with the value, or returns the error.
+/// TRY(const int64_t n, args.Integer(1)) assigns the value to n, or returns the error.
 #define TRY(declaration, ...) \
   CLOAKROOM_TRY_(CLOAKROOM_CONCAT(try_result_, __COUNTER__), declaration, __VA_ARGS__)
 
-/// TRY_VOID(Check(x)): returns the error of a Result<void>, if there is one.
+/// TRY_VOID(Check(x)) returns the error if a Result<void> has failed.
 #define TRY_VOID(...)                                                                \
   do {                                                                               \
     if (auto&& try_void_result = (__VA_ARGS__); !try_void_result) [[unlikely]]       \

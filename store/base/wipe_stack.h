@@ -2,9 +2,8 @@
 
 namespace cloakroom {
 
-/// Overwrites 64 KiB of the stack below the caller, where functions that have returned left their
-/// data. Short strings lie within stack frames, so there may be passwords. Takes a few
-/// microseconds.
+/// Overwrites the 64 KiB of stack below the caller, where earlier calls may have left passwords in
+/// short strings. Takes a few microseconds.
 void WipeStack();
 
 }  // namespace cloakroom

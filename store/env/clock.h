@@ -7,30 +7,29 @@
 
 namespace cloakroom {
 
-/// The clocks of the machine. Only store/uv reads them. All other code gets the time from here.
+/// The system clocks. Code outside store/uv reads the time only through this interface.
 class Clock {
  public:
   virtual ~Clock() = default;
 
-  /// The wall clock in unix milliseconds. It may jump either way.
+  /// The wall clock in Unix milliseconds. It may jump in either direction.
   [[nodiscard]] virtual TimeMs WallMs() = 0;
-  /// The wall clock in unix microseconds, as precise as the machine has it.
+  /// The wall clock in Unix microseconds, at the best available precision.
   [[nodiscard]] virtual int64_t WallUs() { return WallMs() * 1000; }
 
-  /// Microseconds since some fixed moment. Never goes back.
+  /// Microseconds since an arbitrary fixed point. Never decreases.
   [[nodiscard]] virtual int64_t MonotonicUs() = 0;
 
-  /// Microseconds since the machine was started, including the time while it was suspended. Changes
-  /// of the wall clock do not affect it.
+  /// Microseconds since boot, including time in suspend. Unaffected by wall-clock changes.
   [[nodiscard]] virtual int64_t BootUs() = 0;
 
-  /// Names this start of the machine. Only within one start can two readings of BootUs be compared.
+  /// Identifies the current boot. BootUs readings are comparable only within one boot.
   [[nodiscard]] virtual std::string BootId() = 0;
 
-  /// Whether NTP says that the wall clock is right.
+  /// Whether NTP reports the wall clock as synchronized.
   [[nodiscard]] virtual bool IsSynchronised() = 0;
 
-  /// Microseconds of processor time that the calling thread has used. Costs a system call.
+  /// CPU time of the threads that run the event loop, in microseconds. Costs a system call.
   [[nodiscard]] virtual int64_t ThreadCpuUs() = 0;
 };
 

@@ -2,8 +2,7 @@
 
 namespace cloakroom {
 
-/// A deleter for std::unique_ptr that calls Close(). The object may live on until the loop has
-/// released it.
+/// A std::unique_ptr deleter that calls Close(). The event loop may free the object later.
 struct Closer {
   template <typename T>
   void operator()(T* object) const {

@@ -14,18 +14,17 @@
 
 namespace cloakroom {
 
-// Errors of all functions here:
+// All functions in this file report these errors, with the file name in the message:
 //   kNotFound    no such file or directory
-//   kNoSpace     the disk is full, or a quota of it
-//   kSyncFailed  a sync failed. What was written since the last good sync may be lost, and a later
-//                sync that succeeds proves nothing. The owner must stop the process.
-//   kUnavailable the file system cannot do it
+//   kNoSpace     the disk is full, or a quota is exceeded
+//   kSyncFailed  writes since the last successful sync may be lost, even if a later sync
+//                succeeds. The caller must stop the process.
+//   kUnavailable the file system does not support the operation
 //   kIo          anything else, with the system's message
-// Each message names the file.
 
-/// An open file. Operations that overlap may take effect in any order. A caller that needs an order
-/// waits for each to end. Each `done` is called once, from the loop, and never within the call that
-/// began the operation.
+/// An open file. Concurrent operations may take effect in any order, so a caller that needs
+/// ordering must wait for each one. Each `done` is called once, from the event loop, and never from
+/// within the call that started the operation.
 class DiskFile {
  public:
   using Done = std::function<void(Result<void> result)>;
@@ -35,39 +34,37 @@ class DiskFile {
   enum class Then : uint8_t { kNothing, kSync };
   enum class Fill : uint8_t { kNothing, kZeros };
 
-  // While serving.
+  // Asynchronous operations, for use while serving.
 
-  /// Writes `bytes` at `offset`, and with kSync then syncs the file. If it fails, a part may have
-  /// been written. `done` gets `bytes` back, so that their memory can be reused.
+  /// Writes `bytes` at `offset`, then syncs if `then` is kSync. A failed write may be partial.
+  /// `done` gets the buffer back for reuse.
   virtual void Write(uint64_t offset, std::string bytes, Then then, WriteDone done) = 0;
-  /// Reads `size_bytes` from `offset` on. `done` gets fewer only where the file ends.
+  /// Reads `size_bytes` at `offset`. The result is shorter only at the end of the file.
   virtual void Read(uint64_t offset, size_t size_bytes, ReadDone done) = 0;
-  /// Syncs the bytes and the size of the file, but not its name. Operations that ended before this
-  /// call survive a power cut once `done` is called without an error.
+  /// Syncs the file's contents and size, but not its directory entry. On success, all operations
+  /// that completed before this call survive a power loss.
   virtual void Sync(Done done) = 0;
-  /// Hints that the bytes from `begin` to `end` are synced and will hardly be read again. So the
-  /// kernel need not keep them in memory. This reports nothing.
+  /// Hints that [begin, end) is synced and unlikely to be read, so the page cache can drop it.
   virtual void Forget(uint64_t begin, uint64_t end) = 0;
-  /// Reserves space up to `end`, so that no write below it meets a full disk. A shorter file is
-  /// extended to `end` with zeros. kZeros also writes them. Then later writes there are synced in
-  /// little more than half the time, because the file's block map does not change any more.
-  ///   precondition  no write beyond the file's end is under way
+  /// Reserves disk space up to `end`, so that writes below it cannot fail with kNoSpace. Extends a
+  /// shorter file with zeros. kZeros also writes the zeros, which nearly halves the time of later
+  /// syncs, because the file's block map no longer changes.
+  ///   precondition  no write beyond the end of the file is in progress
   virtual void Allocate(uint64_t end, Fill fill, Done done) = 0;
-  /// Cuts the file to `size_bytes`, or extends it with zeros. Gives up space reserved beyond that.
+  /// Truncates or zero-extends the file to `size_bytes`, and releases space reserved beyond that.
   virtual void Truncate(uint64_t size_bytes, Done done) = 0;
 
-  // Blocking: for start-up and tools.
+  // Blocking operations, for startup and tools.
 
-  /// Fills `space` from `offset` on. Returns how many bytes were read, which is less only where the
-  /// file ends.
+  /// Reads into `space` at `offset` and returns the byte count, which is short only at end of file.
   [[nodiscard]] virtual Result<size_t> ReadNow(uint64_t offset, std::span<char> space) = 0;
   [[nodiscard]] virtual Result<void> WriteNow(uint64_t offset, std::string_view bytes) = 0;
   [[nodiscard]] virtual Result<void> SyncNow() = 0;
   [[nodiscard]] virtual Result<void> TruncateNow(uint64_t size_bytes) = 0;
   [[nodiscard]] virtual Result<uint64_t> SizeNow() = 0;
 
-  /// Closes the file once its operations have ended. No further `done` is called. The pointer is
-  /// invalid.
+  /// Closes the file once pending operations finish, without calling their `done`. The object must
+  /// not be used afterwards.
   virtual void Close() = 0;
 
  protected:
@@ -75,42 +72,41 @@ class DiskFile {
 };
 using DiskFilePtr = std::unique_ptr<DiskFile, Closer>;
 
-/// The machine's files. A change of names is durable only after its directory was synced.
+/// The file system. Creating, renaming or removing a file is durable only after a directory sync.
 ///
-/// Calls that concern the same name take effect in the order in which they were made, even if an
-/// earlier one has not called back by then, or never will because its owner was destroyed. ListNow
-/// concerns all names of its directory.
+/// Calls on the same path take effect in call order, even if an earlier one has not called back
+/// yet, or never will because its owner was destroyed. ListNow is ordered with all paths in its
+/// directory.
 class Disk {
  public:
   using Done = DiskFile::Done;
   using OpenDone = std::function<void(Result<DiskFilePtr> file)>;
 
   enum class Mode : uint8_t {
-    kRead,    // an existing file, not to be written
+    kRead,    // an existing file, read-only
     kWrite,   // an existing file
-    kCreate,  // created, or emptied if it exists; only its owner may read it (0600)
+    kCreate,  // created or truncated, with mode 0600
   };
 
   virtual ~Disk() = default;
 
-  // While serving.
+  // Asynchronous operations, for use while serving.
   virtual void Open(std::string path, Mode mode, OpenDone done) = 0;
   /// Renames a file atomically. Replaces any file at `to`.
   virtual void Rename(std::string from, std::string to, Done done) = 0;
   virtual void Remove(std::string path, Done done) = 0;
   virtual void SyncDirectory(std::string directory, Done done) = 0;
 
-  // Blocking: for start-up and tools.
+  // Blocking operations, for startup and tools.
   [[nodiscard]] virtual Result<DiskFilePtr> OpenNow(const std::string& path, Mode mode) = 0;
   [[nodiscard]] virtual Result<void> RenameNow(const std::string& from, const std::string& to) = 0;
   [[nodiscard]] virtual Result<void> RemoveNow(const std::string& path) = 0;
   [[nodiscard]] virtual Result<void> SyncDirectoryNow(const std::string& directory) = 0;
-  /// Lets those read the file at `path` who may read the one at `model`, as far as the
-  /// process can. A disk without permissions does nothing.
+  /// Copies the group and read permissions of `model` to `path`. Best effort.
   virtual void ShareLikeNow(const std::string& /*path*/, const std::string& /*model*/) {}
-  /// Makes a directory in an existing one. Succeeds if it exists already.
+  /// Creates a directory, whose parent must exist. Succeeds if it already exists.
   [[nodiscard]] virtual Result<void> MakeDirectoryNow(const std::string& directory) = 0;
-  /// The sorted names of the files in `directory`, without directories.
+  /// The sorted names of the files in `directory`, excluding subdirectories.
   [[nodiscard]] virtual Result<std::vector<std::string>> ListNow(const std::string& directory) = 0;
 };
 

@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-/// Draws 40 hex digits that identify a process among all others.
+/// Generates a random process id of 40 hex digits.
 [[nodiscard]] inline std::string DrawProcessId(Random& random) {
   std::array<char, 20> id{};
   random.Fill(id.data(), id.size());

@@ -7,13 +7,12 @@
 
 namespace cloakroom {
 
-/// The only source of randomness. A server uses the kernel's CSPRNG, drawn in blocks that are wiped
-/// after use. Tests use a seeded one.
+/// The only source of randomness. Servers use the kernel's CSPRNG, and tests a seeded generator.
 class Random {
  public:
   virtual ~Random() = default;
 
-  /// Fills `size_bytes` at `out` with random bytes that are good enough for secrets.
+  /// Fills `out` with `size_bytes` cryptographically secure random bytes.
   virtual void Fill(void* out, size_t size_bytes) = 0;
 
   /// 64 cheap random bits for sampling (RANDOMKEY, eviction), not for secrets.

@@ -27,7 +27,7 @@ BioPtr ReaderOf(const TlsInput& file) {
   return reader;
 }
 
-/// An error about `input`, with the words of OpenSSL's first error.
+/// An error about `input`, with the message of OpenSSL's first error.
 tl::unexpected<Error> Unusable(const TlsInput& input, std::string_view what) {
   const char* const words = ERR_reason_error_string(ERR_peek_error());
   return Fail(Code::kInvalid, "{} {}: {}", input.name, what,

@@ -16,13 +16,13 @@ struct FreeBy {
   }
 };
 
-/// Owns an object of OpenSSL, which the function `Free` frees.
+/// Owns an OpenSSL object and releases it with `Free`.
 template <typename T, auto Free>
 using OpenSslPtr = std::unique_ptr<T, FreeBy<Free>>;
 
 using SslPtr = OpenSslPtr<SSL, SSL_free>;
 
-/// The one object of type T that an SSL_CTX owns, and deletes at its end.
+/// Attaches one object of type T to an SSL_CTX, which deletes the object when it is freed.
 template <typename T>
 class OwnedBySettings {
  public:

@@ -15,7 +15,7 @@ namespace {
 
 using Derived = std::array<unsigned char, 32>;
 
-/// A value for one purpose. From it nobody learns the secret, or the value for another purpose.
+/// Derives a value for one purpose. It reveals neither the secret nor other derived values.
 Derived Derive(std::string_view secret, std::string_view purpose) {
   Derived value;
   unsigned size = 0;
@@ -26,7 +26,7 @@ Derived Derive(std::string_view secret, std::string_view purpose) {
   return value;
 }
 
-// A connection notes in its slot which key it uses. 0: none.
+// Each connection records the key it uses in its ex_data slot. 0: none.
 constexpr intptr_t kUnknownKey = -1;
 constexpr intptr_t kFirstKey = 1;
 

@@ -12,20 +12,20 @@
 
 namespace cloakroom {
 
-/// The pre-shared keys of an SSL_CTX (RFC 8446, section 2.2). What TLS uses is derived from each
-/// secret: the key itself, and a name by which a server finds it. The secrets are not kept.
+/// The pre-shared keys of an SSL_CTX (RFC 8446, section 2.2). A key and its PSK identity are
+/// derived from each secret. The secrets themselves are not stored.
 class SharedKeys {
  public:
-  /// Lets the connections of `settings` authenticate by `secrets` alone. A client offers the first,
-  /// a server accepts all. `settings` owns the keys from now on, and wipes them at its end.
+  /// Makes connections of `settings` authenticate with `secrets` only. A client offers the first,
+  /// and a server accepts all. `settings` owns the derived keys and wipes them when it is freed.
   static void Install(SSL_CTX* settings, std::span<const std::string> secrets);
-  /// What a client sends in the clear to choose the key of `secret`.
+  /// The PSK identity of `secret`, which a client sends unencrypted.
   [[nodiscard]] static std::array<unsigned char, 32> NameOf(std::string_view secret);
 
-  /// Which key `connection` uses. Nothing: none.
+  /// The index of the key that `connection` uses, if any.
   [[nodiscard]] static std::optional<size_t> UsedBy(const SSL* connection);
 
-  /// Whether the client of `connection` has offered only keys that this server does not have.
+  /// Whether the client offered only keys that this server does not have.
   [[nodiscard]] static bool Unknown(const SSL* connection);
 
  private:
@@ -34,7 +34,7 @@ class SharedKeys {
   };
   struct Key {
     std::array<unsigned char, 32> name{};
-    std::unique_ptr<SSL_SESSION, FreeSession> session;  // carries the key, as OpenSSL wants it
+    std::unique_ptr<SSL_SESSION, FreeSession> session;  // OpenSSL's container for a PSK
   };
 
   [[nodiscard]] static const SharedKeys& Of(const SSL* connection);

@@ -20,7 +20,7 @@ TlsConnection::TlsConnection(TlsContext context, TlsWire& wire, bool is_client,
     SSL_set_accept_state(tls);
 }
 
-// Without SSL_SENT_SHUTDOWN, SSL_free forgets the session. Many clients end without a word.
+// Without SSL_SENT_SHUTDOWN, SSL_free discards the session. Many clients omit close_notify.
 TlsConnection::~TlsConnection() { SSL_set_shutdown(connection_.get(), SSL_SENT_SHUTDOWN); }
 
 Result<std::optional<TlsPeer>> TlsConnection::Handshake() {

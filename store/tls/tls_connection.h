@@ -14,14 +14,14 @@
 
 namespace cloakroom {
 
-/// OpenSSL's state of one connection: the handshake, and then the records on a TlsWire. Errors are
-/// kUnavailable, with a message for the log. After one, only the destructor may be called.
+/// The OpenSSL state of one connection, which performs the handshake and exchanges records over a
+/// TlsWire. Errors are kUnavailable, with a log message. After an error, only destroy the object.
 class TlsConnection {
  public:
-  /// The most bytes that one record carries.
+  /// The maximum plaintext size of a TLS record.
   static constexpr size_t kPlainBytesMax = size_t{16} << 10;
 
-  ///   host         that of TlsContext::NewConnection
+  ///   host         see TlsContext::NewConnection
   ///   records_max  see TlsLayer
   TlsConnection(TlsContext context, TlsWire& wire, bool is_client, const std::string& host,
                 uint32_t records_max);
@@ -29,29 +29,28 @@ class TlsConnection {
   TlsConnection(const TlsConnection&) = delete;
   TlsConnection& operator=(const TlsConnection&) = delete;
 
-  /// Goes on with the handshake as far as the bytes on the wire allow.
-  ///   returns  the peer when the handshake has succeeded; no value: more bytes must arrive
+  /// Advances the handshake as far as the received bytes allow.
+  ///   returns  the peer on success, or nullopt if more input is needed
   [[nodiscard]] Result<std::optional<TlsPeer>> Handshake();
 
   struct Taken {
-    size_t size_bytes = 0;  // 0: no record is whole, or the one that was read has no data
-    bool ended = false;     // the peer has said that it sends no more
+    size_t size_bytes = 0;  // 0 if the record is incomplete or has no application data
+    bool ended = false;     // the peer has sent close_notify
   };
-  /// Whether Read has the rest of a record to hand out.
+  /// Whether decrypted bytes are waiting for Read.
   [[nodiscard]] bool has_decrypted() const { return SSL_pending(connection_.get()) > 0; }
-  /// Puts received bytes into `space`, which is not empty. It may write to the wire, such as an
-  /// alert.
+  /// Decrypts input into `space`, which must not be empty. May write to the wire, e.g. an alert.
   [[nodiscard]] Result<Taken> Read(std::span<char> space);
   /// Writes all of `bytes` to the wire.
   [[nodiscard]] Result<void> Write(std::string_view bytes);
-  /// Tells the peer that nothing follows.
+  /// Sends close_notify.
   void End();
 
  private:
   const TlsContext context_;
   const SslPtr connection_;
   const uint32_t records_max_;
-  uint32_t records_ = 0;  // written with the present key
+  uint32_t records_ = 0;  // written with the current key
 };
 
 }  // namespace cloakroom

@@ -14,7 +14,7 @@
 namespace cloakroom {
 namespace {
 
-/// What all connections have in common, whoever the peers are.
+/// The settings common to all kinds of connections.
 std::shared_ptr<SSL_CTX> CommonSettings() {
   std::shared_ptr<SSL_CTX> settings(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   CHECK(settings != nullptr);
@@ -31,7 +31,7 @@ bool IsNumericHost(const std::string& host) {
          inet_pton(AF_INET6, host.c_str(), &address) == 1;
 }
 
-/// The whole text, also behind a zero byte.
+/// Converts the whole string, including anything after a NUL.
 std::string Utf8Of(const ASN1_STRING* text) {
   unsigned char* bytes = nullptr;
   const int size_bytes = ASN1_STRING_to_UTF8(&bytes, text);

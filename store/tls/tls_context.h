@@ -17,66 +17,63 @@ struct ssl_st;      // OpenSSL's SSL
 
 namespace cloakroom {
 
-/// Who has been authenticated at the other end.
+/// The authenticated identity of the peer.
 struct TlsPeer {
-  size_t key = 0;  // which of TlsContext::WithKeys's keys the connection uses
-  // The names in the peer's certificate. Empty: it has shown none, or that has no such name.
+  size_t key = 0;  // index into the keys passed to TlsContext::WithKeys
+  // Names from the peer's certificate. Empty if there is no certificate or no such name.
   std::string common_name{};
   std::vector<std::string> uris{};
-  bool is_clear = false;                      // it does not speak TLS: see TlsSide::kServerOrClear
+  bool is_clear = false;                      // plaintext: see TlsSide::kServerOrClear
   std::optional<CertificateExpiry> expiry{};  // see PeerExpiryOf
 };
 
-/// The settings of TLS connections: how both ends prove who they are. A connection keeps the
-/// settings it was made with. So the owner may replace a context at any time, and the next
-/// connections use the new one.
+/// TLS settings, including how both ends authenticate. A connection keeps the settings it was
+/// created with, so a context can be replaced at any time and affects only new connections.
 class TlsContext {
  public:
   static constexpr size_t kKeysMax = 2;
   static constexpr size_t kKeyBytesMin = 32;
 
-  /// Connections between nodes that share a secret key, without certificates. Each end proves to
-  /// the other that it has the key. A fresh key exchange protects what was sent before the key
-  /// leaks. The context serves clients and servers alike, with TLS 1.3.
+  /// Creates a TLS 1.3 context for links between nodes, as client or server. Both ends authenticate
+  /// with a pre-shared key instead of certificates. The key exchange gives forward secrecy.
   ///
-  /// `keys` are one key, or two while keys are replaced: a client uses the first, and a server
-  /// accepts both. To replace a key, add the new one as the second on all nodes. Then swap the two
-  /// on all nodes. Then remove the old one, and close the connections that still use it.
+  /// `keys` holds one key, or two during rotation: a client uses the first, and a server accepts
+  /// both. To rotate, add the new key as the second on all nodes, then swap the two on all nodes,
+  /// then remove the old one and close the connections that still use it.
   ///
-  /// The key proves that the peer is some node, but not which one. Whoever can redirect connections
-  /// may lead one to another node, or back to the node itself. So the nodes must also tell each
-  /// other who they are and whom they expect.
+  /// The key proves that the peer is a node, but not which one. An attacker could redirect a
+  /// connection to another node or back to its origin, so nodes must also exchange and check ids.
   ///
-  /// A key must be random. Whoever sees a handshake can test guesses against it.
+  /// Keys must be random, because an eavesdropper can test guesses against a handshake.
   ///   errors  kInvalid  no keys, too many, or one shorter than kKeyBytesMin
   [[nodiscard]] static Result<TlsContext> WithKeys(std::span<const std::string> keys);
-  /// The name by which a handshake refers to `key`. Guesses can be tested against it, so only those
-  /// may get it who see such handshakes.
+  /// The PSK identity of `key`. Guesses can be tested against it, so reveal it only to parties that
+  /// can already see the handshakes.
   [[nodiscard]] static std::string NameOfKey(std::string_view key);
 
-  /// Connections that a server accepts, which proves who it is by a certificate. Sessions can only
-  /// be resumed with the context that has begun them. Precondition: there is a certificate.
+  /// Creates a server context. `options` must include a certificate. A TLS session can be resumed
+  /// only with the context that created it.
   ///   errors  kInvalid  the message names the input and the cause
   [[nodiscard]] static Result<TlsContext> OfServer(const CertificateOptions& options);
-  /// Connections to servers whose certificates an authority has signed. The authorities of the
-  /// system sign for anybody, so with them the certificate must also name the server's host.
+  /// Creates a client context that requires a CA-signed server certificate. The system's CAs sign
+  /// for anyone, so with them the certificate must also match the server's host.
   ///   errors  kInvalid  the message names the input and the cause
   [[nodiscard]] static Result<TlsContext> OfClient(const CertificateOptions& options);
 
-  /// Whether the peers are nodes that share a key. Others are programs of any origin.
+  /// Whether peers are cluster nodes with a pre-shared key, rather than arbitrary programs.
   [[nodiscard]] bool has_keys() const { return proof_ == Proof::kKey; }
-  /// The own certificate. Nothing: there is none.
+  /// This endpoint's certificate, if it has one.
   [[nodiscard]] std::optional<CertificateFacts> certificate() const {
     return OwnCertificateOf(settings_.get());
   }
   /// For the functions of certificates.h.
   [[nodiscard]] ssl_ctx_st* settings() const { return settings_.get(); }
 
-  /// A new connection with these settings. The caller frees it.
-  ///   host  of a client: the name or the address to which it has connected
+  /// Creates a connection with these settings. The caller frees it.
+  ///   host  for a client, the name or address of the server
   [[nodiscard]] ssl_st* NewConnection(const std::string& host = {}) const;
   /// The peer of a connection whose handshake has succeeded.
-  ///   errors  kUnavailable  the peer has not proved what it must
+  ///   errors  kUnavailable  the peer is not authenticated
   [[nodiscard]] Result<TlsPeer> PeerOf(const ssl_st* connection) const;
 
  private:

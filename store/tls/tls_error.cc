@@ -8,8 +8,7 @@
 namespace cloakroom {
 namespace {
 
-/// The failures that a wrong setting or a wrong peer causes, in words that say what to look at.
-/// nullptr: OpenSSL's words do.
+/// Actionable messages for failures caused by a wrong setting or peer. nullptr: use OpenSSL's.
 const char* Explained(int reason) {
   switch (reason) {
     case SSL_R_WRONG_VERSION_NUMBER:  // where a record has its version, there is something else

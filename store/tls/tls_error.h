@@ -6,10 +6,10 @@ struct ssl_st;  // OpenSSL's SSL
 
 namespace cloakroom {
 
-/// Why the last call for `connection` has failed, for a log line. It contains no secrets. Empties
-/// OpenSSL's queue of errors.
+/// Describes the last failure on `connection` for the log, without secrets. Clears OpenSSL's error
+/// queue.
 [[nodiscard]] std::string TakeTlsError(const ssl_st* connection);
-/// Empties OpenSSL's queue of errors.
+/// Clears OpenSSL's error queue.
 void ForgetTlsErrors();
 
 }  // namespace cloakroom

@@ -23,7 +23,7 @@ StreamPtr TlsLayer::Secure(StreamPtr plain, TlsSide side, const TlsContext& cont
   return StreamPtr(stream);
 }
 
-/// What a stream hands out is processed in a turn, which a timer does not cause by itself.
+/// Stream input is processed by the per-iteration callback, which a timer alone does not trigger.
 void TlsLayer::Later(TlsStream& stream) {
   if (std::exchange(stream.resumes_, true)) return;
   if (later_.empty()) {

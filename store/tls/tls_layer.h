@@ -19,58 +19,53 @@ namespace cloakroom {
 
 class TlsStream;
 
-/// The side that has connected is the client.
+/// The side that initiated the connection is the client.
 enum class TlsSide : uint8_t {
   kClient,
   kServer,
-  kServerOrClear,  // a server that also serves a client whose first byte is not that of TLS
+  kServerOrClear,  // a server that also accepts plaintext, detected by the first byte
 };
 
-/// The error of a handshake whose peer has left before its first byte.
+/// The handshake error for a peer that disconnects without sending anything.
 inline constexpr std::string_view kTlsPeerSaidNothing =
     "the peer closed the connection before the TLS handshake";
 
-/// Puts TLS over the streams of a loop, and keeps what they share. It must outlive them.
+/// Adds TLS to the streams of one event loop and holds their shared state. Must outlive them.
 class TlsLayer {
  public:
-  /// Told once how a handshake has ended.
+  /// Called once with the result of the handshake.
   using Done = std::function<void(const Result<TlsPeer>& peer)>;
 
-  /// AES-GCM is safe for 2^24.5 records with one key (RFC 8446, section 5.5). So each end replaces
-  /// its key after `records_max`.
-  ///
-  /// A peer that does not finish the handshake would hold its memory for ever. So the stream breaks
-  /// after `handshake_max_ms`.
+  /// AES-GCM is safe for 2^24.5 records per key (RFC 8446, section 5.5), so each end updates its
+  /// key after `records_max` records. A handshake fails after `handshake_max_ms`, so that a stalled
+  /// peer cannot hold memory forever.
   explicit TlsLayer(Scheduler& scheduler, uint32_t records_max = 1U << 23,
                     TimeMs handshake_max_ms = 10'000);
   ~TlsLayer();
   TlsLayer(const TlsLayer&) = delete;
   TlsLayer& operator=(const TlsLayer&) = delete;
 
-  /// Returns a stream that speaks TLS over `plain`, which has just been connected or accepted.
-  /// It keeps all promises of a Stream. In addition:
+  /// Wraps the newly connected or accepted stream `plain` in TLS. For `host`, see
+  /// TlsContext::NewConnection. The result satisfies the Stream contract, and in addition:
   ///
-  /// - It begins the handshake at once, also while reading is stopped. Until the handshake has
-  ///   ended, TryWrite takes nothing, and a Write waits.
-  /// - `done` is called once, from the loop and before all other events. After an error, whose
-  ///   message is for the log, the event Broken follows. `done` may close the stream.
-  /// - If the peer ends the connection without saying so in TLS, somebody else may have cut it.
-  ///   Between nodes that share a key, that is Broken. With certificates it is Ended, because many
-  ///   programs end so. Their protocols show by themselves whether a message is whole.
-  /// - Close tells the peer that this was the end, unless bytes are lost or the plain stream takes
-  ///   nothing at that moment. Then the peer gets Broken. A peer that has ended without saying so
-  ///   is not told.
-  /// - With kServerOrClear, the handshake and its time limit begin with the peer's first byte.
-  ///   For a peer without TLS, `done` gets a TlsPeer that says so.
-  ///
-  /// `host` is that of TlsContext::NewConnection.
+  /// - The handshake starts immediately, even while reading is stopped. Until it completes,
+  ///   TryWrite returns 0 and a Write waits.
+  /// - `done` is called once, from the loop and before any other event. It may close the stream.
+  ///   After an error, whose message is meant for the log, Broken follows.
+  /// - EOF without close_notify may be a truncation attack, and is Broken with pre-shared keys.
+  ///   With certificates it is Ended: many programs close this way, and their protocols detect
+  ///   truncated messages.
+  /// - Close sends close_notify, unless bytes are lost or the plain stream would block, in which
+  ///   case the peer sees Broken. It is not sent to a peer that closed without close_notify.
+  /// - With kServerOrClear, the handshake and its timeout start at the peer's first byte. For a
+  ///   plaintext peer, `done` gets a TlsPeer with `is_clear` set.
   [[nodiscard]] StreamPtr Secure(StreamPtr plain, TlsSide side, const TlsContext& context,
                                  Done done, const std::string& host = {});
 
  private:
   friend class TlsStream;
 
-  /// Calls Resume of `stream` from the loop, soon.
+  /// Schedules a call to `stream`'s Resume from the loop.
   void Later(TlsStream& stream);
   void Forget(const TlsStream& stream);
   void ResumeAll();
@@ -80,8 +75,8 @@ class TlsLayer {
   TimeMs handshake_max_ms_;
   std::unique_ptr<Timer> timer_;
   std::vector<TlsStream*> later_;
-  std::vector<TlsStream*> resuming_;     // those of the present ResumeAll; nullptr: closed
-  std::array<char, 64 << 10> received_;  // where the plain streams put encrypted bytes
+  std::vector<TlsStream*> resuming_;     // used by ResumeAll; closed streams become nullptr
+  std::array<char, 64 << 10> received_;  // shared read buffer for encrypted input
 };
 
 }  // namespace cloakroom

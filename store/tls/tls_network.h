@@ -8,22 +8,20 @@
 
 namespace cloakroom {
 
-/// A network whose connections speak TLS, for code that knows nothing of it. The owner chooses the
-/// settings anew for each connection.
+/// A Network that adds TLS transparently. `choose` selects the settings for each connection.
 class TlsNetwork final : public Network {
  public:
-  /// How a connection begins.
   struct Choice {
     const TlsContext* context = nullptr;  // nullptr: without TLS
-    TlsSide side = TlsSide::kClient;      // not kClient for those that are accepted
+    TlsSide side = TlsSide::kClient;      // must not be kClient for accepted connections
   };
   TlsNetwork(Network& plain, TlsLayer& layer, std::function<Choice()> choose)
       : plain_(plain), layer_(layer), choose_(std::move(choose)) {}
 
-  /// `accepted` gets each stream before its handshake. A unix socket has no TLS.
+  /// `accepted` gets each stream before its handshake. Unix sockets never use TLS.
   [[nodiscard]] Result<ListenerPtr> Listen(const ListenAddress& address,
                                            std::function<void(StreamPtr stream)> accepted) override;
-  /// `done` gets the stream after its handshake, or the reason why that has failed.
+  /// `done` gets the stream after its handshake, or the error.
   [[nodiscard]] ConnectingPtr Connect(const PeerAddress& peer,
                                       std::function<void(Result<StreamPtr>)> done) override;
 

@@ -18,8 +18,7 @@ constexpr size_t kUnsentMax = size_t{64} << 10;
 
 }  // namespace
 
-/// While it exists, the stream may tell events. At its end the stream adapts to what they have
-/// changed.
+/// A scope in which the stream may deliver events. On exit, it applies what the handlers changed.
 class TlsStream::FromLoop {
  public:
   explicit FromLoop(TlsStream& stream) : stream_(stream) {
@@ -72,7 +71,7 @@ void TlsStream::Resume() {
   Deliver();
 }
 
-// What the plain stream tells.
+// Events of the plain stream.
 
 void TlsStream::Received(size_t size_bytes) {
   const FromLoop from_loop(*this);
@@ -118,8 +117,8 @@ void TlsStream::Handshake() {
   wire_.set_holds(true);
   const Result<std::optional<TlsPeer>> peer = tls_->Handshake();
   wire_.set_holds(false);
-  // If a request has come with the end of the handshake, the last message waits a turn for the
-  // reply. That of a server is its ticket.
+  // If a request arrived with the end of the handshake, the last handshake message (a server's
+  // session ticket) waits one iteration for the reply.
   if (peer && peer->has_value() && wire_.has_input())
     layer_.Later(*this);
   else
@@ -146,8 +145,8 @@ void TlsStream::Deliver() {
   }
 }
 
-/// Returns how many bytes of the next record are in `space`. 0: the record is not whole or has no
-/// data, or the stream has ended or is broken. Records behind it are read in the next iteration.
+/// Decrypts the next record into `space` and returns its size: 0 if the record is incomplete or
+/// empty, or the stream has ended or is broken. Later records are read in the next iteration.
 size_t TlsStream::Decrypt(std::span<char> space) {
   if (!tls_) return wire_.Take(space);
   const Result<TlsConnection::Taken> taken = tls_->Read(space);
@@ -237,7 +236,7 @@ void TlsStream::Write(std::string bytes, size_t from) {
     layer_.Later(*this);
 }
 
-/// Encrypts the next part of the present Write. The plain stream will tell when that is sent.
+/// Encrypts the next part of the pending Write. The plain stream reports when it is sent.
 void TlsStream::EncryptPart() {
   const std::string_view part = std::string_view(write_).substr(encrypted_bytes_, kPartBytes);
   wire_.Gather(part.size());
@@ -248,7 +247,7 @@ void TlsStream::EncryptPart() {
   encrypted_bytes_ = 0;
 }
 
-/// Goes on with the present Write, or tells its end.
+/// Continues the pending Write, or reports its completion.
 void TlsStream::WriteOn() {
   if (state_ != State::kOpen || !writing_ || wire_.busy()) return;
   if (encrypted_bytes_ < write_.size()) return EncryptPart();
@@ -265,7 +264,7 @@ size_t TlsStream::Unwritten() const {
 
 // The end.
 
-/// Tells the user that the stream is broken, and the reason to whom it is for.
+/// Reports Broken. `reason` goes to the handshake callback if that is pending, else to the log.
 void TlsStream::Break(const std::string& reason) {
   if (state_ == State::kBroken || state_ == State::kClosed) return;
   failure_ = reason;
@@ -287,7 +286,7 @@ void TlsStream::Break(const std::string& reason) {
 void TlsStream::Close() {
   // A peer that gets less than was written must not take that for the end.
   const bool whole = state_ == State::kOpen && !writing_ && ahead_bytes_ == 0 && !wire_.busy();
-  // A peer that has ended without a word is nearly always gone, and would answer with a reset.
+  // A peer that closed without close_notify is almost always gone, and would answer with a reset.
   if (tls_ && whole && !ended_bare_) tls_->End();
   state_ = State::kClosed;
   layer_.Forget(*this);

@@ -17,16 +17,16 @@ namespace cloakroom {
 
 /// TLS over another stream; see TlsLayer::Secure. It deletes itself after Close.
 ///
-/// Events may only come from the loop, but a call to the stream may have something to tell: bytes
-/// that were decrypted before, or an error. Then the layer resumes the stream from the loop.
+/// Events may only be delivered from the loop, but a call to the stream can produce one, such as
+/// buffered plaintext or an error. TlsLayer then resumes the stream from the loop.
 class TlsStream final : public Stream, private StreamEvents {
  public:
-  ///   between_nodes  the ends share a key
+  ///   between_nodes  both ends use a pre-shared key
   TlsStream(TlsLayer& layer, StreamPtr plain, bool between_nodes, TlsLayer::Done done);
 
-  /// Begins the handshake.
+  /// Starts the handshake.
   void Begin(TlsSide side, const TlsContext& context, const std::string& host);
-  /// Tells what calls have left to tell. Only the layer calls it, from the loop.
+  /// Delivers deferred events. Only TlsLayer calls this, from the loop.
   void Resume();
 
   [[nodiscard]] Info info() const override { return wire_.plain().info(); }
@@ -44,10 +44,10 @@ class TlsStream final : public Stream, private StreamEvents {
   friend class TlsLayer;
 
   enum class State : uint8_t {
-    kUndecided,  // the peer's first byte will show whether it speaks TLS
+    kUndecided,  // waiting for the first byte, to detect TLS or plaintext
     kHandshake,
     kOpen,
-    kFailed,  // within a call; the loop has yet to tell
+    kFailed,  // failed within a call; Broken is not delivered yet
     kBroken,
     kClosed,
   };
@@ -80,14 +80,14 @@ class TlsStream final : public Stream, private StreamEvents {
 
   TlsLayer& layer_;
   TlsWire wire_;
-  std::optional<TlsConnection> tls_;  // no value: the peer speaks in the clear
+  std::optional<TlsConnection> tls_;  // nullopt for a plaintext peer
   StreamEvents* events_ = nullptr;
   TlsLayer::Done done_;
-  std::unique_ptr<Timer> limit_;  // of the handshake; nullptr after it
+  std::unique_ptr<Timer> limit_;  // handshake timeout; nullptr afterwards
   std::string failure_;           // why the state is kFailed or kBroken
 
-  std::string write_;           // the present Write
-  size_t encrypted_bytes_ = 0;  // of write_
+  std::string write_;           // the pending Write
+  size_t encrypted_bytes_ = 0;  // prefix of write_ that is encrypted
   size_t ahead_bytes_ = 0;      // encrypted by TryWrite, but not reported as taken
 
   State state_ = State::kHandshake;
@@ -96,9 +96,9 @@ class TlsStream final : public Stream, private StreamEvents {
   bool from_loop_ = false;  // in an event of the plain stream, or in Resume
   bool plain_reading_ = false;
   bool reading_ = false;
-  bool writing_ = false;     // Written is yet to be told
-  bool ended_ = false;       // by the peer
-  bool ended_bare_ = false;  // without close_notify
+  bool writing_ = false;     // the Written event is still due
+  bool ended_ = false;       // the peer has closed its side
+  bool ended_bare_ = false;  // it closed without close_notify
   bool heard_ = false;       // the peer has sent a byte
 };
 

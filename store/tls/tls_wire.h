@@ -11,45 +11,43 @@ struct bio_st;  // OpenSSL's BIO
 
 namespace cloakroom {
 
-/// The encrypted side of a TLS connection: what has arrived and is not decrypted yet, and what the
-/// plain stream has not taken yet. OpenSSL reads and writes here through a BIO. It never has to
-/// repeat a write, because a TlsWire takes all.
+/// Buffers the ciphertext of a TLS connection between OpenSSL, which uses it through a BIO, and the
+/// plain stream. It accepts every write in full, so OpenSSL never has to retry one.
 class TlsWire {
  public:
   explicit TlsWire(StreamPtr plain) : plain_(std::move(plain)) {}
 
-  /// A BIO for this object, which must outlive it. The caller frees it.
+  /// Creates a BIO, which the caller frees. This object must outlive it.
   [[nodiscard]] bio_st* NewBio();
 
   [[nodiscard]] Stream& plain() const { return *plain_; }
-  /// Closes the plain stream. After that nothing here may be used.
+  /// Closes the plain stream. Do not use the object afterwards.
   void Close() { plain_.reset(); }
 
-  /// Offers received bytes for reading. They are borrowed until Keep.
+  /// Makes received bytes available for reading. They are borrowed until Keep.
   void Offer(std::string_view bytes);
-  /// Copies what was not read of the bytes on offer. They are offered on.
+  /// Copies the unread part of the borrowed input, so that it stays available.
   void Keep();
   [[nodiscard]] bool has_input() const { return !input_.empty(); }
-  /// Moves bytes that are on offer into `out`, and returns how many.
+  /// Moves input into `out` and returns the byte count.
   [[nodiscard]] size_t Take(std::span<char> out);
-  /// Sends what was held and `bytes`, or keeps them until Flush. See also set_holds.
+  /// Sends any held bytes and then `bytes`, buffering the unsent rest until Flush. See set_holds.
   void Put(std::string_view bytes);
 
-  /// While `holds`, written bytes are not sent. They go with the next bytes after that, or with
-  /// SendHeld. That saves a packet. The functions below do not count held bytes.
+  /// While `holds` is set, output is held back until a later Put or SendHeld, which saves a packet.
+  /// The functions below do not count held bytes.
   void set_holds(bool holds) { holds_ = holds; }
-  /// Sends what was held, and flushes.
+  /// Sends and flushes the held bytes.
   void SendHeld();
 
-  /// From now until Flush written bytes are gathered, about `size_bytes`. So Written will follow
-  /// from the plain stream.
+  /// Buffers all output until Flush, so that the plain stream reports Written. `size_bytes` is the
+  /// expected amount.
   void Gather(size_t size_bytes);
-  /// Begins to write what the plain stream has not taken at once. Call it after each step that may
-  /// have written.
+  /// Starts a Write of the buffered output. Call it after every step that may produce output.
   void Flush();
-  /// Whether the plain stream is still writing. If so, its event Written follows.
+  /// Whether output is pending. If so, the plain stream will report Written.
   [[nodiscard]] bool busy() const { return !output_.empty() || plain_->Unwritten() > 0; }
-  /// How many bytes were written that the plain stream was not given yet.
+  /// Buffered bytes that have not been passed to the plain stream yet.
   [[nodiscard]] size_t output_bytes() const { return output_.size(); }
   [[nodiscard]] size_t unwritten_bytes() const { return output_.size() + plain_->Unwritten(); }
 

@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-// Version 1 has no word for "none". It gives the largest possible number of pages instead.
+// Version 1 cannot say "unlimited". It reports the largest possible number of pages instead.
 constexpr size_t kNoLimit = size_t{1} << 60;
 
 /// The limit in a file. kNoLimit: the file has none, or does not exist.

@@ -2,11 +2,10 @@
 
 namespace cloakroom {
 
-/// Keeps the memory that malloc allocates out of core dumps of the process. It has buffers of
-/// requests and replies, passwords, and the parts of tokens. Core dumps still have stacks and
-/// globals. It costs a system call whenever the allocator asks the kernel for memory. Call it once,
-/// before there is a secret or another thread. Without jemalloc, as in a build with a sanitizer, it
-/// does nothing.
+/// Excludes the malloc heap, which holds requests, replies, passwords and tokens, from core dumps.
+/// Stacks and globals are still dumped. Adds a system call whenever the allocator maps memory. Call
+/// it once, before loading secrets or starting threads. A no-op without jemalloc (sanitizer
+/// builds).
 void KeepHeapOutOfCoreDumps();
 
 }  // namespace cloakroom

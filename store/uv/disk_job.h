@@ -13,10 +13,10 @@
 
 namespace cloakroom {
 
-/// An object with jobs on other threads. It deletes itself when it is closed and no job is left.
+/// Base class for objects with background jobs. Deletes itself once closed and all jobs have ended.
 class JobOwner {
  public:
-  /// Closes the owner. No `done` of a job is called any more.
+  /// Suppresses the `done` callbacks of all pending jobs.
   void CloseOwner() {
     closed_ = true;
     if (under_way_ == 0) delete this;
@@ -39,8 +39,8 @@ class JobOwner {
   bool closed_ = false;
 };
 
-/// Runs `work` as UvLoop::Submit does. Then calls `done` on the loop with its result, unless
-/// `owner` is closed. `work` may use nothing that the loop changes.
+/// Runs `work` through UvLoop::Submit, then calls `done` with its result on the loop, unless
+/// `owner` was closed. `work` must not access state that the loop modifies.
 template <typename Work, typename Done>
 void SubmitJob(uv_loop_t* loop, JobOwner& owner, Work work, Done done,
                UvLoop::Length length = UvLoop::Length::kAny) {

@@ -16,12 +16,12 @@ class LineWriter {
  public:
   static constexpr size_t kQueueBytesMax = size_t{64} << 10;
 
-  /// `write` may block. If the system refuses a thread, the caller of Write runs it.
+  /// `write` may block. If no thread can be created, Write calls it synchronously.
   explicit LineWriter(std::function<void(std::string_view lines)> write);
   ~LineWriter() = delete;
 
-  /// Queues `line`, and waits briefly until it is written, so that a crash does not lose it. Does
-  /// not wait while earlier lines are overdue. Allocates only for a line above kQueueBytesMax.
+  /// Queues `line` and waits briefly for it to be written, so that a crash does not lose it. Skips
+  /// the wait while earlier lines are overdue. Allocates only for a line above kQueueBytesMax.
   ///   returns  false: the queue is full, and the line was dropped
   [[nodiscard]] bool Write(std::string_view line);
   /// Waits up to `limit` until all lines are written.

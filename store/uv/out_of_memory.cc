@@ -19,7 +19,7 @@ namespace {
 std::atomic<void*> reserve_for_log = nullptr;
 void (*flush_queued_lines)() = nullptr;
 
-/// errno alone cannot tell: it may stem from an earlier failure that was handled.
+/// errno alone is not enough: it may be left over from an earlier, handled failure.
 bool IsMemoryExhausted() {
   constexpr size_t kProbeBytes = size_t{8} << 20;
   return errno == ENOMEM && mmap(nullptr, kProbeBytes, PROT_READ | PROT_WRITE,

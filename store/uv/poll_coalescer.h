@@ -5,14 +5,12 @@
 
 namespace cloakroom {
 
-/// Decides when the loop should let requests gather before it polls again, as network cards
-/// coalesce interrupts.
+/// Decides when the loop should pause to batch requests, like interrupt coalescing in a NIC.
 ///
-/// If many peers send one small request at a time, a fast server polls after every one or two of
-/// them. Then the polls and wake-ups cost more than the commands. A pause of some microseconds lets
-/// the peers work on, and one poll serves many of them. There is no pause where it would only add
-/// latency: with few peers, with little traffic, and where polls bring many requests anyway.
-/// A pure state machine: the owner reads the clock and sleeps.
+/// If many peers each send one small request at a time, a fast server polls after every one or two
+/// requests, and polls and wake-ups cost more than the commands. After a pause of a few
+/// microseconds, one poll serves many peers. There is no pause where it would only add latency:
+/// with few peers, little traffic, or already large batches. The caller reads the clock and sleeps.
 class PollCoalescer {
  public:
   /// The number of peers is measured over windows of at least this length.
@@ -24,7 +22,7 @@ class PollCoalescer {
   void set_pause_us(uint32_t pause_us) { pause_us_ = pause_us; }
   [[nodiscard]] bool enabled() const { return pause_us_ != 0; }
 
-  /// Bytes have arrived from a peer. `window` belongs to the peer, and is 0 at first.
+  /// Records input from a peer. `window` is per-peer state, initially 0.
   void Received(uint32_t& window) {
     ++received_;
     if (window == window_) return;
@@ -32,11 +30,11 @@ class PollCoalescer {
     ++peers_;
   }
 
-  /// Whether AfterTurn must be called. If not, an idle turn need not read the clock.
+  /// Whether AfterTurn must be called. Lets an idle iteration skip reading the clock.
   [[nodiscard]] bool NeedsAfterTurn() const { return enabled() && received_ != 0; }
 
-  /// Returns how many microseconds to pause before the next poll, mostly 0. Call it when the
-  /// requests of a poll are answered and nothing more can be done at once. O(1).
+  /// Returns how many microseconds to pause before the next poll, usually 0. Call it when the
+  /// requests of a poll have been answered and no immediate work remains. O(1).
   [[nodiscard]] uint32_t AfterTurn(int64_t now_us) {
     const uint64_t received = std::exchange(received_, 0);
     if (const int64_t elapsed_us = now_us - began_us_; elapsed_us >= kWindowUs) {
@@ -52,7 +50,7 @@ class PollCoalescer {
  private:
   uint32_t pause_us_ = 0;
   uint32_t window_ = 1;
-  uint64_t received_ = 0;        // since the last turn
+  uint64_t received_ = 0;        // reads since the last AfterTurn
   uint64_t peers_ = 0;           // peers that have sent something in this window
   uint64_t peers_a_window_ = 0;  // as measured in the last window
   int64_t began_us_ = 0;

@@ -10,16 +10,16 @@
 
 namespace cloakroom {
 
-/// A thread that runs the loop while the main thread is blocked in a system call. So the main
-/// thread can make a call itself that nearly always returns at once, and saves two thread switches.
+/// Runs the event loop while the main thread is blocked in a system call. The main thread can thus
+/// make calls that rarely block itself, which saves two context switches.
 ///
 ///     main     --loop--| call |--loop--| call that blocks .............|--loop--
 ///     standby                                     alarm |----loop------|
 ///
-/// Whoever runs the loop holds one mutex, so the loop's callbacks never overlap.
+/// The thread that runs the loop holds a mutex, so callbacks never overlap.
 class StandbyThread {
  public:
-  /// The longest time for which a blocked call holds up the loop.
+  /// The maximum time that a blocked call stalls the loop.
   static constexpr uint64_t kTakeoverNs = 4'000'000;
 
   /// `iterate` runs one iteration of `loop`, and returns false if the loop has ended.
@@ -28,10 +28,11 @@ class StandbyThread {
   StandbyThread(const StandbyThread&) = delete;
   StandbyThread& operator=(const StandbyThread&) = delete;
 
-  /// False if the system has refused a thread or a descriptor.
+  /// False if the thread or a descriptor could not be created.
   [[nodiscard]] bool started() const { return started_; }
 
-  /// Runs `call`, which may use nothing that the loop changes. The loop may have run meanwhile.
+  /// Runs `call`, letting the standby thread take over the loop if it blocks. `call` must not
+  /// access state that the loop modifies.
   ///   precondition  started(); on the main thread, between two iterations
   void Cover(FunctionRef<void()> call);
 
@@ -40,8 +41,8 @@ class StandbyThread {
   void Watch();
 
   const std::function<bool()> iterate_;
-  const int alarm_;         // a timerfd, for which the thread waits
-  uv_async_t* const wake_;  // ends the thread's poll; its close callback deletes it
+  const int alarm_;         // the timerfd that wakes the thread
+  uv_async_t* const wake_;  // interrupts the thread's poll; freed by its close callback
   uv_mutex_t running_{};
   uv_thread_t thread_{};
   bool started_ = false;

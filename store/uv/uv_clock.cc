@@ -40,7 +40,7 @@ bool UvClock::IsSynchronised() {
   return adjtimex(&state) >= 0 && (state.status & STA_UNSYNC) == 0;
 }
 
-/// Adds up the threads that run the loop in turns, so that the time never goes back.
+/// Sums over all threads that run the loop, so that the result never decreases.
 int64_t UvClock::ThreadCpuUs() {
   static int64_t total_us = 0;
   thread_local int64_t counted_us = 0;

@@ -4,7 +4,6 @@
 
 namespace cloakroom {
 
-/// The machine's clocks.
 class UvClock final : public Clock {
  public:
   [[nodiscard]] TimeMs WallMs() override;
@@ -14,7 +13,7 @@ class UvClock final : public Clock {
   [[nodiscard]] std::string BootId() override;
   [[nodiscard]] bool IsSynchronised() override;
   [[nodiscard]] int64_t ThreadCpuUs() override;
-  /// Blocks the thread. Only for the time before the loop runs.
+  /// Blocks the thread. Use it only before the event loop starts.
   static void Sleep(TimeMs span_ms);
 };
 

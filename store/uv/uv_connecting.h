@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-/// Implements UvNetwork::Connect. Tries all addresses of a name, and keeps the first that accepts.
+/// Implements UvNetwork::Connect. Tries all addresses of a host and keeps the first that connects.
 [[nodiscard]] ConnectingPtr ConnectToPeer(UvLoop& loop, UvResolver& resolver,
                                           const PeerAddress& peer,
                                           std::function<void(Result<StreamPtr>)> done);

@@ -9,13 +9,12 @@
 
 namespace cloakroom {
 
-/// The file system. Slow calls run on libuv's pool of threads. An operation costs the loop a few
-/// microseconds of CPU, to wake the thread and to be woken by it. The pool has four threads. So
-/// four operations run at once, and the others wait in order.
+/// Implements Disk on libuv's pool of four threads. Further operations queue in order. Each one
+/// costs the loop a few microseconds of CPU for the two wake-ups.
 class UvDisk final : public Disk {
  public:
   explicit UvDisk(UvLoop& loop);
-  /// The loop finishes operations that are running, but calls no `done`.
+  /// Operations in progress still finish, but their `done` is not called.
   ~UvDisk() override;
   UvDisk(const UvDisk&) = delete;
   UvDisk& operator=(const UvDisk&) = delete;
@@ -41,9 +40,8 @@ class UvDisk final : public Disk {
   void FinishChangesOf(const std::string& path);
 
   uv_loop_t* loop_;
-  Calls* calls_;  // deletes itself after the last of them has ended
-  std::vector<std::shared_ptr<NameChange>>
-      changes_;  // oldest first; those that have not called back
+  Calls* calls_;  // deletes itself after the last call has ended
+  std::vector<std::shared_ptr<NameChange>> changes_;  // pending, oldest first
 };
 
 }  // namespace cloakroom

@@ -10,15 +10,14 @@
 
 namespace cloakroom {
 
-/// An Error for a failed operation on `path`, from errno.
+/// Builds an Error from the errno value of a failed operation on `path`.
 [[nodiscard]] tl::unexpected<Error> FileFailure(const char* verb, const std::string& path,
                                                 int error);
 
-/// An open file. Slow calls run on libuv's pool of threads.
+/// Implements DiskFile. Slow calls run on libuv's thread pool.
 ///
-/// If the kernel cannot write something, it reports that once for an open file, to whichever call
-/// asks first. Only SyncNow and WriteOut ask. A failure that either has seen makes every later sync
-/// fail, and a running one.
+/// The kernel reports a writeback error only once per open file, to the first call that checks.
+/// Only SyncNow and WriteOut check. An error seen by either fails all running and later syncs.
 class UvFile final : public DiskFile, public JobOwner {
  public:
   UvFile(uv_loop_t* loop, int fd, std::string path)
@@ -47,12 +46,12 @@ class UvFile final : public DiskFile, public JobOwner {
   [[nodiscard]] Result<void> WriteZeros(uint64_t begin, uint64_t end);
   void WriteOut(uint64_t begin, size_t size_bytes);
 
-  // All threads use these members. The first three do not change after the file was opened.
+  // Shared between threads.
   uv_loop_t* const loop_;
   const int fd_;
   const std::string path_;
   std::atomic<int> lost_ = 0;                // errno of a lost write, or 0
-  std::atomic<uint32_t> write_outs_ = 0;     // begun and ended WriteOuts: odd while one runs
+  std::atomic<uint32_t> write_outs_ = 0;     // counts WriteOut starts and ends; odd while one runs
   std::atomic<bool> wrote_quickly_ = false;  // whether the last Write took only microseconds
 };
 

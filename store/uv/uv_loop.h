@@ -13,12 +13,12 @@
 
 namespace cloakroom {
 
-/// Turns off the allocator's cache for the calling thread. In a thread that seldom runs, it would
-/// keep what is freed, and maxmemory would count that.
+/// Disables the allocator's cache for the calling thread. A mostly idle thread would otherwise
+/// retain freed memory, which counts towards maxmemory.
 void DisableThreadCache();
 
-/// libuv's loop. Everything built on it must be destroyed before it. Its destructor waits for
-/// handles that close slowly.
+/// Implements Scheduler on libuv. Must outlive everything built on it. The destructor waits for
+/// handles that are still closing.
 class UvLoop final : public Scheduler {
  public:
   UvLoop();
@@ -32,13 +32,12 @@ class UvLoop final : public Scheduler {
   void Offload(std::function<void()> work) override;
   void SetPollPause(uint32_t pause_us) override { coalescer_.set_pause_us(pause_us); }
 
-  /// Wakes a thread of lower priority that may have no other core, and sleeps at once for 0.15 ms.
-  /// Until TakeCoreBack is called, a busy loop sleeps in this way for up to half of its time. If a
-  /// kernel tick falls between the wake-up and the sleep, and the loop has used up its time slice,
-  /// the thread runs for a whole tick, 4 ms. So the loop first sleeps for 0.02 ms, which begins a
-  /// new slice.
+  /// Wakes a lower-priority thread that may have no other core, then sleeps for 0.15 ms. Until
+  /// TakeCoreBack, a busy loop sleeps like this for up to half of its time. The loop first sleeps
+  /// for 0.02 ms to start a new time slice. Otherwise a kernel tick between the wake-up and the
+  /// sleep could give the thread a whole tick (4 ms).
   void LendCoreTo(uv_sem_t* thread);
-  /// Ends what LendCoreTo has begun. Any thread may call this.
+  /// Ends the sleeps that LendCoreTo started. Thread-safe.
   void TakeCoreBack() { lends_core_.store(false, std::memory_order_relaxed); }
 
   /// How long a job is expected to take.
@@ -49,24 +48,24 @@ class UvLoop final : public Scheduler {
     uv_work_cb work;
     uv_after_work_cb done;
   };
-  /// Runs a job that may block, without holding up the loop. Mostly a thread of the pool does that.
-  /// In Run, the main thread takes one job of kMicroseconds after each iteration, covered by a
-  /// StandbyThread. A turn follows that job without a poll.
+  /// Runs a job that may block, usually on the thread pool. Within Run, the main thread itself runs
+  /// one kMicroseconds job after each iteration, backed by a StandbyThread. The per-iteration
+  /// callback then runs again without a poll.
   void Submit(const Job& job, Length length);
 
-  /// Calls `handle` on the loop whenever the process gets signal `number`.
+  /// Calls `handle` on the loop whenever the process receives signal `number`.
   void OnSignal(int number, std::function<void()> handle);
 
   /// Runs until Stop.
   void Run();
-  /// Runs one iteration that does not wait for anything.
+  /// Runs one non-blocking iteration.
   void RunOnce();
   void Stop();
 
-  /// Whether input is ready, and the next turn has no other work, which could make it long. Always
-  /// false after SetPollPause(0).
+  /// Whether input is ready and the next iteration has no other, possibly long, work. Always false
+  /// after SetPollPause(0).
   [[nodiscard]] bool MayBatchInput() const;
-  /// Streams report to it what they have received.
+  /// Streams report their input to the coalescer.
   [[nodiscard]] PollCoalescer& coalescer() { return coalescer_; }
   /// The UvLoop that owns `loop`.
   [[nodiscard]] static UvLoop& Of(const uv_loop_t* loop) {
@@ -85,11 +84,11 @@ class UvLoop final : public Scheduler {
 
   uv_loop_t loop_{};
   uv_check_t check_{};
-  uv_idle_t awake_{};  // while it runs, a poll does not wait
+  uv_idle_t awake_{};  // while active, polls do not block
   std::function<bool()> turn_;
   bool stopped_ = false;
   bool takes_job_ = false;      // whether the main thread is in Run, and not in a job
-  std::optional<Job> own_job_;  // what the main thread does after this iteration
+  std::optional<Job> own_job_;  // for the main thread, after this iteration
   std::optional<StandbyThread> standby_;
   PollCoalescer coalescer_;
   std::atomic<bool> lends_core_ = false;

@@ -6,7 +6,7 @@
 
 namespace cloakroom {
 
-/// TCP and unix sockets on libuv's loop. It must outlive the connections that are being made.
+/// TCP and Unix sockets on libuv. Must outlive pending connection attempts.
 class UvNetwork final : public Network {
  public:
   explicit UvNetwork(UvLoop& loop) : loop_(loop), resolver_(loop) {}

@@ -96,7 +96,7 @@ size_t UvProcess::ReadHeapLimit() {
 }
 
 std::optional<size_t> UvProcess::FreeBytes() const {
-  // For small allocations that nobody checks, and stacks that are mapped on first use.
+  // For small unchecked allocations, and stacks that are mapped on first use.
   constexpr size_t kReserveMin = size_t{8} << 20;
   std::optional<size_t> least;
   const auto heed = [&least](size_t limit, size_t used) {

@@ -4,7 +4,7 @@
 
 namespace cloakroom {
 
-/// This process, as Linux and the allocator know it.
+/// Implements Process for Linux.
 class UvProcess final : public Process {
  public:
   [[nodiscard]] int id() const override;

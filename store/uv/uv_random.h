@@ -6,8 +6,8 @@
 
 namespace cloakroom {
 
-/// The kernel's CSPRNG. It is drawn in blocks, because a call costs as much as a command. Bytes are
-/// wiped when they are handed out, so that no memory dump shows a past secret.
+/// Reads the kernel's CSPRNG in blocks, because a system call costs as much as a command. Bytes are
+/// wiped from the block once used, so a memory dump cannot reveal past secrets.
 class UvRandom final : public Random {
  public:
   UvRandom();

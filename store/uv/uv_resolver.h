@@ -18,27 +18,26 @@ namespace cloakroom {
 /// Socket addresses without a port.
 using HostAddresses = std::vector<sockaddr_storage>;
 
-/// The address that `host` spells out. No value: it is a name.
+/// Parses a numeric IP address. Returns nullopt if `host` is a name.
 [[nodiscard]] std::optional<sockaddr_storage> NumericAddress(const std::string& host);
 [[nodiscard]] sockaddr_storage WithPort(sockaddr_storage address, uint16_t port);
 
-/// Asks the system for the addresses of a host. Blocks for as long as the name service takes.
+/// Resolves `host`, blocking for as long as the system's resolver takes.
 ///   errors  kUnavailable  with the system's message
 [[nodiscard]] Result<HostAddresses> LookUpNow(const std::string& host);
 
-/// Looks up names in the background. The system's resolver can neither be hurried nor cancelled. So
-/// each lookup has a thread of its own, for which nothing waits: not another name, not the disk,
-/// and not the end of the process.
+/// Resolves names in the background. The system's resolver cannot be cancelled, so each lookup gets
+/// its own thread and never delays other lookups, disk I/O or process exit.
 class UvResolver {
  public:
   using LookUp = Result<HostAddresses> (*)(const std::string& host);
   using Done = std::function<void(const Result<HostAddresses>& found)>;
 
-  /// The most lookups of one name that run at a time.
+  /// The maximum number of concurrent lookups per name.
   static constexpr size_t kLookupsMax = 4;
 
-  /// A lookup that runs answers all who ask for its name. Another one begins beside it only after
-  /// `again_ms` for each that runs, because a name that hangs may have come back meanwhile.
+  /// Requests for the same name share a running lookup. Since a hung name may have recovered,
+  /// another lookup starts once the newest is older than `again_ms` times the number running.
   explicit UvResolver(UvLoop& loop, LookUp look_up = LookUpNow, uint64_t again_ms = 1000)
       : loop_(loop), look_up_(look_up), again_ms_(again_ms) {}
   ~UvResolver();
@@ -47,18 +46,18 @@ class UvResolver {
 
   /// Calls `done` once, from the loop and never within this call.
   ///   returns  a ticket for Cancel, never 0
-  ///   errors   kUnavailable  the system has no thread left
+  ///   errors   kUnavailable  the thread could not be created
   [[nodiscard]] Result<uint64_t> Resolve(const std::string& host, Done done);
-  /// The `done` of this ticket is not called any more.
+  /// Ensures that the request's `done` is not called.
   void Cancel(uint64_t ticket) { waiting_.erase(ticket); }
 
-  /// Orders the addresses of `host` so that the one which was used last comes last. A caller that
-  /// reconnects thus gets past a peer which accepts connections but is frozen, or is the wrong one.
+  /// Rotates the addresses of `host` so that the last one used comes last. A reconnecting caller
+  /// thus skips a peer that accepts connections but is frozen or is the wrong one.
   [[nodiscard]] HostAddresses InTurn(const std::string& host, HostAddresses found) const;
-  /// Notes that `tried[winner]` has connected, and the addresses before it have not.
+  /// Records that `tried[winner]` connected and the addresses before it did not.
   void NoteUsed(const std::string& host, const HostAddresses& tried, size_t winner);
-  /// How long an attempt at `address` runs before the next address competes. One that was dead last
-  /// time delays hardly anything, and still wins if it has come back.
+  /// How long to try `address` before also trying the next one. An address that was dead last time
+  /// gets a very short head start, but still wins if it has recovered.
   [[nodiscard]] TimeMs HeadStartMs(const std::string& host, const sockaddr_storage& address) const;
 
  private:
@@ -77,7 +76,7 @@ class UvResolver {
   UvLoop& loop_;
   const LookUp look_up_;
   const uint64_t again_ms_;
-  std::multimap<std::string, Lookup*> running_;  // those of a name in the order of their beginning
+  std::multimap<std::string, Lookup*> running_;  // per name, oldest first
   std::map<uint64_t, Waiting> waiting_;          // by ticket
   uint64_t tickets_ = 0;
   std::map<std::string, Used> used_;

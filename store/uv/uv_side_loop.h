@@ -13,7 +13,7 @@
 
 namespace cloakroom {
 
-/// A UvLoop on its own thread. It takes neither a thread nor descriptors before Start.
+/// A UvLoop on its own thread. Uses no thread or descriptors before Start.
 class UvSideLoop final : public SideLoop {
  public:
   UvSideLoop() = default;

@@ -9,24 +9,23 @@
 
 namespace cloakroom {
 
-/// An IP address with its port. For a unix socket, only the family is valid.
+/// An IP address and port. For a Unix socket, only the family is valid.
 union SocketAddress {
   sockaddr_in6 v6;
   sockaddr_in v4;
   sockaddr any;
 };
 
-/// One TCP connection or unix socket on libuv's loop. After Close it deletes itself when libuv has
-/// released its handle.
+/// A TCP or Unix socket connection. After Close, it deletes itself once libuv releases the handle.
 class UvStream final : public Stream {
  public:
   /// Sets the options that connections inherit from the TCP listener `fd`. That saves five system
   /// calls for each of them. Call it before listen.
   static void SetInheritedOptions(int fd);
-  /// The connection of socket `fd`, which was just accepted from `peer`.
+  /// Wraps the socket `fd`, which was just accepted from `peer`.
   static StreamPtr Adopt(uv_loop_t* loop, int fd, const SocketAddress& peer);
-  /// Begins to connect to `address`. `connected` is called on the loop with libuv's status. If the
-  /// stream is closed before, that is UV_ECANCELED. If this returns an error, nothing has begun.
+  /// Starts connecting to `address`. `connected` is called on the loop with libuv's status, or with
+  /// UV_ECANCELED if the stream is closed first. It is not called if this function fails.
   static Result<StreamPtr> Connect(uv_loop_t* loop, const sockaddr* address, uv_connect_t* request,
                                    uv_connect_cb connected);
 
@@ -68,9 +67,9 @@ class UvStream final : public Stream {
   mutable SocketAddress local_{};
   int keep_alive_s_ = 0;
   StreamEvents* events_ = nullptr;
-  std::unique_ptr<WriteRequest> write_;  // the present Write
+  std::unique_ptr<WriteRequest> write_;  // the pending Write
   uint32_t window_ = 0;                  // see PollCoalescer
-  bool ended_ = false;                   // by the peer
+  bool ended_ = false;                   // the peer has sent EOF
   bool broken_ = false;                  // Broken() was called
 };
 

@@ -11,23 +11,23 @@
 
 namespace cloakroom {
 
-/// A compiled pattern of KEYS, SCAN, PSUBSCRIBE or an ACL rule: * ? [a-z] [^x] and backslash. As in
-/// Redis, an empty text matches only the empty pattern, and an unclosed set ends with the pattern.
+/// A compiled pattern for KEYS, SCAN, PSUBSCRIBE or an ACL rule: * ? [a-z] [^x] and backslash. As
+/// in Redis, an empty text matches only the empty pattern, and an unclosed set runs to the end.
 ///
-/// The stars divide a pattern into parts. The first and the last part are compared with the ends of
-/// the text. Each other part is searched for once, from where the previous one was found. So a
-/// match reads each character of the text at most once.
+/// Stars divide a pattern into parts. The first and last part are compared with the ends of the
+/// text. Every other part is searched for once, starting after the previous match, so matching
+/// reads each character of the text at most once.
 class Glob {
  public:
   static constexpr size_t kBytesMax = size_t{256} << 10;
-  /// The most characters between two stars, if `?` or a set is among them.
+  /// The maximum length of a part between two stars that contains `?` or a set.
   static constexpr size_t kWildcardPartMax = 1024;
 
   explicit Glob(std::string_view pattern = {});
-  /// A pattern in which `?` and a set match a code point, not a byte.
+  /// Compiles a pattern in which `?` and sets match code points instead of bytes.
   explicit Glob(std::u32string_view pattern);
 
-  /// Compiles a pattern of a client.
+  /// Compiles an untrusted pattern.
   ///   errors  kOutOfRange  it exceeds kBytesMax or kWildcardPartMax
   [[nodiscard]] static Result<Glob> Parse(std::string_view pattern);
   ///   errors  kOutOfRange  the pattern exceeds kWildcardPartMax
@@ -36,8 +36,8 @@ class Glob {
   [[nodiscard]] bool Matches(std::string_view text) const;
   [[nodiscard]] bool Matches(std::u32string_view text) const;
 
-  /// The steps of Matches for each character of the text: 1, and 1 more for each 64 characters of
-  /// the longest part that is searched for and has wildcards.
+  /// The work that Matches does per character of text: 1, plus 1 per 64 characters of the longest
+  /// inner part that contains wildcards.
   [[nodiscard]] size_t cost() const { return 1 + wildcard_part_size_ / 64; }
   [[nodiscard]] size_t memory_bytes() const;
 
@@ -50,7 +50,7 @@ class Glob {
 
     [[nodiscard]] size_t size() const { return end - begin; }
   };
-  /// From `code` on, `element` accepts characters if it did not before, and vice versa.
+  /// At character `code`, `element` switches between accepting and rejecting.
   struct Toggle {
     uint32_t code;
     uint32_t element;
@@ -66,7 +66,7 @@ class Glob {
   [[nodiscard]] bool MatchAll(std::basic_string_view<Char> text) const;
   template <typename Char>
   [[nodiscard]] bool StartsWith(std::basic_string_view<Char> text, const Part& part) const;
-  // These return where the first occurrence of `part` ends. 0: there is none.
+  // These return the end offset of the first occurrence of `part`, or 0 if there is none.
   template <typename Char>
   [[nodiscard]] size_t FindLiteral(std::basic_string_view<Char> text, const Part& part) const;
   template <typename Char>
@@ -74,8 +74,8 @@ class Glob {
 
   std::vector<Part> parts_;  // only the first and the last may be empty
   size_t wildcard_part_size_ = 0;
-  // By element: its character, if it is a literal; and how many characters of its part still match
-  // after a mismatch that follows it.
+  // Per element: its character if it is a literal, and its Knuth-Morris-Pratt failure value (how
+  // many characters of its part still match after a mismatch on the next one).
   std::u32string literals_;
   std::vector<uint32_t> fallbacks_;
   // Characters between two bounds form a class: all elements treat them alike.

@@ -6,8 +6,8 @@
 
 namespace cloakroom {
 
-/// Why `host` can be neither an address nor a host name, worded as the end of a sentence. Empty: it
-/// may be one. Names in UTF-8 are allowed.
+/// Returns why `host` is not a valid address or host name, phrased as the end of a sentence, or an
+/// empty string if it may be valid. UTF-8 names are allowed.
 [[nodiscard]] std::string_view HostNameFault(std::string_view host);
 
 struct HostAndPort {

@@ -5,12 +5,11 @@
 
 namespace cloakroom {
 
-/// Parses a size such as "64mb", which is 67108864. The units are those of Redis's configuration.
-/// False: the text is wrong, or the number too large.
+/// Parses a size with Redis's configuration units, such as "64mb" (67108864). Returns false on a
+/// syntax error or overflow.
 [[nodiscard]] bool ParseMemory(std::string_view text, int64_t& bytes);
 
-/// Parses a time such as "12h" into milliseconds, as ParseMemory does a size. The units are s, min,
-/// h, d and w.
+/// Like ParseMemory, for a duration such as "12h". The units are s, min, h, d and w.
 [[nodiscard]] bool ParseSpan(std::string_view text, int64_t& span_ms);
 
 }  // namespace cloakroom

@@ -5,16 +5,15 @@
 
 namespace cloakroom {
 
-/// What log lines and errors may show of texts that can contain secrets.
+/// Redaction of text that may contain secrets, for log lines and error messages.
 
-/// The beginning of a key of another server or a dump file: its first third, at most 12 bytes, then
-/// "...". The rest is never empty. If sessions are plain keys, a whole name is a login, and such a
-/// beginning is not. Bytes that are not printable ASCII become '?'.
+/// Truncates a key from another server or a dump file to its first third, at most 12 bytes, plus
+/// "...". At least one byte is always cut, because a whole key may be a session token. Bytes
+/// outside printable ASCII become '?'.
 ///   "sess:0f1e2d3c4b5a69788796a5b4c3d2e1f0" -> "sess:0f1e2d3..."
 [[nodiscard]] std::string ShownKey(std::string_view key);
 
-/// The answer of a Redis server, without the words of our command that it repeats. One of them
-/// could be a password.
+/// Strips the echoed command arguments, which may include a password, from a Redis error reply.
 [[nodiscard]] std::string_view ShownAnswer(std::string_view answer);
 
 }  // namespace cloakroom

@@ -6,14 +6,13 @@
 
 namespace cloakroom {
 
-/// The length of the UTF-8 character with which `text` begins. 0: it is missing or malformed.
+/// The length of the first UTF-8 character of `text`, or 0 if it is missing or malformed.
 [[nodiscard]] size_t CharacterBytes(std::string_view text);
 
-/// Whether `text` is well-formed UTF-8.
 [[nodiscard]] bool IsUtf8(std::string_view text);
 
-/// Appends `text` so that it stays one line, and cannot command a terminal. Control characters,
-/// bidirectional controls, line separators and bytes that are no UTF-8 become \xHH.
+/// Appends `text` as a single line that is safe for terminals. Control characters, bidirectional
+/// controls, line separators and invalid UTF-8 are escaped as \xHH.
 void AppendPrintable(std::string& out, std::string_view text);
 
 }  // namespace cloakroom
