@@ -12,12 +12,11 @@
 
 namespace cloakroom {
 
-/// The elements of a large collection, in a structure that its type chooses. The value of an entry
-/// of Encoding::kTable is a pointer to this object, which the entry owns. These functions are what
-/// the keyspace needs to count, copy, save and free it.
+/// The elements of a large collection, in a type-specific structure. An entry with Encoding::kTable
+/// owns a pointer to one. The keyspace uses this interface to count, copy, save and free it.
 class Collection {
  public:
-  /// About how much memory the object itself takes, which memory() leaves out.
+  /// The approximate size of the object itself, which memory() excludes.
   static constexpr size_t kObjectBytes = 40;
 
   Collection() = default;
@@ -25,7 +24,7 @@ class Collection {
   Collection(const Collection&) = delete;
   Collection& operator=(const Collection&) = delete;
 
-  /// How many elements are stored, dead or alive. O(1).
+  /// The number of stored elements, including expired ones. O(1).
   [[nodiscard]] virtual size_t size() const = 0;
   /// O(1).
   [[nodiscard]] virtual Table::Memory memory() const = 0;
@@ -33,22 +32,22 @@ class Collection {
   [[nodiscard]] virtual size_t CountBlockBytes() const = 0;
   /// O(size).
   [[nodiscard]] virtual std::unique_ptr<Collection> Copy() const = 0;
-  /// Adds an element of an image. False: the collection has it already, or cannot hold it.
+  /// Adds an element from a snapshot. Returns false if it is a duplicate or invalid for this type.
   [[nodiscard]] virtual bool Load(const Element& element) = 0;
-  /// Frees about `budget` elements of a collection that was set aside. See Table::Drain.
+  /// Frees about `budget` elements of a discarded collection. See Table::Drain.
   virtual bool Drain(size_t budget) = 0;
 
-  /// Hands out each element that the collection had at one moment, once, while the collection
-  /// continues to change. A change may hand out an element ahead of Step. See TableCapture.
+  /// Emits every element exactly once, as of the capture's start, while the collection keeps
+  /// changing. A change may emit an element before Step reaches it. See TableCapture.
   class Capture {
    public:
     virtual ~Capture() = default;
-    /// Hands out about `budget` elements, and takes their number off `budget`. True: all are done.
+    /// Emits about `budget` elements and deducts them from `budget`. Returns true when finished.
     virtual bool Step(size_t& budget) = 0;
     [[nodiscard]] virtual size_t memory_bytes() const = 0;
   };
   using TakeElement = std::function<void(const Element&)>;
-  /// Begins a capture of the elements that live at `time`. One at a time. O(1).
+  /// Starts capturing the elements that are live at `time`. One capture at a time. O(1).
   [[nodiscard]] virtual std::unique_ptr<Capture> BeginCapture(TimeMs time, TakeElement take) = 0;
   /// Whether a Capture still reads the collection. If so, it must not be drained or destroyed.
   [[nodiscard]] virtual bool captured() const = 0;
@@ -69,7 +68,7 @@ inline void GiveCollection(Entry& entry, std::unique_ptr<Collection> collection)
   std::memcpy(entry.value_data(), &given, sizeof(void*));
 }
 
-/// Takes the collection out of an entry of Encoding::kTable that is about to be erased or replaced.
+/// Takes ownership of the collection of a kTable entry that is about to be erased or replaced.
 [[nodiscard]] inline std::unique_ptr<Collection> TakeCollection(const Entry& entry) {
   return std::unique_ptr<Collection>(CollectionOf(entry));
 }

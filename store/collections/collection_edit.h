@@ -12,20 +12,20 @@
 
 namespace cloakroom {
 
-/// The entry of a collection during one change, which may create or move it. Only the keyspace
-/// begins such a change, and the type of the collection makes it.
+/// Tracks a collection's entry during one change, which may create or move it. The keyspace creates
+/// the edit, and the CollectionType performs it.
 ///
 /// A small collection grows in `scratch` and is written back once, so a command resizes its block
-/// at most once. When it outgrows the limits, it becomes a Collection, and never turns back.
+/// at most once. Beyond the limits, it is permanently converted to a Collection.
 class CollectionEdit {
  public:
   struct Context {
     const PackedLimits& limits;
     uint64_t seed;         // the hash seed of collections that become large
-    std::string& scratch;  // a buffer, whose contents are lost
-    TimeMs now;            // elements that are dead by then count as absent
+    std::string& scratch;  // a temporary buffer; overwritten
+    TimeMs now;            // elements expired by then count as absent
   };
-  /// `entry` is that of `key` in `table` and has the type `type`, or is nullptr if there is none.
+  /// `entry` is the entry for `key` in `table` and must have `type`. nullptr if the key is absent.
   CollectionEdit(const Context& context, ValueType type, Table& table, const KeyRef& key,
                  Entry* entry)
       : context_(context), type_(type), table_(table), key_(key), entry_(entry) {
@@ -40,15 +40,15 @@ class CollectionEdit {
     return entry_ != nullptr && entry_->encoding() == Encoding::kTable;
   }
 
-  /// Makes `scratch` the value. Creates the entry if it is absent.
+  /// Stores `scratch` as the value. Creates the entry if it is absent.
   void WriteBack(Encoding encoding);
-  /// Cuts the value to its first `size` bytes, after elements were removed in place.
+  /// Truncates the value to `size` bytes, after elements were removed in place.
   void Shrink(size_t size);
-  /// Makes `collection` the value in place of the small one. Creates the entry if it is absent.
+  /// Replaces the small value with `collection`. Creates the entry if it is absent.
   void BecomeLarge(std::unique_ptr<Collection> collection);
 
   void CountExpired() { ++expired_; }
-  /// How many dead elements the change has freed.
+  /// The number of expired elements that the change has freed.
   [[nodiscard]] size_t expired() const { return expired_; }
 
  private:

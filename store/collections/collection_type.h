@@ -20,79 +20,78 @@ class WriteBatch;
 struct Op;
 struct PackedLimits;
 
-/// All that the store needs to know of one type of collection, except for its commands. Code that
-/// serves keys of any type asks here: see TypeOf. Every virtual function is pure, so a type that
-/// lacks one does not compile.
+/// The interface through which type-independent code handles one type of collection: see TypeOf.
+/// All virtual functions are pure, so an incomplete type does not compile.
 ///
-/// A small collection is stored in its entry, in a form that only its type knows. A large one has
-/// Encoding::kTable, and its entry owns a Collection. Each `entry` below is of this type, and is
-/// not compressed: see Keyspace::Plain.
+/// A small collection is stored inside its entry, in a type-specific format. A large one has
+/// Encoding::kTable, and its entry owns a Collection. Every `entry` argument must be of this type
+/// and uncompressed: see Keyspace::Plain.
 class CollectionType {
  public:
-  /// The answer of TYPE.
+  /// The reply to TYPE.
   [[nodiscard]] virtual std::string_view name() const = 0;
-  /// Whether an element has a value beside its name.
+  /// Whether elements have values as well as names.
   [[nodiscard]] virtual bool has_values() const = 0;
-  /// The answer of OBJECT ENCODING. `entry` may be compressed.
+  /// The reply to OBJECT ENCODING. `entry` may be compressed.
   [[nodiscard]] virtual std::string_view EncodingName(const Entry& entry) const = 0;
-  /// nullptr: the elements are told apart by their places, as those of a list are.
+  /// nullptr if elements are identified by index, as in a list.
   [[nodiscard]] virtual const NamedType* named() const = 0;
 
-  // Reading. Elements that are dead at `now` are left out. The views of an element are valid only
-  // within `visit`, because a type may have to spell it out, as an intset does its integers.
+  // Reading. Elements expired at `now` are skipped. An element's views are valid only within
+  // `visit`, because a type may format it into a temporary buffer, as an intset does.
 
   [[nodiscard]] virtual size_t Size(const Entry& entry, TimeMs now) const = 0;
   /// Visits all elements, in their order if they have one.
   virtual void ForEach(const Entry& entry, TimeMs now, VisitElement visit) const = 0;
 
-  // Writing ops, for those who copy a collection. No elements make no op.
+  // Generating ops, to copy a collection. No op is added for an empty set of elements.
 
-  /// Adds the ops that put `elements` into the collection at `key`, which is created if absent.
-  /// A list gets them at its end.
-  ///   key_deadline  is set before the deadlines of the elements, which may end the key.
-  ///                 kNoDeadline: the key keeps the one it has
+  /// Adds ops that insert `elements` into the collection at `key`, creating it if absent. For a
+  /// list, they append.
+  ///   key_deadline  set before the elements' deadlines, which may expire the key.
+  ///                 kNoDeadline keeps the key's current deadline
   virtual void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements,
                    TimeMs key_deadline, WriteBatch& batch) const = 0;
 
-  // The ops of this type: see CollectionOpOf.
+  // Applying this type's ops: see CollectionOpOf.
 
-  /// Applies `op`. False: no element is left, and the caller erases the entry.
+  /// Applies `op`. Returns false if the collection is now empty: the caller erases the entry.
   [[nodiscard]] virtual bool Apply(const Op& op, CollectionEdit& edit) const = 0;
 
-  /// Upper bounds for a small collection as it will be when an op comes to be applied.
+  /// Upper bounds on the size of a small collection just before an op is applied.
   struct Planned {
     size_t elements;
     size_t bytes;
     bool is_unchanged;  // no earlier op of the plan has changed the size of the stored entry
   };
-  /// What an op that puts elements needs beside the bytes of its payload.
+  /// Inputs for estimating the memory that an inserting op needs, besides its payload size.
   struct Room {
-    size_t known_bytes;    // the part of the need that the collection has already
-    size_t element_bytes;  // for each element of a Collection
-    size_t widened_bytes;  // by which a collection that stays small may grow
+    size_t known_bytes;    // payload bytes that replace existing data
+    size_t element_bytes;  // overhead per element of a Collection
+    size_t widened_bytes;  // extra growth of a collection that stays small
     bool may_outgrow;      // a small collection may become a Collection
   };
   /// Bounds the memory for an op of Effect::kPut. `entry` is the stored one, or nullptr.
   [[nodiscard]] virtual Room RoomFor(const Op& op, const Entry* entry, const Planned& before,
                                      const PackedLimits& limits) const = 0;
 
-  // Loading an image.
+  // Loading a snapshot.
 
-  /// Whether `value`, which comes from outside, is a small collection that is not empty.
+  /// Whether the untrusted `value` is a valid, non-empty small collection.
   [[nodiscard]] virtual bool IsWellFormed(Encoding encoding, std::string_view value) const = 0;
-  /// An empty large collection.
+  /// Creates an empty large collection.
   [[nodiscard]] virtual std::unique_ptr<Collection> NewCollection(uint64_t hash_seed) const = 0;
 
  protected:
   ~CollectionType() = default;
 };
 
-/// A type whose elements have unique names. A live copy follows its changes by these names.
+/// A type whose elements have unique names, by which a live copy tracks changes.
 class NamedType : public CollectionType {
  public:
   [[nodiscard]] const NamedType* named() const final { return this; }
 
-  /// Visits the element `name`. False: there is none.
+  /// Visits the element `name`. Returns false if it does not exist.
   virtual bool Find(const Entry& entry, std::string_view name, TimeMs now,
                     VisitElement visit) const = 0;
   /// Visits some elements and returns the next cursor, as Table::Scan does. A small collection is
@@ -108,8 +107,8 @@ class NamedType : public CollectionType {
   /// Adds the op that removes the elements `names`. It ignores absent ones.
   virtual void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,
                       WriteBatch& batch) const = 0;
-  /// Visits the elements that `op` will change in `entry`, which may be nullptr, with as much of
-  /// each as the op has.
+  /// Visits the elements that `op` will change in `entry` (which may be nullptr). Only the parts
+  /// that the op contains are filled in.
   virtual void ReadOp(const Op& op, const Entry* entry, VisitElement visit) const = 0;
 
  protected:

@@ -10,7 +10,7 @@
 
 namespace cloakroom {
 
-/// Copies of elements, for those who need them after the visit that has shown them.
+/// Owns copies of elements, for use after the callback that received them has returned.
 class ElementBuffer {
  public:
   void Add(const Element& element) {

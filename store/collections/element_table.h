@@ -12,17 +12,15 @@
 
 namespace cloakroom {
 
-/// A large hash or set: a Table with one entry for each element. The hash seed is kept here too, so
-/// that a lookup needs nothing but the entry of the collection.
-///
-/// A field of a hash may have a deadline, which stands in its entry. A tree orders such fields by
-/// their deadlines.
+/// A large hash or set: a Table with one entry per element. It stores the hash seed, so a lookup
+/// needs only the collection's entry. Field deadlines are stored in the entries and indexed by a
+/// tree.
 class ElementTable final : public Collection {
  public:
-  /// The most memory that an element takes beside its bytes: the header and the rounding of its
-  /// block, and its place in a segment that has just split.
+  /// The maximum overhead per element: its header, size-class rounding, and its share of a freshly
+  /// split segment.
   static constexpr size_t kElementBytes = Entry::kHeaderBytes + 16 + 16;
-  /// About how much memory the tree takes for a deadline.
+  /// The approximate size of one deadline in the tree.
   static constexpr size_t kDeadlineBytes = 24;
 
   explicit ElementTable(uint64_t hash_seed);
@@ -37,22 +35,22 @@ class ElementTable final : public Collection {
     return {entry.key(), entry.value(), entry.deadline()};
   }
   [[nodiscard]] const Table& table() const { return table_; }
-  /// The entry of the element `name`, dead or alive, or nullptr.
+  /// The entry of the element `name`, even if expired, or nullptr.
   [[nodiscard]] const Entry* Find(std::string_view name) const;
 
   /// Sets the value and deadline of an element, and adds it if it is absent. O(1), and O(log size)
   /// if its deadline changes.
   void Put(const Element& element);
-  /// Removes the elements `names`, and ignores absent ones. Returns whether any is left.
+  /// Removes the elements `names`, ignoring absent ones. Returns whether any elements remain.
   [[nodiscard]] bool Remove(ElementReader names);
-  /// Sets the deadline of the element `name`, if it lives at `now`. O(log size).
+  /// Sets the deadline of the element `name`, if it is live at `now`. O(log size).
   void SetDeadline(std::string_view name, TimeMs deadline, TimeMs now);
-  /// Removes the element `name` if it is dead at `now`. Returns whether it was.
+  /// Removes the element `name` if it is expired at `now`. Returns whether it did.
   bool RemoveIfDead(std::string_view name, TimeMs now);
-  /// Removes the element whose deadline is the earliest, if it is dead at `now`. False: none is.
+  /// Removes the element with the earliest deadline if it is expired. Returns whether it did.
   bool RemoveOneDead(TimeMs now);
 
-  /// O(dead elements).
+  /// O(expired elements).
   [[nodiscard]] size_t CountLive(TimeMs now) const;
   [[nodiscard]] bool AnyLive(TimeMs now) const;
   /// The earliest deadline after `now`, or kNoDeadline.

@@ -26,14 +26,14 @@ void PutTableFields(CollectionEdit& edit, ElementReader elements) {
   }
 }
 
-// Packed hashes whose fields have deadlines, or get them
+// Compact hashes whose fields have deadlines, or get them
 
 std::vector<Element>::iterator FindField(std::vector<Element>& fields, std::string_view name) {
   return std::find_if(fields.begin(), fields.end(),
                       [name](const Element& each) { return each.name == name; });
 }
 
-/// The live fields of the packed hash. Those that it leaves out count as expired.
+/// The live fields of the compact hash. Those that it leaves out count as expired.
 std::vector<Element> LiveFields(CollectionEdit& edit) {
   std::vector<Element> fields;
   HashForEach(*edit.entry(), kBeforeAllDeadlines, [&](const Element& field) {
@@ -45,7 +45,7 @@ std::vector<Element> LiveFields(CollectionEdit& edit) {
   return fields;
 }
 
-/// Packs `fields`, which may point into the entry. Without a deadline they get the plain form.
+/// Encodes `fields`, which may point into the entry. Without a deadline they get the plain form.
 void WriteFields(CollectionEdit& edit, std::span<const Element> fields, bool wide) {
   const bool timed = std::any_of(fields.begin(), fields.end(), [](const Element& field) {
     return field.deadline != kNoDeadline;
@@ -97,7 +97,7 @@ bool DeleteTimedFields(CollectionEdit& edit, ElementReader names) {
   return !fields.empty();
 }
 
-// Packed hashes without deadlines
+// Compact hashes without deadlines
 
 /// Sets a field in place, or adds it at the end. True: the field is new. O(size).
 bool PackedPut(std::string& packed, std::string_view field, std::string_view value) {
@@ -126,7 +126,7 @@ std::unique_ptr<ElementTable> TableOfFields(std::string_view packed, uint64_t se
   return table;
 }
 
-/// Makes the commonest change of a packed hash in place: one field gets a value of the same size.
+/// Makes the commonest change of a compact hash in place: one field gets a value of the same size.
 /// False: `elements` is another change.
 bool OverwriteField(Entry& entry, ElementReader elements) {
   const std::string_view field = elements.Next();

@@ -7,16 +7,16 @@
 
 namespace cloakroom {
 
-/// Hashes. An element is a field with its value. To read a hash as a hash, see hash_value.h.
+/// The hash type. An element is a field and its value. For reading hashes, see hash_value.h.
 extern const CollectionType& kHashType;
 
-// What only a hash needs, because its fields may have deadlines.
+// Support for field deadlines, which only hashes have.
 
-/// Frees dead fields: up to `budget` of a table, all of a packed hash.
-///   precondition  a field lives
+/// Frees expired fields: up to `budget` in a table, or all in a compact hash.
+///   precondition  at least one field is live
 void HashFreeDead(CollectionEdit& edit, size_t budget);
-/// Creates a packed hash of `fields`, in the form of timed_pack.h, whatever the limits are. See
-/// Encoding::kWide for `wide`.
+/// Creates a compact hash from `fields` in the format of timed_pack.h, ignoring the size limits.
+/// For `wide`, see Encoding::kWide.
 void HashLoadTimed(CollectionEdit& edit, std::string_view fields, bool wide);
 
 }  // namespace cloakroom

@@ -15,12 +15,12 @@
 
 namespace cloakroom {
 
-/// What lists and sorted sets share: both are sequences of items. A large one is an ItemTree. A
-/// small one is stored in its entry:
+/// Lists and sorted sets are both sequences of items. A large one is an ItemTree. A small one is
+/// stored in its entry:
 ///
-///   count varint | items, as packed.h has them
+///   count varint | items in the format of packed.h
 
-/// Neighbouring items: `count` of them, from the index `first` on.
+/// `count` consecutive items, starting at index `first`.
 struct ItemRange {
   size_t first = 0;
   size_t count = 0;
@@ -33,8 +33,8 @@ class ItemCollection : public Collection {
   [[nodiscard]] static ItemCollection& Of(const Entry& entry) {
     return *static_cast<ItemCollection*>(CollectionOf(entry));
   }
-  /// About the most memory that each element of `op` takes beside its bytes: the rounding of its
-  /// leaf, its part of the nodes above, and its place in an index.
+  /// An approximate upper bound on the overhead per element of `op`: leaf rounding, its share of
+  /// the inner nodes, and its index slot.
   [[nodiscard]] static size_t RoomBeside(const Op& op) {
     return 48 + op.payload.size() / op.count / 4;
   }
@@ -45,7 +45,7 @@ class ItemCollection : public Collection {
   [[nodiscard]] Table::Memory memory() const override;
   [[nodiscard]] size_t CountBlockBytes() const final { return tree_.CountNodeBytes(); }
   bool Drain(size_t budget) final;
-  /// The elements are handed out in their order.
+  /// The capture emits the elements in order.
   [[nodiscard]] std::unique_ptr<Capture> BeginCapture(TimeMs time, TakeElement take) final;
   [[nodiscard]] bool captured() const final { return captured_; }
 
@@ -57,7 +57,7 @@ class ItemCollection : public Collection {
  private:
   class ItemCapture;
 
-  /// Visits the element that `item` stands for.
+  /// Decodes `item` and visits the resulting element.
   virtual void VisitItem(std::string_view item, VisitElement visit) const = 0;
 
   ItemTree tree_;
@@ -68,7 +68,7 @@ class ItemCollection : public Collection {
 /// the keyspace changes.
 class ItemView {
  public:
-  /// nullptr: the sequence is empty.
+  /// nullptr gives an empty view.
   explicit ItemView(const Entry* entry);
   explicit ItemView(const ItemTree& tree) : tree_(&tree) {}
   explicit ItemView(const ItemRun& small) : small_(small) {}
@@ -110,16 +110,16 @@ class ItemView {
     });
   }
 
-  /// The run of a sorted sequence in which some place is: see ItemTree::LeafBefore.
+  /// The run of a sorted sequence that contains a search boundary: see ItemTree::LeafBefore.
   [[nodiscard]] ItemRun RunBefore(double key, FunctionRef<bool(std::string_view)> is_before) const {
     return size() > 0 && tree_ != nullptr ? tree_->LeafBefore(key, is_before) : small_;
   }
-  /// How many items come before that place.
+  /// The number of items before the boundary that `key` and `is_before` define.
   template <typename IsBefore>
   [[nodiscard]] size_t CountBefore(double key, const IsBefore& is_before) const {
     return RunBefore(key, is_before).CountBefore(is_before);
   }
-  /// The packed items of a small sequence.
+  /// The encoded items of a small sequence.
   [[nodiscard]] std::string_view packed() const { return small_.packed; }
 
  private:
@@ -131,10 +131,10 @@ class ItemView {
   ItemRun small_;
 };
 
-/// A small sequence while an op changes it, in the scratch buffer of the edit.
+/// A small sequence that an op is modifying in the edit's scratch buffer.
 class SmallItems {
  public:
-  /// Begins with the items of the edit's entry, which is small or absent.
+  /// Copies the items of the edit's entry, which must be small or absent.
   explicit SmallItems(CollectionEdit& edit);
 
   [[nodiscard]] ItemView view() const { return ItemView(ItemRun{bytes_, 0, count_}); }
@@ -143,12 +143,12 @@ class SmallItems {
   /// Replaces the items of `range` with the `count` items in `packed`.
   void Splice(ItemRange range, std::string_view packed = {}, size_t count = 0);
 
-  /// Makes the items the value of the entry, unless there are none. Returns whether there are any.
+  /// Stores the items in the entry. If there are none, only returns false.
   bool WriteBack(Encoding encoding);
-  /// Gives the items to `large`, and makes that the value of the entry.
+  /// Moves the items into `large`, which becomes the entry's value.
   void BecomeLarge(std::unique_ptr<ItemCollection> large);
 
-  /// Whether `value`, which comes from outside, is a small sequence that is not empty.
+  /// Whether the untrusted `value` is a valid, non-empty small sequence.
   [[nodiscard]] static bool IsWellFormed(std::string_view value);
 
  private:
@@ -157,7 +157,7 @@ class SmallItems {
   size_t count_;
 };
 
-/// The part of the range of an op that a sequence of `size` items has.
+/// The range of `op`, clamped to a sequence of `size` items.
 [[nodiscard]] ItemRange RangeOf(const Op& op, size_t size);
 /// Applies an op that removes a range. Returns whether any item is left.
 [[nodiscard]] bool EraseRange(const Op& op, CollectionEdit& edit);

@@ -276,7 +276,7 @@ void ItemTree::Insert(size_t index, std::string_view item) {
   ++size_;
 }
 
-/// Inserts below a node that has room for another child. False: a node was split instead, and the
+/// Inserts below a node that has space for another child. False: a node was split instead, and the
 /// caller must try again.
 bool ItemTree::InsertBelow(Inner& node, size_t total, size_t index, std::string_view item,
                            bool at_an_end) {
@@ -370,7 +370,7 @@ size_t ItemTree::MoveTail(Node*& from, size_t first, Node*& to) {
   return items;
 }
 
-/// Gives the contents of a child that is not shared, from `first` on, to a new child behind it.
+/// Moves the contents of an unshared child, from `first` on, to a new child after it.
 void ItemTree::Split(Inner& parent, size_t child, size_t first) {
   Node* right = parent.children[child]->is_leaf ? NewLeaf() : NewInner();
   const size_t items = MoveTail(parent.children[child], first, right);

@@ -11,13 +11,13 @@
 
 namespace cloakroom {
 
-/// Neighbouring items of a sequence, as packed.h has them.
+/// Consecutive items of a sequence, in the format of packed.h.
 struct ItemRun {
   std::string_view packed;
-  size_t first = 0;  // the index of the first of them in the sequence
+  size_t first = 0;  // index of the first item within the sequence
   size_t count = 0;
 
-  /// The index in the sequence of the first of them that is not before some place, or of their end.
+  /// The sequence index of the first item for which `is_before` is false, or of the run's end.
   template <typename IsBefore>
   [[nodiscard]] size_t CountBefore(const IsBefore& is_before) const {
     size_t index = first;
@@ -27,32 +27,30 @@ struct ItemRun {
   }
 };
 
-/// A long sequence of strings, its items: a B+ tree in which each node knows how many items are
-/// below each of its children. So an index is found in O(log size), and either end in a step for
-/// each level.
+/// A long sequence of strings (items), stored as a B+ tree whose inner nodes count the items below
+/// each child. Access by index is O(log size), and access to either end takes one step per level.
 ///
 ///   inner node   counts    |  2478  |  2419  |  96  |      up to 42 children
-///                keys      |  0.5   |  17    |  90  |      in a sorted tree: of each first item
+///                keys      |  0.5   |  17    |  90  |      first key of each child, if sorted
 ///                children      |        |        |
 ///   leaf                   | header | gap | size item | size item |      up to 1 KiB, or one item
 ///
-/// A leaf takes the smallest block that holds it. Its gap lets first items come and go without
-/// moving the others; any other change closes it. A node at an end of the sequence is not split in
-/// half but gets a new neighbour, so a queue consists of full nodes. A snapshot shares all nodes
-/// with its tree, and whoever changes a shared node copies it first.
+/// A leaf uses the smallest block that fits. Its gap allows adding and removing at the front
+/// without moving items; any other change closes the gap. A full node at either end of the sequence
+/// gets a new sibling instead of splitting in half, so a queue consists of full nodes. Snapshots
+/// share nodes with the tree, copy-on-write.
 ///
 /// Views of items are valid until the tree changes.
 class ItemTree {
  public:
-  /// Names a leaf of a sorted tree, wherever its block moves.
+  /// Identifies a leaf of a sorted tree, even when the leaf is reallocated.
   using LeafId = uint32_t;
 
-  /// What a sorted tree asks of its owner, and tells it. The owner inserts in the order of the
-  /// keys.
+  /// Callbacks from a sorted tree to its owner. The owner must insert items in key order.
   class Order {
    public:
     [[nodiscard]] virtual double KeyOf(std::string_view item) const = 0;
-    /// An item has come into a leaf, or has left it. A move between leaves calls both.
+    /// Called when an item enters or leaves a leaf. A move between leaves calls both.
     virtual void Added(std::string_view item, LeafId leaf) = 0;
     virtual void Removed(std::string_view item, LeafId leaf) = 0;
 
@@ -69,13 +67,13 @@ class ItemTree {
   [[nodiscard]] size_t size() const { return size_; }
   /// The leaf that has the item at `index`, which must exist.
   [[nodiscard]] ItemRun LeafAt(size_t index) const;
-  /// The last leaf whose first item comes before some place, or else the first leaf. Items with a
-  /// lesser key than `key` come before it, and those with a greater one do not. `is_before` decides
-  /// about the others, and so about all if `key` is NaN.
+  /// Returns the last leaf whose first item is before a search boundary, or else the first leaf. An
+  /// item is before the boundary if its key is less than `key`. `is_before` breaks ties, and
+  /// decides for all items if `key` is NaN.
   ///   precondition  the tree is sorted, and not empty
   [[nodiscard]] ItemRun LeafBefore(double key,
                                    FunctionRef<bool(std::string_view item)> is_before) const;
-  /// The packed items of a leaf of a sorted tree.
+  /// The encoded items of a leaf of a sorted tree.
   [[nodiscard]] std::string_view ItemsOf(LeafId leaf) const;
 
   /// Inserts `item` before the one at `index`, or at the end. `item` must not point into the tree.
@@ -84,16 +82,16 @@ class ItemTree {
   /// sorted tree O(log size + count).
   void Erase(size_t index, size_t count);
 
-  /// An unsorted tree with the same items, which later changes of this one do not touch. O(1).
+  /// Returns an unsorted copy-on-write copy, which later changes to this tree do not affect. O(1).
   [[nodiscard]] std::unique_ptr<ItemTree> Snapshot();
-  /// The most memory that this tree has ceased to share with its last snapshot.
+  /// An upper bound on the memory that this tree no longer shares with its last snapshot.
   [[nodiscard]] size_t unshared_bytes() const { return unshared_bytes_; }
 
   /// The memory of all nodes.
   [[nodiscard]] size_t node_bytes() const { return node_bytes_; }
   /// Computes node_bytes() from all nodes, for tests.
   [[nodiscard]] size_t CountNodeBytes() const;
-  /// The memory that a sorted tree takes to find its leaves by their ids.
+  /// The memory of a sorted tree's map from ids to leaves.
   [[nodiscard]] size_t id_bytes() const {
     return leaves_.capacity() * sizeof(void*) + free_ids_.capacity() * sizeof(LeafId);
   }
@@ -128,8 +126,8 @@ class ItemTree {
   size_t node_bytes_ = 0;
   size_t unshared_bytes_ = 0;
   Node* root_;                    // an inner node
-  std::vector<Leaf*> leaves_;     // by their ids, in a sorted tree
-  std::vector<LeafId> free_ids_;  // places in leaves_
+  std::vector<Leaf*> leaves_;     // by id, in a sorted tree
+  std::vector<LeafId> free_ids_;  // unused indexes of leaves_
 };
 
 }  // namespace cloakroom

@@ -4,8 +4,8 @@
 
 namespace cloakroom {
 
-/// Lists. Each item is an element as it is, so an ItemView reads them. The bytes of an Element are
-/// its name, which need not be unique.
+/// The list type. Items are the raw elements, so an ItemView reads them directly. An Element holds
+/// the bytes in its `name`, which need not be unique.
 extern constinit const CollectionType& kListType;
 
 }  // namespace cloakroom

@@ -30,7 +30,7 @@ uint32_t MemberIndex::After(uint32_t cursor) const {
   return cursor | bit;
 }
 
-/// Gives a bucket room for `slots`, and hardly more.
+/// Reserves capacity for `slots` in a bucket, with little slack.
 void MemberIndex::Reserve(Bucket& bucket, size_t slots) {
   Bucket fitted;
   fitted.reserve((slots + kSlotStep - 1) / kSlotStep * kSlotStep);

@@ -11,11 +11,11 @@
 
 namespace cloakroom {
 
-/// Tells by the hash of a member in which leaf of a sorted set's tree it is. It holds neither
-/// members nor scores, and so takes about 11 bytes for each.
+/// Maps a member's hash to its leaf in a sorted set's tree. It stores neither members nor scores,
+/// and uses about 11 bytes per member.
 ///
-/// It grows and shrinks by one bucket at a time (linear hashing): bucket b of n has the hashes
-/// whose low bits are b. Those that have been split go by one bit more than the others.
+/// It grows and shrinks one bucket at a time (linear hashing). Bucket b holds the hashes whose low
+/// bits equal b. Buckets that have been split use one more bit than the others.
 class MemberIndex {
  public:
   struct Slot {
@@ -24,12 +24,12 @@ class MemberIndex {
     friend bool operator==(const Slot&, const Slot&) = default;
   };
 
-  /// The slots among which those of `hash` are. Valid until the index changes.
+  /// The bucket for `hash`, which also holds other hashes. Valid until the index changes.
   [[nodiscard]] std::span<const Slot> BucketOf(uint32_t hash) const {
     return buckets_[hash & MaskOf(hash)];
   }
-  /// The cursor of the bucket after BucketOf(cursor); 0 after the last. A scan from 0 to 0 meets
-  /// each slot that stays, however the index grows or shrinks meanwhile.
+  /// The cursor after `cursor`, or 0 after the last bucket. A full scan visits every slot that is
+  /// present throughout, even if the index is resized.
   [[nodiscard]] uint32_t After(uint32_t cursor) const;
 
   /// Prefetch in two steps, for a later change: first the head of a bucket, then its slots.
@@ -59,7 +59,7 @@ class MemberIndex {
   std::deque<Bucket> buckets_ = std::deque<Bucket>(1);
   size_t bucket_count_ = 1;  // a deque computes its size slowly
   size_t size_ = 0;
-  size_t capacity_ = 0;  // of all buckets
+  size_t capacity_ = 0;  // summed over all buckets
 };
 
 }  // namespace cloakroom

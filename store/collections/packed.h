@@ -8,30 +8,30 @@
 
 namespace cloakroom {
 
-/// A small collection as one run of bytes. Its items follow one another as they were inserted:
+/// The compact encoding of a small collection: contiguous items in insertion order, each
 ///
 ///   varint size | bytes
 ///
-/// A packed set has one item a member. A packed hash has two a field: the name, then the value. A
-/// lookup steps over the items one by one, which mostly are a few cache lines. IsWellFormedPacked
-/// checks bytes from outside once. All other functions trust them.
+/// A set has one item per member, and a hash two per field (name, then value). Lookups scan
+/// linearly, usually over a few cache lines. IsWellFormedPacked validates untrusted input. All
+/// other functions assume valid input.
 struct PackedItem {
   std::string_view bytes;
-  const char* start = nullptr;  // where the item's size stands; the item ends where `bytes` ends
+  const char* start = nullptr;  // the item's size prefix; the item ends where `bytes` ends
 };
 
-/// The most bytes of a packed set or list, and of a packed hash or sorted set that has an element
-/// longer than its limit. Redis would make a table of such a hash at once. Here it may stay packed,
-/// because a table costs more than a kilobyte, and small hashes often have one long value.
+/// The maximum size of a compact set or list, or of a compact hash or sorted set with an oversized
+/// element. Redis would convert such a hash to a table. Here it stays compact, because a table
+/// costs over a kilobyte and small hashes often have one long value.
 inline constexpr size_t kPackedBytesMax = 8 << 10;
 
-/// The most elements of a packed set or list.
+/// The maximum number of elements in a compact set or list.
 inline constexpr size_t kPackedMembersMax = 128;
 
-/// The most elements of one op that are looked up in a packed collection to bound its memory.
+/// The largest op whose elements are looked up in a compact collection to estimate its memory.
 inline constexpr size_t kPackedLookupsMax = 64;
 
-/// Steps through the items: for (PackedItem item; walk.Next(item);) ...
+/// Iterates over the items: for (PackedItem item; walk.Next(item);) ...
 class PackedWalk {
  public:
   explicit PackedWalk(std::string_view packed)
@@ -55,7 +55,7 @@ class PackedWalk {
   const char* end_;
 };
 
-/// Where the item at `index` begins, or the end of `packed` if it has no more items. O(index).
+/// The byte offset of item `index`, or the size of `packed` if there is no such item. O(index).
 [[nodiscard]] inline size_t PackedOffset(std::string_view packed, size_t index) {
   PackedWalk walk(packed);
   PackedItem item{packed.substr(0, 0)};
@@ -63,20 +63,19 @@ class PackedWalk {
   return static_cast<size_t>(item.bytes.data() + item.bytes.size() - packed.data());
 }
 
-/// How many items `packed` has. O(items).
+/// The number of items. O(items).
 [[nodiscard]] size_t PackedCount(std::string_view packed);
 
-/// Whether `packed`, which comes from outside, consists of items whose number is a multiple of
-/// `stride` and not 0. O(items).
+/// Whether the untrusted `packed` is valid and has a nonzero multiple of `stride` items. O(items).
 [[nodiscard]] bool IsWellFormedPacked(std::string_view packed, size_t stride);
 
-/// Finds the first item equal to `wanted` among every `stride`-th. A stride of 2 searches the field
-/// names of a hash. `next`, if not nullptr, gets the item after it. False: there is none. O(items).
+/// Searches every `stride`-th item for `wanted`; a stride of 2 searches a hash's field names. If
+/// given, `next` receives the item after the match. Returns false if not found. O(items).
 [[nodiscard]] bool PackedFind(std::string_view packed, std::string_view wanted, size_t stride,
                               PackedItem& found, PackedItem* next = nullptr);
 
-/// Removes in place the item that PackedFind finds in the `size` bytes at `packed`, and with a
-/// stride of 2 the item after it. Returns how many bytes are left. O(items).
+/// Removes the item that PackedFind would find, and with a stride of 2 also the next one, in place
+/// from the `size` bytes at `packed`. Returns the new size. O(items).
 [[nodiscard]] size_t PackedRemove(char* packed, size_t size, std::string_view wanted,
                                   size_t stride);
 

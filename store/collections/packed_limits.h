@@ -4,7 +4,7 @@
 
 namespace cloakroom {
 
-/// When a collection leaves its packed form. The limits of a node are not part of the state.
+/// The size limits of the compact encodings. They are local to each node and not replicated.
 struct PackedLimits {
   uint32_t hash_entries_max = 512;
   uint32_t hash_value_bytes_max = 64;

@@ -12,13 +12,13 @@
 
 namespace cloakroom {
 
-/// A member of a sorted set with its score, which is never NaN. As an item it is the score, then
-/// the member. The three high bits of the first byte tell how many more bytes the score has:
+/// A sorted set member and its score, which is never NaN. It is encoded as the score followed by
+/// the member. The top three bits of the first byte give the number of additional score bytes:
 ///
 ///   0 to 6  an integer, zigzag coded: the low five bits of that byte, then the others
 ///   7       eight bytes follow, a double
 ///
-/// So a rank takes one to three bytes, and a time in seconds five.
+/// A ranking position thus takes one to three bytes, and a timestamp in seconds five.
 struct Scored {
   std::string_view member;
   double score = 0;
@@ -28,7 +28,7 @@ struct Scored {
     return a.score != b.score ? a.score < b.score : a.member < b.member;
   }
 
-  /// How many bytes of `item`, which is not empty, are its score.
+  /// The size of the score in `item`, which must not be empty.
   [[nodiscard]] static size_t ScoreBytes(std::string_view item) {
     const size_t form = static_cast<uint8_t>(item[0]) >> 5;
     return 1 + (form == kDoubleForm ? sizeof(double) : form);
@@ -66,7 +66,7 @@ struct Scored {
     out += member;
   }
 
-  // In an Element and in an op, the score is a value of eight bytes: the double, little-endian.
+  // Elements and ops store the score as an 8-byte little-endian double.
 
   /// The view points to `score`.
   [[nodiscard]] static std::string_view ValueOf(const double& score) {
@@ -75,7 +75,7 @@ struct Scored {
   [[nodiscard]] static double ScoreOfValue(std::string_view value) {
     return std::bit_cast<double>(LoadInt<uint64_t>(value.data()));
   }
-  /// The views point to this object, and to what it views.
+  /// The result points into this object and into the bytes of `member`.
   [[nodiscard]] Element AsElement() const { return {member, ValueOf(score)}; }
 
  private:

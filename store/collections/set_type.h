@@ -4,7 +4,7 @@
 
 namespace cloakroom {
 
-/// Sets. An element is a member, and has no value. To read a set as a set, see set_value.h.
+/// The set type. An element is a member, without a value. For reading sets, see set_value.h.
 extern const CollectionType& kSetType;
 
 }  // namespace cloakroom

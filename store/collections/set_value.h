@@ -9,16 +9,15 @@
 
 namespace cloakroom {
 
-/// Functions that read the set in an entry of type kSet. It has one of three forms:
-///   kIntset  only integers, sorted, at most set-max-intset-entries
-///   kPlain   a few small members, packed
+/// Readers for entries of type kSet, which have one of three encodings:
+///   kIntset  sorted integers, at most set-max-intset-entries
+///   kPlain   a few small members, in the compact encoding
 ///   kTable   an ElementTable of members with empty values
-/// Views of members are valid until the next Apply, but those of an intset only within `visit`.
+/// Views of members are valid until the next Apply, or for an intset only within `visit`.
 [[nodiscard]] size_t SetSize(const Entry& entry);
 [[nodiscard]] bool SetContains(const Entry& entry, std::string_view member);
 void SetForEach(const Entry& entry, FunctionRef<void(std::string_view member)> visit);
-/// Visits all members of an intset or packed set and returns 0, whatever the cursor. For a table,
-/// see Table::Scan.
+/// Like Table::Scan. For a small set, ignores the cursor, visits all members and returns 0.
 uint64_t SetScan(const Entry& entry, uint64_t cursor,
                  FunctionRef<void(std::string_view member)> visit);
 /// Calls `visit` once with a random member. No stored set is empty.

@@ -4,8 +4,8 @@
 
 namespace cloakroom {
 
-/// Sorted sets. The value of an Element is its score: see Scored. A small set has Encoding::kPlain,
-/// or kWide if it has or had a longer member than PackedLimits allows.
+/// The sorted set type. An Element's value is its score: see Scored. A small set has
+/// Encoding::kPlain, or kWide if it has or had a member longer than PackedLimits allows.
 extern constinit const CollectionType& kSortedSetType;
 
 }  // namespace cloakroom

@@ -13,8 +13,7 @@
 
 namespace cloakroom {
 
-/// A large sorted set: a tree of its Scored items in their order, and an index that leads from a
-/// member to its leaf.
+/// A large sorted set: an ordered tree of Scored items, and an index from members to leaves.
 class LargeSortedSet final : private ItemTree::Order, public ItemCollection {
  public:
   explicit LargeSortedSet(uint64_t hash_seed) : ItemCollection(this), seed_(hash_seed) {}
@@ -27,8 +26,8 @@ class LargeSortedSet final : private ItemTree::Order, public ItemCollection {
   [[nodiscard]] std::optional<double> ScoreOf(std::string_view member) const;
   /// Visits some members and returns the next cursor, as Table::Scan does.
   uint64_t Scan(uint64_t cursor, FunctionRef<void(const Scored&)> visit) const;
-  /// Adds a member, or gives it another score. O(log size).
-  ///   scratch  a buffer, whose contents are lost
+  /// Adds a member or updates its score. O(log size).
+  ///   scratch  a temporary buffer; overwritten
   void Put(const Scored& scored, std::string& scratch);
   /// Ignores an absent member. O(log size).
   void Remove(std::string_view member);
@@ -50,13 +49,13 @@ class LargeSortedSet final : private ItemTree::Order, public ItemCollection {
   MemberIndex index_;
 };
 
-// Reading a sorted set of either form. An ItemView reads it by rank, and its items are Scored.
+// Readers for small and large sorted sets. To read by rank, use an ItemView and Scored::Of.
 
-/// The score of `member` among packed items. No value: it is not among them. O(items).
+/// The score of `member` among the encoded items, or nullopt if it is absent. O(items).
 [[nodiscard]] std::optional<double> FindScore(std::string_view packed, std::string_view member);
 /// The score of `member` in the sorted set `entry`, which may be nullptr.
 [[nodiscard]] std::optional<double> SortedScore(const Entry* entry, std::string_view member);
-/// How many members come before `scored`. If the set has it, that is its rank. O(log size).
+/// The number of members before `scored`, which is its rank if it is in the set. O(log size).
 [[nodiscard]] size_t SortedRank(const ItemView& set, const Scored& scored);
 /// Visits some members and returns the next cursor. A small set is visited whole, in its order.
 uint64_t SortedScan(const Entry& entry, uint64_t cursor, FunctionRef<void(const Scored&)> visit);

@@ -8,8 +8,7 @@
 
 namespace cloakroom {
 
-/// A small hash of which a field has a deadline, as one run of bytes. Its fields follow one another
-/// as they were inserted:
+/// Iterates over a compact hash with field deadlines. Fields are contiguous, in insertion order:
 ///
 ///   varint size | name | varint size | value | varint deadline, 0: none
 ///

@@ -10,21 +10,20 @@
 
 namespace cloakroom {
 
-/// The type of collection that has the number `type`, which may come from outside. nullptr: there
-/// is none, as for a string.
+/// The CollectionType for `type`, which may be untrusted. nullptr if it is not a collection.
 [[nodiscard]] const CollectionType* FindCollectionType(ValueType type);
-/// Precondition: `type` is that of a collection. Every key that is no string is one.
+/// Precondition: `type` is a collection type, as it is for every key other than a string.
 [[nodiscard]] const CollectionType& TypeOf(ValueType type);
 
-/// The answer of TYPE for a key of `type`.
+/// The reply to TYPE for a key of `type`.
 [[nodiscard]] std::string_view TypeName(ValueType type);
 
-/// Whether `type` is that of a list or a sorted set: see item_sequence.h.
+/// Whether `type` is a list or a sorted set: see item_sequence.h.
 [[nodiscard]] inline bool IsSequence(ValueType type) {
   return type == ValueType::kList || type == ValueType::kSortedSet;
 }
 
-/// What an op does to which type of collection.
+/// The collection type that an op applies to, and its effect.
 struct CollectionOp {
   enum class Effect : uint8_t {
     kPut,             // creates an absent key, and may need memory
@@ -34,7 +33,7 @@ struct CollectionOp {
   ValueType type;
   Effect effect;
 };
-/// No value: `kind` is not the op of one type of collection.
+/// Returns nullopt if `kind` is not specific to one collection type.
 [[nodiscard]] std::optional<CollectionOp> CollectionOpOf(OpKind kind);
 
 }  // namespace cloakroom

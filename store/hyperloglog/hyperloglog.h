@@ -18,7 +18,7 @@ class HyperLogLog {
   static constexpr size_t kDenseBytes = kHeaderBytes + kRegisters * 6 / 8;
   using Registers = std::array<uint8_t, kRegisters>;
 
-  /// An empty, sparse value.
+  /// Creates an empty, sparse value.
   HyperLogLog();
   /// Checks the header and the size of `bytes`. The errors are Redis's, as kVerbatim.
   [[nodiscard]] static Result<HyperLogLog> Parse(std::string_view bytes);
@@ -30,18 +30,18 @@ class HyperLogLog {
   /// The runs of a sparse value, as PFDEBUG DECODE shows them.
   [[nodiscard]] std::string DescribeRuns() const;
 
-  /// Returns whether a register has changed. A sparse value becomes dense instead of growing beyond
-  /// `sparse_bytes_max`.
+  /// Adds `element` and returns whether a register changed. A sparse value becomes dense instead of
+  /// growing beyond `sparse_bytes_max`.
   bool Add(std::string_view element, size_t sparse_bytes_max);
-  /// Raises each register to that of `from`, and invalidates the cached count.
+  /// Takes the register-wise maximum with `from`, and invalidates the cached count.
   void Merge(const Registers& from, size_t sparse_bytes_max);
-  /// Raises each register of `to` to that of this value.
+  /// Stores the register-wise maximum of this value and `to` in `to`.
   void MergeInto(Registers& to) const;
   void MakeDense();
 
   /// The estimated number of distinct elements. Saturates at INT64_MAX.
   [[nodiscard]] static int64_t Estimate(const Registers& registers);
-  /// The cached count, which is computed first if it is stale.
+  /// Returns the cached count, recomputing it if it is stale.
   int64_t Count();
   [[nodiscard]] bool has_cached_count() const;
   void InvalidateCount();

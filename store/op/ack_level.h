@@ -4,17 +4,17 @@
 
 namespace cloakroom {
 
-/// How far a record must have come before the reply that depends on it may leave.
+/// The durability that a log record must reach before a reply that depends on it is sent.
 enum class AckLevel : uint8_t {
   kMemory,    // applied on this node
-  kOs,        // handed to the kernel, and so survives the end of the process
-  kDisk,      // synced, and so survives a power cut
-  kReplicas,  // on all copies in step, in a cluster
-  kSafe,      // on all copies in step, and synced here if there is a log on disk
-  kReaders,   // visible at all replicas with a read lease. kReplicas and kSafe include this
+  kOs,        // written to the kernel; survives a process crash
+  kDisk,      // synced; survives a power loss
+  kReplicas,  // on all in-sync replicas, in a cluster
+  kSafe,      // on all in-sync replicas, and synced locally if the log is on disk
+  kReaders,   // visible on all replicas with a read lease; implied by kReplicas and kSafe
 };
 
-/// What waits for a sync. A sync for background work delays no write.
+/// The purpose of a sync. A sync for background work never delays a write.
 enum class SyncFor : uint8_t { kReply, kBackground };
 
 }  // namespace cloakroom

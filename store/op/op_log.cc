@@ -57,7 +57,7 @@ bool ReadChunk(Chunk& chunk, uint64_t sequence,
 }  // namespace
 
 struct OpLog::Impl {
-  /// The chunk that has room for a record of `size`, or nullptr if the record is too large to keep.
+  /// The chunk with space for a record of `size`, or nullptr if the record is too large to keep.
   Chunk* ChunkFor(size_t size, uint64_t sequence);
   void DropOldest();
   void Shrink(uint64_t capacity_max);

@@ -15,8 +15,7 @@
 
 namespace cloakroom {
 
-// Parts of the payloads of session ops. The functions that read mark the reader as failed if a part
-// is malformed.
+// Encoding helpers for session ops. On malformed input, they mark the ByteReader as failed.
 
 inline void AppendTimes(std::string& out, std::initializer_list<TimeMs> times) {
   for (const TimeMs time : times) {
@@ -49,7 +48,7 @@ void ReadFixed(ByteReader& bytes, Fixed& out) {
   if (bytes.ok()) out = Fixed::FromBytes(read);
 }
 
-/// A user or namespace has the position of its slot. So a slot that moves takes its marks along.
+/// Positions a user or namespace name in its slot, so that its marks migrate with that slot.
 [[nodiscard]] inline KeyRef NameRef(std::string_view name) {
   return {name, Position{SlotOf(name), 0}};
 }

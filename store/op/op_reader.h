@@ -9,7 +9,7 @@
 
 namespace cloakroom {
 
-/// One op, decoded. Parts that its kind does not have are zero or empty. Views point to the record.
+/// A decoded op. Members that its kind does not use are zero or empty. Views point into the record.
 struct Op {
   OpKind kind{};
   uint32_t db = 0;
@@ -19,15 +19,14 @@ struct Op {
   std::string_view key2;
   TimeMs deadline = 0;       // kPutString, kPutText, kSetDeadline
   uint64_t offset = 0;       // kAppendString, kWriteString; the index in a list or sorted set
-  uint64_t removed = 0;      // how many elements are removed from there on
+  uint64_t removed = 0;      // the number of elements removed at `offset`
   std::string_view payload;  // a value, elements (see ElementReader) or a session op's payload
 
-  /// Whether this is an op of a session.
   [[nodiscard]] bool ForSessions() const { return kind >= OpKind::kSessionFirst; }
 };
 
-/// Walks the ops of a record. The bytes may come from a disk or a peer, so all of them are checked.
-/// No read leaves the bytes, and a malformed op ends the walk as failed.
+/// Iterates over the ops of a record. The input may come from a disk or a peer, so it is fully
+/// validated and bounds-checked. A malformed op ends the iteration with an error.
 ///
 ///   OpReader reader(ops);
 ///   for (Op op; reader.Next(op);) ...
@@ -36,11 +35,11 @@ class OpReader {
  public:
   explicit OpReader(std::string_view ops) : bytes_(ops) {}
 
-  /// Reads the next op and checks all its parts. False: the ops have ended, or are malformed.
+  /// Reads and validates the next op. Returns false at the end or on malformed input.
   [[nodiscard]] bool Next(Op& op);
-  /// Whether everything that was read so far was well-formed.
+  /// Whether all ops read so far were well-formed.
   [[nodiscard]] bool ok() const { return bytes_.ok(); }
-  /// How many bytes are not read yet.
+  /// The number of unread bytes.
   [[nodiscard]] size_t left() const { return bytes_.left(); }
 
  private:
@@ -53,10 +52,10 @@ class OpReader {
 /// Whether `value` is a score of a sorted set: the eight bytes of a double that is not NaN.
 [[nodiscard]] bool IsScore(std::string_view value);
 
-/// The elements of an op of a collection, in the order that op.h gives: field, value, field, ...
+/// Iterates over the elements of a collection op, in the order given in op.h.
 class ElementReader {
  public:
-  /// `payload` is that of an Op that an OpReader has checked.
+  /// `payload` must come from an Op that OpReader has validated.
   explicit ElementReader(std::string_view payload) : bytes_(payload) {}
   [[nodiscard]] bool more() const { return bytes_.left() > 0; }
   [[nodiscard]] std::string_view Next() { return bytes_.Sized(); }

@@ -10,9 +10,8 @@
 
 namespace cloakroom {
 
-// What is remembered of ended sessions, and the ops that move and erase it. No op makes such a
-// record: it follows from the end of the session. Builds without kSessionStores know none of
-// it.
+// The history of ended sessions, and the ops that migrate and erase it. Ending a session creates
+// its history record implicitly, without an op. Requires Feature::kSessionStores.
 
 inline constexpr auto kOpSessionEnded = static_cast<OpKind>(76);
 inline constexpr auto kOpSessionForget = static_cast<OpKind>(77);
@@ -30,34 +29,33 @@ enum class EndCause : uint8_t {
 /// The name that clients see.
 [[nodiscard]] std::string_view EndCauseName(EndCause cause);
 
-/// The record of an ended session. As an op it adds a record that another shard had.
+/// The history record of an ended session. As an op, it imports a record from another shard.
 ///   key 18 B | ns sized | user sized | handle 12 B | cause | by sized | created | seen | ended |
 ///   until | serial | tokens sized | meta sized
 struct EndedSession {
-  SessionKey key;  // of its last token. The record belongs to that slot
+  SessionKey key;  // of its last token; determines the record's slot
   std::string_view ns;
   std::string_view user;
   SessionHandle handle;
   EndCause cause = EndCause::kLogout;
-  std::string_view by;  // kRevoked: the account
+  std::string_view by;  // for kRevoked, the account that revoked it
   TimeMs created = 0;
   TimeMs seen = 0;
   TimeMs ended = 0;
-  TimeMs until = 0;         // when the record is forgotten
-  uint64_t serial = 0;      // orders the ends within one millisecond
-  std::string_view tokens;  // the keys of earlier tokens that lead to the record
-  std::string_view meta;    // names and values in turn, each sized
+  TimeMs until = 0;         // when the record expires
+  uint64_t serial = 0;      // orders sessions that end in the same millisecond
+  std::string_view tokens;  // keys of earlier tokens that also resolve to this record
+  std::string_view meta;    // alternating names and values, each sized
 
-  /// Newer records are greater. They are also forgotten later, so it makes no difference to the
-  /// newest few of a user in which order records come and go.
+  /// Newer records compare greater. They also expire later, so a user's newest records do not
+  /// depend on the order in which records are added and removed.
   [[nodiscard]] auto order() const { return std::tuple(until, ended, serial, handle.bytes); }
-  /// Whether `token` leads to the record.
+  /// Whether `token` resolves to this record.
   [[nodiscard]] bool Has(const SessionKey& token) const;
 };
 
-/// Erases the records of a user, including those of ended sessions that are not freed yet. The op's
-/// key is the user.
-///   ns sized | handle 12 B, if only that record is meant
+/// Erases a user's history, including ended sessions not yet freed. The op's key is the user.
+///   ns sized | handle 12 B, to erase only that record
 struct SessionForgetOp {
   std::string_view ns;
   std::string_view user;
@@ -65,14 +63,14 @@ struct SessionForgetOp {
 };
 
 [[nodiscard]] std::string EncodeEnded(const EndedSession& record);
-/// Reads what EncodeEnded has made. False: `from` is malformed. Views point into `from`.
+/// The inverse of EncodeEnded. Returns false if `from` is malformed. Views point into `from`.
 [[nodiscard]] bool DecodeEnded(std::string_view from, EndedSession& out);
-/// As DecodeEnded, for bytes that are known to be well-formed.
+/// Like DecodeEnded, for input that is known to be well-formed.
 [[nodiscard]] EndedSession ViewEnded(std::string_view from);
 
 void Add(WriteBatch& batch, const EndedSession& op);
 void Add(WriteBatch& batch, const SessionForgetOp& op);
-/// As those of session_op.h.
+/// See Decode in session_op.h.
 [[nodiscard]] bool Decode(const Op& op, EndedSession& out);
 [[nodiscard]] bool Decode(const Op& op, SessionForgetOp& out);
 

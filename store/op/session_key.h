@@ -15,8 +15,8 @@
 
 namespace cloakroom {
 
-/// Stands for a token everywhere except with its holder: the token's slot (u16) and the first 128
-/// bits of its SHA-256. The token cannot be computed from it.
+/// Identifies a token inside the server: its slot (u16) and the first 128 bits of its SHA-256. The
+/// token cannot be recovered from the key.
 struct SessionKey {
   static constexpr size_t kBytes = 18;
 
@@ -40,7 +40,7 @@ struct SessionKey {
   friend bool operator<(const SessionKey& a, const SessionKey& b) { return a.bytes < b.bytes; }
 };
 
-/// The public name of a session: 96 bits. It stays the same through every rotation.
+/// The 96-bit public name of a session. Token rotation does not change it.
 struct SessionHandle {
   static constexpr size_t kBytes = 12;
 
@@ -59,18 +59,18 @@ struct SessionHandle {
   }
 };
 
-/// The handle of a session whose token this server has made. The 128 bits of the first key's hash
-/// are the secret key of a pseudorandom function. So neither the key nor the token can be computed
-/// from the handle. A session need not store its handle until it is rotated. Takes about 25 ns.
+/// The handle of a session with a server-issued token: a pseudorandom function keyed with the 128
+/// hash bits of the session's first key. It reveals neither the key nor the token, and need not be
+/// stored until the session is rotated. Takes about 25 ns.
 [[nodiscard]] SessionHandle DerivedHandle(const SessionKey& key);
 
-/// A handle as 16 base64url characters, in a string or at `out`, which has room for them.
+/// The text form of a handle is 16 base64url characters. `out` must have space for them.
 inline constexpr size_t kHandleChars = 16;
 [[nodiscard]] std::string HandleText(const SessionHandle& handle);
 void PutHandleText(char* out, const SessionHandle& handle);
 
-/// The successor of a rotated token is computed from that token and this nonce. The nonce is the
-/// successor's slot (u16), then random bits. If a client has chosen the successor, it is
+/// The successor of a rotated token is derived from that token and this nonce: the successor's slot
+/// (u16), then random bits. If the client chose the successor, the layout is instead
 ///
 ///   slot u16, with kChosen and perhaps kLeaves | ends_ms u32 | 10 bytes of the successor's hash
 struct SessionNonce {
@@ -87,9 +87,9 @@ struct SessionNonce {
   }
   [[nodiscard]] std::string_view view() const { return {bytes.data(), kBytes}; }
 
-  /// The nonce of a token whose successor is `id`.
-  ///   ends_ms  for how long after the rotation a DESTROY of the token ends the session
-  ///   leaves   the session waits, because `id` belongs to another shard
+  /// The nonce for a rotation to the client-chosen successor `id`.
+  ///   ends_ms  how long after the rotation a DESTROY of the old token still ends the session
+  ///   leaves   `id` belongs to another shard, so the session is waiting to move there
   [[nodiscard]] static SessionNonce Chosen(const SessionKey& id, TimeMs ends_ms,
                                            bool leaves = false) {
     SessionNonce nonce;
@@ -101,7 +101,7 @@ struct SessionNonce {
   }
   /// The slot of the successor.
   [[nodiscard]] uint16_t slot() const { return head() % kSlotCount; }
-  /// Whether no successor can be computed from the nonce.
+  /// Whether the client chose the successor, which then cannot be derived from the nonce.
   [[nodiscard]] bool chosen() const { return (head() & kChosen) != 0; }
   [[nodiscard]] bool leaves() const { return (head() & kLeaves) != 0; }
   /// Whether `id` was chosen as the successor.

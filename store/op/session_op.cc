@@ -16,7 +16,7 @@ constexpr uint8_t kHasMeta = 2;
 constexpr uint8_t kHasFields = 4;
 constexpr uint8_t kOrdersFields = 8;  // builds before 9 ignore it
 
-/// The most bytes that a count and the words take.
+/// The maximum encoded size of a count and the strings.
 size_t RoomOf(WordSpan words) {
   size_t bytes = kVarintBytesMax * (1 + words.size());
   for (const std::string_view word : words) bytes += word.size();
@@ -27,7 +27,7 @@ size_t RoomOf(WordSpan words) {
 /// stack, because appending each part to a string costs several times its bytes.
 class Payload {
  public:
-  /// `room` is the most bytes that will be put.
+  /// `room` is an upper bound on the payload size.
   explicit Payload(size_t room) {
     if (room <= sizeof stack_) return;
     heap_.resize(room);
@@ -47,7 +47,7 @@ class Payload {
     Number(bytes.size());
     Bytes(bytes);
   }
-  /// Puts the number of groups of `parts` words, then the words.
+  /// Writes the number of groups of `parts` strings, then the strings.
   void Words(WordSpan words, size_t parts) {
     CHECK(words.size() % parts == 0);
     Number(words.size() / parts);
@@ -65,8 +65,8 @@ class Payload {
 };
 constexpr size_t kNumbersRoom = 12 * kVarintBytesMax;  // a payload's times, sizes and flags
 
-/// Appends words to `words` and returns how many. The caller makes spans only after the last call,
-/// because a growing vector moves.
+/// Appends strings to `words` and returns how many. The caller creates spans only after the last
+/// call, because the vector may reallocate.
 size_t ReadWords(ByteReader& bytes, uint64_t parts, std::vector<std::string_view>& words) {
   const uint64_t count = bytes.Varint();
   if (count > bytes.left() / parts) bytes.Fail();

@@ -14,9 +14,9 @@
 
 namespace cloakroom {
 
-/// The ops of sessions. They hold absolute values: instants, versions, whole texts. The log has the
-/// SessionKey of a token, and never the token. The structs below describe the payloads, in which
-/// integers are varints, and `sized` is a varint size and the bytes.
+/// Session ops. They hold absolute values, such as timestamps and versions, and identify a token
+/// only by its SessionKey. The structs below document the payloads: integers are varints, and
+/// `sized` means a varint length followed by the bytes.
 inline constexpr auto kOpSessionPut = static_cast<OpKind>(64);
 inline constexpr auto kOpSessionSlide = static_cast<OpKind>(65);
 inline constexpr auto kOpSessionMerge = static_cast<OpKind>(66);
@@ -28,15 +28,15 @@ inline constexpr auto kOpSessionPolicy = static_cast<OpKind>(71);
 inline constexpr auto kOpSessionTrimUser = static_cast<OpKind>(72);
 inline constexpr auto kOpSessionLogout = static_cast<OpKind>(75);
 
-/// The name of no user. Its mark tells when all sessions of a namespace were revoked. It belongs to
-/// no slot: each shard has it.
+/// A pseudo-user whose mark records when all sessions of a namespace were revoked. It belongs to no
+/// slot and exists on every shard.
 inline constexpr std::string_view kEveryUser = "";
 
-/// Names and values in turn: name, value, name, value, ...
+/// Alternating names and values.
 using WordSpan = std::span<const std::string_view>;
 
-/// Why a session ended. The numbers are logged: never reuse one. kReused is a kind of
-/// kRevoked. Only namespaces with a history have it in their ops, and the account `by`.
+/// Why a session ended. The numbers are logged: never reuse one. kReused is a special case of
+/// kRevoked. Ops contain kReused and the account `by` only in namespaces that keep a history.
 enum class SessionEnd : uint8_t {
   kDestroyed = 0,
   kEvicted = 1,
@@ -45,8 +45,8 @@ enum class SessionEnd : uint8_t {
   kReused = 4
 };
 
-/// Creates the session `key`. If it is live, replaces the parts that the op has. A new user or a
-/// later `auth_at` is a login, which ends the grace of the session's earlier tokens.
+/// Creates the session `key`, or replaces the given parts of a live one. A new user or a later
+/// `auth_at` counts as a login, which ends the grace period of the session's earlier tokens.
 ///   ns sized | user sized | handle 12 B | created | seen | auth_at | abs_start | idle | abs |
 ///   version | flags u8 | meta: count, then name and value, both sized | fields: as meta
 struct SessionPutOp {
@@ -61,12 +61,12 @@ struct SessionPutOp {
   TimeMs idle_ms = 0;
   TimeMs abs_ms = 0;
   uint32_t version = 0;
-  bool by_put = false;      // its token was made elsewhere (SESSION.PUT)
+  bool by_put = false;      // the client supplied the token (SESSION.PUT)
   bool has_meta = false;    // false: the session keeps its meta
   bool has_fields = false;  // false: the session keeps its fields
   WordSpan meta;
   WordSpan fields;
-  /// The fields take the op's order. Otherwise those that the session has or had keep their places.
+  /// Stores the fields in the op's order. Otherwise current and deleted fields keep their place.
   bool orders_fields = false;
 };
 
@@ -88,7 +88,7 @@ struct SessionMergeOp {
   WordSpan fields;
 };
 
-/// Ends a live session. Its key is refused until `tombstone_until`.
+/// Ends a live session. A tombstone rejects its key until `tombstone_until`.
 ///   reason u8 | tombstone_until | by sized, unless empty
 struct SessionEndOp {
   SessionKey key;
@@ -97,15 +97,15 @@ struct SessionEndOp {
   std::string_view by{};
 };
 
-/// Moves a live session from `key` to `next`. The session remembers `key` as spent.
+/// Moves a live session from `key` to `next`, and remembers `key` as a rotated token.
 ///   next 18 B | nonce 16 B | grace_until | tombstone | user sized | seen | auth_at | abs_start |
 ///   idle | abs | version | disarms, if it is set or the nonce is a chosen one
 struct SessionRotateOp {
   SessionKey key;
   SessionKey next;
   SessionNonce nonce;
-  TimeMs grace_until = 0;   // until then the old token gives the same access as the new one
-  TimeMs tombstone_ms = 0;  // for the oldest spent token, if the session has too many
+  TimeMs grace_until = 0;   // the old token remains valid until then
+  TimeMs tombstone_ms = 0;  // for the oldest rotated token, if the session has too many
   std::string_view user;
   TimeMs seen = 0;
   TimeMs auth_at = 0;
@@ -113,11 +113,11 @@ struct SessionRotateOp {
   TimeMs idle_ms = 0;
   TimeMs abs_ms = 0;
   uint32_t version = 0;
-  bool disarms = false;  // no earlier token can end the session any more: see SessionNonce
+  bool disarms = false;  // earlier tokens can no longer end the session: see SessionNonce
 };
 
-/// Ends the login of a live session, and the grace of its earlier tokens. The key goes on with a
-/// visitor's session that begins at the record's time, and has the fields and meta of the old one.
+/// Logs out a live session and ends the grace period of its earlier tokens. The key continues as an
+/// anonymous session with the same fields and meta, created at the record's time.
 ///   handle 12 B | idle | abs | version
 struct SessionLogoutOp {
   SessionKey key;
@@ -127,8 +127,8 @@ struct SessionLogoutOp {
   uint32_t version = 0;
 };
 
-/// Ends all sessions of a user that earlier ops made, except `except`. The time of this mark is
-/// remembered until `until`. The op's key is the user, or kEveryUser.
+/// Ends all existing sessions of a user other than `except`, and remembers the time of this
+/// revocation (the mark) until `until`. The op's key is the user, or kEveryUser.
 ///   ns sized | except 18 B, or empty | until | tombstone_until | by sized, unless empty
 struct SessionMarkUserOp {
   std::string_view ns;
@@ -140,9 +140,8 @@ struct SessionMarkUserOp {
   std::string_view by{};
 };
 
-/// Ends the least recently used sessions of a user who has more than the limit allows. These are
-/// the sessions that earlier ops made and that were last used before `seen`. Of those last used at
-/// `seen` itself, it ends the ones up to `serial`. The op's key is the user.
+/// Enforces the session limit by ending a user's existing sessions that were last used before
+/// `seen`, and those last used exactly at `seen` up to `serial`. The op's key is the user.
 ///   ns sized | seen | serial | tombstone_until
 struct SessionTrimUserOp {
   std::string_view ns;
@@ -152,7 +151,7 @@ struct SessionTrimUserOp {
   TimeMs tombstone_until = 0;
 };
 
-/// Ends all sessions of a namespace that earlier ops made. The op's key is the namespace.
+/// Ends all existing sessions of a namespace. The op's key is the namespace.
 ///   tombstone_until | by sized, unless empty
 struct SessionMarkNamespaceOp {
   std::string_view ns;
@@ -180,13 +179,13 @@ void Add(WriteBatch& batch, const SessionTrimUserOp& op);
 void Add(WriteBatch& batch, const SessionMarkNamespaceOp& op);
 void Add(WriteBatch& batch, const SessionPolicyOp& op);
 
-/// Appends the payload of a SessionPolicyOp. Images store policies in this form too.
+/// Appends the payload of a SessionPolicyOp. Snapshots store policies in the same format.
 void AppendPolicy(std::string& out, const SessionPolicy& policy);
-/// Reads what AppendPolicy has written. False: `bytes` are malformed.
+/// The inverse of AppendPolicy. Returns false if `bytes` is malformed.
 [[nodiscard]] bool ReadPolicy(std::string_view bytes, SessionPolicy& policy);
 
-/// Decode an op. False: the payload is malformed. Any bytes are safe. Views point into the record.
-/// Spans point into `words`, which is overwritten.
+/// These decode untrusted ops, and return false if the payload is malformed. Views point into the
+/// record. Spans point into `words`, which is overwritten.
 [[nodiscard]] bool Decode(const Op& op, SessionPutOp& out, std::vector<std::string_view>& words);
 [[nodiscard]] bool Decode(const Op& op, SessionMergeOp& out, std::vector<std::string_view>& words);
 [[nodiscard]] bool Decode(const Op& op, SessionSlideOp& out);

@@ -9,13 +9,12 @@
 
 namespace cloakroom {
 
-// Ops with which sessions go from one shard to another. Builds of before several shards do not know
-// them.
+// Ops that move sessions between shards. Builds without multi-shard support cannot read them.
 
 inline constexpr auto kOpSessionPlace = static_cast<OpKind>(73);
 inline constexpr auto kOpUserRevoked = static_cast<OpKind>(74);
 
-/// A field of a session with its version. A deleted one is remembered by its name.
+/// A session field with its version. A deleted field keeps only its name and version.
 struct PlacedField {
   std::string_view name;
   std::string_view value;
@@ -23,7 +22,7 @@ struct PlacedField {
   bool deleted = false;
 };
 
-/// A token that a rotation has replaced: see SpentToken.
+/// A rotated token: see SpentToken.
 struct PlacedToken {
   SessionKey key;
   SessionNonce nonce;
@@ -31,31 +30,31 @@ struct PlacedToken {
   TimeMs rotated_at = 0;
 };
 
-/// Makes the place of a token hold what another shard had there, and nothing else. Nobody is told
-/// of it, as the session has neither begun nor ended.
+/// Replaces whatever is stored for a token with the state from another shard. Emits no event,
+/// because the session neither starts nor ends.
 ///   form u8, then by form
 ///   kEmpty    until
 ///   kEnded    until
 ///   kSpent    until | session 18 B | nonce 16 B | grace_until | rotated_at
 ///   kSession  ns sized | user sized | handle 12 B | created | seen | auth_at | abs_start | idle |
 ///             abs | version | forgotten | by_put u8 | meta: count, then name and value, both sized
-///             | fields: count, then name sized, version, deleted u8, value sized | spent tokens:
+///             | fields: count, then name sized, version, deleted u8, value sized | rotated tokens:
 ///             count, then key 18 B, nonce 16 B, grace_until, rotated_at | logged_out, unless 0
 struct SessionPlaceOp {
   enum class Form : uint8_t {
-    kEmpty = 0,    // nothing. A session that is here has gone to another shard
-    kEnded = 1,    // the token of a session that has ended
-    kSpent = 2,    // a spent token whose session may be in another shard
+    kEmpty = 0,    // nothing; a session stored here has moved to another shard
+    kEnded = 1,    // the tombstone of an ended session
+    kSpent = 2,    // a rotated token whose session may be on another shard
     kSession = 3,  // a live session
   };
   SessionKey key;
   Form form = Form::kEmpty;
-  /// Until when the token is refused. kEmpty: the same for the spent tokens that the session leaves
-  /// behind; 0: it leaves none.
+  /// The token is rejected until this time. For kEmpty, this applies to the rotated tokens that the
+  /// session leaves behind, and 0 means that it leaves none.
   TimeMs until = 0;
-  PlacedToken spent{};  // kSpent: its `key` is that of the session
+  PlacedToken spent{};  // for kSpent; its `key` is the session's key
 
-  // kSession. The fields are those of SessionPutOp.
+  // For kSession. See SessionPutOp.
   std::string_view ns{};
   std::string_view user{};
   SessionHandle handle{};
@@ -71,11 +70,11 @@ struct SessionPlaceOp {
   bool by_put = false;
   WordSpan meta{};
   std::span<const PlacedField> fields{};
-  std::span<PlacedToken> tokens{};  // that lead to the session
+  std::span<PlacedToken> tokens{};  // rotated tokens that resolve to the session
 };
 
-/// Remembers until `until` that all sessions of a user were revoked at `at`. It ends none. The op's
-/// key is the user. `at` 0: nothing of that kind is remembered any more.
+/// Remembers until `until` that all sessions of a user were revoked at `at`, without ending any. An
+/// `at` of 0 clears this mark. The op's key is the user.
 ///   ns sized | at | until
 struct UserRevokedOp {
   std::string_view ns;
@@ -84,7 +83,7 @@ struct UserRevokedOp {
   TimeMs until = 0;
 };
 
-/// The memory to which the spans of a decoded SessionPlaceOp point.
+/// Backing storage for the spans of a decoded SessionPlaceOp.
 struct PlacedParts {
   std::vector<std::string_view> meta;
   std::vector<PlacedField> fields;
@@ -93,14 +92,14 @@ struct PlacedParts {
 
 void Add(WriteBatch& batch, const SessionPlaceOp& op);
 void Add(WriteBatch& batch, const UserRevokedOp& op);
-/// As those of session_op.h.
+/// See Decode in session_op.h.
 [[nodiscard]] bool Decode(const Op& op, SessionPlaceOp& out, PlacedParts& parts);
 [[nodiscard]] bool Decode(const Op& op, UserRevokedOp& out);
 
 /// Adds `by` to the times of an op that comes from another shard, whose store time differs.
 void ShiftTimes(SessionPlaceOp& op, TimeMs by);
 void ShiftTimes(UserRevokedOp& op, TimeMs by);
-/// `time`, moved by `by`. A time that means "never" stays as it is.
+/// Returns `time` + `by`, unless `time` means "never".
 [[nodiscard]] TimeMs ShiftedTime(TimeMs time, TimeMs by);
 
 }  // namespace cloakroom

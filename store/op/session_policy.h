@@ -12,18 +12,18 @@ inline constexpr TimeMs kMinuteMs = 60 * kSecondMs;
 inline constexpr TimeMs kHourMs = 60 * kMinuteMs;
 inline constexpr TimeMs kDayMs = 24 * kHourMs;
 
-/// The namespace whose policy holds for namespaces without one of their own.
+/// The namespace whose policy applies to namespaces without their own.
 inline constexpr std::string_view kDefaultNamespace = "default";
 
 enum class OnLimit : uint8_t { kEvict = 0, kReject = 1 };
 enum class OnReuse : uint8_t { kCount = 0, kRevoke = 1 };
-/// What the replies of CREATE, ANON, PUT, ROTATE, DESTROY, REVOKE and REVOKEALL wait for. kServer
-/// waits for what appendfsync promises, kReplicas for that and for replicas.
+/// The durability that CREATE, ANON, PUT, ROTATE, DESTROY, REVOKE and REVOKEALL wait for before
+/// replying. kServer follows `appendfsync`, and kReplicas also waits for replicas.
 enum class PolicyAck : uint8_t { kServer = 0, kMemory = 1, kOs = 2, kDisk = 3, kReplicas = 4 };
 inline constexpr uint32_t kAckReplicasMax = 100;
 enum class PolicyPreset : uint8_t { kNone = 0, kAal1 = 1, kAal2 = 2, kAal3 = 3 };
 
-/// What all sessions of a namespace may take together. 0: no limit.
+/// Limits on all sessions of a namespace combined. 0: no limit.
 struct SessionQuota {
   uint64_t sessions = 0;
   uint64_t bytes = 0;
@@ -34,19 +34,19 @@ struct SessionQuota {
 inline constexpr uint64_t kQuotaSessionsMax = 1'000'000'000'000;
 inline constexpr uint64_t kQuotaBytesMax = uint64_t{1} << 48;
 
-/// The rules for the sessions of a namespace. The numbers of the enums are logged: never reuse one.
-/// The defaults below hold for `default` if a log begins without others, so they never change.
+/// The session settings of a namespace. Enum values are logged: never reuse one. The defaults apply
+/// to `default` in a log that does not set a policy, so they must never change.
 struct SessionPolicy {
   TimeMs idle_ms = 30 * kMinuteMs;
   TimeMs abs_ms = 30 * kDayMs;
   TimeMs anon_idle_ms = 10 * kMinuteMs;
   TimeMs anon_abs_ms = kDayMs;
-  uint32_t max = 0;  // live sessions of one user; 0: no cap
+  uint32_t max = 0;  // live sessions per user; 0: no limit
   OnLimit on_limit = OnLimit::kEvict;
   TimeMs grace_ms = 0;
   TimeMs quantum_ms = kMinuteMs;
   TimeMs tombstone_ms = kMinuteMs;
-  uint32_t max_bytes = 64 * 1024;  // of the fields and meta of one session together
+  uint32_t max_bytes = 64 * 1024;  // fields plus meta, per session
   OnReuse on_reuse = OnReuse::kCount;
   bool strict_login = false;
   PolicyAck ack = PolicyAck::kServer;
@@ -59,7 +59,7 @@ struct SessionPolicy {
   friend bool operator==(const SessionPolicy&, const SessionPolicy&) = default;
 };
 
-/// The policy of `default` in a new state. The first record sets it.
+/// The policy of `default` in a new store, set by the first log record.
 [[nodiscard]] inline SessionPolicy NewDefaultPolicy() {
   SessionPolicy policy;
   policy.max_bytes = 1024 * 1024;

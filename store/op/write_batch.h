@@ -32,10 +32,9 @@ class WriteBatch {
  public:
   /// Sets `key` to a string, and replaces any entry there. kNoDeadline: the string never expires.
   void PutString(uint32_t db, const KeyRef& key, std::string_view value, TimeMs deadline);
-  /// Sets `key` to a string that OBJECT ENCODING never calls an int, even if it looks like one.
+  /// Like PutString, but OBJECT ENCODING never reports the value as an int.
   void PutText(uint32_t db, const KeyRef& key, std::string_view value, TimeMs deadline);
-  /// Appends to the string at `key`, whose present length is `offset`. 0: `key` may be absent, and
-  /// is then created.
+  /// Appends to the string at `key`, whose current length is `offset`. If 0, may create the key.
   void AppendString(uint32_t db, const KeyRef& key, uint64_t offset, std::string_view bytes);
   /// Overwrites the string at `key` from `offset` on, and fills a gap with zeros. Keeps the
   /// deadline. Creates the key if it is absent.
@@ -61,7 +60,7 @@ class WriteBatch {
   /// Removes members, and ignores absent ones. Deletes a set that is left empty.
   void SetRemove(uint32_t db, const KeyRef& key, std::span<const std::string_view> members);
 
-  /// An index behind the last element of any list, and a number of elements that none exceeds.
+  /// An upper bound on list indexes and lengths, used to mean "the end of the list".
   static constexpr uint64_t kListEnd = (uint64_t{1} << 42) - 1;
   /// Replaces `removed` elements of the list at `key`, from `index` on, with `elements`. Creates
   /// the list if it is absent.
@@ -76,22 +75,22 @@ class WriteBatch {
   void SortedRemove(uint32_t db, const KeyRef& key, std::span<const std::string_view> members);
   /// Removes `count` members from the rank `first` on. Deletes a set that is left empty.
   void SortedRemoveRanks(uint32_t db, const KeyRef& key, uint64_t first, uint64_t count);
-  /// Adds an op of a collection as an OpReader has read it. `key` is the op's.
+  /// Copies a decoded collection op into the batch. `key` must be the op's key.
   void Repeat(const Op& op, const KeyRef& key);
 
   void FlushDb(uint32_t db);
-  /// Ends every key of every database and every session. Policies stay.
+  /// Deletes all keys and sessions, but keeps policies.
   void FlushAll();
   void SwapDb(uint32_t db, uint32_t db2);
   void SetOrigin(std::string_view origin);
 
-  /// Adds an op of a session. `kind` defines what `payload` means.
+  /// Adds a session op. `kind` defines the format of `payload`.
   void Add(OpKind kind, uint32_t db, const KeyRef& key, std::string_view payload);
 
-  /// Notes that no reply may report these ops before they have reached `level`, whichever command
-  /// has added them. It is kReplicas or kSafe.
+  /// Holds any reply that reports these ops until they reach `level` (kReplicas or kSafe),
+  /// whichever command added them.
   void Require(AckLevel level) { required_ = std::max(required_, level); }
-  /// kMemory: the command decides.
+  /// kMemory means that the command decides.
   [[nodiscard]] AckLevel required() const { return required_; }
 
   [[nodiscard]] bool empty() const { return bytes_.empty(); }
@@ -104,11 +103,11 @@ class WriteBatch {
     required_ = AckLevel::kMemory;
   }
   [[nodiscard]] const std::string& bytes() const { return bytes_; }
-  /// How many bytes the ops may write or move: those of the batch, gaps that are filled, and
-  /// strings that must move to grow. A copy and the timers of hash fields are of unknown size, and
-  /// count as very large.
+  /// An upper bound on the bytes that the ops write or move: the batch itself, zero-filled gaps,
+  /// and strings that are reallocated. Copies and hash field timers have unknown size and count as
+  /// huge.
   [[nodiscard]] size_t reach() const { return bytes_.size() + beyond_; }
-  /// Whether an op may make a list or a sorted set, which nodes before build 5 cannot read.
+  /// Whether an op may create a list or sorted set, which requires Feature::kSequences.
   [[nodiscard]] bool has_sequences() const { return has_sequences_; }
   /// The positions of all keys in the batch, in order. kRename and kCopy have two; kFlushDb,
   /// kFlushAll, kSwapDb and kSetOrigin have none.

@@ -9,35 +9,34 @@
 
 namespace cloakroom {
 
-/// The meaning of the 24 bits of an entry's access clock. The eviction policy chooses one of two:
+/// Interprets an entry's 24-bit access clock. The eviction policy selects one of two layouts:
 ///
-///   last use       seconds, modulo 2^24 (194 days)
-///   how often      minutes of the last use, modulo 2^16 (45 days) | a logarithmic counter, 8 bits
+///   LRU   time of the last use in seconds, modulo 2^24 (194 days)
+///   LFU   time of the last use in minutes, modulo 2^16 (45 days) | logarithmic counter (8 bits)
 ///
-/// The counter is a Morris counter. A use raises it with a probability that falls as the counter
-/// grows. It loses one for each decay time that passes without a use. Clocks are not part of the
-/// state. After a change of the policy, the old clocks are read as if the new policy had set them.
+/// The counter is a Morris counter: a use increments it with a probability that falls as it grows.
+/// It drops by one per idle decay period. Clocks are not replicated state. After a policy change,
+/// existing clocks are simply reinterpreted.
 class AccessClock {
  public:
   struct Options {
     bool counts_uses = false;
-    uint32_t log_factor = 10;    // the larger, the more uses raise the counter by one
+    uint32_t log_factor = 10;    // higher values need more uses per increment
     uint32_t decay_minutes = 1;  // 0: it never decays
   };
   static constexpr uint32_t kMask = 0xFFFFFF;
-  /// The counter of a new entry. It is above zero, so that the entry lives long enough to be used.
+  /// The initial counter. It is above zero, so that a new entry is not evicted before it is used.
   static constexpr uint32_t kNewCounter = 5;
   static constexpr uint32_t kCounterMax = 255;
 
   void set_options(const Options& options) { options_ = options; }
   [[nodiscard]] bool counts_uses() const { return options_.counts_uses; }
 
-  /// The clock of an entry that is made at `now`.
+  /// The clock of an entry created at `now`.
   [[nodiscard]] uint32_t Fresh(TimeMs now) const {
     return options_.counts_uses ? Minutes(now) << 8 | kNewCounter : Seconds(now);
   }
-  /// The clock of an entry that a record overwrites. A counter stays, because the handler has
-  /// counted the use.
+  /// The clock of an overwritten entry. An LFU counter is kept, since the handler counted the use.
   [[nodiscard]] uint32_t Overwritten(const Entry& entry, TimeMs now) const {
     return options_.counts_uses ? entry.clock() : Seconds(now);
   }
@@ -60,8 +59,7 @@ class AccessClock {
   [[nodiscard]] static uint32_t IdleSeconds(const Entry& entry, TimeMs now) {
     return (Seconds(now) - entry.clock()) & kMask;
   }
-  /// For how long nobody has used the entry, at least. The clock knows only the second of the last
-  /// use, or its minute.
+  /// A lower bound on the entry's idle time, given the clock's resolution of a second or a minute.
   [[nodiscard]] TimeMs UnusedFor(const Entry& entry, TimeMs now) const {
     const TimeMs tick_ms = options_.counts_uses ? 60'000 : 1000;
     const TimeMs ticks = options_.counts_uses ? (Minutes(now) - (entry.clock() >> 8)) & 0xFFFF

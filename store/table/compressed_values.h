@@ -14,27 +14,27 @@
 
 namespace cloakroom {
 
-/// What the compressed entries of a keyspace share: their dictionaries, and the buffers in which
-/// they are read. Tables tell it about each compressed entry that comes or goes.
+/// The dictionaries and decompression buffers shared by a keyspace's compressed entries. Tables
+/// report each compressed entry that they add or remove.
 ///
-/// `kept` is how many bytes at the start of a value are not compressed. The entry does not say it.
-/// A value that does not expand to its length aborts the process.
+/// `kept` is the length of a value's uncompressed prefix, which the entry does not store. A value
+/// that does not decompress to its recorded length aborts the process.
 class CompressedValues {
  public:
-  /// The most that a compressed value may take with its trailer: four fifths.
+  /// The maximum size of a compressed value, including its trailer.
   [[nodiscard]] static constexpr size_t StoredBytesMax(size_t plain_bytes) {
     return plain_bytes * 4 / 5;
   }
-  /// Shorter values hardly save a step of a block's size.
+  /// Shorter values rarely shrink to a smaller size class.
   static constexpr size_t kPlainBytesMin = 32;
 
   // Dictionaries.
 
-  /// Adds a dictionary, and returns its number. No value: all numbers are taken.
+  /// Adds a dictionary and returns its number, or nullopt if all numbers are in use.
   [[nodiscard]] std::optional<uint8_t> Add(std::shared_ptr<const Dictionary> dictionary);
   /// Lets FreeUnused free a dictionary once no entry needs it.
   void Retire(uint8_t number);
-  /// Frees the retired dictionaries that no entry needs, and the buffers with the last dictionary.
+  /// Frees unused retired dictionaries, and the buffers if no dictionary remains.
   void FreeUnused();
   [[nodiscard]] bool may_free() const { return may_free_; }
   [[nodiscard]] const std::shared_ptr<const Dictionary>& At(uint8_t number) const {
@@ -44,25 +44,24 @@ class CompressedValues {
 
   // Reading.
 
-  /// A copy of a compressed entry with its plain value. It belongs to no table, and is valid until
-  /// the second call after this one.
+  /// Returns a decompressed copy of `entry`, outside any table. It survives one more call.
   [[nodiscard]] const Entry& PlainCopy(const Entry& entry, size_t kept = 0);
-  /// The plain value of a compressed entry behind its kept bytes. It is valid until this is called
-  /// for another value. A repeated call for the same one only compares bytes.
+  /// Returns the decompressed value after its `kept` prefix. Valid until a call for another value.
+  /// Repeating the call for the same value costs only a comparison.
   [[nodiscard]] std::string_view PlainRest(const Entry& entry, size_t kept);
 
   // For tables.
 
-  /// The block for `plain`, valid until the next call. Empty: it does not save enough.
+  /// Returns the compressed block, valid until the next call. Empty if it saves too little.
   [[nodiscard]] std::string_view Compress(uint8_t dictionary, std::string_view plain);
-  /// Writes the plain value behind the kept bytes to `out`.
+  /// Decompresses the value after its `kept` prefix into `out`.
   void Expand(const Entry& entry, size_t kept, char* out);
   void Count(const Entry& entry);
   void Uncount(const Entry& entry);
 
   struct Figures {
     uint64_t entries = 0;
-    uint64_t plain_bytes = 0;  // of their values
+    uint64_t plain_bytes = 0;  // uncompressed size of their values
     uint64_t stored_bytes = 0;
     uint64_t dictionaries = 0;
     uint64_t overhead_bytes = 0;  // dictionaries and buffers
@@ -86,7 +85,7 @@ class CompressedValues {
     std::array<std::string, 2> copies;
     size_t newest_copy = 0;
     std::string rest;
-    std::string rest_block;  // what `rest` was made of
+    std::string rest_block;  // the compressed source of `rest`
     uint8_t rest_dictionary = 0;
   };
 

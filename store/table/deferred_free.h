@@ -5,34 +5,33 @@
 
 namespace cloakroom {
 
-/// Frees huge blocks of malloc a few pages at a time. To give 300 MB back to the kernel at once
-/// takes about 40 ms, in which no client would be served. So the pages go back in slices, and the
-/// block itself is freed last.
+/// Frees huge malloc blocks incrementally. Returning 300 MB to the kernel at once would stall all
+/// clients for about 40 ms, so pages are released a few at a time and the block is freed last.
 class DeferredFree {
  public:
   /// Smaller blocks are freed at once, which takes less time than queueing them.
   static constexpr size_t kBlockBytesMin = 256 << 10;
 
   DeferredFree() = default;
-  /// Frees all that is left, at once.
+  /// Frees all remaining blocks immediately.
   ~DeferredFree();
   DeferredFree(const DeferredFree&) = delete;
   DeferredFree& operator=(const DeferredFree&) = delete;
 
-  /// Takes over a block that malloc has allocated. O(1).
+  /// Takes ownership of a block from malloc. O(1).
   void Add(void* block, size_t bytes);
-  /// Gives back up to `budget` pages of 4 KiB. Returns what is left of `budget`.
+  /// Releases up to `budget` 4 KiB pages. Returns the unused budget.
   size_t Step(size_t budget);
 
   [[nodiscard]] bool empty() const { return blocks_.empty(); }
-  /// Bytes that are not given back yet.
+  /// Bytes not yet released.
   [[nodiscard]] size_t bytes() const { return bytes_; }
 
  private:
   struct Block {
     char* at;
     size_t bytes;
-    // Of `bytes`, the first ones that were given back.
+    // The length of the prefix that is already released.
     size_t given_back;
   };
 

@@ -10,12 +10,11 @@
 
 namespace cloakroom {
 
-/// A zstd dictionary for small values that look alike. It never changes, so threads can share it.
+/// A zstd dictionary for small, similar values. Immutable, so threads can share it.
 class Dictionary {
  public:
-  /// Makes a dictionary of some of the samples, with the statistics of all. Takes a few
-  /// milliseconds. zstd's search for the best pieces takes much longer, and gains little on
-  /// sessions.
+  /// Trains a dictionary in a few milliseconds, using some samples as content and all of them for
+  /// statistics. zstd's own content selection is much slower and gains little on sessions.
   [[nodiscard]] static std::shared_ptr<const Dictionary> Learn(
       std::span<const std::string_view> samples);
 
@@ -28,17 +27,17 @@ class Dictionary {
   std::unique_ptr<ZSTD_DDict_s, ZstdFree> for_expanding_;
 };
 
-/// Turns a value into a bare zstd block, and back. A frame around it would add a fifth to a small
-/// value. Allocates nothing until it is used.
+/// Compresses values to and from bare zstd blocks. A zstd frame would add a fifth to a small value.
+/// Allocates on first use.
 class BlockCodec {
  public:
   static constexpr size_t kPlainBytesMax = 32767;
 
-  /// The block of `plain`, valid until the next call. Empty: it would have more than `bytes_max`.
+  /// Returns the compressed block, valid until the next call. Empty if it would exceed `bytes_max`.
   ///   precondition  plain.size() <= kPlainBytesMax
   [[nodiscard]] std::string_view Compress(const Dictionary& dictionary, std::string_view plain,
                                           size_t bytes_max);
-  /// Fills `plain` from its block. False: the block is damaged, or gives another number of bytes.
+  /// Decompresses `block` into `plain`. Returns false if it is corrupt or the size differs.
   [[nodiscard]] bool Expand(const Dictionary& dictionary, std::string_view block,
                             std::span<char> plain);
 

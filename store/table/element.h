@@ -7,18 +7,17 @@
 
 namespace cloakroom {
 
-/// One element of a collection: a field of a hash, a member of a set or sorted set, or an
-/// element of a list.
+/// An element of a collection: a hash field, a set or sorted set member, or a list item.
 struct Element {
   std::string_view name;          // unique within its collection, unless that is a list
-  std::string_view value{};       // empty if the elements of the type have none
-  TimeMs deadline = kNoDeadline;  // only a field of a hash may have one
+  std::string_view value{};       // empty for types without values
+  TimeMs deadline = kNoDeadline;  // only hash fields can have one
 
   [[nodiscard]] bool LiveAt(TimeMs now) const { return deadline == kNoDeadline || now < deadline; }
 };
 using VisitElement = FunctionRef<void(const Element&)>;
 
-/// The time for those who want all elements that are stored, dead or alive.
+/// Pass this as `now` to include expired elements.
 inline constexpr TimeMs kBeforeAllDeadlines = 0;
 
 }  // namespace cloakroom

@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-/// What an entry holds. Numbers are stored in images: never reuse one. An entry has room for
-/// numbers up to 7, and only values of a type below 4 can be compressed.
+/// The type of an entry's value. Snapshots store these numbers: never reuse one. An entry can hold
+/// numbers up to 7, and only types below 4 can be compressed.
 enum class ValueType : uint8_t {
   kString = 0,
   kHash = 1,
@@ -22,22 +22,22 @@ enum class ValueType : uint8_t {
   kSortedSet = 7,
 };
 
-/// How to read the value bytes. Images store these numbers: never change the order. No
-/// number is free, so a type may give those that it does not share a meaning of its own.
-///   kPlain   the value itself, or a packed collection
-///   kRaw     a string made by APPEND or SETRANGE (OBJECT ENCODING says raw)
-///   kIntset  a set of integers, sorted
+/// The format of the value bytes. Snapshots store these numbers: never reorder them. All numbers
+/// are taken, so a type may assign its own meaning to those that are not shared between types.
+///   kPlain   the value itself, or a compact collection
+///   kRaw     a string written by APPEND or SETRANGE (OBJECT ENCODING reports raw)
+///   kIntset  a sorted array of integers
 ///   kTable   a pointer to a Collection, which the entry owns
-///   kText    a string made by INCRBYFLOAT (OBJECT ENCODING never says int)
-///   kWide    a packed hash or sorted set that has or had a long element. OBJECT ENCODING
-///            calls it what Redis calls a large one
-///   kTimed, kTimedWide   as kPlain and kWide, for a packed hash of which a field has a deadline
+///   kText    a string written by INCRBYFLOAT (OBJECT ENCODING never reports int)
+///   kWide    a compact hash or sorted set that has or had a long element. OBJECT ENCODING
+///            reports Redis's large encoding
+///   kTimed, kTimedWide   like kPlain and kWide, for a compact hash with field deadlines
 enum class Encoding : uint8_t { kPlain, kRaw, kIntset, kTable, kText, kWide, kTimed, kTimedWide };
 
-/// Whether a value is compressed. It is not part of the state. Only strings, hashes and sessions
-/// have another form than kPlain.
-///   kIncompressible  plain, and it did not shrink when that was tried
-///   kCompressed      some bytes as they are, a zstd block with the others, a CompressedTrailer
+/// Whether a value is compressed. This is local to each server. Only strings, hashes and sessions
+/// can be compressed.
+///   kIncompressible  plain, after a failed attempt to compress it
+///   kCompressed      an uncompressed prefix, a zstd block with the rest, and a CompressedTrailer
 enum class ValueForm : uint8_t { kPlain = 0, kCompressed = 8, kIncompressible = 12 };
 
 /// The last bytes of a compressed value.
@@ -47,12 +47,12 @@ struct CompressedTrailer {
   static constexpr size_t kDictionariesMax = 1 << 7;
   static constexpr uint8_t kReadsMax = 3;
 
-  uint32_t plain_bytes = 0;  // of the whole value
+  uint32_t plain_bytes = 0;  // uncompressed size of the whole value
   uint8_t dictionary = 0;
-  uint8_t reads = 0;  // recent ones
+  uint8_t reads = 0;  // number of recent reads
 };
 
-/// One block of memory: header, key, value. Only a Table makes entries.
+/// A header, key and value in one block of memory. Only a Table creates entries.
 ///
 ///   0      6              7       10        11          13
 ///   +------+--------------+-------+---------+-----------+---------------------+-----+-------+
@@ -60,25 +60,24 @@ struct CompressedTrailer {
 ///   +------+--------------+-------+---------+-----------+---------------------+-----+-------+
 ///     u48    u4   u3  u1    u24      u8        u16        only when keysize = 255
 ///
-/// The long form has four bytes for each size. It is for keys from 255 bytes and values from 64 KiB
-/// on. An entry keeps it when such a value shrinks. Byte 6 is never 0xFF: see SlabHeap.
-/// The four bits of the type are the sum of a ValueForm and a ValueType.
+/// The long form has 4-byte sizes, for keys of at least 255 bytes or values of at least 64 KiB. An
+/// entry stays long when its value shrinks. Byte 6 is never 0xFF: see SlabHeap. The four type bits
+/// are the sum of a ValueForm and a ValueType.
 class Entry {
  public:
   static constexpr uint32_t kHeaderBytes = 13;
   static constexpr uint32_t kLongHeaderBytes = kHeaderBytes + 8;
   static constexpr size_t kShortValueMax = UINT16_MAX;
 
-  /// Bytes of a new block with such a key and value.
+  /// The size of a new entry with these key and value sizes.
   [[nodiscard]] static size_t BlockBytes(size_t key_bytes, size_t value_bytes) {
     return HeaderBytes(NeedsLong(key_bytes, value_bytes)) + key_bytes + value_bytes;
   }
-  /// Whether only the long form can hold such a key and value.
   [[nodiscard]] static bool NeedsLong(size_t key_bytes, size_t value_bytes) {
     return key_bytes >= kLong || value_bytes > kShortValueMax;
   }
 
-  /// Writes the header and the key into fresh memory. The value bytes stay as they are.
+  /// Writes the header and key into new memory, leaving the value uninitialized.
   void Init(std::string_view key, ValueType type, Encoding encoding, uint32_t value_bytes) {
     std::memset(bytes_, 0, kHeaderBytes);
     set_type(type, encoding);
@@ -89,7 +88,7 @@ class Entry {
       std::memcpy(bytes_ + kHeaderBytes, &size, 4);
     }
     set_value_size(value_bytes);
-    // The key lies behind the header, outside of bytes_.
+    // The key follows the header, outside bytes_.
     auto* const text = reinterpret_cast<char*>(bytes_);
     std::memcpy(text + HeaderBytes(is_long), key.data(), key.size());
   }
@@ -99,10 +98,10 @@ class Entry {
     std::memcpy(&low, bytes_, 8);
     return static_cast<TimeMs>(low & 0xFFFF'FFFF'FFFFULL);
   }
-  /// Only a Table sets deadlines, because the expiry wheel must follow.
+  /// Only a Table may call this, because it must update the expiry wheel.
   void set_deadline(TimeMs deadline) { std::memcpy(bytes_, &deadline, 6); }
 
-  /// Deadlines are exclusive: at exactly its deadline an entry is gone.
+  /// Deadlines are exclusive: an entry is expired at exactly its deadline.
   [[nodiscard]] bool LiveAt(TimeMs now) const {
     const TimeMs at = deadline();
     return at == kNoDeadline || now < at;
@@ -112,7 +111,7 @@ class Entry {
     return static_cast<ValueType>(bytes_[6] & ((bytes_[6] & kHasForm) == 0 ? 7 : 3));
   }
   [[nodiscard]] Encoding encoding() const { return static_cast<Encoding>((bytes_[6] >> 4) & 7); }
-  /// Also makes the form kPlain. Precondition: the entry is not compressed.
+  /// Also resets the form to kPlain. Precondition: the entry is not compressed.
   void set_type(ValueType type, Encoding encoding) {
     DCHECK(static_cast<uint8_t>(type) < 8 && static_cast<uint8_t>(encoding) < 8 && !compressed());
     bytes_[6] = static_cast<uint8_t>((bytes_[6] & kArmed) | static_cast<uint8_t>(type) |
@@ -135,7 +134,7 @@ class Entry {
     bytes_[6] = static_cast<uint8_t>(armed ? bytes_[6] | kArmed : bytes_[6] & ~kArmed);
   }
 
-  /// The access clock, which AccessClock reads and writes. It is not part of the state.
+  /// See AccessClock. Not replicated state.
   [[nodiscard]] uint32_t clock() const {
     return bytes_[7] | uint32_t{bytes_[8]} << 8 | uint32_t{bytes_[9]} << 16;
   }
@@ -150,7 +149,7 @@ class Entry {
     std::memcpy(&size, bytes_ + kHeaderBytes, 4);
     return {text + kLongHeaderBytes, size};
   }
-  /// The bytes that the value takes in the entry. See plain_size.
+  /// The stored size of the value, which may be compressed. See plain_size.
   [[nodiscard]] uint32_t value_size() const {
     if (!is_long()) [[likely]] {
       uint16_t size = 0;
@@ -170,14 +169,14 @@ class Entry {
       std::memcpy(bytes_ + kHeaderBytes + 4, &size, 4);
   }
 
-  /// Precondition: the entry is not compressed. Keyspace::Plain gives one that is not.
+  /// Precondition: the entry is not compressed. Keyspace::Plain returns an uncompressed copy.
   [[nodiscard]] std::string_view value() const {
     CHECK(!compressed());
     return stored();
   }
-  /// The bytes of the value in any form.
+  /// The stored bytes of the value, which may be compressed.
   [[nodiscard]] std::string_view stored() const { return {key().end(), value_size()}; }
-  /// The length of the value when it is not compressed.
+  /// The uncompressed size of the value.
   [[nodiscard]] uint32_t plain_size() const {
     return compressed() ? trailer().plain_bytes : value_size();
   }
@@ -188,7 +187,7 @@ class Entry {
     return {bits & CompressedTrailer::kPlainBytesMax, static_cast<uint8_t>(bits >> 15 & 127),
             static_cast<uint8_t>(bits >> 22)};
   }
-  /// Readers may call this, to count their reads.
+  /// Const, so that readers can count their reads.
   void set_trailer(const CompressedTrailer& trailer) const {
     const uint32_t bits =
         trailer.plain_bytes | uint32_t{trailer.dictionary} << 15 | uint32_t{trailer.reads} << 22;
@@ -204,7 +203,7 @@ class Entry {
  private:
   // Bits of byte 6.
   static constexpr uint8_t kArmed = 128;
-  static constexpr uint8_t kHasForm = 8;  // another one than kPlain
+  static constexpr uint8_t kHasForm = 8;  // the form is not kPlain
   static constexpr uint8_t kFormBits = 12;
 
   static constexpr uint32_t kKeySizeAt = 10;

@@ -78,7 +78,7 @@ size_t ExpiryWheel::Pop(Chunk*& head, std::span<WheelTimer> out) {
   return taken;
 }
 
-// Invariant: the buckets in use on a level lie within one turn of its wheel, from Base on. A finer
+// Invariant: the buckets in use on a level lie within one lap of its wheel, from Base on. A finer
 // level is never behind a coarser one. So the tick modulo the size of the wheel names a bucket.
 void ExpiryWheel::Add(WheelTimer timer, TimeMs at) {
   const auto time = static_cast<uint64_t>(at);
@@ -247,7 +247,7 @@ ExpiryWheel::Bucket ExpiryWheel::PickBucket(DrawBits draw) {
 }
 
 WheelTimer ExpiryWheel::TakeAny(DrawBits draw) {
-  constexpr uint64_t kChunksMax = 8;  // how many chunks of a bucket can be drawn from
+  constexpr uint64_t kChunksMax = 8;  // how many chunks of a bucket are sampled
   CHECK(size_ > 0);
   const Bucket bucket = PickBucket(draw);
   Chunk* chunk = *bucket.head;

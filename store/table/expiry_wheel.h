@@ -12,11 +12,11 @@
 
 namespace cloakroom {
 
-/// A timer names its entry by a position of only 40 bits. They are enough to find the entry's
-/// bucket, and nearly always enough to tell the entry from others.
+/// A timer refers to its entry by a 40-bit position, which identifies the bucket and almost always
+/// the entry:
 ///   prefix bits 63..38 (26) | bucket (6) | tag (8)
-/// In a slot of more than 2,800,000 entries, several segments share such a prefix. Then one bucket
-/// of each is searched.
+/// In a slot with over 2,800,000 entries, a prefix spans several segments, and one bucket of each
+/// is searched.
 using WheelTimer = uint64_t;
 
 inline constexpr uint32_t kTimerPrefixBits = 26;
@@ -36,10 +36,10 @@ inline constexpr uint32_t kTimerPrefixBits = 26;
 ///   level  0: 1 ms   1: 1 s    2: 35 min   3: 50 days   4: 279 years     (powers of two, roughly)
 ///   wheel  1024      2048      2048        2048         32 buckets
 ///
-/// A bucket is a list of chunks of five-byte timers. It does not store their exact deadlines. When
-/// the time of a bucket begins, Take returns its timers. For each of them the owner looks at the
-/// entry, and either ends it or adds the timer again, which puts the timer on a finer level. The
-/// finest level is exact to the millisecond. A far deadline costs nothing until it comes near.
+/// A bucket is a list of chunks of five-byte timers, without exact deadlines. Take returns a
+/// bucket's timers when its interval starts. The caller then either expires each entry or adds its
+/// timer again, which moves it to a finer level. The finest level is exact to the millisecond. A
+/// distant deadline costs nothing until it approaches.
 class ExpiryWheel {
  public:
   ExpiryWheel();
@@ -50,30 +50,29 @@ class ExpiryWheel {
   /// Adds `timer` with the deadline `at`, store time in (0, kDeadlineMax]. O(1).
   void Add(WheelTimer timer, TimeMs at);
 
-  /// Takes out up to out.size() timers whose bucket began at or before `now`. Returns how many.
-  /// Once it has returned 0, Add chooses levels relative to `now`. O(out.size() + empty buckets /
-  /// 64).
+  /// Removes up to out.size() timers whose bucket starts at or before `now`, and returns the count.
+  /// Once it returns 0, Add picks levels relative to `now`. O(out.size() + empty buckets / 64).
   size_t Take(TimeMs now, std::span<WheelTimer> out);
 
-  /// Take returns no timer before this time. kNoDeadline: there is no timer. O(1). Exact to the
-  /// start of a bucket once Take has returned 0.
+  /// A lower bound on when Take next returns a timer, or kNoDeadline if there are none. After Take
+  /// has returned 0, it is exactly the start of a bucket. O(1).
   [[nodiscard]] TimeMs NextDue() const { return size_ == 0 ? kNoDeadline : next_due_; }
 
-  /// Takes out a random timer. Each time bucket is as likely as any other. Within it, only the
-  /// timers that were added last are drawn. Precondition: size() > 0. O(1).
+  /// Removes a random timer: picks a bucket uniformly, then one of its most recently added timers.
+  /// Precondition: size() > 0. O(1).
   [[nodiscard]] WheelTimer TakeAny(DrawBits draw);
 
   /// Whether Take(now) would return any timer.
   [[nodiscard]] bool HasDue(TimeMs now);
 
-  /// A pass that weeds out stale timers. Call StartPass, then TakeForCheck until it returns 0. The
-  /// pass takes out each timer that was there at the start, except those of the finest level, which
-  /// are due within a second. The owner adds the timers again that are still needed.
+  /// A pass to drop stale timers: call StartPass, then TakeForCheck until it returns 0. The pass
+  /// removes every timer present at its start, except those on the finest level, which are due
+  /// within a second. The caller adds back the timers that are still needed.
   void StartPass();
   size_t TakeForCheck(std::span<WheelTimer> out);
   [[nodiscard]] bool InPass() const { return pass_level_ < kLevels || checked_ != nullptr; }
 
-  /// Frees up to `budget` chunks. True: no timer is left.
+  /// Frees up to `budget` chunks. Returns true when no timers remain.
   bool Clear(size_t budget);
 
   [[nodiscard]] size_t size() const { return size_; }
@@ -87,7 +86,7 @@ class ExpiryWheel {
 
   struct Chunk;
   struct Level {
-    std::unique_ptr<Chunk*[]> heads;  // made at first use
+    std::unique_ptr<Chunk*[]> heads;  // allocated on first use
     std::array<uint64_t, kBitWordsMax> used{};
     TimeMs done = -1;  // all buckets that began at or before this time are empty
   };
@@ -98,7 +97,7 @@ class ExpiryWheel {
   }
   struct Bucket {
     Chunk** head;
-    Level* level;  // nullptr: a list beside the levels
+    Level* level;  // nullptr for a list outside the levels
     uint32_t number;
   };
   [[nodiscard]] Bucket PickBucket(DrawBits draw);

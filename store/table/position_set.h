@@ -8,18 +8,18 @@
 
 namespace cloakroom {
 
-/// A set of positions that only grows. It consists of parts that grow one at a time, so that no
-/// insertion causes a long pause. Takes about 16 to 32 bytes a position, and nothing when empty.
+/// An insert-only set of positions. It is split into parts that grow independently, to avoid long
+/// rehash pauses. Uses about 16 to 32 bytes per position, and nothing when empty.
 class PositionSet {
  public:
-  /// Adds `position`. False: the set had it already. O(1), except when a part grows, which moves a
-  /// 4096th of the set.
+  /// Returns false if `position` was already present. O(1), unless it rehashes a part (1/4096 of
+  /// the set).
   bool Insert(const Position& position);
   [[nodiscard]] bool Contains(const Position& position) const;
   /// Prefetches what Contains will read.
   void Prefetch(const Position& position) const;
   [[nodiscard]] size_t size() const { return size_; }
-  /// About how much memory the set takes.
+  /// An estimate.
   [[nodiscard]] size_t memory_bytes() const { return size_ * kBytesEach; }
 
  private:

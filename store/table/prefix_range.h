@@ -16,7 +16,7 @@ struct PrefixRange {
   uint32_t depth = 0;
 
   [[nodiscard]] bool Holds(uint64_t prefix) const { return RangeStart(prefix, depth) == start; }
-  /// The first prefix after the range of `depth` that begins at `start`. 0: there is none.
+  /// The first prefix after the range (`start`, `depth`), or 0 if it is the last range.
   [[nodiscard]] static uint64_t After(uint64_t start, uint32_t depth) {
     return depth == 0 ? 0 : start + (depth == 64 ? 1 : uint64_t{1} << (64 - depth));
   }
@@ -26,11 +26,11 @@ struct PrefixRange {
   }
 };
 
-/// How many home buckets SCAN and captures count in each segment, whatever its size.
+/// The number of logical home buckets per segment for SCAN and captures, whatever its real size.
 inline constexpr uint32_t kHomeBuckets = 64;
 
-/// Visits the entries of one home bucket that lie in `range`, in the segment of `word` and in its
-/// chain. Returns how many.
+/// Visits the entries of one home bucket that are in `range`, in the segment `word` and its
+/// overflow chain. Returns the count.
 template <typename Visit>
 uint32_t VisitHomeBucket(const SegmentIndex& index, IndexWord word, const PrefixRange& range,
                          uint32_t bucket, Visit visit) {

@@ -13,8 +13,8 @@
 
 namespace cloakroom {
 
-/// What a place of the index holds, in 48 bits. It is the address of a block, which is a multiple
-/// of 4. The lowest bits hold the BlockKind (bit 0), and whether the entry is displaced (bit 1).
+/// The 48-bit content of a place (one cell of a bucket or stash): a 4-byte-aligned block address,
+/// with the BlockKind in bit 0 and the displaced flag in bit 1.
 using PlaceWord = uint64_t;
 
 inline constexpr PlaceWord kDisplaced = 2;
@@ -29,25 +29,22 @@ inline constexpr PlaceWord kUpper = uint64_t{1} << 63;
 }
 [[nodiscard]] inline BlockKind KindOf(PlaceWord word) { return static_cast<BlockKind>(word & 1); }
 
-/// A leaf of the index: n buckets of one cache line (n = 8, 16, 32 or 64), a stash for every
-/// sixteen buckets, and a header. This class is a handle of two words, which is passed by value.
-/// SegmentIndex owns the memory.
+/// A leaf of the index: n cache-line buckets (n = 8, 16, 32 or 64), one stash per 16 buckets, and a
+/// header. This class is a small handle, passed by value. SegmentIndex owns the memory.
 ///
 ///   bucket   tag x 9 | over | pointer x 9           64 bytes, n of them
 ///   stash    tag x 24 | home x 24 | pointer x 24    192 bytes, n/16 of them, at least one
 ///   header                                          32 bytes
-///   upper    a bit a place                          12 to 84 bytes
+///   upper    1 bit per place                        12 to 84 bytes
 ///
-/// An entry is in its home bucket, in the bucket after that (displaced), or in the stash of its
-/// sixteen buckets. `over` of the home bucket counts its displaced entries (low four bits) and its
-/// stashed ones (high four bits). So a search for an absent key mostly ends at the first cache
-/// line. Tag 0 marks an empty place. Filled at random, a segment of 64 buckets has no place for the
-/// next entry at about 0.91 of its 672 places.
+/// An entry is in its home bucket, in the next bucket (displaced), or in the stash. The home
+/// bucket's `over` byte counts its displaced (low four bits) and stashed (high four bits) entries,
+/// so most misses read one cache line. Tag 0 marks an empty place. With random keys, a 64-bucket
+/// segment overflows at about 91% of its 672 places.
 ///
-/// `upper` says for each place whether its entry will go to the upper half when the segment splits.
-/// That follows from the entry's key, which lies elsewhere in memory. It is computed ahead of the
-/// split, so that a split need not read hundreds of keys at once. `upper` is right, and stays
-/// right, for all entries whose home is below Header::sorted.
+/// `upper` records for each place whether a split moves its entry to the upper half. That depends
+/// on the key, which is stored elsewhere, so it is precomputed to spare a split hundreds of key
+/// reads. It is valid for all entries whose home is below Header::sorted.
 class Segment {
  public:
   static constexpr uint32_t kBucketPlaces = 9;
@@ -63,14 +60,14 @@ class Segment {
     uint64_t next;    // the next segment of an overflow chain, or 0; see SegmentIndex
     uint32_t index;   // its index in SegmentIndex::segments()
     uint16_t count;   // entries
-    uint8_t depth;    // how many bits of prefix its entries share
+    uint8_t depth;    // number of prefix bits that its entries share
     bool queued : 1;  // is a candidate for merging
     bool pooled : 1;  // its memory belongs to the SegmentPool
-    uint8_t sorted;   // `upper` is right for the entries of this many homes
+    uint8_t sorted;   // `upper` is valid for home buckets below this
   };
 
   enum class Where : uint8_t { kHome, kNeighbour, kStash };
-  /// The addresses of one place. `tag` is nullptr if there is none.
+  /// Pointers to one place's tag and word. `tag` is nullptr for "not found".
   struct Place {
     uint8_t* tag = nullptr;
     uint8_t* word = nullptr;
@@ -97,8 +94,8 @@ class Segment {
   }
   [[nodiscard]] const uint8_t* Line(uint32_t bucket) const { return base_ + size_t{bucket} * 64; }
 
-  /// Calls `wanted(Entry*)` for each entry that may have this home and tag, until it returns true.
-  /// Hardly any other entry has the same home and tag. `home` is Position::Bucket() & mask().
+  /// Calls `wanted(Entry*)` for each candidate with this home and tag, until it returns true. False
+  /// candidates are rare. `home` is Position::Bucket() & mask().
   template <typename Wanted>
   Place Search(uint32_t home, uint8_t tag, Wanted wanted) const {
     uint8_t* line = Bucket(home);
@@ -109,8 +106,8 @@ class Segment {
     return SearchStrays(home, over, tag, wanted);
   }
 
-  /// Adds an entry. May move one other entry to make a free place. False: there is none, and the
-  /// segment must grow or split. `word` is not displaced, and may have kUpper.
+  /// Adds an entry, possibly moving one other entry. Returns false if the segment must grow or
+  /// split first. `word` may have kUpper set, but not kDisplaced.
   bool Put(uint32_t home, uint8_t tag, PlaceWord word);
 
   /// Empties a place that Search has returned for `home`.
@@ -155,8 +152,8 @@ class Segment {
     }
   }
 
-  /// The place with this number, below places(), and the home of its entry. No place is returned if
-  /// it is empty.
+  /// Returns place `number` < places() and sets `home` to its entry's home bucket. Returns a null
+  /// Place if it is empty.
   [[nodiscard]] Place PlaceAt(uint32_t number, uint32_t& home) const;
 
   /// Moves the entry of `place` to the same place of `other`, which has the same size.
@@ -251,7 +248,7 @@ class Segment {
     return {};
   }
 
-  /// Visits those entries of a bucket that are at home there (kHome), or displaced (kNeighbour).
+  /// Visits either the bucket's own entries (kHome) or those displaced into it (kNeighbour).
   template <typename Visit>
   void ForBucket(uint32_t bucket, Where where, Visit visit) const {
     uint8_t* line = Bucket(bucket);
@@ -273,7 +270,7 @@ class Segment {
     const auto bit = static_cast<uint8_t>(1U << (number % 8));
     bits = static_cast<uint8_t>(upper ? bits | bit : bits & ~bit);
   }
-  /// The word of a place, as Put takes it.
+  /// The word of a place, in the form that Put expects.
   [[nodiscard]] PlaceWord Take(const Place& place) const {
     return place.Load() | (IsUpper(place) ? kUpper : 0);
   }

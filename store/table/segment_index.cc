@@ -194,7 +194,7 @@ void SegmentIndex::Split(uint64_t prefix) {
 }
 
 // All 64 bits of the prefix are shared, so the segment cannot split. More segments are chained
-// behind it.
+// after it.
 void SegmentIndex::PutChain(IndexWord word, const Position& position, PlaceWord place) {
   const Segment first = word.segment();
   for (uint64_t next = first.header().next; next != 0;) {

@@ -19,11 +19,11 @@ struct Locator {
   Position operator()(const Entry& entry) const { return locate(context, entry.key()); }
 };
 
-/// One word of a directory. It stands for all prefixes that lead to it.
-///   bits 0-5    of a segment: its bucket mask
-///   bits 6-47   address of the segment; of a directory: its address from bit 4 on
-///   bits 48-55  of a segment or empty range: its depth, how many prefix bits its entries share
-///               of a directory: how many prefix bits index its words
+/// A directory entry, which covers all prefixes that map to it.
+///   bits 0-5    segment: its bucket mask
+///   bits 6-47   address of the segment (a directory's address starts at bit 4)
+///   bits 48-55  segment or empty range: its depth, the number of prefix bits its entries share
+///               directory: the number of prefix bits that index it
 ///   bits 56-57  kind
 ///   bit  58     the segment has an overflow chain
 struct IndexWord {
@@ -45,9 +45,9 @@ struct IndexWord {
   [[nodiscard]] bool IsEmpty() const { return kind() == kEmpty; }
   [[nodiscard]] bool chained() const { return (bits >> 58) & 1; }
   [[nodiscard]] IndexWord Chained() const { return {bits | uint64_t{1} << 58}; }
-  /// How many prefix bits all entries below share. Precondition: this is no directory.
+  /// The number of prefix bits that all covered entries share. Precondition: !IsDirectory().
   [[nodiscard]] uint32_t depth() const { return (bits >> 48) & 255; }
-  /// How many prefix bits index the words of the directory. Precondition: this is one.
+  /// The number of prefix bits that index the directory. Precondition: IsDirectory().
   [[nodiscard]] uint32_t index_bits() const { return (bits >> 48) & 255; }
   [[nodiscard]] Segment segment() const {
     return {reinterpret_cast<uint8_t*>(bits & 0xFFFF'FFFF'FFC0ULL),
@@ -58,11 +58,11 @@ struct IndexWord {
   }
 };
 
-/// The first prefix of those that share their first `depth` bits with `prefix`.
+/// The lowest prefix that shares its first `depth` bits with `prefix`.
 [[nodiscard]] uint64_t RangeStart(uint64_t prefix, uint32_t depth);
 
-/// Words in order of insertion. The list grows by pieces. A vector that moves to twice its size
-/// would touch hundreds of kilobytes of new memory at once.
+/// A sequence of IndexWords that grows in fixed-size pieces. Doubling a vector would touch hundreds
+/// of kilobytes of new memory at once.
 class IndexWordList {
  public:
   [[nodiscard]] bool empty() const { return pieces_.empty(); }
@@ -100,12 +100,12 @@ class IndexWordList {
   std::vector<Piece> pieces_;  // all full but the last, which is never empty
 };
 
-/// The hash index: extendible hashing by Position::Prefix(). Up to 14 prefix bits, which are the
-/// slot, index the root directory. If most slots are large, up to 17 do. A slot with more entries
-/// than a segment holds gets directories of its own below the root, with up to 10 index bits each.
-/// So a hot slot does not inflate the others. The Table owns the entries.
+/// The hash index: extendible hashing on Position::Prefix(). The root directory uses up to 14
+/// prefix bits (the slot), or up to 17 if most slots are large. A slot that outgrows a segment gets
+/// its own subdirectories of up to 10 bits each, so a hot slot does not inflate the others. The
+/// Table owns the entries.
 ///
-/// How a position leads to a block: the prefix picks the segment, then bucket and tag the place.
+/// The prefix selects the segment, and the bucket and tag select the place within it:
 ///
 ///   root (by slot)    directory of a hot slot     segment: 8 to 64 buckets of a cache line
 ///    +------+                        +------+       +---------+-------+------------+
@@ -113,11 +113,10 @@ class IndexWordList {
 ///    | word |-- one slot, many ----> | word |-----> +---------+-------+------------+
 ///    | word |-> (nothing)            | word |-> ... | 24 tags | homes | pointers   |  stash of 16
 ///    +------+                        +------+       +---------+-------+------------+  buckets
-///   pointer (6 bytes)  address | displaced (1 bit) | malloc's own or on a page (1 bit)
+///   pointer (6 bytes)  address | displaced (1 bit) | from malloc or on a page (1 bit)
 class SegmentIndex {
  public:
-  /// The root doubles freely until `root_bits_usual` bits index it. These are the slot, except in
-  /// tests.
+  /// The root doubles freely up to `root_bits_usual` index bits. Only tests change the default.
   explicit SegmentIndex(const Locator& locator, uint32_t root_bits_usual = 14)
       : locator_(locator), root_bits_usual_(root_bits_usual) {}
   ~SegmentIndex();
@@ -157,26 +156,24 @@ class SegmentIndex {
 
   /// Adds `word`, which points to an entry's block and is not displaced. Splits segments as needed.
   void Insert(const Position& position, PlaceWord word);
-  /// Removes the place of `entry`, which must exist. Returns the word of that place.
+  /// Removes `entry`, which must be present, and returns its PlaceWord.
   PlaceWord Remove(const Position& position, const Entry* entry);
   /// The place of `entry`, which must exist.
   [[nodiscard]] Segment::Place PlaceOf(const Position& position, const Entry* entry) const;
 
-  /// Tries to merge sparse segments with their buddies, for up to `budget` moves of a block. False:
-  /// more segments wait.
+  /// Merges sparse segments with their buddies. `budget` is in units of one block move. Returns
+  /// false if candidates remain.
   bool Merge(size_t budget);
   [[nodiscard]] bool NeedsMerge() const { return !candidates_.empty(); }
 
-  /// Moves segments out of half-empty chunks, for about `budget` moves of a block. Returns what is
-  /// left of `budget`.
+  /// Defragments the SegmentPool. `budget` is as for Merge. Returns the unused budget.
   size_t Gather(size_t budget);
   [[nodiscard]] bool NeedsGather() const { return pool_.Sparse(); }
 
   /// All segments, in no order.
   [[nodiscard]] const IndexWordList& segments() const { return segments_; }
-  /// Empties one place of the newest segment, for draining. Returns the word of that place. 0: the
-  /// index is empty. `from` says where to continue in that segment: begin with 0, and keep it
-  /// between calls.
+  /// For draining: removes an entry from the newest segment and returns its word, or 0 if the index
+  /// is empty. `from` is a cursor. Start it at 0 and keep it between calls.
   PlaceWord TakeAny(uint32_t& from);
 
   [[nodiscard]] const Locator& locator() const { return locator_; }
@@ -197,16 +194,16 @@ class SegmentIndex {
   // Buddies merge if together they fill at most four fifths of a segment. That is well below the
   // fill at which one splits, so the merged segment does not split again soon.
   static constexpr uint32_t kMergedMax = Segment::kPlacesMax * 4 / 5;
-  // A segment that empties is considered for a merge after every so many removals.
+  // A shrinking segment is checked for a merge once per this many removals.
   static constexpr uint32_t kLookEvery = 32;
-  // From so many entries on, each insertion sorts one more home. So all homes are sorted before the
-  // segment is full.
+  // From this entry count on, each insertion precomputes `upper` for one more home bucket, so that
+  // all are done before the segment is full.
   static constexpr uint32_t kSortedFrom = Segment::kPlacesMax * 2 / 3;
 
   // A directory on the way to a prefix.
   struct DirectoryRef {
     uint64_t* words = nullptr;
-    uint64_t* full = nullptr;  // how many words no neighbour shares
+    uint64_t* full = nullptr;  // number of words that are not shared with a neighbour
     uint64_t* self = nullptr;  // the word that points here; nullptr for the root
     uint32_t depth = 0;        // prefix bits that the directories above use
     uint32_t index_bits = 0;
@@ -258,7 +255,7 @@ class SegmentIndex {
   uint32_t root_bits_ = 0;
   uint64_t root_full_ = 1;
   uint64_t* next_root_ = nullptr;  // memory for the next root, allocated ahead of the doubling
-  size_t next_root_touched_ = 0;   // how many of its words lie on pages that were written to
+  size_t next_root_touched_ = 0;   // number of its words on prefaulted pages
   size_t bytes_ = 0;               // allocated with malloc
   SegmentPool pool_;
   IndexWordList segments_;

@@ -8,18 +8,17 @@
 
 namespace cloakroom {
 
-/// Memory for the full-sized segments of one index. Thirteen of them share a chunk of 64 KiB, so
-/// that they lie on huge pages. The first few segments, and all smaller ones, come from malloc.
+/// Allocates the full-sized segments of one index, 13 per 64 KiB chunk, so that they are on huge
+/// pages. The first few segments, and all smaller ones, come from malloc.
 ///
 ///   chunk   | head (24) | ... | segment 0 | segment 1 | ... | segment 12 |
 ///
-/// A segment's address leads to its chunk. The chunk's head says which of its places are in use.
+/// A segment's chunk is found from its address. The chunk's head tracks which places are in use.
 class SegmentPool {
  public:
   static constexpr size_t kSegmentBytes = Segment::Bytes(Segment::kBucketsMax);
 
   SegmentPool() = default;
-  /// Frees all chunks.
   ~SegmentPool();
   SegmentPool(const SegmentPool&) = delete;
   SegmentPool& operator=(const SegmentPool&) = delete;
@@ -33,8 +32,8 @@ class SegmentPool {
     const size_t free = chunks_ * kPlaces - live_;
     return free > 2 * kPlaces && free * 10 > chunks_ * kPlaces;
   }
-  /// A segment of the emptiest chunk. The caller copies it to newly allocated memory and frees it
-  /// here. Precondition: Sparse().
+  /// Returns a segment in the emptiest chunk, for the caller to reallocate, copy and free.
+  /// Precondition: Sparse().
   [[nodiscard]] uint8_t* NextToMove() const;
 
   [[nodiscard]] size_t bytes() const;

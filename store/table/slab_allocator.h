@@ -7,9 +7,9 @@
 
 namespace cloakroom {
 
-/// Makes a container of the standard library keep its nodes in a SlabHeap. The heap returns freed
-/// memory to the kernel page by page, in slices. malloc would return all of it at once, within some
-/// call. The heap must outlive the container. Nobody may call NextToMove on it.
+/// A standard allocator backed by a SlabHeap, which returns freed memory to the kernel page by page
+/// instead of in one long call like malloc. The heap must outlive the container, and NextToMove
+/// must never be called on it.
 template <typename T>
 class SlabAllocator {
  public:
@@ -34,7 +34,7 @@ class SlabAllocator {
   friend bool operator==(const SlabAllocator&, const SlabAllocator&) = default;
 
  private:
-  using Head = uint64_t;  // the kind of the block; blocks of multiples of 8 are aligned to 8
+  using Head = uint64_t;  // the BlockKind; sizes that are multiples of 8 are 8-byte aligned
   static_assert(alignof(T) <= alignof(Head) && sizeof(T) % alignof(Head) == 0);
 
   SlabHeap* heap_;

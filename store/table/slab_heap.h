@@ -11,7 +11,7 @@
 
 namespace cloakroom {
 
-/// How a block was allocated. The lowest bit of the pointer to the block stores this.
+/// How a block was allocated. Stored in the lowest bit of the block pointer.
 enum class BlockKind : uint8_t {
   kMalloc = 0,
   kPage = 1,  // on a page of the heap
@@ -22,10 +22,10 @@ struct Block {
   BlockKind kind = BlockKind::kMalloc;
 };
 
-/// The blocks of one table. Their sizes come in steps of 4 bytes (8 from 512 on, 16 from 1 KiB, 64
-/// from 2 KiB) up to kSlabBytesMax. They lie on pages of 4 to 64 KiB from the PageArena. Larger
-/// blocks come from malloc. So do the first few of every size, because a small table must not hold
-/// pages that it does not fill.
+/// The slab allocator for one table's blocks. Size classes step by 4 bytes (8 from 512, 16 from 1
+/// KiB, 64 from 2 KiB) up to kSlabBytesMax, on pages of 4 to 64 KiB from the PageArena. Larger
+/// blocks come from malloc, as do the first few of each class, so that a small table holds no
+/// mostly empty pages.
 ///
 ///   page
 ///   +--------+---------+---------+------+---------+--------------+
@@ -33,9 +33,9 @@ struct Block {
 ///   +--------+---------+---------+------+---------+--------------+
 ///     48 B                         next free block (u16), ..., byte 6 = 0xFF
 ///
-/// Blocks hold entries, whose byte 6 (type and encoding) is never 0xFF. So a walk over a page can
-/// tell used blocks from free ones. A new block goes to the fullest page of its class. The owner
-/// moves blocks off sparse pages with NextToMove. A page goes back to the arena when it is empty.
+/// Byte 6 of an entry (type and encoding) is never 0xFF, which distinguishes used blocks from free
+/// ones. A new block goes to the fullest page of its class. The owner evacuates sparse pages with
+/// NextToMove. Empty pages return to the arena.
 class SlabHeap {
  public:
   static constexpr size_t kSlabBytesMax = 6144;
@@ -46,36 +46,35 @@ class SlabHeap {
   SlabHeap(const SlabHeap&) = delete;
   SlabHeap& operator=(const SlabHeap&) = delete;
 
-  /// Allocates at least `bytes`, aligned to 4. The contents are undefined. While the block is in
-  /// use, its byte 6 must not be 0xFF. Precondition: bytes >= 8.
+  /// Allocates at least `bytes` uninitialized bytes, aligned to 4. While the block is in use, its
+  /// byte 6 must not be 0xFF. Precondition: bytes >= 8.
   [[nodiscard]] Block Allocate(size_t bytes);
   void Free(Block block);
-  /// Makes `block` hold `bytes`, and keeps its first `used` bytes. The block may move.
+  /// Resizes `block` to `bytes`, preserving its first `used` bytes. The block may move.
   [[nodiscard]] Block Resize(Block block, size_t used, size_t bytes);
-  /// The size of a block on a page that holds `bytes`.
+  /// Rounds `bytes` up to its size class.
   [[nodiscard]] static constexpr size_t RoundUp(size_t bytes) { return BlockBytes(ClassOf(bytes)); }
   /// How many bytes `block` can hold. O(1).
   [[nodiscard]] static size_t Capacity(Block block);
   /// Visits the blocks in use on the page of `block`. A block from malloc has no page.
   static void ForEachOnPage(Block block, FunctionRef<void(const void*)> visit);
 
-  /// The next block to move, so that a sparse page empties. The caller allocates another block of
-  /// its size, copies, and frees this one, before any other call. nullptr: no class is sparse.
+  /// The next block to move off a sparse page, or a null block if no class is sparse. Before any
+  /// other call, the caller must allocate a block of the same size, copy to it, and free this one.
   [[nodiscard]] Block NextToMove();
   [[nodiscard]] bool Sparse() const { return evacuated_ != nullptr || sparse_count_ != 0; }
 
-  /// Marks the pages of each size class of which hardly a block was freed since the last call.
-  /// NextToMove then packs them more densely, which is needed only once for a class that does not
-  /// change. Call this about ten times a second. O(classes in use).
+  /// Marks the pages of size classes with almost no frees since the last call. NextToMove then
+  /// fills them more densely, a one-time cost for a stable class. Call this about ten times per
+  /// second. O(classes in use).
   void MarkStablePages();
 
-  /// From now on, Free only queues huge blocks. The owner must call FreeDeferred.
+  /// Makes Free queue huge blocks from now on. The owner must then call FreeDeferred.
   void DeferHugeFrees() { defers_ = true; }
-  /// Gives about `budget` pages of queued blocks back to the kernel. Returns what is left of
-  /// `budget`.
+  /// Returns about `budget` pages of queued blocks to the kernel. Returns the unused budget.
   size_t FreeDeferred(size_t budget);
   [[nodiscard]] bool HasDeferredFrees() const { return !deferred_.empty(); }
-  /// Bytes of queued blocks that are not given back yet.
+  /// Bytes of queued blocks that are not released yet.
   [[nodiscard]] size_t deferred_bytes() const { return deferred_.bytes(); }
 
   [[nodiscard]] size_t page_bytes() const { return page_bytes_; }            // all pages
@@ -105,7 +104,7 @@ class SlabHeap {
   static constexpr size_t kSmallHeapBytes = 48 << 10;
   // In a larger table, the first bytes of each class, up to this many, still come from malloc.
   static constexpr uint32_t kSmallClassBytes = 3 << 10;
-  static constexpr uint32_t kBins = 8;  // pages by how full they are: n/8 up to (n+1)/8
+  static constexpr uint32_t kBins = 8;  // bin n holds pages that are n/8 to (n+1)/8 full
   static constexpr uint32_t kFullBin = kBins;
 
   struct Page;
@@ -117,12 +116,12 @@ class SlabHeap {
     uint32_t live = 0;      // blocks in use
     uint32_t freed = 0;     // blocks freed since the last MarkStablePages
     bool emptying = false;  // was sparse, and is not dense yet
-    std::array<uint32_t, PageArena::kSpans.size()> pages{};  // how many of each span
+    std::array<uint32_t, PageArena::kSpans.size()> pages{};  // page count per span
   };
   struct Classes {
     std::array<std::unique_ptr<Class>, kClassCount> made;  // a class exists while it has pages
     std::array<uint16_t, kClassCount> malloc_bytes{};      // from malloc, before the first page
-    std::array<uint64_t, kClassCount / 64> sparse{};       // one bit a class, may be out of date
+    std::array<uint64_t, kClassCount / 64> sparse{};       // one bit per class; may be stale
     size_t count = 0;
   };
   static_assert(kClassCount % 64 == 0);

@@ -16,17 +16,17 @@ namespace cloakroom {
 class CompressedValues;
 class TableCapture;
 
-/// The entries of one database, of the sessions, or of one large collection. A table consists of
-/// the hash index, the slabs that hold the blocks, and the expiry wheel. segment_index.h has a
-/// picture. The index grows by segments: no call moves the entries of more than one.
+/// A hash table for one database, the sessions, or one large collection. It combines the index (see
+/// segment_index.h), a slab heap for the entries, and an expiry wheel. The index grows segment by
+/// segment, so no call rehashes more than one.
 ///
 /// Pointers to entries are valid until the next mutating call on this table.
 class Table {
  public:
   struct Options {
     bool count_slots = true;  // count the entries of each slot (64 KiB once used)
-    bool expires = true;      // have an expiry wheel; false: deadlines are only stored
-    bool compacts = false;    // the owner calls Compact, so huge blocks may be freed in slices
+    bool expires = true;      // use an expiry wheel; if false, deadlines are only stored
+    bool compacts = false;    // the owner calls Compact, so huge blocks are freed lazily
     /// Computes the position of an entry's key. Needed when blocks move and segments split.
     Position (*locate)(const void* context, std::string_view key) = nullptr;
     const void* context = nullptr;
@@ -38,20 +38,19 @@ class Table {
   Table(const Table&) = delete;
   Table& operator=(const Table&) = delete;
 
-  /// The entry of `key`, dead or alive, or nullptr. O(1), at most two cache misses.
+  /// Returns the entry for `key`, even if expired, or nullptr. O(1), at most two cache misses.
   [[nodiscard]] Entry* Find(const KeyRef& key) const;
 
-  /// Visits the entries that may be at `at`: the one that is meant, if it exists, and hardly ever
-  /// another. `visit` must not change the table.
+  /// Visits the entries that match `at`: the intended one if it exists, and rarely others. `visit`
+  /// must not change the table.
   void ForEachAt(const BriefPosition& at, FunctionRef<void(Entry*)> visit) const;
 
-  /// Prefetch in two steps for a turn: first the bucket lines of many keys, then the blocks that
-  /// their tags point to.
+  /// Two-stage prefetch for a group of commands: first the buckets of all keys, then the entries
+  /// that their tags point to.
   void PrefetchBucket(const Position& position) const;
   void PrefetchEntry(const Position& position) const;
 
-  /// Adds an entry with a value of `value_bytes`, whose contents are undefined, and without a
-  /// deadline. Precondition: `key` is absent.
+  /// Adds an entry with an uninitialized value and no deadline. Precondition: `key` is absent.
   Entry* Insert(const KeyRef& key, ValueType type, Encoding encoding, size_t value_bytes);
 
   /// Resizes the value of `entry` to `value_bytes`. Keeps the header, the key and the first
@@ -66,31 +65,31 @@ class Table {
   /// Frees the entry's block. The caller must have freed what the value points to.
   void Erase(const KeyRef& key, Entry* entry);
 
-  // Compressed values. `kept` is as in CompressedValues. Functions that return the entry move it.
+  // Compression. For `kept`, see CompressedValues. Functions that return the entry may move it.
 
   /// Compresses a plain value if that saves a fifth. Otherwise marks it as incompressible.
   Entry* Compress(const KeyRef& key, Entry* entry, size_t kept, uint8_t dictionary);
-  /// Makes a compressed value plain.
+  /// Decompresses a value.
   Entry* Expand(const KeyRef& key, Entry* entry, size_t kept);
-  /// Replaces the kept bytes of a compressed value.
+  /// Replaces the uncompressed prefix of a compressed value.
   Entry* ReplaceKept(const KeyRef& key, Entry* entry, size_t kept, std::string_view bytes);
-  /// Call this before the value of an entry that may be compressed is replaced as a whole. Its
-  /// bytes are undefined afterwards.
+  /// Call this before overwriting the whole value of a possibly compressed entry. The value's bytes
+  /// are undefined afterwards.
   void WillReplace(const KeyRef& key, Entry& entry) {
     if (entry.compressed()) [[unlikely]]
       DropCompressed(key, entry);
   }
-  /// Copies a value in any form into `to`, a new entry of this table with the same value_size.
+  /// Copies a possibly compressed value into `to`, a new entry of this table with equal value_size.
   void CopyValue(const Entry& from, Entry& to);
-  /// Whether any entry is compressed. Such a table must be drained, or its dictionaries stay.
+  /// Whether any entry is compressed. If so, drain the table, or its dictionaries are never freed.
   [[nodiscard]] bool HasCompressed() const;
   /// Visits the other entries on the page of `entry`. `visit` must not change the table.
   void ForEachOnPage(const KeyRef& key, const Entry& entry,
                      FunctionRef<void(const Entry&)> visit) const;
 
-  /// Call this before the value of `key` changes in place. Call it also before anything that is
-  /// needed to read the value changes or is set aside. Insert, Resize, SetDeadline and Erase call
-  /// it themselves. It costs a branch while no capture runs.
+  /// Call this before changing the value of `key` in place, and before changing or detaching
+  /// anything needed to read it. Insert, Resize, SetDeadline and Erase call it themselves. Costs
+  /// one branch when no capture is running.
   void WillChange(const KeyRef& key) {
     if (capture_ != nullptr) [[unlikely]]
       NotifyCapture(key.position);
@@ -99,89 +98,81 @@ class Table {
   [[nodiscard]] bool captured() const { return capture_ != nullptr; }
 
   [[nodiscard]] size_t size() const;
-  /// How many entries of `slot` there are.
+  /// The number of entries in `slot`.
   [[nodiscard]] uint32_t SlotSize(uint32_t slot) const;
-  /// How many entries have a deadline, and the mean of those deadlines. 0: none has one.
+  /// The number of entries with a deadline, and their mean deadline (0 if there are none).
   [[nodiscard]] size_t WithDeadline() const;
   [[nodiscard]] TimeMs MeanDeadline() const;
 
-  /// Visits the entries of the next home bucket from `cursor` on, and returns the next cursor. A
-  /// scan begins and ends at 0. An entry that stays in the table during a whole scan is visited at
-  /// least once, whatever else grows, shrinks or moves. Cursors are below 2^53. `visit` must not
-  /// change the table.
+  /// Visits the entries of one home bucket and returns the next cursor. A scan starts and ends at
+  /// cursor 0. An entry that is present throughout the scan is visited at least once, however the
+  /// table changes. Cursors are below 2^53. `visit` must not change the table.
   uint64_t Scan(uint64_t cursor, FunctionRef<void(Entry&)> visit) const;
-  /// Scans the entries of one slot. Its cursors are for the same slot only. See Scan.
+  /// Like Scan, for one slot. Cursors are valid only for that slot.
   uint64_t ScanSlot(uint32_t slot, uint64_t cursor, FunctionRef<void(Entry&)> visit) const;
   static constexpr unsigned kSlotOfCursorShift = 39;
-  /// Scans the entries of `slots`. A cursor begins with the slot at which it continues. It may come
-  /// from Scan, or from the table of another process: a step ends at the end of a slot, unless the
-  /// slot is large. A table with another hash begins such a slot anew.
-  ///   stops      whether the scan stops before a slot that is not in `slots`: then the cursor that
-  ///              it returns leads there. Otherwise it goes on behind that slot
-  ///   hash_seed  tells apart tables whose keys have different positions
+  /// Like Scan, for `slots`. A cursor's high bits hold the slot at which to continue, so it may
+  /// also come from Scan or from another process. Steps end at slot boundaries, except in large
+  /// slots, which a table with a different hash seed rescans from their start.
+  ///   stops      return a cursor to the first slot outside `slots`, instead of skipping that slot
+  ///   hash_seed  distinguishes tables that position their keys differently
   uint64_t ScanSlots(const SlotSet& slots, bool stops, uint64_t hash_seed, uint64_t cursor,
                      FunctionRef<void(Entry&)> visit) const;
-  /// Visits exactly the entries of `slots` whose Position::Prefix is at least `from` and below the
-  /// result. Reads one segment. A result of 0 means the end of the table. Needs `count_slots`.
+  /// Reads one segment, and visits exactly the entries of `slots` whose Position::Prefix is in
+  /// [from, result). Returns 0 at the end of the table. Requires `count_slots`.
   uint64_t ScanSegment(const SlotSet& slots, uint64_t from,
                        FunctionRef<void(const Entry&)> visit) const;
-  /// The cursor of the first slot from `cursor` on that is not among `slots`. 0: there is none.
+  /// The cursor of the first slot at or after `cursor` that is not in `slots`, or 0 if none.
   [[nodiscard]] static uint64_t CursorAfterRun(const SlotSet& slots, uint64_t cursor);
 
-  /// A random entry, or nullptr if the table is empty. Each entry is nearly as likely as any other.
+  /// A nearly uniformly random entry, or nullptr if the table is empty.
   [[nodiscard]] Entry* Pick(DrawBits draw) const;
 
-  /// A random entry that has a deadline, or nullptr if there is none. If few entries have one, it
-  /// is drawn from the expiry wheel. Then an entry that shares its time bucket with many is less
-  /// likely.
+  /// A random entry with a deadline, or nullptr. If such entries are rare, it samples the expiry
+  /// wheel, which is biased against entries in crowded time buckets.
   [[nodiscard]] Entry* PickExpiring(DrawBits draw);
 
-  /// Calls `expire` for each entry whose deadline is at or before `now`. `expire` must Erase the
-  /// entry, or change it so that it lives on and call SetDeadline. The key that it gets is a view
-  /// into the entry.
-  ///   budget   how many timers to process at most
+  /// Calls `expire` for each entry whose deadline is at or before `now`. `expire` must either Erase
+  /// the entry or extend it with SetDeadline. Its key argument points into the entry. Call this in
+  /// every event-loop iteration, because the wheel files new deadlines relative to the latest
+  /// `now`.
+  ///   budget   the maximum number of timers to process
   ///   returns  false if more are due
   ///   cost     O(1) if nothing is due
-  /// Call it each turn, even if nothing is due: the wheel files new deadlines relative to the
-  /// newest `now`.
   bool FireDue(TimeMs now, size_t budget, FunctionRef<void(const KeyRef&, Entry*)> expire);
 
   /// The earliest time at which FireDue may have work. kNoDeadline: no entry has a timer.
   [[nodiscard]] TimeMs NextDue() const;
 
-  /// Moves blocks out of half-empty slab pages, merges sparse segments, and gives back the pages of
-  /// huge blocks that were erased. Takes about `budget` blocks or pages. False: more is left to do.
+  /// Evacuates sparse slab pages, merges sparse segments, and releases the pages of erased huge
+  /// blocks. Processes about `budget` blocks or pages. Returns false if work remains.
   bool Compact(size_t budget);
-  /// Marks pages that hardly change, so that Compact packs them more densely. Call it about ten
-  /// times a second.
+  /// Marks rarely changing pages for Compact to fill more densely. Call about ten times per second.
   void MarkStablePages();
 
-  /// Frees up to `budget` entries in any order, for a table that was set aside. `release` gets each
-  /// entry before that, to free what its value points to, and must not call the table. True: the
-  /// table is empty and its huge blocks are freed. False: `budget` is used up.
+  /// Frees up to `budget` entries of a discarded table, in any order. `release` is called on each
+  /// entry first, to free what its value points to, and must not call the table. Returns true once
+  /// the table is empty and its huge blocks are freed.
   bool Drain(size_t budget, FunctionRef<void(Entry*)> release);
 
   struct Memory {
     size_t index_bytes = 0;  // segments, directories, slot counts
-    size_t slab_bytes = 0;   // pages that hold blocks, free places included
-    size_t block_bytes = 0;  // blocks in use, in slabs and on their own
-    size_t large_bytes = 0;  // blocks that malloc has allocated
+    size_t slab_bytes = 0;   // slab pages, including their free space
+    size_t block_bytes = 0;  // blocks in use, from slabs or malloc
+    size_t large_bytes = 0;  // blocks from malloc
     size_t wheel_bytes = 0;
-    size_t freeing_bytes = 0;  // the part of large_bytes that is being given back in slices
-    /// All memory that is allocated for the table.
+    size_t freeing_bytes = 0;  // the part of large_bytes that is being released
     [[nodiscard]] size_t Total() const {
       return index_bytes + slab_bytes + large_bytes + wheel_bytes;
     }
-    /// Memory without the free places of slab pages.
+    /// Memory excluding the free space in slab pages.
     [[nodiscard]] size_t InUse() const { return index_bytes + block_bytes + wheel_bytes; }
-    /// The sum over several tables.
     Memory& operator+=(const Memory& part);
     Memory& operator-=(const Memory& part);
   };
   /// O(1).
   [[nodiscard]] Memory memory() const;
-  /// Computes Memory::block_bytes from all entries, for tests. Leaves out erased blocks that are
-  /// not given back yet. O(all).
+  /// Recomputes Memory::block_bytes for tests, excluding erased blocks not yet released. O(size).
   [[nodiscard]] size_t CountBlockBytes() const;
 
  private:

@@ -12,24 +12,23 @@
 
 namespace cloakroom {
 
-/// Hands out each entry that a table has at one moment, once, as it is at that moment, while the
-/// table continues to change. Step walks through the places in order. If an entry is about to be
-/// changed, freed or added ahead of the walk, Table::WillChange first hands out what is there.
+/// A copy-on-write snapshot of a table: emits every entry exactly once, as of the capture's start,
+/// while the table keeps changing. Step scans in position order. Before an entry ahead of the scan
+/// is changed, freed or added, Table::WillChange emits the old contents of its position.
 ///
-/// Positions alone tell which entries are handed out. No split, merge or move changes their order:
+/// Progress is tracked by position alone, whose order no split, merge or move changes:
 ///
 ///   ranges of prefixes ......  | this range: buckets 0 .. 63, and in each the prefixes |  ......
-///   handed out                   handed out            ^ here                            to come
+///   emitted                      emitted               ^ here                            pending
 ///
-/// `touched_` names the positions ahead of the walk that were handed out early. What the walk finds
-/// there is newer, and is left out. So the entries need no mark of their own, and a capture that is
-/// given up leaves nothing behind.
+/// `touched_` holds the positions that were emitted early, which the scan skips. Entries therefore
+/// need no flag, and an abandoned capture needs no cleanup.
 class TableCapture {
  public:
   class Sink {
    public:
     virtual ~Sink() = default;
-    /// Gets an entry, which is valid during the call only. Must not change the table.
+    /// Receives an entry, which is valid only during the call. Must not change the table.
     virtual void Take(const Entry& entry) = 0;
     /// Called before the entry at a watched position changes.
     virtual void BeforeChange(const Position& /*position*/) {}
@@ -41,17 +40,16 @@ class TableCapture {
   TableCapture(const TableCapture&) = delete;
   TableCapture& operator=(const TableCapture&) = delete;
 
-  /// Hands out about `budget` entries, and takes their number off `budget`. True: all are done.
+  /// Emits about `budget` entries and deducts them from `budget`. Returns true when finished.
   bool Step(size_t& budget);
   [[nodiscard]] bool done() const { return done_; }
-  /// About how much memory the capture takes until it is done.
+  /// An estimate of the memory that the capture holds until it finishes.
   [[nodiscard]] size_t memory_bytes() const {
     return touched_.memory_bytes() + watched_.capacity() * sizeof(Position) +
            batch_.capacity() * sizeof(void*);
   }
 
-  /// Has Sink::BeforeChange called for a position that was handed out. The sink needs this if it
-  /// reads a value in parts.
+  /// Requests Sink::BeforeChange for an emitted position, for sinks that read a value in parts.
   void Watch(const Position& position) { watched_.push_back(position); }
   void Unwatch(const Position& position);
 
@@ -67,17 +65,17 @@ class TableCapture {
 
   Table& table_;
   Sink& sink_;
-  // These are handed out: all prefixes before range_.start; of range_, the buckets below bucket_;
-  // of that bucket, the prefixes below prefix_.
+  // Already emitted: all prefixes before range_.start; within range_, the buckets below bucket_;
+  // within that bucket, the prefixes below prefix_.
   PrefixRange range_;
-  bool in_range_ = false;  // false: of range_, only the start is known
+  bool in_range_ = false;  // if false, only range_.start is valid
   uint32_t bucket_ = 0;
   uint64_t prefix_ = 0;
   bool done_ = false;
   PositionSet touched_;
   std::vector<Position> watched_;
   std::vector<const Entry*> batch_;  // gathered, and being prefetched
-  std::vector<Position> positions_;  // of the batch
+  std::vector<Position> positions_;  // parallel to batch_
 };
 
 }  // namespace cloakroom

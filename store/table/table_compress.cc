@@ -1,4 +1,4 @@
-// Changes the form of values. What they say stays the same, so a capture is not told.
+// Compression and decompression. The logical value is unchanged, so captures are not notified.
 
 #include <cstring>
 

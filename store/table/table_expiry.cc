@@ -143,7 +143,7 @@ bool Table::Impl::CheckTimers(size_t budget) {
 }
 
 // While stale timers must be weeded out, each call that makes a timer stale checks two. So the pass
-// ends before the number of timers has grown by half, even if nobody calls Compact.
+// ends before the number of timers has grown by half, even if Compact is never called.
 void Table::Impl::AssistCheck() {
   constexpr size_t kAssist = 2;
   if (wheel && (wheel->InPass() || TimersAreStale())) CheckTimers(kAssist);

@@ -16,9 +16,8 @@ namespace cloakroom {
 /// A sum of deadlines. Each has up to 48 bits, so 64 bits are too few.
 __extension__ typedef unsigned __int128 DeadlineSum;
 
-/// The parts of a table. table.cc changes entries, table_scan.cc reads them all,
-/// table_expiry.cc keeps and fires the wheel, table_upkeep.cc compacts and drains,
-/// table_compress.cc changes the form of values.
+/// The state of a Table, shared by table.cc (mutation), table_scan.cc (iteration), table_expiry.cc,
+/// table_upkeep.cc (compaction and draining) and table_compress.cc.
 struct Table::Impl {
   explicit Impl(const Options& given)
       : options(given), index(Locator{given.locate, given.context}) {
@@ -28,15 +27,15 @@ struct Table::Impl {
   Options options;
   SegmentIndex index;
   SlabHeap heap;
-  std::unique_ptr<ExpiryWheel> wheel;       // made with the first deadline
-  std::unique_ptr<uint32_t[]> slot_counts;  // made with the first entry
+  std::unique_ptr<ExpiryWheel> wheel;       // created with the first deadline
+  std::unique_ptr<uint32_t[]> slot_counts;  // created with the first entry
   size_t size = 0;
   size_t compressed_size = 0;
   size_t with_deadline = 0;
   DeadlineSum deadline_sum = 0;
   uint32_t drain_from = 0;
-  uint32_t lines_fetched = 4;  // how many lines of a block PrefetchEntry fetches
-  size_t check_above = 0;  // stale timers are weeded out only if there are more timers than this
+  uint32_t lines_fetched = 4;  // cache lines per block that PrefetchEntry fetches
+  size_t check_above = 0;      // stale timers are dropped only above this timer count
 
   [[nodiscard]] Position Locate(const Entry& entry) const { return index.locator()(entry); }
 
@@ -45,7 +44,7 @@ struct Table::Impl {
   [[nodiscard]] Block Successor(const Entry& entry, size_t kept, size_t value_bytes,
                                 ValueForm form);
   Entry* Succeed(const KeyRef& key, Entry* entry, Block block);
-  /// Takes an entry out of the counts of compressed ones, if it is one.
+  /// Removes `entry` from the compression statistics, if it is compressed.
   void Uncount(const Entry& entry) {
     if (entry.compressed()) [[unlikely]]
       UncountCompressed(entry);
@@ -53,12 +52,12 @@ struct Table::Impl {
   void CountCompressed(const Entry& entry);
   void UncountCompressed(const Entry& entry);
 
-  /// Visits the entries that `timer` may mean, in every segment that holds its prefixes.
+  /// Visits the entries that match `timer`, in every segment that its prefix spans.
   template <typename Visit>
   void ForTimer(WheelTimer timer, Visit visit) const;
 
   void AddTimer(WheelTimer timer, TimeMs at) { wheel->Add(timer, at); }
-  /// Takes `deadline` out of the counts, because its entry is erased or loses it.
+  /// Removes `deadline` from the statistics, when it is cleared or its entry is erased.
   void ForgetDeadline(TimeMs deadline) {
     --with_deadline;
     deadline_sum -= static_cast<uint64_t>(deadline);
@@ -66,7 +65,7 @@ struct Table::Impl {
   void FireTimer(WheelTimer timer, TimeMs now, FunctionRef<void(const KeyRef&, Entry*)> expire);
   void KeepTimer(WheelTimer timer);
   [[nodiscard]] bool TimersAreStale() const;
-  /// Checks about `budget` timers, and drops the stale ones. False: more timers must be checked.
+  /// Checks about `budget` timers and drops the stale ones. Returns false if more remain.
   bool CheckTimers(size_t budget);
   void AssistCheck();
   void PrefetchTimers(const WheelTimer* timers, size_t count) const;

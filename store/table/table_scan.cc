@@ -138,7 +138,7 @@ template <typename Visit>
 void VisitSegment(const SegmentIndex& index, IndexWord word, Visit visit) {
   if (!word.IsSegment()) return;
   for (; word.bits != 0; word.bits = word.segment().header().next) {
-    // Only an entry tells its slot, and the entries are far apart in memory.
+    // The slot is known only from the entry, and entries are scattered in memory.
     std::array<Entry*, Segment::kPlacesMax> entries;
     size_t count = 0;
     word.segment().ForAll([&](const Segment::Place& place, uint32_t /*home*/) {
@@ -209,7 +209,7 @@ uint64_t Table::ScanSegment(const SlotSet& slots, uint64_t from,
 Entry* Table::Pick(DrawBits draw) const {
   if (impl_->size == 0) return nullptr;
   const auto& segments = impl_->index.segments();
-  // If the place is empty, or a small segment lacks it, the segment is drawn again too. So each
+  // If the place is empty, or a small segment lacks it, the segment is picked again too. So each
   // entry is as likely as any other.
   constexpr int kTries = 48;
   const uint64_t places =
@@ -245,8 +245,7 @@ Entry* Table::PickExpiring(DrawBits draw) {
       if (entry != nullptr && entry->deadline() != kNoDeadline) return entry;
     }
   }
-  // Timers that have outlived their entry are dropped here. So all draws together cost no more than
-  // adding those timers did.
+  // Stale timers are dropped here, so the total cost of sampling is bounded by that of adding them.
   while (t.wheel->size() > 0) {
     const WheelTimer timer = t.wheel->TakeAny(draw);
     Entry* found = nullptr;

@@ -4,7 +4,7 @@
 
 namespace cloakroom {
 
-/// The deleter of zstd's objects.
+/// A std::unique_ptr deleter for zstd objects.
 struct ZstdFree {
   void operator()(ZSTD_CCtx* context) const { ZSTD_freeCCtx(context); }
   void operator()(ZSTD_DCtx* context) const { ZSTD_freeDCtx(context); }
