@@ -5,7 +5,7 @@ namespace {
 
 // What the channels have written and the stream has not taken. With more waiting, they wait.
 constexpr size_t kGatheredBytesMax = size_t{1} << 20;
-constexpr size_t kGatheredBytesKept = size_t{256} << 10;  // memory kept for the next turns
+constexpr size_t kGatheredBytesKept = size_t{256} << 10;  // capacity kept for later iterations
 constexpr size_t kBatchBytes = 1400;  // about one packet: a larger batch saves little more
 
 }  // namespace
@@ -21,7 +21,7 @@ void ChannelCarrier::Put(ChannelFrameKind kind, uint32_t number, std::string_vie
   const bool is_first = out_.empty();
   AppendChannelFrame(out_, kind, number, payload);
   // Requests travel on the channels that this side has opened, which have even numbers. Replies are
-  // never held back, because the primary has checked its lease for this turn only.
+  // never held back, because the primary has checked its lease for this iteration only.
   const bool may_wait = kind == ChannelFrameKind::kData && number % 2 == 0 &&
                         out_.size() < kBatchBytes && later_.empty();
   if (is_first && may_wait) {

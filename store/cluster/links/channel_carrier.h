@@ -14,43 +14,42 @@
 
 namespace cloakroom {
 
-/// The stream that channels share, with the frames that are yet to be written to it, and the
-/// numbers of the channels that wait for a call from the loop.
+/// The stream that all channels of a StreamMultiplexer share. Buffers their outgoing frames, and
+/// tracks which channels need a callback from the event loop.
 class ChannelCarrier {
  public:
-  /// `resume` is called right after a turn in which a frame was put or Later was called. A few
-  /// small requests may wait for further input first. It must call TakeLater, and then Flush.
+  /// `resume` runs right after an iteration that called Put or Later, although a few small requests
+  /// may first wait for more input. It must call TakeLater and then Flush.
   ChannelCarrier(Scheduler& scheduler, StreamPtr stream, std::function<void()> resume)
       : stream_(std::move(stream)), timer_(scheduler.MakeTimer(std::move(resume))) {}
 
   /// Precondition: !broken()
   [[nodiscard]] Stream& stream() { return *stream_; }
-  /// Whether Break was called.
   [[nodiscard]] bool broken() const { return stream_ == nullptr; }
-  /// Closes the stream. Frames that were not written, or are put later, are dropped.
+  /// Closes the stream. Unwritten and future frames are dropped.
   void Break();
 
   void Put(ChannelFrameKind kind, uint32_t number, std::string_view payload);
-  /// Writes the frames that were put, as far as the stream takes them.
+  /// Writes as much of the buffered frames as the stream accepts.
   void Flush();
-  /// Whether data was put since the last call.
+  /// Whether a data frame was buffered since the last call.
   [[nodiscard]] bool TakeUsed() { return std::exchange(used_, false); }
-  /// Whether data may be put.
+  /// Whether the buffer has space for more data. Flushes it first if it is full.
   [[nodiscard]] bool HasRoom();
 
-  /// Notes a channel that is to be called from the loop, soon.
+  /// Schedules a callback for a channel from the event loop.
   void Later(uint32_t number);
-  /// Notes a channel that is to be called when HasRoom may have become true.
+  /// Schedules a callback for a channel when HasRoom may have become true.
   void AwaitRoom(uint32_t number) { blocked_.push_back(number); }
-  /// Moves the numbers that Later has noted to `numbers`, which is empty.
+  /// Moves the channels scheduled by Later to `numbers`, which must be empty.
   void TakeLater(std::vector<uint32_t>& numbers) { numbers.swap(later_); }
-  /// Moves the numbers that AwaitRoom has noted to `numbers`, which is empty.
+  /// Moves the channels scheduled by AwaitRoom to `numbers`, which must be empty.
   void TakeBlocked(std::vector<uint32_t>& numbers) { numbers.swap(blocked_); }
 
  private:
   StreamPtr stream_;
   std::unique_ptr<Timer> timer_;  // calls `resume`
-  std::string out_;               // frames that are yet to be written
+  std::string out_;               // unwritten frames
   std::vector<uint32_t> later_;
   std::vector<uint32_t> blocked_;
   bool used_ = false;

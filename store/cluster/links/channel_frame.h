@@ -12,18 +12,18 @@ namespace cloakroom {
 
 /// The numbers are part of the protocol: never reuse one.
 enum class ChannelFrameKind : uint8_t {
-  kOpen = 1,    // a greeting for the other side's owner
+  kOpen = 1,    // a greeting for the code that accepts the channel
   kData = 2,    // bytes of the channel
   kCredit = 3,  // how many more bytes the receiver of this frame may send, as u32
-  kClose = 4,   // u8: 0 if all that was written has been sent, 1 if something is missing
-  kPing = 5,    // of no channel, without a payload. The answer is a pong
+  kClose = 4,   // u8: 0 if all written data was sent, 1 if it was truncated
+  kPing = 5,    // no channel, no payload; answered with kPong
   kPong = 6,
-  kLabel = 7,  // of no channel: a LinkLabel
+  kLabel = 7,  // no channel; the payload is a LinkLabel
 };
 
-/// The head of a frame. The payload follows.
+/// A frame header. The payload follows it.
 struct ChannelFrame {
-  uint32_t number = 0;  // of the channel, as the sender counts it
+  uint32_t number = 0;  // the channel, in the sender's numbering
   ChannelFrameKind kind{};
   uint16_t size_bytes = 0;  // of the payload
 };
@@ -37,7 +37,7 @@ inline constexpr size_t kChannelDataBytesMax = size_t{32} << 10;
 void AppendChannelFrame(std::string& out, ChannelFrameKind kind, uint32_t number,
                         std::string_view payload);
 
-/// Reads the head with which `bytes` begin. Any bytes are one. Nothing: they are too few.
+/// Parses the header at the start of `bytes`, without validation. No value: too few bytes.
 [[nodiscard]] std::optional<ChannelFrame> ReadChannelFrame(std::string_view bytes);
 
 }  // namespace cloakroom

@@ -10,11 +10,11 @@
 
 namespace cloakroom {
 
-/// The connections on which other nodes forward clients to this one. It fences those that their
-/// senders have abandoned, so that no request is executed after its repetition.
+/// The connections on which other nodes forward clients to this node. Fences connections that their
+/// senders have abandoned, so that a request never runs after its retry.
 class InboundLinks {
  public:
-  /// `label` is the newest one of the channel's connection. No value: the sender has sent none.
+  /// `label` is the newest label on the channel's connection, if the sender has sent any.
   using Accepted = std::function<void(StreamPtr channel, std::string_view greeting,
                                       const std::optional<LinkLabel>& label)>;
 
@@ -25,7 +25,7 @@ class InboundLinks {
 
  private:
   struct Link {
-    StreamMultiplexerPtr channels;  // nullptr: it has ended, but its label still fences others
+    StreamMultiplexerPtr channels;  // nullptr: closed, but the label still fences others
     std::optional<LinkLabel> label;
   };
   using Place = std::list<Link>::iterator;
@@ -35,7 +35,7 @@ class InboundLinks {
 
   Scheduler& scheduler_;
   const Accepted accepted_;
-  std::list<Link> links_;  // those that have ended are in the order of their ends
+  std::list<Link> links_;  // closed links are ordered by closing time
 };
 
 }  // namespace cloakroom

@@ -7,13 +7,13 @@
 
 namespace cloakroom {
 
-/// Whether `host` is by its form an address of the machine itself, or "localhost".
+/// Whether `host` is a loopback address or "localhost". Does not resolve names.
 [[nodiscard]] bool IsLoopbackHost(std::string_view host);
 
-/// The parts of "10.0.0.2:7100" or "[::1]:7100", as Stream::Info has them.
+/// Parses "10.0.0.2:7100" or "[::1]:7100", the formats of Stream::Info.
 [[nodiscard]] PeerAddress ParsePeer(std::string_view text);
 
-/// An address in these forms.
+/// The inverse of ParsePeer.
 [[nodiscard]] std::string AddressText(const PeerAddress& address);
 
 }  // namespace cloakroom

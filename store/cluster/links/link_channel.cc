@@ -105,7 +105,7 @@ void LinkChannel::ReturnCredit(size_t size_bytes) {
 
 // Writing.
 
-/// Hands the carrier as much of `bytes` as it and the peer have room for. Returns how much that is.
+/// Sends as much of `bytes` as the carrier's buffer and the credit allow. Returns that size.
 size_t LinkChannel::Put(std::string_view bytes) {
   if (peer_ != Peer::kOpen || carrier_.broken()) return 0;
   size_t taken = 0;
@@ -121,7 +121,7 @@ size_t LinkChannel::Put(std::string_view bytes) {
 
 size_t LinkChannel::TryWrite(std::string_view bytes) { return writing_ ? 0 : Put(bytes); }
 
-/// The multiplexer calls Resume right after the present turn.
+/// The multiplexer calls Resume right after the current iteration.
 void LinkChannel::Write(std::string bytes, size_t from) {
   CHECK(!writing_ && from < bytes.size());
   if (broken_) return;

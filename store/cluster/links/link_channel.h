@@ -13,16 +13,14 @@
 
 namespace cloakroom {
 
-/// One of the streams in a StreamMultiplexer. It keeps all promises of a Stream. In addition:
+/// One multiplexed stream of a StreamMultiplexer. In addition to the Stream contract:
 ///
-/// - What TryWrite takes leaves in the same pass of the loop, together with what other channels
-///   write.
-/// - Of a channel that does not read, the peer sends at most kWindowBytes. Other channels go on.
-/// - Close is the only way to end a channel. So a peer that has ended its side reads nothing more,
-///   and Broken follows if there is anything to write.
+/// - Data accepted by TryWrite is sent in the same iteration, batched with other channels' data.
+/// - A channel that stops reading receives at most kWindowBytes, and blocks no other channel.
+/// - There is no half-close. Once the peer has closed, pending writes cause the Broken event.
 class LinkChannel final : public Stream {
  public:
-  /// How much one side may send before the other side has read it.
+  /// The flow-control window: how much unread data a side may have outstanding.
   static constexpr size_t kWindowBytes = size_t{64} << 10;
 
   /// Describes the carrier, without its fd.
@@ -34,39 +32,39 @@ class LinkChannel final : public Stream {
   [[nodiscard]] size_t TryWrite(std::string_view bytes) override;
   void Write(std::string bytes, size_t from) override;
   [[nodiscard]] size_t Unwritten() const override;
-  void SetKeepAlive(int /*seconds*/) override {}  // whoever has made the carrier looks after it
+  void SetKeepAlive(int /*seconds*/) override {}  // the carrier's creator sets this
   void Close() override;
 
   // For the multiplexer.
 
-  /// What is known of the other side.
+  /// The state of the other end.
   enum class Peer : uint8_t {
     kOpen,
-    kEnded,  // closed, and all that it has written has arrived
-    kCut,    // closed, and something is missing
+    kEnded,  // closed, and all its data has arrived
+    kCut,    // closed, and its data was truncated
   };
 
-  /// `on_close` is called by Close. `carrier` must last until then.
+  /// Close calls `on_close`. `carrier` must stay alive until then.
   LinkChannel(ChannelCarrier& carrier, uint32_t number, Info info, std::function<void()> on_close)
       : carrier_(carrier),
         number_(number),
         info_(std::move(info)),
         on_close_(std::move(on_close)) {}
-  /// Has Resume called from the loop, soon.
+  /// Schedules a call to Resume from the event loop.
   void Later();
 
   // For the multiplexer, from the loop.
 
-  /// Whether the peer may send `size_bytes` now.
+  /// Charges `size_bytes` to the receive window. False: the peer has exceeded its credit.
   [[nodiscard]] bool Expect(size_t size_bytes);
   void Take(std::string_view bytes);
   void PeerClosed(Peer how);
   void AddCredit(size_t size_bytes);
-  /// Tells all that is due.
+  /// Delivers all pending events.
   void Step();
-  /// The Step that ChannelCarrier::Later has noted.
+  /// Runs the Step scheduled by ChannelCarrier::Later.
   void Resume();
-  /// The Step that ChannelCarrier::AwaitRoom has noted.
+  /// Runs the Step scheduled by ChannelCarrier::AwaitRoom.
   void GotRoom();
 
  private:
@@ -88,19 +86,19 @@ class LinkChannel final : public Stream {
 
   std::string waiting_;                   // received, but not read
   size_t expected_bytes_ = kWindowBytes;  // how much the peer may still send
-  size_t unreturned_bytes_ = 0;           // read, but the peer does not know it yet
+  size_t unreturned_bytes_ = 0;           // read, but not yet returned as credit
   size_t credit_bytes_ = kWindowBytes;    // how much may still be sent
-  std::string write_;                     // the present Write
+  std::string write_;                     // the data of the current Write
   size_t written_bytes_ = 0;              // of write_
 
   Peer peer_ = Peer::kOpen;
   bool reading_ = false;
-  bool writing_ = false;      // Written is yet to be told
-  bool end_told_ = false;     // the event Ended
-  bool broken_ = false;       // the event Broken was told
+  bool writing_ = false;      // the Written event is pending
+  bool end_told_ = false;     // the Ended event was delivered
+  bool broken_ = false;       // the Broken event was delivered
   bool resumes_ = false;      // the multiplexer will call Resume soon
   bool awaits_room_ = false;  // the multiplexer will call GotRoom
-  bool from_loop_ = false;    // in a call of the multiplexer
+  bool from_loop_ = false;    // inside a call from the multiplexer
   bool closed_ = false;
 };
 using LinkChannelPtr = std::unique_ptr<LinkChannel, Closer>;

@@ -11,7 +11,7 @@
 
 namespace cloakroom {
 
-// What the two ends of a new connection between nodes say first. PROTOCOL.md describes it.
+// The greetings that open a connection between nodes. See PROTOCOL.md.
 
 inline constexpr uint8_t kLinkProtocol = 1;
 inline constexpr uint8_t kLinkProtocolOldest = 1;  // the oldest version that this build speaks
@@ -20,31 +20,31 @@ inline constexpr uint8_t kLinkProtocolOldest = 1;  // the oldest version that th
 enum class LinkUse : uint8_t {
   kMessages = 1,     // short messages in both directions
   kReplication = 2,  // from a replica to its primary
-  kCommands = 3,     // a StreamMultiplexer with the commands of clients
-  kForPrimary = 4,   // the same, to be handed on to the primary
+  kCommands = 3,     // a StreamMultiplexer with forwarded client commands
+  kForPrimary = 4,   // like kCommands, but to be relayed to the primary
   kNotices = 5,      // messages from the watchdog thread, in one direction
 };
 
-/// The side that has connected says this.
+/// The greeting of the connecting side.
 struct LinkHello {
-  uint8_t version = kLinkProtocol;       // the newest that the sender speaks
-  uint8_t oldest = kLinkProtocolOldest;  // the oldest that the sender speaks
+  uint8_t version = kLinkProtocol;       // the newest version that the sender supports
+  uint8_t oldest = kLinkProtocolOldest;  // the oldest version that the sender supports
   LinkUse use{};                         // may be one that this build does not know
   NodeId node = kNoNode;
-  uint64_t run = 0;           // the sender's process, by its random number
-  NodeId expected = kNoNode;  // whom the sender wants to reach; kNoNode: any node
-  PeerAddress address{};      // where others reach the sender; without a host: where it comes from
+  uint64_t run = 0;           // the random id of the sender's process
+  NodeId expected = kNoNode;  // the node that the sender wants to reach; kNoNode: any
+  PeerAddress address{};      // the sender's advertised address; no host: its source address
   uint64_t cluster = 0;       // the sender's; 0: none yet
   friend bool operator==(const LinkHello&, const LinkHello&) = default;
 };
 
-/// The other side's answer.
+/// The greeting of the accepting side.
 struct LinkAnswer {
   uint8_t version = kLinkProtocol;       // as in LinkHello
   uint8_t oldest = kLinkProtocolOldest;  // as in LinkHello
   NodeId node = kNoNode;
   uint64_t run = 0;
-  std::string refusal{};  // why the connection is refused, for a person; empty: it is accepted
+  std::string refusal{};  // a human-readable reason; empty: the connection is accepted
   friend bool operator==(const LinkAnswer&, const LinkAnswer&) = default;
 };
 
@@ -53,18 +53,16 @@ inline constexpr size_t kLinkGreetingHeadBytes = 6;
 [[nodiscard]] std::string EncodeLinkHello(const LinkHello& hello);
 [[nodiscard]] std::string EncodeLinkAnswer(const LinkAnswer& answer);
 
-/// The size of the whole greeting that begins with `head`, of kLinkGreetingHeadBytes. It is larger
-/// than the head.
-///   errors  kDamaged  the sender is no node
+/// Returns the size of the greeting whose first kLinkGreetingHeadBytes are `head`. The result is
+/// larger than the header.
+///   errors  kDamaged  the sender is not a cluster node
 [[nodiscard]] Result<size_t> LinkGreetingBytes(std::string_view head);
 
-/// Reads a whole greeting.
-///   errors  kDamaged  it is malformed
+/// Decodes a complete greeting. Fails with kDamaged if it is malformed.
 [[nodiscard]] Result<LinkHello> DecodeLinkHello(std::string_view bytes);
 [[nodiscard]] Result<LinkAnswer> DecodeLinkAnswer(std::string_view bytes);
 
-/// Checks that this build and the peer have a version in common. They speak the newest such one.
-///   errors  kUnavailable  they have none
+/// Fails with kUnavailable if this build and the peer have no protocol version in common.
 [[nodiscard]] Result<void> CheckLinkVersions(uint8_t newest, uint8_t oldest);
 
 }  // namespace cloakroom

@@ -19,27 +19,27 @@
 
 namespace cloakroom {
 
-/// What a node says of itself to others, and how they prove that they belong together.
+/// The identity that a node presents to its peers, and its means of authenticating them.
 struct LinkIdentity {
   NodeId node = kNoNode;
-  uint64_t run = 0;      // the random number of this process. By it a node recognises itself
+  uint64_t run = 0;      // the random id of this process; detects connections to itself
   uint64_t cluster = 0;  // 0: none yet
   PeerAddress address{};
-  std::optional<TlsContext> tls{};  // nothing: plain TCP, on this machine alone
+  std::optional<TlsContext> tls{};  // no value: plain TCP, within this machine only
   std::shared_ptr<Namesakes> namesakes{};
 };
 
-/// A connection whose two ends know each other.
+/// A connection that has completed its handshake.
 struct NodeConnection {
   LinkUse use{};
   NodeId peer = kNoNode;
   PeerAddress address;      // where the peer can be reached
-  NodeId target = kNoNode;  // for kForPrimary: where it leads in the end; kNoNode: not told
-  StreamPtr stream;         // has no events yet, and does not read
+  NodeId target = kNoNode;  // kForPrimary: the final destination; kNoNode: unspecified
+  StreamPtr stream;         // has no event handler yet, and is not reading
   std::shared_ptr<NodeProcess> process{};
 };
 
-/// Makes one connection to another node, or accepts one: TCP, TLS, and the greetings of both ends.
+/// Establishes one outgoing or incoming connection: TCP, TLS, and the exchange of greetings.
 class LinkHandshake final : private StreamEvents {
  public:
   struct Env {
@@ -47,15 +47,14 @@ class LinkHandshake final : private StreamEvents {
     Network& network;
     TlsLayer& tls;
   };
-  /// Whom to connect to, and for what.
   struct Target {
     PeerAddress address{};
     NodeId expected = kNoNode;  // kNoNode: any node. For kForPrimary: see NodeConnection::target
     LinkUse use{};
   };
-  /// Called once, from the loop. It may destroy the handshake.
-  ///   errors  kInvalid      the address has led back to this node
-  ///           kUnavailable, kDamaged  any other reason, in words for the log
+  /// Called once, from the event loop. It may destroy the handshake.
+  ///   errors  kInvalid      the node has connected to itself
+  ///           kUnavailable, kDamaged  any other failure, with a message for the log
   using Done = std::function<void(Result<NodeConnection> made)>;
 
   static constexpr TimeMs kLimitMs = 5000;  // for the whole handshake
@@ -97,11 +96,11 @@ class LinkHandshake final : private StreamEvents {
   ConnectingPtr connecting_;
   StreamPtr stream_;
   std::string out_;
-  std::string in_;                        // as large as what is expected next
+  std::string in_;                        // sized to the bytes expected next
   size_t filled_bytes_ = 0;               // of in_
   NodeId peer_ = kNoNode;                 // set when the greetings have succeeded
   std::shared_ptr<NodeProcess> process_;  // the peer's
-  /// Why the handshake has failed. It ends when the peer has had time to read that.
+  /// Why the handshake failed. Completion is delayed so that the peer can read the reason.
   std::optional<Error> failure_;
 };
 

@@ -8,8 +8,8 @@
 
 namespace cloakroom {
 
-/// Lets the replication code connect to other nodes as if by a plain network. It cannot listen,
-/// because NodeLinks hands out the replicas that connect.
+/// Adapts NodeLinks to the Network interface, for the replication code. Listen always fails,
+/// because NodeLinks accepts the incoming replicas itself.
 class LinkNetwork final : public Network {
  public:
   explicit LinkNetwork(NodeLinks& links) : links_(links) {}

@@ -11,7 +11,7 @@ constexpr size_t kSubjectsMax = 1000;
 
 }  // namespace
 
-/// What is not logged for lack of room is tried again, and so it is logged later.
+/// A failure that the rate limit suppresses will recur, and is logged then.
 bool LinkTroubles::MayLog() {
   const int64_t now_us = clock_.MonotonicUs();
   if (now_us - since_us_ >= kSpanUs) {

@@ -10,20 +10,20 @@
 
 namespace cloakroom {
 
-/// Log lines about what is tried again and again. A reason is logged once, and again after another
-/// one. However many peers there are, the lines are limited.
+/// Logs failures of operations that are retried. A subject is logged again only when its reason
+/// changes, and the total is rate-limited regardless of the number of peers.
 class LinkTroubles {
  public:
-  static constexpr int kLinesMax = 20;  // in kSpanUs
+  static constexpr int kLinesMax = 20;  // per kSpanUs
   static constexpr int64_t kSpanUs = 10'000'000;
 
   explicit LinkTroubles(Clock& clock) : clock_(clock) {}
 
   /// Logs that `subject` has failed, unless it last failed for the same reason.
   void Report(std::string_view subject, std::string_view reason);
-  /// Why `subject` has failed last. Empty: it works, as far as is known.
+  /// The reason of the last failure of `subject`. Empty: no failure is known.
   [[nodiscard]] std::string ReasonOf(std::string_view subject) const;
-  /// Logs that `subject` works, if it has failed.
+  /// Logs that `subject` has recovered, if it had failed.
   void Resolve(std::string_view subject);
 
  private:
@@ -32,7 +32,7 @@ class LinkTroubles {
   Clock& clock_;
   std::map<std::string, std::string, std::less<>> reasons_;  // by subject
   int64_t since_us_ = 0;
-  int lines_ = 0;  // since then
+  int lines_ = 0;  // logged since since_us_
 };
 
 }  // namespace cloakroom

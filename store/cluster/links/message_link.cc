@@ -13,8 +13,8 @@ constexpr size_t kMessageKindAt = 4;
 constexpr size_t kRestBytesKept = size_t{64} << 10;
 
 constexpr int64_t kStuckUs = 1'000'000;    // no byte has left, though some wait
-constexpr int64_t kAskUs = 1'000'000;      // nothing was heard: a Ping is sent
-constexpr int64_t kSilentUs = 3'000'000;   // nothing was heard: the peer is gone
+constexpr int64_t kAskUs = 1'000'000;      // without input for this long, send a ping
+constexpr int64_t kSilentUs = 3'000'000;   // without input for this long, the peer is dead
 constexpr int64_t kUnusedUs = 60'000'000;  // no message: the connection is closed
 
 }  // namespace

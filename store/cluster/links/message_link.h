@@ -22,10 +22,10 @@ class MessageLinkEvents {
   virtual ~MessageLinkEvents() = default;
 
   virtual void Received(std::string_view message) = 0;
-  /// `link` is ready again.
+  /// `link` has written all its output and can be flushed again.
   virtual void Ready(MessageLink& link) = 0;
-  /// `link` has ended, and does nothing more. Destroys it.
-  ///   reason  for the log; empty: the peer has closed it in order
+  /// `link` has failed or was closed. The handler must destroy it.
+  ///   reason  for the log; empty: the peer closed it cleanly
   virtual void Lost(MessageLink& link, std::string_view reason) = 0;
 };
 
@@ -34,30 +34,29 @@ class MessageLink final : private StreamEvents {
  public:
   static constexpr size_t kMessageBytesMax = size_t{2} << 20;
 
-  /// `space` is where bytes are received. Others may use it too, because nothing stays there.
+  /// `space` is the read buffer. Links can share it, because it holds no data between reads.
   MessageLink(Clock& clock, NodeConnection connection, bool outgoing, std::span<char> space,
               MessageLinkEvents& events);
   MessageLink(const MessageLink&) = delete;
   MessageLink& operator=(const MessageLink&) = delete;
 
-  /// Whether everything that was sent has left.
+  /// Whether all flushed messages have been written.
   [[nodiscard]] bool ready() const { return stream_->Unwritten() == 0; }
-  /// Adds a message to what Flush sends.
-  ///   message  at most kMessageBytesMax
+  /// Buffers a message of at most kMessageBytesMax for the next Flush.
   void Add(std::string_view message);
   /// Precondition: ready()
   void Flush();
 
-  /// Asks a silent peer for a sign of life. Returns why the connection must be given up. Empty: it
-  /// need not. Call it about four times a second.
+  /// Checks the timeouts and pings a quiet peer. Returns why the connection must be dropped, or an
+  /// empty string if it is healthy. Call it about four times a second.
   [[nodiscard]] std::string_view FindFault();
-  /// Restarts the timeouts of FindFault, because one of the two loops has been busy.
+  /// Restarts the timeouts of FindFault, because this node or the peer has been busy.
   void ExcuseSilence();
-  /// Whether it has carried no message for long.
+  /// Whether the link has carried no message for long enough to be closed.
   [[nodiscard]] bool unused() const;
 
   [[nodiscard]] NodeId peer() const { return peer_; }
-  [[nodiscard]] bool outgoing() const { return outgoing_; }  // made by this node
+  [[nodiscard]] bool outgoing() const { return outgoing_; }  // opened by this node
   [[nodiscard]] TimeMs made_ms() const { return made_ms_; }  // by the wall clock
   [[nodiscard]] int64_t age_us() const { return clock_.MonotonicUs() - made_us_; }
   [[nodiscard]] size_t queued_bytes() const { return out_.size() + stream_->Unwritten(); }
@@ -86,15 +85,14 @@ class MessageLink final : private StreamEvents {
   std::span<char> space_;
   MessageLinkEvents& events_;
   std::string out_;
-  std::string rest_;  // the beginning of an unfinished frame
+  std::string rest_;  // an incomplete received frame
 
   // By the monotonic clock
-  int64_t used_us_;  // when the last message was sent or received
-  int64_t unanswered_us_ =
-      0;                 // when the peer was first sent something since it was heard; 0: never
-  int64_t progress_us_;  // when bytes have last left
-  size_t unwritten_bytes_ = 0;  // at that time
-  bool asked_ = false;          // a Ping was sent since the peer was heard
+  int64_t used_us_;             // when the last message was sent or received
+  int64_t unanswered_us_ = 0;   // the first send since the last contact; 0: none
+  int64_t progress_us_;         // when a write last made progress
+  size_t unwritten_bytes_ = 0;  // at progress_us_
+  bool asked_ = false;          // a ping was sent since the last contact
 };
 
 }  // namespace cloakroom

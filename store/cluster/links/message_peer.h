@@ -19,22 +19,21 @@
 
 namespace cloakroom {
 
-/// One address for messages: the connections with whoever is there, and the messages that wait for
-/// one. It connects when there is something to send.
+/// The message connections to one address, and the queue of messages that wait for a connection.
+/// Connects on demand.
 class MessagePeer final : private MessageLinkEvents {
  public:
-  /// What all peers of a node share. It must outlive them.
+  /// State shared by all peers of a node. It must outlive them.
   struct Shared {
     Clock& clock;
     LinkHandshake::Env env;
     LinkIdentity self;
-    std::span<char> space;  // where connections receive
+    std::span<char> space;  // the shared read buffer
     LinkTroubles troubles;
     std::function<void(const PeerAddress& from, std::string_view message)> received;
   };
 
-  /// How much can wait. The oldest messages are dropped first, and all that are older than
-  /// kWaitMs.
+  /// The queue's size and age limits. The oldest messages are dropped first.
   static constexpr size_t kWaitingBytesMax = size_t{4} << 20;
   static constexpr TimeMs kWaitMs = 3000;
 
@@ -42,20 +41,19 @@ class MessagePeer final : private MessageLinkEvents {
   MessagePeer(const MessagePeer&) = delete;
   MessagePeer& operator=(const MessagePeer&) = delete;
 
-  /// Sends a message in this call if it can.
+  /// Sends a message immediately if possible, and otherwise queues it.
   void Send(std::string message);
-  /// Takes a connection that was made by the peer, or by this node. Messages leave by the newest,
-  /// because the peer may have lost the others.
+  /// Takes over an incoming or outgoing connection. Messages use the newest connection, because the
+  /// peer may have lost the others.
   void Adopt(NodeConnection connection, bool outgoing);
-  /// Gives up connections that have failed. Call it about four times a second.
+  /// Drops failed connections. Call it about four times a second.
   void Maintain();
   /// See MessageLink::ExcuseSilence.
   void ExcuseSilence() {
     for (const auto& link : links_) link->ExcuseSilence();
   }
 
-  /// Whether nothing is lost with this object.
-  /// Why there is no connection. Empty: there is one, or none was tried.
+  /// Why there is no connection. Empty: there is one, or none was attempted.
   [[nodiscard]] std::string trouble() const { return shared_.troubles.ReasonOf(name_); }
   [[nodiscard]] bool unused() const;
   [[nodiscard]] const PeerAddress& address() const { return address_; }
@@ -85,11 +83,11 @@ class MessagePeer final : private MessageLinkEvents {
   std::deque<Waiting> waiting_;
   size_t waiting_bytes_ = 0;
   std::vector<std::unique_ptr<MessageLink>> links_;  // the newest last
-  std::unique_ptr<LinkHandshake> handshake_;         // nullptr: it is not connecting
+  std::unique_ptr<LinkHandshake> handshake_;         // nullptr: not connecting
   std::unique_ptr<Timer> retry_;
-  bool pauses_ = false;   // until `retry_` fires
-  int failures_ = 0;      // in a row
-  int64_t began_us_ = 0;  // the last attempt to connect
+  bool pauses_ = false;   // backing off until `retry_` fires
+  int failures_ = 0;      // consecutive
+  int64_t began_us_ = 0;  // the start of the last connection attempt
 };
 
 }  // namespace cloakroom

@@ -13,7 +13,7 @@ namespace {
 constexpr int64_t kStartUs = 1'000'000;
 // What a process has sent before its end has arrived after this time.
 constexpr int64_t kLastWordsUs = 200'000;
-constexpr int64_t kSecondUs = 3'000'000;  // the process at home is asked every second
+constexpr int64_t kSecondUs = 3'000'000;  // outlasts the probes, which run every second
 constexpr int64_t kNamesakeRememberedUs =
     4'000'000;  // a process that is refused tries again each second
 

@@ -14,45 +14,45 @@
 
 namespace cloakroom {
 
-/// A process of another node. It counts as alive while a connection for messages holds it.
+/// A process of another node. It counts as alive while a message connection references it.
 struct NodeProcess {
   uint64_t run = 0;
   PeerAddress address{};
-  int64_t heard_us = 0;       // by the monotonic clock
-  bool is_displaced = false;  // another process with its id is heard instead
+  int64_t heard_us = 0;       // the last contact, by the monotonic clock
+  bool is_displaced = false;  // another process with its id has replaced it
 };
 
-/// Admits one process for each node id. A second one runs with a copy of the first one's directory.
-/// If both were heard, one voter would vote twice. The process at the address that the topology
-/// names comes first, and otherwise the one that was there first.
+/// Admits one process per node id. Duplicates arise when a data directory is copied, and admitting
+/// both would let one voter vote twice. The process at the address in the topology has priority,
+/// and otherwise the first to connect.
 class Namesakes {
  public:
   Namesakes(Clock& clock, NodeId self)
       : clock_(clock), self_(self), started_us_(clock.MonotonicUs()) {}
 
-  /// Notes where the nodes are by the topology.
+  /// Records the node addresses of `topology`.
   void Learn(const Topology& topology);
-  /// Where the topology has this node. No value: it has not.
+  /// This node's address in the topology, if it is listed.
   [[nodiscard]] std::optional<PeerAddress> home() const { return HomeOf(self_); }
 
-  /// Decides about another process that has introduced itself. It may have this node's own id.
-  ///   is_called  this node has connected to `address`. Otherwise the process has told it
-  ///   errors     kUnavailable  it is kept out
+  /// Admits or refuses a process that has sent its greeting. It may have this node's own id.
+  ///   is_called  true: this node connected to `address`. False: the process advertised it
+  ///   errors     kUnavailable  the process is refused
   [[nodiscard]] Result<std::shared_ptr<NodeProcess>> Admit(NodeId node, uint64_t run,
                                                            const PeerAddress& address,
                                                            bool is_called);
 
-  /// Takes the reason for which another node has refused this process.
+  /// Handles a peer's refusal of this process, which may reveal that it is a duplicate.
   void NoteRefusal(std::string_view reason);
-  /// Whether this process is the second one: another with its id has just answered at home(), or is
-  /// heard by a node.
+  /// Whether this process is the duplicate: in the last 3 s, another process with its id answered
+  /// at `home()`, or a peer refused this one in its favor.
   [[nodiscard]] bool is_second() const;
 
   struct Namesake {
     NodeId node = kNoNode;
     PeerAddress address{};
   };
-  /// The processes that were lately seen alive beside another one with their id.
+  /// The processes recently refused because another live process has their id.
   [[nodiscard]] std::vector<Namesake> Seen() const;
 
  private:
@@ -61,7 +61,7 @@ class Namesakes {
     PeerAddress address{};
     int64_t first_us = 0;
     int64_t last_us = 0;
-    bool is_sure = false;  // otherwise the other process may have ended unnoticed
+    bool is_sure = false;  // false: the admitted process may have exited unnoticed
   };
   [[nodiscard]] std::optional<PeerAddress> HomeOf(NodeId node) const;
   [[nodiscard]] Error Refuse(NodeId node, uint64_t run, const PeerAddress& address,

@@ -28,11 +28,11 @@
 
 namespace cloakroom {
 
-/// The connections between this node and the others of its cluster. They all go to one port of each
-/// node. With a secret they use TLS. Without one they stay on this machine.
+/// The connections between this node and the rest of its cluster, all through the cluster port.
+/// They use TLS if the cluster has a secret, and are limited to this machine otherwise.
 ///
-/// It must not be destroyed within one of its events. What Open has returned, and the streams that
-/// it has given away, may outlive it.
+/// Must not be destroyed from one of its own events. The results of Open, and the streams that it
+/// has handed out, may outlive it.
 class NodeLinks {
  public:
   /// Must outlive this object and its streams.
@@ -45,23 +45,22 @@ class NodeLinks {
   };
   struct Options {
     NodeId node = kNoNode;
-    /// Where others reach this node. Without a host: where its connections come from. Without a
-    /// port: port().
+    /// The advertised address. The host defaults to a connection's source, the port to `port()`.
     PeerAddress address{};
     std::vector<ListenAddress> listen{};
-    std::optional<TlsContext> tls{};  // made of the cluster's secret
+    std::optional<TlsContext> tls{};  // derived from the cluster's secret
   };
   struct Events {
-    /// A message has arrived. `from` can be given to Send for an answer, whoever it is.
+    /// A message has arrived. `from` is always valid as the address for a reply.
     std::function<void(const PeerAddress& from, std::string_view message)> received{};
-    /// A node has connected for another use than messages. The stream's events must be set at once.
+    /// A node has connected for replication or commands. Set the stream's events immediately.
     std::function<void(NodeConnection connection)> accepted{};
   };
   /// A connection for messages.
   struct Link {
     NodeId peer = kNoNode;
     PeerAddress address;
-    bool outgoing = false;    // made by this node
+    bool outgoing = false;    // opened by this node
     TimeMs made_ms = 0;       // by the wall clock
     size_t queued_bytes = 0;  // not sent yet
   };
@@ -73,43 +72,41 @@ class NodeLinks {
   NodeLinks(const NodeLinks&) = delete;
   NodeLinks& operator=(const NodeLinks&) = delete;
 
-  /// Listens at all addresses.
+  /// Listens on all configured addresses.
   ///   errors  kInvalid  there is no secret, and an address can be reached from other machines
   ///           those of Network::Listen
   [[nodiscard]] Result<void> Start();
   /// The port of the first listener. 0: there is none.
   [[nodiscard]] uint16_t port() const;
 
-  /// Sends a message as soon as possible: in this call, if there is a connection. It may be lost.
-  /// While there is no connection, messages wait for some seconds, and new ones displace old ones.
+  /// Sends a message, immediately if there is a connection. Delivery is not guaranteed. Without a
+  /// connection, messages are queued for a few seconds, and the oldest are dropped on overflow.
   ///   message  at most kMessageBytesMax. A longer one is dropped and logged
   void Send(const PeerAddress& to, std::string message);
 
-  /// Connects to a node, with the promises of Network::Connect. An attempt takes at most
-  /// LinkHandshake::kLimitMs.
-  ///   expected  whom to accept; kNoNode: any node but this one
-  ///   errors    kInvalid      the address has led back to this node
-  ///             kUnavailable, kDamaged  any other reason, in words for the log
+  /// Connects to a node like Network::Connect, with a timeout of LinkHandshake::kLimitMs.
+  ///   expected  the required peer; kNoNode: any node but this one
+  ///   errors    kInvalid      the node has connected to itself
+  ///             kUnavailable, kDamaged  any other failure, with a message for the log
   [[nodiscard]] ConnectingPtr Open(const PeerAddress& to, NodeId expected, LinkUse use,
                                    std::function<void(Result<StreamPtr>)> done);
 
-  /// Tells in which cluster this node is.
   void SetCluster(uint64_t cluster) { shared_.self.cluster = cluster; }
-  /// Changes where others reach this node.
+  /// Changes the advertised address.
   void SetAddress(const PeerAddress& address) {
     if (address != shared_.self.address)
       vacant_home_ = std::exchange(shared_.self.address, address);
   }
-  /// Whether another process is this node, or may be: the topology has the node at another address,
-  /// and it is not known yet that nobody answers there.
+  /// Whether another process may have this node's id: one was detected, or the topology lists the
+  /// node at a different address that has not been probed yet.
   [[nodiscard]] bool MayBeSecond() const;
   [[nodiscard]] const LinkIdentity& identity() const { return shared_.self; }
   [[nodiscard]] Namesakes& namesakes() const { return *shared_.self.namesakes; }
-  /// Replaces the secret. Connections that exist keep the old one.
+  /// Replaces the secret. Existing connections keep the old one.
   void SetTls(TlsContext tls) { shared_.self.tls = std::move(tls); }
 
   [[nodiscard]] std::vector<Link> links() const;
-  /// Why messages do not reach the node at `to`. Empty: they do, as far as is known.
+  /// Why messages do not reach the node at `to`. Empty: no failure is known.
   [[nodiscard]] std::string TroubleWith(const PeerAddress& to) const;
 
  private:
@@ -131,9 +128,9 @@ class NodeLinks {
   Events events_;
   std::array<char, size_t{64} << 10> space_;
   MessagePeer::Shared shared_;
-  LinkTroubles refusals_;  // of peers that have connected
+  LinkTroubles refusals_;  // logs refused incoming connections
   std::vector<ListenerPtr> listeners_;
-  std::list<std::unique_ptr<LinkHandshake>> handshakes_;  // of peers that have connected
+  std::list<std::unique_ptr<LinkHandshake>> handshakes_;  // incoming
   std::map<PeerAddress, std::unique_ptr<MessagePeer>, ByAddress> peers_;
   std::map<NodeId, std::unique_ptr<NoticeReceiver>> notices_;
   std::unique_ptr<Timer> timer_;
@@ -141,7 +138,7 @@ class NodeLinks {
   ConnectingPtr calling_home_;
   PeerAddress called_home_;
   int64_t called_home_us_ = 0;
-  PeerAddress vacant_home_;  // the call there has ended
+  PeerAddress vacant_home_;  // an address of this node that needs no further probe
   bool in_event_ = false;
 };
 

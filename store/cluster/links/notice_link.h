@@ -11,18 +11,18 @@
 
 namespace cloakroom {
 
-/// The sending end of a connection for busy notices. Only the newest notice waits for it, and
-/// nothing is received or logged.
+/// The sending end of a connection for busy notices. Queues only the newest notice, ignores
+/// incoming messages, and logs nothing.
 class NoticeLink final : private MessageLinkEvents {
  public:
-  /// Starts to connect. With LinkUse::kMessages, for older nodes, it closes after the first notice,
-  /// because the peer would use the connection for its own messages.
+  /// Starts to connect. With LinkUse::kMessages, which older nodes need, it closes after the first
+  /// notice, because the peer would otherwise use the connection for its own messages.
   NoticeLink(Clock& clock, const LinkHandshake::Env& env, const LinkIdentity& self,
              LinkHandshake::Target target);
   NoticeLink(const NoticeLink&) = delete;
   NoticeLink& operator=(const NoticeLink&) = delete;
 
-  /// Sends `notice` as soon as possible, in place of one that still waits. Empty: none.
+  /// Sends `notice` as soon as possible, replacing a queued one. An empty notice clears the queue.
   void Send(std::string notice);
   /// Whether the connection has failed, and must be replaced.
   [[nodiscard]] bool is_lost() const { return is_lost_; }

@@ -133,7 +133,7 @@ void StreamMultiplexer::StepAll(void (LinkChannel::*step)()) {
 
 std::span<char> StreamMultiplexer::ReadSpace() { return std::span(space_).subspan(kept_bytes_); }
 
-/// Asks a silent peer for a sign of life, and gives it up if there is none.
+/// Pings a quiet peer, and drops the connection if it does not answer.
 void StreamMultiplexer::Watch() {
   const FromLoop from_loop(*this);
   if (carrier_.broken()) return;
@@ -187,7 +187,7 @@ bool StreamMultiplexer::TakeFrame(std::string_view& bytes) {
   return true;
 }
 
-/// The payload follows. It is handed on as it arrives. That of an unknown kind belongs to nobody.
+/// Starts a payload that is delivered as it arrives. That of an unknown frame kind is discarded.
 void StreamMultiplexer::BeginData(const ChannelFrame& frame) {
   data_number_ = kNobody;
   data_left_ = frame.size_bytes;

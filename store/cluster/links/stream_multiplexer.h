@@ -23,21 +23,20 @@ namespace cloakroom {
 class StreamMultiplexer;
 using StreamMultiplexerPtr = std::unique_ptr<StreamMultiplexer, Closer>;
 
-/// Many streams in one, the carrier. Both ends of the carrier need a StreamMultiplexer, and each of
-/// them can open channels. PROTOCOL.md describes what they send. A peer that has vanished without a
-/// word is noticed after kGoneMs. It must be that long, because a command of the peer may take
-/// seconds.
+/// Multiplexes channels over one stream, the carrier. Both ends need a StreamMultiplexer, and
+/// either can open channels. See PROTOCOL.md for the frames. A dead peer is detected after kGoneMs,
+/// which is long because a command may block the peer for seconds.
 class StreamMultiplexer final : private StreamEvents {
  public:
-  static constexpr TimeMs kAskMs = 2000;  // a peer that has been silent for so long is asked
+  static constexpr TimeMs kAskMs = 2000;  // ping the peer after this long without input
   static constexpr TimeMs kGoneMs = 5 * kAskMs;
 
   /// Called from the loop. Each of them may close the multiplexer.
   struct Events {
-    /// The other side has opened a channel. A channel that is not kept is closed.
+    /// The peer has opened a channel. It is closed unless the handler keeps it.
     std::function<void(LinkChannelPtr channel, std::string_view greeting)> accepted{};
-    /// The carrier has ended, or has brought bytes that are not of the protocol. All channels have
-    /// been told that they are broken. `reason` is for the log.
+    /// The carrier has closed, or the peer has violated the protocol. All channels have already
+    /// been notified. `reason` is for the log.
     std::function<void(const std::string& reason)> broken{};
     /// The other side has called SetLabel.
     std::function<void(const LinkLabel& label)> labelled{};
@@ -47,7 +46,7 @@ class StreamMultiplexer final : private StreamEvents {
   [[nodiscard]] static StreamMultiplexerPtr Over(Scheduler& scheduler, StreamPtr carrier,
                                                  Events events);
 
-  /// Opens a channel. It can be written to at once. The other side gets `greeting` with it.
+  /// Opens a channel, which is writable immediately. The peer receives `greeting` with it.
   ///   greeting  at most kGreetingBytesMax
   ///   returns   nullptr if the carrier is broken
   [[nodiscard]] LinkChannelPtr Open(std::string_view greeting);
@@ -55,27 +54,26 @@ class StreamMultiplexer final : private StreamEvents {
   /// Sends `label` ahead of all later frames, unless it is the one that was sent last.
   void SetLabel(const LinkLabel& label);
 
-  /// Writes at once what the channels have written. Without this call it leaves after the
-  /// present turn, or with the requests of the next few turns: see Timer::StartAfterInput.
+  /// Sends the channels' buffered output now. Otherwise it is sent after the current iteration, or
+  /// batched with the requests of the next few: see Timer::StartAfterInput.
   void Flush() { carrier_.Flush(); }
 
   /// Whether a channel has written anything since the last call.
   [[nodiscard]] bool TakeUsed() { return carrier_.TakeUsed(); }
 
-  /// How many channels are open here.
+  /// The number of channels that this side has not closed.
   [[nodiscard]] size_t channels() const { return channels_; }
 
-  /// Breaks the carrier and tells the channels at once. No event of Events follows. Must not be
-  /// called from an event of this multiplexer or its channels.
+  /// Breaks the carrier and notifies the channels synchronously. No Events callback follows. Must
+  /// not be called from an event of this multiplexer or its channels.
   void Abort();
 
-  /// Closes the carrier. No event of Events follows, but the channels are told from the loop that
-  /// they are broken. The pointer is invalid.
+  /// Closes the carrier and invalidates this pointer. No Events callback follows. The channels get
+  /// their Broken event later, from the event loop.
   void Close();
 
  private:
-  /// The place of a channel in the list of those that one side has opened. It is free when both
-  /// sides have closed the channel.
+  /// An entry in a channel table. It can be reused when both sides have closed the channel.
   struct Place {
     LinkChannel* channel = nullptr;  // nullptr: closed here
     bool closed_there = true;
@@ -103,7 +101,7 @@ class StreamMultiplexer final : private StreamEvents {
   [[nodiscard]] LinkChannelPtr Add(uint32_t number);
   [[nodiscard]] Place* Find(uint32_t number);
   [[nodiscard]] LinkChannel* FindChannel(uint32_t number);
-  /// The channel was closed here. May delete this object.
+  /// Called when this side closes a channel. May delete this object.
   void Forget(uint32_t number);
   void FreeIfUnused(uint32_t number);
   void Resume();
@@ -117,17 +115,17 @@ class StreamMultiplexer final : private StreamEvents {
   Events events_;
   LinkLabel label_;               // the last one that was sent
   std::unique_ptr<Timer> watch_;  // fires every kAskMs
-  int silent_asks_ = 0;           // how often it has fired since the peer was heard
+  int silent_asks_ = 0;           // firings of watch_ since the last contact
 
-  // Channels by their numbers: those that were opened here, and those of the other side.
+  // The channel tables, by number: one for each side that opens channels.
   std::array<std::vector<Place>, 2> places_;
-  std::vector<uint32_t> free_;  // numbers of places that can be used again here
+  std::vector<uint32_t> free_;  // channel numbers that this side can reuse
   size_t channels_ = 0;
-  std::vector<uint32_t> resuming_;  // the channels of the present StepAll
+  std::vector<uint32_t> resuming_;  // the channels of the current StepAll
 
-  uint32_t data_number_ = 0;  // the channel of the data that is arriving
-  size_t data_left_ = 0;      // how much of it is missing
-  size_t kept_bytes_ = 0;     // the beginning of an unfinished frame, in space_
+  uint32_t data_number_ = 0;  // the channel of the data frame being received
+  size_t data_left_ = 0;      // the bytes missing from that frame
+  size_t kept_bytes_ = 0;     // the size of an incomplete frame in space_
   std::array<char, size_t{64} << 10> space_;
 
   bool from_loop_ = false;  // in an event of the carrier or the timer

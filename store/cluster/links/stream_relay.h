@@ -10,8 +10,8 @@
 
 namespace cloakroom {
 
-/// Hands the bytes of each of two streams on to the other, until one of them ends. What one does
-/// not take waits in the other's kernel.
+/// Relays bytes in both directions between two streams, until either ends. While one stream is not
+/// writable, the relay stops reading from the other.
 class StreamRelay {
  public:
   /// `ended` is called once, from the loop. It may destroy the relay.
@@ -19,7 +19,7 @@ class StreamRelay {
   StreamRelay(const StreamRelay&) = delete;
   StreamRelay& operator=(const StreamRelay&) = delete;
 
-  /// Names the other stream. Nothing is read before.
+  /// Attaches the second stream and starts reading.
   void Join(StreamPtr to);
 
  private:

@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-/// How many virtual nodes a shard of weight one has. The shares of the circle then differ by about
-/// 1/sqrt(256) = 6 %. RebalancePlan evens out the rest.
+/// Virtual nodes per shard of weight one, for `cloakroom-cli ring` and the placement `ring-256`.
+/// Shares then vary by about 1/sqrt(256) = 6 %. New clusters use only 8: see kPlaceByRing.
 inline constexpr uint32_t kVirtualNodes = 256;
 
 /// The most that --vnodes accepts, and the most points that a ring may have in all (256 MiB).
@@ -32,8 +32,8 @@ inline constexpr uint64_t kRingPointsMax = 1 << 24;
 ///        arc of s2         arc of s1        arc of s2
 ///   ----(------------- s2](---------- s1](------------ s2](---->  clockwise, 2^64-1 then 0
 ///
-/// So a shard that joins only takes points, and one that leaves only gives points away. No other
-/// point changes its owner. A heavier weight only adds virtual nodes.
+/// A joining shard therefore only gains points, and a departing one only loses them. No other point
+/// changes its owner. Increasing a weight only adds virtual nodes.
 class HashRing {
  public:
   struct VirtualNode {
@@ -51,8 +51,7 @@ class HashRing {
   /// The first virtual node at or after `point`. Precondition: the ring is not empty.
   [[nodiscard]] const VirtualNode& NextNode(uint64_t point) const;
 
-  /// The virtual nodes in order of their points. Equal points (never seen) are in order of their
-  /// shards.
+  /// The virtual nodes, sorted by point and then by shard.
   [[nodiscard]] std::span<const VirtualNode> nodes() const { return nodes_; }
 
  private:

@@ -8,20 +8,19 @@
 
 namespace cloakroom {
 
-/// How many slots each shard must give or take, so that the load is level after the fewest moves.
-/// Which slots these are is left to a plan.
+/// Computes how many slots each shard must give or take to reach balance with the fewest moves. The
+/// caller chooses the slots.
 ///
-/// A shard whose fair share is s = 16384 x weight / total weight is to own floor(s) or ceil(s)
-/// slots. No plan can do with fewer moves: every slot without an owner in the list moves once, and
-/// each shard gives up what exceeds its target. The targets that are rounded up go to the shards
-/// that have so many slots already.
+/// A shard whose fair share is s = 16384 x weight / total weight gets a target of floor(s) or
+/// ceil(s) slots. The number of moves is minimal: each slot without a listed owner moves once, each
+/// shard gives up only its surplus, and shards that already have ceil(s) slots are rounded up
+/// first.
 ///
-/// Shards are named by their index in the list. The index behind the last stands for all owners
-/// that are not listed, and for none.
+/// Shards are identified by their index in the list. Index `shards.size()` stands for an unlisted
+/// or missing owner.
 class Imbalance {
  public:
-  ///   shares        one number for each shard, in place of its weight; each is below 2^50. Empty:
-  ///                 the weights count
+  ///   shares        one number below 2^50 per shard, which replaces its weight. Empty: use weights
   ///   claims        one number for each shard, or none. Where rounding saves no move, the shard
   ///                 whose claim is furthest above its floor is rounded up, or else the first
   ///   precondition  CheckShards accepts `shards`, which outlives this
@@ -36,7 +35,7 @@ class Imbalance {
   [[nodiscard]] uint32_t moves_left() const { return missing_; }
   [[nodiscard]] bool is_level() const { return missing_ == 0; }
 
-  /// Precondition: the slot's owner has a surplus, and `to` is in need.
+  /// Precondition: the slot's owner has a surplus, and `to` is below its target.
   void Move(uint32_t slot, uint32_t to);
   /// The moves so far, in their order.
   [[nodiscard]] const std::vector<SlotMove>& moves() const { return moves_; }

@@ -8,16 +8,15 @@
 
 namespace cloakroom {
 
-/// Levels the shards with the fewest moves, as RebalancePlan does, and picks slots that lie side by
-/// side. So the owners form few ranges: clients fetch the list of them, some for every page.
+/// Balances the shards with the fewest moves, like RebalancePlan, but moves adjacent slots. This
+/// keeps the list of ranges short, which matters because some clients fetch it for every page.
 ///
-/// A shard in need first takes what borders on its own ranges, and begins a new range only if
-/// nothing does. Short ranges are given away first, so that a fragmented map gets simpler.
+/// An underfull shard first takes slots adjacent to its own ranges, and starts a new range only if
+/// there are none. Short ranges are given away first, which defragments the map.
 ///
 ///   shares   see Imbalance
-///   returns  the moves, the same for the same arguments on any machine. The moves between two
-///            shards are in the order in which the taker's ranges grow. So carrying out only the
-///            first of them leaves no gap
+///   returns  the moves, deterministic on any machine. Moves between two shards are ordered as the
+///            receiver's ranges grow, so applying only a prefix of them leaves no gap
 ///   errors   those of CheckShards
 ///   cost     O(slots), and sorting the ranges and the shards
 [[nodiscard]] Result<std::vector<SlotMove>> RangePlan(const SlotMap& owners,

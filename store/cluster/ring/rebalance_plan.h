@@ -8,15 +8,14 @@
 
 namespace cloakroom {
 
-/// Computes which slots must move so that the load of all shards is level, and no slot more.
+/// Computes the smallest set of slot moves that balances the shards.
 ///
-/// It begins with any state. Slots may have no owner, owners may be missing in `shards`, and
-/// drained shards have weight 0. Imbalance says how many slots each shard gives or takes.
+/// Any initial state is valid: slots may be unowned, owners may be missing from `shards`, and
+/// drained shards have weight 0. Imbalance determines how many slots each shard gives or takes.
 ///
-/// Among such plans it picks the one that follows the ring of `shards`. Again and again, the slot
-/// moves that passes the fewest virtual nodes on its way to a shard in need. So a slot goes to its
-/// natural owner if it can, and one that is at its natural owner leaves last. After any subset of
-/// the moves, a new plan consists of exactly the others.
+/// The ring chooses the slots. Each step moves the slot that passes the fewest virtual nodes to
+/// reach an underfull shard. A slot thus goes to its natural owner if possible, and leaves that
+/// owner last. After any subset of the moves, a new plan consists of exactly the remaining ones.
 ///
 ///   vnodes   virtual nodes for weight one, above 0; must be the same on all nodes
 ///   shares   one number for each shard, in proportion to its weight but more exact. If they are
@@ -24,7 +23,7 @@ namespace cloakroom {
 ///   returns  the moves, by slot; the same list for the same arguments, on any machine
 ///   errors   those of CheckShards
 ///   cost     O(slots + virtual nodes), each times a logarithm: 1 ms for 10 shards, 40 for 1000.
-///            O(slots) if the load is level
+///            O(slots) if the shards are already balanced
 [[nodiscard]] Result<std::vector<SlotMove>> RebalancePlan(const SlotMap& owners,
                                                           std::span<const WeightedShard> shards,
                                                           uint32_t vnodes = kVirtualNodes,

@@ -8,10 +8,10 @@
 
 namespace cloakroom {
 
-/// The id of a shard. Each id is used once and never again.
+/// Shard ids are never reused.
 using ShardId = uint32_t;
 
-/// No shard: the owner of a slot that nobody serves.
+/// The owner of an unassigned slot.
 inline constexpr ShardId kNoShard = UINT32_MAX;
 
 /// How much load a shard takes, in thousandths of an ordinary shard. Integers, so that every node
@@ -38,8 +38,7 @@ using ShardList = std::vector<WeightedShard>;
 ///           kOutOfRange  a weight is above kWeightMax, or none is above 0
 [[nodiscard]] Result<void> CheckShards(std::span<const WeightedShard> shards);
 
-/// The four ways in which a cluster changes. Each returns the new list. RebalancePlan then says
-/// which slots move.
+/// Each of these four functions returns the changed list. RebalancePlan then computes the moves.
 ///   errors  kInvalid  Join: the shard exists already; the others: there is no such shard
 ///           and those of CheckShards: the last shard can neither leave nor be drained
 [[nodiscard]] Result<ShardList> Join(ShardList shards, WeightedShard shard);

@@ -28,7 +28,7 @@ struct SlotMove {
   friend bool operator==(const SlotMove&, const SlotMove&) = default;
 };
 
-/// The owner of each slot. At first no slot has one.
+/// The owner of each slot. Initially all slots are unowned.
 class SlotMap {
  public:
   SlotMap() { owners_.fill(kNoShard); }
@@ -45,7 +45,7 @@ class SlotMap {
     std::fill_n(owners_.begin() + first, count, shard);
   }
 
-  /// Carries out `moves`. Each `from` must be the owner at that moment.
+  /// Applies `moves` in order. Each `from` must be the slot's current owner.
   void Apply(std::span<const SlotMove> moves);
 
   /// How many slots `shard` owns. Cost: a pass over all slots (64 KiB).
@@ -57,8 +57,8 @@ class SlotMap {
   std::array<ShardId, kSlotCount> owners_;
 };
 
-/// For each slot, the index in ring.nodes() of the first virtual node at or after its point. It is
-/// nodes().size() if that is the first node of all, past zero.
+/// For each slot, the index in `ring.nodes()` of the first virtual node at or after its point, or
+/// `nodes().size()` if the search wraps around to the first node.
 [[nodiscard]] std::vector<uint32_t> FirstNodeOfSlots(const HashRing& ring);
 
 }  // namespace cloakroom

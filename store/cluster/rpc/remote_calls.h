@@ -29,16 +29,16 @@ class RemoteCalls {
     AckLevel send_after = AckLevel::kMemory;
     /// May start another call of the same name if it returns kDone.
     std::function<CallStatus(std::string_view reply)> on_reply;
-    /// The slot for which this shard speaks. The call pauses while that cannot be written, so
-    /// `on_reply` may write there. The call ends silently when the slot is lost.
+    /// The local slot on whose behalf the call is made. The call pauses while that slot is not
+    /// writable, so `on_reply` may write to it. If the slot moves away, no callback runs.
     std::optional<uint32_t> home{};
-    /// When the call ends with `on_timeout`. Without a value it never gives up.
+    /// The deadline, at which `on_timeout` is called. No value: retry forever.
     std::optional<int64_t> until_us{};
     std::function<void(bool was_sent)> on_timeout{};
     int64_t retry_max_us = 8'000'000;  // long enough for a slow disk
     bool pauses_first = false;
-    /// Makes the call ordered: each attempt has a new number, only the reply to the newest counts,
-    /// and a request for a slot of this shard is executed by this function instead of being queued.
+    /// If set, the call is ordered: each attempt has a new number, and only the reply to the newest
+    /// counts. This function executes the request directly if its slot is local.
     std::function<std::string()> execute_here{};
   };
 
@@ -47,7 +47,7 @@ class RemoteCalls {
 
   /// Starts a call in the next Step. Replaces the call of that name.
   void Start(const std::string& name, Call call);
-  /// Ends the call of that name, if there is one. Its request may still be executed.
+  /// Cancels the named call, if any. Its request may still be executed.
   void Cancel(const std::string& name);
   /// Passes a reply to the call whose request had `kind` and `number`. Called between commands.
   void OnReply(NodeMessageKind kind, uint64_t number, std::string reply);
@@ -70,9 +70,9 @@ class RemoteCalls {
     Due::iterator due{};
     uint64_t number = 0;
     int64_t retry_us = kRetryFirstUs;  // how long the next attempt waits for its reply
-    int64_t pause_us = 0;              // the last pause
+    int64_t pause_us = 0;              // the length of the last pause
     bool was_sent = false;
-    std::optional<std::string> reply{};  // kept while the home cannot be written
+    std::optional<std::string> reply{};  // kept while `call.home` is not writable
   };
   using Calls = std::map<std::string, Open>;
 
@@ -87,16 +87,16 @@ class RemoteCalls {
   RpcTransport& transport_;
   Calls calls_;
   Due due_;
-  std::unordered_map<uint64_t, std::string> names_;  // of the calls, by their numbers
+  std::unordered_map<uint64_t, std::string> names_;  // call names, by request number
   uint64_t number_ = 0;
 };
 
-/// All that a protocol between shards builds on. A server has one.
+/// The context, transport and calls that all cross-shard protocols use. A server has one.
 struct ShardRpc : RpcContext {
   RpcTransport transport{*this};
   RemoteCalls calls{*this, transport};
 
-  /// Sends what is due. Returns whether the next turn should begin at once.
+  /// Sends the due requests and messages. Returns whether the next iteration should start at once.
   bool Flush() {
     calls.Step();
     transport.Flush();

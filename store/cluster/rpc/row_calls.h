@@ -16,7 +16,7 @@ class RowCalls {
   /// See RemoteCalls::Call.
   struct Call {
     RowRequest request;
-    /// Never gets kLater. The answer ends the call, except for kFull without `until_us`.
+    /// Never receives kLater. An answer ends the call, except for kFull without `until_us`.
     std::function<void(const RowAnswer& answer)> answered;
     std::optional<uint32_t> home{};
     std::optional<int64_t> until_us{};

@@ -11,34 +11,34 @@
 
 namespace cloakroom {
 
-// Messages about rows and renames. store/cluster/rows/PROTOCOL.md has the rules and the bytes.
+// Messages about rows and renames. See store/cluster/rows/PROTOCOL.md for the rules and the format.
 
-/// Names a request among those of its sender.
+/// Identifies and orders the requests of one sender.
 struct RowStamp {
   uint64_t version = 0;  // of the sender's topology
-  uint64_t number = 0;   // rises as long as the sender's process runs
+  uint64_t number = 0;   // increases for the lifetime of the sender's process
 
   friend bool operator==(const RowStamp&, const RowStamp&) = default;
 };
 
 /// A value that RENAME, COPY or SMOVE sends to a key of another shard.
 struct ValueOffer {
-  /// How large `ops` and the two keys may be together: a value of 2 MB, and usual names.
+  /// The limit for `ops` and both keys together. It fits a 2 MB value with ordinary key names.
   static constexpr size_t kBytesMax = 2'010'000;
 
   enum class Way : uint8_t {
     kRename = 0,
     kCopy = 1,
-    kMember = 2,  // the target is a set, and gets one member more
+    kMember = 2,  // adds one member to the target set
   };
   Way way{};
-  bool replaces = false;  // a value at the target gives way
-  bool waits = false;     // it is repeated while the target is locked, instead of being refused
+  bool replaces = false;  // overwrite an existing target
+  bool waits = false;     // if the target is locked, retry instead of failing
   uint32_t db = 0;        // of the target
   std::string key{};      // the target
-  TimeMs now = 0;         // the sender's store time, to which the deadlines in `ops` belong
+  TimeMs now = 0;         // the sender's store time, the base of the expiry times in `ops`
   TimeMs wall = 0;        // the sender's wall clock at `now`
-  /// Make the value under any name. kMember: empty if the source lacks the member.
+  /// The ops that create the value under any key. kMember: empty if the source lacks the member.
   std::string ops{};
 
   friend bool operator==(const ValueOffer&, const ValueOffer&) = default;
@@ -47,17 +47,17 @@ struct ValueOffer {
 struct RowRequest {
   enum class Verb : uint8_t {
     // `other` is the key of an index entry.
-    kClaim = 1,    // have it name the user, unless it names another one
-    kRelease = 2,  // delete it if it names the user
-    kLookUp = 3,   // tell the user's row if that has the value, or else free the entry
+    kClaim = 1,    // point the entry at the user, unless another user has it
+    kRelease = 2,  // delete the entry if it points at the user
+    kLookUp = 3,   // return the user's row if it has the value; otherwise free the entry
     // `other` is a user.
-    kPutRow = 4,       // set the user's row of the pair, whose home is that of the other
-    kRemovePair = 5,   // end the pair, whose home is that of the user
-    kIsDelivered = 6,  // tell when that pair has no outbox entry
+    kPutRow = 4,       // set the user's row of a pair that the other user's slot owns
+    kRemovePair = 5,   // remove a pair that the user's slot owns
+    kIsDelivered = 6,  // succeed once that pair has no outbox entry
     // `other` is the key of a receipt, and there is no namespace or user.
-    kTakeValue = 7,    // store `offer` and the receipt, unless that exists
-    kHasReceipt = 8,   // tell whether it exists. No earlier offer is taken from now on
-    kDropReceipt = 9,  // delete it
+    kTakeValue = 7,    // store `offer` and the receipt, unless the receipt exists
+    kHasReceipt = 8,   // report whether the receipt exists, and fence earlier offers
+    kDropReceipt = 9,  // delete the receipt
   };
 
   Verb verb{};
@@ -75,7 +75,7 @@ struct RowRequest {
   /// The slot whose owner executes the request.
   [[nodiscard]] uint32_t slot() const;
   [[nodiscard]] bool is_of_value() const { return verb >= Verb::kTakeValue; }
-  /// Whether it may be executed in any order, and however late.
+  /// Whether the request is a query, which is safe to execute late or out of order.
   [[nodiscard]] bool only_asks() const {
     return verb == Verb::kLookUp || verb == Verb::kIsDelivered;
   }
@@ -86,26 +86,26 @@ struct RowRequest {
 struct RowAnswer {
   enum class Verdict : uint8_t {
     kDone = 0,     // for kLookUp, `text` is the row
-    kLater = 1,    // ask again soon
-    kFull = 2,     // the shard has no memory for it
-    kTaken = 3,    // kClaim: the entry names the user `text`. kTakeValue: the target exists
-    kLacks = 4,    // kLookUp: the user does not have the value. Of values: there is no receipt
+    kLater = 1,    // retry soon
+    kFull = 2,     // the shard is out of memory
+    kTaken = 3,    // kClaim: the user `text` has the entry. kTakeValue: the target exists
+    kLacks = 4,    // kLookUp: the user lacks the value. Renames: there is no receipt
     kRefused = 5,  // kTakeValue: `text` is the error for the client
-    kLocked = 6,   // kTakeValue: the target's own value is on its way
-    // These are never sent.
-    kSilent = 7,  // no answer has come in time
-    kUnsent = 8,  // nor has any request left
+    kLocked = 6,   // kTakeValue: the target is the locked source of another rename
+    // Local outcomes, which are never sent.
+    kSilent = 7,  // timed out
+    kUnsent = 8,  // kTakeValue: timed out before any request was sent
   };
 
   Verdict verdict{};
   std::string text{};
   TimeMs wall = 0;   // kLookUp: when the row was read
-  RowStamp stamp{};  // that of the request
+  RowStamp stamp{};  // copied from the request
 
   friend bool operator==(const RowAnswer&, const RowAnswer&) = default;
 };
 
-/// A message is any number of encoded requests, or of answers.
+/// A message is a concatenation of encoded requests, or of encoded answers.
 [[nodiscard]] std::string Encode(const RowRequest& request);
 [[nodiscard]] std::string Encode(const RowAnswer& answer);
 ///   errors  kDamaged  the bytes are malformed

@@ -16,28 +16,28 @@ namespace cloakroom {
 /// How long a command waits for another shard.
 inline constexpr TimeMs kOtherShardMs = 5000;
 
-/// How a shard finds the others. As it is constructed, the shard has all slots.
+/// A shard's view of the cluster. With the default values, the shard owns all slots.
 struct RpcPeers {
   const SlotSet* own = nullptr;   // see SlotMoves::own
   const SlotSet* held = nullptr;  // see SlotMoves::held
-  NodeId node = kNoNode;          // this one
+  NodeId node = kNoNode;          // this node
   std::function<const Topology&()> topology{};
-  /// Sends a message. It may be lost, late or doubled.
+  /// Sends a message, which may be lost, delayed or duplicated.
   std::function<void(NodeId to, NodeMessageKind kind, std::string_view payload)> post{};
 };
 
-/// What the protocols between shards share.
+/// State shared by the cross-shard protocols.
 struct RpcContext {
   Clock& clock;
   Shard& shard;
   RpcPeers peers{};
   uint64_t version = 0;  // of the newest topology
   ShardId shard_id = kNoShard;
-  uint64_t epoch = 0;     // in which this node leads a shard among several; 0: it does not
+  uint64_t epoch = 0;     // in which this node is a primary of a sharded cluster; 0: it is not
   bool may_write = true;  // false: clients are paused
-  /// The clients whose commands can go on, by their ids.
+  /// The ids of the clients whose suspended commands can resume.
   std::set<uint64_t> woken{};
-  /// Publishes a key event of a value that has left or come.
+  /// Publishes the keyspace event for a value that has moved to or from this shard.
   std::function<void(std::string_view event, uint32_t db, std::string_view key)> notify =
       [](std::string_view, uint32_t, std::string_view) {};
 
@@ -51,7 +51,7 @@ struct RpcContext {
   [[nodiscard]] bool Owns(uint32_t slot) const {
     return peers.own == nullptr || (*peers.own)[slot];
   }
-  /// Whether the entries of a slot may be read and changed here now.
+  /// Whether this shard may currently read and write a slot: it is owned, and not held.
   [[nodiscard]] bool Serves(uint32_t slot) const {
     return peers.own == nullptr || ((*peers.own)[slot] && !(*peers.held)[slot]);
   }
@@ -61,22 +61,23 @@ struct RpcContext {
     return (may_write || InjectBug(Bug::kLogsWhilePaused)) && shard.durability().CanAccept(bytes) &&
            (shard.HasLogRoom(bytes) || shard.durability().MakeLogRoom(bytes) == LogRoom::kYes);
   }
-  /// Hurries all changes so far towards `level`. Returns the record for Shard::HasReached.
+  /// Expedites all changes so far to `level`. Returns the record to pass to Shard::HasReached.
   [[nodiscard]] uint64_t Await(AckLevel level, SyncFor waiter = SyncFor::kReply) const {
     if (level == AckLevel::kSafe) shard.HurryToSafe(shard.last_change(), waiter);
     if (level == AckLevel::kReplicas) shard.replica_acks().Await(shard.last_change());
     return shard.last_change();
   }
-  /// The `at` of a user who is read now. A replica knows of no revocation after its newest record.
+  /// The `at` time to report for a user read now. A replica uses the time of its newest record,
+  /// because it knows of no later revocation.
   [[nodiscard]] TimeMs ReadAt() const {
     return ToWall(shard.following() ? shard.newest().time_ms : shard.now(), shard.wall_offset_ms());
   }
   [[nodiscard]] int64_t NowUs() const { return clock.MonotonicUs(); }
-  /// When a command that begins to wait now gives up.
+  /// The deadline for a command that starts to wait now.
   [[nodiscard]] int64_t DeadlineUs() const { return NowUs() + kOtherShardMs * 1000; }
 };
 
-/// The error of a command that has waited in vain, and changed nothing.
+/// The error for a command that timed out on another shard and changed nothing.
 [[nodiscard]] inline tl::unexpected<Error> OtherShardIsSilent() {
   return Fail(Code::kVerbatim,
               "TRYAGAIN Another shard has not answered within 5 seconds: nothing was changed");

@@ -21,7 +21,7 @@ class RpcTransport {
     std::string payload;
     int64_t received_us;
   };
-  /// Returns false to get the message again in a moment, for up to kOtherShardMs.
+  /// Returns false to have the message redelivered shortly, for up to kOtherShardMs.
   using Handler = std::function<bool(const Message& message)>;
 
   explicit RpcTransport(RpcContext& context) : context_(context) {}
