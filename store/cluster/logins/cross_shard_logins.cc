@@ -70,7 +70,7 @@ void CrossShardLogins::StepWinding() {
     rpc_.woken.merge(winding_->waiters);
     return winding_.reset();
   }
-  // A job that is over stays for this turn, and its client fetches the outcome in the next one.
+  // A finished job stays for this iteration, and its client fetches the outcome in the next one.
   const bool is_done = std::ranges::all_of(
       jobs_, [](const auto& each) { return each.second.stage == Stage::kRefuses; });
   if (is_done && !std::exchange(winding_->is_done, true)) events_.wound_down();
@@ -211,7 +211,7 @@ void CrossShardLogins::PutAway() {
     auto& [number, job] = each;
     if (job.stage != Stage::kOver) return false;
     rpc_.woken.insert(job.waiters.begin(), job.waiters.end());
-    if (!job.outcome) return true;  // nobody has asked for it
+    if (!job.outcome) return true;  // no client needs an outcome
     const Ended& ended =
         ended_[number] = {NameOf(job.request.token, job.request.user), job.request.ns,
                           std::move(job.outcome), now_us, job.topology};

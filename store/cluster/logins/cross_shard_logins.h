@@ -21,29 +21,29 @@
 
 namespace cloakroom {
 
-/// Logs visitors in whose users belong to other shards: SESSION.ROTATE with USER. Also gives
-/// sessions a chosen token that belongs to another shard. A job brings the session there, and ends
-/// by itself, whether the client waits or not.
+/// The source side of a SESSION.ROTATE that moves a session to another shard, because that shard
+/// owns its user (USER) or its chosen token (TO). Each move is a job, which runs to completion even
+/// if the client disconnects. See README.md for the protocol.
 class CrossShardLogins {
  public:
   struct Request {
     std::string token{};
-    std::string ns{};  // that of the session
+    std::string ns{};  // the session's namespace
     std::string user{};
     std::optional<AuthTime> auth_at{};
     std::optional<SessionCap> cap{};
     std::string login_key{};
-    std::optional<TimeMs> auth_wall{};  // `auth_at`, as the client has given it
+    std::optional<TimeMs> auth_wall{};  // `auth_at` as the client's wall-clock time
     std::string to{};                   // the chosen token; with one, `user` may be empty
     bool is_login = true;
     std::optional<int64_t> if_version{};
     std::optional<TimeMs> idle_ms{};
     std::optional<TimeMs> abs_ms{};
-    std::string merge{};                    // a SessionMergeOp with what changes, or empty
+    std::string merge{};                    // a SessionMergeOp to apply, or empty
     std::vector<std::string> namespaces{};  // for Repeat and End: see LoginMessage
   };
   struct Events {
-    /// WindDown would return true.
+    /// Called when WindDown would return true.
     std::function<void()> wound_down;
     /// See ScatteredNamespaces::Admit.
     std::function<bool(std::string_view ns)> admit;
@@ -51,92 +51,90 @@ class CrossShardLogins {
 
   CrossShardLogins(ShardRpc& rpc, Random& random, Events events);
 
-  /// This node has become the primary, or the shard has got slots. Jobs of other nodes
-  /// may have been left, so this looks for their sessions in `slots`.
+  /// Called when this node becomes the primary or the shard gains slots. Scans `slots` for sessions
+  /// that the jobs of other nodes have left parked.
   void Begin(const SlotSet& slots);
   /// The store time of the last Begin.
   [[nodiscard]] TimeMs began() const { return began_; }
-  /// Leaves the sessions of lost slots to their next owner.
+  /// Fails the jobs of lost slots. The next owner resolves their sessions.
   void OnTopologyChanged();
-  /// This node is not the primary any more.
+  /// Called when this node stops being the primary.
   void Stop();
 
-  /// Has new logins wait for a moment, because this node is about to hand over its role. No other
-  /// node can tell a client the token of a job. Called again and again.
-  ///   returns  whether all clients have their outcomes, or have had time enough
+  /// Pauses new logins before a planned failover, because no other node can compute a running job's
+  /// token. Must be called repeatedly, or the pause expires.
   ///   others_are_done  whether no other command waits for another shard
+  ///   returns          whether all clients have their outcomes, or the wait has timed out
   [[nodiscard]] bool WindDown(bool others_are_done);
-  /// Whether no job may be started now.
+  /// Whether new jobs are paused by WindDown.
   [[nodiscard]] bool winds_down() const { return winding_.has_value(); }
-  /// Returns winds_down(). If that is true, the client is woken when it ends.
+  /// Returns `winds_down()`. If true, the client is woken when the pause ends.
   [[nodiscard]] bool AwaitHandover(uint64_t client);
 
   /// See ScatteredNamespaces::Admit.
   [[nodiscard]] bool Admit(std::string_view ns) const { return events_.admit(ns); }
-  /// Whether a chosen token, or the sessions of a user, belong to another shard.
+  /// Whether another shard owns the slot of `name`, which is a chosen token or a user.
   [[nodiscard]] bool IsFar(std::string_view name) const { return !rpc_.Owns(SlotOf(name)); }
-  /// Checks that the session at `key` fits into a message, with `more_bytes`.
-  ///   errors  kTooBig
+  /// Fails with kTooBig unless the session at `key`, plus `more_bytes`, fits into a message.
   [[nodiscard]] Result<void> CheckSize(const SessionKey& key, size_t more_bytes) const;
-  /// Begins a job, and returns its number, which is never 0.
+  /// Starts a job and returns its number, which is never 0.
   [[nodiscard]] uint64_t Start(Request request);
-  /// Begins a job that asks what an earlier rotation to `request.to` has led to. Its old token
-  /// leads to `next`.
+  /// Starts a job that fetches the result of an earlier rotation to `request.to`, whose old token
+  /// points to `next`.
   [[nodiscard]] uint64_t Repeat(Request request, const SessionKey& next);
-  /// Begins a job that ends sessions in other shards, by keys that HeirOf has found.
+  /// Starts a job that ends sessions in other shards. The keys come from HeirOf.
   [[nodiscard]] uint64_t End(std::vector<SessionKey> heirs, std::vector<std::string> namespaces);
-  /// Begins a job for each of TakeReusedElsewhere. Returns the jobs that may end a session.
+  /// Starts a job for each entry of TakeReusedElsewhere. Returns the jobs that may end a session.
   std::vector<uint64_t> ReportReuses();
-  /// Whether such a job has reached the session's shard. No value: the client is woken later.
+  /// Whether a ReportReuses job reached the session's shard. No value: the client is woken later.
   [[nodiscard]] std::optional<bool> WasReported(uint64_t number, uint64_t client);
-  /// How many sessions a job of End has ended. No value: the client is woken later.
+  /// How many sessions an End job has ended. No value: the client is woken later.
   [[nodiscard]] std::optional<Result<size_t>> EndedBy(uint64_t number, uint64_t client);
-  /// The job that has logged in, or does so, the visitor with this token as this user. 0: there was
-  /// none in the last minute. A client that repeats its command gets the same answer, if it
-  /// `may_use` the session's namespace. With a chosen token `to`, only jobs under way are found.
+  /// Finds the job that logs in `token` as `user`, so that a retried command gets the same reply.
+  /// The job must be running or from the last minute, and the client must pass `may_use` for its
+  /// namespace. With a chosen token `to`, only running jobs match. Returns 0 if there is none.
   [[nodiscard]] uint64_t Find(std::string_view token, std::string_view user, std::string_view to,
                               FunctionRef<bool(std::string_view ns)> may_use) const;
-  /// The new session, with the times of this shard. No value: the client is woken later.
+  /// The job's new session, in this shard's store time. No value: the client is woken later.
   ///   errors  those of RotateSession
   [[nodiscard]] std::optional<Result<MintedSession>> OutcomeOf(uint64_t number, uint64_t client);
-  /// For a job that has just returned a session in `slot`: its policy, if that asks for more
-  /// replicas than either shard has in sync. Otherwise nullptr.
+  /// For a job that has just returned a session in `slot`: the session's policy if it requires more
+  /// in-sync replicas than either shard has, and otherwise nullptr.
   [[nodiscard]] const SessionPolicy* UnmetAckPolicy(uint64_t number, uint32_t slot) const;
 
   // Sessions in transit. Empty names match all, as in SessionTransits.
 
   [[nodiscard]] SessionTransits& transits() { return transits_; }
-  /// Whether a session is parked here that the user has or is logging in with. Another shard may
-  /// have it too, so whatever counts or ends sessions must wait. The oldest wakes `client`.
+  /// Whether a session of `user`, or one logging in as `user`, is parked here. Another shard may
+  /// have it too, so counting or ending sessions must wait. The oldest such job wakes `client`.
   [[nodiscard]] bool IsLeaving(std::string_view ns, std::string_view user, uint64_t client = 0);
-  /// Whether the session at `key` is parked, and its destination has said that it has it too.
-  ///   asks     asks the destination anew
+  /// Whether the session at `key` is parked and its destination has confirmed its arrival.
+  ///   asks     whether to query the destination again
   ///   returns  no value: the answer wakes `client`
   [[nodiscard]] std::optional<bool> HasArrived(const SessionKey& key, bool asks, uint64_t client);
-  /// Whether the session of a token is parked. A user's session that has ended here counts until
-  /// the other shard has ended its copy.
+  /// Whether the session of `token` is parked. A user's session that has ended here still counts
+  /// until the destination has ended its copy.
   [[nodiscard]] bool IsLeaving(const SessionKey& token, uint64_t client);
-  /// Whether a token leads to a parked session. Starts to resolve one that another node has left.
+  /// Whether `token` points to a parked session. Starts to withdraw one left by another node.
   bool IsParked(const SessionKey& token);
-  /// Whether a visitor's login has passed the user's cap, and is not parked yet.
+  /// Whether an anonymous session's login has passed the session limit but is not parked yet.
   [[nodiscard]] bool IsAboutToLogIn(std::string_view ns, std::string_view user) const;
 
-  /// Does what is due. Called in each turn in which this node serves and no command is under way.
-  ///   returns  whether there is more to do at once
+  /// Advances the jobs. Called between commands, in each iteration in which this node serves.
+  /// Returns whether more work is ready.
   bool Step();
-  /// Whether a login is under way from one of these slots, or they are not searched yet. They must
-  /// not move meanwhile.
+  /// Whether `slots` must not migrate yet: a login from one of them is running, or they have not
+  /// been scanned for parked sessions.
   [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const;
-  /// Whether nothing is under way.
   [[nodiscard]] bool idle() const { return jobs_.empty() && !cursor_; }
 
  private:
   enum class Stage : uint8_t {
     kNew,      // the session is not parked yet
-    kArrives,  // the other shard is asked to make it
-    kEnding,   // the old tokens lead there; the client gets the answer when that is durable
-    kRefuses,  // the other shard is asked to refuse it
-    kAsks,     // the job moves no session
+    kArrives,  // waiting for the destination to create the session
+    kEnding,   // the old tokens point to the destination; the reply awaits durability
+    kRefuses,  // waiting for the destination to refuse the session
+    kAsks,     // the job only sends a request, and moves no session
     kOver,
   };
   struct Job {
@@ -144,24 +142,24 @@ class CrossShardLogins {
     Stage stage = Stage::kNew;
     Request request;
     int64_t until_us = 0;
-    std::string owner{};  // the session's user before the job; empty for a visitor
+    std::string owner{};  // the session's user before the job; empty if anonymous
     std::string new_token{};
     LeavingSession leaving{};
     std::set<uint64_t> waiters{};  // clients
     std::optional<Result<MintedSession>> outcome{};
-    uint64_t probe = 0;     // the last job that HasArrived has begun for this one
+    uint64_t probe = 0;     // the last job that HasArrived started for this one
     uint64_t topology = 0;  // see LoginAnswer
 
     [[nodiscard]] std::string_view user() const { return owner.empty() ? request.user : owner; }
     [[nodiscard]] bool is_parked() const {
       return stage == Stage::kArrives || stage == Stage::kRefuses;
     }
-    /// The slot that the session leaves.
+    /// The source slot.
     [[nodiscard]] uint32_t slot() const {
       return stage == Stage::kNew ? SlotOf(request.token) : leaving.parked.slot();
     }
   };
-  /// A job that is over, for a client that asks late, or repeats its command.
+  /// A finished job, kept for a client that asks late or retries its command.
   struct Ended {
     std::string name;  // see NameOf
     std::string ns;
@@ -196,20 +194,20 @@ class CrossShardLogins {
   Random& random_;
   const Events events_;
   SessionTransits transits_{rpc_.clock};
-  std::map<uint64_t, Job> jobs_;  // under way
+  std::map<uint64_t, Job> jobs_;  // running
   std::map<uint64_t, Ended> ended_;
-  std::unordered_map<std::string, uint64_t> succeeded_;  // their numbers, by name
+  std::unordered_map<std::string, uint64_t> succeeded_;  // job numbers, by NameOf
   uint64_t last_ = 0;
   struct Winding {
     int64_t since_us = 0;
-    int64_t asked_us = 0;  // when WindDown was called last
+    int64_t asked_us = 0;  // the last call of WindDown
     bool is_done = false;
     std::set<uint64_t> waiters{};  // clients
   };
   std::optional<Winding> winding_;
   TimeMs began_ = 0;
   SlotSet unsearched_;
-  std::optional<uint64_t> cursor_;  // of the search in these slots
+  std::optional<uint64_t> cursor_;  // of the scan of unsearched_
   WriteBatch batch_;
 };
 

@@ -9,7 +9,8 @@
 
 namespace cloakroom {
 
-/// Takes the sessions of visitors who have logged in at another shard as users of this one.
+/// The destination side of a cross-shard login: accepts or refuses the incoming session, and
+/// handles later requests about it.
 class LoginArrivals {
  public:
   LoginArrivals(ShardRpc& rpc, CrossShardLogins& logins);
@@ -17,7 +18,7 @@ class LoginArrivals {
  private:
   [[nodiscard]] bool Handle(const RpcTransport::Message& asked);
   [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message, bool is_full);
-  /// No value: the session cannot be taken yet.
+  /// No value: the session cannot be accepted yet.
   [[nodiscard]] std::optional<Result<MintedSession>> Arrive(const LoginMessage& message);
   [[nodiscard]] Result<MintedSession> Repeat(const LoginMessage& message) const;
   /// Both return false if the session cannot be ended yet.

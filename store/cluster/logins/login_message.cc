@@ -19,7 +19,7 @@ constexpr uint64_t kHasAbs = 32;
 constexpr uint64_t kIsNoLogin = 64;
 constexpr uint64_t kKnowsRevocation = 128;
 
-// The refusals that clients know by their own error words. Their numbers are part of the protocol.
+// The refusals that have their own error codes for clients. The numbers are part of the protocol.
 constexpr std::pair<uint64_t, Code> kRefusals[] = {{1, Code::kRevoked},   {2, Code::kSessionLimit},
                                                    {3, Code::kNoSession}, {4, Code::kUnavailable},
                                                    {5, Code::kNoMemory},  {6, Code::kVerbatim}};

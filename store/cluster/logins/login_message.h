@@ -14,37 +14,36 @@
 
 namespace cloakroom {
 
-// What two shards say to each other about the login of a visitor whose user belongs to the other
-// one. README.md has the rules.
+// The messages between the source and the destination of a cross-shard login. See README.md.
 
 struct LoginMessage {
   enum class Verb : uint8_t {
-    kArrive = 1,  // make the session
+    kArrive = 1,  // create the session
     kRefuse = 2,  // end the session, and refuse its token from now on
-    kReuse = 3,   // somebody has shown a token that the session had before
+    kReuse = 3,   // a client has presented one of the session's rotated tokens
     // With Feature::kSessionStores.
-    kEnd = 4,     // a DESTROY has named a token whose heir is `next`: see HeirOf
-    kRepeat = 5,  // tell of the session, if `next` has been rotated to `to`
+    kEnd = 4,     // a DESTROY named a token whose successor is `next`: see HeirOf
+    kRepeat = 5,  // return the session, if `next` was rotated to `to`
     // With Feature::kSessionTransits.
     kWithdraw = 6,  // kRefuse, unless IsArrivalFinal
-    kFind = 7,      // only reads: kMade if the session has arrived, else kRefused, neither for good
+    kFind = 7,      // read-only: kMade if the session has arrived, else kRefused; not final
   };
   Verb verb{};
   ShardId from = kNoShard;
-  uint64_t epoch = 0;   // of the primary that sends
-  uint64_t number = 0;  // that of the sender's call
+  uint64_t epoch = 0;   // of the sending primary
+  uint64_t number = 0;  // the sender's call number
   SessionKey next;      // the session's token
 
   std::string_view only_ns{};  // kReuse, for build 4 and later: see SessionSpace::Reuse
 
   // kArrive.
   std::string_view user{};
-  TimeMs now = 0;                  // the sender's store time, to which the times in `op` belong
-  std::optional<AuthTime> auth{};  // by the sender's store time
-  /// `auth`, as the client has given it. With it, the time that the message takes does not count.
+  TimeMs now = 0;                  // the sender's store time, the base of the times in `op`
+  std::optional<AuthTime> auth{};  // in the sender's store time
+  /// `auth` as the client's wall-clock time, which is unaffected by message latency.
   std::optional<TimeMs> auth_wall{};
   std::optional<SessionCap> cap{};
-  std::string_view op{};  // a SessionPlaceOp, and perhaps a SessionMergeOp that is to follow
+  std::string_view op{};  // a SessionPlaceOp, optionally followed by a SessionMergeOp
 
   // kArrive, with Feature::kSessionStores: see ArrivalRequest. kRepeat has `to` and `user`.
   std::optional<SessionKey> to{};
@@ -53,21 +52,22 @@ struct LoginMessage {
   std::optional<TimeMs> idle_ms{};
   std::optional<TimeMs> abs_ms{};
 
-  /// kEnd, kRepeat: the session must be of one of these namespaces. Empty: of any.
+  /// kEnd, kRepeat: the session must be in one of these namespaces. Empty: any namespace.
   std::vector<std::string> namespaces{};
 };
 
 struct LoginAnswer {
   enum class State : uint8_t {
-    kMade = 1,     // the session is there, and no failover can lose it
-    kRefused = 2,  // it is not there, and will never be
-    kEnded = 3,    // the answer to kEnd, and to kReuse if the session is not there
-    kFinal = 4,    // kWithdraw has come too late
+    kMade = 1,     // the session exists, and survives any failover
+    kRefused = 2,  // the session does not exist, and never will
+    kEnded = 3,    // the answer to kEnd, and to kReuse if the session is absent
+    kFinal = 4,    // kWithdraw came too late
   };
   uint64_t epoch = 0;   // as in LoginMessage
   uint64_t number = 0;  // as in LoginMessage
   State state{};
-  /// kMade: times count from the answer. No failure: the sender has asked for kRefuse or kReuse.
+  /// kMade: the session, with times relative to the answer. `refusal` is empty if the sender asked
+  /// for kRefuse or kReuse.
   MintedSession made{};
   std::optional<Error> refusal{};
 
@@ -77,14 +77,13 @@ struct LoginAnswer {
 
   // kEnded.
   SessionKey asked{};                // LoginMessage::next
-  bool has_ended = false;            // a session, by this message
-  std::optional<SessionKey> heir{};  // the session has gone on to yet another shard
+  bool has_ended = false;            // this message ended a session
+  std::optional<SessionKey> heir{};  // set if the session has moved on to a third shard
 };
 
 [[nodiscard]] std::string Encode(const LoginMessage& message);
 [[nodiscard]] std::string Encode(const LoginAnswer& answer);
-/// Read what Encode has made. Views point into `bytes`.
-///   errors  kDamaged  the bytes are malformed
+/// The results point into `bytes`. Malformed input fails with kDamaged.
 [[nodiscard]] Result<LoginMessage> DecodeLoginMessage(std::string_view bytes);
 [[nodiscard]] Result<LoginAnswer> DecodeLoginAnswer(std::string_view bytes);
 

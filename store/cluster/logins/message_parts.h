@@ -12,7 +12,7 @@
 
 namespace cloakroom {
 
-// Parts that several messages of this folder have. A part that is malformed makes the reader fail.
+// Encoders for fields that several messages share. A malformed field fails the ByteReader.
 
 inline SessionKey ReadKey(ByteReader& in) {
   const std::string_view bytes = in.Bytes(SessionKey::kBytes);

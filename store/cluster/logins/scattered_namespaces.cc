@@ -18,7 +18,8 @@ namespace {
 constexpr const char* kReuseSetting = "reuse-revokes";
 constexpr size_t kReuseBuckets = 128;
 
-// The value of a setting is "yes", or the OwnersNumber and the shards without strays: "815:[0][2]".
+// A setting's value is "yes", or the OwnersNumber and the shards without scattered sessions:
+// "815:[0][2]".
 
 std::string MarkOf(ShardId shard) { return fmt::format("[{}]", shard); }
 

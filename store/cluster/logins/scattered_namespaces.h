@@ -13,30 +13,30 @@
 
 namespace cloakroom {
 
-/// Whether the settings of a topology say that `ns` may have the policy `on-reuse revoke`. Empty:
-/// whether any namespace may. Nodes that have no policies route by this.
+/// Whether, by the topology's settings, `ns` may have the policy `on-reuse revoke`. An empty `ns`
+/// matches any namespace. Nodes that store no policies use this for routing.
 [[nodiscard]] bool MayRevokeOnReuse(const std::map<std::string, std::string>& settings,
                                     std::string_view ns);
 
-/// Keeps the settings of the topology that name scattered namespaces, for the primary of one shard.
-/// README.md has the rules.
+/// Maintains, on a primary, the topology settings that list scattered namespaces: those with
+/// sessions outside their user's slot. See README.md for the rules.
 class ScatteredNamespaces {
  public:
-  /// How long a shard does not say that it has no strays after it was asked to admit one.
+  /// For this long after Admit, the shard does not declare itself free of scattered sessions.
   static constexpr int64_t kWantedUs = 1'000'000;
-  /// How long a stray waits for a silent primary. Nodes exchange news about once a second.
+  /// How long Admit waits for an unreachable primary. Nodes exchange state about once a second.
   static constexpr int64_t kSpreadUs = 1'500'000;
 
   ScatteredNamespaces(Clock& clock, const Shard& shard) : clock_(clock), shard_(shard) {}
 
-  /// Whether this shard may get a session of `ns` that is not in the slot of its user. If not,
-  /// Change sees to it, and the caller asks again.
+  /// Whether this shard may store a scattered session of `ns`. If not, Change proposes the required
+  /// setting, and the caller retries.
   ///   all_know  whether all primaries know a version of the topology
   [[nodiscard]] bool Admit(const Topology& newest, ShardId self, std::string_view ns,
                            FunctionRef<bool(uint64_t version)> all_know);
-  /// Called when this node ceases to serve. Another primary may then remove settings.
+  /// Called when this node stops serving. Another primary may then remove settings.
   void Stop() { standing_.clear(); }
-  /// Adds to `next` what the other nodes must know. Returns whether `next` is to be proposed.
+  /// Applies the pending setting changes to `next`. Returns whether `next` should be proposed.
   [[nodiscard]] bool Change(Topology& next, ShardId self);
 
  private:
@@ -50,11 +50,11 @@ class ScatteredNamespaces {
   Clock& clock_;
   const Shard& shard_;
   int64_t next_reuse_check_us_ = 0;
-  // All by the name of the setting.
+  // All three maps are keyed by the setting's name.
   std::map<std::string, Since> standing_;     // when Admit first found it without this shard's mark
-  std::map<std::string, int64_t> wanted_us_;  // when Admit was called last
-  // The version from which this shard has proposed that it has no strays. Until there is a later
-  // one, that proposal may still be accepted.
+  std::map<std::string, int64_t> wanted_us_;  // the last call of Admit
+  // The topology version on which this shard proposed its mark ("no scattered sessions"). The
+  // proposal may still be accepted until a later version exists.
   std::map<std::string, uint64_t> proposed_;
 };
 

@@ -22,8 +22,8 @@ class SessionTransits {
 
   explicit SessionTransits(Clock& clock) : clock_(clock) {}
 
-  /// Whether a round must be repeated that has taken `round_us`, given a shard's QuietUs. The
-  /// margin allows for clock drift.
+  /// Whether a round that took `round_us` must be repeated, given a shard's QuietUs. The margin
+  /// allows for clock drift.
   [[nodiscard]] static bool MayHaveOverlapped(int64_t quiet_us, int64_t round_us) {
     return quiet_us <= round_us + round_us / 4;
   }

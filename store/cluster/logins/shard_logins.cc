@@ -60,7 +60,7 @@ bool ShardLogins::Step() {
   if (rpc_.epoch == 0) return false;
   checks_.Step();
   answers_.Step();
-  // A node with clients has turns enough for the search.
+  // A node with clients runs enough iterations for the scan anyway.
   const bool searches = cross_shard_.Step() && !moves_.has_clients();
   return rpc_.Flush() || searches;
 }

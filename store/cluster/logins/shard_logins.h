@@ -12,29 +12,28 @@
 
 namespace cloakroom {
 
-/// Logins from one shard to another, as the rest of the server sees them.
+/// The entry point of this folder: owns and drives a shard's part in cross-shard logins.
 class ShardLogins {
  public:
   /// All arguments outlive this object.
   ShardLogins(ShardRpc& rpc, Random& random, ClusterMember& member, const SlotMoves& moves);
 
   [[nodiscard]] CrossShardLogins& cross_shard() { return cross_shard_; }
-  /// nullptr: some node has a build that cannot answer.
+  /// nullptr if some node's build is too old to answer checks.
   [[nodiscard]] UserChecks* checks() { return all_answer_ ? &checks_ : nullptr; }
   /// Called when the topology has changed, and when this node begins to serve.
   void OnTopologyChanged();
-  /// Adds to `next` what all nodes must know: see ClusterMember::Events::change.
+  /// Applies the pending setting changes to `next`: see ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next);
-  /// Called when this node ceases to serve.
+  /// Called when this node stops serving.
   void Stop();
-  /// Does what is due. Called in each turn in which this node serves and no command is under way.
-  ///   returns  whether there is more to do at once
+  /// Advances all jobs. Called between commands, in each iteration in which this node serves.
+  /// Returns whether more work is ready.
   bool Step();
   /// See CrossShardLogins::IsUnderWay.
   [[nodiscard]] bool IsUnderWay(const SlotSet& slots) const {
     return cross_shard_.IsUnderWay(slots);
   }
-  /// Whether nothing is under way.
   [[nodiscard]] bool idle() const { return cross_shard_.idle() && answers_.idle(); }
 
  private:
@@ -49,7 +48,7 @@ class ShardLogins {
   UserChecks checks_{rpc_};
   UserAnswers answers_{rpc_, cross_shard_, checks_};
   bool all_answer_ = false;
-  SlotSet searched_;  // where cross_shard_ has looked for sessions that wait
+  SlotSet searched_;  // the slots that cross_shard_ has scanned for parked sessions
 };
 
 }  // namespace cloakroom

@@ -102,7 +102,7 @@ UserAnswer UserAnswers::Check(const UserMessage& message) const {
   return answer;
 }
 
-/// Whether a session of the user is leaving. Further ones then wait until the message is handled.
+/// Whether the user has an outgoing session. If so, delays further departures for this message.
 bool UserAnswers::AwaitsDeparture(const UserMessage& message) {
   constexpr TimeMs kDelayMs = 10;
   if (!logins_.IsLeaving(message.ns, message.user) || InjectBug(Bug::kCapMissesSession))

@@ -15,14 +15,14 @@
 
 namespace cloakroom {
 
-/// Answers what the UserChecks of all shards ask about the sessions of a user. For the users of its
-/// own slots it also has one login wait for the other.
+/// Answers the UserChecks requests of all shards. Also holds the locks that serialize the logins of
+/// each user whose slot this shard owns.
 class UserAnswers {
  public:
   UserAnswers(ShardRpc& rpc, CrossShardLogins& logins, UserChecks& checks);
 
   void OnTopologyChanged() { owners_ = OwnersNumber(rpc_.peers.topology()); }
-  /// This node is not the primary any more.
+  /// Called when this node stops being the primary.
   void Stop() {
     locks_.clear();
     last_counts_.clear();
@@ -37,15 +37,15 @@ class UserAnswers {
   struct Login {
     RpcTransport::Message asked;
     JobId job;
-    bool is_due;  // it gets an answer if it has the lock
+    bool is_due;  // an answer is owed once it holds the lock
   };
   /// What this shard has done for a job, so that late and duplicate messages change nothing.
   struct Progress {
-    uint64_t round = 0;                      // the highest one of its counts and evictions
-    std::vector<UserAnswer::Session> ended;  // since its last count
+    uint64_t round = 0;                      // the highest round of the job's counts and evictions
+    std::vector<UserAnswer::Session> ended;  // evicted since the job's last count
   };
   struct Lock {
-    std::deque<Login> logins;  // the first one has the lock
+    std::deque<Login> logins;  // the first one holds the lock
     int64_t free_from_us = 0;
   };
   [[nodiscard]] bool Handle(const RpcTransport::Message& asked);

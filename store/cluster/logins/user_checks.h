@@ -17,12 +17,12 @@ namespace cloakroom {
 
 /// The evictions that follow a login.
 struct Evictions {
-  /// The handles of the ended sessions, least recently seen first. No value: it is under way.
+  /// The handles of the evicted sessions, least recently seen first. No value: still running.
   std::optional<Result<std::vector<SessionHandle>>> outcome;
 };
 
-/// Checks a login against what other shards know of its user: the last REVOKE ALL, and the sessions
-/// that count for the cap. If the cap evicts sessions, it ends them after the login has succeeded.
+/// Checks a login against its user's state in other shards: the last REVOKE ALL, and the sessions
+/// that count towards the session limit. Any evictions run after the login has succeeded.
 class UserChecks {
  public:
   /// How long a login keeps the lock, or its place in the queue, without asking again.
@@ -31,50 +31,49 @@ class UserChecks {
   struct Request {
     std::string ns;
     std::string user;
-    std::optional<TimeMs> auth_wall{};  // AUTHAT, as the client has given it
-    SessionCap cap{};                   // for the sessions of all shards
-    /// The session that is rotated. It counts already, and stays. No value: a session is added.
+    std::optional<TimeMs> auth_wall{};  // AUTHAT as the client's wall-clock time
+    SessionCap cap{};                   // the session limit across all shards
+    /// The session being rotated, which is counted but never evicted. No value: a session is added.
     std::optional<SessionHandle> self{};
-    std::optional<SessionKey> destination{};  // a key in the other shard that gets the session
+    std::optional<SessionKey> destination{};  // a key in the remote shard that gets the session
     friend bool operator==(const Request&, const Request&) = default;
   };
 
   explicit UserChecks(ShardRpc& rpc);
 
   void OnTopologyChanged();
-  /// This node is not the primary any more.
+  /// Called when this node stops being the primary.
   void Stop();
 
-  /// Begins the check of a client's login, or looks how it has ended. After a success the caller
-  /// makes or starts the login in the same command.
-  ///   returns  no value: the check is under way, and wakes the client when it ends
-  ///   errors   kRevoked, kSessionLimit; PARTIAL: a shard is silent
+  /// Starts or polls the check of a client's login. On success, the caller must perform or start
+  /// the login in the same command.
+  ///   returns  no value: the check is running, and wakes the client when it ends
+  ///   errors   kRevoked, kSessionLimit; PARTIAL: a shard is unreachable
   [[nodiscard]] std::optional<Result<void>> Check(uint64_t client, const Request& request);
   /// Whether the client's successful check has found that the login needs evictions.
   [[nodiscard]] bool NeedsEvictions(uint64_t client) const;
-  /// The cap with which the destination evicts its part together with the login, so that the login
-  /// gets that room in a quota. No value: it has no victims.
+  /// The limit with which the destination evicts its own victims atomically with the login, so that
+  /// the login can use the quota that they free. No value: the destination has no victims.
   [[nodiscard]] std::optional<SessionCap> CapOfDestination(uint64_t client) const;
-  /// Tells the handle of the new session, or that the login has failed. No value: not known yet.
+  /// Returns the new session's handle or the login's error. No value: not known yet.
   using LoginOutcome = std::function<std::optional<Result<SessionHandle>>()>;
   /// Ends the client's check. If the login succeeds, its evictions follow, even without the client.
   ///   precondition  NeedsEvictions
   [[nodiscard]] std::shared_ptr<const Evictions> EvictAfter(uint64_t client, LoginOutcome login);
   [[nodiscard]] bool IsEvicting(std::string_view ns, std::string_view user) const;
 
-  /// Asks other shards whether `token` is an old token that has an heir. End must follow.
-  ///   returns  the key of its session if so, and otherwise `token`. No value: the client is woken
-  ///            when that is known
-  ///   errors   PARTIAL: a shard is silent
+  /// Asks other shards whether `token` is an old token with a successor. End must follow.
+  ///   returns  the successor's key, or else `token`. No value: the client is woken later
+  ///   errors   PARTIAL: a shard is unreachable
   [[nodiscard]] std::optional<Result<SessionKey>> Resolve(uint64_t client, std::string_view user,
                                                           const SessionKey& token);
   /// Ends the check of a client, if it has one.
   void End(uint64_t client);
 
-  /// Called when this shard answers a `count`. Other logins of that user that have begun to count
-  /// here start over: they have lost the lock, and that answer does not include them.
+  /// Called when this shard answers `count`. Restarts the user's other local logins that have begun
+  /// counting, because they have lost the lock and the answer does not include them.
   void RestartRivals(NodeId from, const UserMessage& count);
-  /// Begins the evictions of logins that have succeeded, and ends checks that are not needed.
+  /// Starts the evictions of successful logins, and ends checks that are no longer needed.
   void Step();
 
  private:
@@ -88,14 +87,14 @@ class UserChecks {
     uint64_t number = 0;  // identifies the holder of the lock
     Request request;
     int64_t until_us = 0;
-    /// The victims, unless a shard has said that it has not ended them. A round that starts over
-    /// loses its answers, but the next count shows who is left.
+    /// The victims, except those that a shard reports it did not end. A restarted round loses its
+    /// answers, but the next count shows which sessions remain.
     std::vector<SessionHandle> evicted{};
     std::optional<SessionKey> resolved{};    // see Resolve
     LoginOutcome login{};                    // set between EvictAfter and the end of the login
     std::shared_ptr<Evictions> evictions{};  // set by EvictAfter
     // The current round of counting or evicting.
-    std::set<ShardId> waiting{};  // whose answers are missing
+    std::set<ShardId> waiting{};  // shards that have not answered
     TimeMs asked_wall = 0;
     int64_t asked_us = 0;
     uint64_t count = 0;

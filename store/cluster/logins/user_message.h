@@ -14,33 +14,32 @@
 
 namespace cloakroom {
 
-// What shards say to each other about a user who has sessions in several of them. README.md has the
-// rules.
+// The messages about a user who has sessions in several shards. See README.md for the rules.
 
 struct UserMessage {
   enum class Verb : uint8_t {
-    kCheck = 1,    // tell whether the login is revoked
-    kLock = 2,     // answer as to kCheck, when no other login of the user is being counted
+    kCheck = 1,    // report whether the login is revoked
+    kLock = 2,     // like kCheck, but wait until no other login of the user is being counted
     kUnlock = 3,   // the login has ended
     kCount = 4,    // count the user's sessions, and list the least recently seen ones
     kEvict = 5,    // end the sessions with these handles
-    kResolve = 6,  // name the session of the old token `destination`: see HeirOf
+    kResolve = 6,  // return the successor of the old token `destination`: see HeirOf
   };
   Verb verb{};
-  uint64_t epoch = 0;   // of the primary that asks
-  uint64_t number = 0;  // of its job
+  uint64_t epoch = 0;   // of the requesting primary
+  uint64_t number = 0;  // the requester's job
   uint64_t round = 0;   // of the call
   std::string_view ns{};
   std::string_view user{};
-  std::optional<TimeMs> auth_wall{};     // kCheck, kLock: AUTHAT, as the client has given it
+  std::optional<TimeMs> auth_wall{};     // kCheck, kLock: AUTHAT as wall-clock time
   std::vector<SessionHandle> handles{};  // kEvict
   /// kCount, with Feature::kSessionTransits: see SessionTransits::DelayDepartures.
   std::optional<uint16_t> delay_ms{};
-  /// With `delay_ms`, only from build 8, which evicts before the login: the key under which the
-  /// owner of its slot is to receive the session.
+  /// Sent with `delay_ms`, and only by build 8, which evicts before the login: the key under which
+  /// the destination will store the session.
   std::optional<SessionKey> destination{};
-  /// kEvict, only from build 8: the size of the session that this shard is to get.
-  /// Nothing is evicted unless it will fit the quota. 0: there is no such check.
+  /// kEvict, sent only by build 8: the size of the incoming session. Nothing is evicted unless it
+  /// will fit the quota. 0: no such check.
   uint64_t added_bytes = 0;
 };
 
@@ -56,8 +55,8 @@ struct UserAnswer {
   uint64_t round = 0;
   ShardId from = kNoShard;
   uint64_t owners = 0;    // see OwnersNumber
-  TimeMs wall = 0;        // when the answer was made
-  std::string revoked{};  // kCheck, kLock, kEvict: why the login is refused; empty: it is not
+  TimeMs wall = 0;        // the wall-clock time of the answer
+  std::string revoked{};  // kCheck, kLock, kEvict: the reason for a refusal, or empty
   uint64_t count = 0;     // kCount
   /// kCount: the least recently seen sessions, in this order. kEvict: those that were ended.
   std::vector<Session> sessions{};
@@ -70,8 +69,7 @@ struct UserAnswer {
 
 [[nodiscard]] std::string Encode(const UserMessage& message);
 [[nodiscard]] std::string Encode(const UserAnswer& answer);
-/// Read what Encode has made. Views point into `bytes`.
-///   errors  kDamaged  the bytes are malformed
+/// The results point into `bytes`. Malformed input fails with kDamaged.
 [[nodiscard]] Result<UserMessage> DecodeUserMessage(std::string_view bytes);
 [[nodiscard]] Result<UserAnswer> DecodeUserAnswer(std::string_view bytes);
 

@@ -10,8 +10,8 @@
 
 namespace cloakroom {
 
-/// Takes the values that other shards offer. The record of a value also has a receipt, which stays
-/// until the sender has ended its part. So no value is taken twice, whatever becomes of its key.
+/// The target side of a cross-shard rename. Logs each offered value together with a receipt, which
+/// stays until the sender has finished. So no value is stored twice, even if its key changes.
 class ArrivingValues {
  public:
   ArrivingValues(RpcContext& context, LeavingValues& leaving)
@@ -20,7 +20,7 @@ class ArrivingValues {
   /// Executes a request about a value, and commits its change.
   ///   precondition  this shard serves the request's slot
   [[nodiscard]] RowAnswer Execute(const RowRequest& request);
-  /// Whether a value has come since the last call. Clients may wait for it, or for its events.
+  /// Whether a value has arrived since the last call. Clients may be waiting for it or its events.
   [[nodiscard]] bool TakeNews() { return std::exchange(has_news_, false); }
 
  private:

@@ -16,9 +16,9 @@
 
 namespace cloakroom {
 
-/// Sends values to keys of other shards, for RENAME, COPY and SMOVE. The source keeps its value
-/// under a lock in the log, and commands for it wait. The lock ends when the target has taken the
-/// value, or never will. A lock is on a name, in all databases.
+/// The source side of a cross-shard RENAME, COPY or SMOVE. Logs a lock on the source key, which
+/// blocks commands on that key name in all databases. The lock is released once the target has
+/// stored the value or definitely refused it.
 class LeavingValues {
  public:
   LeavingValues(RpcContext& context, RowCalls& calls) : context_(context), calls_(calls) {}
@@ -27,9 +27,9 @@ class LeavingValues {
 
   [[nodiscard]] bool any() const { return !sendings_.empty(); }
   [[nodiscard]] static bool IsLocked(const Keyspace& keys, std::string_view key);
-  /// Has a client wait if `key` is locked, or with `or_slot` any key of its slot.
-  ///   returns  whether it waits. It is woken when the lock ends
-  ///   errors   kVerbatim  the other shard has been silent for long
+  /// Suspends a client if `key` is locked, or with `or_slot` if any key of its slot is.
+  ///   returns  whether the client must wait. It is woken when the lock is released
+  ///   errors   kVerbatim  the target shard has timed out, and the key stays locked
   [[nodiscard]] Result<bool> Await(uint64_t client, std::string_view key, bool or_slot);
 
   // For the commands that send.
@@ -42,45 +42,45 @@ class LeavingValues {
   enum class Outcome : uint8_t {
     kDone,
     kNotDone,  // the target exists, or the source lacks the member
-    kAgain,    // nothing was done, because the target is locked
+    kAgain,    // nothing was done because the target is locked; retry
   };
-  /// Whether `source` may be locked now. If not, that will be so in a moment.
+  /// Whether `source` may be locked now. If not, retry shortly.
   [[nodiscard]] bool MayBegin(const Source& source);
   /// Commits the lock, and offers the value. The client is woken when there is an outcome.
   ///   precondition  this shard serves the source, which is not locked
   void Begin(uint64_t client, Source source, ValueOffer offer, Random& random);
   [[nodiscard]] bool HasOutcome(uint64_t client) const;
-  /// No value: the client waits.
+  /// No value: the client must keep waiting.
   [[nodiscard]] std::optional<Result<Outcome>> TakeOutcome(uint64_t client);
-  /// Called when a client's command has ended in any way. What it has begun goes on.
+  /// Called when a client's command ends for any reason. Its transfer continues.
   void EndCommand(uint64_t client) { clients_.erase(client); }
 
   // For the shard.
 
-  /// What an offer of another shard gets, if its target is locked.
+  /// The answer to another shard's offer if its target key is locked here, and otherwise no value.
   [[nodiscard]] std::optional<RowAnswer> AnswerIfLocked(const ValueOffer& offer);
-  /// Whether a value is leaving one of these slots, so that they must not move yet. Then no other
-  /// begins to leave them for a moment.
+  /// Whether an outgoing value keeps `slots` from migrating. If so, also pauses new transfers from
+  /// these slots briefly.
   [[nodiscard]] bool KeepsSlots(const SlotSet& slots);
   /// Whether a client waits for its outcome.
   [[nodiscard]] bool is_awaited() const { return !clients_.empty(); }
-  /// Takes up the locks that this node has not made, and forgets those of slots that are lost.
+  /// Resumes the locks that other nodes have logged, and forgets those of lost slots.
   void Rescan();
-  /// Forgets all, because this node has ceased to serve.
+  /// Drops all in-memory state, because this node has stopped serving.
   void Stop();
 
  private:
-  /// What a lock says, and who waits for it.
+  /// A lock's contents, and the clients that wait for it.
   struct Sending {
     ValueOffer::Way way{};
     uint32_t db = 0;
     std::string member{};
-    std::string receipt{};  // its key
+    std::string receipt{};  // the receipt's key
     std::optional<uint64_t> client{};
     std::set<uint64_t> waiters{};
-    bool is_overdue = false;  // nobody waits any more
+    bool is_overdue = false;  // timed out, so commands fail instead of waiting
   };
-  /// By the slot and the name of the source.
+  /// The slot and the key of a source.
   using Name = std::pair<uint32_t, std::string>;
   using Sendings = std::map<Name, Sending>;
 
@@ -95,7 +95,7 @@ class LeavingValues {
   RowCalls& calls_;
   Sendings sendings_;
   std::map<uint64_t, std::optional<Result<Outcome>>> clients_;
-  /// Keys for which an offer has met a lock, and until when they are kept free for it.
+  /// Keys whose lock has blocked an incoming offer, and until when they are reserved for its retry.
   std::map<std::string, int64_t, std::less<>> wanted_until_us_;
   SlotSet moving_;
   int64_t moving_until_us_ = 0;

@@ -8,8 +8,8 @@
 
 namespace cloakroom {
 
-/// The ops that make the value of `entry`, with its deadlines. No value: they would be far larger
-/// than ValueOffer::kBytesMax.
+/// Encodes the value of `entry`, with its expiry times, as ops. No value: the ops would far exceed
+/// ValueOffer::kBytesMax.
 [[nodiscard]] std::optional<std::string> OpsOfValue(const Keyspace& keys, const Entry& entry,
                                                     TimeMs now);
 

@@ -9,18 +9,18 @@
 
 namespace cloakroom {
 
-/// What the reply to a command waits for: that the other rows of its pairs have the change.
+/// Holds back a command's reply until the second row of each changed pair has been updated.
 struct Delivery {
   size_t pairs_left = 0;
-  /// The record that must be safe as well, because it has such a row.
+  /// A local record that contains such a row, and must also be safe.
   uint64_t record = 0;
-  /// Whether some pairs are changed by their own homes, which may not hear of it.
+  /// Whether some changes were delegated to the pairs' owning slots, and may not have arrived.
   bool asks_homes = false;
   /// Whether another shard has refused a row for lack of memory.
   bool met_full_shard = false;
-  /// If set, this decides instead, for a command of a transaction or script. It returns no value to
-  /// keep waiting, an empty string to release the reply, or another reply to replace it.
-  /// It is called once a turn, so whatever changes its result must request a turn.
+  /// If set, replaces the conditions above, for a command in a transaction or script. Returns no
+  /// value to keep waiting, an empty string to release the reply, or a replacement reply. It is
+  /// polled once per iteration, so code that changes its result must schedule an iteration.
   std::function<std::optional<std::string>()> poll{};
 };
 

@@ -18,17 +18,17 @@ class IdSkipper {
   explicit IdSkipper(RpcContext& context) : context_(context) {}
 
   /// The value above which all sequences continue. No value: the client must wait, and is woken.
-  ///   errors  TRYAGAIN  it has waited for kOtherShardMs
+  ///   errors  TRYAGAIN  the client has waited for kOtherShardMs
   [[nodiscard]] Result<std::optional<int64_t>> FloorFor(uint64_t client);
   void EndCommand(uint64_t client) { deadlines_us_.erase(client); }
 
-  /// This node has discarded confirmed records at its start. It skips `margin` ids if it becomes
-  /// the primary with that state.
+  /// Records that this node discarded acknowledged records at startup. If it becomes the primary
+  /// with that state, it skips `margin` ids.
   void NoteRollback(int64_t margin) { rollback_ = {margin, context_.shard.newest().sequence}; }
   void OnTopologyChanged(const Topology& newest);
   /// Discards the progress, because this node has stopped serving.
   void Stop() { run_.reset(); }
-  /// Returns whether there is more to do at once.
+  /// Returns whether more work is ready.
   [[nodiscard]] bool Step(bool serves);
   /// Writes the outcome into the topology. Only a serving primary calls it. Returns whether `next`
   /// has changed.
@@ -41,14 +41,14 @@ class IdSkipper {
  private:
   struct Rollback {
     int64_t margin;
-    uint64_t sequence;  // of the newest record after it
+    uint64_t sequence;  // of the newest record after the rollback
   };
   struct Run {
     enum class Stage : uint8_t { kScanning, kWriting, kSyncing };
     Stage stage = Stage::kScanning;
     IdSurvey survey{};
     IdSurvey::Values unwritten{};
-    uint64_t record = 0;  // the last one that it wrote
+    uint64_t record = 0;  // the last record that the run wrote
   };
 
   void WriteSome(Run& run);

@@ -181,7 +181,7 @@ bool Outbox::Deliver(const RowKey& key) {
     request = RowRequest::Of(RowRequest::Verb::kPutRow, {name.ns, name.rest, name.user});
     request.row = FindFriendRow(keys, {name.ns, name.user, name.rest}).Mirrored();
   } else if (is_claimed_(name) && !InjectBug(Bug::kFreesWhileClaiming)) {
-    return true;  // the claim notes the entry when it ends
+    return true;  // the claim queues the entry again when it ends
   } else if (UserRow::At(keys, UserKey(name.ns, name.user)).Has(name.ns, name.rest)) {
     if (!context_.MayLog()) return false;
     Erase(key);

@@ -16,11 +16,11 @@
 
 namespace cloakroom {
 
-/// Brings the changes of a home to the other slots that they concern: the second row of a pair, and
-/// the index entry of a value that a user has given up. The record of a change also has an entry in
-/// an outbox, which stays until the other slot has answered. So each owner of the home goes on.
+/// A transactional outbox that propagates an owning slot's changes to other slots: the second row
+/// of a pair, and the index entry of a released unique value. Each change is logged with an outbox
+/// entry, which stays until the other slot answers, so delivery survives failovers and migrations.
 ///
-/// It does no harm if a batch that these functions have filled is dropped.
+/// A batch that these functions have filled can safely be discarded.
 class Outbox {
  public:
   /// Whether a command is claiming the index entry `name.rest` for the user.
@@ -33,35 +33,34 @@ class Outbox {
     return RowKey::Of(kFriendOutboxDb, {pair.ns, pair.user, pair.other});
   }
 
-  /// Sets both rows of a pair: in `batch` if this shard serves both, or else by an entry.
-  ///   precondition  the pair is seen from its home, which this shard serves
+  /// Sets both rows of a pair: in `batch` if this shard serves both, otherwise through the outbox.
+  ///   precondition  `pair.user` is the pair's owner, and this shard serves its slot
   void PutPair(const FriendPair& pair, const FriendRow& row, WriteBatch& batch);
   /// Frees the index entry `name.rest`, which the user does not have after `batch`.
   ///   precondition  this shard serves the user
   void Release(const RowName& name, WriteBatch& batch);
-  /// Has the index entry `name.rest` freed later, unless the user has its value by then.
+  /// Schedules freeing the index entry `name.rest`, unless the user has its value by then.
   ///   precondition  this shard serves the user
   void ReleaseUnlessUsed(const RowName& name, WriteBatch& batch);
-  /// Has the next Step look at an entry anew. Answers to its earlier requests do not count.
+  /// Queues an entry for the next Step. Answers to its earlier requests are ignored.
   void Note(RowKey key);
 
   // The reply to the current command.
 
-  /// Has it wait until a pair has no entry. Precondition: as for PutPair.
+  /// Makes the reply wait until a pair has no outbox entry. Precondition: as for PutPair.
   void Await(const FriendPair& pair);
-  /// Has the home of a pair end it, and the reply wait until both rows are gone.
+  /// Asks a pair's owning slot to remove it, and makes the reply wait until both rows are gone.
   void RemoveAtHome(const FriendPair& pair);
-  /// What it waits for, or nullptr.
+  /// Returns what the reply must wait for, or nullptr.
   [[nodiscard]] DeliveryPtr TakeDelivery() { return std::move(delivery_); }
   /// Whether any reply waits.
   [[nodiscard]] bool is_awaited() const { return removals_ > 0 || !waiters_.empty(); }
 
-  /// Has all entries looked for, because this node has begun to serve, or may have other slots.
+  /// Schedules a scan for all entries, because this node has begun to serve or its slots changed.
   void Rescan();
-  /// Forgets the calls. Rescan takes their entries up again.
+  /// Forgets the running calls. Rescan resumes their entries.
   void Stop();
-  /// Begins the calls for some entries.
-  ///   returns  whether there is more to do at once, or a reply can leave
+  /// Starts the calls for some entries. Returns whether more work is ready or a reply can be sent.
   bool Step();
   [[nodiscard]] bool idle() const { return noted_.empty() && scans_.empty() && !has_settled_; }
 
@@ -81,7 +80,7 @@ class Outbox {
   std::map<uint32_t, uint64_t> scans_;  // the cursors, by database
   DeliveryPtr delivery_;
   std::multimap<std::string, std::weak_ptr<Delivery>> waiters_;  // by the keys of entries
-  size_t removals_ = 0;                                          // that RemoveAtHome has open
+  size_t removals_ = 0;                                          // open calls of RemoveAtHome
   uint64_t last_removal_ = 0;
   bool has_settled_ = false;
 };

@@ -15,7 +15,7 @@ class RowInbox {
  public:
   RowInbox(ShardRpc& context, Outbox& outbox, ArrivingValues& arriving);
 
-  /// Called when this node has founded another cluster, whose versions begin anew.
+  /// Called when this node has founded a new cluster, whose topology versions start over.
   void ForgetFence() { seen_version_ = 0; }
 
   /// Executes a request, and commits its change.

@@ -18,9 +18,9 @@
 
 namespace cloakroom {
 
-/// What a shard needs besides its state to serve ids, users and friendships, and to exchange values
-/// with other shards. A server without a cluster has one, too: its state may come from a cluster,
-/// with entries in the outboxes.
+/// The entry point of this folder: the runtime state with which a shard serves ids, users,
+/// friendships and cross-shard renames. A standalone server has one too, because its data may come
+/// from a cluster and contain outbox entries.
 class ShardRows {
  public:
   /// Handlers use this object, so it must not hand out `rpc`, which can change the shard.
@@ -30,7 +30,7 @@ class ShardRows {
 
   // For commands.
 
-  /// Why no command may use rows, if that is so: a node of the cluster does not know them.
+  /// The error for all row commands while some node's build does not support rows.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
   // See RpcContext.
   [[nodiscard]] bool Owns(uint32_t slot) const { return context_.Owns(slot); }
@@ -43,25 +43,25 @@ class ShardRows {
   [[nodiscard]] LeavingValues& leaving() { return leaving_; }
   [[nodiscard]] IdSkipper& skipper() { return skipper_; }
   [[nodiscard]] UuidMaker& uuids() { return uuids_; }
-  /// What a client's scan keeps from turn to turn, until EndCommand. Its handler defines the type.
+  /// A client's scan state, kept across iterations until EndCommand. The handler defines the type.
   [[nodiscard]] std::any& ScanOf(uint64_t client) { return scans_[client]; }
-  /// Called when a client's command has ended in any way, or the client has gone.
+  /// Called when a client's command ends for any reason, or the client disconnects.
   void EndCommand(uint64_t client);
 
   // For the server.
 
   /// Whether a reply waits for another shard, so that this node should stay the primary.
   [[nodiscard]] bool is_awaited() const { return outbox_.is_awaited() || leaving_.is_awaited(); }
-  /// Called when the RpcPeers have the slots of `newest`.
+  /// Called after RpcPeers has been updated to the slots of `newest`.
   void OnTopologyChanged(const Topology& newest);
-  /// Says whether this node is a primary that may change the state.
+  /// Sets whether this node is a primary that may change the state.
   void SetServing(bool serves);
 
-  /// Does what is due. Called in each turn, between commands.
-  ///   may_write  false: clients are paused, and only lookups go on
-  ///   returns    whether the next turn should begin at once
+  /// Runs the pending work. Called in each iteration, between commands.
+  ///   may_write  false: clients are paused, and only lookups continue
+  ///   returns    whether the next iteration should start at once
   bool Step(bool may_write);
-  /// Whether something will be due within `span_ms` that no message or disk announces.
+  /// Whether work may be due within `span_ms` without a network or disk event to trigger it.
   [[nodiscard]] bool IsDue(TimeMs span_ms) const {
     return !outbox_.idle() || !skipper_.idle() || !claims_.idle() || !context_.transport.idle() ||
            context_.calls.IsDue(span_ms * 1000);

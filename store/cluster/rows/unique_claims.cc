@@ -97,7 +97,7 @@ void UniqueClaims::OnAnswer(Lock& lock, const RowRequest& request, const RowAnsw
       return End(lock, Taken(lock.values[lock.asked - 1], request.user));
     case RowAnswer::Verdict::kTaken:
       return Ask(lock, RowRequest::Of(Verb::kLookUp, {name.ns, answer.text, name.rest}));
-    case RowAnswer::Verdict::kLacks:  // the holder's home frees the entry
+    case RowAnswer::Verdict::kLacks:  // the holder's shard frees the entry
       return Ask(lock, RowRequest::Of(Verb::kClaim, name), true);
     case RowAnswer::Verdict::kFull:
       return End(lock, Fail(Code::kNoMemory, ""));
@@ -157,7 +157,7 @@ void UniqueClaims::Step() {
 }
 
 /// Hands the claimed values that the row does not have to the outbox. If the log is full, their
-/// index entries stay until somebody else wants them.
+/// index entries stay until another user claims them.
 void UniqueClaims::Unlock(Lock& lock) {
   const UserRow row = UserRow::At(context_.keys(), lock.user);
   WriteBatch batch;

@@ -14,33 +14,32 @@
 
 namespace cloakroom {
 
-/// Has the index name a user before the user's row gets a unique value. While a command waits for
-/// other shards, it has a lock on the user, which is only in memory. Clients are named by their
-/// ids.
+/// Claims a unique value in the index before the user's row gets it. A command holds an in-memory
+/// lock on the user while it waits for other shards. `client` parameters are client ids.
 class UniqueClaims {
  public:
   UniqueClaims(RpcContext& context, RowCalls& calls, Outbox& outbox)
       : context_(context), calls_(calls), outbox_(outbox) {}
 
-  /// Whether a command may change a user. If not, it is woken when the lock is free.
+  /// Whether a command may change a user. If not, the client is woken when the lock is free.
   [[nodiscard]] bool MayWrite(uint64_t client, const RowKey& user);
 
   /// Claims values for a user. If this shard can decide alone, `batch` gets the index entries.
   /// Otherwise the client is woken when there is an outcome, and calls this again.
   ///   precondition  MayWrite
-  ///   values        ascending by field, so that no two commands wait for each other
+  ///   values        ascending by field, which prevents deadlock
   ///   returns       whether the row may be written, in `batch`
   ///   errors        TAKEN, TRYAGAIN, kNoMemory
   [[nodiscard]] Result<bool> Claim(uint64_t client, const RowKey& user,
                                    std::span<const UniqueValue> values, WriteBatch& batch);
-  /// Called when a client's command has ended in any way. What it has claimed in vain is freed.
+  /// Called when a client's command ends for any reason. Frees its unused claims.
   void EndCommand(uint64_t client);
 
   /// Whether a command has claimed the index entry `name.rest` for the user, or is claiming it.
   [[nodiscard]] bool IsClaimed(const RowName& name) const;
 
-  /// Gives each open claim an outbox entry, unless the log is full. So the restore of an image of
-  /// this moment frees the values. False: that must wait, because a user's slot is held.
+  /// Gives each open claim an outbox entry, unless the log is full, so that restoring a snapshot
+  /// taken now frees the values. Returns false if a user's slot is held, and the caller must retry.
   [[nodiscard]] bool LogOpenClaims();
 
   /// Voids the claims for slots that this shard has lost. Their commands go to the new owner.
@@ -55,7 +54,7 @@ class UniqueClaims {
     RowKey user;
     uint64_t client = 0;  // 0: the command has ended
     std::vector<UniqueValue> values{};
-    size_t asked = 0;  // for so many of them a request was made
+    size_t asked = 0;  // how many of `values` were requested
     int64_t until_us = 0;
     std::optional<Result<void>> outcome{};
     std::vector<uint64_t> waiting{};  // other clients
@@ -77,8 +76,8 @@ class UniqueClaims {
   RowCalls& calls_;
   Outbox& outbox_;
   std::map<std::string, Lock> locks_;         // by the key of the user
-  std::map<uint64_t, std::string> users_;     // that key, by the client of the lock
-  std::map<uint64_t, int64_t> deadlines_us_;  // by client: the wait for a lock counts, too
+  std::map<uint64_t, std::string> users_;     // keys of locks_, by client
+  std::map<uint64_t, int64_t> deadlines_us_;  // by client; includes the wait for a lock
   std::vector<std::string> ended_;            // the keys of the locks without a client
 };
 

@@ -8,16 +8,15 @@
 
 namespace cloakroom {
 
-/// Reads users in other shards, for commands that have found them in this shard's part of the
-/// index.
+/// Reads user rows from other shards, for commands that found the user in the local index.
 class UserLookups {
  public:
   UserLookups(RpcContext& context, RowCalls& calls) : context_(context), calls_(calls) {}
 
-  /// Asks the home of a user for the row, if that has the value of the index entry `name.rest`.
+  /// Requests a user's row from its shard, provided that it has the indexed value `name.rest`.
   ///   returns  kDone, kLacks or kSilent. nullptr: the client is woken, and calls this again
   [[nodiscard]] const RowAnswer* Find(uint64_t client, const RowName& name);
-  /// Called when a client's command has ended in any way.
+  /// Called when a client's command ends for any reason.
   void EndCommand(uint64_t client);
 
   /// Forgets the commands whose slots this shard has lost. They go to the new owner.

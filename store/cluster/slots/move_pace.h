@@ -7,36 +7,35 @@
 
 namespace cloakroom {
 
-/// Limits what a node spends on slots that move: its time while it has clients, and the bytes that
-/// it sends. Each step may overdraw its limit, and the next one then waits for longer.
+/// Throttles slot migration: its CPU time while the node has clients, and its bandwidth. A step may
+/// overdraw a budget, which delays the next step.
 class MovePace {
  public:
   explicit MovePace(Clock& clock) : clock_(clock), refilled_us_(clock.MonotonicUs()) {}
 
-  /// 0: no limit. What was overdrawn under another limit is forgiven.
+  /// 0: no limit. Changing the limit clears any overdraft.
   void SetBandwidth(uint64_t bytes_per_second);
-  /// Counts requests of clients. Called in each turn, with the time of the monotonic clock.
+  /// Counts client requests. Called in each iteration, with the monotonic time.
   void Served(size_t requests, int64_t now_us);
 
-  /// Each level above 0 doubles the time that moves get, because clients change faster than that.
+  /// Each level doubles the time budget. Used when clients write faster than the slots are copied.
   void SetHaste(int level) { haste_ = level; }
 
-  /// Whether the node has time for moves now. Called before MaySend.
+  /// Whether the time budget allows migration work now. Call it before MaySend.
   [[nodiscard]] bool MayWork();
   [[nodiscard]] bool has_clients() const { return has_clients_; }
   void Worked(int64_t duration_us);
   [[nodiscard]] bool MaySend() const { return bandwidth_ == 0 || bytes_ >= 0; }
   void Sent(size_t size_bytes);
-  /// About how large a message should be. Clients of both shards wait while one is made and
-  /// applied.
+  /// The target size of a message. Clients of both shards wait while one is built and applied.
   [[nodiscard]] size_t message_bytes() const;
 
  private:
   Clock& clock_;
   int64_t refilled_us_;
   uint64_t bandwidth_ = 0;
-  double bytes_ = 0;    // that may be sent; negative: overdrawn
-  double time_us_ = 0;  // that may be used; negative: overdrawn
+  double bytes_ = 0;    // the bandwidth budget; negative: overdrawn
+  double time_us_ = 0;  // the time budget; negative: overdrawn
 
   int haste_ = 0;
   bool has_clients_ = false;

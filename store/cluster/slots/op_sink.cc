@@ -78,7 +78,7 @@ void OpSink::PutSession(const SessionKey& key) {
   if (placed_.op.form == SessionPlaceOp::Form::kEnded && InjectBug(Bug::kLeavesTombstones)) return;
   Add(out_, placed_.op);
   if (placed_.op.form != SessionPlaceOp::Form::kEnded) return;
-  // The spent tokens of an ended session are not reported as changes until it is freed.
+  // The rotated tokens of an ended session are not reported as changes until it is freed.
   const Entry& entry = *keys_.sessions().table().Find(key.ref());
   if (entry.type() != ValueType::kSession) return;
   const SessionView session = keys_.sessions().View(entry);

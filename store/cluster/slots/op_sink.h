@@ -14,8 +14,8 @@
 
 namespace cloakroom {
 
-/// Adds parts of the state at `now` to a batch, as ops for another shard that gets `slots`.
-/// TakeStateOp reads them.
+/// Encodes parts of the state at `now` as ops for the shard that receives `slots`. TakeStateOp
+/// reads them.
 class OpSink final : public CopySink {
  public:
   OpSink(const Keyspace& keys, const SlotSet& slots, TimeMs now, WriteBatch& out)
@@ -23,7 +23,7 @@ class OpSink final : public CopySink {
 
   void Delete(uint32_t db, std::string_view key) override;
   void PutString(uint32_t db, const Entry& entry) override;
-  /// The other shard loses nothing, because a large value has no deadline there until the end.
+  /// Nothing to do: at the receiver, a large value has no expiry time until the end.
   void WillAmend(uint32_t /*db*/, const Entry& /*entry*/) override {}
   void PutBytes(uint32_t db, std::string_view key, uint64_t offset, std::string_view bytes,
                 TimeMs deadline) override;
@@ -43,7 +43,7 @@ class OpSink final : public CopySink {
   const SlotSet& slots_;
   const TimeMs now_;
   WriteBatch& out_;
-  SessionSpace::Placed placed_;  // a buffer
+  SessionSpace::Placed placed_;  // scratch space
   // The collection between BeginElements and EndElements.
   uint32_t db_ = 0;
   const Entry* collection_ = nullptr;

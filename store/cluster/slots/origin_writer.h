@@ -6,9 +6,9 @@
 
 namespace cloakroom {
 
-/// Commits `newest` as the origin of the state of shard `self`, if a recovery would find anything
-/// new in it. Only a primary calls this. PROTOCOL.md has the rules.
-///   is_whole  whether the slots that a shard hands over to this one have all arrived
+/// Commits `newest` as the origin of shard `self`, unless it adds nothing that a recovery needs.
+/// Only a primary calls this. See PROTOCOL.md, "The origin of a state".
+///   is_whole  whether all slots of the transfer from a shard have arrived
 void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
                  FunctionRef<bool(ShardId from)> is_whole);
 

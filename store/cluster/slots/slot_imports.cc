@@ -89,7 +89,7 @@ void SlotImports::Take(NodeId from, const SlotsMessage& message) {
   const bool fits = sender != nullptr && epoch_ != 0 && attempt.to_epoch == epoch_ &&
                     sender->epoch == attempt.epoch && sender->transfer.to == self_ &&
                     sender->transfer.number == attempt.number;
-  if (!fits) return;  // one of the two has yet to hear of the newest topology
+  if (!fits) return;  // one of the two does not have the newest topology yet
   const auto [at, is_first] = imports_.try_emplace(attempt.from);
   Import& import = at->second;
   if (is_first || import.attempt < attempt) {
@@ -176,7 +176,7 @@ void SlotImports::NoteSafe(Import& import) {
   }
 }
 
-/// Applies a message. Returns false if there is no room for it now.
+/// Applies a message. Returns false if there is no memory or log space for it now.
 bool SlotImports::Apply(Import& import, const Queued& message) {
   DCHECK(!shard_.following() && import.attempt.to_epoch == epoch_);
   if (message.goes_on) {

@@ -19,34 +19,34 @@
 
 namespace cloakroom {
 
-/// Takes the slots that other shards hand over to this one. What has arrived belongs to the other
-/// shard until the topology says otherwise, and no client sees it.
+/// The receiving side of slot migration. Imported data stays invisible to clients until the
+/// topology names this shard as its owner.
 class SlotImports final : public ChangeObserver {
  public:
   using Answer = std::function<void(NodeId to, std::string_view payload)>;
 
-  /// `whole_changed` is called when IsWhole has another answer, before the state changes further.
+  /// `whole_changed` is called when the result of IsWhole changes, before any further change.
   SlotImports(const RpcContext& context, SlotSweeper& sweeper, Answer answer,
               std::function<void()> whole_changed);
   ~SlotImports() override;
   SlotImports(const SlotImports&) = delete;
   SlotImports& operator=(const SlotImports&) = delete;
 
-  /// Ends the transfers that the topology does not know any more. `epoch` is the one in which this
-  /// process is the primary of `shard`; 0: it is not.
+  /// Ends the transfers that the topology no longer lists. `epoch` is the epoch in which this
+  /// process is the primary of `shard`, or 0.
   void OnTopologyChanged(const Topology& topology, ShardId shard, uint64_t epoch);
-  /// Takes a message.
+  /// Queues a message for Step.
   void Take(NodeId from, const SlotsMessage& message);
-  /// Applies what has come, and answers.
-  ///   until_us  no further message is applied after that time of the monotonic clock. No value:
-  ///             none at all. Messages that hurry are always applied
-  ///   has_replicas  whether the shard has the replicas that it should have
-  ///   returns  whether there is more to do at once
+  /// Applies the queued messages and answers them.
+  ///   until_us      the monotonic time at which to stop. No value: apply only urgent messages,
+  ///                 which are exempt from the limit
+  ///   has_replicas  whether the shard has its required replicas
+  ///   returns       whether more work is ready
   bool Step(std::optional<int64_t> until_us, bool has_replicas);
   [[nodiscard]] bool empty() const { return imports_.empty(); }
-  /// The slots that are arriving.
+  /// The incoming slots.
   [[nodiscard]] const SlotSet& slots() const { return slots_; }
-  /// Whether the slots of a shard have arrived, and that shard holds them for the change of owner.
+  /// Whether all slots from a shard have arrived, and it holds them for the change of owner.
   [[nodiscard]] bool IsWhole(ShardId from) const;
   [[nodiscard]] bool AnyWhole() const {
     return std::ranges::any_of(imports_, [](const auto& each) { return each.second.is_whole; });
@@ -71,15 +71,14 @@ class SlotImports final : public ChangeObserver {
     SlotAttempt attempt;
     SlotSet slots;
     NodeId from = kNoNode;
-    std::deque<Queued> queue;                           // messages that are not applied, in order
-    uint64_t taken = 0;                                 // the newest message that is
-    std::deque<std::pair<uint64_t, uint64_t>> records;  // message and record that are not safe
+    std::deque<Queued> queue;                           // unapplied messages, in order
+    uint64_t taken = 0;                                 // the newest applied message
+    std::deque<std::pair<uint64_t, uint64_t>> records;  // (message, record), not yet safe
     uint64_t safe = 0;
-    std::string begun;  // the pieces of ops whose rest has not come
-    TimeMs behind =
-        INT64_MAX;  // the least by which the sender's store time has seemed to be behind
+    std::string begun;          // fragments of incomplete ops
+    TimeMs behind = INT64_MAX;  // the smallest observed lag of the sender's store time
     SlotsAnswer::State state = SlotsAnswer::State::kOk;
-    bool hurries = false;  // by its newest message
+    bool hurries = false;  // the newest message was urgent
     bool is_whole = false;
     int64_t whole_since_us = 0;
     bool answers = false;  // an answer is due
@@ -103,17 +102,17 @@ class SlotImports final : public ChangeObserver {
   SlotSweeper& sweeper_;
   const Answer answer_;
   const std::function<void()> whole_changed_;
-  Topology topology_;  // what matters of the newest one
+  Topology topology_;  // the relevant parts of the newest topology
   ShardId self_ = kNoShard;
   uint64_t epoch_ = 0;
   bool has_slots_ = false;
-  std::map<ShardId, Import> imports_;  // by where they come from
+  std::map<ShardId, Import> imports_;  // by source shard
   SlotSet slots_;
   bool applies_ = false;
   WriteBatch batch_;
   std::array<uint64_t, 2> recent_bytes_{};  // applied since recent_us_, and in the span before it
   int64_t recent_us_ = 0;
-  bool had_room_ = true;  // the last answer of HasMemoryFor
+  bool had_room_ = true;  // the last result of HasMemoryFor
 };
 
 }  // namespace cloakroom

@@ -21,7 +21,7 @@ constexpr int64_t kFlowsUs = 100'000;
 constexpr uint64_t kSmallerForClients = 4;
 // Revocations at the receiver void attempts. If they are frequent, only short ones get through.
 constexpr size_t kSmallerAfterFailure = 4;
-constexpr size_t kSweepStepsMax = 16;  // in one turn
+constexpr size_t kSweepStepsMax = 16;  // per iteration
 // In a large cluster each report goes to some nodes, and all have one before their last expires.
 constexpr size_t kReportedMin = 8;
 constexpr size_t kReportRounds = 8;
@@ -204,7 +204,7 @@ bool SlotMoves::Step(int64_t slice_us) {
   if (!export_) BeginExport();
   const bool sends = export_ && StepExport(slice_us);
   if (sends) sent_us_ = began_us;
-  // Without clients nobody is troubled by what is left, and the slots arrive sooner if it waits.
+  // Without clients the leftover data is harmless, and deferring the sweep speeds up the transfer.
   const bool may_wait = !pace_.has_clients() && imports_.empty() && began_us - sent_us_ < kFlowsUs;
   if ((held_.none() && !may_wait && Sweep(until_us)) || sends) more = true;
   if (has_time) pace_.Worked(clock_.MonotonicUs() - began_us);

@@ -20,16 +20,16 @@
 
 namespace cloakroom {
 
-/// This node's part in moving slots between shards. The primary of a shard hands over what the plan
-/// of the cluster gives to others, one transfer at a time, and takes what others hand over.
+/// This node's part in slot migration. A primary exports the slots that the plan assigns to other
+/// shards, one transfer at a time, and imports the slots that they hand over.
 class SlotMoves {
  public:
   struct Options {
     uint64_t hash_seed = 0;
-    uint64_t transfer_bytes = size_t{256} << 20;  // about how much one transfer moves
+    uint64_t transfer_bytes = size_t{256} << 20;  // the approximate size of one transfer
     uint64_t bytes_per_second = 0;                // 0: no limit
   };
-  /// `released` is called when slots are not held any more. They may belong to another shard then.
+  /// `released` is called when a hold ends. The slots may then belong to another shard.
   SlotMoves(const RpcContext& context, ClusterMember& member, const Options& options,
             std::function<void()> released);
 
@@ -37,24 +37,23 @@ class SlotMoves {
     options_ = options;
     pace_.SetBandwidth(options.bytes_per_second);
   }
-  /// Counts requests of clients. While there are many, moves leave most of the time to them.
+  /// Counts client requests. Under load, migration leaves most of the time to clients.
   void Served(size_t requests, int64_t now_us) { pace_.Served(requests, now_us); }
-  /// `is_busy` tells whether something is under way in these slots that must end before they move.
+  /// `is_busy` returns whether an operation in `slots` must finish before they move.
   void SetBusy(std::function<bool(const SlotSet& slots)> is_busy) { is_busy_ = std::move(is_busy); }
   /// Called when the topology or this node's role has changed.
   void OnTopologyChanged();
-  /// Adds to `next` what is due: see ClusterMember::Events::change.
+  /// Applies the pending transfer changes to `next`: see ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next);
-  /// Takes a message of the kinds kSlots, kSlotsAnswer and kSlotsReport. Others are ignored.
+  /// Handles messages of the kinds kSlots, kSlotsAnswer and kSlotsReport, and ignores others.
   void OnMessage(const NodeMessage& message);
-  /// Does some work, within about `slice_us`. Called in each turn in which this node serves and no
-  /// command is under way.
-  ///   returns  whether there is more to do at once
+  /// Works for about `slice_us`. Called between commands, in each iteration in which this node
+  /// serves. Returns whether more work is ready.
   bool Step(int64_t slice_us);
 
   /// The slots that the shard owns by the newest topology.
   [[nodiscard]] const SlotSet& own() const { return own_; }
-  /// Those of them that clients must not use now.
+  /// The owned slots that clients must not use now, because they are being handed over.
   [[nodiscard]] const SlotSet& held() const { return held_; }
   /// Whether slots have arrived, and only await the change of owner.
   [[nodiscard]] bool takes_over() const { return imports_.AnyWhole(); }
@@ -67,11 +66,11 @@ class SlotMoves {
   }
   /// Whether the node is busy with clients: see MovePace.
   [[nodiscard]] bool has_clients() const { return pace_.has_clients(); }
-  /// What the shards that hand over slots have told lately.
+  /// The recent progress reports of all sending shards.
   [[nodiscard]] std::vector<SlotsReport> reports() const { return reports_.Newest(); }
 
  private:
-  /// Whether the shard has the replicas that it should have. It takes no slots without them.
+  /// Whether the shard has its required replicas. It imports no slots without them.
   [[nodiscard]] bool HasReplicas() const {
     return shard_.replica_acks().commit_index() || !needs_replicas_;
   }
@@ -104,21 +103,21 @@ class SlotMoves {
   SlotImports imports_;
   SlotPlan plan_;
   std::unique_ptr<SlotExport> export_;
-  ShardId to_ = kNoShard;  // where it goes
+  ShardId to_ = kNoShard;  // the destination of export_
   NodeId receiver_ = kNoNode;
   uint64_t attempts_ = 0;
   int64_t begins_from_us_ = 0;     // when the next attempt may begin
-  size_t slots_max_ = kSlotCount;  // of one transfer
+  size_t slots_max_ = kSlotCount;  // the limit for one transfer
   uint64_t sent_bytes_ = 0;
-  size_t reported_ = 0;         // counts the receivers of reports, which take turns
-  int64_t sent_us_ = 0;         // when a slice was too short for what could be sent
-  uint64_t level_version_ = 0;  // of a topology by which the shard has nothing to hand over
-  uint64_t swept_epoch_ = 0;    // in which all slots of other shards were given to the sweeper
-  bool has_transfer_ = false;   // by the newest topology
-  bool needs_replicas_ = true;  // by the rules of the cluster
+  size_t reported_ = 0;         // the round-robin position among report recipients
+  int64_t sent_us_ = 0;         // when a slice last ended with data left to send
+  uint64_t level_version_ = 0;  // a topology version in which there is nothing to export
+  uint64_t swept_epoch_ = 0;    // the epoch in which all foreign slots were queued for sweeping
+  bool has_transfer_ = false;   // according to the newest topology
+  bool needs_replicas_ = true;  // according to the cluster's settings
   SlotSet own_;
   SlotSet held_;
-  int64_t held_us_ = 0;  // since when
+  int64_t held_us_ = 0;  // when the hold began
 };
 
 }  // namespace cloakroom

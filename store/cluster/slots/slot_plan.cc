@@ -149,7 +149,7 @@ HashRing RingOf(const Topology& topology) {
 Topology ForecastGrowth(Topology topology, size_t count) {
   const size_t replicas = ShardRules::Of(topology).replication_factor();
   for (TopologyShard& shard : topology.shards) {
-    // New nodes first let a leaving shard stay.
+    // New nodes first cancel the removal of departing shards.
     if (count > 0 && std::exchange(shard.leaves, false)) --count;
     // Every shard counts as ready for slots.
     for (ShardReplica& replica : shard.replicas) replica.in_step = true;

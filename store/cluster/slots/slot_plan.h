@@ -13,18 +13,17 @@
 
 namespace cloakroom {
 
-/// The owners of all key slots, or of all friend slots by the numbers of their key slots.
+/// Converts `ranges` to a SlotMap. Friend slots are indexed by the number of their key slot.
 [[nodiscard]] SlotMap OwnersOf(std::span<const SlotRange> ranges);
 
-/// What each shard is to get of the slots.
+/// Each shard's target share of the slots.
 struct ShardShares {
   std::vector<uint64_t> exact;  // in the order of the topology's shards
   ShardList rounded;            // for the ring, on which an ordinary shard has weight one
 };
-/// A shard gets as much as the memory of its smallest node is worth, times its weight. One that
-/// leaves gets nothing, and neither does a new one that lacks replicas. Friend slots
-/// go to the dedicated shards, and key slots to the others. If none of these can take them, they go
-/// to all.
+/// A shard's share is proportional to its weight times the memory of its smallest node. A departing
+/// shard gets nothing, and neither does a new one that lacks replicas. Friend slots go to dedicated
+/// shards and key slots to the others, or to all shards if none of that kind can take them.
 [[nodiscard]] ShardShares SharesOf(const Topology& topology, bool of_friends = false);
 
 /// The virtual nodes that place the key slots. Empty if the cluster places by ranges.
@@ -35,26 +34,26 @@ struct ShardShares {
 ///   precondition  the topology has a shard
 [[nodiscard]] Topology ForecastGrowth(Topology topology, size_t count);
 
-/// This part of a shard's memory stays free of slots that move in. Otherwise the shard would evict,
-/// or refuse its own clients.
+/// Migration leaves 1/kFreePart of a shard's memory free. Otherwise the shard would evict data or
+/// refuse its own clients.
 inline constexpr uint64_t kFreePart = 10;
 
-/// Checks that each shard has memory for the slots that it is to get. All slots of a shard count as
+/// Checks that each shard has memory for its incoming slots. Assumes that all slots of a shard are
 /// equally large.
-///   memory  what the primaries use. A shard that is left out counts as empty
-///   errors  kUnavailable  the message names a shard, what it would get, and what it can take
+///   memory  the usage of each primary. An unlisted shard counts as empty
+///   errors  kUnavailable  the message names a shard, its incoming size, and its capacity
 [[nodiscard]] Result<void> CheckRoom(const Topology& topology,
                                      const std::map<ShardId, NodeMemory>& memory);
 
-/// Knows which slots a shard should hand over, by the SlotPlacement of the cluster.
+/// Chooses the slots that a shard hands over, according to the cluster's SlotPlacement.
 class SlotPlan {
  public:
   /// The next slots that `from` should hand over to one other shard, in order. No value: none.
-  ///   size_of  about how much a slot holds. The sum is at most `size_max`, or that of one slot
+  ///   size_of  a slot's estimated size. The total is at most `size_max`, or that of one slot
   [[nodiscard]] std::optional<SlotTransfer> Next(const Topology& topology, ShardId from,
                                                  FunctionRef<uint64_t(uint32_t slot)> size_of,
                                                  uint64_t size_max, size_t slots_max = kSlotCount);
-  /// What Next has planned for its shard. Some of it may be done.
+  /// The moves that Next has planned for its shard. Some may already be done.
   [[nodiscard]] const std::vector<SlotMove>& moves() const { return moves_; }
   /// How many slots are still to move, in the whole cluster.
   [[nodiscard]] static uint32_t Left(const Topology& topology);

@@ -9,15 +9,15 @@
 
 namespace cloakroom {
 
-/// Keeps all slots with their owners while a tool fetches the dump files of the shards, one after
-/// the other. A slot that moved in between would be in two files, or in none.
+/// Pauses slot migration while a tool fetches the shards' dump files one by one. A slot that moved
+/// in between would be in two files, or in none.
 ///
-/// Before a node begins its file, it gives its own setting of the topology a new value. No slot
-/// changes its owner while there is such a setting. The tool does not tell when it is done, so the
-/// node removes its setting when the tool has had time to ask the next one.
+/// Before a node starts its file, it writes a new value to its own topology setting. No slot
+/// changes its owner while such a setting exists. The tool does not report when it is done, so the
+/// node removes its setting once the tool has had time to ask the next node.
 class SlotRest {
  public:
-  /// How long slots rest after a file, beyond the time that the file has taken. The tool syncs it.
+  /// The pause outlasts a file by its write time plus this margin, during which the tool syncs it.
   static constexpr TimeMs kGraceMs = 10'000;
 
   explicit SlotRest(Clock& clock) : clock_(clock) {}
@@ -25,7 +25,7 @@ class SlotRest {
   [[nodiscard]] static std::string SettingOf(NodeId node);
   [[nodiscard]] static bool IsOn(const Topology& topology);
 
-  /// Removes this node's setting if its time is over, and those of nodes that are gone. Called
+  /// Removes this node's setting if it has expired, and those of unreachable nodes. Called
   /// several times a second.
   ///   captures  whether this node is writing a dump file, or something that the file waits for
   ///   returns   whether `next` has changed
@@ -35,10 +35,10 @@ class SlotRest {
   [[nodiscard]] bool IsOver(const std::string& value, bool captures);
 
   Clock& clock_;
-  std::string value_;  // of this node's setting, to which the following belongs
+  std::string value_;  // the value of this node's setting, which the fields below describe
   TimeMs began_ms_ = 0;
-  TimeMs captured_ms_ = 0;     // when the file was last seen under way
-  bool file_is_done_ = false;  // later captures are those of other files
+  TimeMs captured_ms_ = 0;     // when the file was last seen in progress
+  bool file_is_done_ = false;  // later captures belong to other files
 };
 
 }  // namespace cloakroom

@@ -13,9 +13,9 @@
 
 namespace cloakroom {
 
-/// Drives a LiveCopier for another shard that gets some slots. A large value is sent whole before
-/// anything else, and changes are sent after the walk. So a change always meets a value that is
-/// there. A large value has no deadline until Finish, so that no part of it is lost on the way.
+/// Drives a LiveCopier that produces the ops for migrating slots. A large value is completed before
+/// anything else, and changes follow the initial scan, so a change always finds its value at the
+/// receiver. A large value has no expiry time until Finish, so that no piece of it can expire.
 class SlotSender {
  public:
   /// `slots` must outlive this object.
@@ -25,21 +25,20 @@ class SlotSender {
   void Fill(TimeMs now, size_t bytes, WriteBatch& out);
   /// Fill and Finish for a state that does not change. Returns false when all has been sent.
   [[nodiscard]] bool FillFromSnapshot(TimeMs now, size_t bytes, WriteBatch& out);
-  /// How many changes are not sent yet.
+  /// The number of unsent changes.
   [[nodiscard]] size_t waiting() const {
     return copier_.waiting() + undated_.size() + histories_.size();
   }
   /// Whether all entries have been sent once.
   [[nodiscard]] bool walked() const { return !copier_.walking(); }
-  /// Whether there is nothing to send at this moment. Sessions that a revocation has ended are told
-  /// of while their memory is freed.
+  /// Whether there is nothing to send at the moment. Revoked sessions are sent as their memory is
+  /// freed.
   [[nodiscard]] bool IsLevel() const;
-  /// Whether all must be sent again, as after a flush or when too much has changed.
+  /// Whether the copy must start over, as after a flush or too many changes.
   [[nodiscard]] bool is_void() const;
-  /// Called when nothing changes any more. From then on it also sends the deadlines of large
-  /// values.
+  /// Called when the slots stop changing. Fill then also sends the expiry times of large values.
   void Finish() { SetFinishing(true); }
-  /// Called after Finish if clients go on using the slots. It takes those deadlines back.
+  /// Undoes Finish when clients resume using the slots, and retracts those expiry times.
   void Resume() { SetFinishing(false); }
 
  private:
@@ -51,8 +50,8 @@ class SlotSender {
   const SlotSet& slots_;
   LiveCopier copier_;
   std::set<std::string> large_;    // the names of all values that were sent in pieces
-  std::set<std::string> undated_;  // those whose deadlines are to be sent
-  // Histories of users follow all other changes, because an outdated session may add a record.
+  std::set<std::string> undated_;  // those whose expiry times are yet to be sent
+  // User histories are sent after all other changes, because an outdated session may add a record.
   std::set<std::string> histories_;
   bool finishing_ = false;
 };

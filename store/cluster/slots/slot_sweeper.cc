@@ -26,7 +26,7 @@ bool SlotSweeper::Step() {
     steps_ = false;
   }
   if (cursor_ != 0 || ++stage_ < databases_.size() + 2) return true;
-  // A session that is removed may leave its spent tokens where the pass has been.
+  // Removing a session may leave its rotated tokens in the part that was already scanned.
   if (has_found_) due_ |= passing_;
   passing_.reset();
   in_pass_ = false;

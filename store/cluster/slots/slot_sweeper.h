@@ -9,24 +9,24 @@
 
 namespace cloakroom {
 
-/// Removes what a shard has of slots that are not its own: what it has handed over, or what was
-/// left of a transfer to it that did not succeed. Only a primary does it, by records like any
-/// other. Revocation marks stay until they expire: they refuse logins under ids of any slot.
+/// Deletes the data of slots that the shard does not own: exported slots, and the remains of failed
+/// imports. Runs only on a primary, and logs ordinary records. Revocation marks stay until they
+/// expire, because they refuse logins under ids of any slot.
 class SlotSweeper {
  public:
   explicit SlotSweeper(Shard& shard) : shard_(shard) {}
 
-  /// Has `slots` looked at again.
+  /// Queues `slots` for sweeping.
   void Add(const SlotSet& slots) {
     due_ |= slots;
     is_busy_ = is_busy_ || due_.any();
   }
-  /// Leaves `slots` as they are, because the shard owns them or is getting them.
+  /// Excludes `slots` from sweeping, because the shard owns or is importing them.
   void Spare(const SlotSet& slots) {
     due_ &= ~slots;
     passing_ &= ~slots;
   }
-  /// Whether nothing of `slots` is here.
+  /// Whether `slots` need no further sweeping.
   [[nodiscard]] bool IsClean(const SlotSet& slots) const {
     return !is_busy_ || ((due_ | passing_) & slots).none();
   }
@@ -34,7 +34,7 @@ class SlotSweeper {
   /// Removes some entries. Returns whether there is more to do.
   bool Step();
   [[nodiscard]] bool is_busy() const { return is_busy_; }
-  /// Whether it removes entries at this moment.
+  /// Whether the sweeper is deleting entries right now, inside Step.
   [[nodiscard]] bool steps() const { return steps_; }
 
  private:

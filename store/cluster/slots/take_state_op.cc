@@ -25,7 +25,7 @@ void TakeCollectionOp(const Op& op, const KeyRef& key, TimeMs shift, WriteBatch&
   out.HashSetDeadlines(op.db, key, fields);
 }
 
-/// Whether the session and each of its spent tokens have a key of their own.
+/// Whether the session and all its rotated tokens have distinct keys.
 bool HasDistinctTokens(const SessionPlaceOp& place) {
   const auto is_distinct = [&place](const PlacedToken& token) {
     return token.key != place.key &&

@@ -7,8 +7,9 @@
 
 namespace cloakroom {
 
-/// Takes an op that OpSink has made from another state, whose store time is `shift` less.
-///   returns  false: `keys` do not fit the op, or it is malformed. Then `out` gets nothing
+/// Validates an op that OpSink made on another shard, and adds it to `out`, with its times
+/// increased by `shift`. Returns false, and adds nothing, if the op is malformed or does not match
+/// `keys`.
 [[nodiscard]] bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const Op& op,
                                TimeMs shift, WriteBatch& out);
 
