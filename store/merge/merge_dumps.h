@@ -18,12 +18,12 @@ namespace cloakroom {
 ///   errors  those of DumpLoader
 [[nodiscard]] Result<void> LoadDump(Disk& disk, const MergeSource& source, Keyspace& keys);
 
-/// Puts the dump files among `sources` before the other parts of `plan`, the oldest first. Of those
-/// with one history it takes the most advanced.
-///   errors  kInvalid  two of different histories have mostly the same keys
+/// Inserts the dump files among `sources` at the front of `plan`, oldest first. Of files with the
+/// same replication id, it uses only the most advanced.
+///   errors  kInvalid  two files with different replication ids have mostly the same keys
 [[nodiscard]] Result<void> ChooseDumps(std::span<const MergeSource> sources, MergePlan& plan);
 
-/// The longest run of slots that are not `used`, if chance can hardly explain it.
+/// The longest run of slots that are not `used`, if it is too long to be due to chance.
 [[nodiscard]] SlotSet UnlikelyGap(const SlotSet& used);
 
 }  // namespace cloakroom

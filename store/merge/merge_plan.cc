@@ -75,9 +75,8 @@ Claim ClaimOf(const MergeSource& source, const Topology* newest) {
   }
   claim.view = &view->topology;
   claim.whole = SlotsOwnedBy(view->topology, shard);
-  // The source may have ended before it heard that a transfer had succeeded. An origin names only
-  // transfers that have arrived. A vote names all, but no owner changes before each copy in step
-  // has everything.
+  // The source may end before it learned that a transfer succeeded. An origin names only complete
+  // transfers. A vote names all, but no owner changes before every in-sync replica has the data.
   if (source.origin == nullptr && claim.part.currency != Currency::kCurrent) return claim;
   for (const TopologyShard& sender : view->topology.shards)
     if (sender.transfer.to == shard)
@@ -126,7 +125,7 @@ void ChooseSlots(std::vector<Claim>& claims, MergePlan& plan) {
     const bool is_outdated = best != nullptr && owning != nullptr && best->part.shard != owner &&
                              best->view->version < plan.newest->version;
     const bool lacks_owner = is_outdated && !present.contains(owner);
-    // People expect the past of a backup. A directory would bring it back unnoticed.
+    // Operators expect old data from a backup, but a directory would restore it unnoticed.
     if (best == nullptr || (lacks_owner && best->part.source->is_directory)) {
       plan.missing[owner].set(slot);
       continue;

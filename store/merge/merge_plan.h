@@ -11,15 +11,15 @@
 
 namespace cloakroom {
 
-/// Whether a source has all that its shard has confirmed, as far as the sources tell.
+/// Whether a source has all writes that its shard acknowledged, as far as the sources show.
 enum class Currency : uint8_t {
-  kCurrent,    // the directory of a node that was in step, with a log
-  kBackup,     // of its own moment
-  kNoLog,      // a directory, as of its last image
-  kNotInStep,  // a directory whose node was behind, or is not known to have been in step
+  kCurrent,    // the directory of an in-sync node, with a log
+  kBackup,     // a backup, as of the time it was taken
+  kNoLog,      // a directory, as of its last snapshot
+  kNotInStep,  // the directory of a node that lagged, or is not known to have been in sync
 };
 
-/// What one source gives to the result.
+/// One source's contribution to the result.
 struct MergePart {
   const MergeSource* source = nullptr;
   ShardId shard = kNoShard;
@@ -28,18 +28,18 @@ struct MergePart {
   SlotSet outdated{};  // those of `slots` that have had another owner since
 };
 
-/// Points into the sources that it was made of.
+/// Holds pointers to the sources from which it was planned.
 struct MergePlan {
   const Topology* newest = nullptr;  // nullptr: no source knows a topology
   std::vector<MergePart> parts;      // in the order in which they are copied
-  /// By their last owner, the slots that no source has. Also lists, perhaps without slots, each
-  /// shard that owns some and has no source. kNoShard: the owner is not known.
+  /// The slots that no source has, by their last owner (kNoShard if unknown). Also lists, possibly
+  /// with an empty set, each shard that owns slots and has no source.
   std::map<ShardId, SlotSet> missing;
-  /// For each dump file that is left out, the one of the same shard that counts.
+  /// Maps each skipped dump file to the file of the same shard that is used instead.
   std::map<const MergeSource*, const MergeSource*> twins;
 };
 
-/// What counts if no source knows a topology.
+/// The rule to apply if no source has a topology.
 enum class WithoutTopology : uint8_t {
   kLaterSource,  // all sources are copied, in their order
   kNewerSource,  // the newest source of each shard is copied, oldest first

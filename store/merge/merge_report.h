@@ -8,10 +8,10 @@
 
 namespace cloakroom {
 
-/// A plan in lines for people.
+/// A human-readable description of a MergePlan.
 struct MergeReport {
-  std::vector<std::string> facts;     // what comes from where
-  std::vector<std::string> warnings;  // what may be older than people expect
+  std::vector<std::string> facts;     // which source provides which data
+  std::vector<std::string> warnings;  // data that may be older than expected
   std::vector<std::string> missing;   // the shards and slots that no source has
 };
 

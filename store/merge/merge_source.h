@@ -15,28 +15,28 @@
 
 namespace cloakroom {
 
-/// What a dump file of Redis tells of its origin. It names neither its shard nor its slots.
+/// The metadata of a Redis dump file, which records neither its shard nor its slots.
 struct DumpFacts {
   std::string history;  // the replication id, which a primary shares with its replicas; or empty
-  int64_t offset = 0;   // in that history
+  int64_t offset = 0;   // the replication offset
   uint64_t keys = 0;
-  SlotSet slots{};            // that have a key
-  std::set<uint64_t> sample;  // the least hashes of its keys
+  SlotSet slots{};            // the slots that contain a key
+  std::set<uint64_t> sample;  // the smallest hashes of its keys
   bool skips_other_types = false;
 };
 
-/// What a data directory, a backup or a dump file has.
+/// Describes a data directory, a backup or a dump file.
 struct MergeSource {
   std::string path;
   bool is_directory = false;
   std::string log_directory{};           // empty: there is no log
   bool has_state = true;                 // false: a witness, a spare, or a node in a full sync
-  ImageHeader end{};                     // where the state ends
+  ImageHeader end{};                     // the position of the state's last record
   TopologyDocumentPtr origin = nullptr;  // see Keyspace::origin
-  TopologyDocumentPtr vote = nullptr;    // the newest that the node of a directory knew
+  TopologyDocumentPtr vote = nullptr;    // the newest topology that the directory's node knew
   NodeId node = kNoNode;
-  std::shared_ptr<const DumpFacts> dump = nullptr;  // nullptr: it is no dump file of Redis
-  std::string image{};   // of a dump file that holds a backup, where that was copied to
+  std::shared_ptr<const DumpFacts> dump = nullptr;  // nullptr: not a Redis dump file
+  std::string image{};   // the path of the snapshot extracted from a dump file, if any
   RecoverUntil until{};  // how far the log of a directory is read
 
   /// The wall clock at the end of the state.
@@ -48,12 +48,12 @@ struct SourceSettings {
   uint32_t databases = 16;
   std::string log_name = "appendonlydir";
   bool skips_other_types = false;  // see DumpLoader
-  std::string spare_path{};  // where the image in a dump file is copied to; the caller removes it
-  RecoverUntil until{};      // a directory that does not reach back so far has no state
+  std::string spare_path{};  // where a dump file's snapshot is extracted; the caller removes it
+  RecoverUntil until{};      // a directory whose data begins later has no state
 };
 
-/// Describes the directory, backup or dump file at `path`. Of a backup it reads only the beginning.
-///   errors  kInvalid  a directory has nothing of a server; and those of LoadSource
+/// Describes the directory, backup or dump file at `path`. Reads only the beginning of a backup.
+///   errors  kInvalid  a directory contains no server data; and those of LoadSource
 [[nodiscard]] Result<MergeSource> ExamineSource(Disk& disk, const std::string& path,
                                                 const SourceSettings& settings);
 

@@ -30,7 +30,7 @@ SessionKey WithoutSlot(SessionKey key) {
   return key;
 }
 
-/// The sessions of users that have had another token, as those of visitors have after a login.
+/// The user sessions that have had another token, as anonymous sessions do after a login.
 struct PastLogins {
   std::map<SessionHandle, TimeMs> at;        // when the user logged in
   std::map<SessionKey, SessionKey> arrived;  // their keys, by WithoutSlot

@@ -11,16 +11,16 @@ namespace cloakroom {
 
 /// How old the sessions of a slot are in a merged state.
 struct SlotAge {
-  TimeMs as_of = 0;         // when its source ends, in the time of the merged state
-  bool is_current = false;  // its shard has confirmed nothing after that
+  TimeMs as_of = 0;         // the end of the slot's source, in the merged state's store time
+  bool is_current = false;  // the slot's shard acknowledged no write after `as_of`
 };
 
-/// Settles the sessions that concern two sources of a merged state.
+/// Resolves the sessions that involve two sources of a merged state.
 ///
-/// - A login that was under way is undone, as after a failover. If the visitor's source is of the
-///   past and the user's knows the session, the client may have got the new token. Then the old one
-///   ends.
-/// - A visitor's session ends if a later source has it as that of a user.
+/// - A login in progress is undone, as after a failover. But if the anonymous session's source is
+///   outdated and the user's source knows the session, the client may have received the new token,
+///   so the old token is ended.
+/// - An anonymous session is ended if a later source has it as a user's session.
 /// - A session ends if a later source has revoked all sessions of its user.
 ///
 ///   commit  applies a batch to `sessions` at `now`, and clears it

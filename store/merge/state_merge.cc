@@ -20,11 +20,11 @@ namespace {
 
 constexpr size_t kCopiedAtOnceBytes = size_t{1} << 20;
 constexpr size_t kFreedAtOnce = 4096;
-constexpr uint64_t kMergeSeed = 1;  // nobody else names these keys
+constexpr uint64_t kMergeSeed = 1;  // no client chooses keys in this state
 // A directory that ends so long before the newest source may be a snapshot of a running node.
 constexpr TimeMs kSameEndMs = 10'000;
 
-/// Whether all parts are images of one consistent snapshot of a cluster, which share a history.
+/// Whether all parts are snapshots of one consistent cluster backup, which share a history.
 bool IsOneSnapshot(const MergePlan& plan) {
   const HistoryId& history = plan.parts.front().source->end.history;
   return std::memcmp(history.data(), "SNAPSHOT", 8) == 0 &&
@@ -111,7 +111,7 @@ class MergedState {
     batch.Clear();
   }
 
-  /// Notes the sessions that had ended in a source, because another one may have a copy of them.
+  /// Records the sessions that had ended in a source, because another source may have a copy.
   void NoteEnded(const SessionSpace& from, TimeMs its_end, TimeMs shift) {
     const SlotSet all = ~SlotSet();
     SessionSpace::Placed placed;

@@ -14,9 +14,9 @@ struct MergedImage : ImageInfo {
   std::string warning{};  // see TableCheckWarning
 };
 
-/// Copies the parts of `plan` into one state, and saves that as the image `into`. Its origin is the
-/// newest topology, in which one shard owns all that was copied. Blocks, and needs memory for all
-/// the data and for one source.
+/// Copies the parts of `plan` into one state, and saves it as the snapshot `into`. Its origin is
+/// the newest topology, changed so that one shard owns all copied slots. Blocks, and needs memory
+/// for the result plus one source.
 ///   id_margin  for the IdFloor that the origin gets if parts are missing or of different times
 ///   errors  those of LoadSource and SaveImageNow
 [[nodiscard]] Result<MergedImage> MergeStates(Disk& disk, const MergePlan& plan, uint32_t databases,

@@ -29,7 +29,7 @@ void DropLiveSessions(const ImagePiece& piece) {
 Result<void> BackupSender::Open(uint32_t databases) {
   databases_ = databases;
   for (const std::string& path : options_.images) {
-    TRY_VOID(ImageLoader::Open(disk_, path));  // ExamineSource takes more than images
+    TRY_VOID(ImageLoader::Open(disk_, path));  // ExamineSource also accepts other formats
     TRY(sources_.emplace_back(), ExamineSource(disk_, path, {.databases = databases}));
   }
   TRY(plan_, PlanMerge(sources_, WithoutTopology::kLaterSource));
@@ -117,7 +117,7 @@ Result<void> BackupSender::SendPiece(const ImagePiece& piece, const SlotSet& slo
     const TimeMs now = std::max(piece.header.time_ms, FromWall(shard.status.wall, ahead_ms));
     SlotSender sender(piece.keys, shared, piece.keys.hash_seed(), with_policies);
     WriteBatch ops;
-    // An old image may have no `default` policy, and then means another one than a new server has.
+    // An old snapshot may lack a `default` policy, which then differs from that of a new server.
     if (with_policies)
       Add(ops, SessionPolicyOp{kDefaultNamespace, piece.keys.sessions().PolicyOf(nullptr)});
     for (bool more = true; more; ops.Clear()) {

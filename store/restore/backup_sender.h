@@ -17,8 +17,8 @@
 namespace cloakroom {
 
 struct RestoreOptions {
-  std::vector<std::string> images;  // of one instant; together they have all slots
-  /// Accounts and settings as a topology has them. They override those that the images have.
+  std::vector<std::string> images;  // snapshots of one instant that cover all slots
+  /// Accounts and settings in the topology's format. They override those in the snapshots.
   std::map<std::string, std::string> settings{};
   bool with_sessions = true;
   int64_t id_margin = kIdMarginDefault;
@@ -28,25 +28,25 @@ struct RestoreOptions {
   /// again just before the accounts are applied.
   std::function<Result<void>(std::map<std::string, std::string>& settings)> merge_accounts =
       [](auto&) { return Result<void>(); };
-  /// `done` is the share of the stage, from 0 to 1.
+  /// `done` is the completed fraction of the stage, from 0 to 1.
   std::function<void(std::string_view stage, double done)> progress = [](auto, auto) {};
 };
 
-/// Reads the images of a backup twice: first to check them, and then to send their entries.
+/// Reads the snapshots of a backup twice: first to verify them, and then to send their entries.
 class BackupSender {
  public:
   BackupSender(Disk& disk, const RestoreOptions& options) : disk_(disk), options_(options) {}
 
   /// Reads the headers.
-  ///   databases  how many the target has
-  ///   errors     kInvalid  the images are not one complete backup; and those of ImageLoader
+  ///   databases  the number of databases in the target
+  ///   errors     kInvalid  the snapshots are not one complete backup; and those of ImageLoader
   [[nodiscard]] Result<void> Open(uint32_t databases);
   /// The first pass, which verifies every byte. It fails as Open does.
   [[nodiscard]] Result<void> Check();
   /// The second pass.
   [[nodiscard]] Result<void> Send(TargetShards& target);
 
-  /// Identifies the backup and the options, also for people. Valid after Open.
+  /// A human-readable name that identifies the backup and the options. Valid after Open.
   [[nodiscard]] std::string Name() const;
   /// The accounts and settings that the target gets. Valid after Open.
   [[nodiscard]] std::map<std::string, std::string> Settings() const;

@@ -14,19 +14,19 @@
 
 namespace cloakroom {
 
-/// Some entries of an image, each of them whole, with all its policies.
+/// Some complete entries of a snapshot, together with all of the snapshot's policies.
 struct ImagePiece {
   Keyspace& keys;
   const ImageHeader& header;
-  double progress = 0;  // the share of the file that has been read
+  double progress = 0;  // the fraction of the file that has been read
 
-  /// Applies `batch` at the time of the image, and clears it.
+  /// Applies `batch` at the time of the snapshot, and clears it.
   void Apply(WriteBatch& batch) const;
-  /// The keys of all sessions, spent tokens and tombstones.
+  /// The keys of all sessions, rotated tokens and tombstones.
   [[nodiscard]] std::vector<SessionKey> Tokens() const;
 };
 
-/// Reads an image in constant memory: `blocks` of 64 KiB, plus the large values that span them.
+/// Reads a snapshot in constant memory: `blocks` of 64 KiB, plus the large values that span them.
 /// Each entry is in exactly one piece, which `visit` may change.
 ///   errors  those of ImageLoader and of `visit`
 [[nodiscard]] Result<void> ForEachPiece(Disk& disk, const std::string& path, uint32_t databases,

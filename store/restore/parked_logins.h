@@ -12,9 +12,9 @@ namespace cloakroom {
 /// both copies in one shard.
 class ParkedLogins {
  public:
-  /// Called for each piece in two passes of the same order. So an arrival is seen between the two
-  /// visits of its parked session, whichever comes first.
-  ///   slots  those that count in this piece
+  /// Called for each piece, in two passes with the same order. An arrival is therefore always seen
+  /// between the two visits of its parked session.
+  ///   slots  the slots to restore from this piece
   void Observe(const ImagePiece& piece, const SlotSet& slots);
   /// Removes or revives the parked sessions of a piece. Called in the second pass.
   void Resolve(const ImagePiece& piece) const;

@@ -14,14 +14,14 @@ class RestoreTarget {
 
   /// Whether `request` is to be applied. False: it changes nothing, or has been applied before.
   ///   errors  TRYAGAIN      it is not possible yet
-  ///           kUnavailable  it does not fit the mark, or the shard is not empty
+  ///           kUnavailable  it does not match the mark, or the shard is not empty
   [[nodiscard]] Result<bool> Admit(const RestoreRequest& request) const;
   /// Applies an admitted request, and updates the mark in the same record.
   ///   errors  TRYAGAIN, kNoMemory  nothing has changed
   ///           kInvalid             an op is malformed; those before it stay
   [[nodiscard]] Result<void> Apply(const RestoreRequest& request);
   [[nodiscard]] RestoreStatus Status(bool with_slots) const;
-  /// Hurries all changes towards AckLevel::kSafe, for which every reply waits.
+  /// Expedites all changes to AckLevel::kSafe, for which every reply waits.
   void Sync() const { shard_.HurryToSafe(shard_.last_change()); }
 
  private:

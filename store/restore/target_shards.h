@@ -37,7 +37,7 @@ class TargetShards {
 
   /// Finds all shards that own slots. Before a restore begins, it waits for a rebalancing to end.
   [[nodiscard]] Result<void> Discover();
-  /// Has a shard apply `request` exactly once and durably. Fills in its run and step.
+  /// Makes a shard apply `request` exactly once and durably. Fills in the request's run and step.
   [[nodiscard]] Result<void> Send(TargetShard& shard, RestoreRequest request);
   /// Sends an idempotent request to all shards at once, and ignores the replies.
   void Broadcast(RestoreRequest request);
