@@ -19,7 +19,7 @@ std::string Normal(const std::string& base, const std::string& path) {
   return normal;
 }
 
-/// Whether `directory` holds the server's images or its log.
+/// Whether `directory` holds the server's snapshots or its log.
 bool HoldsData(const Settings& settings, const std::string& working_directory,
                const std::string& directory) {
   const std::string data = Normal(working_directory, settings.persistence.directory);

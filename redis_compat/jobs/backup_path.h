@@ -9,13 +9,12 @@
 
 namespace cloakroom {
 
-/// Checks the name that a client gives a backup, and returns the absolute path of its file. The
-/// name is that of a file in backup-dir, alone or with its path. Creates backup-dir if it is
+/// Validates a client's name for a backup, and returns the file's absolute path. The name must
+/// denote a file in `backup-dir`, with or without its path. Creates that directory if it is
 /// missing. Blocks, but does not sync.
-///   working_directory  absolute; relative paths of `settings` begin there
-///   errors  kUnavailable  backup-dir is not set, or is where the server keeps images or its log
-///           kInvalid      the name is not allowed, is like those of the server's own files, or is
-///                         that of an existing file
+///   working_directory  absolute; the base of relative paths in `settings`
+///   errors  kUnavailable  `backup-dir` is not set, or holds the server's snapshots or log
+///           kInvalid      the name is not allowed, resembles a server file, or already exists
 [[nodiscard]] Result<std::string> PrepareBackup(Disk& disk, const Settings& settings,
                                                 const std::string& working_directory,
                                                 std::string_view name);

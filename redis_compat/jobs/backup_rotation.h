@@ -11,9 +11,9 @@
 
 namespace cloakroom {
 
-/// Removes old backups for BACKUP ... KEEP, when the new one is safe. The age of a backup is the
-/// time in its name. It removes only regular files whose names fit the pattern, and
-/// none that has data which the server has lost.
+/// Removes old backups for BACKUP ... KEEP, once the new one is safe. A backup's age comes from the
+/// time in its name. Removes only regular files that match the pattern, and never one with data
+/// that the server has lost.
 class BackupRotation {
  public:
   struct Plan {

@@ -21,11 +21,11 @@
 
 namespace cloakroom {
 
-/// COPYOUT: copies a primary's state out to a Redis or a cluster, one job at a time. Option
-/// copy-out holds the address meanwhile, so that a restarted server goes on with the job.
+/// COPYOUT: copies a primary's state to a Redis or a cluster, one job at a time. The option
+/// `copy-out` holds the address meanwhile, so that a restarted server resumes the job.
 ///
-/// The target is also recorded until COPYOUT STOP: in the topology, or else in the data directory.
-/// So the next primary or process knows if a copy has ended without a request.
+/// The target is also recorded until COPYOUT STOP, in the topology or else in the data directory.
+/// The next primary or process can thus detect a copy that ended unintentionally.
 class CopyOutJobs final : public CopyOutControl {
  public:
   /// Where the server's state comes from.
@@ -34,7 +34,7 @@ class CopyOutJobs final : public CopyOutControl {
     kOneShard,   // its clients, for one of several shards
     kRedisAway,  // a Redis that it cannot follow at the moment
     kNotKnown,   // a primary that has not answered yet
-    kCloakroom,  // a primary whose records it gets. A full sync replaces the state without a trace
+    kCloakroom,  // a Cloakroom primary, whose full sync replaces the state unobserved
   };
 
   /// `replication` is nullptr if the server has none. `run_id` names this process in the Redis.
@@ -44,28 +44,26 @@ class CopyOutJobs final : public CopyOutControl {
   [[nodiscard]] Result<uint64_t> Begin(std::string_view url, bool replace) override {
     return BeginJob(url, {.replace = replace, .resumes = false});
   }
-  /// Goes on with the job of an earlier process, if option copy-out names one. Called when the
-  /// state is loaded.
+  /// Resumes an earlier process's job, if `copy-out` names one. Called once the state is loaded.
   void Resume();
   void Stop(bool now) override;
-  /// Closes the connection, because the server stops. The option keeps the address.
+  /// Closes the connection at shutdown. The option keeps the address.
   void Disconnect() { copier_.reset(); }
 
-  /// Sends what has changed. Called each turn.
-  ///   returns  whether there is more to do at once
+  /// Sends the pending changes. Called in each iteration. Returns whether more work is ready.
   [[nodiscard]] bool Step();
   [[nodiscard]] CopyStatus status() const override;
   void Warn(std::vector<ServerWarning>& warnings) const;
 
   /// Reads the recorded target of this node's shard. Called when the topology has changed.
   void Learn(const Topology& topology, NodeId self);
-  /// Records the target, or its end, in `next`. Returns whether that has changed.
+  /// Records the target, or its removal, in `next`. Returns whether `next` has changed.
   [[nodiscard]] bool Change(Topology& next, NodeId self) const;
 
  private:
   struct Mode {
     bool replace;
-    bool resumes;  // with what an earlier process has copied
+    bool resumes;  // continues the copy of an earlier process
   };
   void ResumeIfKnown();
   void Record(const std::string& target);
@@ -81,12 +79,12 @@ class CopyOutJobs final : public CopyOutControl {
   const std::function<Source()> source_;
   bool resumes_ = false;                   // Resume waits for the primary
   bool has_all_ = false;                   // there was no other shard when the job began
-  uint64_t jobs_ = 0;                      // how many were begun
-  std::unique_ptr<CopierLink> copier_;     // of the newest job, also when that has ended
+  uint64_t jobs_ = 0;                      // the number of jobs started
+  std::unique_ptr<CopierLink> copier_;     // of the newest job, even after it has ended
   std::string recorded_;                   // the target; empty: none
-  std::optional<std::string> unrecorded_;  // what the topology is to have instead
+  std::optional<std::string> unrecorded_;  // a change that the topology does not have yet
   bool is_shared_ = false;                 // the record is in the topology
-  bool is_primary_ = true;                 // so a recorded copy should run here
+  bool is_primary_ = true;                 // a recorded copy should run on this node
   bool stops_ = false;                     // COPYOUT STOP was called for the newest job
 };
 

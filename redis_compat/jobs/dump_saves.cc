@@ -51,7 +51,7 @@ Result<JobId> DumpSaves::Begin() {
   TRY_VOID(CheckName());
   NoteImages();
   if (status.saving)
-    stage_ = Stage::kWaiting;  // that image lacks the newest changes
+    stage_ = Stage::kWaiting;  // that snapshot lacks the newest changes
   else
     TRY_VOID(BeginImage());
   began_us_ = env_.clock.MonotonicUs();
@@ -81,7 +81,7 @@ void DumpSaves::NoteImages() {
   took_ms_ = -1;
 }
 
-/// Whether an image that nobody has asked for is followed by a dump file.
+/// Whether an automatic snapshot also refreshes the dump file.
 bool DumpSaves::Renews() const {
   if (dump_failed_) return true;
   if (settings_.persistence.save_rules.empty() || settings_.dump_file.empty() ||

@@ -17,39 +17,39 @@
 
 namespace cloakroom {
 
-/// How the server writes dump files, for a file or for a client.
+/// The options for writing a dump, whether to a file or to a client.
 [[nodiscard]] DumpJob::Options DumpOptions(const Settings& settings);
 
-/// SAVE and BGSAVE: has Persistence save an image, and then writes the dump file that dbfilename
-/// names. Scripts copy that file as soon as LASTSAVE or INFO says that a save has ended. So for
-/// them a save ends only when the file is whole.
+/// SAVE and BGSAVE: saves a snapshot through Persistence, and then writes the dump file
+/// `dbfilename`. A save is reported as finished only when that file is complete, because scripts
+/// copy it as soon as LASTSAVE or INFO says so.
 ///
-/// Where the rules of `save` would have Redis renew its dump file, each image renews this one, once
-/// it is the server's own.
+/// If `save` rules are set, automatic snapshots also refresh the dump file, as in Redis, provided
+/// that this server wrote it.
 class DumpSaves {
  public:
   /// `persistence` is nullptr if the server has none.
   DumpSaves(const ServerEnv& env, const Settings& settings, Shard& shard, Persistence* persistence,
             JobTable& jobs, Waiters& waiters);
 
-  /// Begins a save. An image that is under way ends first.
-  ///   errors   kSaving  a save or a backup is under way
+  /// Starts a save, after any running snapshot has finished.
+  ///   errors   kSaving  a save or a backup is running
   ///            kInvalid dbfilename names a file that must not be replaced
   ///            those of Persistence::BeginImage
   [[nodiscard]] Result<JobId> Begin();
-  /// Begins a save, at once or when the save or backup under way has ended. True: at once.
+  /// Starts a save now (returns true), or after the running save or backup.
   [[nodiscard]] Result<bool> Schedule();
 
   /// Called when any job of Persistence has ended.
   void JobEnded();
-  /// Called when Persistence may have saved an image that was no job.
+  /// Called when Persistence may have saved a snapshot outside a job.
   void NoteImages();
-  /// Whether no save is under way or scheduled.
+  /// Whether no save is running or scheduled.
   [[nodiscard]] bool idle() const { return stage_ == Stage::kNone && !scheduled_; }
-  /// Begins what waits, or takes a slice of the dump file. Returns whether there is more to do now.
+  /// Starts a waiting save, or writes a slice of the dump file. Returns whether more work is ready.
   bool Step();
 
-  /// Makes the status of images that of whole saves.
+  /// Adjusts the snapshot figures in `status` to cover whole saves, including the dump file.
   void Describe(PersistenceStatus& status) const;
   [[nodiscard]] size_t BufferBytes() const { return dump_ == nullptr ? 0 : dump_->MemoryBytes(); }
 
@@ -72,17 +72,17 @@ class DumpSaves {
   Waiters& waiters_;
 
   Stage stage_ = Stage::kNone;
-  JobId job_ = kNoJob;      // of the save under way, unless that only renews the file
+  JobId job_ = kNoJob;      // kNoJob if the save only refreshes the dump file
   uint64_t image_job_ = 0;  // in kImage
   bool scheduled_ = false;  // another save follows
   int64_t began_us_ = 0;
   std::unique_ptr<DumpSaver> saver_;  // in kDump
   std::unique_ptr<DumpJob> dump_;     // in kDump
 
-  bool dump_failed_ = false;  // the file is older than the newest image
-  TimeMs image_ms_ = 0;       // when the newest image was saved
-  TimeMs saved_ms_ = 0;       // what LASTSAVE says
-  TimeMs took_ms_ = -1;       // of the newest save; -1: an image has followed, or there was none
+  bool dump_failed_ = false;  // the file is older than the newest snapshot
+  TimeMs image_ms_ = 0;       // when the newest snapshot was saved
+  TimeMs saved_ms_ = 0;       // the value of LASTSAVE
+  TimeMs took_ms_ = -1;       // of the newest save; -1: none, or a snapshot has followed it
 };
 
 }  // namespace cloakroom

@@ -45,7 +45,7 @@ bool DumpTransfers::Step() {
     return !idle();
   }
   if (connection.PendingBytes() > kDumpUnsentBytes) {
-    // Images wait for the file, so a client must not hold it up for ever.
+    // Snapshots wait for the file, so a client must not delay it forever.
     if (shard_.steady() - took_ms_ <= TimeMs{settings_.replication_timeout_s} * 1000) return *more;
     GiveUp(connection, "aborted because the client has read nothing for repl-timeout");
     return !idle();

@@ -16,9 +16,9 @@
 
 namespace cloakroom {
 
-/// SYNC: sends dump files to clients such as `redis-cli --rdb`, one client after the other. A file
-/// goes from the keyspace to the socket as fast as its client reads it. Its size is not known
-/// before its end, so it stands between two random marks. The connection is closed behind it.
+/// SYNC: streams a dump file to clients such as `redis-cli --rdb`, one client at a time and as fast
+/// as it reads. The size is not known in advance, so two random marks delimit the file. The
+/// connection is closed afterwards.
 class DumpTransfers {
  public:
   /// `persistence` is nullptr if the server has none.
@@ -31,7 +31,7 @@ class DumpTransfers {
   void Remove(const Connection& connection);
 
   [[nodiscard]] bool idle() const { return waiting_.empty(); }
-  /// Takes a slice of the first client's file. Returns whether there is more to do now.
+  /// Sends a slice of the first client's file. Returns whether more work is ready.
   bool Step();
   [[nodiscard]] size_t BufferBytes() const { return dump_ == nullptr ? 0 : dump_->MemoryBytes(); }
 
@@ -44,9 +44,9 @@ class DumpTransfers {
   const Persistence* const persistence_;
   Turn& turn_;
   std::deque<Connection*> waiting_;
-  std::unique_ptr<DumpJob> dump_;  // for the first of them
-  std::string mark_;               // empty: nothing of that file was sent
-  TimeMs took_ms_ = 0;             // when its client last had room for more, in steady time
+  std::unique_ptr<DumpJob> dump_;  // for the first waiting client
+  std::string mark_;               // empty: nothing of the dump has been sent
+  TimeMs took_ms_ = 0;             // when the client last accepted data, in steady time
 };
 
 }  // namespace cloakroom

@@ -7,8 +7,8 @@
 
 namespace cloakroom {
 
-/// Gives the dispatcher its login key, and keeps that key on disk beside the state. Without the key
-/// a login that was answered NOREPLICAS cannot be repeated.
+/// Provides the dispatcher's login key, and stores it on disk with the state. Without the key, a
+/// login that was answered with NOREPLICAS cannot be retried.
 class LoginKeyKeeper {
  public:
   /// `persistence` is nullptr if the server has none.
@@ -16,9 +16,8 @@ class LoginKeyKeeper {
                  Persistence* persistence)
       : env_(env), shard_(shard), dispatcher_(dispatcher), persistence_(persistence) {}
 
-  /// Reads the key from disk or draws a new one, and stores it if it is not there. Called when the
-  /// state is loaded, and whenever the server may have begun to keep its state on disk. Does
-  /// nothing once the key is stored.
+  /// Loads the key, or generates and stores a random one. Called when the state is loaded, and
+  /// whenever persistence may have been enabled. Does nothing once the key is stored.
   void EnsureKey();
 
  private:

@@ -14,8 +14,8 @@
 
 namespace cloakroom {
 
-/// Measures the memory of the process. The tables know their own size. Measure finds out what the
-/// rest uses and tells the shard, because maxmemory limits both together.
+/// Measures the memory of the process. The tables track their own size. Measure reports all other
+/// usage to the shard, because `maxmemory` limits the sum.
 class MemoryMeter {
  public:
   /// `persistence` and `replication` are nullptr if the server has none. `dump_bytes` returns the
@@ -23,10 +23,10 @@ class MemoryMeter {
   MemoryMeter(const Process& process, Shard& shard, Turn& turn, const Persistence* persistence,
               const Replication* replication, std::function<size_t()> dump_bytes);
 
-  /// Measures, and notes the peak. Called ten times a second. The first call also notes how much
-  /// the server uses when it has just started. Takes some 10 us.
+  /// Measures and updates the peak. The first call also records the startup usage. Called ten times
+  /// a second, and takes about 10 us.
   void Measure();
-  /// Measures, and returns all figures of INFO memory. Takes some 50 us.
+  /// Measures and returns all figures of INFO memory. Takes about 50 us.
   [[nodiscard]] MemoryMetrics Read();
 
  private:

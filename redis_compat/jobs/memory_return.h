@@ -10,15 +10,14 @@
 
 namespace cloakroom {
 
-/// Gives freed memory back to the kernel, a little every few milliseconds. A larger part at a time
-/// would hold up clients.
+/// Returns freed memory to the kernel in small steps a few milliseconds apart, because larger steps
+/// would delay clients.
 class MemoryReturn {
  public:
   MemoryReturn(Clock& clock, Scheduler& scheduler, Process& process, LoopMeter& meter);
 
-  /// Gives back the first part and goes on by itself. Does nothing if that is under way. Called ten
-  /// times a second.
-  ///   later  the first part waits too, because the turn is long enough without it
+  /// Starts returning memory, unless that is in progress. Called ten times a second.
+  ///   later  defers the first step too, because the iteration is already long
   void Begin(bool later);
 
  private:
@@ -28,7 +27,7 @@ class MemoryReturn {
 
   Process& process_;
   std::unique_ptr<Timer> timer_;
-  bool more_ = false;  // whether timer_ is to give back another part
+  bool more_ = false;  // whether timer_ will run another step
 };
 
 }  // namespace cloakroom

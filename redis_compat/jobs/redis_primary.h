@@ -12,8 +12,8 @@
 
 namespace cloakroom {
 
-/// The connection to a primary that is a Redis. It exists while this server follows that Redis, and
-/// speaks Redis's replication protocol. What the Redis sends becomes records of this node.
+/// The replication link to a Redis primary. It exists while this server follows that Redis, whose
+/// commands become this node's own log records.
 class RedisPrimary {
  public:
   /// Connects to the primary of `replication`, after Replication::MakeOwnRecords. Only the
@@ -22,19 +22,18 @@ class RedisPrimary {
   RedisPrimary(const ServerEnv& env, Shard& shard, Dispatcher& dispatcher, Replication& replication,
                const Settings& settings);
 
-  /// Executes what has arrived. Called each turn.
-  ///   returns  whether there is more to do at once
+  /// Executes the received commands. Called in each iteration. Returns whether more work is ready.
   [[nodiscard]] bool Turn() { return link_.Turn(); }
-  /// Sets the user and the password for connections to come.
+  /// Sets the user and the password for future connections.
   void SetAuth(const Settings& settings) {
     link_.SetPrimaryAuth(settings.primary_user, settings.primary_password);
   }
 
   /// Whether this server receives the Redis's changes as they happen.
   [[nodiscard]] bool up() const { return link_.status().up; }
-  /// How long ago the Redis has last sent something. Reads from this server may be so stale.
+  /// The time since the last contact with the Redis, which estimates the staleness of reads.
   [[nodiscard]] TimeMs LagMs() const;
-  /// Fills in what INFO replication tells of the link to the primary.
+  /// Fills in the INFO replication fields about the link to the primary.
   void Describe(ReplicationStatus& status) const;
 
  private:

@@ -132,7 +132,7 @@ void Saves::OnImageEnded() {
   }
   dump_saves_.JobEnded();
   waiters_.Wake(await::Event::kSaveEnded);
-  env_.scheduler.RequestTurn();  // a digest or a dump file may have waited for the image
+  env_.scheduler.RequestTurn();  // a digest or dump file may be waiting for the snapshot
 }
 
 // Clients that ask before a digest has begun share its job.

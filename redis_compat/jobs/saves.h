@@ -24,29 +24,28 @@
 
 namespace cloakroom {
 
-/// What clients ask for that reads the whole state: images, backups, dump files and digests. Each
-/// is taken in slices between turns, and its outcome goes to the JobTable.
+/// Runs the client requests that read the whole state: snapshots, backups, dump files and digests.
+/// Each runs in slices between iterations, and reports its outcome to the JobTable.
 class Saves final : public PersistenceControl {
  public:
-  /// `directory` is absolute. Relative paths of `settings` begin there. `persistence` is nullptr if
-  /// the server has none.
+  /// `directory` is absolute, and the base of relative paths in `settings`. `persistence` is
+  /// nullptr if the server has none.
   Saves(const ServerEnv& env, const Settings& settings, std::string directory, Shard& shard,
         Persistence* persistence, Turn& turn, JobTable& jobs);
 
   /// Called when the state is loaded.
   void OnLoaded() { dump_saves_.NoteImages(); }
-  /// Called when any image or backup of Persistence has ended.
+  /// Called when Persistence has finished any snapshot or backup.
   void OnImageEnded();
   /// Called before a connection is destroyed.
   void Forget(const Connection& connection) {
     dump_transfers_.Remove(connection);
     snapshots_.Forget(connection.client.id);
   }
-  /// Takes a slice of each digest and dump file that is under way.
-  ///   served   whether the turn has served requests
-  ///   returns  whether there is more to do at once
+  /// Runs a slice of each digest and dump file in progress. Returns whether more work is ready.
+  ///   served  whether this iteration has served requests
   [[nodiscard]] bool Step(UpkeepSlices& slices, bool served);
-  /// The memory of the dump files and snapshots that are being written.
+  /// The memory of the dump files and cluster backups that are being written.
   [[nodiscard]] size_t BufferBytes() const {
     return dump_saves_.BufferBytes() + dump_transfers_.BufferBytes() + snapshots_.BufferBytes();
   }
@@ -63,11 +62,11 @@ class Saves final : public PersistenceControl {
   [[nodiscard]] Snapshots* snapshots() override { return &snapshots_; }
 
  private:
-  /// An image or a backup of Persistence that a client has asked for.
+  /// A snapshot or backup that a client has requested from Persistence.
   struct Image {
-    uint64_t number = 0;  // as Persistence counts
+    uint64_t number = 0;  // assigned by Persistence
     JobId job = kNoJob;
-    bool rotates = false;  // the job goes on with `rotation_`
+    bool rotates = false;  // the job continues with `rotation_`
   };
   JobId BeginJobFor(uint64_t image, bool rotates);
   void EndDigests();
@@ -83,7 +82,7 @@ class Saves final : public PersistenceControl {
 
   std::optional<Image> image_;                // Persistence takes one at a time
   std::unique_ptr<BackupRotation> rotation_;  // of the newest backup with KEEP
-  bool rotating_ = false;                     // the job of that backup is under way
+  bool rotating_ = false;                     // that backup's job is still running
   DigestJob digest_;
   std::map<uint64_t, JobId> digests_;  // the jobs that wait for a digest, by its number
   DumpSaves dump_saves_;

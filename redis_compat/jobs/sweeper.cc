@@ -34,8 +34,8 @@ void Sweeper::Skip() {
   swept_ms_ = 0;
 }
 
-// A turn that served requests gives the sweep a quarter of the time that it took. So the sweep
-// keeps up with a busy server, and costs clients little that ask now and then.
+// An iteration that served requests gives the sweep a quarter of its duration. The sweep thus keeps
+// up with a busy server, and adds little latency under light load.
 void Sweeper::SweepSlice(bool served) {
   const int64_t began_us = clock_.MonotonicUs();
   const int64_t limit_us = slices_.LimitUs(began_us, served, kShare);
@@ -48,8 +48,7 @@ void Sweeper::SweepSlice(bool served) {
   meter_.AddSweep(began_us, now_us, more_);
 }
 
-// Only ever brings the timer forward. To start it anew in each turn would cost more than to wake
-// once too often.
+// Only moves the timer earlier. Restarting it in each iteration costs more than a spurious wakeup.
 void Sweeper::Arm(TimeMs delay_ms) {
   const TimeMs due = shard_.steady() + delay_ms;
   if (timer_due_ms_ != 0 && timer_due_ms_ <= due) return;

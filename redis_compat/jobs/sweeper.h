@@ -13,29 +13,29 @@
 
 namespace cloakroom {
 
-/// Sweeps a shard: frees what has expired or was set aside, one slice a turn. It sweeps once a
-/// millisecond, which is the resolution of the shard's clock, and in each turn while there is more
-/// to free. A timer asks for a turn when the next entry expires.
+/// Frees a shard's expired and lazily deleted data, one slice per iteration. Runs once per
+/// millisecond, the resolution of the shard's clock, and in every iteration while there is a
+/// backlog. A timer schedules an iteration for the next expiry.
 class Sweeper {
  public:
   Sweeper(Clock& clock, Scheduler& scheduler, Shard& shard, LoopMeter& meter,
           const UpkeepSlices& slices);
 
-  /// Sweeps a slice if it is time to. Called at the end of each turn, behind its commands.
-  ///   served  whether the turn has served requests
+  /// Sweeps a slice if one is due. Called at the end of each iteration, after its commands.
+  ///   served  whether this iteration has served requests
   void Run(bool served);
-  /// Called instead of Run while nothing may change. The next Run sweeps.
+  /// Called instead of Run while the state must not change. The next Run sweeps.
   void Skip();
-  /// Asks for a turn within kSoonMs, for what may have become free without being known to expire.
+  /// Schedules an iteration within kSoonMs, for garbage that has no known expiry time.
   void SweepSoon() { Arm(kSoonMs); }
-  /// Whether the last slice has left more to free, so that the next turn should begin at once.
+  /// Whether the last slice left a backlog, so that the next iteration should start at once.
   [[nodiscard]] bool more() const { return more_; }
 
  private:
   static constexpr TimeMs kSoonMs = 20;
-  static constexpr int64_t kShare = 4;      // of a turn's time, for a slice
-  static constexpr size_t kStepUnits = 8;   // units of sweeping between two readings of the clock
-  static constexpr size_t kStepsMax = 256;  // in a slice, however fast they are
+  static constexpr int64_t kShare = 4;      // a slice gets 1/kShare of an iteration's time
+  static constexpr size_t kStepUnits = 8;   // units of work between clock readings
+  static constexpr size_t kStepsMax = 256;  // per slice, however fast the steps are
 
   void SweepSlice(bool served);
   void Arm(TimeMs delay_ms);

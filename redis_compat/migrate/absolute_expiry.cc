@@ -26,8 +26,7 @@ Args AbsoluteExpiry::Rewrite(Args args, TimeMs now) {
   }
 }
 
-/// Copies the words, and replaces the time span at `word` by a deadline. Returns false if it is no
-/// time span.
+/// Copies the arguments, and makes the TTL at index `word` absolute. False: it is not a valid TTL.
 bool AbsoluteExpiry::Replace(Args args, size_t word, int64_t unit_ms, TimeMs now) {
   int64_t span = 0;
   if (word >= args.size() || !ParseInteger(args[word], span)) return false;
@@ -39,7 +38,7 @@ bool AbsoluteExpiry::Replace(Args args, size_t word, int64_t unit_ms, TimeMs now
   return true;
 }
 
-/// Rewrites EX or PX among the options, which begin at word `from`.
+/// Rewrites EX or PX among the options, which begin at index `from`.
 Args AbsoluteExpiry::Options(Args args, size_t from, TimeMs now) {
   for (size_t i = from; i + 1 < args.size(); ++i) {
     const bool seconds = args.Is(i, "EX");

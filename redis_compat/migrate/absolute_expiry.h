@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-/// Rewrites commands with a relative expiry into commands with a deadline. Redis 7 does so itself
-/// before it sends a command to its replicas. Older versions send what their client has sent.
+/// Rewrites a relative expiry in a command as an absolute one. Redis 7 does this itself before it
+/// replicates a command, but older versions replicate what the client sent.
 ///
 ///   SET k v EX 10, SETEX k 10 v   -> SET k v PXAT ...
 ///   EXPIRE k 10, PEXPIRE k 10000  -> PEXPIREAT k ...
@@ -18,8 +18,7 @@ namespace cloakroom {
 ///   RESTORE k 10000 payload       -> RESTORE k ... payload ABSTTL
 class AbsoluteExpiry {
  public:
-  /// Returns `args` with a deadline that counts from `now`, or `args` themselves if they need no
-  /// change. The words are valid until the next call.
+  /// Returns `args` with any TTL converted relative to `now`. Valid until the next call.
   [[nodiscard]] Args Rewrite(Args args, TimeMs now);
 
  private:

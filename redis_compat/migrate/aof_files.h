@@ -22,14 +22,14 @@ struct AofFiles {
 ///           kInvalid   the manifest is malformed, or the directory holds none or several
 [[nodiscard]] Result<AofFiles> ListAof(Disk& disk, const std::string& path);
 
-/// The options that say where a Redis has its append-only file.
+/// The options that locate the append-only file of a Redis.
 struct AofPlace {
   std::string directory;     // dir
   std::string subdirectory;  // appenddirname
   std::string name;          // appendfilename
 };
-/// Finds the append-only file that a Redis has left, if there is one. It may have another name than
-/// `place` says if it is the only one.
+/// Finds the append-only file that a Redis has left, if any. If there is only one, its name may
+/// differ from the one in `place`.
 ///   errors  those of ListAof
 ///           kInvalid  there are files, but no manifest that gives their order
 [[nodiscard]] Result<std::optional<AofFiles>> FindAof(Disk& disk, const AofPlace& place);

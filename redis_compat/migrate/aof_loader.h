@@ -17,18 +17,17 @@
 
 namespace cloakroom {
 
-/// Imports the append-only file of a Redis. Each of its parts is a dump, or commands, or a dump
-/// followed by commands. The commands are executed like those of a primary that the shard follows.
-/// So each command finds the state that it found at the Redis, and a key expires only when the file
-/// says so. When everything is read, time continues and expired keys are freed.
+/// Imports a Redis append-only file. Each part is a dump, commands, or a dump followed by commands.
+/// The commands run like a replication stream: each sees the state that it saw in Redis, and keys
+/// expire only when the file says so. Afterwards, time resumes and expired keys are freed.
 ///
-/// If a Redis was killed, the last part may be torn. Its last command is left out then, or a MULTI
-/// without EXEC. The files are not changed.
+/// If Redis was killed, the last part may be torn. Its incomplete command, or MULTI without EXEC,
+/// is then skipped. The files are not modified.
 class AofLoader final : public StateImport {
  public:
   struct Options {
     std::string path;  // see ListAof
-    // Whether to leave out unsupported types; otherwise they are errors.
+    // If false, unsupported types are errors.
     bool skip_other_types = false;
     bool refuse_torn_end = false;  // whether a torn end is an error
   };
@@ -68,7 +67,7 @@ class AofLoader final : public StateImport {
   std::vector<Part> parts_;
   size_t at_ = 0;  // index of the current part
   Progress progress_;
-  std::unique_ptr<ShardTarget> target_;  // nullptr: everything is read
+  std::unique_ptr<ShardTarget> target_;  // nullptr once everything is read
   // See TouchKeys.
   uint32_t touched_db_ = 0;
   uint64_t touched_cursor_ = 0;

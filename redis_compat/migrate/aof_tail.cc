@@ -26,7 +26,7 @@ bool IsNameLetter(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '.' || c == '_';
 }
 
-/// Whether `text` begins like a command: with the number of words, and the name.
+/// Whether `text` begins like a command: with the number of arguments, and the name.
 bool BeginsCommand(std::string_view text) {
   if (TakeCount(text, '*') == 0) return false;
   const size_t size = TakeCount(text, '$');

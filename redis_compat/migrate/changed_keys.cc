@@ -81,7 +81,7 @@ Result<void> ChangedKeys::Execute(const StreamCommand& command) {
 void ChangedKeys::AddKeysOf(const StreamCommand& command, const CommandSpec& spec) {
   const Args args = command.args;
   indexes_.clear();
-  // A newer server may take words that the command does not take here.
+  // A newer server may accept arguments that the command does not accept here.
   if (!ArityFits(spec.arity, args.size()) || !FindKeys(spec, args, indexes_))
     for (size_t i = 1; i < args.size(); ++i) indexes_.push_back(i);
   for (const size_t i : indexes_) Add(command.db, args[i]);

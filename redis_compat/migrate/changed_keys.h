@@ -16,29 +16,29 @@
 
 namespace cloakroom {
 
-/// Notes which keys the primaries of a Redis change, and keeps no value. The owner asks the Redis
-/// for these keys afterwards, so a name too many does no harm. Any number of links may share it.
+/// Records the names of the keys that Redis primaries change, but no values. The owner fetches
+/// these keys afterwards, so false positives are harmless. Several links may share one instance.
 class ChangedKeys final : public MigrationTarget {
  public:
   struct Options {
-    bool refuse_unsupported = true;  // false: unsupported types are left out
+    bool refuse_unsupported = true;  // false: unsupported types are skipped
     uint64_t hash_seed = 0;
-    size_t bytes_max = size_t{64} << 20;  // for names. When more change, all count as changed
+    size_t bytes_max = size_t{64} << 20;  // for names; beyond it, all keys count as changed
   };
   /// What has changed since the last Take.
   struct Changes {
     std::map<uint32_t, std::vector<std::string>> keys;  // by database, each once
-    bool any_deleted = false;                           // keys that are not named may be gone
-    bool any_written = false;                           // keys that are not named may be new
+    bool any_deleted = false;                           // unlisted keys may have been deleted
+    bool any_written = false;                           // unlisted keys may have been written
   };
 
-  /// `registry` tells the keys of commands. In other commands each word counts as a key.
+  /// `registry` locates the keys of known commands. In other commands, every argument counts.
   ChangedKeys(const Registry& registry, const Options& options);
 
   void Add(uint32_t db, std::string_view key);
   [[nodiscard]] Changes Take();
 
-  /// Refuses a key of an unsupported type, or logs that it is left out.
+  /// Refuses a key of an unsupported type, or logs that it is skipped.
   ///   errors  kInvalid  such types are refused; the message names the key
   [[nodiscard]] Result<void> Unsupported(uint32_t db, std::string_view key, std::string_view type);
 
@@ -67,7 +67,7 @@ class ChangedKeys final : public MigrationTarget {
   size_t bytes_ = 0;
   bool any_deleted_ = false;
   bool any_written_ = false;
-  std::set<std::string> named_;  // the keys that were logged as left out
+  std::set<std::string> named_;  // the keys that were logged as skipped
   std::vector<size_t> indexes_;  // of the keys of the current command
 };
 

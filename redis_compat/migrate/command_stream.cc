@@ -143,7 +143,7 @@ CommandStream::Rest CommandStream::ParseAhead(std::string_view input) {
     parsed_.push_back({first, words_.views.size() - first, notes, step.consumed, {}});
     at += notes + step.consumed;
   }
-  // The words have their final place only after the whole group is parsed.
+  // The arguments have their final addresses only after the whole group is parsed.
   for (Parsed& each : parsed_) {
     words_.views[each.first_word] = target_.OriginalName(words_.views[each.first_word]);
     each.command = {db_, Args(std::span(words_.views).subspan(each.first_word, each.words)), {}};

@@ -15,7 +15,7 @@
 
 namespace cloakroom {
 
-/// Copies of the commands of a transaction, until it is complete.
+/// Buffers copies of a transaction's commands until it is complete.
 class CommandQueue {
  public:
   void Add(const StreamCommand& command);
@@ -30,14 +30,14 @@ class CommandQueue {
     size_t words;
   };
   std::string bytes_;
-  std::vector<size_t> sizes_;  // sizes of all words
+  std::vector<size_t> sizes_;  // sizes of all arguments
   std::vector<Kept> kept_;
   std::vector<std::string_view> views_;
   std::vector<StreamCommand> commands_;
 };
 
-/// Executes the commands that a Redis sends to its replicas, or writes into its append-only file,
-/// after a dump. Counts the executed bytes exactly.
+/// Executes the commands that follow a dump in a Redis replication stream or append-only file.
+/// Tracks the exact offset of the executed bytes.
 class CommandStream {
  public:
   enum class Source : uint8_t {
@@ -53,25 +53,23 @@ class CommandStream {
 
   static constexpr size_t kGroup = 32;
 
-  /// Begins after a full sync: the next byte is after `offset`, and database `db` is selected.
+  /// Starts after a full sync: the next byte follows `offset`, and database `db` is selected.
   void Begin(uint64_t offset, uint32_t db);
-  /// Continues on another connection, after byte applied(). An unfinished transaction is sent
-  /// again.
+  /// Resumes at `applied()` on a new connection. The primary resends an unfinished transaction.
   void Resume();
 
   /// Executes up to kGroup commands from the front of `input`.
-  ///   returns  how many bytes to remove from the front of the input; the rest must be given again
+  ///   returns  how many bytes were consumed; the rest must be passed again
   ///   starved  set to whether more input is needed before the next call
-  ///   errors   kInvalid      the input at position() is no command, so a full sync is due
+  ///   errors   kInvalid      the input at position() is malformed, so a full sync is needed
   ///            kUnavailable  the command at position() cannot be executed here
   [[nodiscard]] Result<size_t> Feed(std::string_view input, bool& starved);
 
-  /// How many bytes of the stream are executed. During a transaction, this stays at its beginning.
+  /// The offset of the executed bytes. During a transaction, it stays at the transaction's start.
   [[nodiscard]] uint64_t applied() const { return applied_; }
-  /// The position of the next command in the stream. After an error, that of the command which
-  /// failed.
+  /// The offset of the next command, or after an error, of the failed command.
   [[nodiscard]] uint64_t position() const { return taken_; }
-  /// How many bytes of input the current command needs at least. 0: that is not known.
+  /// The minimum input that the current command needs, in bytes. 0: unknown.
   [[nodiscard]] size_t BytesNeeded() const { return parser_.BytesNeeded(); }
   [[nodiscard]] uint64_t commands() const { return commands_; }
 
@@ -86,7 +84,7 @@ class CommandStream {
   };
   /// The input after the parsed commands.
   struct Rest {
-    size_t done = 0;  // bytes that are not needed any more
+    size_t done = 0;  // bytes that can be discarded
     bool starved = false;
     std::optional<Error> error;
   };
@@ -111,7 +109,7 @@ class CommandStream {
   bool in_transaction_ = false;
   uint32_t db_before_ = 0;  // database that was selected before the transaction
   CommandQueue queue_;
-  std::vector<StreamCommand> changes_;  // commands of the current transaction that change something
+  std::vector<StreamCommand> changes_;  // the write commands of the current transaction
   uint64_t commands_ = 0;
 };
 

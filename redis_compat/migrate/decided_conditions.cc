@@ -13,8 +13,8 @@ bool IsAny(Args args, size_t i, std::initializer_list<std::string_view> words) {
   return std::any_of(words.begin(), words.end(), [&](auto word) { return args.Is(i, word); });
 }
 
-/// The index after the number at word `i` and the pairs that it counts. If there is no such number,
-/// the end of the words.
+/// The index after the count at index `i` and the pairs that it counts. Without a valid count, the
+/// end of the arguments.
 size_t AfterPairs(Args args, size_t i) {
   int64_t pairs = 0;
   if (i >= args.size() || !ParseInteger(args[i], pairs) || pairs < 0 ||
@@ -23,9 +23,9 @@ size_t AfterPairs(Args args, size_t i) {
   return i + 1 + 2 * static_cast<size_t>(pairs);
 }
 
-/// An option among the words of a command.
+/// An option among the arguments of a command.
 struct WordRun {
-  size_t end;  // the index after its last word
+  size_t end;  // the index after its last argument
   bool decided;
 };
 
@@ -56,10 +56,10 @@ Args DecidedConditions::Rewrite(Args args) {
   return Args(words_);
 }
 
-/// Removes the conditions among the options, which begin at word `from`.
+/// Removes the conditions among the options, which begin at index `from`.
 Args DecidedConditions::Options(Args args, size_t from) {
   const auto words = args.words();
-  size_t copied = 0;  // the words before this one are in words_, or removed
+  size_t copied = 0;  // the arguments before this index are in words_, or removed
   words_.clear();
   for (size_t i = from; i < args.size();) {
     const WordRun option = OptionAt(args, i);

@@ -7,9 +7,9 @@
 
 namespace cloakroom {
 
-/// Removes the conditions from the commands of a primary. A primary sends a command only if its
-/// condition was true. Here it may be false: the key may be left out, or a field may wait for the
-/// primary to end it.
+/// Removes the conditions from replicated commands. The primary sends a command only if its
+/// condition held, but it may not hold here: the key may have been skipped, or an expired field may
+/// not have been deleted yet.
 ///
 ///   SET k v XX GET, SET k v IFEQ old  -> SET k v
 ///   MSETEX 1 k v NX PXAT 5            -> MSETEX 1 k v PXAT 5
@@ -21,8 +21,7 @@ namespace cloakroom {
 /// HPEXPIREAT keeps its condition, because Valkey also names the fields for which it was false.
 class DecidedConditions {
  public:
-  /// Returns `args` without conditions, or `args` themselves if they have none. The words are valid
-  /// until the next call.
+  /// Returns `args` without conditions. The result is valid until the next call.
   [[nodiscard]] Args Rewrite(Args args);
 
   /// The name that Rewrite gives to the command `name`.

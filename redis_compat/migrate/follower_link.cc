@@ -110,7 +110,7 @@ void FollowerLink::Gone(std::string reason) {
   scheduler_.RequestTurn();
 }
 
-// A turn
+// One iteration
 
 bool FollowerLink::Turn() {
   if (!started_) return false;

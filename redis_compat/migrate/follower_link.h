@@ -17,9 +17,9 @@
 
 namespace cloakroom {
 
-/// Follows a Redis over the network, until it is stopped or the Redis has sent something
-/// unsupported. After any other error it connects again a second later. The owner calls Turn in
-/// each turn, between Shard::BeginTurn and Shard::EndTurn. Commands are executed only there.
+/// Follows a Redis over the network, until it is stopped or receives something unsupported. After
+/// any other error it reconnects a second later. Commands run only in Turn, which the owner calls
+/// in each iteration, between Shard::BeginTurn and Shard::EndTurn.
 class FollowerLink final : private StreamEvents {
  public:
   struct Options {
@@ -27,10 +27,10 @@ class FollowerLink final : private StreamEvents {
     RedisFollower::Options follower;
   };
   struct Events {
-    /// Called from Turn when the link has begun or ceased to follow the stream.
+    /// Called from Turn when the link starts or stops following the stream.
     std::function<void(bool up)> changed = [](bool) {};
-    /// Called at the end of Turn when the link has stopped for good, because the primary holds or
-    /// sends something unsupported. The link must not be destroyed during this call.
+    /// Called at the end of Turn when the link has stopped permanently, because of unsupported data
+    /// or commands. The callback must not destroy the link.
     std::function<void(const std::string& reason)> stopped = [](const std::string&) {};
   };
 
@@ -41,7 +41,7 @@ class FollowerLink final : private StreamEvents {
   FollowerLink& operator=(const FollowerLink&) = delete;
 
   void Start();
-  /// Ends the connection. If a full sync is under way, it is aborted, and the state is empty.
+  /// Closes the connection. A running full sync is aborted, which leaves the state empty.
   void Stop();
 
   /// Executes input for at most about kSliceUs. Returns whether there is more.
@@ -58,7 +58,7 @@ class FollowerLink final : private StreamEvents {
     bool up = false;                     // master_link_status
     bool connecting = false;             // there is no connection yet
     bool syncing = false;                // master_sync_in_progress
-    bool stopped = false;                // for good
+    bool stopped = false;                // permanently
     int64_t heard_s = -1;                // master_last_io_seconds_ago; -1: not connected
     int64_t down_s = 0;                  // master_link_down_since_seconds; 0 while the link is up
     uint64_t offset = 0;                 // slave_repl_offset
@@ -67,7 +67,7 @@ class FollowerLink final : private StreamEvents {
     uint64_t sync_read_bytes = 0;        // master_sync_read_bytes
     uint64_t full_syncs = 0;
     uint64_t partial_syncs = 0;
-    // Id of the primary's history; empty: the state holds nothing of it.
+    // The id of the primary's history. Empty: the state contains none of its data.
     std::string replication_id;
     std::string error;  // why the link is down; empty while it is up
   };
@@ -107,7 +107,7 @@ class FollowerLink final : private StreamEvents {
   TimeMs connecting_since_ms_ = 0;
   StreamPtr stream_;
   std::string gone_;    // why the stream cannot be used; empty: it can
-  bool heard_ = false;  // whether input has arrived since the last turn
+  bool heard_ = false;  // whether input has arrived since the last iteration
   bool reading_ = false;
   bool starved_ = false;  // whether more input is needed
   bool tick_due_ = false;

@@ -48,7 +48,7 @@ LeftOutKeys::Note LeftOutKeys::NoteOf(uint32_t db, std::string_view key) const {
   return found == notes->second.end() ? Note{} : found->second;
 }
 
-/// Replaces the note of `key`. One that says nothing is not kept.
+/// Replaces the metadata of `key`. Empty metadata is not stored.
 void LeftOutKeys::Remember(uint32_t db, std::string_view key, const Note& note) {
   if (note.type || note.deadline != kNoDeadline) {
     notes_[db].insert_or_assign(std::string(key), note);
@@ -61,7 +61,7 @@ void LeftOutKeys::Remember(uint32_t db, std::string_view key, const Note& note) 
   if (notes->second.empty()) notes_.erase(notes);
 }
 
-/// Deletes `key` here, and remembers `note` of it.
+/// Deletes `key` locally, and stores `note` as its metadata.
 void LeftOutKeys::LeaveOut(uint32_t db, std::string_view key, const Note& note) {
   Remember(db, key, note);
   if (Stored(db, key) == nullptr) return;
@@ -69,7 +69,7 @@ void LeftOutKeys::LeaveOut(uint32_t db, std::string_view key, const Note& note) 
   shard_.Commit(batch_);
 }
 
-/// Notes that `key` may have been left empty.
+/// Records that `key` may have become empty.
 void LeftOutKeys::Doubt(uint32_t db, std::string_view key) {
   Note note = NoteOf(db, key);
   note.deadline_in_doubt = note.deadline != kNoDeadline;
@@ -184,7 +184,7 @@ LeftOutKeys::Verdict LeftOutKeys::Write(uint32_t db, Args args, const CommandSpe
   return {};
 }
 
-/// Sets each of keys_ to the word after it. A key whose deadline is in doubt is left out.
+/// Sets each of keys_ to the argument after it. A key whose expiry time is in doubt is skipped.
 LeftOutKeys::Verdict LeftOutKeys::SetKeepingDeadlines(uint32_t db, Args args) {
   Verdict verdict{.done = true};
   for (const size_t i : keys_) {
@@ -199,7 +199,7 @@ LeftOutKeys::Verdict LeftOutKeys::SetKeepingDeadlines(uint32_t db, Args args) {
     batch_.PutString(db, shard_.keys().Ref(args[i]), args[i + 1],
                      entry == nullptr ? note.deadline : entry->deadline());
   }
-  // The notes go last, because the command may name a key twice.
+  // The metadata is updated last, because the command may name a key twice.
   for (const size_t i : keys_)
     if (!NoteOf(db, args[i]).deadline_in_doubt) Remember(db, args[i], {});
   if (!batch_.empty()) shard_.Commit(batch_);

@@ -18,42 +18,42 @@
 
 namespace cloakroom {
 
-/// Keeps the keys that a copy leaves out from making other keys wrong. A key is here as it is in
-/// the Redis, or not at all:
+/// Keeps skipped keys (those of unsupported types or commands) from corrupting other keys. Each key
+/// either matches the Redis exactly or is absent:
 ///
 ///   RENAME stream k          deletes k
 ///   ZADD k 1 m               has no effect if k is the result of a GEOSEARCHSTORE
-///   SET stream v KEEPTTL     v gets the deadline of the stream
+///   SET stream v KEEPTTL     v gets the expiry time of the stream
 ///
-/// So it remembers the names of strings and sorted sets that are left out, and of other keys that
-/// have a deadline.
+/// To this end it remembers the skipped strings and sorted sets, and other skipped keys that
+/// expire.
 class LeftOutKeys {
  public:
   explicit LeftOutKeys(Shard& shard) : shard_(shard) {}
 
-  /// Notes a key of an unsupported type in a dump. `deadline` is in store time.
+  /// Records a key of an unsupported type in a dump. `deadline` is in store time.
   void Dumped(uint32_t db, std::string_view key, TimeMs deadline);
-  /// Leaves out a command that is no command here.
+  /// Records the effects of skipping an unsupported command.
   void Skip(uint32_t db, Args args, const UnsupportedCommand& command);
 
   struct Verdict {
     bool done = false;                           // false: the caller executes the command
     std::optional<std::string_view> left_out{};  // a key that the command writes only in the Redis
   };
-  /// Takes note of a command of ours that writes, and does its work if it uses a key that is left
-  /// out. It has neither conditions nor a relative expiry.
-  ///   ahead_ms  the clock of its times, less store time
+  /// Inspects a supported write command, and executes it here if it involves a skipped key. The
+  /// command must have neither conditions nor a relative expiry.
+  ///   ahead_ms  the primary's wall clock minus store time
   [[nodiscard]] Verdict Take(uint32_t db, Args args, const CommandSpec& spec, TimeMs ahead_ms);
 
   void Clear() { notes_.clear(); }
   void ClearSlots(const SlotSet& slots);
 
  private:
-  /// What is known of a key that is left out.
+  /// The metadata of a skipped key.
   struct Note {
-    std::optional<ValueType> type{};  // if it is one of ours, whose commands would change a part
+    std::optional<ValueType> type{};  // set for a supported type, whose commands may change a part
     TimeMs deadline = kNoDeadline;
-    // An array that is left empty goes without a DEL, and its deadline with it.
+    // Redis removes an emptied array, and its expiry time, without sending a DEL.
     bool deadline_in_doubt = false;
   };
   using Notes = std::map<std::string, Note, std::less<>>;

@@ -14,31 +14,30 @@
 
 namespace cloakroom {
 
-/// A command of a primary's stream, with the database that is selected. The words are valid during
-/// the call that gets the command.
+/// A replicated command and its database. The arguments are valid only during the call.
 struct StreamCommand {
   uint32_t db = 0;
   Args args;
   KeyRef first_key;  // with its hash, if Expect has set it
 };
 
-/// Gets the copy of a Redis that is followed. All functions are called within a turn.
+/// Receives the data of a followed Redis. All functions are called within an iteration.
 class MigrationTarget {
  public:
   virtual ~MigrationTarget() = default;
 
   /// Sets the primary's wall clock, to which the times in its commands refer.
   virtual void SetPrimaryTime(TimeMs wall) = 0;
-  /// The primary's wall clock less the time of records.
+  /// The primary's wall clock minus the store time of records.
   [[nodiscard]] virtual TimeMs ahead_ms() const = 0;
-  /// The earliest deadline with which a key or a field waits for the primary to end it.
+  /// The earliest expiry time that keeps a key or field alive until the primary deletes it.
   [[nodiscard]] virtual TimeMs deadline_min() const { return 1; }
 
-  /// Whether the target accepts commands. If not, it is asked again in a later turn.
+  /// Whether the target accepts commands. If not, it is polled again in a later iteration.
   [[nodiscard]] virtual bool Ready() const = 0;
 
-  /// Asks whether all keys may be deleted for a full sync, from a primary with another history than
-  /// the last one. The current state may have to be saved first.
+  /// Asks whether all keys may be deleted for a full sync from a primary with a different history.
+  /// The current state may have to be saved first.
   ///   returns  false while it is being saved; ask again as soon as Ready() is true
   ///   errors   the state cannot be saved
   [[nodiscard]] virtual Result<bool> Release() { return true; }
@@ -50,17 +49,17 @@ class MigrationTarget {
   virtual void BeginFullSync() = 0;
   /// Commits the batch as one record, and clears it.
   virtual void Commit(WriteBatch& batch) = 0;
-  /// Notes a key of the dump whose type is unsupported. Its deadline is in the time of records.
+  /// Reports a key in the dump whose type is unsupported. Its expiry is in store time.
   virtual void LeftOut(const RdbKey& key) { static_cast<void>(key); }
-  /// Ends a full sync that is complete. `report` tells what was left out.
+  /// Ends a successful full sync. `report` lists what was skipped.
   virtual void EndFullSync(const RdbImport::Report& report) = 0;
   /// Deletes all keys after an incomplete full sync. If `retries` is set, another full sync
   /// follows, and clients must not see the empty state.
   virtual void AbortFullSync(bool retries) = 0;
 
   // The commands after a full sync.
-  /// The original name of a command. A Redis with rename-command passes some commands on as its
-  /// clients have called them, and others under their original names.
+  /// The original name of a command. A Redis with `rename-command` replicates some commands under
+  /// their new names, and others under their original names.
   [[nodiscard]] virtual std::string_view OriginalName(std::string_view name) const { return name; }
   /// Prepares for a command that will soon be executed, for example by prefetching. The database
   /// may still change.
@@ -72,9 +71,8 @@ class MigrationTarget {
     static_cast<void>(command);
     return {};
   }
-  /// Executes a command that changes something.
-  ///   errors  the command cannot be executed here: nothing was changed, and data would be lost if
-  ///           the next command was executed
+  /// Executes a write command.
+  ///   errors  the command cannot be executed here. Nothing changed, and continuing would lose data
   [[nodiscard]] virtual Result<void> Execute(const StreamCommand& command) = 0;
   /// Executes commands that Admit has accepted, as one record.
   ///   errors  a command has failed for a reason that Admit cannot know

@@ -14,15 +14,14 @@
 
 namespace cloakroom {
 
-/// The replica's side of Redis's replication protocol. It follows a Redis 6 to 8 or a Valkey by
-/// PSYNC, and copies it into a MigrationTarget. It has no socket: the owner moves the bytes, and
-/// passes the time in monotonic milliseconds.
+/// The replica's side of the Redis replication protocol. Follows a Redis 6 to 8 or a Valkey with
+/// PSYNC, and copies its data into a MigrationTarget. It does no I/O: the owner moves the bytes,
+/// and passes the time in monotonic milliseconds.
 ///
 ///   Connected -> handshake -> PSYNC -> +FULLRESYNC -> waits -> dump -> stream
 ///                                   -> +CONTINUE  ------------------> stream
 ///
-/// After a lost connection, the next one continues where the last one has ended, if the primary
-/// still has the commands since then.
+/// After a reconnect it resumes at its offset, if the primary's backlog still reaches that far.
 class RedisFollower {
  public:
   struct Options {
@@ -31,8 +30,7 @@ class RedisFollower {
     uint16_t listening_port = 0;
     std::string announce_ip;  // empty: the primary takes the address of the connection
     TimeMs timeout_ms = 60'000;
-    bool refuse_unsupported =
-        true;  // whether unsupported types are errors; otherwise they are left out
+    bool refuse_unsupported = true;  // false: unsupported types are skipped
   };
   enum class State : uint8_t {
     kDown,       // no connection
@@ -40,7 +38,7 @@ class RedisFollower {
     kWaiting,    // until the dump begins
     kDump,
     kStream,
-    kStopped,  // for good; see stop_reason()
+    kStopped,  // permanently; see stop_reason()
   };
 
   RedisFollower(Options options, MigrationTarget& target);
@@ -55,11 +53,11 @@ class RedisFollower {
   void Connected(TimeMs now);
   /// Call this when the connection has ended, and after each error.
   void Disconnected();
-  /// Notes that input has arrived.
+  /// Records that input has arrived.
   void Heard(TimeMs now) { heard_ms_ = now; }
 
   /// Consumes input, for less than a millisecond.
-  ///   returns  how many bytes to remove from the front of the input
+  ///   returns  how many bytes of `input` were consumed
   ///   starved  set to whether more input is needed before the next call
   ///   errors   close the connection, and connect again later unless the state is kStopped
   [[nodiscard]] Result<size_t> Feed(std::string_view input, TimeMs now, bool& starved);
@@ -78,7 +76,7 @@ class RedisFollower {
   /// full sync.
   [[nodiscard]] const std::string& replication_id() const { return id_; }
   [[nodiscard]] uint64_t offset() const { return id_.empty() ? 0 : stream_.applied(); }
-  /// How many bytes of input the next step needs at least. 0: that is not known.
+  /// The minimum input that the next step needs, in bytes. 0: unknown.
   [[nodiscard]] size_t BytesNeeded() const {
     return state_ == State::kStream ? stream_.BytesNeeded() : 0;
   }
@@ -103,7 +101,7 @@ class RedisFollower {
     kPort,
     kAddress,
     kCapabilities,
-    kVersion,  // only Valkey knows it
+    kVersion,  // only Valkey supports it
     kPsync,
   };
 
@@ -123,7 +121,7 @@ class RedisFollower {
   State state_ = State::kDown;
   std::string output_;
   std::string stop_reason_;
-  std::deque<Answer> expected_;  // answers that the primary owes, in order
+  std::deque<Answer> expected_;  // outstanding replies, in order
   int64_t primary_seconds_ = 0;  // seconds in the answer to TIME
   bool asked_partial_ = false;
   std::string id_;      // id of the history that stream_ follows; empty: none
@@ -134,8 +132,8 @@ class RedisFollower {
   Counters counters_;
   uint32_t damages_ = 0;  // how many dumps and streams were damaged
   TimeMs heard_ms_ = 0;
-  TimeMs acked_ms_ = 0;        // when the offset was sent last
-  uint64_t acked_offset_ = 0;  // the offset that was sent last
+  TimeMs acked_ms_ = 0;  // when the offset was last acknowledged
+  uint64_t acked_offset_ = 0;
 };
 
 }  // namespace cloakroom

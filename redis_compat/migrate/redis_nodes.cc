@@ -23,7 +23,7 @@ std::vector<std::string_view> SplitAt(std::string_view text, char mark) {
   return parts;
 }
 
-/// Takes "5" or "5-9". Words in brackets tell of keys that move, and name no owner.
+/// Parses "5" or "5-9". Fields in brackets describe migrating slots, and name no owner.
 Result<void> TakeSlotRange(std::string_view word, uint32_t node, std::vector<uint32_t>& owners) {
   if (word.starts_with('[')) return {};
   const std::vector<std::string_view> ends = SplitAt(word, '-');

@@ -10,7 +10,7 @@
 
 namespace cloakroom {
 
-/// What a node of a Redis Cluster knows of its cluster.
+/// One node's view of a Redis Cluster.
 struct RedisNodes {
   struct Node {
     std::string id;
@@ -25,7 +25,7 @@ struct RedisNodes {
 
 /// Parses the reply to CLUSTER NODES. `asked_host` stands in for an address that a node does not
 /// know yet.
-///   errors  kInvalid      a line is not of its form
+///   errors  kInvalid      a line is malformed
 ///           kUnavailable  a slot has no owner
 [[nodiscard]] Result<RedisNodes> ParseRedisNodes(std::string_view text,
                                                  std::string_view asked_host);

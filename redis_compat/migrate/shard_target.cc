@@ -19,8 +19,7 @@ constexpr size_t kFreeEach = 4096;
 // About how large the records are that delete the keys of slots.
 constexpr size_t kDeletionBytes = size_t{64} << 10;
 
-/// The first word after the name, which nearly always is a key. Errors show the beginning of a key,
-/// but never a value.
+/// The first argument, which is nearly always a key. Errors show a key's prefix, but never a value.
 std::optional<std::string_view> FirstKey(Args args) {
   return args.size() > 1 ? std::optional(args[1]) : std::nullopt;
 }

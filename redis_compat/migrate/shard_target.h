@@ -18,16 +18,15 @@
 
 namespace cloakroom {
 
-/// Copies a Redis into a shard: one that is followed, or whose append-only file is read. The
-/// shard's keys are those of the Redis, and its sessions stay. While a ShardTarget exists, the
-/// shard's time is held, so keys expire only when the Redis says so.
+/// Copies a followed Redis, or its append-only file, into a shard. The shard's keys are replaced,
+/// and its sessions are kept. While a ShardTarget exists, store time is frozen, so keys expire only
+/// when the Redis says so.
 class ShardTarget final : public MigrationTarget {
  public:
   struct Options {
-    bool refuse_unsupported =
-        true;  // whether unsupported types are errors; otherwise they are left out
-    /// Saves the current state for Release, and tells whether it is still being saved. Without
-    /// these functions the state is not saved.
+    bool refuse_unsupported = true;  // false: unsupported types are skipped
+    /// Release uses these to save the current state and to poll that save. If they are unset, the
+    /// state is not saved.
     std::function<Result<bool>()> save_state{};
     std::function<bool()> is_saving{};
   };
@@ -41,12 +40,12 @@ class ShardTarget final : public MigrationTarget {
   /// Sets the function that gets published messages.
   void OnPublish(Published told) { published_ = std::move(told); }
 
-  /// What was left out since the last full sync began.
+  /// What was skipped since the last full sync began.
   struct Skipped {
     uint64_t keys = 0;        // keys of the dump
     std::string description;  // the first of these keys, by type
     uint64_t commands = 0;
-    // Number of commands for at most kNamesMax names.
+    // Command counts, for at most kNamesMax names.
     std::map<std::string, uint64_t, std::less<>> by_name;
   };
   [[nodiscard]] const Skipped& skipped() const { return skipped_; }
@@ -83,7 +82,7 @@ class ShardTarget final : public MigrationTarget {
   Shard& shard_;
   Dispatcher& dispatcher_;
   const Options options_;
-  TimeMs ahead_ms_;  // until SetPrimaryTime, our own wall clock less store time
+  TimeMs ahead_ms_;  // until SetPrimaryTime, the local wall clock minus store time
   const Command* const flush_all_;
   bool syncing_ = false;  // whether a full sync keeps the shard loading
   ClientState client_;

@@ -13,7 +13,7 @@
 namespace cloakroom {
 namespace {
 
-// Small, so that committing a record takes a small part of a turn.
+// Small, so that committing a record takes a small part of an iteration.
 constexpr size_t kBatchBytes = size_t{64} << 10;
 constexpr std::string_view kMarkWord = "EOF:";
 

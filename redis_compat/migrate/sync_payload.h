@@ -12,8 +12,8 @@
 
 namespace cloakroom {
 
-/// How a primary marks the end of a dump. It sends the size before the dump, or 40 bytes that will
-/// follow it, if it does not know the size yet. A dump in an append-only file has neither.
+/// How a primary delimits a dump: by its size or, if that is unknown, by a 40-byte mark sent before
+/// and after it. A dump in an append-only file has neither.
 struct DumpFrame {
   std::optional<uint64_t> size;
   std::string mark;  // if there is no size
@@ -25,16 +25,15 @@ struct DumpFrame {
 };
 
 /// Reads a dump into a target, during a full sync or from an append-only file. Unsupported types
-/// are left out or refused. If they are refused, nothing more is committed, but the dump is read to
-/// its end, so that the error can name all of them.
+/// are skipped or refused. After a refusal nothing more is committed, but the dump is read to its
+/// end, so that the error can name all unsupported types.
 class SyncPayload {
  public:
   SyncPayload(DumpFrame frame, MigrationTarget& target, bool refuse_unsupported);
   SyncPayload(const SyncPayload&) = delete;
   SyncPayload& operator=(const SyncPayload&) = delete;
 
-  /// Reads the next bytes of the dump. Returns how many belong to it, which is less than given only
-  /// if it ends among them.
+  /// Consumes the next bytes of the dump. Returns fewer than `bytes.size()` only at the dump's end.
   ///   errors  kInvalid      the dump is damaged
   ///           kUnavailable, kOutOfRange  the dump holds something unsupported
   [[nodiscard]] Result<size_t> Feed(std::string_view bytes);

@@ -85,7 +85,7 @@ bool IsNamed(Args args, std::string_view name) {
          EqualsIgnoreCase(args[1], name.substr(args[0].size() + 1));
 }
 
-/// Adds the slots from `first` to `last`. Returns false if these words are no such range.
+/// Adds the slots from `first` to `last`. Returns false if they are not a valid range.
 bool AddSlots(std::string_view first, std::string_view last, SlotSet& slots) {
   int64_t from = 0;
   int64_t to = 0;

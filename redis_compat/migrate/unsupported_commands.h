@@ -9,20 +9,19 @@
 
 namespace cloakroom {
 
-/// A command that a Redis may send to its replicas, and that is no command here. A copy needs to
-/// know its effect.
+/// A command that a Redis may replicate but this server lacks, and its effect on the data.
 struct UnsupportedCommand {
   enum class Effect : uint8_t {
     kAdds,          // creates or changes a key of its type, which exists afterwards
-    kTakes,         // changes a key of its type, and deletes it if it is left empty
+    kTakes,         // changes a key of its type, and deletes it if it becomes empty
     kStores,        // replaces a key of any type with a sorted set that we cannot compute
-    kWritesNoKey,   // changes something that is no key
+    kWritesNoKey,   // changes something other than a key
     kEmptiesSlots,  // deletes the keys of EmptiedSlots
-    kScript,        // changes what its script says
+    kScript,        // runs a script, whose effects are unknown
     kNothing,       // changes no data
     kUnknown,
   };
-  /// Lower case. "cluster|setslot" is a subcommand. "json." stands for all names that begin so.
+  /// Lower case. "cluster|setslot" is a subcommand, and "json." matches all names with that prefix.
   std::string_view name;
   Effect effect = Effect::kUnknown;
   std::string_view type{};   // type of its key: "stream", "JSON", ...
@@ -32,11 +31,11 @@ struct UnsupportedCommand {
 
 /// The command that `args` name. Its effect is kUnknown if it is not listed.
 [[nodiscard]] const UnsupportedCommand& FindUnsupportedCommand(Args args);
-/// The key that the command writes, if there is one. The empty word is a key like any other.
+/// The key that the command writes, if any. The empty string is a valid key.
 [[nodiscard]] std::optional<std::string_view> WrittenKey(const UnsupportedCommand& command,
                                                          Args args);
 /// The slots of "TRIMSLOTS RANGES count first last ..." (Redis) or "CLUSTER FLUSHSLOT slot [SYNC |
-/// ASYNC]" (Valkey). No value: the words are others.
+/// ASYNC]" (Valkey). No value: the arguments have another form.
 [[nodiscard]] std::optional<SlotSet> EmptiedSlots(Args args);
 
 }  // namespace cloakroom

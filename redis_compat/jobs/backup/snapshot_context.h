@@ -11,7 +11,7 @@
 
 namespace cloakroom {
 
-/// The parts of a server that snapshots use.
+/// The parts of a server that cluster backups use.
 struct SnapshotContext {
   ServerEnv env;
   const Settings& settings;

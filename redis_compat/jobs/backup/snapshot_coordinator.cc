@@ -149,7 +149,7 @@ void SnapshotCoordinator::OnDelivery(Source& source, const SnapshotMessage& repl
   context_.waiters.Wake(await::RemoteCall{client_});
 }
 
-// Takes the sources in turn, because each keeps old values in memory until its image is read.
+// Reads the sources round-robin, because each keeps old values until its snapshot is read.
 Result<const SnapshotChunk*> SnapshotCoordinator::Read(uint64_t number) {
   TRY_VOID(Result<void>(outcome_));
   if (phase_ == Phase::kEnded || number + 1 == chunks_read_) return &chunk_;

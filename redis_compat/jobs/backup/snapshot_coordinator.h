@@ -9,7 +9,7 @@
 
 namespace cloakroom {
 
-/// Leads all primaries through the snapshot of one client, and relays their images.
+/// Leads all primaries through one client's backup, and relays their snapshots.
 class SnapshotCoordinator {
  public:
   /// See SnapshotControl::Begin.
@@ -17,11 +17,11 @@ class SnapshotCoordinator {
                       std::optional<std::string> file);
 
   void OnReply(NodeId from, const SnapshotMessage& reply);
-  /// Begins attempts, repeats requests and checks timeouts. Called at least ten times a second.
+  /// Starts attempts, retries requests and checks timeouts. Called at least ten times a second.
   void Tick();
   /// See SnapshotControl::Read.
   [[nodiscard]] Result<const SnapshotChunk*> Read(uint64_t number);
-  /// Fails the snapshot, unless it has ended.
+  /// Fails the backup, unless it has ended.
   void Abort(std::string_view reason);
 
   [[nodiscard]] JobId job() const { return job_; }
@@ -32,15 +32,15 @@ class SnapshotCoordinator {
   using Verb = SnapshotMessage::Verb;
   using Status = SnapshotMessage::Status;
   enum class Phase : uint8_t { kBackoff, kPrepare, kPause, kCapture, kDeliver, kEnded };
-  /// The primary of the image with the same index.
+  /// The primary that takes the snapshot with the same index in info_.
   struct Source {
     NodeId node = kNoNode;
-    bool is_done = false;  // with the current phase
+    bool is_done = false;  // it has completed the current phase
     int64_t asked_us = 0;
     int64_t heard_us = 0;
     uint64_t position = 0;  // see SnapshotMessage
     uint64_t percent = 0;
-    std::string chunk{};  // that the client has yet to read
+    std::string chunk{};  // not yet read by the client
   };
 
   void BeginAttempt();
@@ -62,14 +62,14 @@ class SnapshotCoordinator {
   const std::optional<std::string> file_;
   JobId job_;  // kNoJob: it has ended
   Phase phase_ = Phase::kBackoff;
-  int64_t deadline_us_;     // for the cut; afterwards for the client's next read
+  int64_t deadline_us_;     // for the capture; later for the client's next read
   int64_t attempt_us_ = 0;  // when the backoff ends, or has ended
   std::string obstacle_ = "the topology keeps changing";  // the last reason to wait or to retry
-  bool is_busy_ = false;                                  // the obstacle is another image
+  bool is_busy_ = false;                                  // the obstacle is another snapshot
   uint64_t version_ = 0;                                  // of the attempt's topology
   SnapshotInfo info_;
   std::vector<Source> sources_;
-  SnapshotChunk chunk_;  // that the client has read last
+  SnapshotChunk chunk_;  // the last chunk that the client has read
   uint64_t chunks_read_ = 0;
   Result<void> outcome_;
 };

@@ -13,20 +13,20 @@
 
 namespace cloakroom {
 
-/// One shard's image of a snapshot, on its way to a file or to a reader. It reserves the shard's
-/// only capture when it is constructed, so that Capture need not wait.
+/// One shard's snapshot within a backup, written to a file or a reader. The constructor reserves
+/// the shard's only capture, so that Capture need not wait.
 class SnapshotImage {
  public:
-  /// `path` is empty if the image is taken from unread().
+  /// `path` is empty if the caller reads the snapshot from `unread()`.
   ///   precondition  no other capture is running
   SnapshotImage(const SnapshotContext& context, std::string path);
   ~SnapshotImage() { EndCapture(); }
   SnapshotImage(const SnapshotImage&) = delete;
   SnapshotImage& operator=(const SnapshotImage&) = delete;
 
-  /// Fixes the image as the state of this moment, between two records. Does not block.
+  /// Captures the current state, between two records. Does not block.
   void Capture(uint64_t snapshot_id);
-  /// Scans a little, unless enough bytes are waiting. Returns whether there is more to do now.
+  /// Scans a little, unless enough output is buffered. Returns whether more work is ready.
   bool Step();
 
   [[nodiscard]] const std::string& path() const { return path_; }

@@ -10,8 +10,8 @@
 
 namespace cloakroom {
 
-/// Coordinator and source give up when they have not heard each other for this long. The
-/// limit is short before the images are captured, because a retry is cheap and saves are waiting.
+/// How long coordinator and source wait without contact, before and after the capture. The first
+/// timeout is short because a retry is cheap and saves are waiting.
 inline constexpr int64_t kCutSilenceUs = 600'000;
 inline constexpr int64_t kSnapshotSilenceUs = 10'000'000;
 
@@ -22,9 +22,9 @@ struct SnapshotMessage {
     kRequest,
     kOk,
     kComplete,  // the file is durable, or this is the last chunk
-    kWait,      // ask again
-    kBusy,      // ask again: the shard is taking another image
-    kTaken,     // another coordinator has the shard
+    kWait,      // retry
+    kBusy,      // retry: the shard is taking another snapshot
+    kTaken,     // another coordinator has reserved the shard
     kLost,      // this attempt is void, but another one may succeed
     kFailed,
   };

@@ -10,21 +10,21 @@
 
 namespace cloakroom {
 
-/// A primary's side of a snapshot: it pauses, captures its shard and delivers the image, for one
+/// A primary's side of a backup: pauses, captures its shard and delivers the snapshot, for one
 /// coordinator at a time.
 class SnapshotSource {
  public:
-  /// A pause ends by itself after this time. The rest of the promised 100 ms is for a late timer
-  /// and for the commands that have queued up.
+  /// The timeout of a pause. The rest of the promised 100 ms allows for a late timer and for the
+  /// commands that have queued up.
   static constexpr TimeMs kPauseMaxMs = 85;
 
   explicit SnapshotSource(const SnapshotContext& context);
 
   /// Called between two records.
   void OnRequest(NodeId from, const SnapshotMessage& request);
-  /// Drops the snapshot if its coordinator is silent.
+  /// Drops the backup if its coordinator is unreachable.
   void Expire();
-  /// Continues the image. Returns whether there is more to do now.
+  /// Continues the snapshot. Returns whether more work is ready.
   bool Step();
 
   [[nodiscard]] bool idle() const { return state_ == State::kIdle; }
@@ -54,7 +54,7 @@ class SnapshotSource {
   int64_t heard_us_ = 0;
   std::optional<SnapshotImage> image_;  // unless idle
   SnapshotCounts counts_{};
-  size_t wanted_bytes_ = 0;  // by a read that has no reply yet
+  size_t wanted_bytes_ = 0;  // requested by a read that has no reply yet
   SnapshotMessage chunk_;    // the last reply to a read, in case it is lost
 };
 

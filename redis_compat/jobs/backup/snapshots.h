@@ -13,7 +13,7 @@
 
 namespace cloakroom {
 
-/// Routes messages to this node's source, and to the coordinators of its clients.
+/// Routes backup messages to this node's source, and to the coordinators of its clients.
 class Snapshots final : public SnapshotControl {
  public:
   using Post = std::function<void(NodeId to, std::string_view payload)>;
@@ -21,15 +21,15 @@ class Snapshots final : public SnapshotControl {
   explicit Snapshots(SnapshotContext context);
 
   void JoinCluster(const ClusterControl& cluster, std::function<bool()> log_claims, Post post);
-  /// Queues a message of another node for the next turn.
+  /// Queues a message from another node for the next iteration.
   void OnMessage(NodeId from, std::string_view payload);
-  /// Called before each turn. False: the shard is paused, and nothing may be executed.
+  /// Called before each iteration. False: the shard is paused, and nothing may be executed.
   [[nodiscard]] bool BeginTurn() {
     if (!inbox_.empty() || !coordinators_.empty() || !source_.idle()) [[unlikely]]
       Dispatch();
     return !source_.is_paused() || InjectBug(Bug::kBackupSkipsPause);
   }
-  /// Ends the snapshot of a client, if it has one.
+  /// Ends a client's backup, if it has one.
   void Forget(uint64_t client);
   [[nodiscard]] SnapshotSource& source() { return source_; }
   [[nodiscard]] const SnapshotSource& source() const { return source_; }

@@ -12,8 +12,8 @@
 
 namespace cloakroom {
 
-/// A queue of bytes that overflows into an unlinked file. It never blocks, and requests a turn when
-/// bytes have come back. If the file cannot be written, the bytes stay in memory.
+/// A byte queue that overflows into an unlinked file. It never blocks, and schedules an iteration
+/// when spilled bytes have been read back. If the file cannot be written, the bytes stay in memory.
 class SpillQueue {
  public:
   static constexpr size_t kReadAheadBytes = 1 << 20;
@@ -53,7 +53,7 @@ class SpillQueue {
   const ServerEnv& env_;
   std::string path_;          // empty once the file was requested
   std::deque<Piece> pieces_;  // callbacks refer to those in transit
-  size_t taken_ = 0;          // of the first piece
+  size_t taken_ = 0;          // bytes consumed from the first piece
   size_t size_ = 0;
   size_t on_disk_bytes_ = 0;
   DiskFilePtr file_;

@@ -41,7 +41,7 @@ void CommandSink::AddWord(std::string_view word) {
   ++many_words_;
 }
 
-/// Ends the command. Leaves it out if it has no words after the key.
+/// Ends the command, or drops it if it has no arguments after the key.
 void CommandSink::EndMany() {
   if (many_words_ <= 2) return;
   AppendFormat(text_, "*{}\r\n", many_words_);

@@ -17,22 +17,22 @@ namespace cloakroom {
 /// The key in a Redis that marks a copy. Its value names the owner, the copier and the transaction.
 inline constexpr std::string_view kCopyMarker = "cloakroom:copy-out";
 
-/// The command that sends the deadline of a hash field. It needs Redis 7.4 or Valkey 9.
+/// The command that sets the TTL of a hash field. It needs Redis 7.4 or Valkey 9.
 inline constexpr std::string_view kExpireFieldCommand = "HPEXPIRE";
 
-/// One transaction that sends parts of the state at `now` to a Redis. But for kExpireFieldCommand,
-/// its commands are known to all versions since 4.
+/// Builds one transaction that sends parts of the state at `now` to a Redis. Except for
+/// kExpireFieldCommand, it uses only commands of Redis 4.
 class CommandSink final : public CopySink {
  public:
-  /// Our database `db` is database `first_db + db` there.
-  ///   to_cluster  the commands go to a cluster, which takes no transaction over several slots.
+  /// Local database `db` maps to remote database `first_db + db`.
+  ///   to_cluster  the commands go to a cluster, which accepts no multi-slot transaction.
   ///               They are sent without MULTI and EXEC, and the last one is CLUSTER EPOCHS
   CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms,
               bool to_cluster);
 
   void Delete(uint32_t db, std::string_view key) override;
   void PutString(uint32_t db, const Entry& entry) override;
-  /// Sends a Guard, and the deadline of the key.
+  /// Sends a Guard, and the key's TTL.
   void WillAmend(uint32_t db, const Entry& entry) override;
   void PutBytes(uint32_t db, std::string_view key, uint64_t offset, std::string_view bytes,
                 TimeMs deadline) override;
@@ -46,8 +46,7 @@ class CommandSink final : public CopySink {
   void PutSessionPart(const StatePart& part) override;
 
   void FlushDb(uint32_t db);
-  /// Ends the transaction. `marker` is the new value of kCopyMarker. If it is empty, the key is
-  /// deleted, because the copying has ended.
+  /// Ends the transaction and sets kCopyMarker to `marker`. An empty one deletes the key.
   void Finish(std::string_view marker);
 
   [[nodiscard]] size_t size_bytes() const { return text_.size(); }
@@ -55,9 +54,8 @@ class CommandSink final : public CopySink {
   [[nodiscard]] uint32_t commands() const { return commands_; }
   [[nodiscard]] std::string TakeText() { return std::move(text_); }
 
-  /// A large key of which only changed parts were sent. If the reply at this index is 0, the key
-  /// does not exist in the Redis, because its old deadline passed before the new one arrived. Then
-  /// the whole key must be sent.
+  /// The existence check for a large key of which only changes were sent. If the reply at this
+  /// index is 0, the key expired in the Redis before its new TTL arrived, and must be sent in full.
   struct Guard {
     uint32_t reply;
     std::string name;  // name of the key's StatePart
@@ -79,12 +77,12 @@ class CommandSink final : public CopySink {
   const bool to_cluster_;
   std::string text_;
   uint32_t commands_ = 0;
-  int64_t db_ = -1;  // the selected database, by our number; -1: unknown
-  // A command with many words, until their number is known.
+  int64_t db_ = -1;  // the selected database, by its local number; -1: unknown
+  // A variadic command, buffered until its argument count is known.
   std::string many_;
   size_t many_words_ = 0;
   const Entry* collection_ = nullptr;  // between BeginElements and EndElements
-  ElementBuffer timed_;                // its fields whose deadlines are not sent yet
+  ElementBuffer timed_;                // its fields whose TTLs are not sent yet
   std::vector<Guard> guards_;
 };
 

@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kSliceUs = 700;  // after this time a turn makes no further transaction
+constexpr int64_t kSliceUs = 700;  // the time per iteration for building transactions
 constexpr TimeMs kCopyTickMs = 200;
 constexpr TimeMs kCopyRetryMs = 1000;
 constexpr int kCopyKeepAliveSeconds = 60;

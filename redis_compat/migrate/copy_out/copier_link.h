@@ -16,9 +16,9 @@
 
 namespace cloakroom {
 
-/// Copies a keyspace to a Redis over the network, until it is stopped. After an error it connects
-/// again a second later. An error before the copy has begun ends it, except if it continues an
-/// earlier copy. The owner calls Turn in each turn.
+/// Copies a keyspace to a Redis over the network, until it is stopped. The owner calls Turn in each
+/// iteration. After an error it reconnects a second later, but an error before a new (not resumed)
+/// copy has begun ends the job.
 class CopierLink final : private StreamEvents {
  public:
   struct Options {
@@ -37,8 +37,8 @@ class CopierLink final : private StreamEvents {
 
   /// Reads replies and sends changes, for about a millisecond.
   ///   time      the shard's now()
-  ///   ahead_ms  wall clock less `time`
-  ///   returns   whether there is more to do at once
+  ///   ahead_ms  the wall clock minus `time`
+  ///   returns   whether more work is ready
   bool Turn(TimeMs time, TimeMs ahead_ms = 0);
 
   /// Stops when all changes so far have arrived. Without a connection, it stops at once.

@@ -200,7 +200,7 @@ Result<void> RedisCopier::Begin() {
           Code::kUnavailable,
           "it holds {} keys that were not copied from this server; REPLACE would delete them",
           count);
-    options_.replace = false;  // after another loss, the data may be somebody else's
+    options_.replace = false;  // after another loss, the data may not be ours
     StartFullCopy();
   }
   state_ = State::kCopying;

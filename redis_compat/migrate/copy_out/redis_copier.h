@@ -17,16 +17,16 @@
 
 namespace cloakroom {
 
-/// Copies a keyspace into a Redis, as its client, and then keeps the copy up to date. It has no
-/// socket: the owner moves the bytes, and passes the time in monotonic milliseconds.
+/// Copies a keyspace into a Redis, as its client, and then keeps the copy up to date. It does no
+/// I/O: the owner moves the bytes, and passes the time in monotonic milliseconds.
 ///
 ///   Connected -> AUTH, SELECT, GET marker, INFO keyspace -+-> flush, full copy ---+-> changes
 ///                                                         +-> lost transactions --+
 ///
-/// Everything is sent in transactions. Each one also writes the marker, which names the copier and
-/// the transaction. So after a lost connection, the marker tells which transactions have arrived.
+/// Everything is sent in transactions. Each also writes the marker, which names the copier and the
+/// transaction. After a reconnect, the marker thus shows which transactions have arrived.
 ///
-/// A cluster of Cloakroom gets the commands of a transaction one by one: see README.md.
+/// A Cloakroom cluster gets the commands of a transaction one by one: see README.md.
 class RedisCopier {
  public:
   struct Options {
@@ -34,10 +34,10 @@ class RedisCopier {
     std::string password;  // empty: none
     uint32_t first_db = 0;
     bool replace = false;  // whether the Redis may hold other data, which is deleted
-    /// Histories of this state, the newest last. A copy that has one of them as its owner may be
-    /// replaced. They contain no blanks.
+    /// The history ids of this state, newest last, without spaces. A copy whose marker names one of
+    /// them as its owner may be replaced.
     std::vector<std::string> owners;
-    std::string run;        // id of this copier, without blanks
+    std::string run;        // id of this copier, without spaces
     std::string self = {};  // run_id of this server, which must not copy into itself
     uint64_t hash_seed = 0;
     TimeMs timeout_ms = 60'000;
@@ -52,20 +52,19 @@ class RedisCopier {
   /// Call this when the connection has ended, and after each error.
   void Disconnected();
 
-  /// Parses replies from the front of `input`. Returns how many bytes it has used.
-  ///   errors  close the connection; unless begun(), another connection does not help
+  /// Parses replies from the front of `input`. Returns how many bytes it has consumed.
+  ///   errors  close the connection. Before `begun()`, reconnecting does not help
   [[nodiscard]] Result<size_t> Feed(std::string_view input, TimeMs now);
   /// Adds a transaction to output() if one is due. Takes less than a millisecond.
   ///   time      the shard's now()
-  ///   ahead_ms  wall clock less `time`
+  ///   ahead_ms  the wall clock minus `time`
   ///   returns   whether there is more to send at once
   ///   errors    those of Feed
   [[nodiscard]] Result<bool> Fill(TimeMs now, TimeMs time, TimeMs ahead_ms = 0);
   /// Bytes to send. The caller empties the string when it has sent them.
   [[nodiscard]] std::string& output() { return output_; }
 
-  /// Ends the copying: sends all changes so far, then deletes the marker. done() is true
-  /// afterwards.
+  /// Sends all changes so far and then deletes the marker, after which `done()` is true.
   void Finish() { finishing_ = true; }
   [[nodiscard]] bool finishing() const { return finishing_; }
   [[nodiscard]] bool done() const { return done_; }
@@ -75,7 +74,7 @@ class RedisCopier {
   [[nodiscard]] bool connected() const { return state_ == State::kCopying; }
   /// Whether the full copy is done, so that only changes are sent.
   [[nodiscard]] bool following() const { return following_; }
-  /// All changes older than this have arrived.
+  /// The age of the newest state that has fully arrived. 0 during a full copy.
   [[nodiscard]] TimeMs LagMs(TimeMs now) const;
   [[nodiscard]] uint64_t sent() const { return copier_.taken(); }
   [[nodiscard]] uint64_t total() const { return copier_.total(); }
@@ -96,12 +95,12 @@ class RedisCopier {
     kDbSize
   };
 
-  /// A transaction that has not got all its replies.
+  /// A transaction with outstanding replies.
   struct Transaction {
     uint64_t number = 0;
     uint32_t commands = 0;
     uint32_t replies = 0;
-    bool executed = false;  // whether the replies to come are those of EXEC
+    bool executed = false;  // whether the remaining replies belong to EXEC
     bool complete = false;  // whether nothing was left to send after it
     bool last = false;
     TimeMs made_ms = 0;
@@ -114,7 +113,7 @@ class RedisCopier {
 
   [[nodiscard]] uint32_t LastDb() const;
 
-  // Before it begins.
+  // Handshake.
   [[nodiscard]] Result<void> TakeAnswer(const ReplyToken& token);
   [[nodiscard]] Result<void> TakeServer(std::string_view info);
   void TakeKeyspace(std::string_view info);
@@ -145,18 +144,18 @@ class RedisCopier {
   TimeMs heard_ms_ = 0;
 
   std::deque<Answer> expected_;
-  uint32_t last_db_ = 0;                      // our last database, for which the Redis was asked
-  std::string marker_;                        // the marker that the Redis has
-  std::map<uint32_t, uint64_t> remote_keys_;  // number of keys in its databases, by our numbers
+  uint32_t last_db_ = 0;                      // the last local database, whose existence is checked
+  std::string marker_;                        // the marker read from the Redis
+  std::map<uint32_t, uint64_t> remote_keys_;  // remote key counts, by local database
   bool is_cloakroom_ = false;
-  std::string epochs_;       // what a cluster answers to CLUSTER EPOCHS; empty: it is no cluster
+  std::string epochs_;       // the reply to CLUSTER EPOCHS; empty: not a cluster
   uint32_t counted_db_ = 0;  // the database of a cluster whose size comes next
   bool has_db_ = false;      // whether the cluster has that database
 
   std::deque<Transaction> sent_;
   uint64_t next_number_ = 1;
   uint64_t arrived_ = 0;
-  TimeMs made_ms_ = 0;            // when the newest transaction was made
+  TimeMs made_ms_ = 0;            // when the newest transaction was built
   TimeMs synced_ms_ = 0;          // all changes before this time have arrived
   bool needs_full_copy_ = false;  // the next connection makes a new full copy
   bool following_ = false;
