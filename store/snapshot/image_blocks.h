@@ -11,17 +11,17 @@
 
 namespace cloakroom {
 
-/// Checks the blocks of one image in order and unpacks them. They may come from a file or a socket.
+/// Verifies and decompresses the blocks of one snapshot, in order, from a file or a socket.
 class ImageBlocks {
  public:
   explicit ImageBlocks(uint32_t salt) : salt_(salt) {}
 
-  /// Reads the next block. `whole` is its head and contents.
-  ///   returns  the block's items, valid until the next call and as long as `whole`; no value: this
-  ///            was the end, and it agrees with the blocks
-  ///   errors   kDamaged  with the reason
+  /// Processes the next block. `whole` is its header and contents.
+  ///   returns  the block's items, valid until the next call and while `whole` is; no value for an
+  ///            end block that matches the preceding blocks
+  ///   errors   kDamaged
   [[nodiscard]] Result<std::optional<std::string_view>> Read(std::string_view whole);
-  /// What the end says. Valid once Read has returned no value.
+  /// The end block's totals. Valid once Read has returned no value.
   [[nodiscard]] const ImageEnd& end() const { return end_; }
 
  private:

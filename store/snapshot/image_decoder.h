@@ -13,18 +13,18 @@
 
 namespace cloakroom {
 
-/// Reads the items of an image's blocks. It checks every byte.
+/// Decodes and fully validates the items in a snapshot's blocks.
 class ImageDecoder {
  public:
-  /// `loader` gets the items. nullptr: they are only checked. `now` is the time for expired().
+  /// Passes items to `loader`, or only validates them if it is null. `now` is used by expired().
   ImageDecoder(TimeMs time, KeyspaceLoader* loader, TimeMs now = 0)
       : time_(time), now_(now), loader_(loader) {}
 
-  /// Reads the items of the next block.
-  ///   errors  kDamaged      the items are malformed, or do not fit together; with the reason
+  /// Decodes the items of the next block.
+  ///   errors  kDamaged      the items are malformed or inconsistent
   ///           kUnavailable  the keyspace has too few databases
   [[nodiscard]] Result<void> Decode(std::string_view items);
-  /// Ends the load after the last block.
+  /// Call after the last block.
   [[nodiscard]] Result<void> Finish() const;
   /// How many sessions, tombstones, marks and keys were read.
   [[nodiscard]] uint64_t entries() const { return entries_; }

@@ -121,7 +121,7 @@ void ImageEncoder::OnSession(const CapturedSession& session) {
   items_ += view.key;
   items_ += session.value[0];
   Deadline(session.deadline);
-  // After flags and shape, the value is the same in an image. Only a description is left out.
+  // After flags and shape, the value is the same in a snapshot. Only a description is left out.
   std::string_view body = session.value.substr(1 + VarintBytes(view.shape));
   std::string_view rest;
   if (lone) {

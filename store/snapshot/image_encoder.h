@@ -15,24 +15,23 @@ namespace cloakroom {
 
 class Keyspace;
 
-/// Encodes what a KeyspaceCapture hands out as the blocks of an image.
+/// Encodes the output of a KeyspaceCapture as snapshot blocks.
 class ImageEncoder final : public CaptureSink {
  public:
-  /// `zstd_level` 0: blocks are not compressed. `origin` is that of `keys`, or empty to leave it
-  /// out.
+  /// A `zstd_level` of 0 disables compression. `origin` is keys.origin(), or empty to omit it.
   ImageEncoder(const ImageHeader& header, const Keyspace& keys, std::string_view origin,
                int zstd_level);
 
-  /// Ends the image: writes the last block and the end.
+  /// Emits the last block of items and the end block.
   void Finish();
 
-  /// Takes the finished blocks.
+  /// Removes and returns the finished blocks.
   [[nodiscard]] std::string Take();
   [[nodiscard]] size_t pending_bytes() const { return out_.size(); }
   [[nodiscard]] size_t memory_bytes() const {
     return out_.capacity() + items_.capacity() + packed_.capacity();
   }
-  /// The size of the longest string or element so far. Elements are written at once, however large.
+  /// The size of the largest string or element so far. An element is never split.
   [[nodiscard]] size_t largest_bytes() const { return largest_; }
   /// How many sessions, tombstones, marks and keys were written.
   [[nodiscard]] uint64_t entries() const { return end_.entries; }
@@ -65,12 +64,12 @@ class ImageEncoder final : public CaptureSink {
   std::optional<ZstdPacker> packer_;
   std::string out_;
   std::string items_;   // items of the block that is being filled
-  std::string packed_;  // a buffer, kept for its memory
+  std::string packed_;  // reusable compression buffer
   uint32_t blocks_ = 0;
   ImageEnd end_;
   size_t largest_ = 0;
-  std::unordered_map<uint64_t, uint64_t> shapes_;  // numbers in the image, by SessionShape::number
-  std::pair<uint64_t, uint64_t> newest_shape_;     // the entry of shapes_ that was used last
+  std::unordered_map<uint64_t, uint64_t> shapes_;  // SessionShape::number -> number in snapshot
+  std::pair<uint64_t, uint64_t> newest_shape_;     // the most recently used entry of shapes_
 };
 
 }  // namespace cloakroom

@@ -12,20 +12,19 @@
 
 namespace cloakroom {
 
-/// "image-00000000000000000042.img" for the image of record 42.
+/// "image-00000000000000000042.img" for the snapshot of record 42.
 [[nodiscard]] std::string ImageName(uint64_t sequence);
-/// The number in the name of an image. No value: the file is no image.
+/// The inverse of ImageName. No value if `name` is not a snapshot name.
 [[nodiscard]] std::optional<uint64_t> ParseImageName(std::string_view name);
 
-/// An image that is not complete has this after its name.
+/// The suffix of a snapshot file that is still being written.
 inline constexpr std::string_view kUnfinishedSuffix = ".tmp";
-/// An unfinished image that was begun with a blocking call has this after its name. An ImageSaver
-/// that gives up an image of the same record may still write to its own file.
+/// The suffix for blocking writers. It differs because a cancelled ImageSaver for the same
+/// record may still be writing to its own file.
 inline constexpr std::string_view kUnfinishedNowSuffix = ".now.tmp";
 
-// How the file of an image is written.
-inline constexpr size_t kWriteBytes = 256 << 10;  // the smallest write that is worth its cost
-inline constexpr uint64_t kSyncEach = uint64_t{32} << 20;  // so that no sync takes long
+inline constexpr size_t kWriteBytes = 256 << 10;           // the smallest efficient write
+inline constexpr uint64_t kSyncEach = uint64_t{32} << 20;  // keeps each sync short
 
 struct ImageFile {
   std::string path;
@@ -35,24 +34,24 @@ struct ImageFile {
 
 struct ImageList {
   std::vector<ImageFile> images;        // newest first
-  std::vector<std::string> unfinished;  // of a process that has ended; a start removes them
+  std::vector<std::string> unfinished;  // left by an earlier process; removed at startup
 };
-/// The images in `directory`, found by their names. None if there is no such directory. Does not
-/// read the images.
+/// Lists the snapshots in `directory` by name, without reading them. A missing directory has none.
 [[nodiscard]] Result<ImageList> ListImages(Disk& disk, const std::string& directory);
 
-// A mark in the directory says that its state continues as a new history. Records after that state
-// were given up, and other nodes may know them. The mark stays until an image has the new history.
+// The new-history marker means that the directory's state must continue as a new history, because
+// later records were discarded and other nodes may still have them. It stays until a snapshot of
+// the new history exists.
 
-/// Sets the mark and makes it durable.
+/// Creates the marker durably.
 [[nodiscard]] Result<void> MarkNewHistory(Disk& disk, const std::string& directory);
 [[nodiscard]] Result<bool> HasNewHistoryMark(Disk& disk, const std::string& directory);
 [[nodiscard]] Result<void> RemoveNewHistoryMark(Disk& disk, const std::string& directory);
 
-/// The name of another mark. It says that no image leads up to the log that begins with record
-/// `first`.
+/// The name of the marker file for a loose log: one that starts at record `first`, and that no
+/// snapshot reaches yet.
 [[nodiscard]] std::string LooseLogMark(uint64_t first);
-/// The first record in the name of such a mark. No value: the file is no such mark.
+/// The inverse of LooseLogMark. No value if `name` is not such a marker.
 [[nodiscard]] std::optional<uint64_t> ParseLooseLogMark(std::string_view name);
 
 }  // namespace cloakroom

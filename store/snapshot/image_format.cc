@@ -49,7 +49,7 @@ std::string EncodeImageHeader(const ImageHeader& header, uint32_t format) {
   std::memcpy(out.data() + kMadeByAt, made_by.data(), std::min(made_by.size(), kMadeByBytes));
   StoreInt(out.data() + kAheadAt, header.ahead_ms);
   // Even two correct clocks differ by a few milliseconds, which do not count as skew. A larger skew
-  // is rounded up, so that a start does not overestimate the time since the image.
+  // is rounded up, so that a start does not overestimate the time since the snapshot.
   const bool same = std::abs(header.clock_skew_ms) <= kSameClockMs;
   const TimeMs skew_s =
       same ? 0 : header.clock_skew_ms / 1000 + (header.clock_skew_ms % 1000 > 0 ? 1 : 0);

@@ -11,39 +11,38 @@
 
 namespace cloakroom {
 
-// The format of an image on disk and on the wire. FORMAT.md describes it in tables.
+// The snapshot format, on disk and on the wire. See FORMAT.md.
 
-/// The header of an image.
 struct ImageHeader {
   HistoryId history{};
-  uint64_t sequence = 0;     // the newest record in it; 0: none
+  uint64_t sequence = 0;     // the newest record included; 0: none
   uint64_t epoch = 0;        // the epoch of that record
-  TimeMs time_ms = 0;        // entries that were dead at this time are not in it
-  TimeMs ahead_ms = 0;       // the wall clock less time_ms; clients see the wall clock
-  TimeMs clock_skew_ms = 0;  // the machine's own wall clock less the one that clients see
+  TimeMs time_ms = 0;        // entries that had expired by this store time are omitted
+  TimeMs ahead_ms = 0;       // the wall clock that clients see, minus time_ms
+  TimeMs clock_skew_ms = 0;  // this machine's wall clock minus the one that clients see
 };
 
-/// The newest format. An image has the oldest one that can hold it, so that older builds read it.
+/// The newest format. A snapshot uses the oldest format that fits, so older versions can read it.
 inline constexpr uint32_t kImageVersion = 5;
 inline constexpr size_t kImageHeaderBytes = 96;
 
 [[nodiscard]] std::string EncodeImageHeader(const ImageHeader& header, uint32_t format = 1);
 
-/// Reads the header at the beginning of `bytes`.
-///   errors  kUnavailable  a newer build has written it
-///           kDamaged      `bytes` are no header, or cut off, or changed
+/// Decodes the header at the start of `bytes`.
+///   errors  kUnavailable  written by a newer version
+///           kDamaged      not a header, truncated or corrupt
 [[nodiscard]] Result<ImageHeader> DecodeImageHeader(std::string_view bytes);
 
-/// The checksums of an image's blocks begin with this value, so another image's blocks do not fit.
+/// The initial value of every block checksum, so that blocks of another snapshot are rejected.
 [[nodiscard]] uint32_t ImageSalt(std::string_view header);
 
 enum class BlockForm : uint8_t {
   kStored = 0,  // items, not compressed
-  kZstd = 1,    // items, compressed as one frame of zstd
+  kZstd = 1,    // items, compressed as one zstd frame
   kEnd = 2,     // the last block, an ImageEnd
 };
 
-/// The head of a block.
+/// A block header.
 struct ImageBlock {
   uint32_t sum = 0;
   uint32_t size_bytes = 0;  // of the contents that follow
@@ -53,28 +52,28 @@ struct ImageBlock {
 };
 
 inline constexpr size_t kImageBlockBytes = 20;
-/// The usual level of zstd. Higher levels take much longer for typical sessions, and save little.
+/// The default zstd level. Higher levels are much slower for typical sessions and save little.
 inline constexpr int kZstdLevel = -1;
-/// Larger blocks are not compressed, so that no reader must unpack more than this at once.
+/// Larger blocks are stored uncompressed, which bounds a reader's decompression buffer.
 inline constexpr size_t kZstdRawMax = 1 << 20;
 
-/// Appends a block: its head, then `contents`.
+/// Appends a block: its header, then `contents`.
 void AppendBlock(std::string& out, uint32_t salt, const ImageBlock& block,
                  std::string_view contents);
-/// Reads the head of a block, which must be there, without checking it.
+/// Decodes a block header without validating it. `bytes` must contain at least kImageBlockBytes.
 [[nodiscard]] ImageBlock DecodeBlock(std::string_view bytes);
-/// Whether the checksum of `bytes`, a whole block, is right.
+/// Verifies the checksum of a complete block.
 [[nodiscard]] bool BlockChecksumMatches(std::string_view bytes, uint32_t salt);
 
-/// The contents of the block kEnd.
+/// The contents of the kEnd block.
 struct ImageEnd {
   static constexpr size_t kBytes = 16;
 
-  uint64_t entries = 0;    // as ImageScan::entries
+  uint64_t entries = 0;    // see ImageScan::entries
   uint64_t raw_bytes = 0;  // of the items of all blocks, before compression
 };
 [[nodiscard]] std::string EncodeEnd(const ImageEnd& end);
-/// Precondition: `bytes` has kBytes.
+/// Precondition: `bytes` is kBytes long.
 [[nodiscard]] ImageEnd DecodeEnd(std::string_view bytes);
 
 /// The first byte of an item. The numbers are stored: never reuse one.

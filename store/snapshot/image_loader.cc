@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-/// Reads the next block. False: the image has ended, and the end agrees with what was read.
+/// Reads the next block. False: the snapshot has ended, and the end agrees with what was read.
 Result<bool> ReadBlock(ImageReader& reader, ImageDecoder& decoder) {
   TRY(const std::optional<std::string_view> items, reader.Next());
   const Result<void> read = items ? decoder.Decode(*items) : decoder.Finish();

@@ -15,7 +15,6 @@
 
 namespace cloakroom {
 
-/// Facts about an image that was written or read.
 struct ImageInfo {
   uint64_t sequence = 0;
   TimeMs time_ms = 0;
@@ -23,27 +22,27 @@ struct ImageInfo {
   uint64_t entries = 0;
 };
 
-/// Reads the file of an image into a keyspace, in slices. Blocks. For starts and tools.
+/// Loads a snapshot file into a keyspace incrementally. Blocks. Used at startup and by tools.
 class ImageLoader {
  public:
-  /// `now` is the time for expired(). The errors are those of ImageReader::Open.
+  /// `now` is used by expired(). Fails like ImageReader::Open.
   [[nodiscard]] static Result<ImageLoader> Open(Disk& disk, const std::string& path,
                                                 TimeMs now = 0);
 
   [[nodiscard]] const ImageHeader& header() const { return reader_.header(); }
 
-  /// Loads about `bytes` more of the file into `keys`. True: there is more. All calls get the same
-  /// `keys`, which are empty before the first. That call sets their time to the header's. After an
-  /// error the keyspace is of no more use.
-  ///   errors  kDamaged      with the file, the offset, and what was expected
-  ///           kUnavailable  the image has more databases than the keyspace
+  /// Loads about `bytes` more of the file, and returns true if more remains. Every call must pass
+  /// the same `keys`, initially empty. The first call sets the keyspace's time from the header.
+  /// After an error the keyspace is unusable.
+  ///   errors  kDamaged      the message gives the file, the offset and what was expected
+  ///           kUnavailable  the snapshot has more databases than the keyspace
   ///           kIo
   [[nodiscard]] Result<bool> Step(Keyspace& keys, size_t bytes);
 
   [[nodiscard]] uint64_t read_bytes() const { return reader_.read_bytes(); }
   [[nodiscard]] uint64_t size_bytes() const { return reader_.size_bytes(); }
   [[nodiscard]] uint64_t entries() const { return decoder_ ? decoder_->entries() : 0; }
-  /// How many of the entries had ended by `now`. The log after the image frees them.
+  /// How many entries had expired by `now`. Replaying the log frees them.
   [[nodiscard]] uint64_t expired() const { return decoder_ ? decoder_->expired() : 0; }
 
  private:
@@ -56,8 +55,7 @@ class ImageLoader {
   bool done_ = false;
 };
 
-/// Reads a whole image and checks its sums and form, without a keyspace. The errors are those of
-/// ImageLoader.
+/// Validates a whole snapshot without loading it. Fails like ImageLoader.
 [[nodiscard]] Result<ImageInfo> CheckImage(Disk& disk, const std::string& path);
 
 }  // namespace cloakroom

@@ -12,32 +12,32 @@
 
 namespace cloakroom {
 
-/// Reads the blocks of an image's file in order. Blocks. It reads through a window of 1 MiB, or of
-/// one block if that is larger. It never allocates more for a file than that, or than its size.
+/// Reads the blocks of a snapshot file in order, with blocking I/O. Its buffer holds 1 MiB, or one
+/// block if that is larger, and never exceeds the file's size.
 class ImageReader {
  public:
   /// Opens the file and checks its header.
   ///   errors  kNotFound, kIo  the file cannot be read
-  ///           kUnavailable    a newer build has written it
-  ///           kDamaged        it is no image
+  ///           kUnavailable    written by a newer version
+  ///           kDamaged        not a snapshot
   [[nodiscard]] static Result<ImageReader> Open(Disk& disk, const std::string& path);
 
   [[nodiscard]] const ImageHeader& header() const { return header_; }
 
   /// Reads the next block.
-  ///   returns  its items, valid until the next call; no value: the image has ended, the end agrees
-  ///            with the blocks, and nothing follows it
-  ///   errors   kDamaged  with the file, the offset, and what was expected
+  ///   returns  its items, valid until the next call; no value for an end block that matches the
+  ///            preceding blocks and is last in the file
+  ///   errors   kDamaged  the message gives the file, the offset and what was expected
   ///            kIo
   [[nodiscard]] Result<std::optional<std::string_view>> Next();
-  /// What the end says. Valid once Next has returned no value.
+  /// The end block's totals. Valid once Next has returned no value.
   [[nodiscard]] const ImageEnd& end() const { return checker_.end(); }
 
   [[nodiscard]] const std::string& path() const { return path_; }
   [[nodiscard]] uint64_t read_bytes() const { return offset_; }
   [[nodiscard]] uint64_t size_bytes() const { return size_bytes_; }
 
-  /// An error for the newest block that says where it is. `reason` says what is wrong.
+  /// Builds an error from `reason` and the position of the last block read.
   [[nodiscard]] tl::unexpected<Error> Damaged(std::string_view reason,
                                               Code code = Code::kDamaged) const;
 

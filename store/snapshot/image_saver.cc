@@ -32,8 +32,8 @@ ImageSaver::ImageSaver(Disk& disk, Keyspace& keys, const ImageHeader& header, Op
       expected_(scan_->entries_expected()) {
   info_.sequence = header.sequence;
   info_.time_ms = header.time_ms;
-  // An image that was given up may still have a write to a file of this name under way. Removing
-  // the file keeps that write out of this image.
+  // A cancelled snapshot may still have a pending write to a file of this name. Removing the file
+  // keeps that write out of this snapshot.
   disk_.Remove(Unfinished(), WhileAlive([this](const Result<void>& /*gone*/) { Open(); }));
 }
 
@@ -81,7 +81,7 @@ bool ImageSaver::Step(size_t units) {
 }
 
 // Keeps the bytes in pieces. A single string that grows would be copied again and again, megabytes
-// in one turn.
+// in one iteration.
 void ImageSaver::AddPending(std::string bytes) {
   if (bytes.empty()) return;
   pending_bytes_ += bytes.size();

@@ -15,10 +15,9 @@
 
 namespace cloakroom {
 
-/// Takes an image of a keyspace and writes it to a file, while the keyspace continues to change.
-/// The file has another name (kUnfinishedSuffix) until it is complete and durable. Then it replaces
-/// the file at its path. So at any moment, and after a power cut, the path holds either the whole
-/// old file or the whole new one.
+/// Writes a snapshot to a file without blocking, while the keyspace keeps changing. The file has a
+/// temporary name (kUnfinishedSuffix) until it is complete and durable, and is then renamed. Even
+/// after a power failure, the path thus holds either the complete old file or the new one.
 class ImageSaver {
  public:
   struct Options {
@@ -30,29 +29,27 @@ class ImageSaver {
   /// unfinished file is removed, and the old file is still at the path.
   using Done = std::function<void(Result<ImageInfo> result)>;
 
-  /// Begins an image. The preconditions are those of ImageScan.
+  /// Starts the snapshot. Same preconditions as ImageScan.
   ImageSaver(Disk& disk, Keyspace& keys, const ImageHeader& header, Options options, Done done);
-  /// Gives up an image that is not done. Its unfinished file is removed, perhaps only when the disk
-  /// has caught up. Until then, another image for the same path may fail with kNotFound, and must
-  /// be tried again.
+  /// Cancels an unfinished snapshot. Its file may be removed only once pending I/O completes. Until
+  /// then, another snapshot to the same path may fail with kNotFound and must be retried.
   ~ImageSaver();
   ImageSaver(const ImageSaver&) = delete;
   ImageSaver& operator=(const ImageSaver&) = delete;
 
-  /// Scans about `units` (see ImageScan::Step) and hands bytes to the disk. Call it once or more in
-  /// a turn, while there is time. False: there is nothing to do until `wake` is called, because the
-  /// disk is behind or the scan is done.
+  /// Scans about `units` (see ImageScan::Step) and submits the output to the disk. Call at least
+  /// once per iteration, as time allows. Returns false if there is no work until `wake` is
+  /// called, because the disk is behind or the scan is done.
   bool Step(size_t units);
 
   [[nodiscard]] bool is_open() const { return file_ != nullptr; }
   [[nodiscard]] uint64_t entries() const { return info_.entries; }
   [[nodiscard]] uint64_t entries_expected() const { return expected_; }
-  /// About how much memory the image takes. The scan waits for the disk, but changes of keys add to
-  /// the image nevertheless. While the disk stalls, only the caller can limit that.
+  /// Approximate memory use. The scan pauses for a slow disk, but modified keys still add their old
+  /// values to the output, so the caller must enforce a limit.
   [[nodiscard]] size_t MemoryBytes() const;
-  /// MemoryBytes without the present write, and without one value as large as the largest so far.
+  /// MemoryBytes minus the running write and an allowance for the largest value so far.
   [[nodiscard]] size_t WaitingBytes() const;
-  /// How many bytes have been written to the disk.
   [[nodiscard]] uint64_t written_bytes() const { return offset_; }
 
  private:
@@ -75,13 +72,13 @@ class ImageSaver {
   ImageInfo info_;
   std::unique_ptr<ImageScan> scan_;  // nullptr once it is done
   uint64_t expected_ = 0;
-  std::deque<std::string> pending_;  // not handed to the disk yet; a write each
+  std::deque<std::string> pending_;  // not yet submitted; one write each
   size_t pending_bytes_ = 0;
   DiskFilePtr file_;
-  size_t writing_bytes_ = 0;  // of the present write
-  size_t largest_ = 0;  // see ImageEncoder::largest_bytes; or the most that one Step has brought
+  size_t writing_bytes_ = 0;  // size of the running write
+  size_t largest_ = 0;        // the largest value, or the largest output of one Step
   uint64_t offset_ = 0;
-  uint64_t synced_ = 0;  // how far the last write with a sync went
+  uint64_t synced_ = 0;  // the file is durable up to this offset
   bool writing_ = false;
   bool ended_ = false;        // the last write is under way, or done
   bool was_refused_ = false;  // Step has returned false, and `wake` was not called since

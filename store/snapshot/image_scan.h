@@ -12,26 +12,26 @@
 
 namespace cloakroom {
 
-/// The image of a keyspace at the moment when the scan is made, as bytes: the header, blocks, the
-/// end. The keyspace may continue to change. The scan opens no file and no socket.
+/// Produces the bytes of a snapshot of the keyspace as it was at construction, while the keyspace
+/// keeps changing. Does no I/O.
 ///
-/// The server pays for Step, and for the first change of each key that Step has not reached. The
-/// old value of such a key goes to the output at once.
+/// The work happens in Step, and in the first change to each key that Step has not reached yet,
+/// which immediately copies the old value to the output.
 class ImageScan {
  public:
   struct Options {
     int zstd_level = kZstdLevel;  // 0: not compressed
   };
 
-  /// Begins the image of `keys`, between two records. Cheap. A keyspace has one scan at a time, and
-  /// must outlive it.
-  ///   header  names the newest record, and a time that is not before that record's or any Sweep's
+  /// Starts a snapshot, which must happen between two records. Cheap. `keys` allows one scan at a
+  /// time and must outlive it.
+  ///   header  names the newest record; its time must not precede that record or any Sweep
   ImageScan(Keyspace& keys, const ImageHeader& header, const Options& options)
       : encoder_(header, keys, keys.origin(), options.zstd_level),
         capture_(keys, header.time_ms, encoder_) {}
 
-  /// Scans about `units` entries, elements or KiB of large strings, about 1 us each. True: the
-  /// whole image, with its end, is in the output.
+  /// Scans about `units` entries, elements or KiB of large strings, at about 1 us each. Returns
+  /// true once the output contains the end of the snapshot.
   bool Step(size_t units) {
     if (!done_ && capture_.Step(units)) {
       done_ = true;
@@ -40,19 +40,19 @@ class ImageScan {
     return done_;
   }
 
-  /// Takes the finished bytes.
+  /// Removes and returns the output so far.
   [[nodiscard]] std::string Take() { return encoder_.Take(); }
-  /// How many finished bytes wait to be taken. The caller of Step should wait while the disk is
-  /// slow. Changes of keys add bytes nevertheless.
+  /// Output bytes not yet taken. The caller should pause Step while the disk is behind, but changes
+  /// to keys still add output.
   [[nodiscard]] size_t pending_bytes() const { return encoder_.pending_bytes(); }
-  /// About how much memory the scan and its output take.
+  /// Approximate memory use, including the output.
   [[nodiscard]] size_t memory_bytes() const {
     return encoder_.memory_bytes() + capture_.memory_bytes();
   }
   [[nodiscard]] size_t largest_bytes() const { return encoder_.largest_bytes(); }
-  /// How many sessions, tombstones, marks and keys are in the image so far.
+  /// How many sessions, tombstones, marks and keys are in the snapshot so far.
   [[nodiscard]] uint64_t entries() const { return encoder_.entries(); }
-  /// The most that entries() can become. It also counts what is dead and not freed yet.
+  /// An upper bound for entries(). Includes expired entries that have not been freed yet.
   [[nodiscard]] uint64_t entries_expected() const { return capture_.expected(); }
 
  private:

@@ -14,15 +14,15 @@
 
 namespace cloakroom {
 
-/// Reads an image into a keyspace as its bytes arrive, in pieces of any size. This is ImageLoader
-/// for a socket. It checks every byte, and its memory grows only with the bytes that arrive.
+/// Like ImageLoader, but for a snapshot that arrives from a socket in pieces of any size.
+/// Validates all input, and allocates memory only for bytes actually received.
 class ImageStream {
  public:
-  /// `keys` must be empty before the first block. After an error the keyspace is of no more use.
+  /// `keys` must be empty before the first block. After an error the keyspace is unusable.
   explicit ImageStream(Keyspace& keys) : keys_(keys) {}
 
-  /// Takes the next bytes. True: the image is complete.
-  ///   errors  those of ImageLoader, without a file's name
+  /// Consumes the next bytes. Returns true once the snapshot is complete.
+  ///   errors  see ImageLoader, but without a file name
   [[nodiscard]] Result<bool> Feed(std::string_view bytes);
 
   /// The header, once its bytes have arrived.
@@ -40,8 +40,8 @@ class ImageStream {
   std::unique_ptr<KeyspaceLoader> loader_;
   std::optional<ImageDecoder> decoder_;
   std::string buffer_;
-  size_t at_ = 0;       // what was read of buffer_
-  uint64_t bytes_ = 0;  // in all
+  size_t at_ = 0;       // bytes of buffer_ already consumed
+  uint64_t bytes_ = 0;  // total received
   bool done_ = false;
 };
 

@@ -11,25 +11,25 @@
 
 namespace cloakroom {
 
-/// Writes an image to a file as ImageSaver does, but blocks. A start uses it in slices, between
-/// which it answers clients. SaveImageNow uses it in one go.
+/// Like ImageSaver, but with blocking I/O. Startup calls Step repeatedly and answers clients in
+/// between. SaveImageNow runs it to completion.
 class ImageWriter {
  public:
   struct Options {
     std::string path;
     int zstd_level = kZstdLevel;  // 0: not compressed
   };
-  /// Begins an image. The preconditions are those of ImageScan.
+  /// Starts the snapshot. Same preconditions as ImageScan.
   ImageWriter(Disk& disk, Keyspace& keys, const ImageHeader& header, Options options);
   /// Removes the file if it is not complete.
   ~ImageWriter();
   ImageWriter(const ImageWriter&) = delete;
   ImageWriter& operator=(const ImageWriter&) = delete;
 
-  /// Writes about `bytes` more. False: the image is complete and durable at its path. After an
-  /// error the old file is still there. Do not call this again after false or an error.
+  /// Writes about `bytes` more. Returns false once the snapshot is durable at its path. An error
+  /// leaves the old file in place. Do not call again after false or an error.
   [[nodiscard]] Result<bool> Step(uint64_t bytes);
-  /// Facts about the image, once Step has returned false.
+  /// Valid once Step has returned false.
   [[nodiscard]] const ImageInfo& info() const { return info_; }
 
  private:
@@ -44,7 +44,7 @@ class ImageWriter {
   ImageInfo info_;
 };
 
-/// Writes a whole image in one call. Blocks. For SAVE, the end of a server, and tools.
+/// Writes a whole snapshot in one call. Blocks. For SAVE, shutdown and tools.
 [[nodiscard]] Result<ImageInfo> SaveImageNow(Disk& disk, Keyspace& keys, const ImageHeader& header,
                                              const std::string& path, int zstd_level = kZstdLevel);
 

@@ -15,9 +15,8 @@ struct RecoverUntil {
   std::optional<TimeMs> time_ms;     // no record with a later time is kept
 };
 
-/// Reads a time or a sequence number. "1795481431278" and "2026-11-25 10:30:00" are times. The
-/// second form is UTC, and may have a T, milliseconds and a Z. Numbers below 10^12 are sequence
-/// numbers.
+/// Parses a time ("1795481431278", "2026-11-25 10:30:00") or a sequence number (below 10^12). A
+/// date is in UTC, and may include a T, milliseconds and a Z.
 [[nodiscard]] Result<RecoverUntil> ParseRecoverUntil(const std::string& text);
 
 }  // namespace cloakroom

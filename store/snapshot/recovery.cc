@@ -64,7 +64,7 @@ Result<void> Recovery::Open() {
   return OpenImage();
 }
 
-/// Opens the newest image that can be loaded. If there is none, the log must begin with record 1.
+/// Opens the newest loadable snapshot. If there is none, the log must begin with record 1.
 Result<void> Recovery::OpenImage() {
   while (!images_.empty()) {
     const ImageFile file = images_.front();
@@ -150,7 +150,7 @@ Result<void> Recovery::OpenLog() {
   const auto& segments = log->reader().segments();
   const bool any = std::any_of(segments.begin(), segments.end(),
                                [](const WalSegment& segment) { return !segment.empty; });
-  // Without an image and without the log's beginning, nothing says what was there before.
+  // Without a snapshot and without the log's beginning, nothing says what was there before.
   if (from == 1 && !any && damage_) return tl::unexpected(*damage_);
   if (is_before_images && !any) return too_early();
   log_.emplace(*std::move(log));
@@ -180,7 +180,7 @@ Result<bool> Recovery::StepLog(uint64_t bytes, const Target& target) {
     return true;
   }));
   if (wrong) return tl::unexpected(*std::move(wrong));
-  // Nobody wants to go back to an empty state.
+  // Recovering to an empty state is almost certainly a mistake.
   if (result_.went_back && result_.newest.sequence == 0)
     return Fail(Code::kOutOfRange,
                 "the recovery target is older than all retained data. Nothing was changed");
@@ -188,7 +188,7 @@ Result<bool> Recovery::StepLog(uint64_t bytes, const Target& target) {
   return more;
 }
 
-/// Checks at the end of the log whether it covers the images that could not be read, and reaches
+/// Checks at the end of the log whether it covers the snapshots that could not be read, and reaches
 /// the point that was asked for.
 Result<void> Recovery::CheckEnd() {
   const RecoverUntil& until = options_.until;
@@ -217,7 +217,7 @@ Result<void> Recovery::CheckEnd() {
   return {};
 }
 
-/// Checks at the first record after an image whether the two belong together.
+/// Checks at the first record after a snapshot whether the two belong together.
 Result<void> Recovery::CheckHistory() const {
   const WalReader& reader = log_->reader();
   const WalSegment& segment = reader.segments()[reader.location().segment];
@@ -233,7 +233,7 @@ Result<Recovered> Recovery::Finish() {
   TRY(result_.log, log_->Finish());
   const bool replayed = result_.records > 0;
   result_.history = replayed || !image_history_ ? result_.log.history : image_history_;
-  // Records of the log from before the image do not count.
+  // Records of the log from before the snapshot do not count.
   if (result_.log.newest.sequence < result_.newest.sequence) {
     result_.log_is_short =
         !result_.log.segments.empty() && result_.log.reaches < result_.newest.sequence;
@@ -243,9 +243,9 @@ Result<Recovered> Recovery::Finish() {
   return result_;
 }
 
-/// Renames images after the point that was gone back to, because the next start must not load them.
-/// Renames damaged images, because they must not count as kept: the log is kept back to the oldest
-/// kept image.
+/// Renames snapshots after the recovery point, so that the next startup does not load them. Also
+/// renames damaged ones, which must not count as retained: the log is kept back to the oldest
+/// retained snapshot.
 Result<void> Recovery::SetImagesAside() {
   if (later_.empty() && damaged_.empty()) return {};
   for (const std::string& path : damaged_) {

@@ -9,12 +9,12 @@
 
 namespace cloakroom {
 
-/// Compresses blocks with zstd. Keeps its memory (about 1 MiB) from one block to the next.
+/// Compresses blocks with zstd. Reuses its context (about 1 MiB) across blocks.
 class ZstdPacker {
  public:
-  /// `level` is that of zstd: 1 is fast, and lower levels are faster.
+  /// `level` is a zstd level: 1 is fast, and lower levels are faster.
   explicit ZstdPacker(int level);
-  /// Compresses `bytes` into `out`. False: they did not become smaller.
+  /// Compresses `bytes` into `out`. Returns false if the result is not smaller.
   [[nodiscard]] bool Pack(std::string_view bytes, std::string& out);
 
  private:
@@ -25,8 +25,7 @@ class ZstdPacker {
 class ZstdUnpacker {
  public:
   ZstdUnpacker();
-  /// Unpacks `bytes`, which are one frame, into `out`. False: they are malformed, or do not give
-  /// `size` bytes.
+  /// Decompresses one frame into `out`. Fails if it is malformed or does not yield `size` bytes.
   [[nodiscard]] bool Unpack(std::string_view bytes, size_t size, std::string& out);
 
  private:

@@ -19,100 +19,99 @@
 
 namespace cloakroom {
 
-/// When written records are synced. The names are those of option appendfsync.
+/// When written records are synced. Corresponds to the appendfsync option.
 enum class SyncPolicy : uint8_t {
   kAlways,       // as soon as possible
   kEverySecond,  // at most once a second
   kNever,        // only before a segment ends, and when the log stops
 };
 
-/// Writes the records of a turn to the disk together: one write, and at most one sync, for all of
-/// them. The loop continues meanwhile. Also knows which records have been written and synced.
+/// Writes all records of an event-loop iteration with one write and at most one sync, while the
+/// loop keeps running. Tracks which records have been written and synced.
 ///
-///     Append, Append, ... EndTurn        records gather in `pending`
-///     -> write under way -> kOs          one at a time; the next records gather meanwhile
-///     -> sync under way  -> kDisk        one at a time; covers all that was written before it
-///                        began
+///     Append, Append, ... EndTurn   records accumulate in `pending_`
+///     -> write -> kOs               new records accumulate meanwhile
+///     -> sync  -> kDisk             covers everything written before the sync began
 ///
-/// The events come from the loop, and never within a call. They must not destroy this object. There
-/// is at most one write and one sync at a time, because the kernel may report a failure to only one
-/// of two syncs of a file.
+/// At most one write and one sync run at a time, because the kernel may report a failure to only
+/// one of two concurrent syncs. Events fire from the loop, never from within a call, and must
+/// not destroy this object.
 class GroupCommit {
  public:
   struct Options {
     WalWriter::Options log;
     SyncPolicy policy = SyncPolicy::kEverySecond;
-    /// With more unwritten bytes than this, the log is Congested.
+    /// The log is Congested above this many unwritten bytes.
     uint64_t pending_bytes_max = uint64_t{64} << 20;
   };
   struct Events {
-    /// Called when a level has risen, or when Congested() or the answer of MakeRoom may have
-    /// changed.
+    /// Called when Reached() has advanced, or Congested() or MakeRoom may give a different
+    /// result.
     std::function<void()> changed;
-    /// Called when a sync has failed. What was written since the last good sync may be lost. No
-    /// level rises any more. The owner must report this and stop.
+    /// Called when a sync fails. Writes since the last successful sync may be lost, and Reached()
+    /// no longer advances. The owner must report the error and stop.
     std::function<void(const Error& error)> failed;
   };
 
   GroupCommit(Clock& clock, Scheduler& scheduler, Disk& disk, Options options, Events events);
   ~GroupCommit();
 
-  /// Continues the log that recovery has found, with record `last` + 1. `last` is at least the
-  /// newest record of the log, and more if an image is newer. The first EndTurn reserves space, so
-  /// until then the caller can write its own files to a nearly full disk. Blocks.
+  /// Continues the recovered log at record `last` + 1. `last` is the log's newest record, or the
+  /// snapshot's if that is newer. No space is reserved before the first EndTurn, so the caller
+  /// can still write its own files to a nearly full disk. Blocks.
   [[nodiscard]] Result<void> StartNow(const WalEnd& end, uint64_t last);
 
   /// Adds a record. Copies the ops and computes a checksum. O(size of the ops).
-  ///   precondition  header.sequence follows the one before
+  ///   precondition  header.sequence follows that of the previous record
   void Append(const RecordHeader& header, std::string_view ops);
-  /// Syncs the log up to record `sequence`, whatever the policy. For a reply, the write that takes
-  /// the record also syncs it.
+  /// Syncs the log up to record `sequence`, regardless of the policy. If a reply is waiting, the
+  /// write and the sync run as one job.
   void NeedDisk(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
-  /// Hands the added records to the disk. Costs a few microseconds if there are any.
+  /// Starts writing the appended records. Costs a few microseconds if there are any.
   void EndTurn();
-  /// Begins a new segment soon, even in an idle log, so that the records so far can be dropped.
+  /// Starts a new segment soon, even in an idle log, so that the existing records can be dropped.
   void EndSegment();
 
-  /// The newest record that has reached `level`: kMemory, kOs or kDisk. Never goes back.
+  /// The newest record that has reached `level`: kMemory, kOs or kDisk. Never decreases.
   [[nodiscard]] uint64_t Reached(AckLevel level) const;
 
-  /// Whether a command that adds about `bytes` to the log may run. False while the disk is full or
-  /// fails to write, and the reserved space runs short. The command must be refused then (MISCONF).
-  /// A record that is appended nevertheless waits in memory until the disk works again. O(1).
+  /// Whether a command that logs about `bytes` may run. False after a failed write, or if the disk
+  /// is full and the reserved space is low. The command must then be refused (MISCONF). A record
+  /// that is appended anyway waits in memory until the disk recovers. O(1).
   [[nodiscard]] bool CanAccept(uint64_t bytes) const;
-  /// Whether the reserved space takes a record of `bytes`, so that it never waits for space. `kept`
-  /// leaves a part of that space for records that cannot be refused. O(1).
+  /// Whether a record of `bytes` fits in the reserved space, and so will never wait for space.
+  /// `kept` excludes the part that is set aside for records that cannot be refused. O(1).
   [[nodiscard]] bool HasRoom(uint64_t bytes, bool kept = true) const;
-  /// Makes room for a record of `bytes`. kYes: HasRoom(bytes). kLater: the next EndTurn reserves
-  /// more space. kNo: the disk has none, and is not asked again for a second.
+  /// Requests space for a record of `bytes`. kYes: HasRoom(bytes). kLater: the next EndTurn
+  /// reserves more space. kNo: the disk is full, and the reservation is not retried for a
+  /// second.
   [[nodiscard]] LogRoom MakeRoom(uint64_t bytes);
-  /// Why MakeRoom has returned kNo, for a person.
+  /// A message that explains why MakeRoom returned kNo.
   [[nodiscard]] const std::string& denied_reason() const;
-  /// Why writes are refused, for a person. Empty: they are not.
+  /// A message that explains why writes are refused. Empty while they are accepted.
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
-  /// Whether the disk is so far behind that no more commands should run until `changed` is called.
+  /// Whether the disk lags so much that commands should pause until the `changed` event.
   [[nodiscard]] bool Congested() const;
 
-  /// Writes and syncs everything, then calls `done`. If the disk refuses, `done` gets the error at
-  /// once. Nothing may be appended after this call.
+  /// Writes and syncs everything, then calls `done`. Disk errors are reported without a retry.
+  /// Nothing may be appended after this call.
   void Stop(std::function<void(Result<void> result)> done);
 
   void set_policy(SyncPolicy policy);
   void set_pending_bytes_max(uint64_t bytes) { options_.pending_bytes_max = bytes; }
-  /// The files of the log: their sizes, and which may be dropped.
   [[nodiscard]] WalWriter& writer() { return writer_; }
   [[nodiscard]] const WalWriter& writer() const { return writer_; }
-  /// How many appended bytes are not written yet.
+  /// Bytes appended but not yet written.
   [[nodiscard]] uint64_t PendingBytes() const { return pending_.size() + batch_bytes_; }
-  /// Memory of the records that are not written yet.
+  /// Memory used by the write buffers.
   [[nodiscard]] size_t BufferBytes() const {
     return pending_.capacity() + spare_.capacity() + batch_memory_;
   }
-  /// When the present sync began, by the monotonic clock. No value: there is none.
+  /// The monotonic start time of the running sync, if any.
   [[nodiscard]] std::optional<int64_t> SyncingSinceUs() const;
-  /// When the oldest running write, sync or reservation began. No value: none is running.
+  /// The start time of the oldest running write, sync or reservation, if any.
   [[nodiscard]] std::optional<int64_t> WaitingSinceUs() const;
-  /// Whether ordinary writes are held up by a disk call that began before `time_us`.
+  /// Whether ordinary writes are blocked by a disk call that began before `time_us`.
   [[nodiscard]] bool IsBlockedSince(int64_t time_us) const;
 
  private:
@@ -144,13 +143,13 @@ class GroupCommit {
   uint32_t salt_;
   std::unique_ptr<Timer> sync_timer_;
   std::unique_ptr<Timer> retry_timer_;
-  bool sync_is_timed_ = false;  // sync_timer_ fires when the next sync is due, or sooner
+  bool sync_is_timed_ = false;  // sync_timer_ fires no later than the next sync is due
 
-  std::string pending_;       // frames that are not handed to the disk yet
-  std::string spare_;         // a buffer: the memory of the last batch
+  std::string pending_;       // frames not yet submitted to the disk
+  std::string spare_;         // the last batch's buffer, kept for reuse
   std::string failed_;        // a batch that could not be written; comes before `pending_`
-  uint64_t batch_bytes_ = 0;  // of the batch that is being written, or has failed
-  size_t batch_memory_ = 0;   // the memory of those bytes
+  uint64_t batch_bytes_ = 0;  // size of the batch being written, or of `failed_`
+  size_t batch_memory_ = 0;   // capacity of that batch's buffer
   uint64_t batch_last_ = 0;   // the newest record of that batch
 
   uint64_t appended_ = 0;
@@ -158,22 +157,22 @@ class GroupCommit {
   uint64_t appended_epoch_ = 0;
   uint64_t written_ = 0;
   uint64_t synced_ = 0;
-  uint64_t marked_ = 0;        // up to which record a marker in the log says that it is durable
-  uint64_t disk_wanted_ = 0;   // up to which record a sync was requested
-  uint64_t reply_wanted_ = 0;  // the same, for replies only
+  uint64_t marked_ = 0;        // the newest record that a marker declares durable
+  uint64_t disk_wanted_ = 0;   // the newest record for which a sync was requested
+  uint64_t reply_wanted_ = 0;  // the newest record whose sync a reply waits for
 
   bool syncing_ = false;
   int64_t sync_began_us_ = 0;
-  int64_t last_sync_us_ = 0;    // how long the last one took
-  int64_t write_began_us_ = 0;  // also of the creation of a segment
+  int64_t last_sync_us_ = 0;    // duration of the last sync
+  int64_t write_began_us_ = 0;  // also set when a segment is being created
   int64_t reserve_began_us_ = 0;
-  int64_t segment_retry_us_ = 0;  // no new segment is begun before this
+  int64_t segment_retry_us_ = 0;  // earliest time to retry creating a segment
   bool write_failing_ = false;
   std::string refusal_;
-  uint64_t asked_ = 0;           // the largest record that waits for space
-  uint64_t denied_ = 0;          // the smallest record for which there was no space
-  int64_t denied_until_us_ = 0;  // no such record is tried again before this
-  bool dead_ = false;            // after a failed sync, or after the end
+  uint64_t asked_ = 0;           // size of the largest record waiting for space
+  uint64_t denied_ = 0;          // size of the smallest record that was denied space
+  int64_t denied_until_us_ = 0;  // records that large are denied until this time
+  bool dead_ = false;            // a sync failed, or Stop has finished
   std::function<void(Result<void> result)> stopped_;
 };
 

@@ -13,13 +13,12 @@
 
 namespace cloakroom {
 
-// The format of the log on disk. FORMAT.md describes it in tables.
+// The on-disk format of the write-ahead log. See FORMAT.md.
 
-/// Names a history. It is drawn at random at an empty start and at each promotion. Two logs can
-/// only have the same records while their history ids are equal.
+/// Identifies a history. Chosen at random when a server starts empty and at each promotion. Two
+/// logs can contain the same records only while their history ids are equal.
 using HistoryId = std::array<char, 16>;
 
-/// The header of a segment.
 struct WalHeader {
   HistoryId history{};
   uint64_t first = 0;      // sequence number of its first record
@@ -32,14 +31,13 @@ inline constexpr size_t kWalHeaderBytes = 64;
 
 [[nodiscard]] std::string EncodeWalHeader(const WalHeader& header);
 
-/// Reads the header at the beginning of `bytes`.
-///   errors  kUnavailable  a newer build has written it
-///           kDamaged      `bytes` are no header, or cut off, or changed
+/// Decodes the segment header at the start of `bytes`.
+///   errors  kUnavailable  written by a newer version
+///           kDamaged      not a header, truncated or corrupt
 [[nodiscard]] Result<WalHeader> DecodeWalHeader(std::string_view bytes);
 
-/// A frame is a record or a marker. Frames follow the header. A marker says up to which record the
-/// log was durable when the marker was written. So it proves that a missing record before it
-/// existed.
+/// A record or a marker. A marker names the newest record that was durable when the marker was
+/// written, which lets recovery tell a lost record from one that never reached the disk.
 struct WalFrame {
   bool marker = false;
   RecordHeader header;      // if a record
@@ -49,8 +47,8 @@ struct WalFrame {
 
 inline constexpr size_t kWalFrameBytes = 36;  // the size of a frame without its ops
 
-/// The checksums of all frames of a log begin with this value. So the frames of another log, or
-/// bytes that a client has stored, are not taken for frames of this log.
+/// The initial value of every frame checksum in a log. It keeps frames of another log, or bytes
+/// stored by a client, from being mistaken for frames of this log.
 [[nodiscard]] uint32_t WalSalt(const HistoryId& history);
 
 /// Appends the frame of a record. O(size of the ops), about one and a half copies.
@@ -59,14 +57,14 @@ void AppendWalRecord(std::string& out, uint32_t salt, const RecordHeader& header
 /// Appends a marker. Precondition: synced > 0.
 void AppendWalMarker(std::string& out, uint32_t salt, uint64_t synced);
 
-/// Reads the head of a frame, which must be there, without checking it.
+/// Decodes a frame header without validating it. `bytes` must contain at least kWalFrameBytes.
 [[nodiscard]] WalFrame DecodeWalFrame(std::string_view bytes);
-/// Whether the checksum of `bytes`, a whole frame, is right.
+/// Verifies the checksum of a complete frame.
 [[nodiscard]] bool WalChecksumMatches(std::string_view bytes, uint32_t salt);
 
 /// "00000000000000000001.wal" for the segment that begins with record 1.
 [[nodiscard]] std::string WalSegmentName(uint64_t first);
-/// The first record in the name of a segment. No value: the file is no segment.
+/// The inverse of WalSegmentName. No value if `name` is not a segment name.
 [[nodiscard]] std::optional<uint64_t> ParseWalSegmentName(std::string_view name);
 
 }  // namespace cloakroom

@@ -125,7 +125,7 @@ Result<bool> WalReader::NextSegment() {
     ++next;
   const bool last = next == segments_.size();
   if (last && known_durable_ < std::max(expected_, from_)) return false;
-  // The records before `from_` may be missing, because an image has them.
+  // The records before `from_` may be missing, because a snapshot covers them.
   const uint64_t first = last ? 0 : segments_[next].first;
   if (first < expected_ || (first > expected_ && first > from_))
     return ReportBreak(fmt::format("there is no record {}", expected_), false);

@@ -15,34 +15,31 @@
 
 namespace cloakroom {
 
-/// What a recovery has found, and where the writer continues.
+/// The result of log recovery, from which the writer continues.
 struct WalEnd {
   RecordHeader newest;               // sequence 0: there was no record
-  uint64_t reaches = 0;              // the log ends with this record, which may not have been read
+  uint64_t reaches = 0;              // the log's last record, even if it was not read
   uint64_t records = 0;              // how many records were visited
-  std::optional<HistoryId> history;  // no value: there is no segment
+  std::optional<HistoryId> history;  // no value if there are no segments
   std::vector<WalSegment> segments;  // the segments that are kept, oldest first
 };
 
-/// Reads a log in slices, then prepares it for new records. Blocks. Changes nothing before Finish.
+/// Replays a log incrementally, then prepares it for appending. Blocks. Read-only until Finish.
 class WalRecovery {
  public:
-  /// Gets a record. If it returns false, the log is cut before that record.
+  /// Called for each record. Returning false truncates the log before that record.
   using Visit = FunctionRef<bool(const RecordHeader& header, std::string_view ops)>;
 
-  /// Opens the log to visit the records from `from` >= 1 on.
-  ///   errors  those of WalReader
+  /// Opens the log at record `from` >= 1. Fails like WalReader::Open.
   [[nodiscard]] static Result<WalRecovery> Open(Disk& disk, std::string directory, uint64_t from);
 
-  /// Visits the next records in order, about `bytes` of them. False: there are no more.
-  ///   errors  those of WalReader
+  /// Visits about `bytes` of records. Returns false when none remain. Fails like WalReader::Next.
   [[nodiscard]] Result<bool> Step(uint64_t bytes, Visit visit);
 
-  /// Prepares the log for new records. Call it once Step has returned false. Cuts a torn tail, with
-  /// a log line, or the records that `visit` has refused. Syncs all visited records.
+  /// Prepares the log for appending, once Step has returned false. Truncates a torn tail (with a
+  /// log message) or the records that `visit` rejected. Syncs all visited records.
   [[nodiscard]] Result<WalEnd> Finish();
 
-  /// How many bytes of the log were read, and how many it has.
   [[nodiscard]] uint64_t read_bytes() const { return read_bytes_; }
   [[nodiscard]] uint64_t size_bytes() const { return size_bytes_; }
   [[nodiscard]] const WalReader& reader() const { return reader_; }
@@ -59,23 +56,23 @@ class WalRecovery {
   std::optional<WalReader::Location> cut_;
 };
 
-/// Recovers a whole log in one call: makes the directory, then calls Open, Step and Finish.
+/// Recovers a whole log in one call: creates the directory, then calls Open, Step and Finish.
 [[nodiscard]] Result<WalEnd> RecoverWal(Disk& disk, const std::string& directory, uint64_t from,
                                         WalRecovery::Visit visit);
 
-/// What --check-log prints: a line for each segment, then where and why the log breaks off, if it
-/// does. Times are wall clock times, converted with `offsets`.
+/// The output of --check-log: a line per segment, then the position and cause of any break. Times
+/// are converted to wall-clock time with `offsets`.
 struct WalReport {
-  bool good = true;  // a start would accept the log
+  bool good = true;  // startup would accept the log
   std::string text;
 };
 [[nodiscard]] Result<WalReport> CheckWal(Disk& disk, const std::string& directory,
                                          const WallOffsets& offsets = {});
 
-/// Drops record `sequence` and everything after it, for --truncate-log-at. Returns what was done,
-/// for a person. Blocks.
-///   errors  kOutOfRange  the log ends before the record; nothing was changed
-///           kDamaged     it begins after the record, or is damaged before it; nothing was changed
+/// Drops record `sequence` and all later ones, for --truncate-log-at. Returns a summary for the
+/// operator. Blocks. These errors leave the log unchanged:
+///   errors  kOutOfRange  the log ends before the record
+///           kDamaged     the log begins after the record, or is damaged before it
 [[nodiscard]] Result<std::string> TruncateWalAt(Disk& disk, const std::string& directory,
                                                 uint64_t sequence);
 

@@ -11,20 +11,20 @@
 
 namespace cloakroom {
 
-/// A segment of the log in its directory.
+/// Describes one segment file.
 struct WalSegment {
   std::string path;
-  uint64_t first = 0;  // from its name
+  uint64_t first = 0;  // first record, according to the file name
   uint64_t size_bytes = 0;
   bool has_header = false;  // whether `header` could be read
   WalHeader header;
-  bool empty = false;  // has only zeros after its header, or in all
+  bool empty = false;  // only zeros follow the header, or the file is all zeros
 };
 
-/// The segments in `directory`, oldest first. None if there is no such directory.
-///   errors  kUnavailable  a newer build has written one
-///           kDamaged      a segment begins with another record than its name says
-///           kIo           reading has failed
+/// Lists the segments in `directory`, oldest first. A missing directory has none.
+///   errors  kUnavailable  a segment was written by a newer version
+///           kDamaged      a segment's first record does not match its name
+///           kIo           a read failed
 [[nodiscard]] Result<std::vector<WalSegment>> ListWalSegments(Disk& disk,
                                                               const std::string& directory);
 
@@ -36,7 +36,7 @@ class WalSegmentReader {
   enum class Found : uint8_t {
     kFrame,
     kEnd,       // the end of the file, or nothing but zeros up to it
-    kCutOff,    // a frame that would reach beyond the end of the file
+    kCutOff,    // a frame that extends past the end of the file
     kNoRecord,  // bytes that are not a frame
     kBadSum,    // a frame with a wrong checksum
   };
@@ -45,7 +45,7 @@ class WalSegmentReader {
   [[nodiscard]] Result<Found> Read(uint64_t offset, uint32_t salt, WalFrame& frame,
                                    std::string_view& ops);
 
-  /// Returns `size` bytes from `offset` on, or fewer if the file ends. Valid until the next call.
+  /// Returns `size` bytes at `offset`, or fewer at the end of the file. Valid until the next call.
   [[nodiscard]] Result<std::string_view> Bytes(uint64_t offset, uint64_t size);
   [[nodiscard]] Result<bool> ZerosFrom(uint64_t offset);
   [[nodiscard]] uint64_t size_bytes() const { return size_bytes_; }

@@ -13,13 +13,11 @@
 
 namespace cloakroom {
 
-/// Reads the records of a log that is still being written, in order and without blocking. For
-/// readers that need records which are no longer in memory. If a segment is dropped while it is
-/// read, the rest of it stays readable.
+/// Reads a log that is still being written, in order and without blocking. Used for records that
+/// are no longer in memory. An open segment stays readable even if it is dropped.
 class WalTail {
  public:
-  /// The segment that has a record: its path, and the first record after it. 0: it is the newest
-  /// segment.
+  /// A segment file. `next_first` is the first record of the next segment, or 0 if there is none.
   struct SegmentFile {
     std::string path;
     uint64_t next_first = 0;
@@ -28,19 +26,17 @@ class WalTail {
   using Visit = std::function<void(const RecordHeader& header, std::string_view ops)>;
   using Done = std::function<void(Result<void> result)>;
 
-  /// Begins with record `next`. `find` returns the segment of a record, or no value if it was
-  /// dropped.
+  /// Starts at record `next`. `find` returns a record's segment, or no value if it was dropped.
   WalTail(Disk& disk, const HistoryId& history, uint64_t next, Find find);
   ~WalTail();
   WalTail(const WalTail&) = delete;
   WalTail& operator=(const WalTail&) = delete;
 
-  /// Reads some of the next records: at least one, and none after `last`. Calls `visit` for each,
-  /// then `done`. Both are called from the loop, never within this call, and not after the
-  /// destructor. One Read at a time.
-  ///   precondition  `last` is at least next(), and is written
-  ///   errors        kOutOfRange  the record is not in the log any more
-  ///                 kDamaged     the log does not have the record where it should be
+  /// Reads at least one record, and none after `last`. Calls `visit` for each, then `done`. Both
+  /// run from the loop, never within this call or after destruction. One Read at a time.
+  ///   precondition  `last` is at least next(), and has been written
+  ///   errors        kOutOfRange  the record is no longer in the log
+  ///                 kDamaged     the record is not at its expected position
   ///                 kIo
   void Read(uint64_t last, Visit visit, Done done);
   [[nodiscard]] uint64_t next() const { return next_; }
@@ -63,8 +59,8 @@ class WalTail {
   DiskFilePtr file_;
   SegmentFile place_;
   uint64_t offset_ = 0;  // where buffer_ begins in the file
-  std::string buffer_;   // the bytes of the file from offset_ on
-  size_t piece_bytes_;   // the size of the next read
+  std::string buffer_;
+  size_t piece_bytes_;  // the size of the next read
 
   uint64_t last_ = 0;
   Visit visit_;

@@ -190,7 +190,7 @@ void WalWriter::Sync(Done done) {
   if (run->names) disk_.SyncDirectory(options_.directory, WhileAlive(ended));
 }
 
-/// Notes that the newest segment is durable up to `end`.
+/// Records that the newest segment is durable up to `end`.
 void WalWriter::NoteSynced(uint64_t end) {
   if (end < forgotten_ + kForgetBytes) return;
   newest_->Forget(forgotten_, end);

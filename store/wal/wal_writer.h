@@ -16,92 +16,88 @@
 
 namespace cloakroom {
 
-/// The files of the log as they grow: the segments, the space reserved in the newest one, and what
-/// is not synced yet. It sees only bytes and no records. GroupCommit decides what is written and
-/// synced, and when. Callbacks come from the loop, and not after the destructor.
+/// Manages the log's files: the segments, the space reserved in the newest one, and what is still
+/// unsynced. It handles bytes, not records. GroupCommit decides what to write and sync, and when.
+/// Callbacks run from the loop, and never after destruction.
 class WalWriter {
  public:
   struct Options {
     std::string directory;
     HistoryId history{};
-    /// A segment of this size is followed by a new one. A batch is never split.
+    /// A new segment starts once this size is reached. A batch is never split across segments.
     uint64_t segment_bytes = uint64_t{64} << 20;
-    /// At least so much space is reserved after the written bytes.
+    /// The minimum space to reserve beyond the written bytes.
     uint64_t reserve_bytes = uint64_t{4} << 20;
-    /// Old segments are kept while those after them have fewer bytes than `keep_bytes`, or while
-    /// their newest record is younger than `keep_ms`. 0: not for that reason.
+    /// An old segment is retained while the later ones total less than `keep_bytes`, or while its
+    /// newest record is younger than `keep_ms`. 0 disables either rule.
     uint64_t keep_bytes = 0;
     TimeMs keep_ms = 0;
   };
   using Done = DiskFile::Done;
   using WriteDone = DiskFile::WriteDone;
 
-  /// Calls `room_changed` when space was reserved, or could not be.
+  /// Calls `room_changed` whenever a reservation succeeds or fails.
   WalWriter(Disk& disk, Options options, std::function<void()> room_changed);
   ~WalWriter();
   WalWriter(const WalWriter&) = delete;
   WalWriter& operator=(const WalWriter&) = delete;
 
-  /// Continues after what recovery has found. Begins a segment for record `first` and makes it
-  /// durable. Reserves no space yet. Blocks.
+  /// Continues the recovered log in a new, durable segment that starts at record `first`. Reserves
+  /// no space yet. Blocks.
   [[nodiscard]] Result<void> StartNow(const WalEnd& end, uint64_t first);
 
-  // The write path. One Sync may run beside one of the other operations.
+  // The write path. One Sync may run concurrently with one other operation.
 
-  /// Writes `batch` after the written bytes. With kSync, the newest segment is then synced.
+  /// Appends `batch`. With kSync, the newest segment is then synced.
   ///   precondition  not busy(); with kSync also OnlyNewestUnsynced(), and no Sync is running
   void Write(std::string batch, DiskFile::Then then, WriteDone done);
   /// Whether a Write or NextSegment is running.
   [[nodiscard]] bool busy() const { return busy_; }
 
-  /// Whether the newest segment is long enough, and the one before it is durable.
+  /// Whether the newest segment is full and its predecessor is durable.
   [[nodiscard]] bool WantsNextSegment() const;
-  /// Makes the newest segment count as long enough, if it has any record.
+  /// Treats the newest segment as full, provided that it contains a record.
   void set_ends_early(bool ends) { ends_early_ = ends && offset_ > kWalHeaderBytes; }
   [[nodiscard]] bool ends_early() const { return ends_early_; }
-  /// Ends the newest segment and begins a new one for record `first`, with space for `bytes`. If
-  /// that fails, the old segment continues.
+  /// Starts a new segment at record `first`, with space for `bytes`. On failure, the old segment
+  /// stays in use.
   void NextSegment(uint64_t first, uint64_t synced, TimeMs newest_time, uint64_t bytes, Done done);
 
-  /// Makes everything durable that was written before, in every segment, and the names of the
-  /// files. One at a time. Every error is a failed sync.
+  /// Makes all previous writes durable, in every segment, along with the file names. One call at a
+  /// time. Any error counts as a failed sync.
   void Sync(Done done);
   [[nodiscard]] bool OnlyNewestUnsynced() const { return older_ == nullptr && !names_unsynced_; }
 
   // Space.
 
-  /// Reserves at least reserve_bytes beyond `ahead` bytes that will be written, and `asked` more if
-  /// the disk has them.
+  /// Reserves space for `ahead` pending bytes plus `reserve_bytes`, and `asked` more if available.
   void Reserve(uint64_t ahead, uint64_t asked = 0);
-  /// How many bytes of `asked` the last Reserve could not get. 0: it got all. Less than that is no
-  /// failure.
+  /// The `asked` amount that the last Reserve was denied, or 0. This alone does not set full().
   [[nodiscard]] uint64_t denied() const { return denied_; }
   [[nodiscard]] const std::string& denied_reason() const { return denied_reason_; }
-  /// How much space is reserved after the written bytes. A running Write does not count as written.
-  /// While a new segment is being made, this is the space that both segments have.
+  /// Reserved space beyond the completed writes. While a new segment is being created, this is the
+  /// space available in both the old and the new one.
   [[nodiscard]] uint64_t RoomBytes() const;
   [[nodiscard]] bool reserving() const { return reserving_; }
-  /// Whether the last Reserve has failed. The next one tries again, and so does each segment that
-  /// is dropped.
+  /// Whether the last Reserve failed. It is retried by the next call and after dropping a segment.
   [[nodiscard]] bool full() const { return full_; }
   [[nodiscard]] const std::string& full_reason() const { return full_reason_; }
 
-  /// Says that records before `sequence` are not needed any more. Drops the segments that have no
-  /// other records, unless they must be kept (see Options). `now` is in the time of the records.
+  /// Drops the segments that contain only records before `sequence`, unless Options retains them.
+  /// `now` is store time.
   void DropBefore(uint64_t sequence, TimeMs now);
-  /// The first record of the segments that must be kept (see Options). UINT64_MAX: none must.
+  /// The first record of the segments that Options retains, or UINT64_MAX if there are none.
   [[nodiscard]] uint64_t KeptFrom(TimeMs now) const;
-  /// With kZeros a sync takes half the time, and twice as much is written. For logs that sync every
-  /// write.
+  /// kZeros halves the sync time but doubles the bytes written. For logs that sync every write.
   void set_fill(DiskFile::Fill fill) { fill_ = fill; }
   void set_keep(uint64_t keep_bytes, TimeMs keep_ms);
 
-  /// The size of all segments without reserved space.
+  /// The total size of the segments, excluding reserved space.
   [[nodiscard]] uint64_t bytes() const { return older_bytes_ + offset_; }
-  /// The first record that the log still has.
+  /// The oldest record in the log.
   [[nodiscard]] uint64_t first() const { return segments_.front().first; }
   [[nodiscard]] size_t segments() const { return segments_.size(); }
-  /// The segment that has record `sequence`, or will have it. No value: it was dropped.
+  /// The segment that contains or will contain record `sequence`. No value if it was dropped.
   [[nodiscard]] std::optional<WalTail::SegmentFile> Find(uint64_t sequence) const;
   [[nodiscard]] const HistoryId& history() const { return options_.history; }
 
@@ -142,14 +138,14 @@ class WalWriter {
   DiskFilePtr older_;  // the segment before the newest, until it is durable
   bool names_unsynced_ = false;
   uint64_t offset_ = 0;     // where the next batch is written
-  uint64_t forgotten_ = 0;  // up to here, the kernel need not keep the newest segment in memory
+  uint64_t forgotten_ = 0;  // page cache was released up to this offset
   bool busy_ = false;
   bool ends_early_ = false;
   std::unique_ptr<NewSegment> making_;
 
   uint64_t allocated_ = 0;  // the end of the space reserved in the newest segment
   bool can_reserve_ = true;
-  DiskFile::Fill fill_ = DiskFile::Fill::kNothing;  // how reserved space is filled
+  DiskFile::Fill fill_ = DiskFile::Fill::kNothing;
   bool reserving_ = false;
   bool full_ = false;
   uint64_t ahead_ = 0;  // `ahead` of the last Reserve
