@@ -15,32 +15,28 @@
 
 namespace cloakroom {
 
-/// Takes digests of a shard's state in slices, one after the other. A keyspace allows one capture
-/// at a time, of an image or a digest. If an image cannot wait, it ends the present digest, which
-/// begins again after it.
+/// Computes digests of a shard's state incrementally, one at a time. The keyspace allows only one
+/// capture, so an urgent snapshot interrupts the digest, which restarts afterwards.
 class DigestJob {
  public:
-  /// `persistence` keeps the shard on disk. nullptr: nothing does. `done` is called when a digest
-  /// is ready.
+  /// `persistence` may be null. `done` is called whenever a digest is ready.
   DigestJob(Shard& shard, const Persistence* persistence, std::function<void()> done)
       : shard_(shard), persistence_(persistence), done_(std::move(done)) {}
   ~DigestJob() { Drop(); }
   DigestJob(const DigestJob&) = delete;
   DigestJob& operator=(const DigestJob&) = delete;
 
-  /// Asks for a digest of the state at the next Step or later. Returns the digest's number.
+  /// Requests a digest of the state as of the next Step or later. Returns a number for Find.
   [[nodiscard]] uint64_t Ask() { return asked_ = begun_ + 1; }
-  /// The digest with that number, or a later one. nullptr: it is not ready.
+  /// Digest `number` or a later one, or nullptr if it is not ready.
   [[nodiscard]] const std::string* Find(uint64_t number) const {
     return number <= taken_ ? &text_ : nullptr;
   }
 
-  /// Whether no digest is wanted.
   [[nodiscard]] bool idle() const { return taken_ == asked_; }
-  /// Continues for about `budget` entries. Call it between two turns. False: there is nothing to do
-  /// at the moment.
+  /// Processes about `budget` entries. Call between iterations. Returns false if there is no work.
   bool Step(size_t budget);
-  /// Gives up the present digest, because nobody waits for one any more.
+  /// Cancels all requests.
   void Stop() {
     Drop();
     asked_ = taken_;

@@ -42,7 +42,7 @@ Result<void> DiskLog::SettleLooseLogs() {
   for (const std::string& name : files) {
     const std::optional<uint64_t> first = ParseLooseLogMark(name);
     if (!first) continue;
-    // An image of the record before may be an older one, of another history.
+    // A snapshot of the record before may be an older one, of another history.
     const bool joined = imaged >= *first;
     TRY_VOID(joined ? directory_.RemoveSegments(0, *first)
                     : directory_.RemoveSegments(*first, UINT64_MAX));

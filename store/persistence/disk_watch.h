@@ -25,7 +25,7 @@ class DiskWatch {
   static constexpr TimeMs kProbeMs = 2000;  // pause between two probes
   /// How long a stall is remembered. It outlasts the pause until the next probe can stall.
   static constexpr TimeMs kRememberMs = 5000;
-  /// How long a stall is remembered that has followed another one within this time.
+  /// How long a stall is remembered if it follows another stall within this time.
   static constexpr TimeMs kRememberRepeatedMs = 30'000;
 
   enum class Probing : uint8_t { kNever, kWithLog, kAlways };
@@ -45,7 +45,7 @@ class DiskWatch {
   [[nodiscard]] bool is_hung() const { return wait_ms_ >= kHungMs; }
   /// Whether a blocking call would probably hold up the loop for long.
   [[nodiscard]] bool stalls() const { return wait_ms_ >= kStallMs; }
-  /// The longer one of the last two stalls, or 0 if none is remembered.
+  /// The longer of the last two stalls, or 0 if none is remembered.
   [[nodiscard]] TimeMs recent_stall_ms() const { return std::max(stall_ms_, earlier_stall_ms_); }
 
  private:

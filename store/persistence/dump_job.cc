@@ -29,7 +29,7 @@ void DumpJob::Begin() {
                                                        .ahead_ms = shard_.wall_offset_ms(),
                                                        .zstd_level = kept.zstd_level,
                                                        .dialect = options_.dialect});
-  // A changed value may wait twice: as a key, and in the image.
+  // A changed value may wait twice: as a key, and in the snapshot.
   waiting_bytes_max_ =
       std::max<size_t>(2 * kept.image_waiting_bytes, shard_.Measure().Used() / kDumpShare);
   captures_ = true;

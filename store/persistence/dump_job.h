@@ -12,9 +12,9 @@
 
 namespace cloakroom {
 
-/// Makes the bytes of one dump file of a shard in slices, as fast as they are taken. A keyspace
-/// allows one capture at a time, so the job waits for images and digests, and they wait for it. An
-/// image that cannot wait ends it.
+/// Produces an RDB file of a shard incrementally, as fast as the caller consumes it. The keyspace
+/// allows one capture at a time, so the job waits for snapshots and digests, and they wait for it.
+/// An urgent snapshot aborts the job.
 class DumpJob {
  public:
   struct Options {
@@ -22,21 +22,20 @@ class DumpJob {
     RdbDialect dialect = RdbDialect::kRedis;  // see DumpScan
   };
 
-  /// `persistence` keeps the shard on disk. nullptr: nothing does.
+  /// `persistence` may be null.
   DumpJob(Shard& shard, const Persistence* persistence, const Options& options)
       : shard_(shard), persistence_(persistence), options_(options) {}
   ~DumpJob() { Release(); }
   DumpJob(const DumpJob&) = delete;
   DumpJob& operator=(const DumpJob&) = delete;
 
-  /// Scans a little, unless enough bytes wait to be taken. Call it between two turns.
-  ///   returns  whether there is more to do now
-  ///   errors   kUnavailable  the state was replaced, or changes take too much memory. The job is
-  ///                          of no more use
+  /// Scans a little, unless enough output is pending. Call between iterations. Returns whether more
+  /// work is ready. After an error the job is unusable.
+  ///   errors  kUnavailable  the state was replaced, or copied old values use too much memory
   [[nodiscard]] Result<bool> Step();
-  /// Takes the next piece of the file. Empty: none is ready.
+  /// Removes and returns the next piece of the file. Empty if none is ready.
   [[nodiscard]] std::string Take();
-  /// Whether the job has a capture, or had one.
+  /// Whether the capture has started, even if it was interrupted since.
   [[nodiscard]] bool began() const { return scan_ != nullptr || interrupted_; }
   /// Whether the whole file was taken.
   [[nodiscard]] bool done() const {

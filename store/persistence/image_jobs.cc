@@ -14,11 +14,11 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kStepUnits = 64;                    // of one slice of an image
-constexpr uint64_t kFirstBytes = uint64_t{1} << 20;  // of one slice of the first image
-constexpr int64_t kLogWaitUs = 10'000'000;           // how long an image waits for the log
-constexpr size_t kMemoryShare = 8;  // an image may use one part in so many of the memory in use
-constexpr size_t kEndedMax = 64;    // jobs whose results are remembered
+constexpr size_t kStepUnits = 64;                    // of one slice of a snapshot
+constexpr uint64_t kFirstBytes = uint64_t{1} << 20;  // of one slice of the first snapshot
+constexpr int64_t kLogWaitUs = 10'000'000;           // how long a snapshot waits for the log
+constexpr size_t kMemoryShare = 8;                   // a snapshot may use 1/N of the memory in use
+constexpr size_t kEndedMax = 64;                     // jobs whose results are remembered
 
 }  // namespace
 
@@ -26,14 +26,14 @@ struct ImageJobs::Job {
   uint64_t id = 0;
   bool backup = false;
   ImageAttempt image;
-  /// The newest record that the image holds. Before the image begins, it is the record that the log
-  /// must have on disk first; 0: Step has not looked yet.
+  /// The newest record that the snapshot holds. Before the snapshot begins, it is the record that
+  /// the log must have on disk first; 0: Step has not looked yet.
   uint64_t sequence = 0;
   int64_t log_awaited_us = 0;  // since when the job has waited for the log
   size_t memory_peak_bytes = 0;
   /// Set while the name of the backup directory is being synced. The disk has a weak reference.
   std::shared_ptr<bool> syncs_directory;
-  std::unique_ptr<ImageSaver> saver;  // nullptr: the image has not begun
+  std::unique_ptr<ImageSaver> saver;  // nullptr: the snapshot has not begun
 };
 
 ImageJobs::ImageJobs(Clock& clock, Disk& disk, Shard& shard, StateDirectory& directory,
@@ -50,14 +50,14 @@ ImageJobs::ImageJobs(Clock& clock, Disk& disk, Shard& shard, StateDirectory& dir
 
 ImageJobs::~ImageJobs() = default;
 
-/// While a shard is loading, it has no complete state for an image.
+/// While a shard is loading, it has no complete state for a snapshot.
 bool ImageJobs::HasState() const {
   return !shard_.loading() || InjectBug(Bug::kSavesImageDuringSync);
 }
 
 // Jobs
 
-/// The image itself is begun by Step. A command may ask for one within an EXEC, whose record is
+/// Only Step starts the snapshot, because a command may request one inside an EXEC, whose record is
 /// still open.
 Result<uint64_t> ImageJobs::Begin(std::string path, bool backup) {
   if (!HasState()) return Fail(Code::kLoading, "");
@@ -108,8 +108,8 @@ bool ImageJobs::Step() {
     if (!MayCapture(job)) return false;
     BeginCapture(job);
   }
-  // The image must not get ahead of the log on disk. After a crash, the log would have a gap there,
-  // and a start could not fall back to the image before this one.
+  // The snapshot must not get ahead of the log on disk. After a crash, the log would have a gap
+  // there, and a start could not fall back to the snapshot before this one.
   if (!log_.Has(job.sequence) || job.syncs_directory) return false;
   return job.saver->Step(kStepUnits);
 }
@@ -148,8 +148,8 @@ bool ImageJobs::Housekeep() {
   return false;
 }
 
-/// Gives up the image if it waits too long for the log, or takes too much memory. Clients are never
-/// slowed down for an image, so nothing else limits its memory.
+/// Aborts the snapshot if it waits too long for the log, or takes too much memory. Clients are
+/// never slowed down for a snapshot, so nothing else limits its memory.
 void ImageJobs::GiveUpIfStuck(Job& job) {
   if (!log_.Has(job.sequence) && clock_.MonotonicUs() - job.log_awaited_us >= kLogWaitUs) {
     const std::string& refusal = log_.get()->refusal();
@@ -212,7 +212,7 @@ void ImageJobs::DropAll(std::string_view reason) {
   scheduled_ = false;
 }
 
-// Images that are not jobs
+// Snapshots that are not jobs
 
 ImageHeader ImageJobs::HeaderNow() const {
   const RecordHeader newest = shard_.newest();

@@ -23,18 +23,18 @@
 
 namespace cloakroom {
 
-/// Takes images of a shard while it serves. A job is one image for the shard's directory, or one
-/// backup, which is an image in a file of its own. There is one job at a time.
+/// Takes snapshots of a running shard, one job at a time. A job writes either a snapshot in the
+/// data directory or a backup, which is a snapshot in a separate file.
 ///
-/// While an image is taken, the old values of changed entries wait in memory for the disk. So an
-/// image begins only when the log is synced up to its record, which shows that the disk works. An
-/// image that takes too much memory, or waits too long for the log, is given up.
+/// During a job, the old values of modified entries are buffered until they are written. A job
+/// therefore starts only once the log is synced up to its record, which shows that the disk works.
+/// A job that uses too much memory, or waits too long for the log, is aborted.
 class ImageJobs {
  public:
   struct Events {
     /// Called when Step has work.
     std::function<void()> changed;
-    /// Called when an image for the directory was saved, or has failed.
+    /// Called when a snapshot for the directory was saved, or has failed.
     std::function<void(const ImageAttempt& attempt, const Result<ImageInfo>& result)> image_ended;
     /// Called when a job has ended. JobResult has its result.
     std::function<void()> job_done;
@@ -48,51 +48,49 @@ class ImageJobs {
 
   // Jobs.
 
-  /// Makes the next Step begin an image for the directory. Returns the job's number.
-  ///   errors  kSaving   there is a job
-  ///           kLoading  the shard holds no whole state
-  ///           others    those of StateDirectory::BeginKeeping
+  /// Queues a snapshot in the data directory for the next Step. Returns the job's number.
+  ///   errors  kSaving   a job is already running
+  ///           kLoading  the shard's state is incomplete
+  ///           others    see StateDirectory::BeginKeeping
   [[nodiscard]] Result<uint64_t> BeginImage() { return Begin({}, /*backup=*/false); }
-  /// Makes the next Step begin a backup in a file at `path`. Returns the job's number.
+  /// Like BeginImage, but writes a backup to `path`.
   [[nodiscard]] Result<uint64_t> BeginBackup(std::string path) {
     return Begin(std::move(path), /*backup=*/true);
   }
-  /// Begins an image now, or if there is a job, once that has ended. True: now.
-  ///   errors  as BeginImage, without kSaving
+  /// Starts a snapshot now and returns true, or schedules it after the running job.
+  ///   errors  as for BeginImage, except kSaving
   [[nodiscard]] Result<bool> ScheduleImage();
-  /// The result of a job. No value: the job has not ended. The results of old jobs are forgotten.
+  /// A job's result, or no value while it is running. Only recent results are kept.
   [[nodiscard]] std::optional<Result<void>> JobResult(uint64_t job) const;
-  /// Gives up the job and the image that is scheduled. The job's result is `reason`.
+  /// Aborts the running job, which fails with `reason`, and any scheduled snapshot.
   void DropAll(std::string_view reason);
 
-  /// Takes a slice of the image. Called each turn.
-  ///   returns  whether there is more to do now
+  /// Advances the running job. Call every iteration. Returns whether more work is ready.
   bool Step();
-  /// Begins a scheduled image, and gives up a job that cannot continue. Called some ten times a
-  /// second.
-  ///   returns  whether another image could begin now
+  /// Starts a scheduled snapshot and aborts a stuck job. Call about ten times a second. Returns
+  /// whether another snapshot could start now.
   bool Housekeep();
-  /// Whether an image or backup is being taken. No other capture of the keyspace can begin then.
+  /// Whether a job is capturing the keyspace, which excludes any other capture.
   [[nodiscard]] bool captures() const;
 
-  // Images that are not jobs. They block, and need no loop.
+  // Blocking snapshots, which are not jobs and need no event loop.
 
-  /// Saves an image in one call. A running job is given up for it.
-  ///   errors  as BeginImage, without kSaving; those of the disk
+  /// Saves a snapshot in one call. Aborts any running job.
+  ///   errors  as for BeginImage, except kSaving; disk errors
   [[nodiscard]] Result<void> SaveNow();
-  /// Begins the first image of a state that a start has loaded.
+  /// Starts the first snapshot of a state loaded at startup.
   [[nodiscard]] Result<void> BeginFirst();
   [[nodiscard]] bool takes_first() const { return first_ != nullptr; }
-  /// Continues the first image for a few milliseconds. False: it is durable.
+  /// Continues the first snapshot for a few milliseconds. Returns false once it is durable.
   [[nodiscard]] Result<bool> StepFirst();
 
-  /// Notes the outcome of a backup file for the status.
+  /// Records the outcome of a backup for status().
   void NoteBackupFile(const std::string& path, bool good) {
     status_.last_backup = path;
     status_.last_backup_good = good;
   }
   [[nodiscard]] ImageJobStatus status() const;
-  /// Memory of the image on its way to the disk.
+  /// Memory used by snapshot data waiting to be written.
   [[nodiscard]] size_t BufferBytes() const;
 
  private:
@@ -125,7 +123,7 @@ class ImageJobs {
   const Events events_;
 
   std::unique_ptr<Job> job_;
-  bool scheduled_ = false;  // an image is to follow the job
+  bool scheduled_ = false;  // a snapshot follows the running job
   uint64_t next_job_ = 1;
   std::deque<Ended> ended_;  // the newest last
   ImageJobStatus status_;    // of the jobs that have ended

@@ -5,7 +5,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kImageRetryUs = 5'000'000;  // after an image that failed
+constexpr int64_t kImageRetryUs = 5'000'000;  // after a snapshot that failed
 
 double Seconds(int64_t us) { return static_cast<double>(us) / 1e6; }
 
@@ -19,8 +19,7 @@ ImageRules::ImageRules(Clock& clock, Shard& shard, const PersistenceOptions& opt
 void ImageRules::NoteEnd(const ImageAttempt& attempt, const Result<ImageInfo>& result) {
   const int64_t took_us = clock_.MonotonicUs() - attempt.began_us;
   status_.last_took_ms = took_us / 1000;
-  // If writes are refused already, because the disk has failed an image, only a good image ends
-  // that.
+  // Once a disk error has caused writes to be refused, only a successful snapshot ends the refusal.
   gave_up_ = attempt.given_up && !RefusesWrites();
   status_.last_save_good = result.has_value();
   status_.failed_in_a_row = result ? 0 : status_.failed_in_a_row + 1;
@@ -41,7 +40,7 @@ void ImageRules::NoteEnd(const ImageAttempt& attempt, const Result<ImageInfo>& r
   changes_ = attempt.changes;
 }
 
-/// An image that was given up because of its memory is no reason to refuse writes.
+/// A snapshot aborted for its memory use is no reason to refuse writes.
 bool ImageRules::RefusesWrites() const {
   return !status_.last_save_good && !gave_up_ && options_.stop_writes_on_failure &&
          !options_.save_rules.empty();

@@ -12,37 +12,37 @@
 
 namespace cloakroom {
 
-/// An image of a shard's directory that was begun.
+/// One attempt to save a snapshot in the data directory.
 struct ImageAttempt {
-  std::string path;      // empty: it was asked for, and the file was not begun yet
+  std::string path;      // empty: requested, but no file was started
   uint64_t changes = 0;  // Shard::changes when it began
   int64_t began_us = 0;
-  bool given_up = false;  // by the shard itself, not because the disk has failed
+  bool given_up = false;  // aborted by the server, not by a disk error
 };
 
-/// Knows how the last image ended. Decides from that when the next one is due, and whether the
-/// shard refuses writes because images fail.
+/// Tracks the outcome of the last snapshot. Decides when the next one is due, and whether the shard
+/// must refuse writes because snapshots are failing.
 class ImageRules {
  public:
   ImageRules(Clock& clock, Shard& shard, const PersistenceOptions& options);
 
-  /// Notes how an image has ended, with a log line.
+  /// Records and logs the outcome of a snapshot.
   void NoteEnd(const ImageAttempt& attempt, const Result<ImageInfo>& result);
-  /// Notes the size of the newest image that a start has found.
+  /// Records the size of the newest snapshot found at startup.
   void NoteFound(uint64_t image_bytes) { status_.image_bytes = image_bytes; }
-  /// Has the shard refuse writes or accept them. Called when the options have changed.
+  /// Updates whether the shard refuses writes. Call when the options change.
   void ApplyToWrites();
 
-  /// Whether an image should begin now. For a few seconds after a failure, none should.
-  ///   is_needed  an image is needed even if no save rule asks for one
+  /// Whether a snapshot should start now. Always false for a few seconds after a failure.
+  /// `is_needed` requests one even if no save rule applies.
   [[nodiscard]] bool IsDue(bool is_needed) const;
-  /// How many changes were made since the last image began.
+  /// How many changes were made since the last snapshot began.
   [[nodiscard]] uint64_t ChangesSince() const { return shard_.changes() - changes_; }
-  /// The size of the newest image.
+  /// The size of the newest snapshot.
   [[nodiscard]] uint64_t image_bytes() const { return status_.image_bytes; }
 
   [[nodiscard]] SavedImageStatus status() const;
-  /// CONFIG RESETSTAT: images are counted from 0 again.
+  /// For CONFIG RESETSTAT.
   void ResetCounters();
 
  private:
@@ -52,10 +52,10 @@ class ImageRules {
   Shard& shard_;
   const PersistenceOptions& options_;
   SavedImageStatus status_;    // without changes_since_save
-  uint64_t changes_ = 0;       // Shard::changes when the last good image began
-  int64_t saved_us_ = 0;       // when the last good image began, or the process
-  int64_t not_before_us_ = 0;  // after a failure, no image is due before this
-  bool gave_up_ = false;       // the last image was given up, and no write was refused before
+  uint64_t changes_ = 0;       // Shard::changes when the last good snapshot began
+  int64_t saved_us_ = 0;       // start of the last good snapshot, or of the process
+  int64_t not_before_us_ = 0;  // earliest retry after a failure
+  bool gave_up_ = false;       // the last snapshot was aborted while writes were accepted
 };
 
 }  // namespace cloakroom

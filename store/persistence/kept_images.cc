@@ -41,8 +41,8 @@ Result<void> KeptImages::RemoveAfter(uint64_t sequence) {
   return disk_.SyncDirectoryNow(options_.directory);
 }
 
-/// The next image to remove, or nullptr. Retained log can only be replayed onto an image from
-/// before it. So up to two more images stay: that base, and the one that will succeed it.
+/// The next snapshot to remove, or nullptr. Retained log can only be replayed onto a snapshot from
+/// before it. So up to two more snapshots stay: that base, and the one that will succeed it.
 const ImageFile* KeptImages::Surplus() const {
   const size_t kept = std::max<uint32_t>(options_.images_kept, 1);
   if (images_.size() <= kept) return nullptr;

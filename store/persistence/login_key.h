@@ -8,17 +8,16 @@
 
 namespace cloakroom {
 
-// The login key is a secret of this node, from which the tokens of logins are computed. It is
-// stored in a file beside the state, and in no log, image, backup or replica. So nobody can compute
-// the new token of a login from one of those and an old token. If the key is lost, all sessions
-// stay alive, but a login that was answered with NOREPLICAS cannot be repeated to get its token.
+// The login key is a per-node secret from which login tokens are derived. It is stored in its own
+// file, never in a log, snapshot, backup or replica, so those and an old token are not enough to
+// compute the new token. If the key is lost, sessions stay valid, but a login that was answered
+// with NOREPLICAS cannot be retried to obtain its token.
 
-/// Loads or stores the key of `directory`. If `key` is empty, it gets the stored key, or a new one
-/// if there is none. If `key` has a value, that replaces the stored one. `key` has a value
-/// afterwards, even after an error. Blocks.
+/// If `key` is empty, loads it from `directory` or generates a new one. Otherwise stores `key`
+/// there. `key` is always set afterwards, even on error. Blocks.
 ///   errors  kDamaged   the stored key was damaged, and a new one has replaced it
 ///           kNotFound  there was no stored key, and a new one was stored
-///           others     of the disk: the key is only in memory
+///           others     disk errors; the key exists only in memory
 [[nodiscard]] Result<void> LoadOrStoreLoginKey(Disk& disk, const std::string& directory,
                                                Random& random, std::string& key);
 

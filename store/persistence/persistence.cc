@@ -86,7 +86,7 @@ Result<void> Persistence::LoadNow() {
   return {};
 }
 
-/// Called when everything is loaded, and the first image is durable if one was needed. Begins or
+/// Called when everything is loaded, and the first snapshot is durable if one was needed. Begins or
 /// continues the log.
 Result<void> Persistence::EndLoading() {
   loaded_ = loading_->status();
@@ -95,14 +95,14 @@ Result<void> Persistence::EndLoading() {
   shard_.set_loading(false);
   if (state.new_history) TRY_VOID(RemoveNewHistoryMark(disk_, options_.directory));
   started_ = true;
-  // The last process may have ended after it renamed an image and before it synced the directory.
+  // The last process may have ended after it renamed a snapshot and before it synced the directory.
   TRY_VOID(disk_.SyncDirectoryNow(options_.directory));
   if (options_.keeps()) TRY_VOID(directory_.SaveClock());
   state_given_ = state.is_given;
   if (!options_.log) return {};
   Recovered& recovered = state.recovered;
-  // A server without a log has returned by now, and keeps its new history. Nobody can continue from
-  // records that are not on disk.
+  // A server without a log has returned by now and keeps its new history, because replicas must not
+  // continue from records that are not on disk.
   if (recovered.history && !state.needs_image) directory_.set_history(*recovered.history);
   if (recovered.log_is_short) {
     Log(LogLevel::kNotice,
@@ -111,11 +111,11 @@ Result<void> Persistence::EndLoading() {
     TRY_VOID(directory_.RemoveSegments(0, UINT64_MAX));
     recovered.log.segments.clear();
   }
-  // The first image also has what the log held.
+  // The first snapshot also has what the log held.
   return log_.Start(recovered.log, state.needs_image ? 0 : recovered.log_bytes);
 }
 
-// A full sync
+// A full resync
 
 Result<void> Persistence::BeginReplacing() {
   // A process that has kept nothing so far may still share the directory with others.
@@ -162,7 +162,7 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
   const Result<void> ended = *std::exchange(log_end_, std::nullopt);
   log_.Drop();
   TRY_VOID(ended);
-  // An image that is too new must go first. A start would prefer it to an older one with the log.
+  // A snapshot that is too new must go first. A start would prefer it to an older one with the log.
   TRY_VOID(images_.RemoveAfter(sequence));
   TRY(const std::string cut, TruncateWalAt(disk_, directory_.log_path(), sequence + 1));
   Log(LogLevel::kNotice, "{}", cut);
@@ -208,10 +208,10 @@ void Persistence::ImageEnded(const ImageAttempt& attempt, const Result<ImageInfo
     shard_.durability().set_disk_incomplete(log_.is_loose());
     events_.changed();
   }
-  // Otherwise deleted data would stay in the log until its segment is full. With too few images,
+  // Otherwise deleted data would stay in the log until its segment is full. With too few snapshots,
   // the log is the fallback for a damaged one.
   if (images_.has_enough()) log_.EndSegment();
-  // While the loose log is joined to the images, none may be removed.
+  // While the loose log is joined to the snapshots, none may be removed.
   if (log_.CanJoin(result->sequence) && images_.Hold()) log_.Join([this] { images_.Release(); });
   images_.Trim();
 }

@@ -30,28 +30,27 @@
 
 namespace cloakroom {
 
-/// Keeps a shard on disk: loads its state at the start, then writes its log and takes its images.
+/// Persists a shard: loads its state at startup, then writes its log and takes snapshots. This
+/// class only coordinates the following parts:
 ///
-/// This class only ties together the parts that do the work. Each has a header of its own:
-///
-///     StateLoading     what a start loads
-///     DiskLog          the log
-///     DiskWatch        whether the disk is hung or full
-///     ImageJobs        images and backups that are being taken
-///     ImageRules       when an image is due
-///     KeptImages       the images that are there
-///     LastBackup       when the last backup was taken
-///     StateDirectory   whose state the directory holds
+///     StateLoading     loads the state at startup
+///     DiskLog          starts and stops the write-ahead log
+///     DiskWatch        detects a hung or full disk
+///     ImageJobs        runs snapshots and backups
+///     ImageRules       decides when a snapshot is due
+///     KeptImages       removes old snapshots
+///     LastBackup       stores the time of the last backup
+///     StateDirectory   tracks which state the data directory holds
 class Persistence {
  public:
   using Options = PersistenceOptions;
   struct Events {
-    /// Called when replies may leave, commands may continue, or Step has work.
+    /// Called when replies may be sent, commands may continue, or Step has work.
     std::function<void()> changed;
-    /// Called when an image or backup that was asked for has ended.
+    /// Called when a requested snapshot or backup has ended.
     std::function<void()> job_done;
-    /// Called when a sync of the log has failed. What was written since the last good sync may be
-    /// lost. The process must report this and stop.
+    /// Called when a log sync fails. Writes since the last successful sync may be lost. The process
+    /// must report the error and stop.
     std::function<void(const Error& error)> failed;
   };
 
@@ -63,71 +62,66 @@ class Persistence {
   void SetEvents(Events events) { events_ = std::move(events); }
   /// Must be called before Open if the options name a file that `make` reads.
   void SetCommandImport(CommandImport make) { import_commands_ = std::move(make); }
-  /// Changes the options while the shard serves, except for names and for options of the start. If
-  /// a log must begin or end, one of the next Steps does it.
+  /// Changes the options at runtime, except for paths and startup options. A later Step starts or
+  /// stops the log if necessary.
   void SetOptions(const Options& options);
   [[nodiscard]] const Options& options() const { return options_; }
   [[nodiscard]] LastBackup& last_backup() { return last_backup_; }
 
-  /// `claim` takes the directory for this process alone, or fails if another process uses it. It is
-  /// called before an image or a log is begun while the shard serves, because a process that keeps
-  /// nothing may share its directory.
+  /// `claim` locks the directory for this process, or fails if another process uses it. It is
+  /// called before a snapshot or log is started at runtime, because a process without persistence
+  /// may share its directory.
   void SetClaim(std::function<Result<void>()> claim) { directory_.SetClaim(std::move(claim)); }
   [[nodiscard]] Result<void> Claim() { return directory_.Claim(); }
 
-  // The start.
+  // Startup.
 
-  /// Finds what there is to load. From now on the shard is loading.
-  ///   errors  those of StateLoading::Open
+  /// Finds the files to load, and marks the shard as loading.
+  ///   errors  see StateLoading::Open
   [[nodiscard]] Result<void> Open();
-  /// Loads for a few milliseconds. A state from elsewhere, or from an earlier point in time, is
-  /// then saved as an image, in slices too. False: everything is loaded, and the log continues.
-  ///   errors  those of StateLoading::Step; then nothing on disk was changed
+  /// Loads for a few milliseconds. An imported or rolled-back state is then saved as a snapshot,
+  /// also incrementally. Returns false once loading is complete and the log is open.
+  ///   errors  see StateLoading::Step; these leave the disk unchanged
   [[nodiscard]] Result<bool> Load();
-  /// Calls Open and then Load to its end, for tools and tests. Does not wait for the clock.
+  /// Runs Open and Load to completion without waiting for the clock. For tools and tests.
   [[nodiscard]] Result<void> LoadNow();
   [[nodiscard]] bool loading() const { return loading_ != nullptr; }
-  /// Whether Load only waits until the wall clock can be trusted. The caller then calls Load now
-  /// and then, not at once.
+  /// Whether Load is only waiting for a reliable wall clock. If so, poll it instead of spinning.
   [[nodiscard]] bool waits_for_clock() const { return loading() && loading_->waits_for_clock(); }
-  /// Whether all is loaded.
+  /// Whether loading has completed.
   [[nodiscard]] bool started() const { return started_; }
-  /// Whether a person chose the state for this start: a backup, a dump, or an earlier point in
-  /// time.
+  /// Whether the operator chose the initial state: a backup, an RDB file or a point in time.
   [[nodiscard]] bool state_given() const { return state_given_; }
 
-  // A full sync replaces the state.
+  // Replacing the state in a full resync.
 
-  /// Closes the log, and gives up an image that is being taken. From now on, a start would begin
-  /// with an empty state. Blocks. If the options keep nothing on disk, neither this nor
-  /// EndReplacing changes the directory. Then the old files stay until something is saved there.
-  ///   errors  those of the disk
+  /// Closes the log and aborts any snapshot. From now on, a restart would begin empty. If
+  /// persistence is off, neither this nor EndReplacing touches the directory, and the old files
+  /// stay until something is saved there. Blocks.
   [[nodiscard]] Result<void> BeginReplacing();
-  /// Called when the shard has the new state. Removes the files of the old one, begins a new log
-  /// and schedules an image. Until that image is durable, a start would begin with an empty state.
-  /// Blocks.
+  /// Call once the shard has the new state. Removes the old files, starts a new log and schedules a
+  /// snapshot. Until that snapshot is durable, a restart would begin empty. Blocks.
   [[nodiscard]] Result<void> EndReplacing();
 
-  // Going back, because the newest records are not those of the new primary.
+  // Rolling back records that the new primary does not have.
 
-  /// Whether the files on disk lead up to record `sequence`.
+  /// Whether the state as of record `sequence` can be recovered from disk.
   [[nodiscard]] bool CanRewind(uint64_t sequence) const;
-  /// Gives up all records after `sequence`, on disk too, and begins to load the state as of then.
-  /// Load must follow, as at a start. Blocks for some syncs.
-  ///   precondition  CanRewind(sequence), and nothing is committed any more
-  ///   returns       false: the log is being written to its end, so call this again
-  ///   errors        those of the disk. Then the node must get its state from elsewhere
+  /// Discards all records after `sequence`, also on disk, and starts reloading the state. Load must
+  /// follow, as at startup. Blocks for a few syncs.
+  ///   precondition  CanRewind(sequence), and nothing more is committed
+  ///   returns       false while the log is still being flushed: call again
+  ///   errors        disk errors, after which the node must get its state from elsewhere
   [[nodiscard]] Result<bool> Rewind(uint64_t sequence);
 
-  // While the shard serves.
+  // At runtime.
 
-  /// Takes a slice of the image that is being taken. Called each turn.
-  ///   returns  whether there is more to do now
+  /// Advances the running snapshot. Call every iteration. Returns whether more work is ready.
   bool Step();
-  /// Checks the disk, and begins an image if one is due. Called some ten times a second.
+  /// Checks the disk, and begins a snapshot if one is due. Called about ten times a second.
   void Housekeep();
 
-  // Images and backups that are asked for: see ImageJobs.
+  // Requested snapshots and backups. See ImageJobs.
   [[nodiscard]] Result<uint64_t> BeginImage() { return jobs_.BeginImage(); }
   [[nodiscard]] Result<bool> ScheduleImage() { return jobs_.ScheduleImage(); }
   [[nodiscard]] Result<uint64_t> BeginBackup(std::string path) {
@@ -137,33 +131,32 @@ class Persistence {
   [[nodiscard]] std::optional<Result<void>> JobResult(uint64_t job) const {
     return jobs_.JobResult(job);
   }
-  /// Saves an image in one call, and blocks meanwhile. SHUTDOWN does this if no log on disk holds
-  /// the whole state.
+  /// Saves a snapshot, blocking. Used by SHUTDOWN unless the log already holds the whole state.
   [[nodiscard]] Result<void> SaveNow() { return jobs_.SaveNow(); }
-  /// Whether an image or backup is being taken.
+  /// Whether a snapshot or backup is being taken.
   [[nodiscard]] bool captures() const { return jobs_.captures(); }
-  /// Whether `name` could be that of an image. No backup may have such a name.
+  /// Whether `name` is reserved for snapshots, and so must not be used for a backup.
   [[nodiscard]] static bool IsOwnName(std::string_view name) {
     return ParseImageName(name).has_value() || name.ends_with(kUnfinishedSuffix);
   }
 
-  /// What writes the log on disk, or nullptr if there is none.
+  /// nullptr if there is no log on disk.
   [[nodiscard]] GroupCommit* log() { return log_.get(); }
-  /// Whether there is a log that the next start would use.
+  /// Whether there is a log that a restart would use.
   [[nodiscard]] bool log_counts() const { return log_.get() != nullptr && !log_.is_loose(); }
   [[nodiscard]] std::string LogDirectory() const { return directory_.log_path(); }
-  /// The history that the headers of the log and the images name.
+  /// The history id in the headers of the log and the snapshots.
   [[nodiscard]] const HistoryId& history() const { return directory_.history(); }
 
-  /// Writes and syncs the log to its end, then calls `done`. Nothing may be committed any more.
+  /// Flushes and syncs the log, then calls `done`. Nothing may be committed after this call.
   void Stop(std::function<void(Result<void> result)> done) { log_.Stop(std::move(done)); }
 
   [[nodiscard]] DiskWatch& disk_watch() { return disk_watch_; }
   [[nodiscard]] PersistenceStatus status() const;
-  /// CONFIG RESETSTAT: images are counted from 0 again.
+  /// For CONFIG RESETSTAT.
   void ResetCounters() { rules_.ResetCounters(); }
-  /// Memory of records and of an image that wait for the disk. It is short-lived, so maxmemory does
-  /// not count it. Each of the two has its own limit.
+  /// Memory used by the log and snapshot write buffers. It is short-lived, so maxmemory does not
+  /// count it. Each buffer has its own limit.
   [[nodiscard]] size_t BufferBytes() const { return log_.BufferBytes() + jobs_.BufferBytes(); }
 
  private:
@@ -189,7 +182,7 @@ class Persistence {
   LoadingStatus loaded_;  // the last status of loading_
   bool started_ = false;
   bool state_given_ = false;
-  std::optional<Result<void>> log_end_;  // while rewinding: how the end of the log was written
+  std::optional<Result<void>> log_end_;  // during Rewind: the result of flushing the log
   bool rewinding_ = false;
 };
 

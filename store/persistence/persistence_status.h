@@ -9,52 +9,51 @@
 
 namespace cloakroom {
 
-/// How far the start has loaded the state.
+/// Loading progress at startup.
 struct LoadingStatus {
   bool loading = false;
   TimeMs loading_since_ms = 0;  // by the wall clock
   TimeMs loading_took_ms = 0;
   uint64_t loaded_bytes = 0;
   uint64_t total_bytes = 0;
-  uint64_t loaded_entries = 0;  // of the image, or of the file that was imported
+  uint64_t loaded_entries = 0;  // from the snapshot or the imported file
   uint64_t loaded_expired = 0;  // not in loaded_entries, because they had expired
   uint64_t loaded_records = 0;
 };
 
-/// The image or backup that is being taken, and the last one of each kind.
+/// The snapshot or backup that is being taken, and the last one of each kind.
 struct ImageJobStatus {
   bool saving = false;
   bool saving_backup = false;
-  bool save_scheduled = false;  // an image follows the one that is being taken
+  bool save_scheduled = false;  // a snapshot follows the one that is being taken
   TimeMs save_took_ms = 0;      // so far
   uint64_t save_entries = 0;
   uint64_t save_entries_expected = 0;
   uint64_t save_memory_bytes = 0;
   uint64_t save_memory_peak_bytes = 0;
-  uint64_t last_memory_bytes = 0;  // the peak of the last image or backup
+  uint64_t last_memory_bytes = 0;  // the peak of the last snapshot or backup
   bool last_backup_good = true;
   std::string last_backup;    // its path; empty: there was none
   TimeMs last_backup_ms = 0;  // see LastBackup
 };
 
-/// The images that were saved in the directory.
+/// Statistics on the snapshots saved in the data directory.
 struct SavedImageStatus {
-  TimeMs last_save_ms = 0;          // when the newest good image was saved, or the process began
-  uint64_t last_save_sequence = 0;  // of the newest good image of this process
-  TimeMs last_took_ms = -1;         // of the last image; -1: there was none
+  TimeMs last_save_ms = 0;          // last successful save, or process start
+  uint64_t last_save_sequence = 0;  // record of this process's last good snapshot
+  TimeMs last_took_ms = -1;         // duration of the last snapshot; -1: none
   bool last_save_good = true;
-  uint64_t failed_in_a_row = 0;  // images, up to the last
+  uint64_t failed_in_a_row = 0;  // consecutive failed snapshots
   uint64_t saves = 0;
   uint64_t changes_since_save = 0;
-  uint64_t image_bytes = 0;  // of the newest
+  uint64_t image_bytes = 0;  // size of the newest snapshot
 };
 
-/// The log on disk.
 struct LogStatus {
   bool log = false;
   uint64_t log_bytes = 0;
   uint64_t log_pending_bytes = 0;
-  uint64_t log_buffer_bytes = 0;  // memory of what waits for the disk
+  uint64_t log_buffer_bytes = 0;  // memory used by write buffers
   bool log_syncing = false;
   bool log_refuses = false;
   uint64_t log_first = 0;
@@ -65,7 +64,7 @@ struct LogStatus {
 enum class DiskState : uint8_t {
   kOk = 0,
   kHung = 1,
-  kFull = 2,  // or it fails writes for another reason
+  kFull = 2,  // or writes fail for another reason
 };
 
 [[nodiscard]] constexpr const char* DiskStateName(DiskState state) {

@@ -10,16 +10,15 @@
 
 namespace cloakroom {
 
-/// Where a state on disk ends.
+/// Describes the state that ReadState loaded.
 struct StateEnd {
   RecordHeader newest;  // sequence 0: there is no state
   StoreClock::State clock;
-  bool has_later = false;  // there are records or images after `until`
+  bool has_later = false;  // there are records or snapshots after `until`
 };
 
-/// Loads the state of a data directory into the empty `keys`, for a tool. Changes nothing on disk.
-/// Blocks.
-///   errors  those of Recovery, ClockFile::Load and FitsDatabases
+/// Loads a data directory into the empty `keys`, for tools. Blocking and read-only.
+///   errors  see Recovery, ClockFile::Load and FitsDatabases
 [[nodiscard]] Result<StateEnd> ReadState(Disk& disk, const std::string& directory,
                                          const std::string& log_directory,
                                          const RecoverUntil& until, Keyspace& keys);

@@ -12,7 +12,7 @@ namespace {
 
 /// Says that the directory holds no whole state.
 constexpr const char* kReplacedMarker = "replaced";
-/// Says that a full sync has replaced the state here, and nothing of the new one was kept.
+/// Says that a full resync has replaced the state here, and nothing of the new one was kept.
 constexpr const char* kSyncedMarker = "synced";
 
 Result<bool> HasMarker(Disk& disk, const std::string& directory, const char* marker) {
@@ -36,7 +36,7 @@ StateDirectory::StateDirectory(Clock& clock, Random& random, Disk& disk, Shard& 
 Result<void> StateDirectory::BeginKeeping() {
   TRY_VOID(Claim());
   if (foreign_) {
-    // The images of the other state may have higher numbers than ours. Then the next start would
+    // The snapshots of the other state may have higher numbers than ours. Then the next start would
     // load them.
     TRY_VOID(BeginReplacing());
     TRY_VOID(RemoveAll());
@@ -87,7 +87,7 @@ Result<void> StateDirectory::Replace() {
   return disk_.RemoveNow(path() + "/" + kReplacedMarker);
 }
 
-/// Blocks, because a removal in the background could hit the marker of the next full sync.
+/// Blocks, because a removal in the background could hit the marker of the next full resync.
 bool StateDirectory::EndReplacing() {
   if (const Result<void> removed = RemoveMarker(kReplacedMarker); !removed) {
     Log(LogLevel::kWarning, "{}", removed.error().message);
@@ -98,8 +98,7 @@ bool StateDirectory::EndReplacing() {
 }
 
 Result<void> StateDirectory::RemoveAll() {
-  // Unfinished images are removed first. An ImageSaver may be about to rename one, and can no
-  // longer do so then.
+  // Unfinished snapshots are removed first, so that an ImageSaver can no longer rename one.
   TRY(const ImageList before, ListImages(disk_, path()));
   for (const std::string& unfinished : before.unfinished) TRY_VOID(disk_.RemoveNow(unfinished));
   TRY(const std::vector<std::string> files, disk_.ListNow(path()));

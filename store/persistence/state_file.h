@@ -12,8 +12,8 @@
 
 namespace cloakroom {
 
-/// A small file of the data directory. It exists as a whole or not at all:
-///     magic (8) | format u32 | contents | CRC-32C of all bytes before
+/// A small, atomically replaced file in the data directory:
+///     magic (8) | format u32 | contents | CRC-32C of all preceding bytes
 struct StateFile {
   std::string path;
   std::string_view magic;
@@ -21,15 +21,15 @@ struct StateFile {
 
   /// Replaces the file durably. Blocks.
   [[nodiscard]] Result<void> SaveNow(Disk& disk, std::string_view contents) const;
-  /// A Save under way. When its owner drops it, the file stays as it was or is replaced, and `done`
-  /// is not called.
+  /// The handle of a running Save. Dropping it suppresses `done`, and leaves either the old or the
+  /// new file.
   struct Saving;
   /// Replaces the file durably without blocking. Nothing else may write it before `done` is called.
   [[nodiscard]] std::shared_ptr<Saving> Save(Disk& disk, std::string_view contents,
                                              std::function<void(Result<void> result)> done) const;
-  /// The contents of the file. No value: there is no such file. Blocks.
+  /// The contents of the file. No value if it does not exist. Blocks.
   ///   errors  kDamaged      the file is malformed, or its checksum is wrong
-  ///           kUnavailable  a newer build has written it
+  ///           kUnavailable  written by a newer version
   [[nodiscard]] Result<std::optional<std::string>> Load(Disk& disk) const;
 
  private:

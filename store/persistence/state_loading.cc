@@ -63,7 +63,7 @@ Result<void> StateLoading::Open() {
   return {};
 }
 
-/// What reads the state of a Redis, if the start is to begin with one.
+/// What reads the state of a Redis server, if the start is to begin with one.
 std::unique_ptr<StateImport> StateLoading::MakeImport() {
   const FirstState& first = options_.first;
   if (!first.commands.empty()) {
@@ -152,7 +152,7 @@ Result<void> StateLoading::EndKept() {
   return {};
 }
 
-// A state of a Redis
+// A state of a Redis server
 
 Result<bool> StateLoading::StepImport() {
   TRY(const bool more, import_->Step(kLoadBytes));
@@ -220,7 +220,7 @@ Result<void> StateLoading::ResumeTime() {
   return {};
 }
 
-/// Advances the sequences past the ids that the lost cluster may have issued. The first image
+/// Advances the sequences past the ids that the lost cluster may have issued. The first snapshot
 /// includes the change.
 void StateLoading::SkipLostIds() {
   shard_.BeginTurn();
@@ -236,9 +236,9 @@ void StateLoading::SkipLostIds() {
       skipped.size(), options_.id_margin);
 }
 
-/// A state from the past has sessions that were ended since: users who have logged out are logged
-/// in again. Logs a warning, or ends all sessions if the options say so. The record that ends them
-/// is already in the first image. So no crash, later start or replica can bring a session back.
+/// An older state contains sessions that have ended since, so users who logged out would be logged
+/// in again. Logs a warning, or ends all sessions if the options say so. The first snapshot
+/// includes that change, so no crash, restart or replica can bring a session back.
 void StateLoading::HandleOldSessions() {
   shard_.BeginTurn();
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();

@@ -18,36 +18,35 @@
 
 namespace cloakroom {
 
-/// Makes a reader of FirstState::commands. The caller provides it, because this folder does not
-/// know commands.
+/// Creates the importer for FirstState::commands. Injected, because this layer knows no commands.
 using CommandImport = std::function<std::unique_ptr<StateImport>(const FirstState& first)>;
 
-/// Loads a shard's state at a start: what its directory holds, or a state from elsewhere. Works in
-/// slices, so that the server can answer in between, and blocks while it works. Changes nothing on
-/// disk before all is loaded.
+/// Loads a shard's state at startup, from its data directory or from external files. Works in
+/// blocking steps, between which the server can answer clients. Changes nothing on disk until
+/// loading is complete.
 class StateLoading {
  public:
   /// `import_commands` may be empty if the options name no such file.
   StateLoading(Clock& clock, Disk& disk, Shard& shard, const StateDirectory& directory,
                const PersistenceOptions& options, const CommandImport& import_commands);
 
-  /// Finds what there is to load.
-  ///   errors  those of ClockFile::Load, Recovery::Open and StateImport::Open
+  /// Finds the files to load.
+  ///   errors  see ClockFile::Load, Recovery::Open and StateImport::Open
   [[nodiscard]] Result<void> Open();
-  /// Loads for a few milliseconds. False: everything is loaded, and loaded() describes it.
-  ///   errors  those of Recovery and StateImport
+  /// Loads for a few milliseconds. Returns false when done; see loaded().
+  ///   errors  see Recovery and StateImport
   [[nodiscard]] Result<bool> Step();
 
-  /// Whether Step can only wait until the wall clock can be trusted.
+  /// Whether Step is only waiting for a reliable wall clock.
   [[nodiscard]] bool waits_for_clock() const { return waits_for_clock_; }
-  /// Resumes store time. If Step waits for the wall clock, uses the clock's present time.
+  /// Resumes store time, even if the wall clock is not reliable yet.
   [[nodiscard]] Result<void> ResumeTime();
 
   struct Loaded {
-    Recovered recovered;       // without a value in `history` for an imported state
+    Recovered recovered;       // `history` has no value for an imported state
     bool new_history = false;  // the marker of MarkNewHistory is set
-    bool needs_image = false;  // an image must be durable before the log continues
-    bool is_given = false;     // a person chose this state, and not the newest one that was kept
+    bool needs_image = false;  // a snapshot must be durable before the log continues
+    bool is_given = false;     // the operator chose this state over the newest one
   };
   [[nodiscard]] const Loaded& loaded() const { return loaded_; }
   [[nodiscard]] const LoadingStatus& status() const { return status_; }
@@ -71,8 +70,8 @@ class StateLoading {
   const PersistenceOptions& options_;
   const CommandImport& import_commands_;
 
-  std::unique_ptr<Recovery> kept_;       // reads what the directory holds
-  std::unique_ptr<StateImport> import_;  // or this reads a state of a Redis
+  std::unique_ptr<Recovery> kept_;       // reads the data directory
+  std::unique_ptr<StateImport> import_;  // reads Redis files instead
   StoreClock::State kept_clock_;
   bool time_resumed_ = false;  // ResumeTime was called
   bool waits_for_clock_ = false;

@@ -7,8 +7,7 @@
 
 namespace cloakroom {
 
-/// A queue of bytes in pieces. One string that grows would be copied again and again, megabytes in
-/// one turn.
+/// A byte queue stored in pieces. Growing a single string would copy megabytes in one iteration.
 class BytePieces {
  public:
   static constexpr size_t kPieceBytes = size_t{256} << 10;
@@ -26,7 +25,7 @@ class BytePieces {
     closed_bytes_ += std::exchange(other.closed_bytes_, 0);
     Tail() += std::exchange(other.tail_, {});
   }
-  /// Takes the first piece. Empty: there are no bytes.
+  /// Removes and returns the first piece. Empty if the queue is empty.
   [[nodiscard]] std::string Take() {
     if (closed_.empty()) return std::exchange(tail_, {});
     std::string piece = std::move(closed_.front());
@@ -39,7 +38,7 @@ class BytePieces {
  private:
   void CloseTail() {
     if (tail_.empty()) return;
-    tail_.shrink_to_fit();  // size() stands for the memory
+    tail_.shrink_to_fit();  // so that size() reflects memory use
     closed_bytes_ += tail_.size();
     closed_.push_back(std::exchange(tail_, {}));
   }

@@ -154,7 +154,8 @@ void DumpSaver::PutInPlace() {
   });
 }
 
-/// A Redis's dump may be the only copy of what an import has left out, and the way back to it.
+/// A dump written by Redis may be the only copy of keys that the import skipped, and the only way
+/// back to Redis.
 Result<void> DumpSaver::SetForeignAside() {
   const Result<DumpHead> head = ReadDumpHead(disk_, path_);
   if (!head && head.error().code == Code::kNotFound) return {};

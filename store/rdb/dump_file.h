@@ -11,24 +11,23 @@
 
 namespace cloakroom {
 
-/// What a dump file says of itself before its first key.
+/// The metadata before the first key of an RDB file.
 struct DumpHead {
-  bool is_dump = false;    // it begins like a dump file of Redis or Valkey
-  int64_t saved_s = 0;     // unix seconds; 0: it has no time
-  bool is_own = false;     // a DumpScan has made it
-  bool has_image = false;  // see DumpScan
+  bool is_dump = false;    // starts like a Redis server or Valkey RDB file
+  int64_t saved_s = 0;     // unix seconds; 0: unknown
+  bool is_own = false;     // written by DumpScan
+  bool has_image = false;  // embeds a snapshot; see DumpScan
 };
 
-/// Reads the beginning of the file at `path`, whatever it holds. Blocks.
-///   errors  those of the disk
+/// Reads the start of the file at `path`, which need not be an RDB file. Blocks.
 [[nodiscard]] Result<DumpHead> ReadDumpHead(Disk& disk, const std::string& path);
 
-/// Copies the image that the dump file at `path` holds into a new file at `to`. Blocks.
-///   errors  kInvalid  the dump file is damaged; those of the disk. Nothing is left at `to`
+/// Extracts the snapshot embedded in the RDB file at `path` to a new file `to`. Blocks.
+///   errors  kInvalid  the RDB file is damaged; also disk errors. No file is left at `to`
 [[nodiscard]] Result<void> ExtractImage(Disk& disk, const std::string& path, const std::string& to);
 
-/// Writes a dump file without blocking. The file has another name until it is complete and durable.
-/// Then it replaces an earlier dump of this server. Any other file at its path is renamed first.
+/// Writes an RDB file without blocking, under a temporary name until it is complete and durable. It
+/// then replaces this server's previous dump. Any other file at that path is renamed first.
 class DumpSaver {
  public:
   /// `wake` is called from the loop when ready() or result() has changed.
@@ -39,10 +38,10 @@ class DumpSaver {
   DumpSaver& operator=(const DumpSaver&) = delete;
 
   [[nodiscard]] bool ready() const;
-  /// Appends `bytes`. `last`: they end the file.
+  /// Appends `bytes`. `last` marks the end of the file.
   ///   precondition  ready()
   void Write(std::string bytes, bool last);
-  /// No value: the file is under way.
+  /// No value while the file is being written.
   [[nodiscard]] const std::optional<Result<void>>& result() const { return result_; }
   [[nodiscard]] uint64_t size_bytes() const { return size_bytes_; }
 

@@ -14,14 +14,14 @@
 
 namespace cloakroom {
 
-/// Reads a dump file of Redis.
+/// Imports a Redis server RDB file at startup.
 class DumpLoader final : public StateImport {
  public:
   struct Options {
     std::string path;
-    TimeMs now = 0;                 // keys that had ended by then are left out
+    TimeMs now = 0;                 // keys that expired by this time are skipped
     TimeMs ahead_ms = 0;            // see RdbImport::Options
-    bool skip_other_types = false;  // leave out what has no use here; false: refuse the file
+    bool skip_other_types = false;  // skip unsupported data instead of failing
   };
   /// For `keys` and `commit` see RdbImport.
   DumpLoader(Disk& disk, const Keyspace& keys, Options options, RdbImport::Commit commit);
@@ -29,11 +29,9 @@ class DumpLoader final : public StateImport {
   DumpLoader& operator=(const DumpLoader&) = delete;
 
   // StateImport
-  ///   errors  those of the disk
   [[nodiscard]] Result<void> Open() override;
-  ///   errors  those of RdbReader and RdbImport, with the path
-  ///           kInvalid  the file holds things that have no use here: keys of other types,
-  ///                     deadlines of fields, functions, data of modules
+  ///   errors  see RdbReader and RdbImport; the message includes the path
+  ///           kInvalid  the file holds unsupported key types, functions or module data
   [[nodiscard]] Result<bool> Step(uint64_t bytes) override;
   [[nodiscard]] Progress progress() const override {
     return {read_bytes_, size_bytes_, import_.report().keys, import_.report().expired_keys};

@@ -136,7 +136,7 @@ size_t DumpScan::WaitingBytes() const {
   const size_t waiting = pending_bytes() + held_.size() + large_bytes_ +
                          (image_ == nullptr ? 0 : image_->pending_bytes()) +
                          (capture_ == nullptr ? 0 : capture_->memory_bytes());
-  // A value is there once as a key, and once in the image.
+  // A value is there once as a key, and once in the snapshot.
   return waiting - std::min(waiting, 2 * largest_);
 }
 
@@ -200,8 +200,8 @@ void DumpScan::OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, Time
   if (image_ != nullptr) image_->OnUserRevoked(ns, user, at, until);
 }
 
-/// Whether the hash of a session has this name already. Redis refuses a file that has a key twice.
-/// The image has both.
+/// Whether a session's hash already has this name. Redis rejects a file with duplicate keys. The
+/// embedded snapshot contains both.
 bool DumpScan::IsTaken(uint32_t db, std::string_view key) {
   return has_sessions_ && db == 0 && IsLikeSessionName(key) &&
          !session_names_.Insert(keys_.Ref(key).position);
@@ -264,7 +264,7 @@ void DumpScan::OnBytes(uint64_t number, std::string_view bytes) {
 void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element) {
   if (image_ != nullptr) image_->OnElement(number, type, element);
   const auto large = large_.find(number);
-  if (large == large_.end()) return;  // only the image has it
+  if (large == large_.end()) return;  // only the snapshot has it
   part_.clear();
   large->second.elements->Append(part_, element);
   AddPart(number, 1, part_);
@@ -274,7 +274,7 @@ void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element
 /// the output. The others, which changes have begun, wait in memory.
 void DumpScan::AddPart(uint64_t number, uint64_t units, std::string_view part) {
   const auto found = large_.find(number);
-  if (found == large_.end()) return;  // only the image has it
+  if (found == large_.end()) return;  // only the snapshot has it
   Large& large = found->second;
   if (!open_ && stepping_) {
     open_ = number;

@@ -23,58 +23,57 @@
 
 namespace cloakroom {
 
-// Auxiliary fields of a dump file. Redis passes over those that it does not know.
+// Auxiliary fields of an RDB file. Redis ignores unknown ones.
 inline constexpr std::string_view kDumpMakerField = "cloakroom-ver";
 inline constexpr std::string_view kDumpImageField = "cloakroom-image";
 
-/// The dump file of a keyspace at the moment when the scan is made, as bytes in Redis's format. The
-/// keyspace may continue to change, as during an ImageScan. The scan opens no file and no socket.
-/// Of a shard, the file has the slots that it owns at that moment.
+/// Produces an RDB file of the keyspace as it was at construction, while the keyspace keeps
+/// changing, like ImageScan. Does no I/O. In a cluster, only the shard's own slots are included.
 ///
-/// Sessions are hashes in it, as rdb_session.h describes. No session can be made of such a hash. So
-/// if the state has ever had sessions or policies, the file also holds an image of the whole state,
-/// in the fields kDumpImageField between its keys.
+/// Sessions are exported as hashes (see rdb_session.h), from which they cannot be restored. So
+/// if the state has ever had sessions or policies, the file also embeds a full snapshot, in
+/// kDumpImageField fields between the keys.
 class DumpScan final : private CaptureSink {
  public:
   struct Options {
     std::string_view redis_version;
     TimeMs wall_ms = 0;
-    TimeMs ahead_ms = 0;  // the wall clock less store time
+    TimeMs ahead_ms = 0;  // wall clock minus store time
     int zstd_level = kZstdLevel;
-    /// Whose format the file has if hash fields have deadlines. Otherwise both read it.
+    /// Matters only if hash fields have deadlines. Otherwise both Redis and Valkey read the file.
     RdbDialect dialect = RdbDialect::kRedis;
-    /// Whether the file is for a Redis alone. Then it has neither an image nor kDumpMakerField.
+    /// The file is only for Redis: omit the embedded snapshot and kDumpMakerField.
     bool is_export = false;
   };
 
-  /// The preconditions are those of ImageScan.
+  /// Same preconditions as ImageScan.
   DumpScan(Keyspace& keys, const ImageHeader& header, const Options& options);
 
   /// Scans about `units` entries, elements or KiB of large strings.
   void Step(size_t units);
-  /// Takes the next piece of the file. Empty: none is pending.
+  /// Removes and returns the next piece of the file. Empty if none is pending.
   [[nodiscard]] std::string Take();
-  /// How many bytes wait to be taken. Changes of keys add to them.
+  /// Output bytes not yet taken. Changes to keys also add output.
   [[nodiscard]] size_t pending_bytes() const { return out_.size(); }
-  /// Whether the whole file is taken or pending. The keyspace is then free for another capture.
+  /// Whether the scan is finished, which frees the keyspace for another capture.
   [[nodiscard]] bool scanned() const { return capture_ == nullptr; }
   /// Scans to the end, and passes the file to `write` in pieces. Stops at its first error.
   [[nodiscard]] Result<void> WriteAll(FunctionRef<Result<void>(std::string_view piece)> write);
-  /// How many sessions have no hash in the file, because a key of database 0 has that name.
+  /// How many sessions were not exported as hashes, because a key in database 0 has the same name.
   [[nodiscard]] uint64_t sessions_left_out() const { return sessions_left_out_; }
 
-  /// About how much memory the scan and its output take.
+  /// Approximate memory use, including the output.
   [[nodiscard]] size_t MemoryBytes() const;
-  /// MemoryBytes without what the largest value so far may take by itself.
+  /// MemoryBytes minus an allowance for the largest value so far.
   [[nodiscard]] size_t WaitingBytes() const;
 
  private:
-  /// An entry whose value comes in parts. In the file, nothing may stand between its parts.
+  /// An entry whose value arrives in parts, which must be contiguous in the file.
   struct Large {
     BytePieces bytes;   // not in the output yet
-    uint64_t left = 0;  // bytes of a string, elements of a collection
+    uint64_t left = 0;  // remaining string bytes or collection elements
     size_t size_bytes = 0;
-    std::optional<RdbElements> elements;  // no value: it is a string
+    std::optional<RdbElements> elements;  // no value for a string
   };
 
   // CaptureSink
@@ -90,7 +89,7 @@ class DumpScan final : private CaptureSink {
   void OnBytes(uint64_t number, std::string_view bytes) override;
   void OnElement(uint64_t number, ValueType type, const Element& element) override;
 
-  /// Where whole keys go.
+  /// The destination for complete keys.
   [[nodiscard]] BytePieces& Whole() { return open_ ? held_ : out_; }
   [[nodiscard]] std::string& BeginWhole(uint32_t db, uint8_t type, TimeMs deadline);
   /// Appends what precedes the name of a key.
@@ -102,25 +101,26 @@ class DumpScan final : private CaptureSink {
   const Keyspace& keys_;
   const Options options_;
   const TimeMs time_;
-  /// For whom large hashes have deadlines of fields. The fields come after the head of their hash,
-  /// so if any field of the state has a deadline, all large hashes have the type for that.
+  /// The dialect for field deadlines in large hashes. A hash's type is written before its fields,
+  /// so if any field in the keyspace has a deadline, all large hashes use the type that allows
+  /// them.
   std::optional<RdbDialect> timed_;
-  std::unique_ptr<ImageEncoder> image_;  // nullptr: the file needs no image
+  std::unique_ptr<ImageEncoder> image_;  // nullptr: the file needs no snapshot
   bool has_sessions_ = false;
   std::unordered_map<uint32_t, const Namespace*> namespaces_;
-  PositionSet session_names_;  // the keys of database 0 so far that a session could have
+  PositionSet session_names_;  // database 0 keys that may clash with a session's name
   uint64_t sessions_left_out_ = 0;
 
   BytePieces out_;
-  uint64_t checksum_ = 0;                      // of all that was taken
-  std::unordered_map<uint64_t, Large> large_;  // those that lack parts
-  size_t large_bytes_ = 0;                     // their bytes together
-  std::optional<uint64_t> open_;               // the large entry with which out_ ends
-  BytePieces held_;                            // whole keys that wait for its end
+  uint64_t checksum_ = 0;                      // of the bytes taken so far
+  std::unordered_map<uint64_t, Large> large_;  // entries with parts outstanding
+  size_t large_bytes_ = 0;                     // total size of large_
+  std::optional<uint64_t> open_;               // the unfinished entry at the end of out_
+  BytePieces held_;                            // complete keys waiting for open_ to end
   std::optional<uint32_t> selected_;           // the database at the end of Whole()
-  std::string part_;                           // a buffer, kept for its memory
+  std::string part_;                           // reusable buffer
   size_t largest_ = 0;
-  bool stepping_ = false;               // false: what the sink gets is handed out before a change
+  bool stepping_ = false;               // false: entries arrive by copy-on-write
   bool sealed_ = false;                 // out_ ends with the checksum
   std::unique_ptr<SlotFilter> filter_;  // nullptr: all slots are the shard's
   std::unique_ptr<KeyspaceCapture> capture_;

@@ -7,8 +7,8 @@
 
 namespace cloakroom {
 
-/// Appends a listpack to `out`. See packed_form.h. Numbers in strict form are stored as numbers, as
-/// Redis does.
+/// Appends a listpack (see packed_form.h) to `out`. Like Redis, it stores canonical decimal strings
+/// as integers.
 class ListpackWriter {
  public:
   explicit ListpackWriter(std::string& out);

@@ -8,17 +8,16 @@
 
 namespace cloakroom {
 
-/// The packed forms of Redis's small collections. In dump files each is the contents of a string.
-/// All begin with a size or count, and are read from front to back.
+/// Redis's compact encodings for small collections. An RDB file stores each as a string. All start
+/// with a size or count, and are read from front to back.
 
-/// Gets the next element, which is valid during the call only. False ends the walk early.
+/// Called for each element, which is valid only during the call. Returning false stops early.
 using PackedVisit = FunctionRef<bool(std::string_view element)>;
 
-/// Each function below calls `visit` with the elements in order. The bytes come from outside, so no
-/// read leaves `packed`, and nothing is allocated. Every size and count must agree with the
-/// contents.
-///   errors  kInvalid  malformed: where in `packed`, and what was expected. Some elements may have
-///           been visited.
+/// Each function below calls `visit` for the elements in order. The input is untrusted: reads stay
+/// within `packed`, nothing is allocated, and every size and count is checked.
+///   errors  kInvalid  malformed, with the offset and what was expected. Some elements may already
+///                     have been visited
 
 /// Used since Redis 7.0, and in streams before that:
 ///   bytes u32 | count u16, 65535: many | entry ... | 0xFF
@@ -27,7 +26,7 @@ using PackedVisit = FunctionRef<bool(std::string_view element)>;
 
 /// Used before Redis 7.0:
 ///   bytes u32 | offset of the last entry u32 | count u16, 65535: many | entry ... | 0xFF
-/// An entry is the size of the entry before, its encoding, and its data.
+/// An entry is the size of the previous entry, its encoding, and its data.
 [[nodiscard]] Result<void> ForEachInZiplist(std::string_view packed, PackedVisit visit);
 
 /// Used for hashes before Redis 2.6:

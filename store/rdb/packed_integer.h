@@ -10,7 +10,7 @@
 
 namespace cloakroom {
 
-/// The signed little-endian integer in `bytes`, 1 to 8 of them.
+/// Decodes a signed little-endian integer of 1 to 8 bytes.
 [[nodiscard]] inline int64_t LoadSigned(std::string_view bytes) {
   uint64_t value = 0;
   std::memcpy(&value, bytes.data(), bytes.size());
@@ -18,7 +18,7 @@ namespace cloakroom {
   return static_cast<int64_t>(value << unused_bits) >> unused_bits;
 }
 
-/// Visits a number as the text that clients see.
+/// Calls `visit` with `number` in decimal.
 [[nodiscard]] inline bool VisitInteger(PackedVisit visit, int64_t number) {
   const fmt::format_int digits(number);
   return visit(std::string_view(digits.data(), digits.size()));

@@ -14,7 +14,7 @@ namespace {
 // The most bytes that one entry of ours can hold.
 constexpr uint64_t kStringBytesMax = std::numeric_limits<uint32_t>::max();
 
-/// Unpacks an LZF stream into all of `out`. False: it is malformed, or gives another size.
+/// Decompresses an LZF stream into `out`. Fails if it is malformed or yields a different size.
 bool UnpackLzf(std::string_view packed, std::string& out) {
   // liblzf reads a byte even of an empty stream, and returns 0 for an error.
   if (packed.empty() || out.empty()) return packed.empty() && out.empty();
@@ -111,7 +111,7 @@ std::string_view RdbCursor::Special(uint64_t encoding, uint64_t start, std::stri
 std::string_view RdbCursor::Lzf(uint64_t start, std::string* decoded) {
   const uint64_t packed_bytes = Length();
   const uint64_t size = Length();
-  // This is checked before the bytes have arrived. Nobody need wait for a string that is malformed.
+  // Checked before the bytes arrive, so that the reader does not wait for a malformed string.
   if (ok() && (packed_bytes > kStringBytesMax || size > kStringBytesMax ||
                size > packed_bytes * kLzfGrowthMax))
     Fail(start,

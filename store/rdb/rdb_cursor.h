@@ -9,9 +9,9 @@
 
 namespace cloakroom {
 
-/// Reads the numbers and strings of RDB from the bytes that have arrived. The first read that fails
-/// sets the state, and each later read returns zero or empty. So read a whole unit, then check the
-/// state once. Nothing is allocated for bytes that have not arrived.
+/// Decodes RDB numbers and strings from the input received so far. The first failed read sets the
+/// state, and later reads return zero or empty. Callers therefore read a whole unit (an opcode,
+/// count or element) and check the state once. Never allocates for bytes not yet received.
 class RdbCursor {
  public:
   /// `offset` is the position of `bytes` in the file, for messages. A compressed string that is
@@ -21,16 +21,16 @@ class RdbCursor {
 
   enum class State : uint8_t {
     kOk,
-    kShort,  // more bytes are needed: start again when needed() bytes are there
-    kBad,    // malformed, whatever bytes may follow
+    kShort,  // incomplete: retry once needed() bytes are available
+    kBad,    // malformed, regardless of what follows
   };
   [[nodiscard]] State state() const { return state_; }
   [[nodiscard]] bool ok() const { return state_ == State::kOk; }
   [[nodiscard]] size_t used() const { return at_; }
   [[nodiscard]] uint64_t offset() const { return offset_ + at_; }
-  /// If kShort: the least number of bytes that the unit takes, counted from its first.
+  /// In state kShort, the unit's minimum total size.
   [[nodiscard]] uint64_t needed() const { return needed_; }
-  /// If kBad: where, and what was expected.
+  /// In state kBad, the offset and what was expected.
   [[nodiscard]] const Error& error() const { return error_; }
 
   [[nodiscard]] uint8_t Byte() { return Int<uint8_t>(); }
@@ -45,18 +45,18 @@ class RdbCursor {
 
   /// Reads a length, which has one of four forms:
   ///   00nnnnnn                  0 .. 63
-  ///   01nnnnnn nnnnnnnn         14 bits, high ones first
+  ///   01nnnnnn nnnnnnnn         14 bits, big-endian
   ///   10000000 and 4 bytes      big-endian
   ///   10000001 and 8 bytes      big-endian
   [[nodiscard]] uint64_t Length();
   void SkipLength() { static_cast<void>(Length()); }
 
-  /// Reads a string. The view points into the bytes, or into `decoded` if the string is encoded.
+  /// Reads a string. The view points into the input, or into `decoded` if the string is encoded.
   [[nodiscard]] std::string_view String(std::string& decoded);
   /// Skips a string without decoding it.
   void SkipString();
 
-  /// Fails because the unit that was just read is malformed: "offset 17: expected ...".
+  /// Marks the unit just read as malformed: "offset 17: expected ...".
   void Fail(uint64_t offset, std::string_view expected);
 
  private:

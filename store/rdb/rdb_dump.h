@@ -11,23 +11,23 @@
 
 namespace cloakroom {
 
-/// Appends the dump payload of the value in `entry`. DUMP answers with it, and Redis 7.0 and later
-/// restore it. It has neither key nor deadline. A hash whose fields have deadlines needs Redis 7.4
-/// or Valkey 9, as `dialect` says. Precondition: a key that lives. O(size).
+/// Appends the DUMP payload of `entry`, which has neither key nor deadline. Redis 7.0 and later can
+/// restore it. A hash with field deadlines needs Redis 7.4 or Valkey 9, depending on `dialect`. The
+/// key must not have expired. O(size).
 void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, RdbDialect dialect);
 
-/// Whether `payload` has a version that we read, and a right checksum or none.
+/// Whether `payload` has a supported version, and a correct checksum or none.
 [[nodiscard]] bool DumpIsIntact(std::string_view payload);
 
-/// The type of the value in `payload`, or nullptr if it does not begin with one that we know.
+/// The type of the value in `payload`, or nullptr if it is unknown.
 [[nodiscard]] const RdbType* FindDumpType(std::string_view payload);
 
-/// Hands the value in `payload` to `sink`, as the value of a key without name and deadline.
+/// Passes the value in `payload` to `sink`, as a key without a name or deadline.
 ///   precondition  DumpIsIntact(payload)
-///   errors        kInvalid      malformed, with bytes left over, or an empty collection
-///                 kUnavailable  it has metadata of modules, or a type of a newer server
+///   errors        kInvalid      malformed, trailing bytes, or an empty collection
+///                 kUnavailable  module metadata, or a type from a newer server
 ///                 kNoMemory     a compressed string is longer than `unpacked_bytes_max`
-///                 and those of the sink
+///                 and the sink's errors
 [[nodiscard]] Result<void> ReadDump(std::string_view payload, RdbSink& sink,
                                     size_t unpacked_bytes_max = SIZE_MAX);
 

@@ -15,22 +15,22 @@ namespace cloakroom {
 ///   "VALKEY" and three digits, from Valkey 9 on
 ///
 /// An item is an opcode with its arguments, or a key: type u8 | key string | value by type. Opcodes
-/// before a key give its deadline and use. A length has 1, 2, 5 or 9 bytes, see RdbCursor::Length.
-/// A string is a length and its bytes, or an integer, or an LZF stream. A dump payload (DUMP,
-/// RESTORE) is: type u8 | value | version u16 | CRC-64 of all before it.
+/// before a key give its deadline and access statistics. A length has 1, 2, 5 or 9 bytes, see
+/// RdbCursor::Length. A string is a length and its bytes, or an integer, or an LZF stream. A dump
+/// payload (DUMP, RESTORE) is: type u8 | value | version u16 | CRC-64 of all before it.
 
-/// The server that has written a file. From version 12 on, Redis and Valkey give some numbers
-/// different meanings.
+/// The server that wrote a file. From version 12 on, some numbers mean different things in Redis
+/// and Valkey.
 enum class RdbDialect : uint8_t { kRedis, kValkey };
 
 /// The version that we write. Redis 7.0 reads it.
 inline constexpr uint16_t kRdbVersionWritten = 10;
 /// The version that we write for Redis if hash fields have deadlines. Redis 7.4 reads it.
 inline constexpr uint16_t kRdbVersionWithFieldDeadlines = 12;
-/// The latest deadline that the commands of Redis give a hash field, in unix milliseconds.
+/// The latest deadline that Redis commands accept for a hash field, in unix milliseconds.
 inline constexpr int64_t kRedisFieldDeadlineMax = (int64_t{1} << 46) - 1;
-/// The newest version that we read. Numbers keep their meaning. So we read files of version 15
-/// (Redis 8.10) if they have only the types of version 14 (Redis 8.8).
+/// The newest version that we read. Type numbers keep their meaning, so a file of version 15 (Redis
+/// 8.10) loads if it uses only the types of version 14 (Redis 8.8).
 inline constexpr uint16_t kRdbVersionMax = 15;
 inline constexpr uint16_t kValkeyRdbVersionMin = 80;  // Valkey 9; older ones write version 11
 inline constexpr uint16_t kValkeyRdbVersionMax = 80;
@@ -42,10 +42,10 @@ enum class RdbOpcode : uint8_t {
   kSlotInfo = 244,     // slot, keys, keys with a deadline
   kFunction = 245,     // the source of a library
   kOldFunction = 246,  // written only by release candidates of Redis 7.0
-  kModuleAux = 247,    // data of a module that belong to no key
+  kModuleAux = 247,    // module data that belongs to no key
   kIdle = 248,         // seconds since the next key was used
-  kFrequency = 249,    // how often it is used, u8
-  kAux = 250,          // a name and a value about the file
+  kFrequency = 249,    // the next key's LFU counter, u8
+  kAux = 250,          // file metadata: a name and a value
   kResizeDb = 251,     // how many keys follow, and how many of them have a deadline
   kDeadlineMs = 252,   // of the next key, unix milliseconds, i64
   kDeadline = 253,     // of the next key, unix seconds, i32
@@ -53,8 +53,8 @@ enum class RdbOpcode : uint8_t {
   kEof = 255,
 };
 
-/// Redis's opcode for what modules have attached to the next key: n (class u32, parts of a module).
-/// A dump payload may begin with it, too.
+/// Redis's opcode for module metadata on the next key: n (class u32, module parts). A DUMP payload
+/// may also start with it.
 inline constexpr uint8_t kRdbKeyMetadata = 243;
 
 /// The types that we write. Those that we read are in rdb_type.cc.
@@ -79,14 +79,14 @@ inline constexpr uint8_t kRdbInt8 = 0;
 inline constexpr uint8_t kRdbInt16 = 1;
 inline constexpr uint8_t kRdbInt32 = 2;
 inline constexpr uint8_t kRdbLzf = 3;
-/// What an LZF stream unpacks to is at most so many times as long: 3 bytes can copy 264.
+/// The maximum expansion ratio of LZF: 3 bytes can copy 264.
 inline constexpr size_t kLzfGrowthMax = 264 / 3;
 
 /// How the bytes of a value are laid out. "n" is a length, and the part in (..) comes n times.
 enum class RdbLayout : uint8_t {
   kString,            // string
   kPairs,             // n (field, value)
-  kPairsDeadlines,    // n (deadline length or 0, field, value), of a release candidate
+  kPairsDeadlines,    // n (deadline length or 0, field, value), release candidates only
   kPairsTimes,        // first i64, n (deadline - first + 1 or 0 as a length, field, value)
   kPairsEndings,      // n (field, value, deadline i64 or -1)
   kMembers,           // n (member)
@@ -94,9 +94,9 @@ enum class RdbLayout : uint8_t {
   kScores,            // n (member, score f64)
   kZiplists,          // n (string that holds a ziplist)
   kNodes,             // n (kind of node as a length, string)
-  kZipmap,            // a string that holds a zipmap; the next ones hold other packed forms
+  kZipmap,            // a string that holds a zipmap; the next ones hold other compact forms
   kZiplistPairs,      // field and value, or member and score
-  kListpackPairs,     // the same
+  kListpackPairs,     // as kZiplistPairs
   kListpackTriples,   // listpack of field, value, deadline or 0
   kListpackTriplesX,  // i64, then as kListpackTriples
   kZiplistMembers,    //
@@ -116,7 +116,7 @@ enum class RdbLayout : uint8_t {
 struct RdbType {
   uint8_t number;
   std::string_view name;                // "list"
-  std::optional<ValueType> value_type;  // no value: we have no such type
+  std::optional<ValueType> value_type;  // no value: unsupported
   RdbLayout layout;
 };
 

@@ -16,24 +16,23 @@
 
 namespace cloakroom {
 
-/// Turns the contents of a dump into batches of ops, so that an import changes the keyspace like
-/// everything else. Existing keys are replaced. How recently and how often a key was used is left
-/// out, because it is not state.
+/// Converts the contents of a dump into batches of ops, so that an import takes the normal write
+/// path. Existing keys are replaced. LRU and LFU statistics are dropped, as they are not state.
 class RdbImport final : public RdbSink {
  public:
   struct Options {
-    TimeMs now = 0;                    // keys and fields that had ended by then are left out
-    TimeMs ahead_ms = 0;               // the clock that made the dump, less `now`
+    TimeMs now = 0;                    // keys and fields expired by then are skipped
+    TimeMs ahead_ms = 0;               // the dump's clock minus the clock of `now`
     bool refuse_other_types = false;   // false: list and skip them
     size_t batch_bytes_max = 1 << 20;  // approximately: one string may be larger
-    TimeMs deadline_min = 1;           // an earlier deadline becomes this one
-    /// Gets each key that is skipped, with its deadline by the clock of `now`.
+    TimeMs deadline_min = 1;           // earlier deadlines are raised to this
+    /// Called for each skipped key, with its deadline converted to the clock of `now`.
     std::function<void(const RdbKey& key)> left_out{};
   };
   /// Commits the batch as a record and clears it. A large collection takes several records.
   using Commit = std::function<Result<void>(WriteBatch& batch)>;
 
-  /// `keys` is where the records are applied. It is used for its number of databases and its hash.
+  /// `keys` is the destination. It is only read, for its database count and hash function.
   RdbImport(const Keyspace& keys, const Options& options, Commit commit);
 
   /// Commits the last batch. Call it once, when the reader is done.
@@ -49,10 +48,10 @@ class RdbImport final : public RdbSink {
     uint64_t keys = 0;
     uint64_t expired_keys = 0;
     uint64_t other_keys = 0;
-    std::map<std::string_view, uint64_t> other_types;  // how many keys of each
+    std::map<std::string_view, uint64_t> other_types;  // key count by type
     std::vector<OtherKey> others;                      // the first kListedMax of them
     uint64_t expired_fields = 0;
-    std::optional<uint32_t> stream_db;  // of the first command after a dump to a replica
+    std::optional<uint32_t> stream_db;  // the database selected in the replication stream
   };
   static constexpr size_t kListedMax = 100;
   [[nodiscard]] const Report& report() const { return report_; }
@@ -77,14 +76,14 @@ class RdbImport final : public RdbSink {
   Report report_;
   RdbKey key_;
   KeyRef ref_;
-  std::vector<Element> part_;  // a buffer, kept for its memory
-  ElementBuffer timed_;  // the fields of the key that have deadlines, until the batch gets them
+  std::vector<Element> part_;  // reusable buffer
+  ElementBuffer timed_;        // the key's fields with deadlines, not yet in the batch
   bool expired_ = false;
-  bool made_ = false;  // a batch has something of the key
+  bool made_ = false;  // part of the key has been added to a batch
 };
 
-/// Describes the skipped keys for a person, with the beginnings of the first names: "2 of type
-/// stream, 1 of type module: jo... (db 0, stream), qu... (db 0, stream), ...".
+/// Summarizes the skipped keys, with prefixes of the first few names: "2 of type stream, 1 of type
+/// module: jo... (db 0, stream), qu... (db 0, stream), ...".
 [[nodiscard]] std::string DescribeOthers(const RdbImport::Report& report);
 
 }  // namespace cloakroom

@@ -14,10 +14,9 @@
 
 namespace cloakroom {
 
-/// Reads a dump file of Redis 2.4 to 8 or Valkey, from bytes that come in pieces of any size. A
-/// sink gets the contents. The reader stores at most the largest string of the file. A plain hash
-/// or set goes to the sink in parts. The reader checks every byte, and trusts a size only as far as
-/// bytes have arrived.
+/// A streaming parser for RDB files from Redis 2.4 to 8 and Valkey, which passes the contents to
+/// a sink. It buffers at most the file's largest string, and delivers a plain hash or set in
+/// parts. It validates all input, and never allocates for bytes not yet received.
 ///
 ///   RdbReader reader(sink);
 ///   while (more) TRY(const size_t taken, reader.Feed(bytes));
@@ -28,30 +27,30 @@ class RdbReader {
   RdbReader(const RdbReader&) = delete;
   RdbReader& operator=(const RdbReader&) = delete;
 
-  /// Takes the next bytes. Returns how many of them belong to the file: fewer than given if the
-  /// file ends among them. O(bytes), however small the pieces are.
+  /// Consumes the next bytes, and returns how many belong to the file, which is fewer if the file
+  /// ends within them. O(bytes), however small the pieces are.
   ///   errors  kInvalid      malformed: "offset 17: expected ..."
   ///           kUnavailable  a version or contents that we cannot read
-  ///           and those of the sink; after an error, each call returns it again
+  ///           and the sink's errors; once failed, every call returns the same error
   [[nodiscard]] Result<size_t> Feed(std::string_view bytes);
 
-  /// Says that no more bytes come.
-  ///   errors  kInvalid  the file is not complete: where it stops, and what was expected there
+  /// Signals the end of the input.
+  ///   errors  kInvalid  the file is truncated, with the offset and what was expected
   [[nodiscard]] Result<void> Finish();
 
-  /// Whether the file has ended with a right checksum, or without one.
+  /// Whether the file has ended with a correct checksum, or without one.
   [[nodiscard]] bool done() const { return stage_ == Stage::kDone; }
 
   struct Counters {
     uint64_t bytes = 0;
-    uint64_t keys = 0;         // strings and collections that the sink got
-    uint64_t other_keys = 0;   // of types that we do not have
+    uint64_t keys = 0;         // passed to the sink
+    uint64_t other_keys = 0;   // of unsupported types
     uint64_t empty_keys = 0;   // skipped silently: old servers could save some
-    uint64_t functions = 0;    // skipped libraries of functions
-    uint64_t module_data = 0;  // skipped data of modules that are no keys
+    uint64_t functions = 0;    // skipped function libraries
+    uint64_t module_data = 0;  // skipped module data outside of keys
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
-  /// The version in the file's first bytes. 0: they have not arrived yet.
+  /// The version in the file header, or 0 before the header is read.
   [[nodiscard]] uint16_t version() const { return version_; }
   [[nodiscard]] RdbDialect dialect() const { return dialect_; }
 
@@ -82,11 +81,11 @@ class RdbReader {
   std::string buffer_;  // bytes that were fed; those before at_ have been read
   size_t at_ = 0;
   uint64_t offset_ = 0;    // the position of buffer_[at_] in the file
-  uint64_t needed_ = 1;    // the next unit takes at least so many bytes from at_ on
+  uint64_t needed_ = 1;    // minimum size of the next unit
   uint64_t checksum_ = 0;  // of the bytes before at_
   std::optional<Error> failed_;
 
-  RdbKey key_;  // what is known of the next key, or of the one whose value is being read
+  RdbKey key_;  // the next key, or the one whose value is being read
   std::string key_bytes_;
   std::string decoded_[2];
   Counters counters_;

@@ -12,23 +12,23 @@
 namespace cloakroom {
 
 /// The key of a session in an exported dump file: "session:" and 32 lower-case hex digits, the
-/// first half of its token's SHA-256. So the holder of a token finds the session in a plain Redis:
+/// first half of its token's SHA-256. A token's holder can thus find the session in plain Redis:
 ///
 ///   HGETALL session:$(printf %s "$TOKEN" | sha256sum | cut -c 1-32)
 [[nodiscard]] std::string RdbSessionKey(const SessionKey& key);
 
-/// Visits a session as a hash in Redis, which ends when the session does. Its fields keep their
-/// names. There are more columns, whose names begin with @:
+/// Calls `visit` for each field of a session's exported hash, which expires with the session. The
+/// session's own fields keep their names. The additional fields start with @:
 ///
 ///   @ns @user @handle @version    the namespace, the owner, the public name, the version
 ///   @created @seen @auth_at @abs  unix milliseconds: created, last used, authenticated, latest end
-///   @idle                         milliseconds without a use after which the session ends
+///   @idle                         the idle timeout in milliseconds
 ///   @slot                         the slot of the token, which cannot be computed from its hash
-///   @meta:NAME                    each entry of its meta
+///   @meta:NAME                    each metadata entry
 ///   @field:@NAME                  a field of the session whose name begins with @
 ///
-/// Neither the token nor earlier ones are in it. The views are valid during the visit. The wall
-/// clock is `ahead_ms` ahead of store time.
+/// No current or rotated token is included. The views are valid only during the callback.
+/// `ahead_ms` is the wall clock minus store time.
 void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs ahead_ms,
                    FunctionRef<void(std::string_view name, std::string_view value)> visit);
 

@@ -11,43 +11,41 @@
 
 namespace cloakroom {
 
-/// A key of a dump file, and what the file says about it besides its value. The view is valid until
-/// End is called for the key.
+/// A key in an RDB file, with its attributes. `key` is valid until RdbSink::End is called for it.
 struct RdbKey {
   uint32_t db = 0;
   std::string_view key;
-  ValueType type = ValueType::kString;  // without meaning in Other
+  ValueType type = ValueType::kString;  // meaningless in RdbSink::Other
   TimeMs deadline = kNoDeadline;        // 1 to kDeadlineMax, or kNoDeadline
   int64_t idle_s = -1;                  // seconds since its last use; -1: unknown
-  int32_t frequency = -1;               // how often it is used, 0 to 255; -1: unknown
+  int32_t frequency = -1;               // LFU counter, 0 to 255; -1: unknown
 };
 
-/// Gets the contents of a dump in its order. If a function returns an error, the reader stops and
-/// returns that error.
+/// Receives the contents of a dump in order. If a method fails, the reader stops with that error.
 class RdbSink {
  public:
   virtual ~RdbSink() = default;
 
-  /// A fact about the whole file: redis-ver, ctime, repl-id, ...
+  /// File metadata: redis-ver, ctime, repl-id, ...
   virtual Result<void> Aux(std::string_view /*name*/, std::string_view /*value*/) { return {}; }
 
-  /// Begins a string or collection. Its parts follow, then End. An empty collection does not begin.
+  /// Starts a string or collection. Calls to Part and End follow. Empty collections are skipped.
   virtual Result<void> Begin(const RdbKey& key) = 0;
-  /// The whole of a string as one word; or the next fields and values (field, value, field, ...),
-  /// members and scores (see IsScore), or other elements. The words are valid during the call. If a
-  /// field comes again, its last value counts.
+  /// Delivers a whole string as one item, or a collection's next elements: alternating fields and
+  /// values, members and scores (see IsScore), or plain elements. The views are valid only during
+  /// the call. If a field is repeated, its last value wins.
   virtual Result<void> Part(std::span<const std::string_view> words) = 0;
-  /// A field of a hash with a deadline of its own (Redis 7.4, Valkey 9), in unix milliseconds.
+  /// A hash field with its own deadline (Redis 7.4, Valkey 9), in unix milliseconds.
   virtual Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                          TimeMs deadline) = 0;
   virtual Result<void> End() = 0;
 
-  /// A key whose type we do not have. It is skipped, unless this returns an error.
+  /// Reports a key of an unsupported type, which is skipped unless this returns an error.
   ///   type  "stream", "array", "module"
   virtual Result<void> Other(const RdbKey& key, std::string_view type) = 0;
 };
 
-/// Visits the elements in the `words` of an RdbSink::Part of a collection.
+/// Calls `visit` for each collection element in the argument of RdbSink::Part.
 inline void ForEachElementIn(ValueType type, std::span<const std::string_view> words,
                              VisitElement visit) {
   const bool has_values = TypeOf(type).has_values();

@@ -7,19 +7,19 @@
 
 namespace cloakroom {
 
-/// Skips a value of a type that we do not have, one unit at a time. It finds the value's exact end,
-/// but does not look into packed strings.
+/// Skips a value of an unsupported type, one unit at a time (see RdbCursor). Finds the value's
+/// exact end without decoding compact encodings.
 class RdbSkipper {
  public:
-  /// Begins a value of `layout`, which must be one that is skipped.
+  /// Starts a value. `layout` must be one of the skipped layouts.
   void Start(RdbLayout layout);
-  /// Begins what a module has written, up to its end mark.
+  /// Starts a module's data, which runs up to its end marker.
   void StartModuleParts() { stage_ = Stage::kModulePart; }
   /// Begins the metadata that modules have attached to a key. `classes` is at least 1.
   void StartKeyMetadata(uint64_t classes);
 
-  /// Skips the next unit. True: it was the last. If the cursor is not ok afterwards, nothing was
-  /// skipped.
+  /// Skips the next unit, and returns true if it was the last. If the cursor is not ok afterwards,
+  /// nothing was skipped.
   [[nodiscard]] bool Next(RdbCursor& cursor);
 
  private:
@@ -68,7 +68,7 @@ class RdbSkipper {
   uint64_t groups_left_ = 0;
   uint64_t consumers_left_ = 0;
   uint64_t producers_left_ = 0;
-  uint64_t classes_left_ = 0;  // of metadata, after the one that is being skipped
+  uint64_t classes_left_ = 0;  // metadata classes after the current one
 };
 
 }  // namespace cloakroom

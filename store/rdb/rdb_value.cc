@@ -15,7 +15,7 @@
 namespace cloakroom {
 namespace {
 
-/// How many elements of a packed form make one element of the collection.
+/// How many elements of a compact encoding make one element of the collection.
 size_t TupleSize(RdbLayout layout) {
   switch (layout) {
     case RdbLayout::kListpackTriples:

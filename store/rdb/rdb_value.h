@@ -12,13 +12,13 @@
 
 namespace cloakroom {
 
-/// Gathers words and hands them to a sink in parts. So the sink is not called for each word, and a
-/// large collection is never held as a whole.
+/// Batches elements for RdbSink::Part. This avoids both a call per element and holding a whole
+/// large collection in memory.
 class RdbParts {
  public:
   explicit RdbParts(RdbSink& sink) : sink_(sink) {}
 
-  /// Adds the words of one element: a member, or a field and its value.
+  /// Adds one element: a member, or a field and its value.
   [[nodiscard]] Result<void> Add(std::string_view word);
   [[nodiscard]] Result<void> Add(std::string_view field, std::string_view value);
   [[nodiscard]] Result<void> Flush();
@@ -32,7 +32,7 @@ class RdbParts {
 
   RdbSink& sink_;
   std::string bytes_;
-  std::vector<size_t> ends_;  // of each word in bytes_
+  std::vector<size_t> ends_;  // end offset of each string in bytes_
   std::vector<std::string_view> words_;
 };
 
@@ -41,14 +41,15 @@ class RdbValueReader {
  public:
   explicit RdbValueReader(RdbSink& sink) : sink_(sink), parts_(sink) {}
 
-  /// Begins a value of `type`. `key` and what it views must stay valid until the value ends.
+  /// Begins a value of `type`. `key` and the bytes it refers to must stay valid until the value
+  /// ends.
   void Start(const RdbType& type, const RdbKey& key);
 
-  /// Reads the next unit: a count, an element, or a packed string. True: it was the last. If the
-  /// cursor is not ok afterwards, nothing was read.
-  ///   errors  those of the sink; kInvalid for a malformed packed form
+  /// Reads the next unit (a count, an element or a compact encoding), and returns true if it was
+  /// the last. If the cursor is not ok afterwards, nothing was read.
+  ///   errors  kInvalid for a malformed compact encoding, and the sink's errors
   [[nodiscard]] Result<bool> Next(RdbCursor& cursor);
-  /// Whether the value has no elements. The sink did not get it then.
+  /// Whether the value has no elements. Such a value is not passed to the sink.
   [[nodiscard]] bool empty() const { return !begun_; }
 
  private:
@@ -75,8 +76,8 @@ class RdbValueReader {
   std::optional<uint64_t> left_;  // elements that follow, once the count is known
   int64_t first_deadline_ = 0;    // kPairsTimes
   std::string decoded_[2];
-  uint64_t packed_at_ = 0;  // the position of the packed form
-  // How many words of an element have been read, and those words: the field, then the value.
+  uint64_t packed_at_ = 0;  // file offset of the compact encoding
+  // A partly read element: the number of strings read so far, then the strings.
   size_t held_ = 0;
   std::string field_;
   std::string value_;

@@ -10,8 +10,8 @@
 
 namespace cloakroom {
 
-/// Passes on what a capture hands out, without the keys, rows and sessions of other slots. A shard
-/// has such entries while slots arrive, and for a while after they have left.
+/// Forwards a capture's output, except for keys, rows and sessions outside `slots`. A shard has
+/// such entries during an incoming slot migration, and for a while after an outgoing one.
 class SlotFilter final : public CaptureSink {
  public:
   SlotFilter(const SlotSet& slots, CaptureSink& sink) : slots_(slots), sink_(sink) {}
@@ -33,7 +33,7 @@ class SlotFilter final : public CaptureSink {
   void OnBytes(uint64_t number, std::string_view bytes) override;
   void OnElement(uint64_t number, ValueType type, const Element& element) override;
 
-  /// The number by which the sink knows a large entry. No value: it was left out.
+  /// A large entry's number as the sink sees it, or no value if the entry was filtered out.
   [[nodiscard]] std::optional<uint64_t> NumberOf(uint64_t number) const;
 
   const SlotSet slots_;

@@ -11,45 +11,45 @@ namespace cloakroom {
 
 class GroupCommit;
 
-/// What the disk guarantees for the records of a shard, and whether it takes more of them.
-/// Persistence keeps it true, and commands ask it. Without a journal, records are in memory only.
+/// A shard's view of its disk: which records are durable, and whether more can be written.
+/// Persistence updates it, and commands query it. The journal is the write-ahead log on disk.
+/// Without one, records exist only in memory.
 class Durability {
  public:
-  // What commands ask.
+  // For commands.
 
   [[nodiscard]] bool has_journal() const { return journal_ != nullptr; }
   /// The level that replies wait for, unless a policy says otherwise.
   [[nodiscard]] AckLevel promised() const { return promised_; }
-  /// Asks for a sync up to record `sequence`, whatever appendfsync says.
+  /// Requests a sync up to record `sequence`, regardless of appendfsync.
   void NeedDisk(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
-  /// Whether a command that logs `bytes` may run. The answer is no while the disk takes no more
-  /// data, and while images fail.
+  /// Whether a command that logs `bytes` may run. False while the disk is full or snapshots fail.
   [[nodiscard]] bool CanAccept(uint64_t bytes) const;
   /// Whether CanAccept is false for some number of bytes.
   [[nodiscard]] bool Refuses() const;
-  /// Why CanAccept is false: kImagesFail, or kRefused with what the log says.
+  /// Why CanAccept is false: kImagesFail, or kRefused with the log's message.
   [[nodiscard]] Error refusal() const;
-  /// Asks for space for `bytes` of ops if there is too little. See GroupCommit::MakeRoom.
+  /// Requests log space for `bytes` of ops. See GroupCommit::MakeRoom.
   [[nodiscard]] LogRoom MakeLogRoom(uint64_t bytes);
   /// Why MakeLogRoom has returned kNo.
   [[nodiscard]] std::string log_denial() const;
-  /// Whether the disk is so far behind that commands should wait for it.
+  /// Whether the disk is lagging so much that commands should pause.
   [[nodiscard]] bool Congested() const;
 
-  // What Persistence says.
+  // For Persistence.
 
   /// Changes the promised level. It may be called while a record is open.
   ///   precondition  there is a journal, or the level is kMemory
   void set_promised(AckLevel promised);
-  /// Says whether the directory has no complete state. Then the next start could not load the
-  /// newest records, so none counts as durable.
+  /// While the directory lacks a complete state, no record counts as durable, because a restart
+  /// could not load it.
   void set_disk_incomplete(bool incomplete) { disk_incomplete_ = incomplete; }
-  /// Refuses all writes while images fail that somebody relies on.
+  /// While set, all writes are refused because required snapshots are failing.
   void set_images_fail(bool fail) { images_fail_ = fail; }
 
-  // What the shard uses.
+  // For Shard.
 
-  /// See Shard::SetJournal, which knows whether a record is open.
+  /// Use Shard::SetJournal instead, which checks that no record is open.
   void SetJournal(GroupCommit* journal, AckLevel promised);
   [[nodiscard]] GroupCommit* journal() const { return journal_; }
   /// The newest record that has reached `level`, which is kOs or kDisk. 0: none.

@@ -19,7 +19,7 @@ namespace {
 
 constexpr uint32_t kClockEach = 16;  // evictions between two readings of the clock
 constexpr size_t kDrainEach = 64;    // entries of detached tables that are freed for each eviction
-constexpr int kMissedDrawsMax = 64;  // draws without a candidate
+constexpr int kMissedDrawsMax = 64;  // samples without a candidate
 constexpr uint32_t kNoDatabase = std::numeric_limits<uint32_t>::max();  // stands for sessions
 constexpr size_t kWalkStepsEach = 64;  // buckets between two readings of the clock
 constexpr size_t kWalkStepsMin = 256;  // buckets for a full pool, unless the walk ends before
@@ -40,8 +40,8 @@ void Evictor::set_options(const Options& options) {
 // It need not be secret which entries are evicted.
 uint64_t Evictor::Draw() { return SplitMix64(random_); }
 
-// The time for eviction in one turn, on Redis's scale. Up to 10, each step is 50 us. Then each adds
-// 15 %. 100 means no limit.
+// The time for eviction in one iteration, on Redis's scale. Up to 10, each step is 50 us. Then each
+// adds 15 %. 100 means no limit.
 int64_t Evictor::TurnUs() const {
   constexpr double kStepUs = 50;
   const double tenacity = options_.tenacity;
@@ -174,7 +174,7 @@ bool Evictor::EvictBest(TimeMs now, Commit commit) {
     while (!pool_.empty()) {
       const Candidate best = std::move(pool_.back());
       pool_.pop_back();
-      // The candidate may have been deleted, used, or have lost its deadline since it was drawn.
+      // The candidate may have been deleted, used, or have lost its deadline since it was sampled.
       const KeyRef key = keys_.Ref(best.key);
       if (IsProtected(key.position)) continue;
       const Entry* const entry = keys_.FindStored(best.db, key);
@@ -216,7 +216,7 @@ void Evictor::Evict(uint32_t db, const KeyRef& key, TimeMs now, Commit commit) {
   if (live && observer != nullptr) observer->KeyEvicted(db, key.bytes);
 }
 
-// If many sessions are anonymous, a few are drawn for each eviction, as with keys. If few are, a
+// If many sessions are anonymous, a few are sampled for each eviction, as with keys. If few are, a
 // walk over all sessions finds them. A small space is searched completely before the first
 // eviction.
 bool Evictor::EvictSession(TimeMs now, Commit commit) {
@@ -256,7 +256,7 @@ bool Evictor::EvictSession(TimeMs now, Commit commit) {
   return true;  // all candidates were outdated; others are searched
 }
 
-// A namespace that wants more than its quota loses its visitors before any other namespace does.
+// A namespace that hits its quota loses its anonymous sessions before any other namespace does.
 bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
   const SessionSpace& sessions = keys_.sessions();
   const Namespace* const ns = sessions.quotas().Crowded(now);

@@ -16,7 +16,7 @@
 
 namespace cloakroom {
 
-/// What is evicted when memory is short. The order is that of the words of maxmemory-policy.
+/// What to evict when memory is short. The order matches the values of maxmemory-policy.
 enum class EvictionPolicy : uint8_t {
   kVolatileLru,     // the least recently used key with a deadline
   kVolatileLfu,     // the least frequently used key with a deadline
@@ -26,24 +26,24 @@ enum class EvictionPolicy : uint8_t {
   kAllKeysLfu,
   kAllKeysRandom,
   kNone,                    // nothing: writes are refused
-  kSessionsAnonymousFirst,  // the least recently used anonymous session; only this ends any
+  kSessionsAnonymousFirst,  // the LRU anonymous session; no other policy evicts sessions
 };
 
-/// Evicts entries until memory is within its limit. Only a primary does this. It logs each eviction
-/// as a record of its own, which replicas apply like any other delete.
+/// Evicts entries until memory is within its limit. Runs only on a primary. Each eviction is logged
+/// as a separate record, which replicas apply like any other delete.
 ///
-/// It evicts the best of a few random samples. A small pool remembers those that were nearly as
-/// good for the next time. So the result is close to exact LRU, as in Redis.
+/// Approximates LRU as Redis does: it evicts the best of a few random samples, and keeps the
+/// runners-up in a small pool for the next eviction.
 class Evictor {
  public:
   struct Options {
     EvictionPolicy policy = EvictionPolicy::kNone;
-    uint32_t samples = 5;    // drawn from each database for one eviction
-    uint32_t tenacity = 10;  // 0 to 100: how much time of a turn it may take; 10: 500 us
-    bool enabled = true;     // false: nothing is evicted, not even the history of sessions
+    uint32_t samples = 5;    // sampled from each database per eviction
+    uint32_t tenacity = 10;  // 0 to 100: time budget per iteration; 10 means 500 us
+    bool enabled = true;     // false: nothing is evicted, not even session history
   };
   using Commit = FunctionRef<void(WriteBatch& batch)>;
-  /// Whether the log takes another eviction. Without that, no entry may be evicted.
+  /// Returns whether the log can accept another eviction. Eviction stops if not.
   using MayLog = FunctionRef<bool()>;
 
   Evictor(Keyspace& keys, MemoryBudget& budget, Clock& clock, uint64_t seed);
@@ -51,20 +51,20 @@ class Evictor {
   void set_options(const Options& options);
   [[nodiscard]] const Options& options() const { return options_; }
 
-  /// Begins a new turn, with its own time for evictions.
+  /// Resets the time budget for a new event-loop iteration.
   void BeginTurn() { spent_us_ = 0; }
 
   enum class Outcome {
     kAll,      // `bytes` more fit
-    kEnough,   // the turn's time is up; `bytes` were freed, but memory is still over its limit
-    kPart,     // the turn's time is up, and less than `bytes` was freed
-    kNothing,  // the policy finds nothing more to evict, or the log takes no record
+    kEnough,   // out of time; freed `bytes`, but memory is still over its limit
+    kPart,     // out of time; freed less than `bytes`
+    kNothing,  // nothing left to evict under the policy, or the log accepts no records
   };
-  /// Protects the entries at `positions` too, because a command must not lose the keys that it
-  /// works on. O(n log n) in all protected positions.
+  /// Adds `positions` to the entries exempt from eviction, so that a command does not lose its own
+  /// keys. O(n log n) in all protected positions.
   void Protect(std::span<const Position> positions);
   void ProtectNone() { protected_.clear(); }
-  /// Evicts entries until `bytes` more fit, or the turn's time is up.
+  /// Evicts entries until `bytes` more fit, or the time budget is used up.
   [[nodiscard]] Outcome MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Commit commit);
 
   /// Whether memory is over its limit, and the last attempt has found nothing to evict.
@@ -74,16 +74,16 @@ class Evictor {
   }
 
   struct Counters {
-    uint64_t evicted_keys = 0;  // and sessions
-    int64_t exceeded_us = 0;    // time over the limit, without the present stretch
+    uint64_t evicted_keys = 0;  // includes sessions
+    int64_t exceeded_us = 0;    // time over the limit, excluding the current period
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
-  /// Called after memory was measured. It may no longer be over its limit.
+  /// Call after measuring memory, to detect that it is back within its limit.
   void NoteMeasured() {
     if (exceeded_since_us_ >= 0 && !budget_.IsOver()) [[unlikely]]
       NoteExceeded(false);
   }
-  /// How long memory has been over its limit. 0: it is not.
+  /// How long memory has been over its limit. 0 if it is within the limit.
   [[nodiscard]] int64_t ExceededUs() const;
   void ResetCounters();
 
@@ -122,15 +122,15 @@ class Evictor {
   std::vector<Candidate> pool_;      // ascending by score
   std::vector<uint64_t> protected_;  // hashes of the protected positions, ascending
   WriteBatch batch_;
-  uint32_t next_db_ = 0;  // the database from which EvictAny draws next
-  /// The search for anonymous sessions, if there are few.
+  uint32_t next_db_ = 0;  // the database that EvictAny samples next
+  /// An incremental scan for anonymous sessions, used when they are too rare to sample.
   struct Walk {
     uint64_t cursor = 0;
-    size_t steps = 0;    // since it was last continued for candidates; 0: there are enough
-    bool found = false;  // whether it has found any since it began at 0
+    size_t steps = 0;    // steps in the current search for candidates; 0: none is running
+    bool found = false;  // whether this pass over the table has found any
   };
   Walk walk_;
-  int64_t spent_us_ = 0;  // in this turn
+  int64_t spent_us_ = 0;  // in this iteration
   int64_t exceeded_since_us_ = -1;
   bool stuck_ = false;
   Counters counters_;

@@ -8,33 +8,33 @@
 
 namespace cloakroom {
 
-/// How far the replicas of a primary have come. Replication keeps it true, and replies wait for it.
+/// Which records a primary's replicas have acknowledged. Updated by Replication, and used to decide
+/// when a reply may be sent.
 class ReplicaAcks {
  public:
-  // Counts, for `ack replicas N`. Once N replicas have had a record, that counts for good, whatever
-  // happens to their connections.
+  // Counts for `ack replicas N`. An acknowledgement still counts after its replica disconnects.
 
-  /// Notes up to which records the replicas of the primary of `epoch` have come. `applied` has one
-  /// number for each replica, in any order, and is sorted. O(n log n).
+  /// Records the replicas' progress in `epoch`. `applied` holds each replica's newest applied
+  /// record, in any order, and is sorted in place. O(n log n).
   void Note(uint64_t epoch, std::vector<uint64_t>& applied);
-  /// How many replicas have had record `sequence` of the primary of `epoch`.
+  /// How many replicas have acknowledged record `sequence` in `epoch`.
   [[nodiscard]] size_t CountAt(uint64_t epoch, uint64_t sequence) const;
   void ForgetCounts() { reached_.clear(); }
 
-  // The replicas that are in step, in a cluster. AckLevel::kReplicas depends on them.
+  // In-sync replicas in a cluster, for AckLevel::kReplicas.
 
-  /// Up to which record all of them have everything. No value: there is none besides this node's,
-  /// and no reply waits for one.
+  /// The newest record that all in-sync replicas have. No value if this node is the only one, in
+  /// which case no reply waits.
   [[nodiscard]] std::optional<uint64_t> commit_index() const { return commit_index_; }
   void set_commit_index(std::optional<uint64_t> index) { commit_index_ = index; }
-  /// False: a failover could lose record `sequence`, though a replica may have it.
+  /// If false, a failover could lose record `sequence`, even if some replica has it.
   [[nodiscard]] bool IsCommitted(uint64_t sequence) const {
     return !commit_index_ || *commit_index_ >= sequence;
   }
-  /// The last record for which a reply waits. A replica that is late with it is struck out sooner.
+  /// The newest record that a reply waits for. A replica that is slow to acknowledge it is removed
+  /// from the in-sync set sooner.
   [[nodiscard]] uint64_t awaited() const { return awaited_; }
   void set_awaited(uint64_t sequence) { awaited_ = sequence; }
-  /// Raises awaited() to `sequence`.
   void Await(uint64_t sequence) { awaited_ = std::max(awaited_, sequence); }
   /// Awaits record `sequence` unless it is committed. Returns whether the caller must wait.
   [[nodiscard]] bool AwaitCommit(uint64_t sequence) {
@@ -43,7 +43,7 @@ class ReplicaAcks {
     return true;
   }
 
-  // The replicas that hold a read lease. AckLevel::kReaders depends on them.
+  // Replicas that hold a read lease, for AckLevel::kReaders.
 
   static constexpr uint64_t kNoReaders = UINT64_MAX;
   /// No replica answers a session read from a state older than this record.
@@ -61,7 +61,7 @@ class ReplicaAcks {
 
  private:
   uint64_t epoch_ = 0;
-  std::vector<uint64_t> reached_;  // [n]: the record that n + 1 replicas have had; descending
+  std::vector<uint64_t> reached_;  // [n]: newest record acknowledged by n + 1 replicas
   std::optional<uint64_t> commit_index_;
   uint64_t awaited_ = 0;
   uint64_t read_index_ = kNoReaders;

@@ -23,8 +23,8 @@
 
 namespace cloakroom {
 
-/// The state of one shard and the path on which it changes: store time, the log, the keyspace. One
-/// record holds the changes of one command, or of one EXEC.
+/// One shard's state (store time, log and keyspace) and its commit path. A log record holds the
+/// changes of one command or one EXEC.
 class Shard {
  public:
   struct Options {
@@ -38,43 +38,41 @@ class Shard {
 
   // Time.
 
-  /// Reads the machine's clocks. The functions below return that reading until the next call.
+  /// Reads the clocks once per event-loop iteration. The accessors below return that reading.
   void BeginTurn();
   /// Store time, the clock of records and deadlines. Never less than the newest record's time.
   [[nodiscard]] TimeMs now() const { return clock_.now(); }
-  /// Wall clock less store time. Clients send and receive wall clock times.
+  /// Wall clock minus store time. Clients send and receive wall clock times.
   [[nodiscard]] TimeMs wall_offset_ms() const { return clock_.offsets().newest(); }
   /// The largest value that wall_offset_ms() has had within the last minute.
   [[nodiscard]] TimeMs largest_wall_offset_ms() const;
-  /// The wall clock.
   [[nodiscard]] TimeMs wall() const { return clock_.wall(); }
   /// A monotonic clock in milliseconds, for timeouts and ages.
   [[nodiscard]] TimeMs steady() const { return clock_.steady(); }
   [[nodiscard]] StoreClock& clock() { return clock_; }
   [[nodiscard]] const StoreClock& clock() const { return clock_; }
-  /// While time is held, records get the time of the newest one. So no deadline passes in the log,
-  /// and nothing is evicted. Reads still hide what is dead at now(). A shard that follows a Redis
-  /// needs this, because a Redis sends a command for each key that expires.
+  /// While time is held, new records reuse the newest record's time, so nothing expires in the log
+  /// and the sweep evicts nothing. Reads still hide entries that have expired by now(). Used while
+  /// replicating from Redis, which sends an explicit delete for each expired key.
   void set_time_held(bool held) { time_held_ = held; }
   [[nodiscard]] bool time_held() const { return time_held_; }
 
   // Changes.
 
-  /// Applies `batch`, appends it to the log and clears it. While a record is open, the ops are
-  /// logged when it closes.
-  ///   returns  the record's sequence number; for an empty batch that of the newest record, open
-  ///            or not
+  /// Applies `batch`, appends it to the log and clears it. If a record is open, the ops are logged
+  /// when it closes. Returns the record's sequence number. For an empty batch, that is the number
+  /// of the newest record, open or not.
   uint64_t Commit(WriteBatch& batch);
-  /// OpenRecord and CloseRecord enclose the commits of one EXEC, which become one record. Without
-  /// any commit there is no record. They do not nest, and no turn begins and no sweep runs between
+  /// The commits between OpenRecord and CloseRecord (one EXEC) become one record, or none if
+  /// there are no commits. The calls do not nest, and BeginTurn and Sweep must not run between
   /// them.
   void OpenRecord();
   void CloseRecord();
-  /// Drops the open record, because the process ends. The log never gets it.
+  /// Discards the open record without logging it. Only for use when the process exits.
   void AbandonRecord();
   /// The header of the newest record. Its sequence number is 0 if there is none.
   [[nodiscard]] RecordHeader newest() const { return {log_.last(), epoch_, log_.last_time()}; }
-  /// The newest record that has ops, or the open one if it has any. A read depends on it.
+  /// The newest record that has ops, or the open one if it has any. Reads depend on this record.
   [[nodiscard]] uint64_t last_change() const {
     return open_ops_.empty() ? last_change_ : log_.last() + 1;
   }
@@ -84,26 +82,25 @@ class Shard {
 
   // The state as a whole.
 
-  /// Says that a cluster keeps Keyspace::origin true from now on. Otherwise the first change after
-  /// loading removes it, because the state is then no longer that of the shard.
+  /// Declares that a cluster maintains Keyspace::origin from now on. Otherwise the first change
+  /// after loading clears the origin, because the state no longer matches that cluster's shard.
   void KeepOrigin() { keeps_origin_ = true; }
   /// Applies a record from the log on disk. Recovery calls this for each record in order.
   ///   precondition  header.sequence follows the newest, no record is open
   void Replay(const RecordHeader& header, std::string_view ops);
-  /// Applies the next record of the primary, and logs it.
+  /// Applies and logs the next record from the primary.
   void Follow(const RecordHeader& header, std::string_view ops);
-  /// Sets the newest record after an image was loaded into the keyspace.
+  /// Sets the newest record after a snapshot was loaded into the keyspace.
   void Continue(const RecordHeader& newest);
   /// Sets the newest record after the keyspace was replaced by another state.
   ///   precondition  no record is open, and there is no journal
   void Restart(const RecordHeader& newest);
-  /// Begins an empty state. Its `default` policy is NewDefaultPolicy(), which the first record
-  /// logs.
+  /// Initializes an empty state with NewDefaultPolicy(), which the first record will log.
   ///   precondition  there is no record
   void BeginState();
-  /// Whether the shard has had neither a record nor an image.
+  /// Whether the shard has never had a record or loaded a snapshot.
   [[nodiscard]] bool blank() const { return log_.last() == 0 && !has_image_; }
-  /// Begins `epoch`, which is later than the newest record's, by a record without ops.
+  /// Starts `epoch` by logging an empty record. `epoch` must exceed the current one.
   void BeginEpoch(uint64_t epoch);
   /// While the state is loading it is incomplete, so no client may read or change it.
   void set_loading(bool loading) { loading_ = loading; }
@@ -111,40 +108,40 @@ class Shard {
 
   // Replication.
 
-  /// A shard that follows a primary makes no records of its own and evicts nothing.
+  /// A shard that follows a primary creates no records of its own and evicts nothing.
   void BeginFollowing() { following_ = true; }
-  /// The shard's own clocks continue the time, and no replica counts as having any record yet.
+  /// Switches store time to the local clocks, and resets the replicas' acknowledgement counts.
   void EndFollowing();
   [[nodiscard]] bool following() const { return following_; }
   [[nodiscard]] ReplicaAcks& replica_acks() { return replica_acks_; }
   [[nodiscard]] const ReplicaAcks& replica_acks() const { return replica_acks_; }
-  /// Notes that an image for a replica, or a digest, is being taken. The keyspace allows one
-  /// capture at a time. `interrupt` ends this one at once. nullptr: it has ended.
+  /// Registers a running capture that may be cancelled, such as a snapshot for a replica or a
+  /// digest. The keyspace allows one capture at a time, so a more urgent one calls
+  /// InterruptCapture, which runs `interrupt`. Pass nullptr when the capture ends.
   void SetInterruptibleCapture(std::function<void()> interrupt);
   [[nodiscard]] bool has_interruptible_capture() const { return interrupt_capture_ != nullptr; }
   void InterruptCapture();
 
   // The log on disk.
 
-  /// From now on each record also goes to `journal`. nullptr: the log is kept in memory only.
+  /// Sends all further records to `journal`. With nullptr, the log is kept only in memory.
   ///   journal       continues after the newest record, and outlives the shard or the next call
   ///   promised      the level that replies wait for, unless a policy says otherwise
   void SetJournal(GroupCommit* journal, AckLevel promised);
   [[nodiscard]] Durability& durability() { return durability_; }
   [[nodiscard]] const Durability& durability() const { return durability_; }
-  /// Hands the turn's records to the disk. Costs a few microseconds if there are any.
+  /// Starts writing this iteration's records. Costs a few microseconds if there are any.
   void EndTurn();
   /// The newest record that has reached `level`. Without a journal, records reach kMemory only.
   [[nodiscard]] uint64_t Reached(AckLevel level) const;
-  /// Whether a reply that waits for record `sequence` to reach `level` may leave.
+  /// Whether a reply that waits for record `sequence` to reach `level` may be sent.
   [[nodiscard]] bool HasReached(AckLevel level, uint64_t sequence) const;
-  /// Tells disk and replicas that somebody waits for record `sequence` to reach AckLevel::kSafe.
+  /// Asks the disk and the replicas to bring record `sequence` to AckLevel::kSafe promptly.
   void HurryToSafe(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
-  /// Lets all replies leave that wait for the log on disk, because that log has ended for good.
+  /// Releases all replies that wait for the journal, because it has been closed permanently.
   void ReleaseReplies() { released_ = log_.last(); }
-  /// Whether the log has space for `bytes` of ops beside those of the open record, so that they
-  /// need not wait. An open record may use the reserve that is kept for ops that cannot be refused.
-  /// O(1).
+  /// Whether `bytes` of ops, plus those of the open record, fit in the log's reserved space. An
+  /// open record may also use the part set aside for ops that cannot be refused. O(1).
   [[nodiscard]] bool HasLogRoom(uint64_t bytes) const;
 
   // Memory.
@@ -162,42 +159,40 @@ class Shard {
   [[nodiscard]] const MemoryBudget& budget() const { return budget_; }
   [[nodiscard]] Evictor& evictor() { return evictor_; }
   [[nodiscard]] const Evictor& evictor() const { return evictor_; }
-  /// How long the sweep has worked at compressing and expanding values.
+  /// Total time that the sweep has spent compressing and decompressing values.
   [[nodiscard]] int64_t compressing_us() const { return compressing_us_; }
-  /// Reads how much memory the tables use, and returns the budget.
+  /// Updates the budget with the tables' current memory use, and returns it.
   const MemoryBudget& Measure();
 
-  /// Evicts until memory is within its limit, as far as the turn's time allows. Called before a
-  /// command that may need memory. False: the command must be refused.
+  /// Evicts until memory is within its limit or the iteration's time budget is used up. Call before
+  /// a command that may need memory. If it returns false, the command must be refused.
   [[nodiscard]] bool MakeRoom();
 
   enum class Room {
     kYes,    // commit the batch
-    kAgain,  // entries were evicted that the handler may have read: run it again
-    kLater,  // eviction needs more turns: run the handler again in the next turn
+    kAgain,  // the handler may have read evicted entries: run it again
+    kLater,  // eviction is unfinished: run the handler again in the next iteration
     kNo,     // the batch cannot fit
   };
-  /// Makes room for a batch that budget().Fits has refused. Called before its commit.
-  ///   credit    bytes outside the tables that are freed when the command ends: its own words
-  ///   reserved  0 for the first call of a command; later calls get back what the last one has set
+  /// Frees memory for a batch that failed budget().Fits. Call before committing it.
+  ///   credit    bytes outside the tables that are freed when the command ends (its arguments)
+  ///   reserved  0 on a command's first call; on later calls, the value set by the previous one
   [[nodiscard]] Room Reserve(const WriteBatch& batch, size_t credit, size_t& reserved);
-  /// Makes room for batches that need `bytes`. The keys at `positions` are not evicted.
+  /// Frees `bytes` of memory without evicting the keys at `positions`.
   [[nodiscard]] Room Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
                              size_t& reserved);
-  /// Continues evicting for a command that got kLater and had reserved `bytes`. True: the command
-  /// must wait for another turn. False: run it.
+  /// Continues evicting `bytes` for a command that got kLater. Returns true if the command must
+  /// wait for another iteration.
   [[nodiscard]] bool ContinueEvictingFor(size_t bytes);
 
   // Expiry.
 
-  /// Frees what is dead by the log's time, compresses what is idle, and evicts while the turn's
-  /// time lasts. Logs a record without ops if a deadline has passed since the newest record, or a
-  /// second.
-  ///   budget   about how many units of work this may take
-  ///   returns  false if more is left to do
+  /// Frees entries that have expired by the log's time, compresses idle values, and evicts within
+  /// the iteration's time budget. Logs an empty record if a deadline or one second has passed since
+  /// the newest record. Does about `budget` units of work, and returns false if more remain.
   bool Sweep(size_t budget);
-  /// Ends what is due at now(), so that its expiry is told before a command finds it gone. Called
-  /// before commands read. Costs next to nothing if nothing is due.
+  /// Expires the entries due at now(), so that their events are published before a command finds
+  /// them missing. Call before commands read. Nearly free if nothing is due.
   void EndDue(size_t budget);
 
   [[nodiscard]] Keyspace& keys() { return keys_; }
@@ -226,18 +221,18 @@ class Shard {
   uint64_t changes_ = 0;
   uint64_t released_ = 0;  // no reply waits for a record up to this one
   bool open_ = false;
-  std::string open_ops_;  // ops of the open record, which are applied and not logged yet
+  std::string open_ops_;  // applied, but not logged yet
 
-  bool has_image_ = false;  // the state was loaded from an image at some time
+  bool has_image_ = false;  // a snapshot was loaded at some point
   bool loading_ = false;
   bool following_ = false;
   bool time_held_ = false;
   bool keeps_origin_ = false;
-  std::function<void()> interrupt_capture_;  // of an image or digest; empty: none is being taken
+  std::function<void()> interrupt_capture_;  // empty unless such a capture is running
 
   MemoryBudget budget_;
   Evictor evictor_;
-  TimeMs promised_until_ = 0;  // when memory that is kept for a waiting command is given back
+  TimeMs promised_until_ = 0;  // when memory reserved for a waiting command is released
   int64_t compressing_us_ = 0;
 };
 

@@ -9,28 +9,26 @@
 
 namespace cloakroom {
 
-/// Store time: the clock of records and deadlines, in milliseconds. A new state begins with the
-/// time of the wall clock. From then on, as long as the machine runs, only its BootUs moves store
-/// time. So it does not jump when somebody sets the wall clock. The offset of the wall clock is
-/// stored too, because clients send and receive wall clock times.
+/// Store time, the millisecond clock of records and deadlines. It starts at the wall-clock time,
+/// and then advances only with Clock::BootUs, so it does not jump when the wall clock is set. The
+/// wall clock's offset is tracked too, because clients send and receive wall-clock times.
 ///
-/// A replica has the store time of its primary. Heartbeats tell it, and between two of them the
-/// replica's own clock continues it.
+/// A replica follows its primary's store time, using its own clock between heartbeats.
 class StoreClock {
  public:
-  /// The wall clock may differ from its offset by this much before the offset is changed.
+  /// The wall-clock offset is updated only when it is off by more than this.
   static constexpr TimeMs kOffMaxMs = 10;
-  /// After a start of the machine, the wall clock is trusted once NTP confirms it, or after this.
+  /// After a reboot, the wall clock is trusted once NTP confirms it, or after this much uptime.
   static constexpr int64_t kFreshBootUs = 60'000'000;
 
-  /// What the next start needs to know. ClockFile saves it.
+  /// The state needed to resume after a restart. Saved by ClockFile.
   struct State {
     std::string boot;            // Clock::BootId
-    int64_t boot_offset_us = 0;  // store time less BootUs
-    TimeMs ahead_ms = 0;         // this machine's wall clock less store time
-    WallOffsets offsets;  // of the wall clock that clients see; on a replica, of the primary's
+    int64_t boot_offset_us = 0;  // store time minus BootUs
+    TimeMs ahead_ms = 0;         // this machine's wall clock minus store time
+    WallOffsets offsets;         // of the wall clock that clients see (the primary's)
 
-    /// Uses the offsets of an image if none were saved.
+    /// Falls back to a snapshot's offsets if none were saved.
     void Complete(const WallOffsets& of_image, TimeMs clock_skew_ms) {
       if (!offsets.empty()) return;
       ahead_ms = of_image.newest() + clock_skew_ms;
@@ -38,52 +36,50 @@ class StoreClock {
     }
   };
 
-  /// Begins with the time of the wall clock.
+  /// Starts at the wall-clock time.
   explicit StoreClock(Clock& clock);
 
-  /// Reads the machine's clocks. Call it once a turn. `newest` is the time of the newest record,
-  /// and now() is never less.
+  /// Reads the machine's clocks. Call once per event-loop iteration. now() is never less than
+  /// `newest`, the time of the newest record.
   void Read(TimeMs newest);
   [[nodiscard]] TimeMs now() const { return now_; }
   /// The wall clock at the moment when now() was read.
   [[nodiscard]] TimeMs wall() const { return wall_; }
-  /// A monotonic clock in milliseconds, for timeouts and ages. On a replica, now() depends on which
-  /// primary it has. This clock does not.
+  /// A monotonic clock for timeouts and ages. Unlike now(), it is independent of the primary.
   [[nodiscard]] TimeMs steady() const { return steady_; }
   [[nodiscard]] const WallOffsets& offsets() const { return offsets_; }
-  /// This machine's wall clock less the one that clients see, which is the primary's on a replica.
+  /// This machine's wall clock minus the one that clients see, which is the primary's on a replica.
   [[nodiscard]] TimeMs clock_skew_ms() const { return ahead_ms_ - offsets_.newest(); }
 
-  // The start.
+  // Startup.
 
-  /// Whether the wall clock may still be wrong, because the machine was just started.
+  /// Whether the wall clock may still be wrong, because the machine has just booted.
   [[nodiscard]] bool IsUnsure() const;
-  /// Whether the start must wait before it uses `kept`. The time since the record of `newest` is
-  /// known from the wall clock alone, which may not be right yet.
+  /// Whether startup must wait before calling Resume, because only the wall clock can measure the
+  /// downtime since `newest`, and it may still be wrong.
   [[nodiscard]] bool MustWait(const State& kept, TimeMs newest);
-  /// Continues where the last process has ended: at `newest` and the time that has passed since.
-  /// Within the same start of the machine, that time is measured. Otherwise the wall clock tells
-  /// it. It is never negative.
+  /// Resumes at `newest` plus the downtime, which is never negative. The downtime is measured with
+  /// BootUs, or with the wall clock after a reboot.
   void Resume(const State& kept, TimeMs newest);
   [[nodiscard]] State state() const { return {boot_, boot_offset_us_, ahead_ms_, offsets_}; }
-  /// Changes whenever the value of state() has changed enough to be saved.
+  /// Incremented whenever state() has changed enough to be worth saving.
   [[nodiscard]] uint64_t version() const { return version_; }
 
   // While this node follows a primary.
 
-  /// Called when the node connects to a peer. Its time may differ from the present one, even by
-  /// hours. So the first time that it sends counts.
+  /// Call on connecting to a primary. Its time may differ from ours by hours, so the first time
+  /// that it reports may replace ours.
   void OnConnect();
   /// Drops the known offsets, because the peer's state replaces this one.
   void ForgetOffsets();
-  /// The primary has said that its time is `now`, and has sent `offsets` of its wall clock.
+  /// Handles a heartbeat with the primary's store time and wall-clock offsets.
   void OnPrimaryTime(TimeMs now, const WallOffsets& offsets);
-  /// The primary's time is at least `now`. It has sent an image, and perhaps nothing else yet.
+  /// Handles a snapshot header, which shows that the primary's time is at least `now`.
   void OnPrimaryImage(TimeMs now);
-  /// The primary has made a record at `time`, so its time is at least that.
+  /// Handles a record, which shows that the primary's time is at least `time`.
   void OnPrimaryRecord(TimeMs time);
-  /// Makes this node a primary, whose own clocks continue the time. Call it after Resume too: the
-  /// wall clock of a replica says nothing about the records of its primary.
+  /// Lets this node's own clocks drive store time, as a primary. Also needed after Resume, which
+  /// cannot assume that the local wall clock applies to the records: the node may be a replica.
   void Lead();
 
  private:
@@ -97,18 +93,18 @@ class StoreClock {
   TimeMs now_ = 0;
   TimeMs wall_ = 0;
   TimeMs steady_ = 0;
-  TimeMs ahead_ms_ = 0;  // this machine's wall clock less now(), to within kOffMaxMs
+  TimeMs ahead_ms_ = 0;  // this machine's wall clock minus now(), to within kOffMaxMs
   WallOffsets offsets_{0};
   uint64_t version_ = 1;
-  int64_t noted_boot_offset_us_ = 0;  // boot_offset_us_ of that version
+  int64_t noted_boot_offset_us_ = 0;  // boot_offset_us_ as of version_
 
   enum class Whose : uint8_t { kOwn, kNotKnown, kPrimarys };
-  Whose whose_ = Whose::kOwn;  // whose time and wall clock offsets these are
+  Whose whose_ = Whose::kOwn;  // the source of the time and the offsets
   bool fresh_ = true;
   int64_t asked_us_ = 0;                // BootUs
   int64_t heard_us_ = 0;                // BootUs
-  int64_t doubt_until_us_ = 0;          // BootUs; 0: boot_offset_us_ is what this primary has sent
-  int64_t doubted_boot_offset_us_ = 0;  // the largest that it has sent so far
+  int64_t doubt_until_us_ = 0;          // BootUs; 0: boot_offset_us_ comes from this primary
+  int64_t doubted_boot_offset_us_ = 0;  // the largest offset received from this primary
 };
 
 }  // namespace cloakroom
