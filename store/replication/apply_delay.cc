@@ -173,10 +173,10 @@ void ApplyDelay::Drop(std::string_view reason) {
     Log(LogLevel::kWarning, "{}", removed.error().message);
 }
 
-// A full sync
+// A full resync
 
-/// How much longer a full sync must wait. The image may contain the very mistake that the delay
-/// protects from. An empty node has nothing to protect, and need not wait.
+/// How much longer a full resync must wait. The snapshot may contain the very mistake that the
+/// delay protects from. An empty node has nothing to protect, and need not wait.
 TimeMs ApplyDelay::SyncWaitMs() {
   if (delay_ms_ == 0) return 0;
   if (newest().sequence == shard_.newest().sequence && !IsWorthKeeping(shard_.keys(), shard_.now()))

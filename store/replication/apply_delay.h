@@ -18,9 +18,9 @@
 
 namespace cloakroom {
 
-/// Applies the primary's records to the shard once they are as old as replica-apply-delay says, and
-/// holds them back until then. Without a delay, or without a disk, they are applied at once. A
-/// promotion may leave the newest of them out.
+/// Implements replica-apply-delay: holds back the primary's records until they are old enough, then
+/// applies them. Without a delay or a disk, records are applied immediately. A promotion may
+/// discard the newest delayed records.
 class ApplyDelay {
  public:
   struct Env {
@@ -29,7 +29,7 @@ class ApplyDelay {
     Scheduler& scheduler;
     Disk* disk = nullptr;
   };
-  /// A promotion that waits for records which are held back.
+  /// A promotion that waits for delayed records to be applied.
   struct Promotion {
     PromotionPoint point;
     std::function<Result<void>()> promote;  // called when the point is reached
@@ -40,11 +40,10 @@ class ApplyDelay {
   ApplyDelay(const Env& env, Shard& shard, Persistence* persistence, DivergedStates& diverged,
              std::function<void()> wake);
 
-  /// Sets the delay. Returns whether a full sync that waits may now begin sooner.
+  /// Returns whether a waiting full resync may now start sooner.
   [[nodiscard]] bool SetDelay(TimeMs delay_ms);
-  /// Opens the records that the last process has held back, if its state is `known` to be the one
-  /// that was loaded. Unless the node `follows` a primary, sets them aside.
-  ///   errors  those of the disk
+  /// Reopens the previous process's delayed records, if the loaded state is `known` to be theirs.
+  /// Sets them aside unless the node `follows` a primary. Fails on disk errors.
   [[nodiscard]] Result<void> Resume(bool known, bool follows);
 
   /// The newest record that was received, applied or not.
@@ -54,47 +53,43 @@ class ApplyDelay {
   /// Whether the next record would be held back.
   [[nodiscard]] bool is_open() const { return records_ != nullptr; }
   [[nodiscard]] bool holds_records() const { return is_open() && !records_->empty(); }
-  /// How old the applied state is because records are held back.
-  ///   precondition  holds_records()
+  /// How far the applied state lags because of the delay. Precondition: holds_records().
   [[nodiscard]] TimeMs AgeMs() const;
 
   // Records.
 
   /// Whether Take may be called. If not, the next records wait at the primary.
   [[nodiscard]] bool CanTake();
-  /// Applies the next record of the primary, or holds it back.
+  /// Applies or delays the next record from the primary.
   void Take(const RecordHeader& header, std::string_view ops);
-  /// Applies what is due, for about `slice_us`. Disconnects `link` if records were lost. A
-  /// promotion that ends here destroys `link`.
-  ///   returns  whether there is more to do at once
+  /// Applies due records for about `slice_us`, and returns whether more work is ready. Disconnects
+  /// `link` if delayed records were lost. Completing a promotion destroys `link`.
   bool Step(ReplicaLink& link, int64_t slice_us);
-  /// Moves the records that are held back to a directory of their own, for a person. They stay
-  /// segments of a log.
-  ///   errors  those of the disk; then they are still held back
+  /// Moves the delayed records to a separate directory, as log segments, for the operator. After a
+  /// disk error they remain delayed.
   [[nodiscard]] Result<void> SetAside();
-  /// Deletes the records that are held back. `reason` is for the log.
+  /// Deletes the delayed records and logs `reason`.
   void Drop(std::string_view reason);
 
-  // A full sync.
+  // A full resync.
 
-  /// Delays a full sync for as long as a record, and until all due records are applied.
-  ///   errors  kUnavailable  it must wait; `link` connects again when it need not
+  /// Delays a full resync by the apply delay, and until all due records are applied.
+  ///   errors  kUnavailable  the resync must wait; `link` reconnects when the wait is over
   [[nodiscard]] Result<void> DelayFullSync(ReplicaLink& link);
-  /// Notes that no full sync waits any more. The next one is delayed from its own beginning.
+  /// Call when no full resync is pending any more, so that the next one gets the whole delay.
   void ResetSyncTimer() { sync_wanted_us_ = 0; }
-  /// Prepares for the records that follow an image.
-  ///   errors  those of the disk
+  /// Prepares for the records that follow a snapshot. Fails on disk errors.
   [[nodiscard]] Result<void> EndFullSync();
 
   // A promotion.
 
-  /// Has Step apply the records up to the point, set the later ones aside, and promote the node.
-  /// The time of the point is one of the wall clock.
+  /// Makes Step apply the records up to the promotion point, set the later ones aside, and promote
+  /// the node. The point's time is a wall-clock time.
   ///   precondition  holds_records()
-  ///   errors        kOutOfRange  the point lies before what is applied, or after newest()
+  ///   errors        kOutOfRange  the point is before the applied state or after newest()
   [[nodiscard]] Result<void> BeginPromotion(Promotion promotion);
   [[nodiscard]] bool promoting() const { return promotion_.has_value(); }
-  /// Ends the promotion that is under way, if there is one.
+  /// Cancels any promotion in progress.
   void StopPromoting();
 
  private:
@@ -113,8 +108,8 @@ class ApplyDelay {
   std::function<void()> wake_;
   TimeMs delay_ms_ = 0;
   std::unique_ptr<DelayedRecords> records_;  // nullptr: records are applied at once
-  int64_t open_retry_us_ = 0;   // after records_ could not be opened, not tried before this
-  int64_t sync_wanted_us_ = 0;  // since when a full sync is delayed; 0: none is
+  int64_t open_retry_us_ = 0;                // earliest retry after records_ failed to open
+  int64_t sync_wanted_us_ = 0;  // when the pending full resync was first delayed; 0: none
   std::optional<Promotion> promotion_;
 };
 

@@ -53,7 +53,7 @@ void ClusterReplica::LeaveRole() {
   if (!rewinds_) rewind_to_.reset();
   replication_.feeds().DropAll("this node is not the shard's primary");
   replication_.Unfollow();
-  // A part of an image is not a state that could be asked for.
+  // A partial snapshot is not a usable state.
   if (const Result<void> given_up = replication_.GiveUpSync(); !given_up)
     Log(LogLevel::kWarning, "An unfinished full sync cannot be removed: {}",
         given_up.error().message);
@@ -129,7 +129,7 @@ void ClusterReplica::HandOnConfirmations() {
       member_->Confirmed(replica.member, replica.incarnation, replica.ack.applied);
   });
   member_->Await(shard_.replica_acks().awaited());
-  // The primary's own replica is one of those in step, too.
+  // The primary counts as an in-sync replica too.
   std::optional<uint64_t> committed = member_->CommitIndex();
   if (committed && shard_.durability().has_journal())
     committed = std::min(*committed, shard_.Reached(AckLevel::kOs));
@@ -198,7 +198,7 @@ Result<void> ClusterReplica::CheckPrimary(const Welcome& welcome) const {
   if (epoch < followed_epoch_)
     return Fail(Code::kUnavailable, "it is in epoch {}, and epoch {} has begun", epoch,
                 followed_epoch_);
-  // Nodes of build 3 feed replicas without being appointed.
+  // Nodes of build 3 stream to replicas without being appointed.
   const RecordHeader own = replication_.newest();
   if (!replication_.syncing() && own.epoch == epoch && own.sequence > welcome.newest &&
       !InjectBug(Bug::kFeedsUnappointed))
@@ -215,8 +215,8 @@ Result<bool> ClusterReplica::PrepareFullSync(const Welcome& welcome) {
   return !IsOfAnotherShard(welcome.lineage.newest().epoch);
 }
 
-/// Whether a full sync may replace the records. What this replica has confirmed in its incarnation
-/// is counted on. So it begins a new incarnation, and connects again to say so.
+/// Whether a full resync may replace the records. What this replica has confirmed in its
+/// incarnation is counted on. So it begins a new incarnation, and connects again to say so.
 bool ClusterReplica::MayGiveUpRecords() {
   if (newest().sequence == 0 || given_up_incarnation_ == member_->incarnation()) return true;
   if (member_->BeginNewIncarnation()) given_up_incarnation_ = member_->incarnation();
@@ -225,9 +225,9 @@ bool ClusterReplica::MayGiveUpRecords() {
 
 // The return to an earlier record
 
-/// Has this replica return to the last record that it has in common with the primary, if its own
-/// files lead there. Then it continues from there, and needs no image.
-///   errors  kUnavailable  it does: the connection must be made again
+/// Rolls back to the last record shared with the primary, if the local files allow it. Replication
+/// then continues from there without a snapshot.
+///   errors  kUnavailable  a rollback is needed first, and the link must reconnect
 Result<void> ClusterReplica::RewindInstead(const Welcome& welcome) {
   const uint64_t last = shard_.newest().sequence;
   const std::optional<uint64_t> common =

@@ -16,43 +16,41 @@
 
 namespace cloakroom {
 
-/// This node's replica of a shard in a cluster, be it the primary or not. It takes the role that a
-/// ClusterMember gives it, and tells the member what the other replicas have confirmed.
+/// This node's replica of a cluster shard, which may be the primary. Takes the role that a
+/// ClusterMember assigns, and reports the other replicas' acknowledgements to that member.
 class ClusterReplica final : public ShardHost, private RoleDirector {
  public:
   struct Events {
-    std::function<void()> wake;     // asks for a turn
+    std::function<void()> wake;     // requests an event-loop iteration
     std::function<bool()> is_busy;  // see ShardHost::IsBusy
-    /// This node was appointed, and is about to block until the new epoch is on disk.
+    /// This node was elected primary, and is about to block until the new epoch is on disk.
     std::function<void()> appointed = [] {};
-    /// The state has been given up, and cannot be loaded again. The process must stop.
+    /// A rollback discarded the state and could not reload it. The process must stop.
     std::function<void(const Error& error)> failed = [](const Error& /*error*/) {};
   };
   ClusterReplica(Disk& disk, Shard& shard, Replication& replication, Events events)
       : disk_(disk), shard_(shard), replication_(replication), events_(std::move(events)) {}
 
-  /// Begins without a role. `member` will direct this object, and outlives it.
-  ///   precondition  the state is loaded
-  ///   errors        those of the disk
+  /// Starts without a role, once the state is loaded. `member` directs this object and must outlive
+  /// it. Fails on disk errors.
   [[nodiscard]] Result<void> Begin(ClusterMember& member);
 
-  /// Called when Persistence has loaded the state again after a Rewind. The replica has no role
-  /// yet.
-  ///   errors  those of the disk
+  /// Call when Persistence has reloaded the state after Rewind. The replica has no role yet. Fails
+  /// on disk errors.
   [[nodiscard]] Result<void> Reloaded();
 
-  /// The member allows the primary to make records and to answer clients, or does not any more. The
-  /// first record begins the primary's epoch.
+  /// Sets whether the primary may create records and answer clients. Its first record starts its
+  /// epoch.
   void SetServing(bool serves);
-  /// Tells the member what the other replicas have confirmed, and the shard its commit index.
-  /// Called in each turn.
+  /// Passes the replicas' acknowledgements to the member, and the commit index to the shard. Call
+  /// every iteration.
   void HandOnConfirmations();
-  /// Up to which record another node has confirmed everything, as far as this node knows.
+  /// The newest record that `node` has acknowledged to this node.
   [[nodiscard]] uint64_t ConfirmedBy(NodeId node) const;
-  /// Whether the state is that which the primary had a moment ago, or longer ago if the replica is
-  /// to be delayed. False while reads would wait for a hung disk. Called in each turn.
+  /// Whether the state was recently up to date with the primary, apart from any configured delay.
+  /// False while reads would wait for a hung disk. Call every iteration.
   [[nodiscard]] bool IsFresh(int64_t now_us);
-  /// Whether the state is that of one moment. During a full sync it is not.
+  /// Whether the data is consistent, which it is not during a full resync.
   [[nodiscard]] bool is_whole() const { return !replication_.syncing(); }
 
   // ShardHost
@@ -95,14 +93,14 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   const Events events_;
   ClusterMember* member_ = nullptr;
   Role role_ = Role::kReplica;         // or kPrimary
-  uint64_t followed_epoch_ = 0;        // the primary must be in this epoch, or in a later one
-  std::optional<uint64_t> rewind_to_;  // the last record that stays
-  bool rewinds_ = false;               // the return to it has begun
-  uint64_t given_up_incarnation_ = 0;  // in which the records may be replaced
-  std::optional<int64_t> level_us_;    // when the replica was last level with a primary
-  bool was_fresh_ = false;             // IsFresh has said yes
+  uint64_t followed_epoch_ = 0;        // the primary's epoch must be at least this
+  std::optional<uint64_t> rewind_to_;  // the last record to keep in a rollback
+  bool rewinds_ = false;               // that rollback has started
+  uint64_t given_up_incarnation_ = 0;  // the incarnation that allows a full resync
+  std::optional<int64_t> level_us_;    // when the replica was last caught up
+  bool was_fresh_ = false;             // IsFresh has returned true at least once
   Rollback rollback_ = Rollback::kNone;
-  std::optional<uint64_t> first_own_;  // the first record that it has made after a rollback
+  std::optional<uint64_t> first_own_;  // the first record created after a rollback
 };
 
 }  // namespace cloakroom

@@ -19,9 +19,8 @@
 
 namespace cloakroom {
 
-/// Records that a replica has received and does not apply yet (replica-apply-delay). They are
-/// stored in their own log on disk. Memory has only those that were just read or are about to be
-/// written. First in, first out.
+/// A FIFO queue of records that a replica has received but not yet applied (replica-apply-delay).
+/// The queue is a separate log on disk. Only records being read or written are in memory.
 class DelayedRecords {
  public:
   struct Env {
@@ -35,10 +34,9 @@ class DelayedRecords {
     std::string ops;
   };
 
-  /// Opens a log for the records after `applied`. With `resume`, the records in `directory` that
-  /// continue after `applied` are kept. All others are deleted. `wake` is called when Next may have
-  /// a new record. Blocks.
-  ///   errors  those of the disk
+  /// Opens a queue for the records after `applied`. With `resume`, keeps the records in `directory`
+  /// that continue from `applied`. Deletes all others. `wake` is called when Next may have a new
+  /// record. Blocks.
   [[nodiscard]] static Result<std::unique_ptr<DelayedRecords>> Open(const Env& env,
                                                                     std::string directory,
                                                                     const RecordHeader& applied,
@@ -49,31 +47,30 @@ class DelayedRecords {
   [[nodiscard]] const RecordHeader& newest() const { return newest_; }
   [[nodiscard]] bool empty() const { return next_ > newest_.sequence; }
 
-  /// Adds a record.
-  ///   precondition  the record follows newest()
+  /// Precondition: the record directly follows newest().
   void Append(const RecordHeader& header, std::string_view ops);
   /// Whether records can be added. False while the disk is too far behind, or full.
   [[nodiscard]] bool CanTake() const;
-  /// Hands the added records to the disk. Call it each turn.
+  /// Starts writing the appended records. Call every iteration.
   void EndTurn() { log_->EndTurn(); }
 
-  /// The oldest record, valid until the next call. nullptr: there is none, or it is being read.
+  /// The oldest record, valid until the next call. nullptr if there is none or it is being read.
   [[nodiscard]] const Record* Next();
-  /// Removes the oldest record, because it was applied.
+  /// Removes the oldest record, once it has been applied.
   void Pop();
-  /// Says that the records up to `sequence` are never needed again, not even after a power cut.
+  /// Allows deleting the records up to `sequence`, which must not be needed even after power loss.
   void Forget(uint64_t sequence) { log_->writer().DropBefore(sequence + 1, newest_.time_ms); }
 
-  /// Syncs all records. Returns whether they are synced.
+  /// Requests a sync of all records. Returns whether they are already synced.
   [[nodiscard]] bool Sync();
-  /// Why the records cannot be used any more. The primary still has them.
+  /// The error that made the queue unusable, if any. The primary still has the records.
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
 
-  // For directories whose object is destroyed.
+  // For directories that no instance has open.
 
-  /// Deletes all such records in `directory`. Blocks.
+  /// Deletes all delayed records in `directory`. Blocks.
   [[nodiscard]] static Result<void> Remove(Disk& disk, const std::string& directory);
-  /// Moves all such records to the directory `to`, which is created. Blocks.
+  /// Moves all delayed records to the directory `to`, which is created. Blocks.
   [[nodiscard]] static Result<void> Move(Disk& disk, const std::string& directory,
                                          const std::string& to);
 

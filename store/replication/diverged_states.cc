@@ -20,7 +20,7 @@ namespace {
 constexpr size_t kHistoryDigits = 8;  // in the name of a directory
 constexpr size_t kDigestUnits = 256;  // of one slice
 
-/// Whether a directory has any files. Unfinished images of earlier processes do not count.
+/// Whether a directory has any files. Unfinished snapshots of earlier processes do not count.
 bool HasFiles(const Result<std::vector<std::string>>& names) {
   return names && std::any_of(names->begin(), names->end(), [](const std::string& name) {
            return !name.ends_with(kUnfinishedSuffix);
@@ -120,7 +120,7 @@ DivergedStates::State DivergedStates::StateNow() const {
   return {persistence_->history(), newest.sequence, newest.epoch, newest.time_ms};
 }
 
-/// Whether `directory` has an image of the present state.
+/// Whether `directory` has a snapshot of the present state.
 bool DivergedStates::HasImage(const std::string& directory) const {
   const Result<ImageReader> image =
       ImageReader::Open(*disk_, directory + "/" + ImageName(shard_.newest().sequence));
@@ -129,7 +129,7 @@ bool DivergedStates::HasImage(const std::string& directory) const {
   return StateNow() == State{header.history, header.sequence, header.epoch, header.time_ms};
 }
 
-/// The directory with an image of the present state. An earlier process may have taken that image.
+/// The directory with a snapshot of the current state, possibly from an earlier process.
 std::optional<std::string> DivergedStates::FindImage() const {
   const std::string plain = DefaultDirectory(1, shard_.newest().sequence);
   std::string directory = plain;
@@ -187,7 +187,7 @@ bool DivergedStates::Step() {
 
 void DivergedStates::BeginImage() {
   const PersistenceStatus status = persistence_->status();
-  if (status.saving || status.saving_backup) return;  // this image waits for its turn
+  if (status.saving || status.saving_backup) return;  // wait for the running snapshot
   const uint64_t last = shard_.newest().sequence;
   directory_ = FreeDirectory(1, last);
   if (const Result<void> made = MakeDirectoryDurably(*disk_, directory_); !made)

@@ -13,50 +13,48 @@
 
 namespace cloakroom {
 
-/// Whether `keys` has anything at `now` that a person would miss: keys, sessions, or a policy other
-/// than `default`. O(1), or O(all) if there is neither key nor session.
+/// Whether `keys` holds user data at `now`: keys, sessions, or a policy other than `default`. O(1),
+/// or O(n) if there are neither keys nor sessions.
 [[nodiscard]] bool IsWorthKeeping(const Keyspace& keys, TimeMs now);
 
-/// Keeps a copy of what this node has and its new primary does not, for a person. Each copy has its
-/// own directory beside the images, diverged-<first>-<last>. Records are kept as a log, a whole
-/// state as an image, which is a backup like any other.
+/// Saves data that this node has and its new primary lacks, for the operator to inspect. Each copy
+/// gets a directory diverged-<first>-<last> next to the snapshots. Records are saved as a log. A
+/// whole state is saved as a snapshot, which works like any other backup.
 class DivergedStates {
  public:
-  /// Nothing can be kept if `disk` or `persistence` is nullptr.
+  /// Nothing can be saved if `disk` or `persistence` is nullptr.
   DivergedStates(Disk* disk, Shard& shard, Persistence* persistence)
       : disk_(disk), shard_(shard), persistence_(persistence), digest_(shard, persistence, [] {}) {}
 
   /// The name of an unused directory for the records `first` to `last`.
   [[nodiscard]] std::string FreeDirectory(uint64_t first, uint64_t last) const;
 
-  /// Keeps the records `first` to `last` of this state. Does so only once, even if it is called
-  /// again. Blocks.
+  /// Saves the records `first` to `last`. Repeating the call has no effect. Blocks.
   ///   errors  kOutOfRange   the records are neither in memory nor in the log
-  ///           kUnavailable  there is no disk; and those of the disk
+  ///           kUnavailable  there is no disk; also disk errors
   [[nodiscard]] Result<void> KeepRecords(uint64_t first, uint64_t last);
 
-  /// Keeps an image of the whole state. True: it is durable. False: it is being taken in slices,
-  /// while the server continues; busy() says until when. A state with the same contents as the last
-  /// kept one is not kept again, whatever its records are. A primary that lacks it may return again
-  /// and again.
-  ///   errors  kUnavailable  there is no disk; and the error of the last attempt
+  /// Saves a snapshot of the whole state in the background. Returns true once it is durable, and
+  /// false while busy(). Skips a state with the same contents as the last saved one, because a
+  /// primary that lacks the data may come back repeatedly.
+  ///   errors  kUnavailable  there is no disk; also the error of the last attempt
   [[nodiscard]] Result<bool> KeepState();
   [[nodiscard]] bool busy() const { return stage_ != Stage::kNone; }
-  /// Continues the image. Call it each turn. True: there is more to do at once.
+  /// Advances KeepState. Call every iteration. Returns whether more work is ready.
   bool Step();
-  /// Gives up, because nobody waits any more. An image that has begun may still be completed.
+  /// Cancels KeepState. A snapshot that has already started may still complete.
   void Stop() {
     stage_ = Stage::kNone;
-    digest_.Stop();  // otherwise no image could be taken
+    digest_.Stop();  // otherwise no snapshot could be taken
   }
 
-  /// The directory of the last copy. Empty: there is none.
+  /// The directory of the last copy. Empty if there is none.
   [[nodiscard]] const std::string& kept() const { return kept_; }
   void set_kept(std::string directory) { kept_ = std::move(directory); }
 
  private:
   enum class Stage : uint8_t { kNone, kDigest, kImage };
-  /// Identifies a state as an image's header does: history, record, its epoch and time.
+  /// Identifies a state as a snapshot's header does: history, record, its epoch and time.
   using State = std::tuple<HistoryId, uint64_t, uint64_t, TimeMs>;
 
   [[nodiscard]] State StateNow() const;
@@ -71,20 +69,20 @@ class DivergedStates {
   Shard& shard_;
   Persistence* persistence_;
   std::string kept_;
-  std::tuple<HistoryId, uint64_t, uint64_t> records_;  // history, first and last of those kept last
+  std::tuple<HistoryId, uint64_t, uint64_t> records_;  // last saved: history, first, last
 
   Stage stage_ = Stage::kNone;
   DigestJob digest_;
   uint64_t asked_ = 0;   // the number of a digest_ job
-  State wanted_;         // the state whose image is being taken, or has failed
+  State wanted_;         // the state being saved, or whose snapshot failed
   std::string content_;  // the digest of that state
   std::string directory_;
-  std::optional<uint64_t> job_;  // no value: another image must end first
+  std::optional<uint64_t> job_;  // no value: another snapshot must end first
   std::optional<Error> failure_;
 
-  std::string image_content_;  // the digest of the last image
+  std::string image_content_;  // the digest of the last snapshot
   std::string image_directory_;
-  State same_;  // a later state with the same contents as the last image
+  State same_;  // a later state with the same contents as the last snapshot
 };
 
 }  // namespace cloakroom

@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kAnswerSliceUs = 300;       // a turn's work on what the replica has sent
+constexpr int64_t kAnswerSliceUs = 300;       // time per iteration for the replica's messages
 constexpr int64_t kServeRetryUs = 1'000'000;  // after the disk has failed
 
 }  // namespace

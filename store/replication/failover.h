@@ -17,43 +17,43 @@
 
 namespace cloakroom {
 
-/// Knows the role of a lone server, and hands the role of the primary over to a replica as planned.
+/// Tracks a standalone server's role, and runs planned failovers to a replica.
 ///
 ///   from          to            when
 ///   kPrimary      kHandingOver  Begin
-///   kHandingOver  kPrimary      no replica has everything in time, or the asked one refuses
+///   kHandingOver  kPrimary      no replica catches up in time, or the chosen one refuses
 ///   kHandingOver  kInDoubt      the connection breaks after the replica was asked
 ///   kHandingOver  kReplica      the replica has taken over
 ///   kInDoubt      kReplica      the replica has taken over
 ///   kInDoubt      kPrimary      the replica says that it has not taken over
-///   kPrimary      kInDoubt      Resume: the process before this one had asked a replica
-///   any           any           the configuration or a person gives the node a role
+///   kPrimary      kInDoubt      Resume: the previous process had asked a replica
+///   any           any           the configuration or the operator assigns a role
 ///
-/// One rule keeps two nodes from being the primary at once: after a replica may have received the
-/// request to take over, this node takes no write until it knows that the replica has not. The rule
-/// holds across a restart, because the request is noted on disk before it is sent.
+/// One rule prevents split brain: once a replica may have received the takeover request, this node
+/// accepts no writes until it knows that the replica has not taken over. The rule holds across
+/// restarts, because the request is persisted before it is sent.
 class Failover {
  public:
-  /// What a failover does to its node.
+  /// The operations that a failover performs on its node.
   class Node {
    public:
     virtual ~Node() = default;
-    /// Whether the replica that has sent this would let the node in, as far as it has told.
+    /// Whether this node could authenticate to the replica, judging by its acknowledgement.
     [[nodiscard]] virtual bool CanLogIn(const Ack& replica) const = 0;
-    /// Makes a connection that asks `replica` to take over. See take_over_request().
+    /// Opens a connection that asks `replica` to take over. See take_over_request().
     [[nodiscard]] virtual std::unique_ptr<ReplicaLink> Ask(const PeerAddress& replica) = 0;
-    /// Notes on disk that `replica` is asked to take over. Another start then asks it again.
+    /// Persists the takeover request, so that a restart sends it again.
     [[nodiscard]] virtual Result<void> NoteAsked(const PeerAddress& replica, bool forced) = 0;
-    /// Notes on disk that nobody is asked to take over any more.
+    /// Clears the persisted takeover request.
     virtual void NoteNotAsked() = 0;
-    /// Holds writes back, or lets them continue.
+    /// Pauses or resumes writes.
     virtual void HoldWrites(bool held) = 0;
-    /// Whether no reply waits for replicas any more. The first call limits that wait to kSettleUs.
+    /// Whether all replies waiting for replicas are done. The first call caps the wait at
+    /// kSettleUs.
     [[nodiscard]] virtual bool RepliesAreSettled() = 0;
-    /// Refuses writes and drops all replicas, since nobody knows who the primary is.
+    /// Refuses writes and disconnects all replicas, because the primary is unknown.
     virtual void StopServing() = 0;
-    /// Takes writes again after StopServing, in a new history.
-    ///   errors  those of the disk; writes are still refused
+    /// Resumes writes after StopServing, in a new history. After a disk error they stay refused.
     [[nodiscard]] virtual Result<void> ServeAgain() = 0;
   };
 
@@ -64,48 +64,47 @@ class Failover {
       : clock_(clock), shard_(shard), feeds_(feeds), node_(node) {}
 
   [[nodiscard]] Role role() const { return role_; }
-  /// How far a failover has come, as INFO shows it.
+  /// The failover's progress, for INFO.
   [[nodiscard]] FailoverState state() const {
     return attempt_ ? attempt_->state : FailoverState::kNone;
   }
   /// The connection to the replica that is asked to take over, or nullptr.
   [[nodiscard]] ReplicaLink* link() const { return link_.get(); }
-  /// The request that the greeting of link() carries, if there is a failover.
+  /// The request to send in the greeting of link(), during a failover.
   [[nodiscard]] std::optional<TakeOver> take_over_request() const;
 
-  /// What Resume was called with, or 0.
+  /// The value passed to Resume, or 0.
   [[nodiscard]] int64_t asked_from_us() const { return asked_from_us_; }
 
-  /// Holds writes back until a replica has everything, and then asks it to take over.
+  /// Pauses writes until a replica has caught up, then asks that replica to take over.
   ///   precondition  the role is kPrimary
   void Begin(const FailoverRequest& request);
   /// Asks `replica` again after a restart. `asked_from_us` is added to the monotonic clock, so that
   /// each request has a later time than those of earlier processes.
   void Resume(const PeerAddress& replica, bool forced, int64_t asked_from_us);
-  /// Ends a failover before a replica is asked. Otherwise the role becomes kInDoubt: the caller
-  /// must promote the node to a new epoch, because the replica may take over nevertheless.
+  /// Cancels the failover. If a replica was already asked, it may still take over, so the role
+  /// becomes kInDoubt and the caller must promote this node to a new epoch.
   ///   precondition  state() is not kNone
   void Abort();
 
-  /// Gives the node another role. Ends a failover without telling anybody.
+  /// Sets the role. Abandons any failover without notifications.
   void SetRole(Role role);
-  /// Ends all connections, because the node stops. The role stays.
+  /// Closes all connections at shutdown, without changing the role.
   void Stop();
-  /// The replica has taken over, which it says through link(). The role becomes kReplica.
-  ///   returns  link(), which leads to the new primary
+  /// Call when the replica confirms the takeover. Changes the role to kReplica and releases link(),
+  /// which now leads to the new primary.
   [[nodiscard]] std::unique_ptr<ReplicaLink> TakenOver();
 
-  /// Called in each turn. Returns whether there is more to do at once.
+  /// Call every iteration. Returns whether more work is ready.
   bool Step();
 
  private:
-  /// A failover under way.
   struct Attempt {
     FailoverRequest request;
-    int64_t until_us = 0;  // when `request` has timed out
+    int64_t until_us = 0;  // when `request` times out
     FailoverState state = FailoverState::kWaitingForSync;
     bool asked = false;    // the replica may have received the request to take over
-    int64_t retry_us = 0;  // ServeAgain has failed and is not called again before
+    int64_t retry_us = 0;  // earliest retry after ServeAgain failed
   };
 
   void AwaitSync();

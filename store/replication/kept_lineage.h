@@ -14,29 +14,27 @@
 
 namespace cloakroom {
 
-/// The lineage of a shard's state, and the role that a failover has given the node. Both share one
-/// file, and change here only after that file is durable.
+/// Persists a shard's lineage, and the role that a failover has given the node, in one file. The
+/// values in memory change only after the file is durable.
 ///
-/// The lineage describes the files of the state. If there are none, it is not stored either, and
-/// the directory need not be writable. A role is always stored.
+/// The lineage describes the log and snapshot files. Without those it is not stored, and the
+/// directory need not be writable. A role is always stored.
 class KeptLineage {
  public:
   /// Begins with a new history. Nothing is stored if `disk` or `persistence` is nullptr.
   KeptLineage(Random& random, Disk* disk, const Shard& shard, Persistence* persistence);
 
   [[nodiscard]] const Lineage& get() const { return lineage_; }
-  /// The role that the next start takes. No value: that of the configuration.
+  /// The role to take after a restart. No value means the configured role.
   [[nodiscard]] const std::optional<FailoverRole>& role() const { return role_; }
 
-  /// Reads what the last process has stored. No value: nothing.
-  ///   errors  those of LoadReplicationState
+  /// Reads the stored state, if any. Fails like LoadReplicationState.
   [[nodiscard]] Result<std::optional<ReplicationState>> Read() const;
-  /// Continues with `stored` after the state was loaded. Its lineage counts if it belongs to the
-  /// loaded files, or with `whatever_files`. Otherwise the lineage begins with those files.
-  ///   returns  whether the stored lineage counts
+  /// Call after loading. Adopts the lineage in `stored` and returns true if it belongs to the
+  /// loaded files, or if `whatever_files` is set. Otherwise starts a new lineage from those files.
   bool Resume(const std::optional<ReplicationState>& stored, bool whatever_files);
 
-  // After an error of the disk, these three have changed nothing. They block.
+  // These three block, and change nothing on a disk error.
 
   [[nodiscard]] Result<void> Set(Lineage lineage, std::optional<FailoverRole> role);
   [[nodiscard]] Result<void> Set(Lineage lineage) { return Set(std::move(lineage), role_); }
@@ -45,8 +43,8 @@ class KeptLineage {
   }
   /// Begins a new lineage for an empty state. The next call of Set stores it.
   void Reset(uint64_t epoch) { lineage_ = Lineage::Of(DrawHistory(), epoch); }
-  /// Stores the lineage if a log has begun since the start, so that the next start knows whose log
-  /// it is. If that fails, replicas will need a full sync after the next start.
+  /// Stores the lineage if a log was started at runtime, so that a restart can identify that log.
+  /// If this fails, replicas will need a full resync after the next restart.
   void SaveIfLogBegan();
 
   /// The lineage without the histories that begin after the shard's newest record.
@@ -66,7 +64,7 @@ class KeptLineage {
   Persistence* persistence_;
   Lineage lineage_;
   std::optional<FailoverRole> role_;
-  bool is_loose_ = false;  // the lineage is not on disk, because there are no files of this state
+  bool is_loose_ = false;  // not stored, because this state has no files
 };
 
 }  // namespace cloakroom

@@ -13,8 +13,7 @@
 namespace cloakroom {
 
 /// The read leases that a primary has granted. Maintains ReplicaAcks::read_index. A grant outlives
-/// the primary's role and the holder's connection. store/cluster/failover/PROTOCOL.md has the
-/// rules.
+/// the primary's role and the holder's connection. See store/cluster/failover/PROTOCOL.md.
 class ReadGrants {
  public:
   /// The longest grant, and so the longest time for which a holder can delay a reply.
@@ -22,12 +21,12 @@ class ReadGrants {
 
   ReadGrants(Clock& clock, Scheduler& scheduler, ClusterMember& member, Shard& shard);
 
-  /// Takes a kReadLease, which asks for a lease or releases one.
+  /// Handles a kReadLease message, which requests or releases a lease.
   ///   may_grant  false while slots are held or a record is open
   void OnRequest(NodeId from, const ShardMessage& request, bool may_grant);
   /// Asks all holders to release their leases. Returns whether there is no holder.
   [[nodiscard]] bool Recall();
-  /// Advances the read index to what the holders have confirmed. Called before each turn.
+  /// Advances the read index to what all holders have acknowledged. Call before each iteration.
   void Advance();
 
  private:
@@ -35,10 +34,10 @@ class ReadGrants {
     NodeId node = kNoNode;
     uint64_t incarnation = 0;
     uint64_t round = 0;    // of its newest request
-    int64_t heard_us = 0;  // when that has arrived
+    int64_t heard_us = 0;  // when that request arrived
     int64_t until_us = 0;  // when its grant ends; 0: it has none
     bool is_recalled = false;
-    int64_t caught_up_us = 0;  // it has confirmed all records that were made before this time
+    int64_t caught_up_us = 0;  // it has acknowledged all records created before this time
     uint64_t target = 0;       // the newest record at target_us, which is the next caught_up_us
     int64_t target_us = 0;
   };
@@ -55,7 +54,7 @@ class ReadGrants {
   ReplicaAcks& acks_ = shard_.replica_acks();
   std::unique_ptr<Timer> expiry_;
   uint64_t epoch_ = 0;                  // of all readers
-  std::map<uint64_t, Reader> readers_;  // by the run of their process
+  std::map<uint64_t, Reader> readers_;  // keyed by the process's run id
 };
 
 }  // namespace cloakroom

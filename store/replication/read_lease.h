@@ -11,23 +11,23 @@
 
 namespace cloakroom {
 
-/// A replica's right to answer session reads. While it holds, the primary confirms no change of a
-/// session that this replica lacks. store/cluster/failover/PROTOCOL.md has the rules.
+/// A replica's permission to serve session reads. While the lease is valid, the primary confirms no
+/// session change that this replica lacks. See store/cluster/failover/PROTOCOL.md.
 class ReadLease {
  public:
-  static constexpr TimeMs kAskMs = 50;  // between two requests
+  static constexpr TimeMs kAskMs = 50;  // interval between requests
 
   ReadLease(Clock& clock, Scheduler& scheduler, ClusterMember& member, const ShardHost& replica);
 
   /// Starts or stops asking for the lease, as the newest topology says.
   void OnTopologyChanged() { Ask(); }
-  /// Takes a kReadGranted, which grants the lease or recalls it.
+  /// Handles a kReadGranted message, which grants the lease or recalls it.
   void OnAnswer(const ShardMessage& answer);
-  /// Releases the lease for good, because the server shuts down.
+  /// Releases the lease permanently, at shutdown.
   void Withdraw();
 
-  /// Whether the replica has every change of a session that has been confirmed so far, and knows
-  /// which slots its shard has lost. Reads the clock.
+  /// Whether the lease is valid, which means that the replica has every confirmed session change
+  /// and knows which slots its shard has lost. Reads the clock.
   [[nodiscard]] bool Holds() const;
 
  private:

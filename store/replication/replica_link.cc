@@ -146,8 +146,8 @@ void ReplicaLink::Send() {
   if (stream_ != nullptr) stream_->Send(out_);
 }
 
-/// Before records come, there is nothing to acknowledge. Acknowledgements are sent nevertheless,
-/// because an image may take longer than the primary tolerates silence.
+/// There is nothing to acknowledge before records arrive. Acknowledgements still serve as
+/// keepalives, because a snapshot may take longer than the primary's timeout.
 void ReplicaLink::Acknowledge(const Ack& newest) {
   if (session_ == nullptr || session_->state() < ReplicaSession::State::kWelcome) return;
   const Ack ack = online() || InjectBug(Bug::kAcksBeforeApply)

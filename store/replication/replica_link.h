@@ -15,14 +15,14 @@
 
 namespace cloakroom {
 
-/// A replica's connection to its primary. When it ends, a new one is made. It only connects and
-/// receives by itself. The turn processes what was received.
+/// A replica's connection to its primary, with automatic reconnection. Connects and receives in the
+/// background, but processes input only in Step.
 class ReplicaLink final : public StreamEvents {
  public:
   struct Options {
     ReplicaSession::Options auth;
-    TimeMs timeout_ms = 60'000;  // the longest silence of the primary
-    TimeMs retry_ms = 1000;      // the least time between the beginnings of two connections
+    TimeMs timeout_ms = 60'000;  // disconnect after this long without input
+    TimeMs retry_ms = 1000;      // minimum interval between connection attempts
   };
   struct Env {
     Clock& clock;
@@ -32,9 +32,9 @@ class ReplicaLink final : public StreamEvents {
 
   /// How the last connection ended.
   enum class End : uint8_t {
-    kBroken,  // in any way: it is unknown whether sent bytes have arrived
-    kClosed,  // by the peer, and all that it had sent has arrived
-    kDenied,  // by the peer, which has said why
+    kBroken,  // failed; sent bytes may or may not have arrived
+    kClosed,  // closed by the peer, after all its data arrived
+    kDenied,  // rejected by the peer, with a reason
   };
 
   /// `wake` is called when Step has work.
@@ -44,22 +44,22 @@ class ReplicaLink final : public StreamEvents {
   ReplicaLink(const ReplicaLink&) = delete;
   ReplicaLink& operator=(const ReplicaLink&) = delete;
 
-  /// Processes received messages for about `slice_us`. True: there is more.
+  /// Processes received messages for about `slice_us`. Returns whether more remain.
   bool Step(int64_t slice_us);
-  /// Sends an acknowledgement, if the primary does not know it yet, or if a second has passed.
+  /// Sends an acknowledgement if it has changed, or a second has passed since the last one.
   void Acknowledge(const Ack& newest);
-  /// Ends the connection, and drops an image that was arriving. A new one is made after a while.
+  /// Closes the connection and discards a partly received snapshot. Reconnects later.
   void Disconnect(std::string reason);
-  /// The next connection after this one is made after `wait_ms`, but not before retry_ms.
+  /// Delays the next reconnection by `wait_ms`, or by `retry_ms` if that is longer.
   void Defer(TimeMs wait_ms) { defer_ms_ = wait_ms; }
-  /// Connects at once, if the link is waiting to do so.
+  /// Reconnects immediately if a reconnection is pending.
   void Retry();
   /// Checks for a timeout. Call it about ten times a second.
   void Housekeep();
 
   [[nodiscard]] const PeerAddress& primary() const { return primary_; }
   void set_options(const Options& options) { options_ = options; }
-  /// nullptr: there is no connection.
+  /// nullptr while disconnected.
   [[nodiscard]] const ReplicaSession* session() const { return session_.get(); }
   [[nodiscard]] bool connecting() const { return connecting_ != nullptr; }
   /// Whether the primary is sending records.
@@ -68,17 +68,16 @@ class ReplicaLink final : public StreamEvents {
   }
   /// When the link went down, by the monotonic clock.
   [[nodiscard]] int64_t down_since_us() const { return down_since_us_; }
-  /// When the present connection was made.
+  /// When the current connection was established.
   [[nodiscard]] int64_t up_since_us() const { return up_since_us_; }
-  /// When the primary has last sent something.
+  /// When data was last received from the primary.
   [[nodiscard]] int64_t heard_us() const { return heard_us_; }
-  /// When this node last had all records of the primary. Reads here may be outdated by the time
-  /// since then. If the primary follows another node, that node's records count.
+  /// When this node last had all of the primary's records, which bounds the staleness of reads.
+  /// With chained replication, this refers to the upstream primary.
   [[nodiscard]] int64_t caught_up_us() const { return caught_up_us_; }
-  /// Why the last connection has ended.
   [[nodiscard]] const std::string& last_error() const { return last_error_; }
   [[nodiscard]] End last_end() const { return last_end_; }
-  /// Whether the peer has turned out to be a Redis.
+  /// Whether the peer has turned out to be a Redis server.
   [[nodiscard]] bool found_redis() const { return found_redis_; }
 
   // StreamEvents
@@ -106,9 +105,9 @@ class ReplicaLink final : public StreamEvents {
   StreamPtr stream_;
   std::unique_ptr<ReplicaSession> session_;
   std::string out_;
-  std::optional<std::string> lost_;  // why the connection has ended; set until the turn handles it
-  bool gives_up_ = false;   // this node ends it, because it cannot take what the primary has sent
-  TimeMs back_off_ms_ = 0;  // the pause after that; it doubles each time
+  std::optional<std::string> lost_;  // the reason for a disconnect that Step has yet to handle
+  bool gives_up_ = false;   // disconnected locally, because the primary's data was unusable
+  TimeMs back_off_ms_ = 0;  // the delay after such a disconnect; doubles each time
   TimeMs defer_ms_ = 0;
   Ack last_ack_;
   int64_t began_us_ = 0;  // when it began to connect

@@ -11,9 +11,9 @@
 namespace cloakroom {
 namespace {
 
-constexpr int64_t kSliceUs = 300;       // how long a turn receives, and sends
-constexpr TimeMs kCopyMs = 10'000;      // wait for an image of the old state; its end ends the wait
-constexpr TimeMs kCopyRetryMs = 5'000;  // wait after such an image has failed
+constexpr int64_t kSliceUs = 300;       // time per iteration to receive, and to send
+constexpr TimeMs kCopyMs = 10'000;      // maximum wait for the old state's snapshot
+constexpr TimeMs kCopyRetryMs = 5'000;  // retry delay after that snapshot fails
 
 }  // namespace
 
@@ -68,7 +68,7 @@ Result<void> Replication::BeginHistory() {
 
 Result<void> Replication::GiveUpSync() {
   if (!syncing_) return {};
-  // Its connection would load more of the image into this keyspace. If the disk fails below, the
+  // Its connection would load more of the snapshot into this keyspace. If the disk fails below, the
   // link stays.
   DropPrimary("the full sync was aborted");
   TRY_VOID(GiveUpState(shard_.newest().epoch));
@@ -314,7 +314,7 @@ Result<void> Replication::KeepDiverged(const Welcome& welcome) {
   return received > common.value_or(0) ? delay_.SetAside() : Result<void>();
 }
 
-/// Makes the link wait until an image of the whole state is durable.
+/// Makes the link wait until a snapshot of the whole state is durable.
 Result<void> Replication::AwaitState(std::string_view reason) {
   if (!IsWorthKeeping(shard_.keys(), shard_.now())) return {};
   const Result<bool> kept = KeepState(reason);

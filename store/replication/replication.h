@@ -27,30 +27,29 @@
 
 namespace cloakroom {
 
-/// Connects a shard with the other nodes that hold it. A primary has a connection to each replica,
-/// a replica has one to its primary. A RoleDirector decides which of the two this node is.
+/// Replicates a shard between nodes. A primary has a connection to each replica, and a replica has
+/// one to its primary. A RoleDirector decides this node's role.
 class Replication final : public ReplicaTarget {
  public:
   struct Options {
     ReplicaSession::Options auth;                      // masteruser, masterauth
     uint64_t auth_fingerprint = kNoPassword;           // of masterauth: see password_fingerprint.h
-    uint64_t password_fingerprint = kPasswordUnknown;  // of what this node asks of clients
-    uint16_t port = 0;                                 // the port at which this node serves clients
-    std::string host;            // the address at which it does; empty: that of its connections
-    TimeMs timeout_ms = 60'000;  // repl-timeout: a connection ends after so long a silence
-    TimeMs heartbeat_ms = 100;   // the time between two messages of an idle primary
-    /// The memory for records that replicas may need again. Nothing is kept before the first
-    /// replica connects.
+    uint64_t password_fingerprint = kPasswordUnknown;  // of this node's client password
+    uint16_t port = 0;                                 // this node's client port
+    std::string host;            // announced address; empty: the connection's address
+    TimeMs timeout_ms = 60'000;  // repl-timeout: disconnect after this long without input
+    TimeMs heartbeat_ms = 100;   // heartbeat interval of an idle primary
+    /// Memory for records that replicas may need again. Unused until the first replica connects.
     uint64_t backlog_bytes_max = 1 << 20;
-    size_t image_bytes_max = size_t{256} << 20;  // the memory that a slow replica's image may take
+    size_t image_bytes_max = size_t{256} << 20;  // memory limit for a replica's snapshot
     /// How old a record must be before a replica applies it. Without a disk it is applied at once.
     TimeMs apply_delay_ms = 0;
-    TimeMs take_over_ms = 3000;  // the timeout of a connection that asks a replica to take over
+    TimeMs take_over_ms = 3000;  // connection timeout for a takeover request
   };
   struct Events {
     std::function<void()> wake;                             // Step has work
     std::function<void()> acknowledged;                     // a replica has acknowledged records
-    std::function<void(const Publish& publish)> published;  // the primary has sent a message
+    std::function<void(const Publish& publish)> published;  // a pub/sub message from the primary
   };
   struct Env {
     Clock& clock;
@@ -60,7 +59,7 @@ class Replication final : public ReplicaTarget {
     Disk* disk = nullptr;
   };
 
-  /// `persistence` keeps the shard on disk. nullptr: nothing does.
+  /// `persistence` may be null.
   Replication(const Env& env, Shard& shard, Persistence* persistence, Options options);
   ~Replication() override;
   Replication(const Replication&) = delete;
@@ -72,70 +71,66 @@ class Replication final : public ReplicaTarget {
 
   // The node's state.
 
-  /// Whether this node takes no writes, because another one is the primary or may be.
+  /// Whether this node refuses writes because another node is, or may be, the primary.
   [[nodiscard]] bool is_replica() const {
     return director_->role() == Role::kReplica || in_doubt();
   }
   [[nodiscard]] bool in_doubt() const { return director_->role() == Role::kInDoubt; }
-  /// The connection to the primary, or to the replica that has not answered. nullptr: this node is
-  /// a primary.
+  /// The connection to the primary or, while in_doubt(), to the successor. nullptr on a primary.
   [[nodiscard]] const ReplicaLink* link() const {
     return in_doubt() ? director_->successor_link() : link_.get();
   }
-  /// How old the state is that a replica's clients read. 0 for a primary.
+  /// The staleness of reads on a replica. 0 on a primary.
   [[nodiscard]] TimeMs LagMs() const;
-  /// Whether a full sync is under way. The keyspace then holds an incomplete state.
+  /// Whether a full resync is under way. The keyspace then holds an incomplete state.
   [[nodiscard]] bool syncing() const { return syncing_; }
-  /// Whether a promotion waits for records that are held back.
+  /// Whether a promotion waits for delayed records.
   [[nodiscard]] bool promoting() const { return delay_.promoting(); }
   [[nodiscard]] const Lineage& lineage() const { return lineage_.get(); }
-  /// The id of this process, 40 hex digits. A process that asks a replica again to take over has
-  /// the id of the process before.
+  /// This process's id, 40 hex digits. A process that resumes a takeover request after a restart
+  /// keeps its predecessor's id.
   [[nodiscard]] const std::string& node() const { return node_; }
-  /// The states that this node has given up for another primary's, and where they are kept.
+  /// Saved copies of data that a new primary lacked.
   [[nodiscard]] const DivergedStates& diverged() const { return diverged_; }
 
   // Connections.
 
-  /// Takes over the connection of a client that has said REPLICATE. `received` is the input after
-  /// that command.
+  /// Adopts the connection of a client that sent REPLICATE. `received` is the input after it.
   void Adopt(StreamPtr stream, std::string_view received, uint64_t client_id = 0);
-  /// Ends the connection to the primary, which is then made again.
+  /// Disconnects from the primary. The link reconnects.
   void DropPrimary(std::string_view reason);
   [[nodiscard]] const ReplicationFeeds& feeds() const { return feeds_; }
   [[nodiscard]] ReplicationFeeds& feeds() { return feeds_; }
-  /// Why this node could not log in to the replica that has sent this. Empty: it could.
+  /// Why this node could not authenticate to the sender of the acknowledgement. Empty if it could.
   [[nodiscard]] std::string_view WhyTurnedAwayBy(const Ack& replica) const {
     return WhyTurnedAway(options_.auth.user, options_.auth_fingerprint,
                          replica.password_fingerprint);
   }
 
-  /// Applies received records and sends new ones, for a slice of time. Called in each turn.
-  ///   returns  whether there is more to do at once
+  /// Applies received records and sends new ones, for a limited time. Call every iteration. Returns
+  /// whether more work is ready.
   bool Step();
-  /// Applies the records that have just arrived, so that the commands of this turn see them. A
-  /// backlog is left to Step.
+  /// Applies newly arrived records, so that this iteration's commands see them. Leaves a backlog to
+  /// Step.
   void ApplyArrived();
-  /// Called some ten times a second.
+  /// Called about ten times a second.
   void Housekeep();
   /// Ends all connections. No event follows.
   void Stop();
 
-  // Following a Redis.
+  // Replicating from Redis.
 
-  /// Begins a history of this node's own, because the primary is a Redis and sends commands instead
-  /// of records. Called once after link()->found_redis().
-  ///   errors  those of the disk
+  /// Starts a local history, because the primary is a Redis server server and sends commands
+  /// instead of records. Call once after link()->found_redis(). Fails on disk errors.
   [[nodiscard]] Result<void> MakeOwnRecords();
-  /// Saves an image of the state before it is replaced. `reason` is for the log.
-  ///   returns  false: the image is being saved, as long as diverged().busy()
-  ///   errors   kUnavailable  the image could not be saved; another call tries again. A node that
-  ///                          keeps nothing on disk gets no error and goes without
+  /// Saves a snapshot of the state before it is replaced, and logs `reason`. Returns false while
+  /// diverged().busy(). A node without persistence succeeds without saving.
+  ///   errors  kUnavailable  the snapshot could not be saved; another call retries
   [[nodiscard]] Result<bool> KeepState(std::string_view reason);
 
-  // What a director does to the node. The errors are those of the disk.
+  // For the RoleDirector. All errors are disk errors.
 
-  /// `director` must exist whenever this object is used, until the next call. nullptr: none.
+  /// `director` may be null. Otherwise it must stay valid until it is replaced.
   void SetDirector(RoleDirector* director) {
     director_ = director != nullptr ? director : &no_director_;
   }
@@ -145,28 +140,25 @@ class Replication final : public ReplicaTarget {
   [[nodiscard]] Persistence* persistence() const { return persistence_; }
   /// The connection to the primary, or nullptr.
   [[nodiscard]] const ReplicaLink* primary_link() const { return link_.get(); }
-  /// Asks for a call of Step.
   void Wake() const { events_.wake(); }
 
-  /// Drops all replicas and follows `primary`. If that lacks some of this node's state, it is kept
-  /// on disk.
+  /// Disconnects all replicas and follows `primary`. Data that `primary` lacks is saved to disk.
   void Follow(const PeerAddress& primary);
-  /// Follows the peer of `link`, which MakeLink has made.
+  /// Follows the peer of `link`, which must come from MakeLink.
   void FollowOver(std::unique_ptr<ReplicaLink> link);
-  /// Ends the connection to the primary for good.
+  /// Disconnects from the primary without reconnecting.
   void Unfollow();
   [[nodiscard]] std::unique_ptr<ReplicaLink> MakeLink(const PeerAddress& peer);
-  /// From now on records stay in memory for replicas.
+  /// Starts retaining records in memory for replicas.
   void KeepBacklog();
-  /// Begins a new history in the present epoch.
+  /// Begins a new history in the current epoch.
   [[nodiscard]] Result<void> BeginHistory();
-  /// Gives up a full sync, if there is one. A part of an image is not a valid state, so the node
-  /// begins empty.
+  /// Aborts any full resync. A partial snapshot is not a valid state, so the node becomes empty.
   [[nodiscard]] Result<void> GiveUpSync();
   /// Replaces the state by an empty one, whose records have later epochs than `epoch`.
   [[nodiscard]] Result<void> GiveUpState(uint64_t epoch);
-  /// Keeps a copy of what the new primary lacks, for a person, before the state is replaced.
-  ///   errors  the copy is not durable yet: the state must stay, and the link tries again
+  /// Saves the data that the new primary lacks, before the state is replaced.
+  ///   errors  the copy is not durable yet, so the state must be kept; the link retries
   [[nodiscard]] Result<void> KeepDiverged(const Welcome& welcome);
 
   // ReplicaTarget

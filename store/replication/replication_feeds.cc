@@ -14,8 +14,8 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kSendBytes = size_t{128} << 10;  // of one write to a replica
-// How long a turn works on the image for a replica. Clients wait for the end of the turn. The
-// replica takes longer to load what is sent in this time, so a longer slice would not help it.
+// The time per iteration spent on a replica's snapshot, during which clients wait. The replica
+// needs longer than this to load the output, so a longer slice would not help.
 constexpr int64_t kImageSliceUs = 100;
 // A replica sends something at least once a second. After a longer silence than this it may be
 // gone, along with the records that it had not synced.
@@ -153,7 +153,7 @@ bool ReplicationFeeds::Step(int64_t slice_us) {
     Log(LogLevel::kWarning, "Replica {} disconnected: {}", feed->address, feed->lost);
     return true;
   });
-  if (gone > 0) awaited_on_disk_.reset();  // perhaps nobody waits for an image any more
+  if (gone > 0) awaited_on_disk_.reset();  // the waiting replica may be gone
   NoteCapture();
   HoldRecords();
   return more;
@@ -167,9 +167,9 @@ void ReplicationFeeds::SendRecords() {
 }
 
 /// Keeps records in memory that replicas have not been sent yet, and that no log on disk has. The
-/// backlog is not enough, because one turn may write more than it holds. client-output-buffer-limit
-/// limits that memory. Replicas can wait for the log's next write, except in-sync replicas of a
-/// cluster: they must take over if that write hangs.
+/// backlog is not enough, because one iteration may write more than it holds.
+/// client-output-buffer-limit limits that memory. Replicas can wait for the log's next write,
+/// except in-sync replicas of a cluster: they must take over if that write hangs.
 void ReplicationFeeds::HoldRecords() {
   uint64_t first = OpLog::kHoldNone;
   if (!shard_.durability().has_journal() || shard_.replica_acks().commit_index())
@@ -213,7 +213,7 @@ bool ReplicationFeeds::StepFeed(Feed& feed, int64_t until_us) {
           full ? "gets a snapshot"
                : fmt::format("continues after record {}", feed.feed.hello().last));
     }
-    // A step of an image may end within a block. Then there is nothing to send yet.
+    // A step of a snapshot may end within a block. Then there is nothing to send yet.
     const bool in_image = feed.feed.state() == PrimaryFeed::State::kImage;
     if (feed.out.empty() && !in_image) return false;
     if (!feed.out.empty()) {
@@ -244,7 +244,7 @@ void ReplicationFeeds::DropOlderConnections(const Feed& feed) {
   }
 }
 
-/// Allows other captures of the keyspace once no replica needs an image any more.
+/// Allows other captures of the keyspace once no replica needs a snapshot any more.
 void ReplicationFeeds::NoteCapture() {
   const bool captures = std::any_of(feeds_.begin(), feeds_.end(), [](const auto& feed) {
     return feed->feed.state() == PrimaryFeed::State::kImage;
@@ -265,7 +265,7 @@ void ReplicationFeeds::GiveUpImages() {
   }
 }
 
-/// Whether this node's log is on disk as far as it was when the image was first asked for.
+/// Whether this node's log is on disk as far as it was when the snapshot was first asked for.
 bool ReplicationFeeds::IsOnDisk() {
   GroupCommit* const log = persistence_ == nullptr ? nullptr : persistence_->log();
   if (log == nullptr) return true;
@@ -288,7 +288,7 @@ std::unique_ptr<ImageScan> ReplicationFeeds::BeginImage() {
   // primary's.
   const TimeMs time = InjectBug(Bug::kLeavesOutDeadByOwnClock) ? shard_.now() : newest.time_ms;
   const ImageHeader header{HistoryId{}, newest.sequence, newest.epoch, time, offsets().At(time)};
-  // The image is not compressed. The replica is near, and compressing costs more than sending.
+  // The snapshot is not compressed. The replica is near, and compressing costs more than sending.
   auto scan =
       std::make_unique<ImageScan>(shard_.keys(), header, ImageScan::Options{.zstd_level = 0});
   shard_.SetInterruptibleCapture([this] { GiveUpImages(); });
@@ -358,7 +358,7 @@ void ReplicationFeeds::DropGreeted(std::string_view reason) {
   NoteCapture();
 }
 
-/// Notes a request to take over. One that a later request has overtaken gets no answer.
+/// Records a takeover request. One that is superseded by a later request gets no answer.
 Result<void> ReplicationFeeds::NoteRequest(const Hello& asker) {
   const int64_t asked_us = asker.take_over.value_or(TakeOver{}).asked_us;
   if (asker.node == asker_ && asked_us < asked_us_)

@@ -21,7 +21,7 @@
 
 namespace cloakroom {
 
-/// The connections of a primary's replicas.
+/// A primary's replication streams, one for each connected replica.
 class ReplicationFeeds final : public FeedSource {
  public:
   struct Options {
@@ -39,13 +39,13 @@ class ReplicationFeeds final : public FeedSource {
   struct Counters {
     uint64_t full = 0;
     uint64_t partial = 0;
-    uint64_t partial_refused = 0;  // full syncs of replicas that had a state
+    uint64_t partial_refused = 0;  // full resyncs of replicas that had data
   };
   /// The status of one replica.
   struct Replica {
     std::string address;  // of its connection: "127.0.0.1:50412"
-    std::string host;     // where it serves clients
-    uint16_t port = 0;    // where it serves clients
+    std::string host;     // for clients
+    uint16_t port = 0;    // for clients
     PrimaryFeed::State state{};
     Ack ack;
     int64_t silent_ms = 0;
@@ -64,42 +64,38 @@ class ReplicationFeeds final : public FeedSource {
   ReplicationFeeds& operator=(const ReplicationFeeds&) = delete;
 
   void set_options(const Options& options) { options_ = options; }
-  /// Sets how old the state may be while this node follows another one. Heartbeats tell it.
+  /// Sets this node's own lag while it follows another node. Heartbeats pass it on.
   void set_behind_ms(TimeMs behind_ms) { behind_ms_ = behind_ms; }
-  /// Takes over the connection of a replica. `received` was already read from it. `client_id` names
-  /// the connection in Replica and Drop.
+  /// Adopts a replica's connection. `received` is the input already read from it. `client_id`
+  /// identifies the connection in Replica and Drop.
   void Adopt(StreamPtr stream, std::string_view received, uint64_t client_id = 0);
-  /// Ends the connection with that id.
   void Drop(uint64_t client_id, std::string_view reason);
-  /// Sends images and records for about `slice_us`. True: more can be sent at once.
+  /// Sends snapshots and records for about `slice_us`. Returns whether more is ready to send.
   bool Step(int64_t slice_us);
-  /// Makes one write to each replica that lacks records. Images and all else are left to Step.
+  /// Issues one write to each replica that lacks records. Everything else is left to Step.
   void SendRecords();
   void Housekeep();
-  /// From now on the log must be on disk before a replica gets an image. The replica gives its own
-  /// state up for the image, and that may be the only other copy of the newest records.
+  /// From now on, syncs the log before sending a snapshot. The replica discards its own state for
+  /// the snapshot, and that state may be the only other copy of the newest records.
   void AwaitDiskForImages() { awaits_disk_ = true; }
-  /// Ends all connections.
   void DropAll(std::string_view reason);
-  /// Ends the connections of replicas that were already told where they continue.
+  /// Disconnects the replicas that have completed the handshake.
   void DropGreeted(std::string_view reason);
-  /// Answers the primaries that ask this node to take over. If `answer` returns an error, that is
-  /// sent as a denial. kLoading only ends the connection, so that the primary asks again. `answer`
-  /// may call DropGreeted.
+  /// Answers pending takeover requests. An error from `answer` is sent as a denial, except that
+  /// kLoading only disconnects, so that the primary asks again. `answer` may call DropGreeted.
   void AnswerTakeOverRequests(FunctionRef<Result<void>(const Hello& asker)> answer);
-  /// Sends a published message to all replicas that get records.
+  /// Sends a pub/sub message to all replicas that are receiving records.
   void SendPublished(const Publish& publish);
 
   [[nodiscard]] size_t size() const { return feeds_.size(); }
-  /// Memory of images that are being sent, and of records beyond the backlog. It is short-lived, so
-  /// maxmemory does not count it. For each replica, image_bytes_max limits it.
+  /// Memory used by outgoing snapshots and by records beyond the backlog. It is short-lived, so
+  /// maxmemory does not count it. Limited to `image_bytes_max` per replica.
   [[nodiscard]] size_t BufferBytes() const;
   void ForEach(FunctionRef<void(const Replica& replica)> visit) const;
-  /// How many replicas have applied record `sequence`, or have synced it if `on_disk` is set.
-  /// Replicas that may be gone do not count: those that were silent for three seconds, and those at
-  /// whose address another process serves now.
+  /// How many replicas have applied record `sequence`, or synced it if `on_disk`. Excludes replicas
+  /// that were unreachable for three seconds, or whose address now belongs to another process.
   [[nodiscard]] size_t CountAt(uint64_t sequence, bool on_disk) const;
-  /// How many replicas get records and have sent something within the last `lag_ms`.
+  /// How many replicas are receiving records and were in contact within the last `lag_ms`.
   [[nodiscard]] size_t CountWithin(TimeMs lag_ms) const;
   [[nodiscard]] const Counters& counters() const { return counters_; }
   void ResetCounters() { counters_ = {}; }
@@ -142,13 +138,13 @@ class ReplicationFeeds final : public FeedSource {
   Options options_;
   TimeMs behind_ms_ = 0;
   std::list<std::unique_ptr<Feed>> feeds_;
-  std::vector<uint64_t> applied_;  // a buffer of NoteAcks
+  std::vector<uint64_t> applied_;  // scratch space for NoteAcks
   Counters counters_;
-  bool captures_ = false;                    // an image for a replica is being taken
+  bool captures_ = false;                    // a snapshot for a replica is being taken
   bool awaits_disk_ = false;                 // see AwaitDiskForImages
-  std::optional<uint64_t> awaited_on_disk_;  // the record for which an image waits
-  std::string asker_;                        // the node that has last asked this one to take over
-  int64_t asked_us_ = 0;                     // the time of its newest request: TakeOver::asked_us
+  std::optional<uint64_t> awaited_on_disk_;  // the record for which a snapshot waits
+  std::string asker_;                        // the sender of the last takeover request
+  int64_t asked_us_ = 0;                     // TakeOver::asked_us of that request
 };
 
 }  // namespace cloakroom

@@ -9,11 +9,10 @@
 namespace cloakroom {
 namespace {
 
-// History of the log's files (16) | lineage | role.
-// The role may be missing; else it is
+// History of the log's files (16) | lineage | role. The role may be missing; else it is
 //     configured host text, port varint | successor host text, port varint | node text |
 //     asked_from_us i64 | forced varint | taken varint
-// where an empty host stands for nobody.
+// where an empty host means none.
 StateFile ReplicationStateFile(const std::string& directory) {
   return {.path = directory + "/replication.state", .magic = "CLOAKREP"};
 }

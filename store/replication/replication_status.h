@@ -11,22 +11,21 @@
 
 namespace cloakroom {
 
-/// A request that the primary hand its role over to a replica.
+/// The arguments of FAILOVER.
 struct FailoverRequest {
-  std::optional<PeerAddress> target;  // where the replica serves clients; no value: any replica
-  TimeMs timeout_ms = 0;  // how long to wait until the replica has everything; 0: no limit
+  std::optional<PeerAddress> target;  // the replica's client address; no value: any replica
+  TimeMs timeout_ms = 0;              // how long to wait for the replica to catch up; 0: no limit
   /// Whether the replica takes over after the timeout even if it lacks records. Needs `target` and
   /// `timeout_ms`.
   bool forced = false;
 };
 enum class FailoverState : uint8_t { kNone, kWaitingForSync, kInProgress };
 
-/// Which of its delayed records (replica-apply-delay) a replica still applies before it becomes a
-/// primary. By default all.
+/// Which delayed records (replica-apply-delay) to apply before a promotion. By default, all.
 struct PromotionPoint {
-  std::optional<uint64_t> sequence;  // the last record
-  std::optional<TimeMs> time_ms;     // no record with a later time
-  /// Whether it stops before the first record that empties a database or a namespace.
+  std::optional<uint64_t> sequence;  // the last record to apply
+  std::optional<TimeMs> time_ms;     // skip records after this time
+  /// Stop before the first record that empties a database or a namespace.
   bool before_flush = false;
 };
 
@@ -35,19 +34,19 @@ struct PromotionPoint {
 struct ReplicationStatus {
   struct Replica {
     std::string host;
-    uint16_t port = 0;  // where it serves clients
+    uint16_t port = 0;  // for clients
     bool online = false;
-    bool waits = false;  // for its image to begin
+    bool waits = false;  // waiting for its snapshot to start
     uint64_t applied = 0;
     int64_t silent_s = 0;
-    bool can_take_over = false;     // it is new enough to know FAILOVER
-    std::string_view turns_away{};  // why this node could not log in there; empty: it could
+    bool can_take_over = false;     // its version supports FAILOVER
+    std::string_view turns_away{};  // why authenticating there would fail; empty: it would not
   };
 
   bool is_replica = false;
   std::string history;          // hex
-  std::string earlier_history;  // the one before; empty: none
-  uint64_t earlier_last = 0;    // its last record here
+  std::string earlier_history;  // the previous history; empty: none
+  uint64_t earlier_last = 0;    // the last record of the previous history
   uint64_t newest = 0;
   uint64_t epoch = 0;
   uint64_t backlog_first = 0;  // the oldest record in memory
@@ -59,22 +58,22 @@ struct ReplicationStatus {
   uint64_t partial_syncs = 0;
   uint64_t partial_refused = 0;
 
-  // Of a replica.
+  // Only on a replica.
   std::string primary_host;
   uint16_t primary_port = 0;
   enum class Link : uint8_t { kConnect, kConnecting, kHandshake, kSync, kConnected };
   Link link = Link::kConnect;
-  int64_t heard_s = -1;     // since the primary has last sent something; -1: no link
+  int64_t heard_s = -1;     // since the last contact; -1: no link
   int64_t down_s = -1;      // since the link went down; -1: it is up
-  uint64_t sync_bytes = 0;  // of the image under way
+  uint64_t sync_bytes = 0;  // snapshot bytes received so far
   uint64_t primary_newest = 0;
-  uint64_t redis_offset = 0;  // in the stream of a Redis; 0: the primary is not a Redis
+  uint64_t redis_offset = 0;  // in Redis's replication stream; 0: the primary is not Redis
   std::string error;          // why the last connection ended
   bool stopped = false;       // until the next REPLICAOF
-  int64_t lag_ms = -1;        // how old the state may be that clients read; -1: not a replica
+  int64_t lag_ms = -1;        // staleness of reads; -1: not a replica
   TimeMs apply_delay_ms = 0;
-  uint64_t received = 0;   // the newest record that is here, applied or held back
-  bool promoting = false;  // it applies delayed records, and then becomes a primary
+  uint64_t received = 0;   // the newest record received, applied or delayed
+  bool promoting = false;  // applying delayed records before becoming a primary
 };
 
 }  // namespace cloakroom

@@ -10,14 +10,14 @@ namespace cloakroom {
 
 /// The role of a node in its shard.
 enum class Role : uint8_t {
-  kPrimary,      // takes writes
-  kHandingOver,  // is the primary, and holds writes back until a replica takes over
-  kInDoubt,      // has asked a replica to take over and has no answer: refuses writes
+  kPrimary,      // accepts writes
+  kHandingOver,  // still the primary, but pauses writes until a replica takes over
+  kInDoubt,      // a takeover request is unanswered, so writes are refused
   kReplica,      // follows a primary
 };
 
-/// What Replication asks of the part that gives the node its role: StandaloneRole or
-/// ClusterReplica. The defaults are those of a node that has neither yet.
+/// The interface through which Replication consults the owner of the node's role: StandaloneRole or
+/// ClusterReplica. The default implementations apply until one of them is attached.
 class RoleDirector {
  public:
   virtual ~RoleDirector() = default;
@@ -30,32 +30,32 @@ class RoleDirector {
 
   virtual void AdjustLink(ReplicaLink::Options& /*options*/) const {}
   virtual void CompleteGreeting(Hello& /*hello*/) const {}
-  /// Whether the node acknowledges only records that it still has if its process is killed.
+  /// Whether the node acknowledges only records that would survive a crash of its process.
   [[nodiscard]] virtual bool AcksLoggedOnly() const { return false; }
   /// Refuses a peer that must not be followed.
   [[nodiscard]] virtual Result<void> CheckPrimary(const Welcome& /*welcome*/) const { return {}; }
-  /// Called before an image of the primary replaces the state.
-  ///   returns  whether records that the primary lacks are to be kept for a person
-  ///   errors   the state must stay for now, and the link tries again
+  /// Called before the primary's snapshot replaces the state.
+  ///   returns  whether to save the records that the primary lacks
+  ///   errors   the state must be kept for now; the link retries
   [[nodiscard]] virtual Result<bool> PrepareFullSync(const Welcome& /*welcome*/) { return true; }
 
   // A planned failover.
 
   /// The connection to the replica that is asked to take over, or nullptr.
   [[nodiscard]] virtual ReplicaLink* successor_link() const { return nullptr; }
-  /// The peer of successor_link() has taken over.
+  /// Called when the peer of successor_link() has taken over.
   virtual void TakenOver() {}
-  /// Makes this node the primary in place of `primary`, whose records it has.
-  ///   errors  this node denies that it has taken over or will
+  /// Makes this node the primary in place of `primary`, whose records it has. An error promises
+  /// that this node has not taken over and will not.
   [[nodiscard]] virtual Result<void> TakeOverFrom(const Hello& /*primary*/) { return {}; }
 
-  // The turn.
+  // Event loop.
 
-  /// Called in each turn, before records are received.
+  /// Called every iteration, before records are received.
   virtual void BeforeReceiving() {}
-  /// Called in each turn, before records are sent. Returns whether there is more to do at once.
+  /// Called every iteration, before records are sent. Returns whether there is more work ready.
   virtual bool BeforeSending() { return false; }
-  /// Ends the director's own connections, because the node stops.
+  /// Closes the director's own connections at shutdown.
   virtual void Stop() {}
 };
 

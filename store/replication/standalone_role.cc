@@ -51,7 +51,7 @@ Result<void> StandaloneRole::Load() {
   if (stored && stored->role) {
     const FailoverRole& kept = *stored->role;
     const Persistence& persistence = *replication_.persistence();
-    // A person who gives the node another state wants the node to serve it.
+    // An operator who gives the node another state wants the node to serve it.
     outdated = persistence.state_given() || kept.configured != configured_;
     // Without a log the files do not say whose state it is. But the replica that was asked to take
     // over must recognise this node.
@@ -110,7 +110,7 @@ void StandaloneRole::BeginAsReplica(const PeerAddress& primary) {
   replication_.Follow(primary);
 }
 
-// What a person decides
+// Operator commands
 
 Result<void> StandaloneRole::NoteConfigured(const std::optional<PeerAddress>& primary) {
   configured_ = primary;

@@ -15,18 +15,17 @@
 
 namespace cloakroom {
 
-/// The role of a server outside of a cluster. The configuration gives it at a start, and REPLICAOF,
+/// Manages the role of a standalone server. The configuration sets it at startup, and REPLICAOF,
 /// PROMOTE and FAILOVER change it.
 class StandaloneRole final : private RoleDirector, private Failover::Node {
  public:
   struct Events {
     std::function<void()> promoted;  // PromoteAt has succeeded or failed
-    /// A failover holds writes back, or lets them continue. While they are held, nothing may be
-    /// logged.
+    /// A failover pauses or resumes writes. Nothing may be logged while they are paused.
     std::function<void(bool held)> hold_writes;
-    /// Whether no reply waits for replicas any more, and every token that no client got is settled.
-    /// The first call limits the wait to Failover::kSettleUs. Each turn asks again until the answer
-    /// is yes or the failover ends.
+    /// Whether all replies waiting for replicas are done, and all undelivered tokens are settled.
+    /// The first call caps the wait at Failover::kSettleUs. Polled every iteration until it returns
+    /// true or the failover ends.
     std::function<bool()> settled;
     /// A failover has made this node a replica of `primary`, or a primary (nullptr).
     std::function<void(const PeerAddress* primary)> role_changed;
@@ -38,35 +37,32 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
   StandaloneRole(const StandaloneRole&) = delete;
   StandaloneRole& operator=(const StandaloneRole&) = delete;
 
-  /// Begins in the role that the configuration gives: a replica of `primary`, or a primary. If a
-  /// failover has changed the role since the configuration was written, that role counts. A primary
-  /// begins a new history, because it may have lost records that replicas have.
-  ///   precondition  the state is loaded
-  ///   errors        those of the disk
+  /// Starts as a replica of `primary`, or as a primary, unless a failover has changed the role
+  /// since the configuration was written. A primary starts a new history, because it may have lost
+  /// records that replicas have. The state must be loaded. Fails on disk errors.
   [[nodiscard]] Result<void> Start(const std::optional<PeerAddress>& primary);
-  /// Notes that the configuration was written again and names `primary`.
-  ///   errors  those of the disk
+  /// Records that the configuration was rewritten and now names `primary`. Fails on disk errors.
   [[nodiscard]] Result<void> NoteConfigured(const std::optional<PeerAddress>& primary);
 
-  /// REPLICAOF host port. If the new primary lacks some of this node's state, that is kept on disk.
+  /// REPLICAOF host port. Data that the new primary lacks is saved to disk.
   ///   precondition  the role is not kHandingOver
   void Follow(const PeerAddress& primary);
   /// REPLICAOF NO ONE: makes this node a primary with a new epoch and history.
-  ///   errors  those of the disk; then nothing has changed
-  ///           kInvalid  records are held back: PromoteAt says what becomes of them
+  ///   errors  disk errors, which change nothing
+  ///           kInvalid  there are delayed records: use PromoteAt
   [[nodiscard]] Result<void> Promote() { return PromoteAs(std::nullopt); }
-  /// Applies the records that are held back as far as `point` says, and then promotes this node.
-  /// Later records are kept in a directory of their own.
-  ///   returns  false: it takes more turns, and Events::promoted is called at the end
-  ///   errors   kOutOfRange  the point lies before what is applied, or after the newest record here
+  /// Applies the delayed records up to `point`, then promotes this node. Later records are moved to
+  /// a separate directory.
+  ///   returns  false if it continues in the background and ends with Events::promoted
+  ///   errors   kOutOfRange  `point` is before the applied state or after the newest record
   [[nodiscard]] Result<bool> PromoteAt(const PromotionPoint& point);
 
   /// FAILOVER. See Failover::Begin and protocol/PROTOCOL.md.
   void BeginFailover(const FailoverRequest& request);
   /// FAILOVER ABORT: this node stays the primary. If a replica was already asked to take over, this
-  /// node begins a new epoch, because the replica may take over nevertheless.
+  /// node begins a new epoch, because the replica may still take over.
   ///   precondition  failover() is not kNone
-  ///   errors        those of the disk; then writes are still refused
+  ///   errors        disk errors, after which writes stay refused
   [[nodiscard]] Result<void> AbortFailover();
   [[nodiscard]] FailoverState failover() const { return failover_.state(); }
 

@@ -12,9 +12,9 @@
 
 namespace cloakroom {
 
-/// The histories of a state, oldest first. Each began with a promotion or with the empty start. Two
-/// logs have the same records as far as their lineages agree, and no further. Equal sequence
-/// numbers alone prove nothing.
+/// The chain of histories behind a state, oldest first. A history starts with an empty state, a
+/// promotion or a primary's restart. Two logs have the same records only as far as their lineages
+/// agree. Equal sequence numbers alone prove nothing.
 class Lineage {
  public:
   struct Step {
@@ -23,7 +23,7 @@ class Lineage {
     uint64_t first = 0;  // the first record of the history, which may not exist yet
     friend bool operator==(const Step&, const Step&) = default;
   };
-  /// Older promotions are forgotten. A replica that left off before them needs a full sync.
+  /// Older histories are forgotten. A replica that stopped within them needs a full resync.
   static constexpr size_t kStepsMax = 64;
 
   /// A lineage of one history, which begins with record 1.
@@ -42,20 +42,20 @@ class Lineage {
   [[nodiscard]] const Step& newest() const { return steps_.back(); }
   [[nodiscard]] const std::vector<Step>& steps() const { return steps_; }
 
-  /// Up to which record both logs are the same. This log ends with record `last`, the other with
-  /// `other_last`. No value: they have no history in common. O(steps^2).
+  /// The last record that both logs share, given that this one ends at `last` and the other at
+  /// `other_last`. No value if they have no history in common. O(steps^2).
   [[nodiscard]] std::optional<uint64_t> CommonWith(const Lineage& other, uint64_t last,
                                                    uint64_t other_last) const;
 
-  /// Whether a log with this lineage has record `sequence` as the primary of `epoch` had it. For
-  /// clusters, where each epoch has one history. False if that history is forgotten.
+  /// Whether this lineage includes record `sequence` as the primary of `epoch` had it. For
+  /// clusters, where each epoch has one history. False if that history has been forgotten.
   [[nodiscard]] bool Keeps(uint64_t epoch, uint64_t sequence) const;
 
   /// Appends the number of steps, then the history id (16 bytes), epoch and first record of each.
   /// Numbers are varints.
   void AppendTo(std::string& out) const;
-  /// Reads what AppendTo has written at the beginning of `in`, and removes it from `in`.
-  ///   errors  kDamaged  malformed, or the steps go back
+  /// Decodes the output of AppendTo from the start of `in`, and advances `in` past it.
+  ///   errors  kDamaged  malformed, or the steps are out of order
   [[nodiscard]] static Result<Lineage> Decode(std::string_view& in);
 
   friend bool operator==(const Lineage&, const Lineage&) = default;

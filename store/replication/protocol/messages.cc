@@ -211,8 +211,8 @@ Result<Record> DecodeRecord(std::string_view payload) {
 }
 
 void MessageReader::Append(std::string_view bytes) {
-  // A full sync leaves a buffer of megabytes, which maxmemory would count after a promotion. It is
-  // freed when the link is calm again.
+  // A full resync leaves a buffer of megabytes, which maxmemory would count after a promotion. It
+  // is freed when the link is calm again.
   constexpr size_t kKeptBytesMax = 1 << 20;
   constexpr size_t kCalmBytesMax = 256;
   if (at_ == bytes_.size()) {

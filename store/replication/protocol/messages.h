@@ -14,7 +14,7 @@
 
 namespace cloakroom {
 
-// The messages between a primary and a replica. PROTOCOL.md describes them in tables.
+// The messages between a primary and a replica. See PROTOCOL.md.
 
 inline constexpr uint32_t kProtocolVersion = 2;
 inline constexpr uint32_t kProtocolOldest = 1;   // the oldest version that this build speaks
@@ -28,37 +28,37 @@ enum class MessageKind : uint8_t {
   kTakeOver = 3,  // instead of kHello: a primary asks a replica to take over, and will follow it
   // From the primary.
   kContinue = 16,  // the primary continues after the replica's newest record
-  kFullSync = 17,  // an image follows, then records
-  kImage = 18,     // the next bytes of the image
+  kFullSync = 17,  // a snapshot follows, then records
+  kImage = 18,     // the next bytes of the snapshot
   kRecord = 19,
   kHeartbeat = 20,
   kPublish = 21,
   kDenied = 22,
-  kTakesOver = 23,  // the answer to kTakeOver; the rest is as after kHello
+  kTakesOver = 23,  // accepts kTakeOver; the exchange continues as after kHello
 };
 
 /// The request that a replica become the primary.
 struct TakeOver {
-  int64_t asked_us = 0;  // the asker's monotonic clock, which tells its newest request
-  bool forced = false;   // take over even without all records of the asker
+  int64_t asked_us = 0;  // the sender's monotonic clock, which orders its requests
+  bool forced = false;   // take over even if records are missing
 };
 
 /// The first message of a replica.
 struct Hello {
   uint32_t version = kProtocolVersion;
-  std::string node;   // 40 hex digits, made at the start of the process
-  uint16_t port = 0;  // the port on which it serves clients
+  std::string node;   // 40 hex digits, generated at process startup
+  uint16_t port = 0;  // its client port
   Lineage lineage;
   uint64_t last = 0;         // its newest record; 0: it has none
-  bool empty = false;        // it has no state, and needs a full sync
-  std::string host{};        // the address for others, if not that of the connection
+  bool empty = false;        // it has no state, and needs a full resync
+  std::string host{};        // announced address; empty: the connection's address
   uint64_t held_back = 0;    // how many of its records it has not applied yet
   uint64_t member = 0;       // its node id in a cluster; 0: it belongs to none
   uint64_t incarnation = 0;  // of its replica, in a cluster: see ShardReplica
   std::optional<TakeOver> take_over = std::nullopt;
 };
 
-/// How far a replica has come.
+/// A replica's progress.
 struct Ack {
   uint64_t applied = 0;
   uint64_t disk = 0;                  // the newest synced record; 0: it has no log on disk
@@ -78,8 +78,8 @@ struct Welcome {
 struct Heartbeat {
   uint64_t newest = 0;
   TimeMs now_ms = 0;
-  TimeMs behind_ms = 0;       // how old the sender's state may be, if it follows another node
-  WallOffsets offsets{};      // offsets of the wall clock that are new to the replica
+  TimeMs behind_ms = 0;       // the sender's own lag, if it follows another node
+  WallOffsets offsets{};      // wall-clock offsets that are new to the replica
   TimeMs last_backup_ms = 0;  // see LastBackup
 };
 
@@ -89,7 +89,7 @@ struct Publish {
   bool sharded = false;
 };
 
-/// One message of the stream: its kind and its payload, which is valid until more is read.
+/// A framed message. `payload` is valid until the reader is used again.
 struct Message {
   MessageKind kind{};
   std::string_view payload;
@@ -121,16 +121,15 @@ struct Record {
 };
 [[nodiscard]] Result<Record> DecodeRecord(std::string_view payload);
 
-/// Splits a stream of bytes into messages. Its memory grows only as bytes arrive, and not because
-/// of a size that a message claims.
+/// Splits a byte stream into messages. Allocates only for bytes received, never for a claimed size.
 class MessageReader {
  public:
-  /// A message larger than `bytes_max` is an error. A peer that has not authenticated gets a few
-  /// hundred kilobytes. A primary gets the largest size of a record.
+  /// A message larger than `bytes_max` is an error. The limit is 64 KiB for messages from a
+  /// replica, and 1 TiB for messages from a primary, whose records can be huge.
   explicit MessageReader(uint64_t bytes_max) : bytes_max_(bytes_max) {}
 
   void Append(std::string_view bytes);
-  /// The next message, valid until the next call. No value: more bytes are needed.
+  /// The next message, valid until the next call. No value if more bytes are needed.
   ///   errors  kDamaged  a wrong checksum, or a message that is too large
   [[nodiscard]] Result<std::optional<Message>> Next();
   [[nodiscard]] size_t buffered_bytes() const { return bytes_.size() - at_; }

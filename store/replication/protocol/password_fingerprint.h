@@ -8,11 +8,11 @@
 
 namespace cloakroom {
 
-/// A replica tells its primary a fingerprint of the password that it asks of clients. So the
-/// primary knows before a failover whether it could log in there. The fingerprint of a single
-/// password is kFirstPasswordFingerprint plus the first 12 bits of its SHA-256: enough to notice a
-/// wrong password, and too few to find the right one. The numbers are part of the protocol.
-inline constexpr uint64_t kPasswordUnknown = 0;  // the replica's build tells none
+/// A replica sends its primary a fingerprint of its client password, so that the primary knows
+/// before a failover whether it could authenticate there. A single password's fingerprint is
+/// kFirstPasswordFingerprint plus the first 12 bits of its SHA-256: enough to detect a wrong
+/// password, but too few to recover the right one. These numbers are part of the protocol.
+inline constexpr uint64_t kPasswordUnknown = 0;  // the replica's version sends none
 inline constexpr uint64_t kNoPassword = 1;
 inline constexpr uint64_t kSeveralPasswords = 2;
 inline constexpr uint64_t kFirstPasswordFingerprint = 3;
@@ -25,8 +25,8 @@ inline constexpr uint64_t kFirstPasswordFingerprint = 3;
   return kFirstPasswordFingerprint + bits;
 }
 
-/// Why a node is turned away by the replica whose fingerprint is `asked`. Empty: as far as the
-/// fingerprint tells, it is let in.
+/// Why a replica with the fingerprint `asked` would reject this node. Empty if the fingerprints
+/// show no reason.
 ///   user, given  the node's masteruser, and the fingerprint of its masterauth
 [[nodiscard]] inline std::string_view WhyTurnedAway(std::string_view user, uint64_t given,
                                                     uint64_t asked) {

@@ -8,7 +8,7 @@ namespace cloakroom {
 namespace {
 
 constexpr uint64_t kReplicaMessageBytesMax = uint64_t{64} << 10;  // of a message from a replica
-constexpr size_t kImageUnits = 64;                                // of one step of an image
+constexpr size_t kImageUnits = 64;                                // of one step of a snapshot
 
 }  // namespace
 
@@ -50,7 +50,7 @@ Result<void> PrimaryFeed::Greet() {
   const uint64_t last = source_.log().last();
   const std::optional<uint64_t> common =
       hello_.empty ? std::nullopt : source_.lineage().CommonWith(hello_.lineage, last, hello_.last);
-  // A replica with records that are not ours would have to forget them. So it gets a full sync.
+  // A replica with records that are not ours would have to forget them. So it gets a full resync.
   const bool follows = common && (*common == hello_.last || InjectBug(Bug::kIgnoresEpoch));
   const bool there =
       follows && (hello_.last + 1 >= source_.log().first() ||

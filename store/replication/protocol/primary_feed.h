@@ -17,7 +17,7 @@
 
 namespace cloakroom {
 
-/// The state of a primary, as its feeds read it.
+/// The primary's state, as its replication streams see it.
 class FeedSource {
  public:
   virtual ~FeedSource() = default;
@@ -26,29 +26,28 @@ class FeedSource {
   /// The newest records, which are in memory.
   [[nodiscard]] virtual const OpLog& log() const = 0;
   [[nodiscard]] virtual TimeMs now() const = 0;
-  /// How old the state may be, if this node follows another one.
+  /// This node's own lag, if it follows another node.
   [[nodiscard]] virtual TimeMs behind_ms() const = 0;
-  /// The offsets of this node's wall clock.
   [[nodiscard]] virtual const WallOffsets& offsets() const = 0;
   /// The unix time of the last backup; 0: none.
   [[nodiscard]] virtual TimeMs last_backup_ms() const { return 0; }
-  /// Begins an image of the present state, whose newest record is log().last(). nullptr: another
-  /// image is being taken, and the feed must ask again.
+  /// Starts a snapshot as of record log().last(). Returns nullptr while another snapshot is
+  /// running; try again later.
   [[nodiscard]] virtual std::unique_ptr<ImageScan> BeginImage() = 0;
-  /// Opens the log on disk at record `next`. nullptr: there is none, or it begins later.
+  /// Opens the log on disk at record `next`. nullptr if there is no log or it starts later.
   [[nodiscard]] virtual std::unique_ptr<WalTail> OpenTail(uint64_t next) = 0;
-  /// The newest record that the log on disk has.
+  /// The newest record written to the log on disk.
   [[nodiscard]] virtual uint64_t Written() const = 0;
-  /// Called when a feed has new bytes that did not come from Fill. The owner must call Fill.
+  /// Called when a stream has new output in the background. The owner must then call Fill.
   virtual void Wake() = 0;
 };
 
-/// The primary's side of one replica. It gets bytes and returns bytes, but has no socket and sends
-/// nothing itself. The owner asks for more bytes when the last ones are sent. So a slow replica
-/// costs no memory except for the pre-images of an image.
+/// The primary's side of one replication stream, as a state machine without I/O. The owner asks
+/// for more output only after sending the previous output, so a slow replica costs no memory
+/// except for the old values copied during a snapshot.
 ///
-///     kGreeting --Hello--> kRecords                      the replica's records are the primary's
-///                     \--> kWaiting -> kImage -> kRecords  the replica needs an image first
+///     kGreeting --Hello--> kRecords                        the replica can continue
+///                     \--> kWaiting -> kImage -> kRecords  the replica needs a snapshot first
 class PrimaryFeed {
  public:
   enum class State : uint8_t { kGreeting, kWaiting, kImage, kRecords };
@@ -56,7 +55,7 @@ class PrimaryFeed {
   /// `node` is the id of this primary.
   PrimaryFeed(FeedSource& source, std::string node);
 
-  /// Takes bytes that the replica has sent.
+  /// Consumes bytes from the replica.
   ///   errors  kDamaged      malformed: close the connection
   ///           kUnavailable  the replica speaks another version
   [[nodiscard]] Result<void> Receive(std::string_view bytes);
@@ -64,27 +63,27 @@ class PrimaryFeed {
   [[nodiscard]] bool asks_to_take_over() const {
     return state_ == State::kGreeting && hello_.take_over;
   }
-  /// Accepts that request. From now on the peer is a replica like any other.
+  /// Accepts the takeover request. The peer then becomes an ordinary replica.
   ///   precondition  asks_to_take_over(), and this node is the primary by now
-  ///   errors        those of Receive
+  ///   errors        see Receive
   [[nodiscard]] Result<void> TakeOver();
 
-  /// Appends what the replica gets next, until `out` has about `bytes_max`. A call takes no longer
-  /// than that needs, or some 100 us of an image.
+  /// Appends the next messages until `out` holds about `bytes_max`. Spends at most about 100 us on
+  /// a snapshot.
   ///   errors  kOutOfRange    the next records are neither in memory nor on disk: close the
-  ///                          connection, and the replica returns for a full sync
+  ///                          connection, and the replica returns for a full resync
   ///           kIo, kDamaged  the log on disk could not be read
   [[nodiscard]] Result<void> Fill(std::string& out, size_t bytes_max);
   /// Whether Fill would append anything at once.
   [[nodiscard]] bool HasMore() const;
-  /// Appends the primary's newest record and its time. A replica that gets nothing else needs this,
-  /// and the others need it now and then.
+  /// Appends a heartbeat with the primary's newest sequence number and its time. Needed when the
+  /// stream is idle, and occasionally when it is busy.
   void AppendHeartbeat(std::string& out);
   /// Whether the wall clock was set and the replica does not know it yet.
   [[nodiscard]] bool HasNewOffset() const {
     return source_.offsets().newest_since() > offsets_sent_;
   }
-  /// Appends a published message. Appends nothing before the replica gets records.
+  /// Appends a pub/sub message, unless the replica is not receiving records yet.
   void AppendPublished(std::string& out, const Publish& publish) const;
 
   [[nodiscard]] State state() const { return state_; }
@@ -94,9 +93,9 @@ class PrimaryFeed {
   [[nodiscard]] const Ack& ack() const { return ack_; }
   /// The newest record that Fill has appended.
   [[nodiscard]] uint64_t sent() const { return next_ - 1; }
-  /// Memory of an image that is being sent, with the changes that it has to wait for.
+  /// Memory used by the outgoing snapshot, including copied old values.
   [[nodiscard]] size_t ImageBytes() const { return scan_ == nullptr ? 0 : scan_->memory_bytes(); }
-  /// Gives up the image. The owner must close the connection.
+  /// Aborts the snapshot. The owner must close the connection.
   void GiveUpImage() { scan_.reset(); }
 
  private:

@@ -69,7 +69,7 @@ Result<bool> ReplicaSession::ReadLine(std::string& out) {
   lines_.erase(0, end + 2);
   if (!line.starts_with('+')) {
     is_redis_ = state_ == State::kCommand && line.starts_with("-ERR unknown command");
-    // People search logs for the words that Redis has for this.
+    // Uses Redis's wording, which operators search logs for.
     const char* const step = state_ == State::kAuth ? "Unable to AUTH to MASTER: " : "";
     return Fail(Code::kUnavailable, "{}{}", step, ShownAnswer(line));
   }

@@ -14,39 +14,39 @@
 
 namespace cloakroom {
 
-/// The state of a replica, on which a session works.
+/// The replica's state, which a ReplicaSession updates.
 class ReplicaTarget {
  public:
   virtual ~ReplicaTarget() = default;
 
-  /// The first message: which node this is, and what it has.
+  /// Builds the first message, which identifies this node and its data.
   [[nodiscard]] virtual Hello Greeting() const = 0;
   /// The newest record of this node.
   [[nodiscard]] virtual RecordHeader newest() const = 0;
 
-  /// The peer has taken over, as the greeting has asked it to. It is the primary from now on.
+  /// Called when the peer has accepted the takeover request and is now the primary.
   virtual void TakenOver() = 0;
-  /// The primary continues after this node's newest record. `welcome` has its lineage.
+  /// Called when the primary will continue after this node's newest record.
   [[nodiscard]] virtual Result<void> Continue(const Welcome& welcome) = 0;
-  /// Drops the whole state. Returns an empty keyspace, into which the image is loaded.
+  /// Drops the whole state. Returns an empty keyspace, into which the snapshot is loaded.
   [[nodiscard]] virtual Result<Keyspace*> BeginFullSync(const Welcome& welcome) = 0;
-  /// Called after the image was loaded.
+  /// Called after the snapshot was loaded.
   [[nodiscard]] virtual Result<void> EndFullSync(const Welcome& welcome, const ImageHeader& header,
                                                  uint64_t entries) = 0;
   /// Applies the next record.
   ///   errors  the record cannot be applied here, and the connection is closed
   [[nodiscard]] virtual Result<void> Apply(const RecordHeader& header, std::string_view ops) = 0;
   virtual void Published(const Publish& publish) = 0;
-  /// The primary's time is `now`. `offsets` are the new ones of its wall clock.
+  /// Delivers the primary's store time and its new wall-clock offsets.
   virtual void OnPrimaryTime(TimeMs now, const WallOffsets& offsets) = 0;
   /// The primary reports the unix time of the last backup; 0: none.
   virtual void OnLastBackup(TimeMs /*time_ms*/) {}
-  /// The first bytes of an image have arrived. The primary's time is at least `time`.
+  /// The first bytes of a snapshot have arrived. The primary's time is at least `time`.
   virtual void OnPrimaryImage(TimeMs time) = 0;
 };
 
-/// The replica's side of one connection to its primary. It gets bytes and returns bytes. The next
-/// connection has a new session.
+/// The replica's side of one connection to its primary, as a state machine without I/O. Each
+/// connection gets a new session.
 class ReplicaSession {
  public:
   struct Options {
@@ -65,9 +65,9 @@ class ReplicaSession {
   ReplicaSession(ReplicaTarget& target, const Options& options, std::string& out);
 
   void Receive(std::string_view bytes);
-  /// Processes about `bytes` of what was received. True: there is more.
+  /// Processes about `bytes` of what was received. Returns whether more remains.
   ///   errors  kUnavailable  the primary has refused, with its message
-  ///           kDamaged      malformed, or not what must come next
+  ///           kDamaged      malformed, or an unexpected message
   [[nodiscard]] Result<bool> Step(size_t bytes, std::string& out);
   /// How many received bytes wait for Step.
   [[nodiscard]] size_t waiting_bytes() const { return lines_.size() + reader_.buffered_bytes(); }
@@ -75,11 +75,11 @@ class ReplicaSession {
   [[nodiscard]] State state() const { return state_; }
   /// Whether the peer has refused, with a reason.
   [[nodiscard]] bool denied() const { return denied_; }
-  /// Whether the peer does not know REPLICATE. Then it may be a Redis.
+  /// Whether the peer does not know REPLICATE, which suggests that it is a Redis server server.
   [[nodiscard]] bool is_redis() const { return is_redis_; }
-  /// How old the peer's state may be, if it follows another node.
+  /// The peer's own lag, if it follows another node.
   [[nodiscard]] TimeMs behind_ms() const { return behind_ms_; }
-  /// The newest record of the primary, as far as it has said.
+  /// The newest record that the primary has reported.
   [[nodiscard]] uint64_t primary_newest() const { return primary_newest_; }
   [[nodiscard]] const Welcome& welcome() const { return welcome_; }
   [[nodiscard]] uint64_t image_bytes() const { return image_ == nullptr ? 0 : image_->bytes(); }
@@ -93,7 +93,7 @@ class ReplicaSession {
 
   ReplicaTarget& target_;
   State state_;
-  std::string lines_;  // bytes that were received before the messages begin
+  std::string lines_;  // RESP input received before the binary messages
   MessageReader reader_;
   Welcome welcome_;
   std::unique_ptr<ImageStream> image_;
@@ -101,7 +101,7 @@ class ReplicaSession {
   TimeMs behind_ms_ = 0;
   bool is_redis_ = false;
   bool denied_ = false;
-  bool asked_to_take_over_ = false;  // the peer was asked to take over and has not answered
+  bool asked_to_take_over_ = false;  // a takeover request is unanswered
 };
 
 }  // namespace cloakroom
