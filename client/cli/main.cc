@@ -1,4 +1,4 @@
-// The options of cloakroom-cli, and which of its parts gets the other words.
+// Parses the global options of cloakroom-cli, and dispatches the remaining arguments.
 
 #include <fmt/format.h>
 #include <unistd.h>

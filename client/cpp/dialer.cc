@@ -20,7 +20,7 @@ namespace {
 
 constexpr int kNextTargetMs = 250;
 
-/// Non-blocking connection attempts. Closes the sockets that nobody has taken.
+/// Non-blocking connection attempts. Closes any sockets that the caller has not taken.
 class Attempts {
  public:
   Attempts() = default;

@@ -13,25 +13,25 @@
 
 namespace cloakroom {
 
-/// One socket address of an endpoint.
+/// One resolved socket address of an endpoint.
 struct DialTarget {
-  std::string host;     // the name that has led to it
+  std::string host;     // the name that resolved to this address
   std::string address;  // the bytes of a sockaddr
   int family = AF_UNSPEC;
 };
 
-/// All addresses of all nodes of `endpoint`, for each node with IPv4 first. Blocks.
-///   errors  kUnavailable  no node has an address
+/// Resolves all nodes of `endpoint`, listing each node's IPv4 addresses first. Blocks.
+///   errors  kUnavailable  no node could be resolved
 [[nodiscard]] Result<std::vector<DialTarget>> ResolveTargets(const Endpoint& endpoint);
 
 struct Dialed {
   int fd;        // a blocking socket, which the caller owns
-  size_t index;  // of its target
+  size_t index;  // the target that accepted
 };
 
-/// Connects to the first target that accepts. The next one is tried as soon as one refuses, or
-/// beside it if it stays silent for 250 ms.
-///   timeout  counts from the last attempt's start; 0: no limit
+/// Connects to the first target that accepts. Tries the next target as soon as one refuses, or
+/// in parallel if one does not respond within 250 ms.
+///   timeout  measured from the start of the last attempt; 0: no limit
 ///   errors   kUnavailable  with the system's message for the first failure
 [[nodiscard]] Result<Dialed> DialAny(std::span<const DialTarget> targets,
                                      std::chrono::milliseconds timeout);

@@ -33,8 +33,7 @@ Error ReadError(const redisReply& reply) {
   const auto* const known = std::ranges::find(kWords, word, &Word::word);
   if (known == std::end(kWords)) return {Code::kVerbatim, std::string(line)};
   std::string_view message = line.substr(std::min(word.size() + 1, line.size()));
-  // The message of this error is the limit alone, for programs. The server adds an explanation for
-  // people.
+  // For this error, keep only the limit, so that programs can parse it. Drop the explanation.
   if (known->code == Code::kTooBig) message = message.substr(0, message.find(' '));
   return {known->code, std::string(message)};
 }

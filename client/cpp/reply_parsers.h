@@ -11,7 +11,7 @@ inline namespace client_library {
 
 /// Parsers for hiredis's replies in RESP2, where maps are flat arrays of names and values.
 /// Unknown names are ignored, because a newer server may send more.
-///   errors  kVerbatim  the reply has another form
+///   errors  kVerbatim  the reply has an unexpected shape
 [[nodiscard]] Result<void> ReadNumber(const redisReply& reply, int64_t& out);
 [[nodiscard]] Result<void> ReadVersion(const redisReply& reply, uint64_t& out);
 [[nodiscard]] Result<void> ReadFlag(const redisReply& reply, bool& out);
@@ -22,7 +22,7 @@ using NameAndValue = FunctionRef<Result<void>(std::string_view, const redisReply
 /// Visits the pairs of a flat array of names and values.
 [[nodiscard]] Result<void> EachPair(const redisReply& reply, NameAndValue visit);
 
-/// Link::Call, but an error reply is an error.
+/// Like Link::Call, but converts an error reply to an Error.
 [[nodiscard]] Result<ReplyPtr> CallForValue(Link& link, std::span<const std::string> words);
 
 template <typename T>

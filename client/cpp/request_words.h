@@ -11,7 +11,7 @@
 namespace cloakroom {
 inline namespace client_library {
 
-// Builds the words of a command. An option without a value is left out.
+// Helpers that build a command's arguments. Options without a value are omitted.
 
 using Words = std::vector<std::string>;
 

@@ -14,7 +14,7 @@ namespace {
 
 using SettingsPtr = std::unique_ptr<SSL_CTX, decltype(&SSL_CTX_free)>;
 
-/// The words of OpenSSL's first error. Empties its queue of errors.
+/// Returns the message of OpenSSL's first error, and clears its error queue.
 std::string TakeError() {
   const unsigned long first = ERR_peek_error();
   ERR_clear_error();

@@ -13,21 +13,21 @@ struct ssl_st;  // OpenSSL's SSL
 
 namespace cloakroom {
 
-/// TLS over a blocking socket. The hiredis of Debian 12 has none.
+/// TLS over a blocking socket. Needed because Debian 12's hiredis has no TLS support.
 class TlsSocket {
  public:
-  /// Shakes hands over `fd`, which is connected to `host` and must outlive the result. The timeouts
-  /// of the socket apply.
-  ///   errors  kInvalid      a file of `options` cannot be used; the message names it
-  ///           kUnavailable  the handshake has failed
+  /// Performs the handshake over `fd`, which must be connected to `host` and outlive the
+  /// result. The socket's timeouts apply.
+  ///   errors  kInvalid      a file in `options` is unusable; the message names it
+  ///           kUnavailable  the handshake failed
   [[nodiscard]] static Result<std::unique_ptr<TlsSocket>> Open(int fd, const std::string& host,
                                                                const TlsOptions& options);
 
   /// Sends all bytes.
-  ///   errors  kUnavailable  the connection is broken, or the time is up
+  ///   errors  kUnavailable  the connection broke or timed out
   [[nodiscard]] Result<void> Write(std::string_view bytes);
-  /// Waits for at least one byte, and returns how many are in `out`.
-  ///   errors  kUnavailable  as for Write, or the server has closed the connection
+  /// Blocks until at least one byte arrives, and returns the number of bytes stored in `out`.
+  ///   errors  kUnavailable  the connection broke, timed out, or was closed by the server
   [[nodiscard]] Result<size_t> Read(std::span<char> out);
 
  private:

@@ -94,7 +94,7 @@ Result<void> VerifyFiles(const Backup& backup, Depth depth) {
   return {};
 }
 
-/// Whether the folder is as `backup create` has named it, and nobody has added to it.
+/// Whether the folder still has the name that `backup create` gave it, and no extra files.
 bool IsPrunable(const Backup& backup) {
   std::error_code error;
   if (!backup.manifest || fs::path(backup.path).filename() != FolderName(backup.created_ms) ||
@@ -138,7 +138,7 @@ Result<std::vector<Backup>> ListBackups(const std::string& directory) {
 Result<Backup> FindBackup(const std::string& path) {
   std::optional<Backup> backup = OpenBackup(path);
   if (backup && backup->manifest) return *std::move(backup);
-  // A stray manifest.json does not hide the backups beside it.
+  // An unrelated manifest.json must not hide the backups next to it.
   Result<std::vector<Backup>> all = ListBackups(path);
   if (all && !all->empty()) {
     all->front().newest_of = path;

@@ -90,7 +90,7 @@ Result<Manifest> BeginSnapshot(Link& link, ShowProgress show) {
   return manifest;
 }
 
-/// Writes and syncs the images of `backup`, and notes their sizes.
+/// Writes and syncs the snapshots of `backup`, and records their sizes.
 Result<void> FetchImages(Link& link, Disk& disk, Backup& backup, TimeMs show_each_ms,
                          ShowProgress show) {
   Manifest& manifest = *backup.manifest;
@@ -120,8 +120,7 @@ Result<void> FetchImages(Link& link, Disk& disk, Backup& backup, TimeMs show_eac
   return {};
 }
 
-/// Reads an image back, and checks it against the checksums that its server has computed.
-/// Returns its newest record.
+/// Reads a snapshot back and verifies the checksums that the server computed.
 Result<uint64_t> CheckImage(Disk& disk, const std::string& path) {
   TRY(ImageReader reader, ImageReader::Open(disk, path));
   for (;;) {

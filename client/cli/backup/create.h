@@ -8,14 +8,14 @@
 
 namespace cloakroom::backups {
 
-/// How often a snapshot is requested while another one is running: for about an hour.
+/// Attempts to start a backup while another one is running. They add up to about an hour.
 inline constexpr int kBusyAttempts = 240;
 
-/// `done` is from 0 to 1, or has no value while the backup waits.
+/// Progress callback. `done` is from 0 to 1, or nullopt while the backup is waiting.
 using ShowProgress = FunctionRef<void(std::optional<double> done, const std::string& text)>;
 
-/// Fetches a snapshot of the server at `endpoint`, or of its cluster, into a new folder of
-/// `directory`. Returns when that is durable. After an error, SIGINT or SIGTERM, nothing is left.
+/// Backs up the server at `endpoint`, or its whole cluster, into a new folder under `directory`.
+/// Returns once the backup is durable. An error, SIGINT or SIGTERM leaves no files behind.
 [[nodiscard]] Result<Backup> CreateBackup(Endpoint endpoint, const std::string& directory,
                                           TimeMs show_each_ms, ShowProgress show);
 

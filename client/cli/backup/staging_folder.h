@@ -8,11 +8,11 @@
 
 namespace cloakroom::backups {
 
-/// The names of all files and folders in `directory`.
+/// Returns the names of all files and folders in `directory`.
 [[nodiscard]] Result<std::vector<std::string>> ListDirectory(const std::string& directory);
 
-/// A hidden folder for a backup that is incomplete. It is locked while its process lives, and
-/// removed unless it is published.
+/// A hidden folder that holds a backup in progress. It stays locked while the process runs, and
+/// the destructor removes it unless it was published.
 class StagingFolder {
  public:
   explicit StagingFolder(Disk& disk) : disk_(disk) {}
@@ -20,14 +20,14 @@ class StagingFolder {
   StagingFolder(const StagingFolder&) = delete;
   StagingFolder& operator=(const StagingFolder&) = delete;
 
-  /// Creates the folder in `directory`, and that too if needed. Removes those of killed processes.
+  /// Creates the folder, and `directory` if needed. Removes folders left by killed processes.
   [[nodiscard]] Result<void> Create(const std::string& directory);
   [[nodiscard]] const std::string& path() const { return path_; }
   /// Renames the folder durably, and returns its new path. Its files must be synced and closed,
   /// because an SMB server refuses to rename a folder with open files.
   [[nodiscard]] Result<std::string> Publish(const std::string& name);
 
-  /// Deletes a folder. It is renamed first, so that nobody sees or publishes a part of it.
+  /// Deletes a folder. Renames it first, so that a partial folder is never listed or published.
   [[nodiscard]] static Result<void> Discard(const std::string& path);
 
  private:

@@ -129,7 +129,7 @@ Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
     const bool is_named = std::ranges::any_of(nodes, std::bind_front(IsAt, node));
     (is_named ? survey.replaced : survey.further).push_back(node);
   }
-  // A node that has just started with an old directory has not heard yet that it was removed.
+  // A node that just started from an old directory does not know yet that it was removed.
   const auto is_listed = [&survey](const std::string& id) {
     return survey.report.Find(id) != nullptr;
   };
@@ -279,8 +279,8 @@ Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wa
   TRY(const std::vector<Endpoint> nodes, EndpointsOf(known, wanted));
   if (wanted.if_running && HasNoCluster(nodes)) return "no cluster is running on these nodes\n";
   const size_t shards = ShardsOf(wanted);
-  // The cluster checks the room for all shards that end at once. It would check only for one at a
-  // time if nodes were removed first.
+  // Reduce the shard count first, so that the cluster checks capacity for all removed shards
+  // together. Removing nodes first would check only one shard at a time.
   const Stage limit = [&](const Survey& survey) -> Result<std::string> {
     if (survey.IsWithin(nodes.size())) return std::string();
     if (!survey.trouble.empty()) return Fail(Code::kUnavailable, "{}", survey.trouble);
@@ -299,7 +299,7 @@ Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wa
       return Fail(Code::kUnavailable, "another client has raised the shard limit above {}", shards);
     if (report.shards.size() > shards)
       return WithState("slots are migrating to the remaining shards", report);
-    // Nodes without data go first, so that they get no copy of those that follow.
+    // Remove nodes without data first, so that they do not replace the replicas removed later.
     const ClusterReport::Node& next =
         *std::ranges::min_element(survey.further, {}, &ClusterReport::Node::in_step);
     TRY_VOID(AskPatiently(survey.member, {"CLUSTER", "FORGET", next.id}));

@@ -8,13 +8,13 @@
 
 namespace cloakroom {
 
-/// How to reach another `node` of the cluster, with the login and the TLS of `known`.
+/// Returns the endpoint of `node`, with the credentials and TLS options from `known`.
 [[nodiscard]] Endpoint EndpointOf(const ClusterReport::Node& node, Endpoint known);
-/// The text of a reply. An error reply is an error.
+/// Returns a reply's text, converting an error reply to an Error.
 [[nodiscard]] Result<std::string> TextOf(Result<ReplyPtr> answered);
-/// Sends a command to a node of a cluster, and returns the text of its reply.
+/// Sends a command and returns the text of its reply.
 [[nodiscard]] Result<std::string> AskNode(Link& link, const std::vector<std::string>& words);
-/// What the node tells of its cluster.
+/// Fetches and parses the node's CLUSTER STATUS.
 [[nodiscard]] Result<ClusterReport> AskReport(Link& link);
 
 }  // namespace cloakroom

@@ -40,7 +40,7 @@ namespace fs = std::filesystem;
 constexpr const char* kLocalHost = "127.0.0.1";
 constexpr const char* kLogName = "cloakroom.log";
 constexpr int kAwareClientsDistance = 1000;  // from port to cluster-client-port
-constexpr int kFormsMs = 15'000;  // what lasts longer while the cluster forms is worth a word
+constexpr int kFormsMs = 15'000;             // report the delay if forming the cluster takes longer
 constexpr int kCalmLooks = 4;
 
 /// The signals that this process waits for, instead of being interrupted by them.
@@ -124,7 +124,7 @@ Result<void> AwaitShards(const LocalClusterOptions& options) {
   return {};
 }
 
-/// Whether the node has heard all others, and knows all copies to be in step.
+/// Whether the node has had contact with all others, and reports all replicas as in sync.
 bool IsWhole(const ClusterReport& report) {
   return std::all_of(report.nodes.begin(), report.nodes.end(), [](const ClusterReport::Node& node) {
     return node.silent_ms && (!node.shard || node.in_step);

@@ -110,7 +110,7 @@ Result<std::string> BackUpShard(const Endpoint& endpoint, const ClusterReport::S
   return fmt::format("shard {}: {} in the backup-dir of {}\n", shard.id, name, NameOf(node));
 }
 
-/// Saves one shard after the other, for nodes that cannot take a consistent snapshot.
+/// Saves the shards one by one, for nodes that cannot take a consistent backup.
 Result<std::string> BackUpInTurn(const Endpoint& endpoint, Link& link, const std::string& name) {
   TRY(const ClusterReport report, AskReport(link));
   const auto is_down = [&report](const ClusterReport::Shard& shard) {

@@ -8,25 +8,25 @@
 
 namespace cloakroom {
 
-/// Waits until all slots are where they belong. On a terminal it shows a bar with the rate and the
-/// time that is left.
-///   errors  those of the connection. The slots go on moving
+/// Waits for slot migration to finish. On a terminal, shows its progress, rate and remaining time.
+///   errors  connection errors, which do not stop the migration
 [[nodiscard]] Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms = Progress::kQuietMs);
 
-/// Gives the shard that `name` means another weight, and waits for its slots. 0: it gets none.
+/// Sets the weight of shard `name` and waits for slot migration. A weight of 0 drains the shard.
 [[nodiscard]] Result<std::string> Reweigh(const Endpoint& endpoint, const std::string& name,
                                           const std::string& weight);
-/// Gives a shard to the `table` "friends" alone, or with "none" undoes that. Waits for the slots.
+/// Dedicates shard `name` to the `table` "friends" ("none" undoes it), and waits for migration.
 [[nodiscard]] Result<std::string> Dedicate(const Endpoint& endpoint, const std::string& name,
                                            const std::string& table);
-/// Removes a shard whose nodes are gone for good, with its data.
+/// Removes a shard whose nodes are permanently lost. Its data is discarded.
 [[nodiscard]] Result<std::string> Abandon(const Endpoint& endpoint, const std::string& name);
-/// Has slots move until each shard has its share, or stops all moves.
+/// Migrates slots until each shard has its share. With `stops`, stops all migrations instead.
 [[nodiscard]] Result<std::string> Rebalance(const Endpoint& endpoint, bool stops);
-/// Saves a backup of each shard under `name` at its primary, while no slot moves.
+/// Makes each primary save its part of a consistent backup, named after `pattern`. If a node
+/// runs version 0.2.0 or older, saves the shards one by one instead, which is not consistent.
 [[nodiscard]] Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern);
 
-/// Values for CLUSTER SET. An empty one stays as it is.
+/// Values for CLUSTER SET. An empty value leaves that setting unchanged.
 struct ClusterRules {
   std::string replicas;
   std::string shards;

@@ -93,7 +93,7 @@ std::string InSmallLetters(std::string_view text) {
   return small;
 }
 
-/// How long a node has been silent, in a form that fits a column.
+/// Formats the time since the last contact with a node, to fit a column.
 std::string Silence(const ClusterReport& report, const ClusterReport::Node& node) {
   if (node.id == report.self) return "-";
   if (!node.silent_ms) return "never heard";

@@ -209,7 +209,7 @@ class NodeExam {
     }
   }
 
-  /// Anonymous sessions are evicted to make room, so only those of users can exhaust a quota.
+  /// Anonymous sessions are evicted to free space, so only user sessions can exhaust a quota.
   void CheckQuotas() {
     for (const auto& [ns, text] : facts_) {
       if (!text.starts_with("live=")) continue;

@@ -12,11 +12,11 @@ struct DoctorFinding {
   std::string check;  // a section of that page, or "unchecked"
   std::string problem;
   std::string remedy;
-  std::vector<std::string> nodes;  // where it was found
+  std::vector<std::string> nodes;  // the affected nodes
 };
 
 struct Diagnosis {
-  std::vector<std::string> nodes;  // all that were tried
+  std::vector<std::string> nodes;  // every node that was tried
   std::vector<DoctorFinding> findings;
 };
 

@@ -7,12 +7,12 @@
 
 namespace cloakroom {
 
-/// Has `app` and the subcommands that it has by now print their help in plain words. An option's
-/// value is called NUMBER or VALUE there, unless it has choices or a `type_name`.
+/// Installs a simplified help format on `app` and its existing subcommands. Option values
+/// appear as NUMBER or VALUE, unless the option has choices or a `type_name`.
 void UsePlainHelp(CLI::App& app);
 
-/// Parses all `words` but the first, which names the command. Prints the help or the mistake.
-///   returns  nothing if the command is to run, else the exit code: 0 after --help, or 2
+/// Parses `words`, skipping the command name at index 0. Prints any help text or usage error.
+///   returns  nullopt if the command should run, or else the exit code: 0 after --help, or 2
 [[nodiscard]] std::optional<int> ParseArguments(CLI::App& app,
                                                 const std::vector<std::string>& words);
 

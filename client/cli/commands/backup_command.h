@@ -7,7 +7,7 @@
 
 namespace cloakroom {
 
-/// Whether `words` are for the tool. Other words after `backup` are the server's BACKUP.
+/// Whether `words` name a `backup` subcommand of the tool, rather than the server's BACKUP.
 [[nodiscard]] bool ManagesBackups(const std::vector<std::string>& words);
 /// Runs `cloakroom-cli backup ...`, and returns the exit code. words[0] is "backup".
 [[nodiscard]] int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& words);

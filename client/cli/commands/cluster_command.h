@@ -7,14 +7,12 @@
 
 namespace cloakroom {
 
-/// Whether a command line is for RunClusterCommand. Others that begin with "cluster", such as
-/// "cluster info", are commands for the server, and so are all in capitals.
+/// Whether `words` name a `cluster` subcommand of the tool. Other subcommands, such as "cluster
+/// info", and all upper-case commands go to the server.
 [[nodiscard]] bool ManagesCluster(const std::vector<std::string>& words);
 
-/// Runs `cloakroom-cli [OPTIONS] cluster ...`, which founds a cluster, shows and changes it.
-///   endpoint  a node of the cluster
-///   words     the command line from "cluster" on
-///   returns   the exit code: 0, 1 if the command has failed, 2 if the arguments are wrong
+/// Runs `cloakroom-cli cluster ...` against the node at `endpoint`. words[0] is "cluster".
+///   returns  the exit code: 0 on success, 1 on failure, 2 for a usage error
 int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words);
 
 }  // namespace cloakroom

@@ -7,10 +7,9 @@
 
 namespace cloakroom {
 
-/// Runs `cloakroom-cli [OPTIONS] copy-out ...`, which has the server at `endpoint` copy its state
-/// into a Redis.
-///   words    the command line from "copy-out" on
-///   returns  the exit code: 0, 1 if the server refused, 2 if the arguments are wrong
+/// Runs `cloakroom-cli copy-out ...`, which makes the server at `endpoint` copy its data to
+/// Redis. words[0] is "copy-out".
+///   returns  the exit code: 0 on success, 1 if the server refused, 2 for a usage error
 int RunCopyCommand(const Endpoint& endpoint, const std::vector<std::string>& words);
 
 }  // namespace cloakroom

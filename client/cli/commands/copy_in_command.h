@@ -7,8 +7,8 @@
 
 namespace cloakroom {
 
-/// Runs `cloakroom-cli copy-in ...`. `endpoint` is the target, and `words` begin with "copy-in".
-///   returns  the exit code: 0 if everything has arrived, 1 if not, 2 if the arguments are wrong
+/// Runs `cloakroom-cli copy-in ...` with `endpoint` as the target. words[0] is "copy-in".
+///   returns  the exit code: 0 if all data was copied, 1 if not, 2 for a usage error
 int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& words);
 
 }  // namespace cloakroom

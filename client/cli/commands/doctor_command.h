@@ -7,7 +7,7 @@
 
 namespace cloakroom {
 
-/// Runs `doctor`. Returns the exit code: 0, 1 if there are findings, or 2 if `words` are wrong.
+/// Runs `doctor`. Returns the exit code: 0, 1 if there are findings, or 2 for a usage error.
 [[nodiscard]] int RunDoctorCommand(Endpoint endpoint, const std::vector<std::string>& words,
                                    bool as_json);
 

@@ -11,8 +11,7 @@
 namespace cloakroom {
 namespace {
 
-/// Sends the request. Returns all that the peer sends until it ends the connection, or is silent
-/// for too long.
+/// Sends the request, and returns everything received until the peer disconnects or times out.
 Result<std::string> Ask(Endpoint endpoint, std::string_view request) {
   endpoint.timeout = std::chrono::seconds(5);
   TRY(Link link, Link::Connect(endpoint));

@@ -6,10 +6,10 @@
 
 namespace cloakroom {
 
-/// Runs `cloakroom-cli -p ADMIN-PORT ready` or `alive`, which ask a server over HTTP, and print its
-/// answer. They need no password.
-///   word     "ready": whether it serves clients; "alive": whether its process works
-///   returns  the exit code: 0 if it does, 1 if not
+/// Runs `cloakroom-cli -p ADMIN-PORT ready` or `alive`: probes the server over HTTP, which
+/// needs no password, and prints the response.
+///   word     "ready" checks that the server serves clients, "alive" that its process responds
+///   returns  the exit code: 0 if the check passed, or else 1
 int RunReadyCommand(const Endpoint& endpoint, std::string_view word = "ready");
 
 }  // namespace cloakroom

@@ -10,7 +10,7 @@
 namespace cloakroom {
 
 struct RestoreArguments {
-  std::vector<std::string> paths;  // a backup, a directory of backups, or image files
+  std::vector<std::string> paths;  // a backup, a directory of backups, or snapshot files
   bool no_sessions = false;
   bool restore_passwords = false;
   std::optional<int64_t> id_margin;

@@ -24,7 +24,7 @@ namespace {
 
 constexpr int kTableFailed = 1, kTableMisused = 2;
 
-/// The words of the command. Empty ones were not given.
+/// The command's arguments. An empty one was not given.
 struct TableArguments {
   std::string kind;
   tables::Target target;
@@ -137,7 +137,7 @@ void NoteUnusedOptions(const CLI::App& command, const TableArguments& a) {
   if (a.in.only_checks) note({"--refused", "--connections", "--retry-timeout"}, "with --dry-run");
 }
 
-/// Sets the options that the user gives as words.
+/// Sets the options whose values are given as text.
 Result<void> ReadFileWords(TableArguments& a, tables::Kind kind) {
   tables::FileOptions& file = a.in.file;
   file.kind = kind;

@@ -7,7 +7,7 @@
 namespace cloakroom {
 
 /// Runs `cloakroom-cli users ...`. words[0] is "users".
-///   returns  the exit code: 0, 1 if the command has failed, 2 if an argument is wrong
+///   returns  the exit code: 0 on success, 1 on failure, 2 for a usage error
 int RunUsersCommand(Conversation& server, const std::vector<std::string>& words, bool json);
 
 }  // namespace cloakroom

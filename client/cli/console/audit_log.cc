@@ -14,8 +14,8 @@ std::string InQuotes(std::string_view text) {
   return '"' + PrintableText(absl::Utf8SafeCHexEscape(std::string(text))) + '"';
 }
 
-/// Each write has a namespace, a user and options. An unknown word may be a secret, and becomes
-/// "?".
+/// Each write has a namespace, a user and options. An unknown argument may be a secret, and is
+/// replaced with "?".
 std::string Redacted(const Words& words) {
   std::string text = words[0];
   size_t at = 1;

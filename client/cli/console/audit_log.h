@@ -7,9 +7,9 @@
 
 namespace cloakroom::console {
 
-/// One line that says who has sent the write `command`, and with what result. It has the names of
-/// fields, but no values and no tokens.
-///   reply  nullptr if the store has not answered, so the write may have happened
+/// Formats the audit log line for a write: who sent `command`, and its result. The line
+/// includes field names, but never values or tokens.
+///   reply  nullptr if the server did not reply, in which case the write may have been applied
 [[nodiscard]] std::string AuditLine(std::string_view account, std::string_view address,
                                     const Words& command, const redisReply* reply);
 

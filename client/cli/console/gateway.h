@@ -12,7 +12,7 @@
 
 namespace cloakroom::console {
 
-/// Answers browsers: serves the pages, logs people in, and passes their commands on to the nodes.
+/// The console's HTTP handler: serves pages, handles logins, and proxies commands to the nodes.
 class Gateway {
  public:
   struct Env {
@@ -22,7 +22,7 @@ class Gateway {
     Nodes& nodes;
     std::function<void(std::string_view line)> audit;
   };
-  /// `own` is used only to list the nodes.
+  /// The account `own` is used only for node discovery.
   Gateway(const Env& env, Reach reach, Account own);
 
   void Handle(const HttpRequest& request, const RespondHttp& respond);

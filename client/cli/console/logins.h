@@ -10,10 +10,10 @@
 
 namespace cloakroom::console {
 
-/// 192 random bits as text.
+/// Returns 192 random bits, encoded as text.
 [[nodiscard]] std::string DrawSecret(Random& random);
 
-/// Who is logged in to the console. Times are those of a monotonic clock.
+/// The active console logins, keyed by ticket. Times come from a monotonic clock.
 class Logins {
  public:
   struct Login {
@@ -23,26 +23,26 @@ class Logins {
     bool discovers = false;  // the account can list the nodes of a cluster
   };
 
-  /// If there are too many logins, the least recently used one ends.
+  /// Adds a login, evicting the least recently used one if there are too many.
   void Add(std::string_view ticket, Login login);
-  /// Counts as a use. nullptr: the ticket is unknown, or its login has ended.
+  /// Returns the login and marks it as used, or nullptr if the ticket is unknown or expired.
   [[nodiscard]] const Login* Use(std::string_view ticket, TimeMs now);
   void Remove(std::string_view ticket) { logins_.erase(Sha256(ticket)); }
   void Expire(TimeMs now);
-  /// The most recently used login that discovers, or nullptr.
+  /// Returns the most recently used login that can list the nodes, or nullptr.
   [[nodiscard]] const Login* Discoverer() const;
 
  private:
-  std::map<Sha256Hash, Login> logins_;  // hashed, so that the time of a search tells nothing
+  std::map<Sha256Hash, Login> logins_;  // keys are hashed to prevent timing attacks
 };
 
-/// Slows down the guessing of passwords, for each address. An attempt counts as failed from its
-/// beginning, so that parallel ones gain nothing.
+/// Throttles password guessing per client address. An attempt counts as failed from the moment
+/// it starts, so parallel attempts gain nothing.
 class LoginBrake {
  public:
-  /// Returns 0 and counts an attempt, or how long the address must still wait.
+  /// Counts an attempt and returns 0, or returns how long the address must still wait.
   [[nodiscard]] TimeMs Attempt(const std::string& address, TimeMs now);
-  /// Takes back one attempt, and not those before: whoever has an account may guess at others.
+  /// Uncounts a successful attempt. Earlier failures remain, since they may target other accounts.
   void Forgive(const std::string& address);
 
  private:

@@ -19,26 +19,25 @@ struct Account {
 
 using Words = std::vector<std::string>;
 using Commands = std::vector<Words>;
-/// A reply for each command.
-///   errors  kVerbatim     the node has refused the account
-///           kUnavailable  it has not answered
+/// One reply per command.
+///   errors  kVerbatim     the node rejected the account
+///           kUnavailable  the node did not reply
 using Replies = Result<std::vector<ReplyPtr>>;
 
-/// The text of a string or error reply; else empty.
+/// Returns the text of a string or error reply. Empty for other replies.
 [[nodiscard]] inline std::string_view TextIn(const redisReply& reply) {
   return {reply.str, reply.len};
 }
 
-/// The connections to one node. They block, so the threads of the loop's pool use them.
+/// A pool of blocking connections to one node, used from the event loop's thread pool.
 class NodeLinks : public std::enable_shared_from_this<NodeLinks> {
  public:
   NodeLinks(UvLoop& loop, Clock& clock, Endpoint endpoint);
 
-  /// Logs in as `account`, and sends the commands only if that succeeds. Calls `done` from the
-  /// loop.
+  /// Logs in as `account` and, if that succeeds, sends `commands`. Calls `done` on the event loop.
   void Ask(Account account, Commands commands, std::function<void(Replies)> done);
 
-  /// Whether questions pile up, so that another one would only hold another thread.
+  /// Whether requests are piling up unanswered, so that another would only tie up a thread.
   [[nodiscard]] bool IsStuck() const;
 
  private:
@@ -48,7 +47,7 @@ class NodeLinks : public std::enable_shared_from_this<NodeLinks> {
   Clock& clock_;
   Endpoint endpoint_;
   std::vector<Link> idle_;
-  std::multiset<int64_t> asked_us_;  // when each open question began
+  std::multiset<int64_t> asked_us_;  // the start time of each pending request
   int64_t answered_us_ = 0;
 };
 

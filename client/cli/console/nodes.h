@@ -10,37 +10,37 @@
 
 namespace cloakroom::console {
 
-/// What a node tells of its cluster.
+/// One node's view of its cluster's membership.
 struct Membership {
   uint64_t version = 0;
   std::vector<Endpoint> nodes;
   bool hears_quorum = false;
 };
-/// Reads the text of a reply to CLUSTER STATUS.
+/// Parses a CLUSTER STATUS reply.
 using ReadStatus = std::function<Membership(std::string_view text)>;
 
-/// The server that the console was given, and the other nodes of its cluster. A node that is dead
-/// or hung holds nobody up.
+/// Sends commands to the configured server and the other nodes of its cluster. A dead or hung
+/// node does not block requests.
 class Nodes {
  public:
   struct Answer {
     std::shared_ptr<NodeLinks> node;
     std::vector<ReplyPtr> replies;
   };
-  /// Never empty. The quickest node is first. If none has answered, the error is one of Replies.
+  /// The answers, fastest first, and never empty. If no node replied, the error is as for Replies.
   using Answers = Result<std::vector<Answer>>;
   using Done = std::function<void(Answers)>;
 
-  /// How long a node may take longer than the quickest, if all are to answer.
+  /// The grace period for slower nodes when an answer from every node is wanted.
   static constexpr TimeMs kStragglerMs = 300;
 
   Nodes(UvLoop& loop, Clock& clock, Endpoint given, ReadStatus read);
 
-  /// Asks all nodes. After the first answer, waits at most `grace_ms` for the others.
+  /// Sends `commands` to all nodes. After the first answer, waits at most `grace_ms` for the rest.
   void AskEach(const Account& account, const Commands& commands, TimeMs grace_ms, Done done);
-  /// Asks one node that has just answered, and is not known to be cut off from its cluster.
+  /// Sends `commands` to one node that answers a probe, avoiding nodes known to be partitioned.
   void AskAny(const Account& account, const Commands& commands, const Done& done);
-  /// Brings the list of nodes up to date. `done` learns whether it is of use to ask again.
+  /// Refreshes the node list. `again` is false if the account or server cannot list nodes.
   void Discover(const Account& account, const std::function<void(bool again)>& done);
 
  private:
@@ -57,7 +57,7 @@ class Nodes {
   const Endpoint given_;
   const ReadStatus read_;
   std::map<std::pair<std::string, int>, std::shared_ptr<NodeLinks>> nodes_;  // by host and port
-  List cut_off_;  // they hear no majority of the voters
+  List cut_off_;  // nodes that cannot reach a quorum
 };
 
 }  // namespace cloakroom::console

@@ -4,8 +4,8 @@
 
 namespace cloakroom::console {
 
-/// The contents of a file of pages/, such as "/main.js". Empty: there is none. CMakeLists.txt
-/// writes the definition.
+/// Returns the contents of a file in pages/, such as "/main.js", or an empty string if there is
+/// no such file. The build generates the definition.
 [[nodiscard]] std::string_view PageFile(std::string_view name);
 
 }  // namespace cloakroom::console

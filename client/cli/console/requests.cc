@@ -12,7 +12,7 @@
 namespace cloakroom::console {
 namespace {
 
-/// Empty: a word is not in base64.
+/// Returns an empty list if an argument is not valid base64.
 Words WordsOf(const std::string& text) {
   Words words;
   for (const auto word : absl::StrSplit(text, '.'))

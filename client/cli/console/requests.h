@@ -10,33 +10,33 @@
 
 namespace cloakroom::console {
 
-/// The head has room for the cookies of single sign-on, and the body for all fields of a user.
+/// The header limit allows for single sign-on cookies, and the body limit for a whole user record.
 inline constexpr HttpLimits kRequestLimits{.head_bytes_max = size_t{64} << 10,
                                            .body_bytes_max = size_t{512} << 10};
 
-/// How browsers reach the console.
+/// How the console is exposed to browsers.
 struct Reach {
-  std::vector<std::string> hosts;  // the names that it has besides loopback, as HostOf gives them
+  std::vector<std::string> hosts;  // allowed hosts besides loopback, normalized by HostOf
   bool behind_proxy = false;
-  bool exposed = false;  // other machines reach it
+  bool exposed = false;  // reachable from other machines
 };
 
-/// The host of "host", "host:port" or "[host]:port", in small letters.
+/// Extracts the lower-cased host from "host", "host:port" or "[host]:port".
 [[nodiscard]] std::string HostOf(std::string_view authority);
 [[nodiscard]] bool IsLoopback(const std::string& host);
 
-/// Whether `Host` names the console. Another name may be one that a stranger has pointed at it.
+/// Whether the `Host` header is one of the console's names. This prevents DNS rebinding.
 [[nodiscard]] bool HasOwnHost(const HttpRequest& request, const Reach& reach);
-/// Whether a browser has sent the request for a page of another origin.
+/// Whether a browser sent the request on behalf of another origin.
 [[nodiscard]] bool IsCrossSite(const HttpRequest& request);
 [[nodiscard]] std::string ClientAddress(const HttpRequest& request, const Reach& reach);
 
-/// The account of "Authorization: Account WORDS". Words are in base64, with dots between them.
+/// Parses "Authorization: Account NAME.PASSWORD", where both parts are in base64.
 [[nodiscard]] std::optional<Account> AccountOf(const HttpRequest& request);
-/// Whether this is one of the commands with which the pages change data.
+/// Whether `words` is one of the write commands that the pages use.
 [[nodiscard]] bool IsWrite(const Words& words);
-/// The commands of the body, or else of the query. Commas separate them.
-///   errors  kInvalid  one is malformed, none that the pages use, or a write for each node
+/// Parses the comma-separated commands in the body, or in the query if the body is empty.
+///   errors  kInvalid  a command is malformed, not on the allowlist, or a write to all nodes
 [[nodiscard]] Result<Commands> CommandsOf(const HttpRequest& request);
 
 }  // namespace cloakroom::console

@@ -17,8 +17,8 @@ struct Options {
 };
 
 /// Prints the console's URL, and serves until SIGINT or SIGTERM ends the process.
-///   errors  kInvalid      the options are wrong
-///           kUnavailable  the address cannot be listened on
+///   errors  kInvalid      the options are invalid
+///           kUnavailable  listening on the address failed
 [[nodiscard]] Result<void> Serve(const Endpoint& endpoint, const Options& options, ReadStatus read);
 
 }  // namespace cloakroom::console

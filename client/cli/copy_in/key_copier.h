@@ -14,33 +14,33 @@
 
 namespace cloakroom::copy_in {
 
-/// Makes keys of the target what they are in the source at that moment. It does no harm to do so
-/// twice, so after any error the same keys are copied again.
+/// Copies the current values of keys from the source to the target. Copying is idempotent, so
+/// the same keys are simply copied again after an error.
 class KeyCopier {
  public:
-  /// `replace`: whether keys that the target has from elsewhere may be overwritten.
+  /// `replace` allows overwriting keys in the target that did not come from the source.
   KeyCopier(Source& source, Target& target, Ledger& ledger, ChangedKeys& changes, bool replace)
       : source_(source), target_(target), ledger_(ledger), changes_(changes), replace_(replace) {}
 
-  /// Copies or deletes at most batch_keys() keys. Returns whether it has found one that was
-  /// written, and has not just expired.
-  ///   errors  kInvalid  a key is of an unsupported type, or the target has it from elsewhere
+  /// Copies or deletes at most batch_keys() keys. Returns whether any of them was written or
+  /// deleted, not counting keys that merely expired.
+  ///   errors  kInvalid  a key has an unsupported type, or conflicts with a key in the target
   [[nodiscard]] Result<bool> Copy(uint32_t db, std::span<const std::string> keys);
-  /// Deletes those of `keys` that the source does not have. The ledger lists them.
+  /// Deletes from the target those `keys` that the source lacks. `keys` must be in the ledger.
   [[nodiscard]] Result<void> DeleteGone(uint32_t db, std::span<const std::string> keys);
-  /// Lists the keys of a call that has failed, because only a part of it may have been executed.
+  /// Adds the keys of a failed, possibly partial call to the ledger, and queues them again.
   [[nodiscard]] Result<void> Recover();
 
-  /// How many keys to copy at once. The source holds their values until they are read.
+  /// How many keys to copy per batch. The source buffers their values until they are read.
   [[nodiscard]] size_t batch_keys() const { return batch_keys_; }
-  /// The size of the largest value since the last call.
+  /// Returns the size of the largest value seen since the last call.
   [[nodiscard]] size_t TakeLargest() { return std::exchange(largest_bytes_, 0); }
 
  private:
-  /// What the target has of a key.
+  /// The state of a key in the target.
   struct Holding {
     bool listed = false;
-    int64_t left_ms = 0;  // as PTTL answers
+    int64_t left_ms = 0;  // as returned by PTTL
   };
 
   [[nodiscard]] Result<std::vector<Holding>> Claim(uint32_t db, std::span<const std::string> keys);
@@ -57,7 +57,7 @@ class KeyCopier {
   const bool replace_;
   size_t batch_keys_ = 8;
   size_t largest_bytes_ = 0;
-  std::vector<std::pair<uint32_t, std::string>> unsettled_;  // with their databases
+  std::vector<std::pair<uint32_t, std::string>> unsettled_;  // database and key
 };
 
 }  // namespace cloakroom::copy_in

@@ -105,7 +105,7 @@ class LiveCopy {
     return Rest(std::clamp(rest_ms, kRoundMs, finishing_ ? kStillMs : kRestMsMax));
   }
 
-  /// Follows the present primaries. Returns whether all that they have written so far is noted.
+  /// Follows the current primaries. Returns whether all their writes so far have been recorded.
   [[nodiscard]] Result<bool> Survey() {
     TRY_VOID(source_.Discover());
     const std::vector<PeerAddress>& primaries = source_.primaries();

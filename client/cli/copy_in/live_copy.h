@@ -14,16 +14,16 @@ struct Options {
   Endpoint source;
   Endpoint target;
   ReadTargetView read_view = nullptr;
-  bool replace = false;            // keys that the target has from elsewhere are overwritten
-  bool refuse_unsupported = true;  // false: unsupported types are left out
-  TimeMs patience_ms = 60'000;     // how long a server may fail before the copy stops
+  bool replace = false;            // overwrite the target's existing keys
+  bool refuse_unsupported = true;  // false: skip keys of unsupported types
+  TimeMs patience_ms = 60'000;     // how long to keep retrying a failing server
   tables::Display display;
-  /// Asked often. Once it has returned true, the copy ends as after SIGUSR1.
+  /// Polled frequently. Returning true has the same effect as SIGUSR1.
   std::function<bool()> asks_to_finish;
 };
 
-/// Copies the keys of the source, and keeps them up to date. After SIGUSR1 it returns as soon as
-/// everything has arrived and the source gets no writes. SIGINT and SIGTERM are errors.
+/// Copies the source's keys and keeps them up to date. After SIGUSR1, returns once the target
+/// has caught up and writes to the source have stopped. SIGINT and SIGTERM cause an error.
 [[nodiscard]] Result<void> Run(const Options& options);
 
 }  // namespace cloakroom::copy_in

@@ -18,41 +18,41 @@ using tables::PartsOf;
 using tables::TextIn;
 using tables::Words;
 
-/// A pipeline of commands to one server. It connects when there is something to send. In this
-/// folder, an error with the code kUnavailable may pass, and any other ends the copy.
+/// A pipelined connection to one server, opened on demand. Throughout this folder, kUnavailable
+/// marks a transient error, and any other error aborts the copy.
 class Peer {
  public:
   explicit Peer(Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
 
-  /// Queues a command whose reply Next or Take returns.
+  /// Queues a command. Read its reply with Next or Take.
   void Add(const Words& words);
-  /// Queues a command whose reply matters only if it is an error.
+  /// Queues a command whose reply is discarded unless it is an error.
   void AddQuiet(const Words& words);
   void Select(uint32_t db);
   [[nodiscard]] Result<void> Flush();
   [[nodiscard]] size_t queued_bytes() const { return queued_.size(); }
 
-  /// The next reply, which may be an error reply.
+  /// Returns the next reply, which may be an error reply.
   [[nodiscard]] Result<ReplyPtr> Next();
-  /// As Next, but an error reply is an error.
+  /// Like Next, but converts an error reply to an Error.
   [[nodiscard]] Result<ReplyPtr> Take();
   [[nodiscard]] Result<ReplyPtr> Call(const Words& words);
   [[nodiscard]] Result<std::string> Text(const Words& words);
-  /// Reads all replies that are owed. Fails if one of them is an error.
+  /// Reads all outstanding replies. Fails if any of them is an error.
   [[nodiscard]] Result<void> Drain();
-  /// Waits until what was sent is answered, and disconnects. What was only queued is dropped.
+  /// Waits for the replies to sent commands, then disconnects. Drops unsent commands.
   void Close();
 
-  /// The error for an error reply.
+  /// Converts an error reply to an Error.
   [[nodiscard]] tl::unexpected<Error> Refusal(const redisReply& reply);
-  /// The server's wall clock.
+  /// Reads the server's wall clock.
   [[nodiscard]] Result<TimeMs> Time();
 
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
   [[nodiscard]] std::string name() const { return endpoint_.Address(); }
-  /// Whether the server has ever failed, or answered with an error.
+  /// Whether the server has ever failed or sent an error reply.
   [[nodiscard]] bool failed() const { return failed_; }
-  /// Whether a connection has ended while commands were under way, since the last call.
+  /// Whether a connection was lost with commands in flight since the last call.
   [[nodiscard]] bool TakeBroken() { return std::exchange(broken_, false); }
 
  private:
@@ -63,16 +63,16 @@ class Peer {
   Endpoint endpoint_;
   std::optional<Link> link_;
   std::string queued_;
-  std::deque<bool> owed_;  // for each command without a reply, whether it is quiet
-  size_t unsent_ = 0;      // how many of them are in `queued_`
+  std::deque<bool> owed_;  // per unanswered command: whether it came from AddQuiet
+  size_t unsent_ = 0;      // how many unanswered commands are still in `queued_`
   uint32_t db_ = 0;
   bool failed_ = false;
   bool broken_ = false;
 };
 
-/// The value of a field of INFO. Empty: there is no such field.
+/// Returns the value of an INFO field, or an empty string if the field is missing.
 [[nodiscard]] std::string_view InfoField(std::string_view info, std::string_view name);
-/// As InfoField, for a number. It ends at the first character that is no digit.
+/// Like InfoField, but parses the value's leading digits as a number.
 [[nodiscard]] uint64_t InfoNumber(std::string_view info, std::string_view name);
 
 }  // namespace cloakroom::copy_in

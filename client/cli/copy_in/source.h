@@ -14,45 +14,45 @@
 
 namespace cloakroom::copy_in {
 
-/// The Redis Cluster, or the single Redis, as its clients see it. It is only read.
+/// A read-only client of the source, which is a Redis Cluster or a standalone Redis.
 class Source {
  public:
-  /// The place of a primary in its replication stream.
+  /// A position in a primary's replication stream.
   struct Offset {
     std::string history;
     uint64_t bytes = 0;
   };
   struct Value {
     bool exists = false;
-    int64_t expiry_ms = 0;     // as RESTORE takes it; see absolute()
-    std::string_view payload;  // of DUMP
+    int64_t expiry_ms = 0;     // the TTL argument of RESTORE; see absolute()
+    std::string_view payload;  // the reply to DUMP
   };
   using Visit = FunctionRef<Result<void>(size_t index, const Value& value)>;
 
-  /// `endpoint` is that of any node.
+  /// `endpoint` may be any node of the source.
   explicit Source(const Endpoint& endpoint);
 
-  /// Finds out what kind of server it is. `target_ms` is the wall clock of the target.
+  /// Detects the kind of server. `target_ms` is the target's wall-clock time.
   [[nodiscard]] Result<void> Greet(TimeMs target_ms);
-  /// Asks one node after the other, until one tells who owns the slots.
+  /// Queries the nodes one by one until one reports the slot owners.
   [[nodiscard]] Result<void> Discover();
-  /// Drops all connections, because replies may be left in them.
+  /// Closes all connections, because they may hold unread replies.
   void Close();
 
   [[nodiscard]] const std::vector<PeerAddress>& primaries() const { return primaries_; }
-  /// Names by which a later run recognizes the source: the ids of its nodes, or its one address.
+  /// Identifies the source across runs: its node ids, or a standalone server's address.
   [[nodiscard]] const std::vector<std::string>& ids() const { return ids_; }
-  /// Whether expiries are unix times. Otherwise they are the time that is left.
+  /// Whether expiry times are Unix times rather than TTLs.
   [[nodiscard]] bool absolute() const { return absolute_; }
 
-  ///   errors  kUnavailable  it is a primary no longer
+  ///   errors  kUnavailable  the node is no longer a primary
   [[nodiscard]] Result<Offset> OffsetOf(const PeerAddress& primary);
-  /// How many keys each database of a primary has.
+  /// Returns the number of keys in each of a primary's databases.
   [[nodiscard]] Result<std::map<uint32_t, uint64_t>> SizesOf(const PeerAddress& primary);
-  /// A step of SCAN. Returns the next cursor.
+  /// Runs one SCAN step and returns the next cursor.
   [[nodiscard]] Result<std::string> Scan(const PeerAddress& primary, uint32_t db,
                                          std::string_view cursor, std::vector<std::string>& keys);
-  /// Visits the present value of each key, wherever that is. Holds one value at a time.
+  /// Calls `visit` with each key's current value, following redirects. Holds one value at a time.
   [[nodiscard]] Result<void> Fetch(uint32_t db, std::span<const std::string> keys,
                                    bool with_payloads, Visit visit);
 
@@ -60,7 +60,7 @@ class Source {
   struct Question {
     size_t index;
     Peer* node;
-    bool asking;  // the slot is moving to that node
+    bool asking;  // the slot is migrating to `node`
   };
 
   [[nodiscard]] Peer& PeerAt(const PeerAddress& address);
@@ -72,10 +72,10 @@ class Source {
   bool is_cluster_ = false;
   bool absolute_ = false;
   std::map<std::pair<std::string, uint16_t>, Peer> peers_;
-  std::vector<PeerAddress> known_;  // all nodes; the first is asked first
+  std::vector<PeerAddress> known_;  // all nodes, in the order they are tried
   std::vector<PeerAddress> primaries_;
   std::vector<std::string> ids_;
-  std::vector<Peer*> owners_;  // of each slot
+  std::vector<Peer*> owners_;  // indexed by slot
 };
 
 }  // namespace cloakroom::copy_in

@@ -18,33 +18,33 @@
 
 namespace cloakroom::copy_in {
 
-/// The replication streams of the source's primaries. They are read only within Read and Wait.
+/// The replication streams from the source's primaries. Only Read and Wait read from them.
 class Streams {
  public:
-  /// `login` has the user and the password. `changes` gets what the streams say.
+  /// `login` supplies the credentials. `changes` receives the streams' contents.
   Streams(UvLoop& loop, MigrationTarget& changes, const Endpoint& login, bool refuse_unsupported);
   ~Streams();
   Streams(const Streams&) = delete;
   Streams& operator=(const Streams&) = delete;
 
-  ///   errors  kInvalid  a file cannot be used
+  ///   errors  kInvalid  a certificate or key file is unusable
   [[nodiscard]] Result<void> UseTls(const TlsOptions& options);
-  /// Follows these primaries, and no others. Returns whether it has left one.
+  /// Follows exactly these primaries. Returns whether any existing stream was dropped.
   bool Follow(std::span<const PeerAddress> primaries);
 
-  /// Reads what has arrived.
+  /// Processes the data already received, without blocking.
   void Read();
-  /// Reads for `span_ms`.
+  /// Processes incoming data for `span_ms`.
   void Wait(TimeMs span_ms);
 
-  /// The primaries whose streams have begun since the last call, or have begun anew after a gap.
+  /// Returns the primaries whose streams started, or restarted after a gap, since the last call.
   [[nodiscard]] std::vector<PeerAddress> TakeBegun();
   [[nodiscard]] bool HasReached(const PeerAddress& primary, const Source::Offset& offset) const;
-  /// How many primaries have not sent their dumps yet.
+  /// Returns the number of primaries that have not sent their RDB dumps yet.
   [[nodiscard]] size_t CountWaiting() const;
-  /// How many bytes of the dumps under way have been read.
+  /// Returns the bytes read so far from the dumps in progress.
   [[nodiscard]] uint64_t DumpBytes() const;
-  ///   errors  kUnavailable  a link is down; kInvalid  it cannot come up
+  ///   errors  kUnavailable if a link is down; kInvalid if it has failed permanently
   [[nodiscard]] Result<void> Check() const;
 
  private:

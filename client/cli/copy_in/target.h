@@ -9,28 +9,28 @@
 
 namespace cloakroom::copy_in {
 
-/// The connection to the cluster, or the single server, that gets the keys. It goes on through
-/// another node if its own fails, and notices when writes may have been lost.
+/// The connection to the cluster or standalone server that receives the keys. Switches to
+/// another node if the current one fails, and detects when writes may have been lost.
 class Target {
  public:
   Target(const Endpoint& endpoint, ReadTargetView read_view)
       : first_(endpoint), read_view_(read_view), peer_(endpoint) {}
 
-  /// Checks that it is the `port` of a Cloakroom that takes writes.
+  /// Checks that the endpoint is the main `port` of a writable Cloakroom server.
   [[nodiscard]] Result<void> Greet();
-  /// Connects again after Close, to any node of the same cluster.
+  /// Reconnects after Close, to any node of the same cluster.
   [[nodiscard]] Result<void> Reconnect();
-  /// Disconnects after an error. Returns whether commands may still be under way.
+  /// Disconnects after an error. Returns whether commands may still be in flight.
   bool Close();
 
-  /// Checks that nothing was lost since the last call.
+  /// Checks that no writes were lost since the last call.
   ///   errors  kUnavailable  a shard has failed over; see TakeLoss
   [[nodiscard]] Result<void> Verify();
-  /// Whether confirmed writes may have been lost since the last call.
+  /// Whether acknowledged writes may have been lost since the last call.
   [[nodiscard]] bool TakeLoss() { return std::exchange(lost_, false); }
-  /// Waits until no failover can lose what this connection has written.
+  /// Waits until this connection's writes would survive a failover.
   [[nodiscard]] Result<void> AwaitReplicas();
-  /// Learns the nodes of the cluster.
+  /// Refreshes the list of the cluster's nodes.
   ///   errors  kUnavailable  another node must be used
   [[nodiscard]] Result<void> Survey();
 
@@ -40,7 +40,7 @@ class Target {
   const Endpoint first_;
   const ReadTargetView read_view_;
   Peer peer_;
-  std::optional<TargetView> view_;  // nothing: it is no cluster
+  std::optional<TargetView> view_;  // nullopt: a standalone server
   std::string epochs_;
   bool lost_ = false;
 };

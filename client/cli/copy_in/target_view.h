@@ -10,16 +10,16 @@
 
 namespace cloakroom::copy_in {
 
-/// What the copy needs to know of the cluster that is its target.
+/// The parts of the target's CLUSTER STATUS that `copy-in` needs.
 struct TargetView {
-  std::string cluster;                                 // empty: the node belongs to none
+  std::string cluster;                                 // empty: the node is not in a cluster
   std::vector<std::pair<std::string, int>> addresses;  // the host and the port of each node
-  bool is_of_replica = false;                          // whether a replica has answered
+  bool is_of_replica = false;                          // the reporting node is a replica
   size_t shards = 0;
-  size_t replicated_shards = 0;  // that have a replica in step
+  size_t replicated_shards = 0;  // shards with an in-sync replica
 };
 
-/// Reads the reply of CLUSTER STATUS.
+/// Parses a CLUSTER STATUS reply.
 using ReadTargetView = Result<TargetView> (*)(std::string_view status);
 
 }  // namespace cloakroom::copy_in

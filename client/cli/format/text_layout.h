@@ -7,22 +7,22 @@
 
 namespace cloakroom {
 
-/// `text` as one line that cannot command a terminal.
+/// Returns `text` as a single line, with terminal control characters escaped.
 [[nodiscard]] std::string PrintableText(std::string_view text);
 
-/// PrintableText, cut to `columns_max` columns of a terminal. A text that was cut ends in "...".
+/// Like PrintableText, but truncates to `columns_max` terminal columns, ending in "..." if cut.
 [[nodiscard]] std::string ShortenedText(std::string_view text, size_t columns_max);
 
-/// Breaks `text` at blanks, for a terminal of 80 columns whose cursor stands at column `indent`.
-/// Further lines are indented as far. Ends with a line feed.
+/// Wraps `text` at spaces for an 80-column terminal whose cursor is at column `indent`. Indents
+/// later lines to that column, and ends with a newline.
 [[nodiscard]] std::string WrappedText(std::string_view text, size_t indent);
 
-/// ShortenedText for a cell of a table, or "-" if `text` is empty.
+/// Formats a table cell with ShortenedText, or as "-" if `text` is empty.
 [[nodiscard]] std::string CellOf(std::string_view text);
 
 using TextRow = std::vector<std::string>;
 
-/// Aligns the columns of a table. Two blanks stand between them. No row is empty.
+/// Formats `rows` as aligned columns, two spaces apart. No row may be empty.
 [[nodiscard]] std::string TextTable(const std::vector<TextRow>& rows);
 
 }  // namespace cloakroom

@@ -7,11 +7,10 @@
 
 namespace cloakroom {
 
-/// Draws the ring of `shards` as an SVG document. Point 0 is at the top, and the circle runs
-/// clockwise. Each arc has the colour of its shard. The legend shows each shard's part of the
-/// circle, and its ratio to the fair share.
-///   vnodes  virtual nodes for a weight of one
-///   cost    about 100 bytes an arc: 250 KB for ten shards
+/// Renders the hash ring as SVG, clockwise from point 0 at the top, with each arc in its shard's
+/// colour. The legend shows each shard's share of the ring and its ratio to the fair share.
+///   vnodes  virtual nodes per unit of weight
+///   cost    about 100 bytes per arc: 250 KB for ten shards
 [[nodiscard]] std::string DrawRing(const ShardList& shards, uint32_t vnodes);
 
 }  // namespace cloakroom

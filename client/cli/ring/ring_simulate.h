@@ -12,36 +12,35 @@
 
 namespace cloakroom {
 
-/// What a change of the shards does to the keys with one strategy.
+/// The effect of a resharding on the keys, under one strategy.
 struct ShardingOutcome {
   Strategy strategy = Strategy::kPlan;
   uint64_t keys = 0;
-  /// Keys that are on another shard after the change.
+  /// The number of keys that changed shards.
   uint64_t moved = 0;
-  /// The least number of keys that must move between two balanced placements: by how much the fair
-  /// shares of all shards shrink, rounded. If shards join, it is their part of the new total weight
-  /// times `keys`. If shards leave, it is their part of the old one. It is the same for all
-  /// strategies. A strategy that is not balanced before or after the change may move fewer keys.
+  /// The minimum number of keys that must move between two balanced placements: the total decrease
+  /// in the shards' fair shares, rounded. That is `keys` times the joining shards' fraction of the
+  /// new total weight, or the removed shards' fraction of the old one. It does not depend on the
+  /// strategy, but a strategy that is unbalanced before or after may move fewer keys.
   uint64_t optimum = 0;
-  /// The ratio of keys to the fair share by weight, for the fullest shard. 1.00 is fair.
+  /// The highest ratio of a shard's keys to its weighted fair share. 1.00 is perfectly balanced.
   double largest_before = 0;
   double largest_after = 0;
 };
 
-/// Places keys by each strategy before and after a change of the shards, and counts them. It does
-/// not store the keys.
+/// Counts where each strategy places keys before and after a resharding. Does not store the keys.
 class RingSimulation {
  public:
   /// Shard ids should be small, because they index counters.
-  ///   errors  those of CheckShards, for `before` and for `after`
+  ///   errors  see CheckShards, which is applied to `before` and `after`
   [[nodiscard]] static Result<RingSimulation> Make(std::span<const Strategy> strategies,
                                                    const ShardList& before, const ShardList& after,
                                                    uint32_t vnodes);
 
-  /// Counts one key. Costs two lookups for each strategy, about 0.2 us for all four.
+  /// Counts one key. Costs two lookups per strategy, about 0.2 us for all four.
   void Add(std::string_view key);
 
-  /// An outcome for each strategy, in the order given to Make.
+  /// Returns one outcome per strategy, in the order given to Make.
   [[nodiscard]] std::vector<ShardingOutcome> Outcomes() const;
   [[nodiscard]] uint64_t keys() const { return keys_; }
 
@@ -50,7 +49,7 @@ class RingSimulation {
     Strategy strategy;
     std::unique_ptr<Sharding> before;
     std::unique_ptr<Sharding> after;
-    std::vector<uint64_t> count_before;  // index: shard id
+    std::vector<uint64_t> count_before;  // indexed by shard id
     std::vector<uint64_t> count_after;
     uint64_t moved = 0;
   };
@@ -63,16 +62,14 @@ class RingSimulation {
   uint64_t keys_ = 0;
 };
 
-/// Adds `count` different keys, which `seed` selects. A key is "session:" and 16 hexadecimal
-/// digits. They come from SplitMix64 (Steele, Lea and Flood, 2014), which visits each 64-bit value
-/// once.
+/// Adds `count` distinct pseudorandom keys, each "session:" and 16 hex digits. The generator is
+/// SplitMix64 (Steele, Lea and Flood, 2014), which yields each 64-bit value once.
 void AddDrawnKeys(RingSimulation& simulation, uint64_t count, uint64_t seed);
 
-/// The outcome for one strategy, in three lines: `moved N of M`, `optimum N` and `largest A before,
-/// B after`.
+/// Formats three lines: `moved N of M`, `optimum N` and `largest A before, B after`.
 [[nodiscard]] std::string OutcomeText(const ShardingOutcome& outcome);
 
-/// The outcomes as a table, with a row for each strategy.
+/// Formats the outcomes as a table with one row per strategy.
 [[nodiscard]] std::string OutcomeTable(std::span<const ShardingOutcome> outcomes);
 
 }  // namespace cloakroom

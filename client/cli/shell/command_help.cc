@@ -139,7 +139,7 @@ std::vector<std::string> CommandHelp::Completions(const std::string& line) const
       words.insert(name.substr(parent.size()));
     if (asks_help && before.empty()) words.insert('@' + page.group);
   }
-  // An empty word may become any value, so no option is put there.
+  // An empty argument could be any value, so options are not offered for it.
   if (const auto* const found = Find(before); found != nullptr && !typed.empty())
     for (const std::string& word : SplitAt(found->second.syntax, " []<>()|."))
       if (word == PageName(word)) words.insert(word);

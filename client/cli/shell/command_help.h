@@ -10,23 +10,23 @@
 
 namespace cloakroom {
 
-/// What `help` and the Tab key know of commands.
+/// Command documentation for `help` and tab completion.
 class CommandHelp {
  public:
-  /// From the reply to COMMAND DOCS.
+  /// Builds the help from a COMMAND DOCS reply.
   explicit CommandHelp(const ReplyTree& docs);
-  /// From the tool's own rows, for accounts and servers without COMMAND DOCS.
+  /// Builds the help from the tool's built-in command table, for when COMMAND DOCS is unavailable.
   explicit CommandHelp(const Registry& registry);
 
-  /// The text for a command, such as "config set", for a group, such as "@hash", or for "".
+  /// Returns the help for a command ("config set") or a group ("@hash"), or an overview for "".
   ///   errors  kNotFound  there is no such topic
   [[nodiscard]] Result<std::string> About(const std::string& topic) const;
 
-  /// The words that the last word of `line` may become, sorted. They are in lower case if it is.
+  /// Returns the sorted completions of the last argument in `line`, matching its case.
   [[nodiscard]] std::vector<std::string> Completions(const std::string& line) const;
 
-  /// The syntax of the command with which `line` begins. Empty: it names none, or no subcommand
-  /// yet.
+  /// Returns the syntax of the command that starts `line`. Empty if the command or its
+  /// subcommand is missing or unknown.
   [[nodiscard]] std::string SyntaxOf(const std::string& line) const;
 
  private:
@@ -36,11 +36,11 @@ class CommandHelp {
     std::string group;
     bool has_subcommands = false;
   };
-  using Pages = std::map<std::string, Page>;  // by names such as "GET" and "CONFIG SET"
+  using Pages = std::map<std::string, Page>;  // keyed by name, such as "GET" or "CONFIG SET"
 
   void Add(const ReplyTree& docs);
   void Add(const Command& command);
-  /// The page of the command or subcommand with which `words` begin, or nullptr.
+  /// Returns the page for the command or subcommand that starts `words`, or nullptr.
   [[nodiscard]] const Pages::value_type* Find(const std::vector<std::string>& words) const;
   [[nodiscard]] std::string Overview() const;
 

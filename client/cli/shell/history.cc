@@ -34,7 +34,7 @@ bool SpeaksOfSecret(const std::string& word) {
          std::ranges::any_of(kMarks, [&](auto mark) { return lower.find(mark) != lower.npos; });
 }
 
-/// Whether a word may be secret wherever it stands.
+/// Whether an argument may be a secret, regardless of its position.
 bool LooksSecret(const std::string& word) {
   const bool has_login =
       word.find("://") != word.npos || word.find('@', word.find(':')) != word.npos;

@@ -11,19 +11,19 @@ namespace cloakroom {
 
 inline constexpr size_t kHistoryLinesMax = 1000;
 
-/// What the history may keep of a command: a line with kRedacted for each word that may be secret.
-/// Empty if the command is unknown, because then any word may be a password, even the first.
-/// `password` is that of the connection, or empty.
+/// Returns the history line for a command, with kRedacted in place of each possible secret.
+/// Returns an empty line for an unknown command, where even the name may be a password.
+/// `password` is the connection's password, if any.
 [[nodiscard]] std::string HistoryLine(const Registry& registry, std::vector<std::string> words,
                                       std::string_view password);
 
-/// The file that CLOAKROOM_HISTORY names, or ~/.cloakroom_history. Several prompts can append to it
-/// at once. A prompt works without it, so failures are ignored.
+/// The history file: $CLOAKROOM_HISTORY, or ~/.cloakroom_history. Several shells can append to
+/// it concurrently. History is optional, so I/O errors are ignored.
 class HistoryFile {
  public:
   HistoryFile();
 
-  /// The newest kHistoryLinesMax lines, oldest first. A file of twice as many is cut down to these.
+  /// Returns the last kHistoryLinesMax lines, oldest first. Trims a file twice that long to them.
   [[nodiscard]] std::vector<std::string> Load() const;
   void Append(const std::string& line) const;
 

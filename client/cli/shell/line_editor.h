@@ -13,15 +13,15 @@ namespace cloakroom {
 /// Reads lines from the terminal with libedit, which ~/.editrc configures.
 class LineEditor {
  public:
-  /// `help` is called at each Tab.
+  /// `help` is called each time Tab is pressed.
   explicit LineEditor(std::function<const CommandHelp&()> help);
   ~LineEditor();
   LineEditor(const LineEditor&) = delete;
   LineEditor& operator=(const LineEditor&) = delete;
 
-  /// The next line. Empty after Ctrl-C, and nothing after Ctrl-D or when the terminal is gone.
+  /// Reads a line. Returns "" after Ctrl-C, and nullopt after Ctrl-D or if the terminal closes.
   [[nodiscard]] std::optional<std::string> Read(const std::string& prompt);
-  /// Lets the arrow keys and Ctrl-R find `line`. False: it repeats the last one.
+  /// Adds `line` to the in-memory history. Returns false if it repeats the previous line.
   bool Remember(const std::string& line);
   void ClearScreen();
 

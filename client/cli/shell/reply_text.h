@@ -9,16 +9,16 @@
 namespace cloakroom {
 
 enum class ReplyForm : uint8_t {
-  kRaw,       // plain bytes, and a line for each element; nil is an empty line
-  kQuoted,    // as redis-cli on a terminal: strings are quoted, elements numbered and indented
-  kTerminal,  // kQuoted, with UTF-8 as it is, dates beside times, and no control characters
+  kRaw,       // plain bytes, one line per element; nil is an empty line
+  kQuoted,    // like redis-cli on a terminal: quoted strings, numbered and indented elements
+  kTerminal,  // like kQuoted, but keeps UTF-8, adds dates to times, and escapes control codes
   kJson,      // one line of ASCII
 };
 
-/// Formats a reply, with a line feed at its end. `now` is the unix time, for kTerminal.
+/// Formats a reply, ending in a newline. kTerminal uses `now`, a Unix time.
 [[nodiscard]] std::string ReplyText(const ReplyTree& reply, ReplyForm form, TimeMs now = 0);
 
-/// Marks a session or user, and the aggregates in it, as maps. RESP2 sends them as flat arrays.
+/// Marks a session or user reply and its nested aggregates as maps, which RESP2 flattens.
 [[nodiscard]] ReplyTree WithMaps(ReplyTree reply);
 
 }  // namespace cloakroom

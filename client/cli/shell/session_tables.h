@@ -10,13 +10,13 @@ namespace cloakroom {
 struct SessionsRequest {
   std::string ns;
   std::string user;
-  std::vector<std::string> handles;  // those to revoke; none: all
+  std::vector<std::string> handles;  // the sessions to revoke; empty: all
   bool json = false;
 };
 
-/// The work of `cloakroom-cli sessions`. Each returns the text to print.
-///   errors  those of Conversation::Ask; PARTIAL is one
-///           kNotFound  no session of the user has one of the handles
+/// The subcommands of `cloakroom-cli sessions`. Each returns the text to print.
+///   errors  see Conversation::Ask; a PARTIAL reply is an error
+///           kNotFound  a handle matches none of the user's sessions
 [[nodiscard]] Result<std::string> ShowLiveSessions(Conversation& server,
                                                    const SessionsRequest& request);
 [[nodiscard]] Result<std::string> ShowEndedSessions(Conversation& server,

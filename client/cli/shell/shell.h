@@ -13,15 +13,14 @@ struct ShellOptions {
   Endpoint endpoint;
   ReplyForm form = ReplyForm::kRaw;
   bool wants_resp3 = false;
-  /// Runs a command of the tool itself, and returns its exit code. Nothing: it is for the server.
+  /// Runs a built-in command and returns its exit code, or nullopt for a server command.
   std::optional<int> (*run_own)(Conversation& server, const std::vector<std::string>& words,
                                 bool json) = nullptr;
 };
 
-/// Runs the command `words`, and prints its replies. Without words, it runs what is typed at a
-/// prompt, or else the lines of standard input.
-///   returns  the exit code: 0; 1 if a command has failed, but not at the prompt; 2 if there is
-///   none
+/// Runs the command in `words` and prints its replies. If `words` is empty, reads commands from
+/// an interactive prompt, or from standard input when not on a terminal.
+///   returns  the exit code: 0, 1 if a non-interactive command failed, 2 if no command was given
 [[nodiscard]] int RunShell(const ShellOptions& options, const std::vector<std::string>& words);
 
 }  // namespace cloakroom

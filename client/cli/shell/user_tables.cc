@@ -19,7 +19,7 @@ std::string UserAsJson(ReplyTree user) {
   return json;
 }
 
-/// The first USER.SCAN of a list. Its last word is the cursor.
+/// The first USER.SCAN of a listing. Its last argument is the cursor.
 Conversation::Words FirstUserScan(const UsersRequest& request) {
   Conversation::Words words = {"USER.SCAN", request.ns, "COUNT",
                                "1000",      "FIELDS",   std::to_string(request.fields.size())};

@@ -8,36 +8,36 @@
 
 namespace cloakroom::tables {
 
-/// How a command has ended that has gone through all rows.
+/// The result of a command that processed all rows.
 struct Outcome {
   std::string summary;
-  bool is_clean = true;  // false: rows were refused, or users share a value
+  bool is_clean = true;  // false: rows were refused, or a unique value is duplicated
 };
 
 struct ImportOptions {
   std::string path;            // "-": standard input
-  std::string refused_path{};  // empty: `path` with .refused
+  std::string refused_path{};  // empty: `path` + ".refused"
   FileOptions file{};
   bool updates = false;
-  bool only_checks = false;  // ends after the first pass, and needs no server
+  bool only_checks = false;  // stop after the first pass, which needs no server
 };
 
 struct ExportOptions {
   std::string path = "-";
   bool as_csv = false;
-  int rows = 1;  // of a friendship
+  int rows = 1;  // rows per friendship
 };
 
-/// Checks all rows of a file, raises the sequence, and writes the rows. If the file is ambiguous as
-/// a whole, it fails before it has written anything.
+/// Validates all rows of a file, advances the id sequence, and writes the rows. If the file as
+/// a whole is ambiguous, fails before writing anything.
 [[nodiscard]] Result<Outcome> Import(const Target& target, const ImportOptions& options,
                                      Meter& meter);
 [[nodiscard]] Result<Outcome> Export(const Target& target, Kind kind, const ExportOptions& options,
                                      Meter& meter);
-/// Writes index entries or second rows again, raises the sequence, and prints on standard output
-/// the users who share a unique value.
+/// Rewrites the users' index entries or the second row of each friendship, and advances the id
+/// sequence. Prints users who share a unique value to standard output.
 [[nodiscard]] Result<Outcome> Repair(const Target& target, Kind kind, Meter& meter);
-/// Deletes all rows. The sequence stays.
+/// Deletes all rows, but keeps the id sequence.
 [[nodiscard]] Result<Outcome> Drop(const Target& target, Kind kind, Meter& meter);
 
 }  // namespace cloakroom::tables

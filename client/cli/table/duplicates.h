@@ -10,23 +10,23 @@
 
 namespace cloakroom::tables {
 
-/// Finds the rows of a file that conflict with earlier ones, without a server.
+/// Finds rows that conflict with earlier rows of the same file. Needs no server.
 class Duplicates {
  public:
-  /// With `checks_values`, unique values are compared as well as ids, by the server's rules.
+  /// With `checks_values`, compares unique values as well as ids, using the server's rules.
   explicit Duplicates(bool checks_values) : checks_values_(checks_values) {}
 
-  /// Takes each row without a fault, in the first pass.
+  /// Records a row. Call for each valid row of the first pass.
   [[nodiscard]] Result<void> Add(const Row& row);
-  /// Compares the rows. Returns a note on users who are repeated unchanged, or an empty text.
+  /// Finds the conflicts. Returns a notice about exact duplicates, or an empty string.
   [[nodiscard]] Result<std::string> Compare();
-  /// Why a row of the second pass is refused, beginning with its line. Empty: it is not.
+  /// In the second pass, returns why `row` is refused, prefixed with its line. Empty if it is not.
   [[nodiscard]] std::string FaultOf(const Row& row, const Columns& columns) const;
 
  private:
   struct Conflict {
     uint64_t earlier_line = 0;
-    std::string field;  // empty: the id
+    std::string field;  // empty: the ids conflict
   };
   void Refuse(uint64_t row, Conflict conflict);
 
@@ -34,8 +34,8 @@ class Duplicates {
   bool has_pairs_ = false;
   KeyGroups ids_;
   KeyGroups values_;
-  std::vector<bool> is_refused_;            // by Row::number
-  std::map<uint64_t, Conflict> conflicts_;  // of the first refused rows only
+  std::vector<bool> is_refused_;            // indexed by Row::number
+  std::map<uint64_t, Conflict> conflicts_;  // kept only for the first refused rows
 };
 
 }  // namespace cloakroom::tables

@@ -11,25 +11,25 @@
 
 namespace cloakroom::tables {
 
-/// Brings equal keys together, however many there are. They wait in temporary files, by their
-/// hashes, and only one file at a time is in memory.
+/// Groups any number of items by key. Items are hash-partitioned into temporary files, and only
+/// one file is in memory at a time.
 class KeyGroups {
  public:
   struct Item {
     std::string key;
     uint64_t line = 0;
-    uint64_t hash = 0;  // of whatever the caller wants to compare
-    uint64_t row = 0;   // tells apart the rows of one line
+    uint64_t hash = 0;  // a caller-defined hash for comparing items
+    uint64_t row = 0;   // distinguishes rows on the same line
   };
 
-  ///   errors  kIo  TMPDIR is full, or cannot be written
+  ///   errors  kIo  TMPDIR is full or not writable
   [[nodiscard]] Result<void> Add(std::string_view key, uint64_t line = 0, uint64_t hash = 0,
                                  uint64_t row = 0);
-  /// Calls `take` once for each key, with its items in the order in which they were added.
+  /// Calls `take` once per key, with that key's items in insertion order.
   [[nodiscard]] Result<void> ForEach(FunctionRef<Result<void>(std::span<const Item> group)> take);
 
  private:
-  std::array<FilePtr, 128> files_;  // nullptr: it would be empty
+  std::array<FilePtr, 128> files_;  // nullptr: the partition is empty
 };
 
 }  // namespace cloakroom::tables

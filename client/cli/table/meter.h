@@ -11,26 +11,26 @@
 
 namespace cloakroom::tables {
 
-/// Where a command tells people how it is going.
+/// Callbacks for a command's progress and output.
 struct Display {
   TimeMs show_each_ms = 0;
-  /// Shows a bar. Without `done`, the size of the whole is not known.
+  /// Shows a progress bar. `done` is nullopt if the total is unknown.
   std::function<void(std::optional<double> done, const std::string& text)> show;
-  /// Prints a line that stays.
+  /// Prints a permanent status line.
   std::function<void(const std::string& line)> say;
-  /// Prints a line of the result, on standard output.
+  /// Prints a result line to standard output.
   std::function<void(const std::string& line)> print;
 };
 
-/// Counts the rows of one stage of a command, and shows their rate and the time that is left.
+/// Counts the rows in each stage of a command, and shows the rate and the remaining time.
 class Meter {
  public:
   explicit Meter(Display display) : display_(std::move(display)) {}
 
-  /// Begins a stage, such as "writing". `total` is 0 if the number of rows is not known.
+  /// Starts a stage, such as "writing". `total` is the number of rows, or 0 if unknown.
   void Begin(std::string stage, uint64_t total = 0);
   void Count();
-  /// Says how far a stage without a total is, from 0 to 1.
+  /// Sets the progress, from 0 to 1, of a stage whose total is unknown.
   void Reach(double share);
   void Say(const std::string& line) const { display_.say(line); }
   void Print(const std::string& line) const { display_.print(line); }
@@ -48,7 +48,7 @@ class Meter {
   TimeMs shown_ms_ = 0;
 };
 
-/// "1 user", "2 users"
+/// Formats a count: "1 user", "2 users".
 [[nodiscard]] std::string Counted(uint64_t count, std::string_view noun);
 
 }  // namespace cloakroom::tables

@@ -14,7 +14,7 @@
 
 namespace cloakroom::tables {
 
-/// The table that a command works on, and how to reach it.
+/// The server and namespace that a table command operates on.
 struct Target {
   Endpoint endpoint;
   std::string ns;
@@ -22,35 +22,35 @@ struct Target {
   TimeMs patience_ms = 60'000;
 };
 
-/// A command, and what its sender needs to know at the reply.
+/// A request, with the context needed to handle its reply.
 struct Job {
   std::string request;
   int step = 0;
   uint64_t line = 0;
   std::string text{};
   std::string memo{};
-  TimeMs failing_since = 0;  // 0: the last attempt has not failed
-  bool is_retry = false;     // an earlier attempt has failed, and may have been executed
+  TimeMs failing_since = 0;  // 0: the last attempt did not fail
+  bool is_retry = false;     // an earlier attempt failed, but may have been executed
 };
 
-/// Sends commands over several connections without waiting for replies, because each write waits
-/// for a sync that those in flight share. Repeats commands after a lost connection, and after
-/// errors that pass. Memory is bounded: Add waits for replies when enough is in flight.
+/// Pipelines commands over several connections, so that the writes in flight share one sync.
+/// Retries after a lost connection or a transient error. Memory is bounded, because Add blocks
+/// when too much is in flight.
 class Pipeline {
  public:
   enum class Then : uint8_t { kDone, kSendAgain };
-  /// Takes a reply, which may be an error. It may change the request for kSendAgain. It must not
-  /// call its own pipeline.
+  /// Handles a reply, which may be an error. May modify the request before returning
+  /// kSendAgain. Must not call back into the same Pipeline.
   using Handler = std::function<Result<Then>(Job& job, const redisReply& reply)>;
 
   Pipeline(Target target, size_t connections, Handler handler);
 
-  /// Jobs with the same `key` use the same connection, and so keep their order unless one is
-  /// repeated.
-  ///   errors  a job has failed for longer than the patience; the first connection or a login has
-  ///           failed; the handler has failed
+  /// Queues a job. Jobs with the same `key` share a connection, so they run in order unless one
+  /// is retried.
+  ///   errors  a job kept failing for Target::patience_ms; or the first connection, a login or
+  ///           the handler failed
   [[nodiscard]] Result<void> Add(std::string_view key, Job job);
-  /// Waits until all jobs are done. Has the errors of Add.
+  /// Waits until all jobs are done. For errors, see Add.
   [[nodiscard]] Result<void> Finish();
 
  private:
@@ -59,7 +59,7 @@ class Pipeline {
     size_t bytes = 0;
   };
   struct Lane {
-    std::optional<Link> link;  // empty: it is not connected, and nothing is sent
+    std::optional<Link> link;  // nullopt: disconnected, with nothing in flight
     std::deque<Batch> sent;
     std::deque<Job> waiting;
     size_t waiting_bytes = 0;
@@ -68,7 +68,7 @@ class Pipeline {
 
   [[nodiscard]] Result<void> SendBatch(Lane& lane);
   [[nodiscard]] Result<void> ReceiveBatch(Lane& lane);
-  /// Has all that was sent wait again. Jobs before `done` in the oldest batch are left out.
+  /// Disconnects and requeues all sent jobs, except the first `done` of the oldest batch.
   [[nodiscard]] Result<void> Lose(Lane& lane, size_t done, const Error& error);
   [[nodiscard]] Result<void> NoteFailure(Lane& lane, Job& job, std::string_view reason);
   static void Queue(Lane& lane, Job job);
@@ -84,10 +84,10 @@ class Pipeline {
   UvClock clock_;
 };
 
-/// The failure for an error reply that the sender has not expected.
+/// Converts an unexpected error reply to an Error.
 [[nodiscard]] tl::unexpected<Error> ServerRefuses(const redisReply& reply);
 
-/// Has the sequence of the table hand out only ids above `id`. 0 leaves it alone.
+/// Advances the table's sequence so that it issues only ids above `id`. Does nothing for 0.
 [[nodiscard]] Result<void> RaiseSequence(const Target& target, int64_t id);
 
 }  // namespace cloakroom::tables

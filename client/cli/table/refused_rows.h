@@ -10,19 +10,19 @@
 
 namespace cloakroom::tables {
 
-/// Tells of the first refused rows, and writes all into a file that can be mended and imported. For
-/// a table with a header, that is CSV in UTF-8 with the reason in a first column. For JSON lines, a
-/// comment stands above each line.
+/// Reports the first few refused rows, and writes all of them to a file that can be corrected
+/// and reimported. Tabular input yields UTF-8 CSV with the reason in the first column. JSON
+/// Lines input yields the same lines, each preceded by a comment.
 class RefusedRows {
  public:
-  /// `source` is the name of the imported file. With an empty `path`, no file is touched.
-  /// `layout` and `meter` must outlive this.
+  /// `source` is the imported file's name. If `path` is empty, no file is written or deleted.
+  /// `layout` and `meter` must outlive this object.
   RefusedRows(std::string source, std::string path, const Layout& layout, const Meter& meter);
 
-  ///   text    the row as the imported file has it
-  ///   reason  begins with the line
+  /// Records a refused row. `text` is the row as it appears in the input, and `reason` starts with
+  /// its line number.
   [[nodiscard]] Result<void> Add(std::string_view text, std::string_view reason);
-  /// Completes the file. Without refused rows, deletes that of an earlier run.
+  /// Finishes the file. If no rows were refused, deletes the file left by an earlier run.
   [[nodiscard]] Result<void> Close();
 
   [[nodiscard]] uint64_t count() const { return count_; }

@@ -12,17 +12,17 @@ namespace cloakroom::tables {
 
 using Words = std::vector<std::string_view>;
 
-/// A command in RESP.
+/// Encodes a command in RESP.
 [[nodiscard]] std::string Request(const Words& words);
-/// The words of a result of Request, which they point into.
+/// Decodes the output of Request. The returned arguments point into `request`.
 [[nodiscard]] Words WordsOf(std::string_view request);
-/// The text of a string, a status or an error. Empty for other replies.
+/// Returns the text of a string, status or error reply. Empty for other replies.
 [[nodiscard]] std::string_view TextIn(const redisReply& reply);
-/// The elements of an array. None for other replies.
+/// Returns the elements of an array reply. Empty for other replies.
 [[nodiscard]] std::span<const redisReply* const> PartsOf(const redisReply& reply);
 
-/// Connects and authenticates for Link::Pipeline. It stays in database 0, and always has a timeout.
-///   errors  those of Link::Open; kInvalid if the peer does not speak RESP
+/// Connects and authenticates for Link::Pipeline, always with database 0 and a timeout.
+///   errors  see Link::Open; kInvalid if the peer does not speak RESP
 [[nodiscard]] Result<Link> OpenForPipelining(Endpoint endpoint);
 
 }  // namespace cloakroom::tables

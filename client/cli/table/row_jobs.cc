@@ -9,8 +9,8 @@ namespace {
 
 using What = Verdict::What;
 
-// What a job has sent. Before kReading, its memo has the fields that the row leaves empty. From
-// then on it has two words: that memo, and the request of kCreating.
+// The request that a job last sent. Before kReading, the memo lists the fields that the row
+// leaves empty. From then on it has two arguments: that list, and the kCreating request.
 enum ImportStep : int { kCreating, kReading, kUpdating, kAdding, kChecking };
 
 // USER.CREATE ns id FIELDS n name value ...

@@ -9,23 +9,23 @@
 
 namespace cloakroom::tables {
 
-/// What a reply says of an imported row.
+/// The outcome of one step in importing a row.
 struct Verdict {
   enum class What : uint8_t { kGoesOn, kWritten, kWasThere, kUpdated, kRefused };
-  What what = What::kGoesOn;  // kGoesOn: the job has its next request
-  std::string reason{};       // of kRefused, beginning with the line
+  What what = What::kGoesOn;  // kGoesOn: the job now holds its next request
+  std::string reason{};       // for kRefused; starts with the line number
 };
 
-/// The commands that import one row. A row that the table has already is compared with it, so that
-/// an import can be run again and still tells of every row that differs.
+/// Builds the commands that import a row, and interprets their replies. Rows that already exist
+/// are compared, so an import can be rerun and still reports every difference.
 class RowJobs {
  public:
-  /// `layout` must outlive this. With `updates`, users who differ are changed.
+  /// `layout` must outlive this object. With `updates`, existing users that differ are updated.
   RowJobs(Kind kind, std::string ns, bool updates, const Layout& layout)
       : kind_(kind), ns_(std::move(ns)), updates_(updates), layout_(layout) {}
 
   [[nodiscard]] Job Begin(const Row& row);
-  ///   errors  the reply is one that other rows would get too, such as OOM or NOPERM
+  /// Handles a job's reply. Fails on errors that are not specific to the row, such as OOM.
   [[nodiscard]] Result<Verdict> Continue(Job& job, const redisReply& reply) const;
 
  private:

@@ -9,7 +9,7 @@ namespace {
 
 using TakeItem = FunctionRef<Result<void>(const Job& job, const redisReply& item)>;
 
-/// A request for a first page. Its last word is the cursor.
+/// The request for the first page. Its last argument is the cursor.
 Job FirstPage(Words words, int step = 0) {
   words.insert(words.end(), {"COUNT", "1000", "CURSOR", "0"});
   return {Request(words), step};

@@ -10,32 +10,32 @@
 
 namespace cloakroom::tables {
 
-// These go through a table while clients change it. A row that stays is met. The arguments of
-// `take` are valid during its call.
+// These functions scan a table while clients may be changing it. A row that exists throughout
+// the scan is visited. The arguments of `take` are valid only during the call.
 
 /// Without `with_fields`, only the ids are read.
 [[nodiscard]] Result<void> ScanUsers(
     const Target& target, bool with_fields,
     FunctionRef<Result<void>(std::string_view id, std::span<const Field> fields)> take);
 
-/// Meets the users who have friends or requests, some of them more than once.
+/// Visits each user who has friends or friend requests, possibly more than once.
 [[nodiscard]] Result<void> ScanFriendOwners(const Target& target,
                                             FunctionRef<Result<void>(std::string_view user)> take);
 
-/// One of the two rows of a pair.
+/// One of the two rows that store a friendship.
 struct ListedRow {
   std::string_view user;
   std::string_view other;
   State state = State::kFriends;
   TimeMs since = 0;
 
-  /// Whether `user` is the smaller id: the shorter one, or of equal length the first by bytes.
+  /// Whether `user` is the smaller id, comparing first by length and then bytewise.
   [[nodiscard]] bool IsAtHome() const {
     return user.size() != other.size() ? user.size() < other.size() : user < other;
   }
 };
 
-/// Meets each row once.
+/// Visits each friendship row once.
 [[nodiscard]] Result<void> ScanFriendRows(const Target& target,
                                           FunctionRef<Result<void>(const ListedRow& row)> take);
 

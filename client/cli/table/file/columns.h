@@ -10,52 +10,52 @@
 
 namespace cloakroom::tables {
 
-/// The first column of a file of refused rows. An import leaves it out.
+/// The first column in a file of refused rows. Imports ignore it.
 inline constexpr std::string_view kReasonColumn = "#refused";
 
-/// What the columns of a file mean. They count from 0.
+/// Maps a file's columns to fields. Column indexes start at 0.
 struct Columns {
   static constexpr size_t kNone = SIZE_MAX;
 
-  std::vector<std::string> sources;   // the file's names, up to the last column that has one
-  std::vector<std::string> names;     // those names, folded and mapped
+  std::vector<std::string> sources;   // names as in the file, up to the last named column
+  std::vector<std::string> names;     // `sources` after case folding and --map
   std::vector<size_t> used_mappings;  // indexes into FileOptions::map
-  size_t id = kNone;                  // of a user, or of the first user of a pair
-  std::vector<size_t> fields;         // of a user
-  size_t other = kNone;               // the second user of a pair
+  size_t id = kNone;                  // the user's id, or the first user of a friendship
+  std::vector<size_t> fields;         // the user's field columns
+  size_t other = kNone;               // the second user of a friendship
   size_t state = kNone;
   size_t since = kNone;
-  std::vector<size_t> unknown;  // of a pair; left out if their values are harmless
-  bool is_id_inferred = false;  // `id` was chosen for lack of a better column
-  bool shows_sender = true;     // the names say who has sent a pending request
-  bool is_sure = true;          // false: these names might also be a row of friends
+  std::vector<size_t> unknown;  // unrecognized friendship columns; ignored if harmless
+  bool is_id_inferred = false;  // `id` is a guess, for lack of a better column
+  bool shows_sender = true;     // the names identify the sender of a pending request
+  bool is_sure = true;          // false: the header might be a friendship row instead
 
-  /// "column 2 (email)"
+  /// Formats a column for messages: "column 2 (email)".
   [[nodiscard]] std::string Describe(size_t column) const;
-  /// The name of what a column is imported as, or "-".
+  /// Returns the field that a column is imported as, or "-" if it is skipped.
   [[nodiscard]] std::string FieldOf(size_t column) const;
 };
 
-/// `text` in lower case, without blanks at its ends.
+/// Returns `text` trimmed and in lower case.
 [[nodiscard]] std::string Folded(std::string_view text);
-/// The beginning of `text` in quotes, fit for a message.
+/// Returns the start of `text` in quotes, safe to use in a message.
 [[nodiscard]] std::string Quoted(std::string_view text);
 
-/// The ASCII letters and digits of `name`, in lower case.
+/// Returns only the ASCII letters and digits of `name`, in lower case.
 [[nodiscard]] std::string Squeezed(std::string_view name);
-/// Whether `list`, which begins and ends with a space, has `word` between two spaces.
+/// Whether `word` is in the space-separated `list`, which must start and end with a space.
 [[nodiscard]] bool IsAmong(std::string_view word, std::string_view list);
-/// "--map source=field", for a message.
+/// Formats "--map source=field" for a message.
 [[nodiscard]] std::string MapOption(std::string_view source, std::string_view field);
-/// The column of a field in an export: names that a header reserves get the prefix `field:`.
+/// Returns a field's column name in an export. Reserved names get the prefix `field:`.
 [[nodiscard]] std::string ColumnOfField(std::string_view field);
 
-/// Who has written a header. The names of an export are exact, and come from ColumnOfField.
+/// The program that wrote a header. Names from kExport come from ColumnOfField and are exact.
 enum class Writer : uint8_t { kUnknown, kExport, kDjango };
 
-/// Reads a header. The name "-" leaves a column out.
-///   errors  kNotFound  a column that the table needs is missing
-///           kInvalid   the mapping is ambiguous; the message names the option that decides
+/// Interprets a header. Columns named "-" are skipped.
+///   errors  kNotFound  a required column is missing
+///           kInvalid   the mapping is ambiguous; the message names the option that resolves it
 [[nodiscard]] Result<Columns> ReadColumns(std::vector<std::string> names,
                                           const FileOptions& options,
                                           Writer writer = Writer::kUnknown);

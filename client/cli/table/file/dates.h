@@ -10,7 +10,7 @@
 
 namespace cloakroom::tables {
 
-/// What a date tells of the order of day and month in its column.
+/// What a date reveals about the order of day and month in its column.
 enum class OrderShown : uint8_t {
   kNothing,     // 2024-02-01, 1 Feb 2024, 02/02/2024
   kDayFirst,    // 31/12/2024
@@ -20,15 +20,15 @@ enum class OrderShown : uint8_t {
 };
 
 struct ReadTime {
-  TimeMs unix_ms = 0;  // with the day first, if neither the text nor the options say otherwise
+  TimeMs unix_ms = 0;  // assumes day first, unless the text or the options say otherwise
   OrderShown shown = OrderShown::kNothing;
 };
 
-/// Reads a time in one of the spellings of databases and spreadsheets.
-///   errors  kInvalid  the message continues a sentence that begins with the text
+/// Parses a time in the formats that databases and spreadsheets use.
+///   errors  kInvalid  the message completes a sentence whose subject is `text`
 [[nodiscard]] Result<ReadTime> ParseTime(std::string_view text, const TimeOptions& options);
 
-/// "2024-12-31T13:05:00.000Z"
+/// Formats a time as "2024-12-31T13:05:00.000Z".
 [[nodiscard]] std::string IsoTime(TimeMs unix_ms);
 
 }  // namespace cloakroom::tables

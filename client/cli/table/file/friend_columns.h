@@ -8,20 +8,20 @@
 
 namespace cloakroom::tables {
 
-/// Whether a column of this name holds user ids, as `friendUserId` and `sender` do.
+/// Whether a column with this name holds user ids, like `friendUserId` or `sender`.
 [[nodiscard]] bool NamesUser(std::string_view name);
-/// The part of a friendship that `name` stands for: a, b, state, since or "-". Empty: none.
+/// Maps a column name to a friendship field: a, b, state, since or "-". Empty if unrecognized.
 [[nodiscard]] std::string_view FriendField(std::string_view name);
 
-/// Gives the columns `left` their parts in a friendship.
+/// Assigns friendship fields to the columns in `left`, which are still unassigned.
 ///   errors  kNotFound  the names do not look like a header
-///           kInvalid   the users are ambiguous, or a remaining column may change what a row means
+///           kInvalid   the user columns are ambiguous, or an extra column may affect the meaning
 [[nodiscard]] Result<void> AssignFriendColumns(std::vector<size_t> left, Columns& columns);
-/// Whether the name of a column or table suggests a relation to which only one user has agreed.
+/// Whether a column or table name suggests one-sided requests rather than mutual friendships.
 [[nodiscard]] bool SuggestsRequests(std::string_view name);
 /// Whether a value in an unknown column looks like a flag, code, date, state or direction.
 [[nodiscard]] bool MayChangeFriendship(std::string_view value);
-/// The end of a message about such a column or value. It names the options that decide.
+/// Returns the advice that ends a message about an unknown column: which options resolve it.
 [[nodiscard]] std::string UnknownColumnAdvice(const Columns& columns);
 
 }  // namespace cloakroom::tables

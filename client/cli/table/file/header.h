@@ -12,34 +12,33 @@
 
 namespace cloakroom::tables {
 
-/// Where and how a file has its rows.
+/// The detected structure of an input file.
 struct Layout {
-  bool is_json = false;  // then each row names its own columns
+  bool is_json = false;  // each row names its own columns
   Dialect dialect;
   Columns columns;
   Apostrophes apostrophes = Apostrophes::kNone;
-  bool is_plain_csv = false;  // its writer is known, so its rows need not show the dialect
+  bool is_plain_csv = false;  // written by a known program, so the dialect is not inferred
   bool is_firebase = false;
-  bool may_have_stray_quotes = false;  // its writer may not quote cells, as SQLite's lists do not
-  size_t cells_max = 0;                // of a row; more would mean that its cells have shifted
-  std::string model;                   // of a Django dump; objects of other models are skipped
+  bool may_have_stray_quotes = false;  // cells may contain unescaped quotes, as in SQLite's lists
+  size_t cells_max = 0;                // per row; more cells mean that columns have shifted
+  std::string model;                   // in a Django dump, the only model to import
   uint64_t header_line = 0;            // 0: there is no header
-  uint64_t first_line = 1;             // rows begin here or later
+  uint64_t first_line = 1;             // rows start at or after this line
   bool has_quoted_header = false;
   bool has_crlf = false;
   bool has_only_cr = false;
-  std::vector<std::string> notes;  // what was assumed, for the user to know
+  std::vector<std::string> notes;  // assumptions to report to the user
 };
 
-/// Finds the separator and the header among the first records. Leaves quotes, escapes and the word
-/// for null to SettleDialect.
-///   errors  kInvalid  there is no header, or it cannot be used
+/// Detects the separator and the header from the first records. SettleDialect detects the rest.
+///   errors  kInvalid  the header is missing or unusable
 [[nodiscard]] Result<Layout> FindHeader(TextFile& file, const FileOptions& options);
 
-/// Decides whether backslashes escape, quotes enclose and NULL means no value. The programs that
-/// write tables differ in these, and only the whole file can show which of them has written it.
-/// Adds a note where the other choice is plausible too. For a Django dump, decides the model.
-///   errors  kInvalid  the file does not show it, and `options` do not say it
+/// Infers whether the file uses backslash escapes, quoting, and NULL for missing values.
+/// Exporters differ in these, and telling them apart takes the whole file. Adds to
+/// `layout.notes` if another reading is also plausible. For a Django dump, chooses the model.
+///   errors  kInvalid  neither the file nor `options` determine the dialect
 [[nodiscard]] Result<void> SettleDialect(TextFile& file, const FileOptions& options,
                                          Layout& layout);
 

@@ -9,45 +9,45 @@ namespace cloakroom::tables {
 
 enum class Kind : uint8_t { kUsers, kFriends };
 
-/// What the first user of a pair is to the second.
+/// A friendship's state, as seen by its first user.
 enum class State : uint8_t { kFriends, kSent, kReceived };
 
-/// What 01/02/2024 means.
+/// How to read a date such as 01/02/2024.
 enum class DateOrder : uint8_t { kUnknown, kDayFirst, kMonthFirst };
-/// What a time counts that is a plain number. kDays are those of a spreadsheet, from 1899-12-30.
+/// The unit of a numeric time. kDays counts from 1899-12-30, as spreadsheets do.
 enum class TimeUnit : uint8_t { kBySize, kSeconds, kMilliseconds, kDays };
 
 struct TimeOptions {
   DateOrder order = DateOrder::kUnknown;
   TimeUnit unit = TimeUnit::kBySize;
-  bool is_local = false;  // a time without an offset is in the zone of the process, not in UTC
+  bool is_local = false;  // times without an offset are local rather than UTC
 };
 
-/// --map SOURCE=FIELD. The field "-" leaves the column out.
+/// A --map SOURCE=FIELD option. The field "-" skips the column.
 struct Mapping {
   std::string source;
   std::string field;
 };
 
-/// What the user says of a file. The rest is found out.
+/// The user's description of an input file. Anything left unset is detected.
 struct FileOptions {
   Kind kind = Kind::kUsers;
   std::string encoding{};
   std::optional<char> separator{};
   std::optional<bool> quotes{};
   std::optional<bool> escapes{};
-  std::optional<bool> is_old_export{};  // CSV that version 0.2.0 has written
+  std::optional<bool> is_old_export{};  // CSV exported by version 0.2.0
   std::optional<std::string> null_word{};
-  uint64_t header_line = 0;  // 0: not said
+  uint64_t header_line = 0;  // 0: detect it
   bool has_no_header = false;
-  std::vector<std::string> columns{};  // replace the header, or stand for it
+  std::vector<std::string> columns{};  // override the header, or supply a missing one
   std::vector<Mapping> map{};
-  std::string model{};      // which objects of a Django dump are the rows
-  bool keeps_case = false;  // of the names of fields
-  bool any_ids = false;     // also those that look damaged
+  std::string model{};      // the model to import from a Django dump
+  bool keeps_case = false;  // preserve the case of field names
+  bool any_ids = false;     // accept ids that look damaged
   TimeOptions times{};
-  std::optional<State> default_state{};  // of pairs without a state
-  std::string name{};                    // of the file; it may show that its rows are requests
+  std::optional<State> default_state{};  // for friendships without a state
+  std::string name{};                    // the file name, which may suggest friend requests
 };
 
 }  // namespace cloakroom::tables

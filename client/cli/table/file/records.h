@@ -8,11 +8,10 @@
 
 namespace cloakroom::tables {
 
-/// Reads `file` from its beginning. Leaves out records that are blank, or begin before the line
-/// `first_line`. A record is valid during its call of `take`, which returns whether to go on.
-///   errors  kInvalid  a record has more than 8 MiB, or the brackets of a JSON document do not
-///   match
-///           those of the file and of `take`
+/// Reads `file` from the start and calls `take` for each record until it returns false. Skips
+/// blank records and those that start before `first_line`. A record is valid only during the call.
+///   errors  kInvalid  a record exceeds 8 MiB, or a JSON document has unbalanced brackets
+///           any error from `file` or `take`
 [[nodiscard]] Result<void> ForEachRecord(TextFile& file, const Dialect& dialect,
                                          uint64_t first_line,
                                          FunctionRef<Result<bool>(Record& record)> take);

@@ -9,20 +9,20 @@
 
 namespace cloakroom::tables {
 
-/// A sign that the cells of a row are not in their columns.
+/// Evidence that a row's cells do not line up with the columns.
 struct Misfit {
   size_t column = 0;
   std::string what;
 };
 
-/// Finds rows that are cut off, or whose cells may have shifted or merged.
+/// Checks whether a row is truncated, or its cells may have shifted or merged.
 [[nodiscard]] std::optional<Misfit> FindMisfit(const Record& record, const Layout& layout);
 
-/// How many cells the rows have, if `records` begin a CSV file of `firebase auth:export`, or 0.
+/// Returns the cells per row if `records` start a CSV file from `firebase auth:export`, or else 0.
 [[nodiscard]] size_t CellsOfFirebase(std::span<const Record> records);
-/// The columns of such a file, named as in Firebase's JSON.
+/// Returns the column names for a Firebase CSV file, as spelled in Firebase's JSON export.
 [[nodiscard]] std::vector<std::string> NamesOfFirebase(size_t cells);
-/// Puts back the quotes that belong to a name, in a row of such a file.
+/// Restores the quotes that are part of a name in a Firebase CSV row.
 void RestoreFirebaseQuotes(Record& record);
 
 }  // namespace cloakroom::tables

@@ -12,7 +12,7 @@ namespace cloakroom::tables {
 /// Unlike a style of quoting, it survives being saved by a spreadsheet.
 inline constexpr std::string_view kExportColumn = "#cloakroom";
 
-/// Whose apostrophes protect the cells of a file from spreadsheets.
+/// Which program added apostrophes to stop spreadsheets from evaluating cells.
 enum class Apostrophes : uint8_t { kNone, kOurs, kOldExport, kAuth0 };
 
 /// Escapes text reversibly, so that no part of it is a formula, even if a spreadsheet splits the
@@ -20,11 +20,11 @@ enum class Apostrophes : uint8_t { kNone, kOurs, kOldExport, kAuth0 };
 ///
 ///   =1 -> '=1     a;=1 -> a;'=1     'a -> ''a     empty -> '     binary -> 'base64:/w==
 ///
-///   is_id  also escapes what an import would trim or take for a damaged id
+///   is_id  also escape text that an import would trim or mistake for a damaged id
 [[nodiscard]] std::string EscapeCell(std::string_view text, bool is_id = false);
 /// Whether `text` begins with an apostrophe where version 0.2.0 would have added one.
 [[nodiscard]] bool IsEscapedFormula(std::string_view text);
-/// Restores the text of each cell.
+/// Removes the escaping from each cell of `record`.
 void UnescapeCells(Apostrophes apostrophes, Record& record);
 
 }  // namespace cloakroom::tables

@@ -10,17 +10,17 @@
 
 namespace cloakroom::tables {
 
-/// How a file writes its cells.
+/// The syntax of a file's records and cells.
 struct Dialect {
   char separator = ',';
   bool quotes = true;          // "a,b" is one cell
   bool escapes = false;        // \t is a tab, \\ a backslash
   bool padded = false;         // a space follows each separator
-  bool cr_ends_line = true;    // also without a line feed
+  bool cr_ends_line = true;    // even without a line feed
   bool whole_lines = false;    // a line is one cell
-  std::string null_word = {};  // stands for no value, as \N does
-  /// For JSON that is not one object a line: how many brackets enclose a row. At 2, the rows are in
-  /// the member `json_member` of an object.
+  std::string null_word = {};  // marks a missing value, like \N
+  /// For JSON other than JSON Lines: the number of brackets around each row. At depth 2, the
+  /// rows are in the top-level member `json_member`.
   std::optional<size_t> json_depth = {};
   std::string json_member = {};
 };
@@ -29,8 +29,8 @@ struct Cell {
   enum class Form : uint8_t {
     kPlain,
     kQuoted,
-    kBadlyQuoted,  // begins with a quote that does not enclose it, and is taken as it stands
-    kUnclosed,     // the same, because the text ends before a closing quote
+    kBadlyQuoted,  // starts with a quote that does not enclose it; taken literally
+    kUnclosed,     // the input ends before the closing quote; taken literally
     kNull,         // `text` is empty
     kExact,        // a JSON string or an escaped cell, which no spreadsheet has changed
   };
@@ -38,23 +38,23 @@ struct Cell {
   Form form = Form::kPlain;
 };
 
-/// One row of a file, on one line or more.
+/// One row of a file, which may span several lines.
 struct Record {
   std::vector<Cell> cells;
-  std::string_view text;  // as in the file, without its line end
-  uint64_t line = 0;      // on which it begins, from 1
+  std::string_view text;  // as in the file, without the line ending
+  uint64_t line = 0;      // the first line, counting from 1
   size_t width = 0;       // the number of cells up to the last one that is not blank
-  // Without quotes and escapes, a line break in a value leaves a line that is no row.
+  // Without quoting or escapes, a line break in a value leaves a partial row: a fragment.
   bool precedes_fragment = false;
   bool follows_fragment = false;
 };
 
-/// `text` without the spaces, tabs, line ends and no-break spaces at its ends.
+/// Strips leading and trailing spaces, tabs, line endings and no-break spaces.
 [[nodiscard]] std::string_view Trimmed(std::string_view text);
-/// Appends a cell of CSV with commas. It has quotes where a reader could need them.
+/// Appends a cell of comma-separated CSV, quoted if a reader might need it.
 void AppendCsvCell(std::string& out, std::string_view text);
 
-/// Cuts text into records and cells.
+/// Splits text into records and cells.
 class Splitter {
  public:
   explicit Splitter(Dialect dialect);
@@ -62,14 +62,13 @@ class Splitter {
   Splitter(const Splitter&) = delete;
   Splitter& operator=(const Splitter&) = delete;
 
-  /// Reads the record with which `text` begins.
-  ///   is_all   no more text follows
-  ///   returns  its size with its line end; nothing: more text is needed
+  /// Parses the first record in `text`. `is_all` means that no more input follows.
+  ///   returns  the record's size including its line ending, or nullopt if more input is needed
   [[nodiscard]] std::optional<size_t> Split(std::string_view text, bool is_all, Record& record);
 
  private:
-  // These read the cell with which `text` begins, and return its size. That is the size of `text`
-  // if the cell may go on. Nothing: the first quote does not enclose a cell.
+  // These parse the first cell in `text` and return its size, which is the size of `text` if
+  // the cell may continue. They return nullopt if the opening quote does not enclose a cell.
   [[nodiscard]] size_t ReadCell(std::string_view text, bool is_all, Cell& cell);
   [[nodiscard]] size_t ReadPlain(std::string_view text, Cell& cell) const;
   [[nodiscard]] std::optional<size_t> ReadQuoted(std::string_view text, Cell& cell);

@@ -20,9 +20,9 @@ namespace cloakroom::tables {
 /// A user or a friendship from a file.
 struct Row {
   uint64_t line = 0;
-  uint64_t number = 0;    // from 1; a line of JSON can have many rows
+  uint64_t number = 0;    // counts from 1; one line of JSON can hold many rows
   std::string_view text;  // as in the file
-  /// Why the row is refused, beginning with its line. If there is a fault, the rest is not set.
+  /// Why the row is refused, prefixed with its line. If non-empty, the fields below are unset.
   std::string fault;
 
   std::string_view id;
@@ -34,32 +34,32 @@ struct Row {
   std::optional<TimeMs> since;
 };
 
-/// A file of users or friendships in any of the forms that the tool reads. Messages begin with line
-/// and column where these are known, and do not name the file.
+/// Reads users or friendships from a file in any supported format. Error messages start with
+/// the line and column, if known, and omit the file name.
 class TableFile {
  public:
   using Take = FunctionRef<Result<void>(const Row& row)>;
 
-  ///   errors  those of FindHeader and SettleDialect
+  ///   errors  see FindHeader and SettleDialect
   [[nodiscard]] static Result<TableFile> Open(TextFile text, FileOptions options);
 
-  /// The first pass. It decides the order of day and month, so its rows may have a wrong `since`.
-  ///   errors  kInvalid  the dates do not show that order, a mapping or a missing state is
-  ///                     ambiguous, or --map names no column
+  /// Runs the first pass. This pass infers the date order, so `since` may be wrong in its rows.
+  ///   errors  kInvalid  the date order, a mapping or a missing state is ambiguous, or --map
+  ///                     matches no column
   [[nodiscard]] Result<void> Check(Take take);
-  /// A later pass. A row is valid during its call of `take`.
+  /// Runs a later pass. A row is valid only during the call to `take`.
   [[nodiscard]] Result<void> Read(Take take);
 
   [[nodiscard]] const Layout& layout() const { return layout_; }
-  /// "ID -> id, E-Mail -> email", for the columns that Check has met.
+  /// Describes the columns that Check found: "ID -> id, E-Mail -> email".
   [[nodiscard]] const std::string& mapping() const { return mapping_; }
-  /// After Check: whether the file has the form of a CSV export of version 0.2.0, which is not
-  /// marked, and would give other rows if it were read as one.
+  /// Whether the file looks like a CSV export from version 0.2.0, which has no marker, and
+  /// would yield different rows if read as one. Valid after Check.
   [[nodiscard]] bool MayMisreadOldExport() const;
 
  private:
   TableFile(TextFile text, FileOptions options, Layout layout);
-  // The errors of these are the faults of rows, and begin with a column or a colon.
+  // An error from these methods becomes the row's `fault`, and starts with a column or a colon.
   // ReadCells and ReadJsonCells return whether the record is a row.
   [[nodiscard]] Result<bool> ReadCells(Record& record);
   [[nodiscard]] Result<bool> ReadJsonCells(Record& record);
@@ -77,26 +77,26 @@ class TableFile {
   TextFile text_;
   FileOptions options_;
   Layout layout_;
-  std::vector<std::string> json_names_;  // from which `layout_.columns` were made
+  std::vector<std::string> json_names_;  // the source of `layout_.columns`
   Writer json_writer_ = Writer::kUnknown;
   bool is_ambiguous_ = false;  // the last fault concerns the whole file
-  // What the first pass has met.
+  // Collected during the first pass.
   std::set<std::string> sources_;
   std::string mapping_;
   std::set<size_t> used_mappings_;
-  std::map<std::string, std::string> nearly_unique_;  // "email" -> a note on the column `e-mail`
-  std::string first_apostrophe_;                      // a note
+  std::map<std::string, std::string> nearly_unique_;  // "email" -> a notice about column `e-mail`
+  std::string first_apostrophe_;                      // a notice for the user
   bool has_rows_ = false;
   bool has_email_ = false;
   bool has_username_ = false;
   bool has_since_ = false;
   bool has_stated_friends_ = false;
   uint64_t first_stateless_line_ = 0;  // 0: every pair has a state
-  // What this pass has met.
-  std::array<std::string, 5> first_dates_;  // place and text, by OrderShown
-  uint64_t numbers_ = 0;                    // among the ids
+  // Collected during the current pass.
+  std::array<std::string, 5> first_dates_;  // location and text, indexed by OrderShown
+  uint64_t numbers_ = 0;                    // the number of numeric ids
   uint64_t words_ = 0;
-  std::string first_word_;  // place and text
+  std::string first_word_;  // location and text of the first non-numeric id
 };
 
 }  // namespace cloakroom::tables

@@ -17,16 +17,16 @@ struct CloseFile {
 };
 using FilePtr = std::unique_ptr<std::FILE, CloseFile>;
 
-/// A file without a name in TMPDIR, for writing and reading.
+/// Creates an unnamed read-write file in TMPDIR.
 [[nodiscard]] Result<FilePtr> TemporaryFile();
-/// Opens a file that can be read more than once. A pipe is copied first. "-" is standard input.
+/// Opens a file for repeated reading. A pipe is first copied to disk. "-" is standard input.
 [[nodiscard]] Result<FilePtr> OpenForPasses(const std::string& path);
 
-/// The text of a file in UTF-8, piece by piece and without a byte order mark. Bytes that mean
-/// nothing in the file's encoding arrive as invalid UTF-8.
+/// Reads a file in chunks, converting it to UTF-8 and dropping any byte order mark. Bytes that
+/// are invalid in the file's encoding come out as invalid UTF-8.
 class TextFile {
  public:
-  /// What the text may contain. If a member is false, no pass needs to look for it.
+  /// Features that the text may contain. Later passes need not look for those that are false.
   struct Marks {
     bool backslash = true;
     bool quote = true;
@@ -34,20 +34,20 @@ class TextFile {
     bool invalid = true;
   };
 
-  /// May read the whole file, because its last byte can show that it is not UTF-8.
-  ///   encoding  a name that iconv knows; empty: UTF-8, UTF-16, UTF-32 or Windows-1252
+  /// Detects the encoding. May read the whole file, because even the last byte can rule out UTF-8.
+  ///   encoding  an iconv name; empty: detect UTF-8, UTF-16, UTF-32 or Windows-1252
   ///   errors    kInvalid  the encoding is unknown, or the file is a workbook or an archive
   [[nodiscard]] static Result<TextFile> Open(FilePtr file, const std::string& encoding);
 
   void Rewind();
-  /// Appends the next piece to `out`. False: the file has ended.
+  /// Appends the next chunk to `out`. Returns false at the end of the file.
   [[nodiscard]] Result<bool> Read(std::string& out);
 
-  /// Has `watcher` called at each piece, with the share of the file that has been read.
+  /// Sets a callback that receives the fraction of the file read so far, once per chunk.
   void Watch(std::function<void(double share)> watcher) { watcher_ = std::move(watcher); }
   [[nodiscard]] const std::string& encoding() const { return encoding_; }
   [[nodiscard]] const Marks& marks() const { return marks_; }
-  /// Known after the first Read.
+  /// Valid after the first Read.
   [[nodiscard]] bool has_byte_order_mark() const { return has_byte_order_mark_; }
 
  private:
@@ -55,7 +55,7 @@ class TextFile {
     void operator()(void* converter) const { iconv_close(static_cast<iconv_t>(converter)); }
   };
   [[nodiscard]] Result<bool> ReadBytes(std::string& out);
-  /// Sets `marks_`, and tells UTF-8 from Windows-1252.
+  /// Scans the file to set `marks_` and to distinguish UTF-8 from Windows-1252.
   [[nodiscard]] Result<std::string> Survey();
   void Convert(bool is_last, std::string& out);
 

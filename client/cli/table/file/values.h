@@ -8,19 +8,18 @@
 
 namespace cloakroom::tables {
 
-/// The word of the server.
+/// Returns the server's name for `state`.
 [[nodiscard]] std::string_view NameOf(State state);
-/// Reads the server's words, and those that other tables have for them.
+/// Parses the server's state names, and common synonyms from other databases.
 [[nodiscard]] std::optional<State> ParseState(std::string_view text);
 
-/// Whether the text is a number or a UUID, and so hardly the name of a column.
+/// Whether `text` is a number or a UUID, and therefore unlikely to be a column name.
 [[nodiscard]] bool LooksLikeId(std::string_view text);
-/// The value of an id that a sequence could hand out, or 0.
+/// Returns the numeric value of `id` if a sequence could have issued it, or else 0.
 [[nodiscard]] int64_t SequenceValueOf(std::string_view id);
 
-/// Why a cell is probably not the id that the table had, as the rest of a sentence that begins with
-/// the cell. Empty: nothing speaks against it.
-///   among_numbers  other ids of the file are numbers
+/// Explains why `id` looks damaged, completing a sentence whose subject is the id. Returns an
+/// empty string if it looks intact. `among_numbers` means that most ids so far are numeric.
 [[nodiscard]] std::string_view DoubtOfId(std::string_view id, bool among_numbers);
 
 }  // namespace cloakroom::tables
