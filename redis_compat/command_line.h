@@ -12,20 +12,20 @@
 
 namespace cloakroom {
 
-/// What the command line asks for. It contains passwords, so it must be on the heap: core dumps
-/// contain the stack, but not the heap.
+/// The parsed command line and configuration. It contains passwords, so it must be on the heap:
+/// core dumps include the stack, but not the heap.
 struct Invocation {
   ServerSetup server;
   DataRequest data;
-  Registry registry;  // all commands, under the names that the configuration gives them
+  Registry registry;  // all commands, with rename-command applied
   std::vector<ConfigReader::Remark> remarks;
 };
 
-/// Reads the arguments behind the program's name, and the configuration files that they name.
+/// Parses the arguments after the program name, and the configuration files that they name.
 [[nodiscard]] Result<std::unique_ptr<Invocation>> ReadCommandLine(
     std::vector<std::string> arguments);
 
-/// The text for --help.
+/// Returns the text for --help.
 [[nodiscard]] const char* HelpText();
 
 }  // namespace cloakroom

@@ -14,35 +14,35 @@
 
 namespace cloakroom {
 
-/// What the command line asks to do with the data directory, before serving or instead of it.
+/// Command-line requests that act on the data directory, before serving or instead of serving.
 struct DataRequest {
-  std::string restore;                    // a backup to begin with; the directory must be empty
-  std::optional<bool> restore_revoked;    // whether the sessions of the backup are ended
-  std::string import_rdb;                 // a dump file of a Redis to begin with
-  std::string import_aof;                 // an append-only file of a Redis to begin with
-  std::vector<std::string> recover_from;  // directories and backups of a cluster to begin with
-  std::optional<bool> recover_partly;     // whether shards may be missing among them
+  std::string restore;                    // a backup to restore; the directory must be empty
+  std::optional<bool> restore_revoked;    // whether to revoke the backup's sessions
+  std::string import_rdb;                 // a Redis RDB file to import
+  std::string import_aof;                 // a Redis append-only file to import
+  std::vector<std::string> recover_from;  // a cluster's data directories and backups to recover
+  std::optional<bool> recover_partly;     // whether `recover_from` may lack some shards
   RecoverUntil until;
   // Tools, which run instead of the server.
-  std::string export_rdb;  // writes the state, as of `until` if it is set, to a dump file
+  std::string export_rdb;  // the RDB file to export to, as of `until` if that is set
   bool check_log = false;
   std::optional<uint64_t> truncate_log_at;
-  std::vector<std::string> merge_backups;  // makes one of the backups of several shards,
-  std::string merge_into;                  // in this file
+  std::vector<std::string> merge_backups;  // per-shard backups to merge
+  std::string merge_into;                  // the output file for `merge_backups`
 
   [[nodiscard]] bool is_tool() const { return only_reads() || truncate_log_at.has_value(); }
-  /// Whether the tool changes nothing in the data directory. Then the directory may be read-only.
+  /// Whether the tool only reads the data directory, which may then be read-only.
   [[nodiscard]] bool only_reads() const {
     return !export_rdb.empty() || check_log || !merge_into.empty();
   }
 };
 
 /// Checks that the requests can be combined.
-///   errors  kInvalid  two requests exclude each other, or one would have no effect
+///   errors  kInvalid  two requests conflict, or one would have no effect
 [[nodiscard]] Result<void> CheckDataRequest(const DataRequest& request);
 
-/// Runs the tool that `request` asks for. Prints its result to standard output.
-///   errors  those of the tool, and damage that it has found
+/// Runs the requested tool, and prints its result to standard output.
+///   errors  the tool failed, or found corruption
 [[nodiscard]] Result<void> RunDataTool(Disk& disk, Clock& clock, Random& random,
                                        const Settings& settings, const DataRequest& request);
 

@@ -100,8 +100,8 @@ Result<void> ChooseLeftFiles(Disk& disk, const std::string& dump, bool has_dump,
   return {};
 }
 
-/// Finds the backup at `path`. In a directory, it is the newest image. A replica saves a diverged
-/// state in such a directory.
+/// Finds the backup at `path`. In a directory, that is the newest snapshot. A replica saves its
+/// diverged state in such a directory.
 Result<std::string> FindBackup(Disk& disk, const std::string& path) {
   if (path.empty() || !disk.ListNow(path)) return path;
   TRY(const ImageList found, ListImages(disk, path));
@@ -109,8 +109,8 @@ Result<std::string> FindBackup(Disk& disk, const std::string& path) {
   return Fail(Code::kInvalid, "--restore: there is no snapshot in the directory {}", path);
 }
 
-/// Has a dump file with an image restored as a backup, which brings its sessions back. Has any
-/// other dump file imported, even if --restore names it.
+/// Treats a dump file that embeds a snapshot as a backup, which restores its sessions. Any
+/// other dump file is imported, even if --restore names it.
 Result<void> ReadDumpAsItIs(Disk& disk, const std::string& directory, FirstState& first) {
   const std::string path = first.backup.empty() ? first.dump : first.backup;
   if (path.empty()) return {};

@@ -8,13 +8,13 @@
 
 namespace cloakroom {
 
-/// Finds what to import into an empty data directory: the file that `request` names, or what a
-/// Redis or BGSAVE has left there. If there are a dump file and an append-only file, it is the
-/// newer one. An empty result means that the server starts with the directory as it is.
-/// For a cluster node with --recover-until, it also sets the rollback mark.
-///   errors  kInvalid  a file is named, but the directory is not empty; or the append-only file in
-///                     it is incomplete
-///           those of the disk
+/// Chooses what to import into an empty data directory: the file that `request` names, or else
+/// one that Redis or BGSAVE left there. Given both an RDB file and an append-only file, it
+/// picks the newer. An empty result means that there is nothing to import. On a cluster node
+/// with --recover-until, it also sets the rollback mark.
+///   errors  kInvalid  a file is named but the directory is not empty, or the directory's
+///                     append-only file is incomplete
+///           disk errors
 [[nodiscard]] Result<FirstState> FindFirstState(Disk& disk, const Settings& settings,
                                                 const DataRequest& request);
 

@@ -5,14 +5,13 @@
 
 namespace cloakroom {
 
-/// Writes log lines to the end of logfile, or to standard output if that is empty, and with
-/// syslog-enabled also to syslog. A new file can be read by its owner only (0600). A line has the
-/// form
+/// Directs the log to `logfile` (or standard output), and with syslog-enabled also to syslog.
+/// Creates the file with mode 0600. Call once; afterwards any thread may log. Lines look like
 ///   4711:M 24 Dec 2025 18:00:00.000 * text
-/// where . - * # stand for debug, verbose, notice and warning. Any thread may log. Call it once.
+/// where . - * # stand for debug, verbose, notice and warning.
 [[nodiscard]] Result<void> OpenLog(const Settings& settings);
 
-/// Waits until queued lines are written, up to a second for each destination.
+/// Waits until queued lines are written, for up to one second per destination.
 void FlushLog();
 
 }  // namespace cloakroom

@@ -32,7 +32,7 @@ bool IsInUse(const std::string& directory) {
   return is_locked;
 }
 
-/// Names files for the images that dump files hold, and removes them in the end.
+/// Names temporary files for the snapshots embedded in dump files, and removes them afterwards.
 class SpareFiles {
  public:
   SpareFiles(Disk& disk, std::string stem) : disk_(disk), stem_(std::move(stem)) {}
@@ -54,7 +54,7 @@ class SpareFiles {
   std::vector<std::string> paths_;
 };
 
-/// Replaces each folder that `backup create` has written with its images.
+/// Replaces each folder written by `backup create` with its snapshots.
 std::vector<std::string> ExpandBackupFolders(Disk& disk, const std::vector<std::string>& paths) {
   std::vector<std::string> inputs;
   for (const std::string& path : paths) {

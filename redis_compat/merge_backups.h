@@ -10,23 +10,23 @@
 
 namespace cloakroom {
 
-// What the command line does with the data of several shards. All of it blocks.
+// Command-line operations that combine data from several shards. All of them block.
 
-/// --merge-backup: writes the backup `into`, and prints what it has and what is missing.
-///   errors  kUnavailable  a server uses one of the directories; and those of store/merge
+/// Implements --merge-backup: writes the backup `into`, and prints its contents and any gaps.
+///   errors  kUnavailable if a server is using one of the directories; see also store/merge
 [[nodiscard]] Result<void> MergeBackups(Disk& disk, const Settings& settings,
                                         const std::vector<std::string>& paths,
                                         const RecoverUntil& until, const std::string& into);
 
-/// --recover-from: has `first` begin with the data of `paths`, and logs what it has.
-///   errors  kInvalid  shards or slots are missing, and not `may_lack`; and those of MergeBackups
+/// Implements --recover-from: sets `first` to the merged data of `paths`, and logs its contents.
+///   errors  kInvalid if shards or slots are missing, unless `may_lack`; see also MergeBackups
 [[nodiscard]] Result<void> RecoverShards(Disk& disk, const Settings& settings,
                                          const std::vector<std::string>& paths,
                                          const RecoverUntil& until, bool may_lack,
                                          FirstState& first);
 
-/// If the backup of `first` is that of one of several shards, replaces it with a copy that has
-/// nothing of the others' slots.
+/// If `first` names a backup of one shard among several, replaces it with a copy that contains
+/// only that shard's slots.
 [[nodiscard]] Result<void> KeepOwnSlots(Disk& disk, const Settings& settings, FirstState& first);
 
 }  // namespace cloakroom

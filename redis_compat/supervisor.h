@@ -7,33 +7,31 @@
 
 namespace cloakroom {
 
-/// Tells the service manager what the server is doing, as option `supervised` says. systemd gets
-/// datagrams on the socket that NOTIFY_SOCKET names. upstart waits until the process has stopped
-/// itself. If the environment has neither, nobody is told.
+/// Reports the server's state to the service manager selected by the `supervised` option.
+/// systemd receives datagrams on NOTIFY_SOCKET, and upstart waits for the process to stop
+/// itself. Does nothing if neither is present.
 class Supervisor {
  public:
   explicit Supervisor(Supervision wanted);
 
-  /// As INFO shows it: "systemd", "upstart" or "no".
+  /// The manager's name for INFO: "systemd", "upstart" or "no".
   [[nodiscard]] std::string_view name() const;
-  /// Whether there is a service manager. It watches the process that it has started, so option
-  /// `daemonize` has no effect.
+  /// Whether a service manager is present. It monitors the process that it started, so
+  /// `daemonize` is then ignored.
   [[nodiscard]] bool present() const { return manager_ != Supervision::kNone; }
 
-  /// The server has begun to load its data, which may take long. Logs a warning if the wanted
-  /// manager is not there.
+  /// Reports that data is loading, which may take long. Warns if the configured manager is absent.
   void Loading() const;
-  /// The server accepts connections.
+  /// Reports that the server is accepting connections.
   void Ready() const;
-  /// The server ends.
   void Stopping() const;
 
  private:
   void Notify(std::string_view message) const;
 
   Supervision manager_ = Supervision::kNone;  // never kAuto
-  std::string socket_;             // the address of systemd; an abstract one begins with "@"
-  const char* missing_ = nullptr;  // the variable that the wanted manager would have set
+  std::string socket_;             // systemd's socket address; abstract if it starts with "@"
+  const char* missing_ = nullptr;  // the unset environment variable, if the manager is absent
 };
 
 }  // namespace cloakroom

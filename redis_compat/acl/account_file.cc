@@ -16,7 +16,7 @@ namespace {
 
 constexpr size_t kNamedLinesMax = 20;
 
-/// Removes the first word from `text`, which begins with it, and the blanks behind it.
+/// Removes the leading argument, and the whitespace after it, from `text`.
 std::string_view TakeFirstWord(std::string_view& text) {
   const std::string_view word = text.substr(0, text.find(' '));
   text.remove_prefix(std::min(text.find_first_not_of(' ', word.size()), text.size()));

@@ -9,17 +9,17 @@
 
 namespace cloakroom {
 
-/// `user NAME RULES`, as ACL LIST shows it and an aclfile has it.
+/// Formats `user NAME RULES`, as used by ACL LIST and the aclfile.
 [[nodiscard]] std::string UserLine(std::string_view name, const AclUser& user);
 
-/// Reads the lines of an aclfile. Blanks and tabs separate words, and nothing is quoted. Empty
-/// lines and those that begin with # are passed over.
-///   errors  kInvalid  names each wrong line as `path:number`, and no password
+/// Parses the lines of an aclfile. Spaces and tabs separate arguments, and there is no quoting.
+/// Skips empty lines and lines that start with #.
+///   errors  kInvalid  lists each invalid line as `path:number`, without passwords
 [[nodiscard]] Result<AclUsers> ReadUserLines(std::span<const std::string_view> lines,
                                              std::string_view path, const RuleContext& context);
 
-/// Adds the default user to the users of a file if it is missing there. `required` is option
-/// requirepass. It also holds if the file says nopass, because tools write that line unasked.
+/// Adds the default account if `users` lacks it, and gives it `required` (requirepass) unless
+/// it has a password. This overrides `nopass`, because tools write that rule automatically.
 void CompleteUsers(AclUsers& users, std::string_view required);
 
 }  // namespace cloakroom

@@ -13,7 +13,7 @@
 namespace cloakroom {
 namespace {
 
-/// The words of a refusal, by DenialReason. They are those of Redis 7.0.
+/// The error messages of Redis 7.0, indexed by DenialReason.
 struct RefusalWords {
   std::string_view at_once;
   std::string_view in_exec;

@@ -18,55 +18,55 @@ namespace cloakroom {
 
 class PubSub;
 
-/// The users of a server, and which of them each client is. There always is the user `default`.
+/// A server's ACL accounts, which always include `default`. Authenticates and authorizes clients.
 class Accounts {
  public:
-  /// `steady` reads the clock of clients' ages.
+  /// `steady` reads the clock that measures client ages.
   Accounts(ServerControl& server, const Registry& registry, std::function<TimeMs()> steady);
 
   [[nodiscard]] const AclUsers& users() const { return users_; }
-  /// nullptr: there is no such user.
+  /// Returns nullptr if there is no such account.
   [[nodiscard]] const AclUser* Find(std::string_view name) const;
   [[nodiscard]] const AclUser& default_user() const { return *default_; }
 
-  /// Adds, replaces and removes users. nullptr removes one, but never `default`. Their clients have
-  /// the new rights at once. Closes the clients of a removed user, and subscribers of channels that
-  /// are no longer allowed. O(clients).
-  ///   self  the client that has asked for it, which is closed only after its reply
+  /// Adds, replaces and removes accounts. A nullptr entry removes an account, but never
+  /// `default`. New permissions apply to connected clients immediately. Disconnects the clients
+  /// of removed accounts, and subscribers to channels that are no longer allowed. O(clients).
+  ///   self  the requesting client, which is disconnected only after its reply
   void Change(const AclUsers& changes, PubSub& pubsub, const ClientState& self = {});
 
-  /// Remembers which passwords of `users` end in a line break, which their hashes do not show.
+  /// Records which passwords in `users` end in a line break, since their hashes cannot show that.
   void NoteLineBreaks(const AclUsers& users);
-  /// Whether `user` has such a password, as far as this process has seen it set or tried.
+  /// Whether `user` is known, from rules or login attempts, to have a password ending in CR or LF.
   [[nodiscard]] bool HasLineBreak(const AclUser& user) const;
 
-  // Who a client is.
+  // Authentication.
 
-  /// Makes the client the default user, who is logged in if that needs no password.
+  /// Resets the client to the default account, and authenticates it if that needs no password.
   void LogOut(ClientState& client) const;
-  /// Logs the client in if the user is on and has the password. Otherwise logs the failure, and the
-  /// client stays who it is. The time tells nothing about the password, nor whether the user
-  /// exists.
+  /// Authenticates the client if the account is enabled and the password matches. Otherwise
+  /// logs the failure and leaves the client unchanged. The timing reveals neither the password
+  /// nor whether the account exists.
   [[nodiscard]] bool LogIn(ClientState& client, std::string_view name, std::string_view password);
-  /// Logs in a client that has proved its name in another way, such as by a certificate.
-  ///   returns  false, and changes nothing, if there is no such user or it is off
+  /// Authenticates a client that proved its identity in another way, such as by certificate.
+  ///   returns  false, changing nothing, if the account is missing or disabled
   [[nodiscard]] bool LogIn(ClientState& client, std::string_view name) const;
-  /// Gives a client the user as which another node has logged it in. If this node has not heard of
-  /// that user yet, the client may do nothing until it has. It never exceeds its `ceiling`.
+  /// Binds a forwarded client to the account that another node authenticated. The client has no
+  /// permissions until this node knows that account, and never more than its `ceiling`.
   void Adopt(ClientState& client, std::string_view name) const;
 
-  // What a client may do.
+  // Authorization.
 
-  /// The error for a command that the client lacks a right for, which is also logged. No value: it
-  /// may run it. Precondition: the client has `rights`, and `args` fit the command's arity.
+  /// Returns nullopt if the client may run the command. Otherwise logs the denial and returns its
+  /// error. Precondition: the client's `rights` are set, and `args` match the command's arity.
   [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, const Command& command,
                                              Args args, CheckedAt at);
-  /// As Refusal, for any user, and without a trace.
+  /// Like Refusal, but for any account, and without logging.
   [[nodiscard]] std::optional<Denial> Check(const AclUser& user, const Command& command,
                                             Args args) {
     return permissions_.Check(user, command, args);
   }
-  /// Adds an entry to the log.
+  /// Adds an entry to the ACL LOG.
   void LogDenial(const ClientState& client, DenialReason reason, std::string_view object,
                  std::string_view user, CheckedAt at);
 
@@ -78,12 +78,12 @@ class Accounts {
   const std::function<TimeMs()> steady_;
   AclUsers users_;
   AclUserPtr default_;
-  std::set<std::string> with_line_break_;  // hashes of passwords
+  std::set<std::string> with_line_break_;  // password hashes
   Permissions permissions_;
   DenialLog log_;
 };
 
-/// The command, key, channel or namespace that `denial` is about. `*` stands for all namespaces.
+/// Returns the command, key, channel or namespace that was denied. `*` means all namespaces.
 [[nodiscard]] std::string_view DeniedObject(const Denial& denial, const Command& command,
                                             Args args);
 

@@ -12,8 +12,8 @@
 
 namespace cloakroom {
 
-/// The latest refusals for lack of a right or a password, for ACL LOG. Equal ones that follow each
-/// other within a minute are one entry.
+/// The most recent permission and authentication failures, for ACL LOG. Identical failures
+/// within a minute of each other share one entry.
 class DenialLog {
  public:
   struct Item {
@@ -21,8 +21,8 @@ class DenialLog {
     std::string_view context;  // "toplevel", "multi" or "lua"
     std::string object;        // the command, key, channel or namespace
     std::string user;
-    std::string client;  // as a line of CLIENT LIST
-    TimeMs at_ms = 0;    // of the last one, by the steady clock
+    std::string client;  // in CLIENT LIST format
+    TimeMs at_ms = 0;    // the latest occurrence, by the steady clock
     uint64_t count = 1;
   };
 
@@ -32,7 +32,7 @@ class DenialLog {
   /// Newest first.
   [[nodiscard]] const std::deque<Item>& items() const { return items_; }
 
-  /// How many refusals there were since the start or ResetCounts.
+  /// Returns the number of denials since startup or the last ResetCounts.
   [[nodiscard]] uint64_t CountOf(DenialReason reason) const {
     return counts_[static_cast<size_t>(reason)];
   }

@@ -6,13 +6,13 @@
 
 namespace cloakroom {
 
-/// The SHA-256 of a password in 64 lower-case hex digits, as Redis writes it into its files.
+/// Returns a password's SHA-256 as 64 lower-case hex digits, the format of Redis's ACL files.
 [[nodiscard]] std::string PasswordHash(std::string_view password);
 
 /// Whether `text` has the form of a PasswordHash.
 [[nodiscard]] bool IsPasswordHash(std::string_view text);
 
-/// Whether a password ends as a line does, which is nearly always an accident of reading a file.
+/// Whether a password ends in CR or LF, which is almost always left over from reading a file.
 [[nodiscard]] inline bool EndsInLineBreak(std::string_view password) {
   return password.ends_with('\n') || password.ends_with('\r');
 }
@@ -20,10 +20,10 @@ namespace cloakroom {
 /// The passwords that AUTH accepts.
 struct Passwords {
   std::vector<std::string> hashes;             // each is a PasswordHash
-  std::vector<std::string> with_line_break{};  // hashes of those given in the clear that end in one
+  std::vector<std::string> with_line_break{};  // hashes of passwords known to end in CR or LF
 
   [[nodiscard]] bool empty() const { return hashes.empty(); }
-  /// Whether `password` is one of them. Its time tells nothing about them.
+  /// Whether `password` matches any of the hashes. The timing reveals nothing about them.
   [[nodiscard]] bool Has(std::string_view password) const;
 };
 

@@ -96,7 +96,7 @@ std::optional<Denial> Permissions::Check(const Selector& selector, const Command
     case Subject::kKeys:
       if (selector.has_all_keys()) break;
       keys_.clear();
-      static_cast<void>(FindKeys(*command.spec, args, keys_));  // the handler refuses wrong words
+      static_cast<void>(FindKeys(*command.spec, args, keys_));  // the handler checks arguments
       for (const size_t word : keys_) {
         if (selector.AllowsKey(args[word], kReadsKey | kWritesKey)) continue;
         const uint8_t use = facts.use ? *facts.use : UseOfFlags(KeyUseOf(command, args, word));

@@ -15,30 +15,29 @@
 
 namespace cloakroom {
 
-/// What a command does to a key, and what a pattern allows. These are bits.
+/// Access bits: how a command uses a key, and which uses a key pattern allows.
 inline constexpr uint8_t kReadsKey = 1;
 inline constexpr uint8_t kWritesKey = 2;
 
-/// One set of rights. A command is allowed if a single selector allows all of it. A new selector
-/// allows nothing.
+/// One set of ACL permissions, initially empty. A command is allowed only if a single selector
+/// allows both the command and all its arguments.
 class Selector {
  public:
-  /// A selector that allows everything.
   [[nodiscard]] static Selector All();
 
   /// Applies a rule about commands, keys, channels or namespaces.
-  ///   errors  kInvalid  Redis's words for it, which do not repeat the rule
+  ///   errors  kInvalid  with Redis's message, which does not quote the rule
   [[nodiscard]] Result<void> Apply(std::string_view rule, const Registry& registry);
   void AllowAllChannels();
 
-  /// `first_word` is the word behind the command's name, or empty.
+  /// `first_word` is the first argument after the command name, or empty.
   [[nodiscard]] bool AllowsCommand(const Command& command, std::string_view first_word) const;
-  /// `use` has kReadsKey and kWritesKey. 0: any pattern will do.
+  /// `use` is a mask of kReadsKey and kWritesKey. With 0, any matching pattern suffices.
   [[nodiscard]] bool AllowsKey(std::string_view key, uint8_t use) const;
-  /// Whether it has a pattern that allows to read any key.
+  /// Whether one of the patterns grants read access to every key.
   [[nodiscard]] bool ReadsAllKeys() const;
-  /// A pattern of channels must be one of the selector's, letter for letter. A session channel
-  /// needs the right to its namespace instead.
+  /// A channel pattern must exactly equal one of the selector's patterns. A session channel
+  /// requires access to its namespace instead.
   [[nodiscard]] bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   [[nodiscard]] bool AllowsNamespace(std::string_view ns) const;
   [[nodiscard]] bool AllowsAnyNamespace() const;
@@ -46,27 +45,27 @@ class Selector {
   [[nodiscard]] bool has_all_keys() const { return all_keys_; }
   [[nodiscard]] bool has_key_patterns() const { return keys_.size() > 0; }
   [[nodiscard]] bool has_all_channels() const { return all_channels_; }
-  /// A selector without a rule about namespaces has all of them if it has all keys.
+  /// Without any namespace rule, access to all keys implies access to all namespaces.
   [[nodiscard]] bool has_all_namespaces() const;
   [[nodiscard]] bool AllowsEverything() const;
 
-  // The rights as rules, with blanks between them.
+  // These format the permissions as space-separated rules.
 
   [[nodiscard]] std::string CommandRules() const;
   [[nodiscard]] std::string KeyRules() const;
   [[nodiscard]] std::string ChannelRules() const;
-  /// Empty: no rule has named namespaces.
+  /// Empty if no namespace rule was applied.
   [[nodiscard]] std::string NamespaceRules() const;
-  /// Rules that make this selector of any new one.
+  /// Returns the rules that recreate this selector from a new one.
   [[nodiscard]] std::string Rules() const;
 
  private:
   /// Distinct patterns, in the order of their rules.
   class Patterns {
    public:
-    /// Returns all uses that the pattern now has.
+    /// Adds `use` to a pattern, and returns the pattern's resulting access bits.
     uint8_t Add(std::string_view text, uint8_t use = kReadsKey | kWritesKey);
-    /// The uses of the pattern with exactly this text. 0: there is none.
+    /// Returns the access bits of the pattern with exactly this text, or 0 if there is none.
     [[nodiscard]] uint8_t UseOf(std::string_view text) const;
     [[nodiscard]] bool Match(std::string_view name, uint8_t use = 0) const;
     [[nodiscard]] std::string Rules(std::string_view prefix) const;
@@ -93,18 +92,18 @@ class Selector {
   void Set(const Command& command, bool allow);
   void NoteRule(const std::string& name, bool allow);
 
-  std::bitset<kCommandsMax> commands_;                         // by Command::id
-  std::vector<std::pair<uint32_t, std::string>> first_words_;  // allowed, of a command that is not
-  bool from_all_commands_ = false;                             // command_rules_ follow +@all
+  std::bitset<kCommandsMax> commands_;                         // indexed by Command::id
+  std::vector<std::pair<uint32_t, std::string>> first_words_;  // allowed despite a denied command
+  bool from_all_commands_ = false;                             // the rules start from +@all
   std::vector<std::string> command_rules_;
   bool all_keys_ = false;
   Patterns keys_;
   bool all_channels_ = false;
   Patterns channels_;
-  std::optional<Patterns> namespaces_;  // no value: no rule has named any
+  std::optional<Patterns> namespaces_;  // nullopt: no namespace rule was applied
 };
 
-/// Whether `text` may be a name or a pattern: it has no blank and no NUL.
+/// Whether `text` is valid as a name or pattern: it contains no whitespace or NUL.
 [[nodiscard]] bool IsOneWord(std::string_view text);
 
 }  // namespace cloakroom

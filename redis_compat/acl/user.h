@@ -14,39 +14,37 @@
 
 namespace cloakroom {
 
-/// An account without its name. A new one is off, and may do nothing.
+/// An ACL account, without its name. A new account is disabled and has no permissions.
 struct AclUser {
   bool is_on = false;
   bool needs_no_password = false;
   Passwords passwords;
-  /// Redis's flag about the payloads of RESTORE, or empty. It is only kept: all payloads are
-  /// checked.
+  /// Redis's flag for sanitizing RESTORE payloads, or empty. Ignored: payloads are always checked.
   std::string_view payload_flag;
-  std::vector<Selector> selectors = std::vector<Selector>(1);  // the first is the user's own
-  /// Further rights, which must allow a command too. nullptr: none. See ClientState::ceiling.
+  std::vector<Selector> selectors = std::vector<Selector>(1);  // the first is the root selector
+  /// If set, these permissions must also allow each command. See ClientState::ceiling.
   std::shared_ptr<const AclUser> ceiling;
 
-  /// The default user of a server without rules. It may do everything.
-  ///   password  option requirepass; empty: none is needed
+  /// Returns the unrestricted default account. `password` is requirepass, or empty for none.
   [[nodiscard]] static AclUser Default(std::string_view password);
-  /// Replaces all passwords by one. Empty: none is needed.
+  /// Replaces all passwords with `password`. If it is empty, no password is required.
   void Require(std::string_view password);
 
   [[nodiscard]] bool AllowsEverything() const { return selectors.front().AllowsEverything(); }
-  /// Whether a client is this user without logging in.
+  /// Whether clients can use this account without authenticating.
   [[nodiscard]] bool IsOpen() const { return is_on && needs_no_password; }
   [[nodiscard]] std::vector<std::string_view> Flags() const;
-  /// Rules that make this user of a new one, with blanks between them.
+  /// Returns the space-separated rules that recreate this account from a new one.
   [[nodiscard]] std::string Rules() const;
-  /// Those of the rules that are about rights.
+  /// Like Rules, but returns only the permission rules.
   [[nodiscard]] std::string RightsRules() const;
-  /// RightsRules in at most kCeilingBytesMax. If they are longer, a rule that gives no right and
-  /// is the same for the same rights.
+  /// Returns RightsRules, or a hash of them if they exceed kCeilingBytesMax. The hash grants no
+  /// permissions, but can be compared for equality.
   [[nodiscard]] std::string AsCeiling() const;
   static constexpr size_t kCeilingBytesMax = 2500;
 };
 
-/// What rules are read with.
+/// The context needed to parse ACL rules.
 struct RuleContext {
   const Registry& registry;
   bool all_channels = false;  // acl-pubsub-default: whether new selectors have all channels
@@ -54,26 +52,26 @@ struct RuleContext {
 
 [[nodiscard]] AclUser NewUser(const RuleContext& context);
 
-/// Applies `rules` in order. A selector in parentheses may be one rule, or spread over several.
-/// After an error `user` is changed in part.
-///   refused  gets the rule that was refused. It may be a password, so the error does not repeat it
+/// Applies `rules` in order. A parenthesized selector may be one rule or span several. On
+/// error, `user` may be partly modified.
+///   refused  receives the rejected rule, which the error omits because it may be a password
 [[nodiscard]] Result<void> ApplyRules(std::span<const std::string_view> rules,
                                       const RuleContext& context, AclUser& user,
                                       std::string& refused);
 
-/// A new user with the rules of `text`, which blanks separate. See ApplyRules.
+/// Creates an account from the space-separated rules in `text`. See ApplyRules.
 [[nodiscard]] Result<AclUser> UserOfRules(std::string_view text, const RuleContext& context,
                                           std::string& refused);
 
-/// Whether an error may show a word that resembles no rule, and follows no password.
+/// Whether an error may quote an argument that resembles no rule and does not follow a password.
 enum class StrayWords : uint8_t { kNamed, kHidden };
 
-/// How an error in a file names the rule that was refused among `rules`, which blanks separate:
-/// only by its place if it may be a password.
+/// Describes the rule `refused` within the space-separated `rules`, for an error about a file.
+/// A rule that may be a password is identified only by its position.
 [[nodiscard]] std::string DescribeRefusal(const Error& error, std::string_view refused,
                                           std::string_view rules, StrayWords stray);
 
-/// A character that looks like a blank or like nothing, and separates no words.
+/// A character that is invisible or looks like a space, but does not separate arguments.
 struct FalseBlank {
   size_t at = 0;
   size_t size_bytes = 0;
@@ -81,7 +79,7 @@ struct FalseBlank {
 };
 [[nodiscard]] std::optional<FalseBlank> FindFalseBlank(std::string_view text);
 
-///   errors  kInvalid  the name has a blank or a NUL, or is empty or too long
+///   errors  kInvalid  the name is empty, too long, or contains whitespace or NUL
 [[nodiscard]] Result<void> CheckUserName(std::string_view name);
 
 }  // namespace cloakroom

@@ -8,15 +8,14 @@
 
 namespace cloakroom {
 
-/// Reads the text of a secret file: a secret a line. The first one is for connections that this
-/// node makes. It also accepts those that use the second one, so that secrets can be replaced one
-/// node at a time. Ends of lines may be those of Windows, and the last one may be missing.
-///   errors  kInvalid  says what is wrong, without a secret
+/// Parses a secret file, with one secret per line. The node uses the first for outgoing
+/// connections and also accepts the second, so secrets can be rotated one node at a time.
+/// Accepts CRLF line endings and a missing final newline.
+///   errors  kInvalid  the message describes the problem without revealing a secret
 [[nodiscard]] Result<std::vector<std::string>> ParseClusterSecrets(std::string_view text);
 
-/// Reads the file at `path`, which other users must not be able to read. An empty path has no
-/// secrets.
-///   errors  kInvalid  says what is wrong with the file
+/// Reads the secret file at `path`. An empty path yields no secrets.
+///   errors  kInvalid  the file is unreadable, malformed, or readable by other users
 [[nodiscard]] Result<std::vector<std::string>> ReadClusterSecrets(const std::string& path);
 
 }  // namespace cloakroom

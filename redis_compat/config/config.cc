@@ -76,7 +76,7 @@ Result<void> Config::Direct(std::span<const std::string> words) {
   if (option == nullptr || words.size() < 2)
     return Fail(Code::kInvalid, "Bad directive or wrong number of arguments");
   std::vector<std::string> given(words.begin() + 1, words.end());
-  // One word may hold all words, as in --save "60 1", or in --save '""' where no shell has run.
+  // One argument may hold all values, as in --save "60 1", or --save '""' without a shell.
   if (given.size() == 1 && TakesWords(*option))
     if (auto inner = SplitWords(given[0]); inner && !inner->empty()) given = *std::move(inner);
   // Each `save` line adds rules. The first one replaces the default rules. An empty one removes

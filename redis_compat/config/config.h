@@ -17,48 +17,45 @@
 
 namespace cloakroom {
 
-/// The options of a server: their texts for CONFIG GET, and their meaning as settings(). A value
-/// type.
+/// A server's options, both as text for CONFIG GET and as typed settings(). Copyable.
 class Config {
  public:
-  /// Every option at its default.
+  /// Sets every option to its default.
   Config();
 
   [[nodiscard]] const Settings& settings() const { return settings_; }
 
-  /// Applies a line of a config file: the name of an option, then its words. Immutable options are
-  /// allowed, because the server has not started yet.
+  /// Applies a config file line: an option name and its arguments. Allows immutable options,
+  /// because the server has not started yet.
   [[nodiscard]] Result<void> Direct(std::span<const std::string> words);
 
-  /// Takes the users of the lines that begin with `user`.
+  /// Stores the accounts declared by `user` lines.
   void DirectUsers(AclUsers users) { users_ = std::move(users); }
   [[nodiscard]] const AclUsers& users() const { return users_; }
-  /// Those users, and the default user in any case, with the password of requirepass.
+  /// Returns the accounts to start with: users(), plus the default account with requirepass.
   [[nodiscard]] AclUsers FirstUsers() const;
 
-  /// CONFIG SET: sets all options, or none. The error has Redis's whole message.
+  /// Implements CONFIG SET: sets all options or none. Errors carry Redis's full message.
   [[nodiscard]] Result<void> Set(const std::vector<std::pair<std::string, std::string>>& settings);
 
-  /// Sets `replicaof` after the server's role has changed. An empty host means that it is a
-  /// primary.
+  /// Updates `replicaof` after a role change. An empty host means that the server is a primary.
   void NoteReplicaOf(std::string_view host, uint16_t port);
-  /// Sets `dir` to its absolute path, so that CONFIG REWRITE writes a file that works from any
-  /// directory.
+  /// Sets `dir` to an absolute path, so that a rewritten config file works from any directory.
   void NoteDirectory(std::string_view path);
-  /// Sets `copy-out`. An empty `url` means that nothing is copied out.
+  /// Sets `copy-out`. An empty `url` turns it off.
   void NoteCopyOut(std::string_view url);
 
-  /// The value of the option with this name or alias, or nullopt if there is none.
+  /// Returns the value of the option with this name or alias, or nullopt if it is unknown.
   [[nodiscard]] std::optional<std::string> Get(std::string_view name) const;
   /// Visits each name and each alias with its value.
   void ForEach(FunctionRef<void(std::string_view name, const std::string& value)> visit) const;
-  /// The value of an option of AllOptions().
+  /// `option` must be an element of AllOptions().
   [[nodiscard]] const OptionValue& value(const Option& option) const;
-  /// Whether a command has changed the option since the start.
+  /// Whether a command has changed the option since startup.
   [[nodiscard]] bool changed(const Option& option) const { return changed_.contains(&option); }
-  /// Notes whether an included file has a say in the option. The command line ends that.
+  /// Records whether an included file sets the option. Setting it on the command line clears this.
   void NoteIncluded(const Option& option, bool is_included);
-  /// Whether an included file has set the option, and neither the command line nor a command has.
+  /// Whether an included file set the option, and neither the command line nor a command did.
   [[nodiscard]] bool IsLeftToFiles(const Option& option) const {
     return included_.contains(&option) && !changed(option);
   }
@@ -67,7 +64,7 @@ class Config {
   void Assign(const Option& option, OptionValue value);
   void Change(const Option& option, OptionValue value);
 
-  std::vector<OptionValue> values_;  // one for each of AllOptions()
+  std::vector<OptionValue> values_;  // parallel to AllOptions()
   Settings settings_;
   std::set<const Option*> changed_;
   std::set<const Option*> included_;

@@ -12,29 +12,28 @@ namespace cloakroom {
 [[nodiscard]] Result<std::string> ReadConfigFile(const std::string& path);
 
 struct ConfigFile {
-  std::string path;  // as errors name it
+  std::string path;  // as shown in errors
   std::string text;
 };
 
-/// A line `include`.
+/// An `include` directive.
 struct Include {
   std::string pattern;
-  std::string dir;   // the value of option dir at that line
-  std::string from;  // the path of the file that has the line
+  std::string dir;   // the value of `dir` at the directive
+  std::string from;  // the path of the including file
 };
 
-/// Reads the files that a glob matches, in order. A path without wildcards must exist. A relative
-/// one is looked for in the working directory, then in `dir`, and without wildcards also beside the
-/// file that names it.
+/// Reads the files that match an `include`, in order. A path without wildcards must exist. A
+/// relative path is tried in the working directory, then in `dir`, and then, if it has no
+/// wildcards, next to the including file.
 [[nodiscard]] Result<std::vector<ConfigFile>> ReadIncludedFiles(const Include& include);
 
-/// Gives the file at `path` the content `text`, or leaves it unchanged. Writes and syncs a
-/// temporary file beside it, and renames that. The new file has the mode of the old one, and its
-/// owner if the process may do that. A link to the file stays a link. A file that cannot be
-/// replaced is written in place: one that is a mount of its own, or whose directory is read-only.
+/// Atomically replaces the file at `path` with `text`, by syncing and renaming a temporary
+/// file. Preserves the mode, symbolic links and, if permitted, the owner. Falls back to writing
+/// in place if the file is a mount point or its directory is read-only.
 [[nodiscard]] Result<void> ReplaceFile(const std::string& path, std::string_view text);
 
-/// The absolute path of a file, without links. If there is no such file, `path` itself.
+/// Returns the absolute path with links resolved, or `path` itself if the file does not exist.
 [[nodiscard]] std::string AbsolutePath(const std::string& path);
 
 }  // namespace cloakroom

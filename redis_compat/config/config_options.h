@@ -12,16 +12,16 @@
 
 namespace cloakroom {
 
-/// How the words of an option are parsed.
+/// How an option's arguments are parsed.
 enum class OptionKind : uint8_t {
   kBool,           // yes, no
   kInteger,        // decimal
   kOctal,          // file modes
   kMemory,         // bytes, or with a unit: 1k = 1000, 1kb = 1024, ...
-  kMemoryPercent,  // as kMemory, auto, or a percentage: 5% is the number -5
-  kText,           // one word, unchanged
+  kMemoryPercent,  // like kMemory, or auto, or a percentage: 5% is stored as -5
+  kText,           // one argument, unchanged
   kChoice,         // one of `choices`
-  kWords,          // any number of words
+  kWords,          // any number of arguments
   kPercentiles,    // any number of values from 0 to 100
   kOutputLimits,   // class, hard, soft and seconds for each class
   kSaveRules,      // pairs of seconds and changes
@@ -30,18 +30,18 @@ enum class OptionKind : uint8_t {
   kPeers,          // any number of host:port
   kRedisUrl,       // redis://...; may be empty
   kEventClasses,   // letters of notify-keyspace-events
-  kKeep,           // a size as kMemory, a time (90s, 30min, 12h, 7d), or one of each
+  kKeep,           // a size like kMemory, a duration (90s, 30min, 12h, 7d), or one of each
 };
 
 enum OptionFlag : uint32_t {
-  kImmutable = 1 << 0,    // CONFIG SET refuses the option
-  kProtected = 1 << 1,    // CONFIG SET refuses it, because it could give access to files
-  kOnlyDefault = 1 << 2,  // CONFIG SET refuses other values than the default; files cannot set them
+  kImmutable = 1 << 0,    // CONFIG SET rejects the option
+  kProtected = 1 << 1,    // CONFIG SET rejects the option, because it could expose files
+  kOnlyDefault = 1 << 2,  // CONFIG SET accepts only the default; files cannot change it
   kFixed = 1 << 3,        // CONFIG SET accepts only the current value
   kNoEffect = 1 << 4,     // the value is only stored and shown
 };
 
-/// A parsed value: its canonical text, and its meaning.
+/// A parsed option value, as canonical text and in typed form.
 struct OptionValue {
   std::string text;
   int64_t number = 0;               // all other kinds; kChoice: the index; kPeer: the port
@@ -50,28 +50,28 @@ struct OptionValue {
   std::vector<int64_t> numbers;     // kSaveRules: seconds, changes, ...; kKeep: bytes, milliseconds
 };
 
-/// All facts about an option.
+/// The definition of an option.
 struct Option {
   std::string_view name;
-  std::string_view alias;  // its name in an older Redis or in Valkey, or empty
+  std::string_view alias;  // the name in an older Redis or in Valkey, or empty
   OptionKind kind;
   uint32_t flags;
   std::string_view default_text;
   int64_t min = 0;
   int64_t max = 0;
-  std::string_view choices = "";  // separated by blanks
-  /// Stores the value in the settings. nullptr: it has no effect, or is looked up by its name.
+  std::string_view choices = "";  // space-separated
+  /// Stores the value in `settings`. nullptr if the option has no effect or is read by name.
   void (*apply)(Settings& settings, const OptionValue& value) = nullptr;
 };
 
 /// All options, sorted by name.
 [[nodiscard]] std::span<const Option> AllOptions();
 
-/// The option with this name or alias, in letters of any case, or nullptr.
+/// Finds an option by its case-insensitive name or alias. Returns nullptr if there is none.
 [[nodiscard]] const Option* FindOption(std::string_view name);
 
-/// Parses the words after an option's name. The error has Redis's message.
-///   current  the present value; client-output-buffer-limit keeps the classes that `words` omit
+/// Parses the arguments after an option's name. Errors carry Redis's message.
+///   current  the old value; client-output-buffer-limit keeps the classes that `words` omit
 [[nodiscard]] Result<OptionValue> ReadOptionValue(const Option& option,
                                                   std::span<const std::string> words,
                                                   const OptionValue& current);

@@ -18,7 +18,7 @@
 
 namespace cloakroom {
 
-/// Applies the lines of configuration files and of the command line. An error names the line:
+/// Applies configuration files and command-line options to a Config. Errors identify the line:
 ///   Reading the configuration file, at line 3 of /etc/redis.conf
 ///   >>> 'prot (redacted)'
 ///   Bad directive or wrong number of arguments
@@ -28,29 +28,29 @@ class ConfigReader {
   /// Reads the files that an `include` names. See ReadIncludedFiles.
   using ReadInclude = std::function<Result<std::vector<ConfigFile>>(const Include& include)>;
 
-  /// A line for the log, which is not open while the configuration is read.
+  /// A deferred log message. The log is not open yet while the configuration is being read.
   struct Remark {
     LogLevel level;
     std::string text;
   };
 
-  /// `registry` has all commands, and rename-command changes it.
+  /// `registry` holds all commands, and is modified by rename-command.
   ConfigReader(Config& config, Registry& registry, ReadInclude read_include)
       : config_(config), registry_(registry), read_include_(std::move(read_include)) {}
 
-  /// Applies each line of `file`. An empty path stands for the command line.
+  /// Applies each line of `file`. An empty path denotes the command line.
   [[nodiscard]] Result<void> Read(const ConfigFile& file) { return ReadFile(file, 0); }
 
-  /// Checks what a later line could have mended. Called after the last file.
-  ///   returns  a remark for each option that is not followed as it is written
-  ///   errors   kUnavailable  a line asks for protection that is missing
+  /// Runs the checks that depend on the whole configuration. Call after the last file.
+  ///   returns  a remark for each option that is not applied as written
+  ///   errors   kUnavailable  a line requests a security feature that this server lacks
   [[nodiscard]] Result<std::vector<Remark>> Finish();
 
  private:
   struct Line {
     std::string path;
     int number = 0;
-    std::string shown;  // without secrets
+    std::string shown;  // with secrets redacted
   };
   struct UserLine {
     Line line;
@@ -60,8 +60,8 @@ class ConfigReader {
   /// An option that an included file has set.
   struct Included {
     Line line;
-    std::string text;                 // the value after that line
-    std::optional<Line> overrider{};  // a later line of the main file
+    std::string text;                 // the option's value after `line`
+    std::optional<Line> overrider{};  // a later line in the main file
   };
   using Words = std::span<const std::string>;
 
@@ -82,15 +82,15 @@ class ConfigReader {
   Config& config_;
   Registry& registry_;
   ReadInclude read_include_;
-  Line line_;  // the one that is being applied
+  Line line_;  // the line being applied
   std::vector<Remark> remarks_;
-  std::set<std::string> remarked_;  // the texts of `remarks_` without their places
+  std::set<std::string> remarked_;  // the texts of `remarks_`, without locations
 
-  // What Finish checks.
-  std::optional<Error> needs_module_;  // of the first option with the name of a module
+  // State for Finish.
+  std::optional<Error> needs_module_;  // caused by the first option that belongs to a module
   bool loads_module_ = false;
-  std::map<std::string, UserLine> user_lines_;  // the last one of each user
-  int part_ = 0;                                // changes wherever a file begins or goes on
+  std::map<std::string, UserLine> user_lines_;  // each account's last line
+  int part_ = 0;                                // incremented whenever a file starts or resumes
   std::optional<Line> replicate_renamed_;
   std::map<const Option*, Included> included_;
 };

@@ -8,12 +8,11 @@
 
 namespace cloakroom {
 
-/// The text that CONFIG REWRITE writes in place of `old_text`. The lines of options, and that of
-/// the default user, get the current values. All other lines stay, and so do the order, the ends of
-/// lines and a byte order mark. Options that differ from the default and have no line are added at
-/// the end. So are options that were changed, if an `include` might overrule their lines. Unchanged
-/// options that an included file has set are left alone.
-///   errors  kInvalid  `old_text` has another encoding
+/// Returns the text with which CONFIG REWRITE replaces `old_text`. Updates the lines for
+/// options and the default account, and preserves all other lines, their order, line endings
+/// and any byte order mark. Appends non-default options that have no line, and changed options
+/// that an `include` might override. Skips unchanged options that an included file sets.
+///   errors  kInvalid  `old_text` has an unsupported encoding
 [[nodiscard]] Result<std::string> RewriteConfigText(std::string_view old_text, const Config& config,
                                                     const AclUsers& users);
 

@@ -8,7 +8,7 @@
 namespace cloakroom {
 namespace {
 
-/// Removes the first word from `line`, with the blanks behind it, and returns it with its quotes.
+/// Removes the first argument and trailing whitespace from `line`, and returns it with its quotes.
 std::string_view NextRawWord(std::string_view& line) {
   size_t end = 0;
   for (char quote = '\0'; end < line.size();) {

@@ -9,19 +9,18 @@
 
 namespace cloakroom {
 
-// Options and values that only some versions of Redis or Valkey have. Files may contain them.
-// CONFIG does not know them. None of them asks for protection.
+// "Foreign" options and values exist only in some versions of Redis or Valkey. Files may
+// contain them, but CONFIG does not recognize them. None of them is a security setting.
 
-/// Why the foreign option `name` has no effect, as the end of a sentence. Empty: it is none.
+/// Returns why the foreign option `name` has no effect, as a clause. Empty if it is not foreign.
 [[nodiscard]] std::string_view WhyForeign(std::string_view name);
 
-/// The names of all foreign options.
 [[nodiscard]] std::vector<std::string_view> ForeignOptionNames();
 
-/// Whether `name` begins like the options of the modules that come with Redis 8.
+/// Whether `name` has the option prefix of a module bundled with Redis 8.
 [[nodiscard]] bool IsOfBundledModule(std::string_view name);
 
-/// The value that takes the place of `word`, if that is a foreign value of `option`.
+/// Returns the replacement for `word` if it is a foreign value of `option`, for example:
 ///   maxmemory-policy "allkeys-lrm" -> "allkeys-lru"
 [[nodiscard]] std::optional<std::string> SubstituteValue(const Option& option,
                                                          std::string_view word);

@@ -188,7 +188,7 @@ Result<OptionValue> ReadOutputLimits(std::span<const std::string> words,
 Result<OptionValue> ReadSaveRules(std::span<const std::string> words) {
   OptionValue value;
   for (const std::string& word : words) {
-    for (size_t at = 0; at < word.size();) {  // "900 1" may be one word
+    for (size_t at = 0; at < word.size();) {  // "900 1" may be one argument
       const size_t end = std::min(word.find(' ', at), word.size());
       int64_t number = 0;
       const int64_t min = value.numbers.size() % 2 == 0 ? 1 : 0;
@@ -227,7 +227,7 @@ Result<OptionValue> ReadHost(const std::string& word) {
   return value;
 }
 
-/// An empty word and "no one" mean that there is no primary.
+/// An empty argument or "no one" means that there is no primary.
 Result<OptionValue> ReadPeer(std::span<const std::string> words) {
   OptionValue value;
   if (words.size() == 1 && words[0].empty()) return value;

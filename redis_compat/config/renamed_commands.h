@@ -8,12 +8,11 @@
 
 namespace cloakroom {
 
-/// Applies `rename-command name new_name`. An empty `new_name` removes the command. No text repeats
-/// a new name, because that is a secret.
-///   returns  what the operator should know about it; empty: nothing
-///   errors   kInvalid      neither this server nor Redis has such a command, or `new_name` is
-///   taken
-///            kUnavailable  `name` is that of a subcommand
+/// Applies `rename-command name new_name`. An empty `new_name` removes the command. New names
+/// are secret, so messages never include them.
+///   returns  a notice for the operator, or an empty string
+///   errors   kInvalid      `name` is unknown to this server and Redis, or `new_name` is taken
+///            kUnavailable  `name` is a subcommand
 [[nodiscard]] Result<std::string> RenameCommand(std::string_view name, std::string_view new_name,
                                                 Registry& registry);
 

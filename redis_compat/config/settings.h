@@ -12,7 +12,7 @@
 
 namespace cloakroom {
 
-/// A class of client-output-buffer-limit. 0: no limit.
+/// The client-output-buffer-limit for one client class. 0: no limit.
 struct OutputLimit {
   uint64_t hard_bytes = 0;
   uint64_t soft_bytes = 0;
@@ -20,47 +20,47 @@ struct OutputLimit {
   friend bool operator==(const OutputLimit&, const OutputLimit&) = default;
 };
 
-/// Who is told that the server is ready: option supervised. kAuto: the environment says it.
+/// The `supervised` option: which service manager to notify. kAuto checks the environment.
 enum class Supervision : uint8_t { kUpstart, kSystemd, kAuto, kNone };
 
-/// The options of a cluster's node.
+/// The cluster-* options.
 struct ClusterSettings {
   bool enabled = false;
-  std::vector<PeerAddress> join;   // nodes of the cluster, where other nodes reach them
-  uint16_t port = 0;               // for other nodes; 0: see ClusterPortOf
-  uint16_t client_port = 0;        // for cluster-aware clients; 0: see ClusterClientPortOf
-  std::string secret_file;         // see ReadClusterSecrets; empty: none
-  std::string announce_ip;         // where others reach this node; empty: not told
-  std::string announce_hostname;   // a name that is told in place of the address
-  uint16_t announce_port = 0;      // for cluster-aware clients; 0: the one that listens
-  uint16_t announce_tls_port = 0;  // in place of announce_port, for clients with TLS
-  uint16_t announce_bus_port = 0;  // for other nodes; 0: the one that listens
-  std::string zone;                // see TopologyNode::zone
-  bool no_failover = false;        // see TopologyNode::no_failover
-  bool witness = false;            // the node votes, but keeps no data
-  uint32_t replicas = 1;           // of each shard of a new cluster: see ShardRules
-  uint32_t shards = 0;  // at most so many in a new cluster; 0: as many as there are nodes for
-  uint64_t migration_bandwidth = 0;  // bytes a second for slots that move; 0: no limit
+  std::vector<PeerAddress> join;     // seed nodes, by their cluster ports
+  uint16_t port = 0;                 // for other nodes; 0: see ClusterPortOf
+  uint16_t client_port = 0;          // for cluster-aware clients; 0: see ClusterClientPortOf
+  std::string secret_file;           // see ReadClusterSecrets; empty: none
+  std::string announce_ip;           // the address to advertise; empty: not set
+  std::string announce_hostname;     // advertised instead of the address
+  uint16_t announce_port = 0;        // for cluster-aware clients; 0: the listening port
+  uint16_t announce_tls_port = 0;    // replaces `announce_port` for TLS clients
+  uint16_t announce_bus_port = 0;    // for other nodes; 0: the listening port
+  std::string zone;                  // see TopologyNode::zone
+  bool no_failover = false;          // see TopologyNode::no_failover
+  bool witness = false;              // the node votes, but stores no data
+  uint32_t replicas = 1;             // per shard in a new cluster; see ShardRules
+  uint32_t shards = 0;               // the maximum in a new cluster; 0: as many as the nodes allow
+  uint64_t migration_bandwidth = 0;  // bytes per second for slot migration; 0: no limit
 };
 
-/// A certificate and its key. Empty: there is none.
+/// A certificate and its key. Empty if not configured.
 struct TlsIdentity {
   std::string cert_file;
   std::string key_file;
   std::string key_password;
 };
 
-/// The options tls-*. tls_settings.h says what follows from them. An empty text is not set.
+/// The tls-* options. An empty string means unset. See tls_settings.h for derived values.
 struct TlsSettings {
   enum class AuthClients : uint8_t { kNo, kYes, kOptional };
-  /// Which name in the certificate of a client is that of its user.
+  /// Which field of a client certificate names the account.
   enum class UserFrom : uint8_t { kOff, kCommonName, kUri };
 
   uint16_t port = 0;  // 0: none
   bool replication = false;
   bool cluster = false;
   TlsIdentity own;
-  TlsIdentity as_client;  // for connections that the server makes; none: `own`
+  TlsIdentity as_client;  // for outgoing connections; if empty, `own` is used
   std::string ca_file;
   std::string ca_folder;
   std::string dh_file;
@@ -76,28 +76,27 @@ struct TlsSettings {
   uint32_t reload_s = 0;  // tls-auto-reload-interval; 0: never
 };
 
-/// The options in the types that the server uses. config_options.cc has a row for each option, with
-/// the default and the field that it sets. So a new Settings is not valid, but Config::settings()
-/// is.
+/// All options in typed form. The defaults are in config_options.cc, so a default-constructed
+/// Settings is not valid. Use Config::settings().
 struct Settings {
-  /// Addresses to listen on: "127.0.0.1", "::1", "*" for all of IPv4, "::*" for all of IPv6. An
-  /// address that begins with "-" may be unavailable. Empty: no TCP.
+  /// Addresses to listen on: "127.0.0.1", "::1", "*" for all of IPv4, "::*" for all of IPv6. A
+  /// leading "-" marks an address as optional. Empty: no TCP.
   std::vector<std::string> bind;
-  uint16_t port = 0;  // 0: no TCP in the clear
+  uint16_t port = 0;  // 0: no unencrypted TCP
   TlsSettings tls;
   int tcp_backlog = 0;
   std::string unix_socket;              // empty: none
   uint32_t unix_socket_mode = 0;        // 0: the umask decides
-  std::string unix_socket_group;        // empty: that of the process
-  std::vector<std::string> admin_bind;  // where admin-port listens; as `bind`
+  std::string unix_socket_group;        // empty: the process's group
+  std::vector<std::string> admin_bind;  // addresses for admin-port, in the form of `bind`
   uint16_t admin_port = 0;              // metrics and health over HTTP; 0: off
-  std::string admin_socket;  // the path of a unix socket with the same pages; empty: none
-  int tcp_keepalive_s = 0;   // 0: off
-  int timeout_s = 0;         // idle clients are closed after this time; 0: never
+  std::string admin_socket;             // a Unix socket that serves the admin pages; empty: none
+  int tcp_keepalive_s = 0;              // 0: off
+  int timeout_s = 0;                    // idle clients are closed after this time; 0: never
   uint32_t clients_max = 0;
   uint32_t databases = 0;
-  std::string required_password;  // requirepass; empty: there is none
-  std::string acl_file;           // empty: there is none
+  std::string required_password;  // requirepass; empty: none
+  std::string acl_file;           // empty: none
   uint32_t denials_logged_max = 128;
   bool new_users_have_channels = false;  // acl-pubsub-default
   bool protected_mode = false;
@@ -114,7 +113,7 @@ struct Settings {
   int shutdown_timeout_s = 0;
 
   Persistence::Options persistence;
-  std::string dump_file;  // dbfilename: what BGSAVE writes, and an empty directory imports
+  std::string dump_file;  // dbfilename: written by BGSAVE, and imported if `dir` is empty
   std::string redis_log;  // appendfilename: the Redis log to import if `dir` is empty
   bool import_skips_other_types = false;
   bool dumps_for_valkey = false;  // rdb-dialect
@@ -131,7 +130,7 @@ struct Settings {
   uint32_t lfu_log_factor = 0;
   uint32_t lfu_decay_minutes = 0;    // lfu-decay-time
   uint32_t pack_after_s = 0;         // 0: never
-  int64_t clients_memory_max = 0;    // maxmemory-clients: bytes, or minus a percentage; 0: no limit
+  int64_t clients_memory_max = 0;    // maxmemory-clients: bytes, or a negated percentage; 0: off
   bool clients_memory_auto = false;  // maxmemory-clients auto
 
   uint32_t event_classes = 0;  // notify-keyspace-events: bits of EventClass
@@ -157,15 +156,15 @@ struct Settings {
   int replication_timeout_s = 0;
   int replicas_min = 0;  // min-replicas-to-write; 0: writes need no replicas
   int replicas_lag_max_s = 0;
-  // replica-max-lag: a replica that is further behind refuses reads; 0: never
+  // replica-max-lag: a replica that lags more than this rejects reads; 0: no limit
   int replica_lag_max_ms = 0;
   int apply_delay_s = 0;            // replica-apply-delay
   std::string announce_host;        // replica-announce-ip
-  bool replica_reads = false;       // in a cluster, each node answers reads itself
+  bool replica_reads = false;       // in a cluster, each node serves reads locally
   bool serves_stale = true;         // replica-serve-stale-data
   std::string copy_out;             // the Redis to copy to; empty: none
   uint16_t announce_port = 0;       // port that replicas announce; 0: the port they listen on
-  uint32_t replica_priority = 100;  // 0: the replica shall not become the primary
+  uint32_t replica_priority = 100;  // 0: never promote this replica
   ClusterSettings cluster;
 };
 

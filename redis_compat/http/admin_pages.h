@@ -10,14 +10,14 @@
 
 namespace cloakroom {
 
-/// The pages of admin-port:
+/// Serves the HTTP endpoints on admin-port:
 ///
 ///   /metrics   metrics for Prometheus
-///   /healthz   200: the process works
-///   /readyz    200: clients are served; 503: they are not, and why
+///   /healthz   200 if the process is responsive
+///   /readyz    200 if clients are being served, or else 503 with the reason
 class AdminPages {
  public:
-  /// How old a page of metrics may be. So peers that ask all the time cost next to nothing.
+  /// How long the metrics page is cached, which keeps frequent scrapes cheap.
   static constexpr int64_t kPageAgeMaxUs = 100'000;
 
   AdminPages(Clock& clock, ServerControl& server, Dispatcher& dispatcher);
@@ -31,7 +31,7 @@ class AdminPages {
   ServerControl& server_;
   Dispatcher& dispatcher_;
   const TimeMs started_wall_ms_;
-  std::string metrics_;  // empty: none was asked for yet
+  std::string metrics_;  // the cached page; empty until first requested
   int64_t metrics_us_ = 0;
 };
 

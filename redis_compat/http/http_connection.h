@@ -16,20 +16,20 @@
 namespace cloakroom {
 
 using AnswerHttp = std::function<HttpResponse(const HttpRequest& request)>;
-/// Takes the answer to a request, once. Does nothing if the peer has left.
+/// Sends the response to a request. Call at most once. Does nothing if the peer has disconnected.
 using RespondHttp = std::function<void(const HttpResponse& response)>;
-/// Calls `respond` at once, or later from the loop.
+/// A request handler. Calls `respond` immediately, or later from the event loop.
 using HandleHttp = std::function<void(const HttpRequest& request, const RespondHttp& respond)>;
 
-/// One peer that speaks HTTP. Its requests are answered one after the other: while it does not take
-/// an answer, nothing more is read from it.
+/// One HTTP connection. Handles requests one at a time, and stops reading while the peer has
+/// not consumed the previous response.
 class HttpConnection final : private StreamEvents {
  public:
-  /// How long the peer has for each request, from the answer before until it has taken its own.
-  /// Prometheus asks once a minute or more often.
+  /// The timeout for each request, from the previous response until the peer has consumed this
+  /// one. Prometheus scrapes at least once a minute.
   static constexpr TimeMs kPatienceMs = 75'000;
-  /// How long the peer may go on sending what is not read any more. If the stream were closed at
-  /// once, the kernel would drop the answer.
+  /// How long to discard input after the final response. Closing a socket with unread input
+  /// would make the kernel drop the response.
   static constexpr TimeMs kLingerMs = 1000;
 
   struct Env {
@@ -37,31 +37,31 @@ class HttpConnection final : private StreamEvents {
     Scheduler& scheduler;
     HttpLimits limits{};
   };
-  /// `ended` is called once, when the stream has been closed. It must not destroy the connection.
+  /// `ended` is called once, after the stream is closed. It must not destroy the connection.
   HttpConnection(const Env& env, StreamPtr stream, const HandleHttp& answer,
                  std::function<void()> ended);
   HttpConnection(const HttpConnection&) = delete;
   HttpConnection& operator=(const HttpConnection&) = delete;
 
-  /// Closes the stream, unless it is closed.
+  /// Closes the stream. Idempotent.
   void Close();
   [[nodiscard]] bool closed() const { return state_ == State::kClosed; }
-  /// When it was last answered, or accepted, by the monotonic clock.
+  /// The monotonic time of the last response, or of the accept if there was none.
   [[nodiscard]] int64_t since_us() const { return since_us_; }
 
  private:
   enum class State : uint8_t {
-    kReading,    // waits for a request
-    kAwaiting,   // waits for an answer that comes later
-    kWriting,    // waits until the peer has taken an answer
-    kLingering,  // the last answer is sent: drops what still comes
+    kReading,    // waiting for a request
+    kAwaiting,   // waiting for an asynchronous handler
+    kWriting,    // waiting for the peer to consume the response
+    kLingering,  // the final response was sent; discarding further input
     kClosed,
   };
 
   // StreamEvents
   [[nodiscard]] std::span<char> ReadSpace() override;
   void Received(size_t size_bytes) override;
-  void Ended() override { Close(); }  // never while an answer waits: nothing is read then
+  void Ended() override { Close(); }  // reads pause while a response is pending
   void Broken() override { Close(); }
   void Written() override;
 
@@ -73,15 +73,15 @@ class HttpConnection final : private StreamEvents {
   Env env_;
   StreamPtr stream_;
   const HandleHttp& answer_;
-  std::shared_ptr<HttpRequest> asked_;  // the request whose answer is being made
+  std::shared_ptr<HttpRequest> asked_;  // the request being handled
   std::function<void()> ended_;
   std::unique_ptr<Timer> timer_;
   State state_ = State::kReading;
-  bool last_ = false;    // no request is read after this answer
+  bool last_ = false;    // the current response is the final one
   bool unread_ = false;  // the peer may have sent more than was read
   int64_t since_us_ = 0;
   size_t input_bytes_ = 0;
-  std::string input_;  // grows until a request is complete or over the limits
+  std::string input_;  // grows until a request is complete or exceeds the limits
 };
 
 }  // namespace cloakroom

@@ -7,19 +7,16 @@
 
 namespace cloakroom {
 
-/// An answer. Its body is text.
 struct HttpResponse {
   int status = 200;
   std::string_view content_type = "text/plain; charset=utf-8";
-  std::string_view allow = {};  // the methods that the path has, if the request's is none of them
+  std::string_view allow = {};  // the Allow header, if the request's method is unsupported
   std::string body;
-  std::string fields{};  // further lines of the head, each with its CR LF
+  std::string fields{};  // extra header lines, each ending in CRLF
 };
 
-/// The response as it is sent.
-///   wall_ms     the wall clock, for the field Date
-///   keep_alive  whether the connection stays open
-///   with_body   false for HEAD: the fields are those of GET
+/// Serializes a response. `wall_ms` supplies the Date header. `with_body` is false for HEAD,
+/// which gets the same headers as GET.
 [[nodiscard]] std::string FormatHttpResponse(const HttpResponse& response, TimeMs wall_ms,
                                              bool keep_alive, bool with_body);
 

@@ -13,8 +13,8 @@
 
 namespace cloakroom {
 
-/// Listens for peers that speak HTTP. They are few: when one too many connects, the one that was
-/// silent for longest is disconnected, so that idle peers keep nobody out.
+/// An HTTP server for a small number of peers. At the connection limit, a new peer replaces the
+/// one that has been idle longest, so idle peers cannot lock others out.
 class HttpServer {
  public:
   struct Env {
@@ -23,16 +23,16 @@ class HttpServer {
     Network& network;
     HttpLimits limits{};
   };
-  /// `answer` is called between turns. Clients wait while it works.
+  /// `answer` runs between event-loop iterations, and blocks clients while it runs.
   HttpServer(const Env& env, size_t connections_max, AnswerHttp answer);
   HttpServer(const Env& env, size_t connections_max, HandleHttp answer);
 
-  /// Listens at `host`. If it begins with "-", the machine need not have that address.
-  ///   errors  those of Network::Listen
+  /// Listens on `host`. With a leading "-", the address is skipped if the machine lacks it.
+  ///   errors  see Network::Listen
   [[nodiscard]] Result<void> Listen(std::string_view host, uint16_t port);
   [[nodiscard]] Result<void> Listen(const ListenAddress& address);
 
-  /// The port of the last Listen. Precondition: that has succeeded.
+  /// The port bound by the last Listen, which must have succeeded.
   [[nodiscard]] uint16_t port() const { return listeners_.back()->port(); }
   [[nodiscard]] size_t connected() const { return connections_.size(); }
 
@@ -43,7 +43,7 @@ class HttpServer {
   Env env_;
   const size_t connections_max_;
   HandleHttp answer_;
-  std::unique_ptr<Timer> removal_;  // a connection cannot be destroyed from one of its own events
+  std::unique_ptr<Timer> removal_;  // defers destruction out of a connection's own callbacks
   std::vector<std::unique_ptr<HttpConnection>> connections_;
   std::vector<ListenerPtr> listeners_;
 };

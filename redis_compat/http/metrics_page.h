@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-/// Where metrics come from.
+/// The inputs of the metrics page.
 struct MetricsSource {
   ServerControl& server;
   Dispatcher& dispatcher;
@@ -16,12 +16,11 @@ struct MetricsSource {
   bool ready = false;
 };
 
-/// What Prometheus gets: all metrics. While a slow script is under way, those of keys, sessions and
-/// memory are left out, because nothing else may use the shard.
-///   old  the page before, whose memory is used again
+/// Renders all metrics for Prometheus, reusing the buffer of `old`. Omits key, session and
+/// memory metrics while a slow script runs, because the script has exclusive use of the shard.
 [[nodiscard]] std::string MetricsPage(const MetricsSource& source, std::string old);
 
-// The parts of the page.
+// The sections of the page.
 
 void AddProcessMetrics(const MetricsSource& source, MetricsText& text);
 void AddClientMetrics(const MetricsSource& source, MetricsText& text);

@@ -12,11 +12,11 @@
 
 namespace cloakroom {
 
-/// The Content-Type of what MetricsText writes.
+/// The Content-Type of MetricsText's output.
 inline constexpr std::string_view kMetricsType = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Writes metrics in Prometheus's text format 0.0.4. All names get the prefix "cloakroom_". `help`
-/// has no backslash and no line feed.
+/// Writes metrics in Prometheus's text format 0.0.4, prefixing all names with "cloakroom_".
+/// `help` must not contain a backslash or newline.
 class MetricsText {
  public:
   enum class Type : uint8_t { kCounter, kGauge, kHistogram };
@@ -25,10 +25,10 @@ class MetricsText {
     std::string_view value;  // any bytes
   };
 
-  /// `old`: a text that is not needed any more, whose memory is used again.
+  /// Reuses the buffer of `old`, discarding its contents.
   explicit MetricsText(std::string old = {}) : text_(std::move(old)) { text_.clear(); }
 
-  /// Begins a metric. Add follows for each of its values, each with other labels.
+  /// Starts a metric. Call Add once for each set of labels.
   void Begin(Type type, std::string_view name, std::string_view help);
   template <typename Number>
   void Add(Number value, std::initializer_list<Label> labels = {}) {
@@ -36,7 +36,7 @@ class MetricsText {
     EndSample(value);
   }
 
-  /// A metric that has one value. The name of a counter ends in _total.
+  /// Writes a metric with a single value. A counter's name must end in _total.
   template <typename Number>
   void Counter(std::string_view name, std::string_view help, Number value) {
     Begin(Type::kCounter, name, help);
@@ -47,9 +47,9 @@ class MetricsText {
     Begin(Type::kGauge, name, help);
     Add(value);
   }
-  /// A histogram of durations, in seconds.
-  ///   bounds_us  the upper bounds of all buckets but the last, which has none
-  ///   counts     how many durations are in each bucket
+  /// Writes a histogram of durations, converted to seconds.
+  ///   bounds_us  the upper bound of each bucket except the last, which is unbounded
+  ///   counts     the number of durations in each bucket
   void Histogram(std::string_view name, std::string_view help, std::span<const int64_t> bounds_us,
                  std::span<const uint64_t> counts, int64_t sum_us);
 
@@ -68,9 +68,8 @@ class MetricsText {
   std::string_view name_;
 };
 
-/// Appends the value of a label between its quotes. It has to be UTF-8, but a namespace can have
-/// any name: bytes that are no UTF-8 are escaped as in a URL, and so is "%". Different values stay
-/// different.
+/// Appends a label value, without the enclosing quotes. Labels must be UTF-8 but namespaces
+/// need not be, so invalid bytes and "%" are percent-encoded. Distinct values stay distinct.
 void AppendLabelValue(std::string& out, std::string_view value);
 
 [[nodiscard]] constexpr double SecondsOfUs(int64_t us) { return static_cast<double>(us) / 1e6; }

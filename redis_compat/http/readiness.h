@@ -7,10 +7,10 @@
 
 namespace cloakroom {
 
-/// Empty: the disk is neither hung nor full.
+/// Describes a hung or full disk. Returns an empty string otherwise.
 [[nodiscard]] std::string DescribeDiskFault(const DiskStatus& status);
 
-/// Why clients would not be served now, or a node of a cluster is not in step. Empty: it is ready.
+/// Returns why the server is not serving clients or, in a cluster, not in sync. Empty if ready.
 [[nodiscard]] std::string WhyNotReady(ServerControl& server, Dispatcher& dispatcher);
 
 }  // namespace cloakroom

@@ -7,12 +7,12 @@
 
 namespace cloakroom {
 
-/// Appends one word of a command in RESP.
+/// Appends one command argument in RESP.
 void AppendWord(std::string& out, std::string_view word);
 /// Appends a whole command in RESP.
 void AppendCommand(std::string& out, std::span<const std::string_view> words);
 void AppendCommand(std::string& out, std::initializer_list<std::string_view> words);
-/// Appends AUTH. An empty `user` is the default user.
+/// Appends an AUTH command. An empty `user` selects the default account.
 void AppendAuth(std::string& out, std::string_view user, std::string_view password);
 
 }  // namespace cloakroom

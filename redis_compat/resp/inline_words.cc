@@ -11,8 +11,8 @@ namespace {
 
 bool IsBlank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
-// Whether `c` ends a word outside quotes. As in Redis, vertical tab and form feed do not, although
-// they are skipped between words.
+// Whether `c` ends an unquoted argument. As in Redis, vertical tab and form feed do not,
+// although they are skipped between arguments.
 bool EndsWord(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
 
 int HexDigit(char c) {
@@ -39,7 +39,7 @@ char Unescaped(char c) {
   }
 }
 
-// Reads one word that contains quotes. It begins at `at`, and at() is its end afterwards.
+// Reads one argument that contains quotes. It starts at `at`, and at() is its end afterwards.
 class QuotedWord {
  public:
   QuotedWord(std::string_view line, size_t at) : line_(line), at_(at) {}

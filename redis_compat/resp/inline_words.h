@@ -7,14 +7,13 @@
 
 namespace cloakroom {
 
-/// Splits the line of an inline request at blanks, and appends its words. There may be none. "..."
-/// may contain \n \r \t \b \a \xHH, and any other escaped byte stands for itself. '...' may contain
-/// \' only. After a closing quote, a blank or the end must follow. `line` has no NUL and no line
-/// feed.
-///   returns  false if a quote is not closed; then nothing is appended
+/// Splits an inline request at whitespace, and appends its arguments, if any. "..." supports \n
+/// \r \t \b \a \xHH, and any other escaped byte stands for itself. '...' supports only \'.
+/// Whitespace or the end must follow a closing quote. `line` must not contain NUL or LF.
+///   returns  false, appending nothing, if a quote is not closed
 [[nodiscard]] bool SplitInline(std::string_view line, RequestWords& words);
 
-/// Appends `bytes` in double quotes, for SplitInline to read. All but printable ASCII is escaped.
+/// Appends `bytes` in double quotes, escaping all but printable ASCII. SplitInline reverses this.
 void AppendQuoted(std::string& out, std::string_view bytes);
 
 }  // namespace cloakroom

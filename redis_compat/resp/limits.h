@@ -5,14 +5,13 @@
 
 namespace cloakroom {
 
-/// The longest line, such as an inline request or a count. A client that sends a longer one is
-/// disconnected.
+/// The maximum length of an inline request or a count line. Exceeding it disconnects the client.
 inline constexpr size_t kLineBytesMax = 64 * 1024;
 
-/// The most words that a request may announce.
+/// The maximum number of arguments that a request may declare.
 inline constexpr int64_t kWordsMax = 2147483647;
 
-/// Limits for a client that has not authenticated. AUTH and HELLO fit.
+/// Limits for unauthenticated clients, large enough for AUTH and HELLO.
 inline constexpr int64_t kUnauthenticatedWordsMax = 10;
 inline constexpr int64_t kUnauthenticatedWordBytesMax = 16384;
 

@@ -9,18 +9,17 @@
 
 namespace cloakroom {
 
-/// An address of the form redis://[[user:]password@]host[:port][/db], as in redis-cli. With
-/// rediss:// it asks for TLS.
+/// A redis-cli style URL: redis://[[user:]password@]host[:port][/db]. rediss:// selects TLS.
 struct RedisUrl {
   PeerAddress address;
-  std::string user;      // empty: the default user
+  std::string user;      // empty: the default account
   std::string password;  // empty: none
   uint32_t db = 0;
   bool tls = false;
 };
 
-/// Parses an address. Special characters in user and password are escaped, as in %40.
-///   errors  kInvalid  the form is wrong. The message never has the password.
+/// Parses a URL. Special characters in the user and password must be percent-encoded, as in %40.
+///   errors  kInvalid  the URL is malformed; the message never includes the password
 [[nodiscard]] Result<RedisUrl> ParseRedisUrl(std::string_view text);
 
 }  // namespace cloakroom

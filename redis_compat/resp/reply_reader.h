@@ -9,7 +9,7 @@
 
 namespace cloakroom {
 
-/// The types of RESP2 and RESP3, by their first bytes.
+/// The RESP2 and RESP3 types. Each value is the type's first byte on the wire.
 enum class ReplyKind : char {
   kIncomplete,  // the input ends within the token
   kMalformed,
@@ -34,41 +34,41 @@ enum class ReplyKind : char {
   return kind == kArray || kind == kSet || kind == kPush || kind == kMap || kind == kAttributes;
 }
 
-/// A scalar, or the header of an aggregate, whose elements are the tokens that follow.
+/// A scalar, or the header of an aggregate whose elements follow as further tokens.
 struct ReplyToken {
   ReplyKind kind = ReplyKind::kIncomplete;
-  std::string_view text{};  // of a scalar; points into the input
-  int64_t number = 0;       // an integer's value; elements, two for each pair; -1 for RESP2's nil
+  std::string_view text{};  // a scalar's text; points into the input
+  int64_t number = 0;       // integer value, or element count (2 per pair); -1: RESP2 nil
 
   [[nodiscard]] bool ok() const { return kind > ReplyKind::kMalformed; }
   [[nodiscard]] bool is_error() const { return kind == ReplyKind::kError; }
 };
 
-/// Reads the first token of `input`, and removes it there if it is ok(). Does not allocate.
+/// Parses the first token of `input`, and consumes it if it is ok(). Does not allocate.
 [[nodiscard]] ReplyToken TakeReplyToken(std::string_view& input);
 [[nodiscard]] inline ReplyToken FirstToken(std::string_view reply) { return TakeReplyToken(reply); }
-/// The texts of all scalars, at any depth, in order. That of nil is empty.
+/// Returns the text of every scalar, at any depth, in order. Nil yields an empty string.
 [[nodiscard]] std::vector<std::string_view> ScalarsOf(std::string_view reply);
-/// The text of the token after the first scalar `name`, at any depth. Empty if there is none.
+/// Returns the text of the token after the first scalar equal to `name`, at any depth, or "".
 [[nodiscard]] std::string_view ScalarAfter(std::string_view reply, std::string_view name);
-/// The elements of an aggregate, still encoded. A scalar has none.
+/// Returns an aggregate's elements, still encoded. Empty for a scalar.
 [[nodiscard]] std::vector<std::string_view> EncodedElements(std::string_view reply);
 
-/// A whole reply that owns its text.
+/// A fully parsed reply that owns its text.
 struct ReplyTree {
   ReplyKind kind = ReplyKind::kNil;
-  std::string text{};                 // of a boolean: "true" or "false"
-  std::vector<ReplyTree> elements{};  // of a map: each name, followed by its value
+  std::string text{};                 // "true" or "false" for a boolean
+  std::vector<ReplyTree> elements{};  // for a map, alternating names and values
 
   [[nodiscard]] bool is_error() const { return kind == ReplyKind::kError; }
   [[nodiscard]] bool is_aggregate() const { return IsAggregate(kind); }
-  /// The text as an integer, or 0.
+  /// Returns the text as an integer, or 0 if it is not one.
   [[nodiscard]] int64_t Number() const;
-  /// The value of `name` in a map or in a flat array of pairs, or nil.
+  /// Looks up `name` in a map or a flat array of pairs. Returns nil if it is missing.
   [[nodiscard]] const ReplyTree& operator[](std::string_view name) const;
 };
 
-/// Parses one whole reply, whose end ReplyScanner has found. Attributes are left out.
+/// Parses one complete reply, as delimited by ReplyScanner. Drops attributes.
 ///   errors  kUnavailable  the bytes are malformed, or nested more than 1000 deep
 [[nodiscard]] Result<ReplyTree> ParseReplyTree(std::string_view bytes);
 

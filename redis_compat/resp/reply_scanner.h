@@ -6,31 +6,30 @@
 
 namespace cloakroom {
 
-/// Finds where replies end, in RESP2 and RESP3, without reading what they say. It gets the bytes of
-/// a connection one after the other, in pieces of any size, and keeps none of them.
+/// Finds reply boundaries in a RESP2 or RESP3 stream without decoding the replies. Accepts the
+/// stream in chunks of any size, and buffers nothing.
 class ReplyScanner {
  public:
   enum class Status : uint8_t {
     kEnd,       // a reply or a push ends here
-    kNeedMore,  // the bytes end within one, or there are none
-    kError,     // the bytes are not of the protocol; the scanner cannot go on
+    kNeedMore,  // the input is empty, or ends inside a reply or push
+    kError,     // protocol error; the scanner cannot continue
   };
 
   struct Step {
     Status status;
-    size_t consumed;  // bytes that belong to the reply or push; of an error, 0
+    size_t consumed;  // bytes that belong to the reply or push; 0 for kError
   };
 
-  /// Scans `bytes` up to the end of one reply or push. The next call continues where this one has
-  /// ended.
+  /// Scans `bytes` up to the end of one reply or push, continuing from the previous call.
   ///   cost  O(consumed), but the contents of strings are skipped
   [[nodiscard]] Step Next(std::string_view bytes);
 
-  /// Whether the last call has ended within a reply or push.
+  /// Whether the last call stopped inside a reply or push.
   [[nodiscard]] bool unfinished() const { return left_ > 0; }
-  /// Whether the last call has scanned a push, which answers no request.
+  /// Whether the last call scanned a push, which does not answer a request.
   [[nodiscard]] bool is_push() const { return is_push_; }
-  /// Whether the last reply was an array, a set or a map with elements.
+  /// Whether the last reply was a non-empty array, set or map.
   [[nodiscard]] bool has_elements() const { return has_elements_; }
 
  private:
@@ -47,14 +46,14 @@ class ReplyScanner {
   [[nodiscard]] bool TakeLength();
   void EndElement();
 
-  uint64_t left_ = 0;           // elements that are missing until the reply ends
-  uint64_t content_bytes_ = 0;  // bytes that are missing until the string ends
+  uint64_t left_ = 0;           // elements remaining in the reply
+  uint64_t content_bytes_ = 0;  // bytes remaining in the current string
   uint64_t length_ = 0;
   Part part_ = Part::kType;
   char type_ = 0;
-  uint8_t digits_ = 0;  // of the length
+  uint8_t digits_ = 0;  // digits read into `length_`
   bool is_null_ = false;
-  bool is_first_ = false;  // whether the element is the reply itself
+  bool is_first_ = false;  // the current element is the top-level one
   bool is_push_ = false;
   bool has_elements_ = false;
 };

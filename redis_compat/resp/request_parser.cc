@@ -79,8 +79,8 @@ struct RequestParser::Unfinished {
   bool hidden = false;      // the line has a NUL, so its end cannot be found
   bool counted = false;     // the array's header is parsed
   bool discards = false;    // see Discard
-  int64_t words_left = 0;   // words to parse, the current one included
-  int64_t word_bytes = -1;  // size of the current word; -1: its header is not parsed
+  int64_t words_left = 0;   // arguments left to parse, including the current one
+  int64_t word_bytes = -1;  // size of the current argument; -1: its header is not parsed
   std::vector<Word> words;
   std::string error;
 };

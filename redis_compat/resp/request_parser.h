@@ -12,8 +12,8 @@
 
 namespace cloakroom {
 
-/// The words of one or more requests, in order. Most words point into the parsed input. A quoted
-/// word of an inline request is decoded into `decoded`.
+/// The arguments of one or more requests, in order. They point into the parsed input, except
+/// for quoted inline arguments, which are stored in `decoded`.
 struct RequestWords {
   std::vector<std::string_view> views;
   std::list<std::string> decoded;
@@ -24,20 +24,20 @@ struct RequestWords {
   }
 };
 
-/// Parses a client's input into requests: RESP arrays of bulk strings, and inline requests. It owns
-/// no input, but gets all unconsumed bytes each time. It remembers how far it has parsed an
-/// unfinished request, so that no byte is scanned twice however the input is torn. Between requests
-/// it takes the memory of one pointer.
+/// An incremental parser for client requests: RESP arrays of bulk strings, and inline requests.
+/// The caller owns the input and passes all unconsumed bytes on each call. The parser remembers
+/// its position in an unfinished request, so no byte is scanned twice however the input is
+/// fragmented. Between requests, its state is a single pointer.
 class RequestParser {
  public:
   RequestParser();
   ~RequestParser();
 
   enum class Status : uint8_t {
-    kRequest,    // appended the words of one request, at least one
+    kRequest,    // appended the arguments of one request, at least one
     kNeedMore,   // the input ends within a request
     kError,      // see error(); the client must be disconnected
-    kDiscarded,  // the request that Discard was called for has ended
+    kDiscarded,  // reached the end of the request that Discard skipped
   };
 
   struct Step {
@@ -45,31 +45,31 @@ class RequestParser {
     size_t consumed;  // bytes to drop from the front of the input before the next call
   };
 
-  /// Parses the next request at the front of `input`. If the last call has consumed nothing,
-  /// `input` must begin with the same bytes as then. They may lie elsewhere in memory.
-  ///   words  gets the request's words, which point into `input`
-  ///   cost   O(new bytes), and O(words) when the request is complete
+  /// Parses the next request at the front of `input`. If the previous call consumed nothing,
+  /// `input` must start with the same bytes, although they may have moved in memory.
+  ///   words  receives the request's arguments, which point into `input`
+  ///   cost   O(new bytes), plus O(arguments) when the request is complete
   [[nodiscard]] Step Next(std::string_view input, const RequestLimits& limits, RequestWords& words);
 
-  /// How many bytes of input the unfinished request needs at least. 0: that is not known.
+  /// Returns the minimum input size that the unfinished request needs, or 0 if unknown.
   [[nodiscard]] size_t BytesNeeded() const;
 
-  /// How many words of the unfinished request are parsed.
+  /// The number of arguments parsed so far in the unfinished request.
   [[nodiscard]] size_t words() const { return unfinished_ == nullptr ? 0 : ParsedWords(); }
 
-  /// The least size that the unfinished request can have.
+  /// A lower bound on the size of the unfinished request.
   [[nodiscard]] size_t known_bytes() const { return unfinished_ == nullptr ? 0 : KnownBytes(); }
 
-  /// Makes Next consume the unfinished request as it arrives, without keeping its words. Returns
-  /// false if no array is unfinished.
+  /// Makes Next skip the rest of the unfinished request as it arrives, without storing
+  /// arguments. Returns false if no array request is unfinished.
   [[nodiscard]] bool Discard();
   [[nodiscard]] bool discards() const;
 
   /// The text of the protocol error, without the leading "-ERR ".
   [[nodiscard]] const std::string& error() const;
 
-  /// Forgets the unfinished request. The next call parses it from its beginning. A
-  /// discarded request is kept, because its beginning is gone.
+  /// Forgets the unfinished request, so that the next call parses it from the start. Has no
+  /// effect on a request being discarded, because its start was already consumed.
   void Reset();
 
  private:

@@ -4,25 +4,22 @@
 
 namespace cloakroom {
 
-/// Runs one function at a time on a stack of its own. The function can pause anywhere, and continue
-/// later.
+/// A stackful coroutine. Runs one function at a time, which can pause anywhere and resume later.
 class Fiber {
  public:
   Fiber();
-  /// A paused function never continues, and the objects on its stack are not destroyed.
+  /// Abandons a paused function without destroying the objects on its stack.
   ~Fiber();
   Fiber(const Fiber&) = delete;
   Fiber& operator=(const Fiber&) = delete;
 
-  /// Runs `work(data)` until it returns or pauses.
-  ///   precondition  nothing is paused
-  ///   returns       whether it has returned
+  /// Runs `work(data)`. Returns true if it finished, or false if it paused. Requires !paused().
   [[nodiscard]] bool Run(void (*work)(void* data), void* data);
-  /// Continues the paused function. Returns as Run does.
+  /// Resumes the paused function, and returns true if it finished.
   [[nodiscard]] bool Resume();
   [[nodiscard]] bool paused() const { return paused_; }
 
-  /// Called by the function: returns to the caller of Run or Resume.
+  /// Yields to the caller of Run or Resume. Call only from inside the fiber.
   void Pause();
 
  private:
@@ -31,8 +28,8 @@ class Fiber {
   void SwitchTo();
 
   char* mapping_ = nullptr;
-  void* inside_ = nullptr;   // where the function continues
-  void* outside_ = nullptr;  // where the caller of Run or Resume continues
+  void* inside_ = nullptr;   // the fiber's saved context
+  void* outside_ = nullptr;  // the saved context of the caller of Run or Resume
   void (*work_)(void* data) = nullptr;
   void* data_ = nullptr;
   bool paused_ = false;

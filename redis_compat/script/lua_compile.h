@@ -6,10 +6,9 @@ struct lua_State;
 
 namespace cloakroom {
 
-/// Compiles Lua source, and pushes the function or the error. Compiled code is refused, because
-/// nothing checks it.
-///   name     a chunk name as Lua has it: "@file", "=what", or the source
-///   returns  whether it has pushed a function
+/// Compiles Lua source. Pushes the function and returns true, or pushes the error and returns
+/// false. Rejects bytecode, because Lua does not verify it.
+///   name  a Lua chunk name: "@file", "=what", or the source
 [[nodiscard]] bool CompileLua(lua_State* lua, std::string_view source, const char* name);
 
 }  // namespace cloakroom

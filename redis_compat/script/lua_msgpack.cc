@@ -72,7 +72,7 @@ struct Input {
 
 static_assert(std::is_trivially_destructible_v<Output> && std::is_trivially_destructible_v<Input>);
 
-/// Makes room for `bytes` more and returns where they go.
+/// Reserves `bytes` more bytes, and returns where to write them.
 char* Extend(Output& out, size_t bytes) {
   if (bytes > out.room - out.size) {
     const size_t room = std::max(2 * out.room, out.size + bytes);

@@ -4,8 +4,8 @@ struct lua_State;
 
 namespace cloakroom {
 
-/// Replaces find, match, gmatch and gsub of `string` by functions with the same results. Lua's own
-/// never call a hook, so a pattern that backtracks for hours would block the server for that long.
+/// Replaces string.find, match, gmatch and gsub with equivalents that call the debug hook.
+/// Lua's versions never do, so a pattern that backtracks for hours would block the server.
 void ReplacePatternFunctions(lua_State* lua);
 
 }  // namespace cloakroom

@@ -180,7 +180,7 @@ int ReturnFalse(lua_State* lua) {
 }
 int ReturnNothing(lua_State* /*lua*/) { return 0; }
 
-/// Draws from the upper 31 of 48 bits.
+/// Returns a random number in [0, 1), from the upper 31 of the generator's 48 bits.
 double Draw(ScriptState& state) {
   constexpr double kEnd = 2147483647;
   state.random = (state.random * 0x5DEECE66D + 0xB) & 0xFFFFFFFFFFFF;

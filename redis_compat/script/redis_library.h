@@ -4,11 +4,11 @@ struct lua_State;
 
 namespace cloakroom {
 
-/// Pushes the table `redis` of scripts.
+/// Pushes the `redis` library table.
 void PushRedisLibrary(lua_State* lua);
-/// Replaces math.random and math.randomseed, so that they draw the numbers that they draw in Redis,
-/// on any machine.
-///   precondition  the library `math` is open, and not protected yet
+/// Replaces math.random and math.randomseed with versions that produce the same sequence as
+/// Redis on every machine.
+///   precondition  `math` is open, and not yet read-only
 void ReplaceRandom(lua_State* lua);
 
 }  // namespace cloakroom

@@ -121,8 +121,7 @@ int64_t IntegerOf(double value) {
                                         : std::numeric_limits<int64_t>::min();
 }
 
-/// Notes whether the error on top of the stack comes from a command. Such an error has been
-/// counted.
+/// Records whether the error on top of the stack came from a command, which already counted it.
 void NoteCounted(lua_State* lua) {
   lua_pushliteral(lua, "ignore_error_stats_update");
   lua_rawget(lua, -2);
@@ -176,7 +175,7 @@ class Appender {
   }
 
  private:
-  /// A short reply always has room: the script may have made its changes.
+  /// A short reply is always allowed, because the script may already have made its changes.
   void CheckRoom(size_t more_bytes) {
     const size_t bytes = out_.size() + more_bytes;
     if (bytes > ScriptHost::kKeptBytesMax && !state_.MakeRoom(bytes))

@@ -169,7 +169,7 @@ int RunProtected(lua_State* lua) {
   lua_setfield(lua, 2, "ARGV");
   lua_rawgeti(lua, LUA_REGISTRYINDEX, run.script.function);
   const int status = lua_pcall(lua, 0, 1, 3);
-  if (status != 0) ScriptState::Of(lua).built_bytes = 0;  // there must be room to tell the error
+  if (status != 0) ScriptState::Of(lua).built_bytes = 0;  // free memory for the error reply
   // The stack is emptied, because a reply can be as deep as the free stack allows. That is as deep
   // as in Redis.
   lua_replace(lua, 2);

@@ -20,26 +20,26 @@ struct Script {
   Shebang shebang;
   int function = 0;  // reference in Lua's registry
   bool kept = false;
-  mutable uint64_t used = 0;  // number of the run that has used it last
-  mutable uint64_t mark = 0;  // the caller's own; the engine does not use it
+  mutable uint64_t used = 0;  // the number of the last run that used this script
+  mutable uint64_t mark = 0;  // reserved for the caller; the engine ignores it
 };
 
-/// A call of a script, with the client's KEYS and ARGV.
+/// A script invocation, with the client's KEYS and ARGV.
 struct ScriptCall {
   const Script& script;
   std::span<const std::string_view> keys;
   std::span<const std::string_view> arguments;
-  bool reads_only = false;  // the script may not call commands that write
+  bool reads_only = false;  // the script may not call write commands
 };
 
-/// Compiles and runs scripts in one Lua state. It keeps them by their text and by its SHA-1.
+/// Compiles and runs scripts in one Lua state, and caches them by text and by SHA-1.
 class ScriptEngine {
  public:
   static constexpr size_t kUnkeptMax = 500;
 
   struct Options {
-    std::string_view redis_version;  // what scripts see; static
-    size_t memory_bytes_max = 0;     // memory limit of Lua; beyond it, scripts fail
+    std::string_view redis_version;  // reported to scripts; must have static lifetime
+    size_t memory_bytes_max = 0;     // Lua's memory limit; scripts that exceed it fail
   };
   ScriptEngine(ScriptHost& host, const Options& options);
   ~ScriptEngine();
@@ -48,34 +48,34 @@ class ScriptEngine {
 
   static constexpr size_t kShaBytes = 40;
 
-  /// The compiled script with this text. Scripts that were never loaded with `keep` are forgotten
-  /// when there are more than kUnkeptMax of them, the least recently used first.
-  ///   errors  kInvalid  it cannot be compiled, or its first line is wrong
+  /// Returns the compiled script for `text`. At most kUnkeptMax scripts that were never loaded
+  /// with `keep` stay cached, and the least recently used is evicted first.
+  ///   errors  kInvalid  the script does not compile, or its shebang line is invalid
   [[nodiscard]] Result<const Script*> Load(std::string_view text, bool keep);
-  /// The script with this SHA-1, in letters of any case, or nullptr.
+  /// Finds a script by its case-insensitive SHA-1. Returns nullptr if it is not cached.
   [[nodiscard]] const Script* Find(std::string_view sha) const;
-  /// Forgets all scripts, and what they have changed, such as options of libraries.
-  ///   precondition  no script runs
+  /// Drops all scripts and any state that they changed, such as library options.
+  ///   precondition  no script is running
   void Flush();
 
   /// Runs a script, and appends its reply or its error.
   ///   protocol       the client's protocol
-  ///   out_bytes_max  the reply stops, unfinished, when `out` is larger
+  ///   out_bytes_max  the reply is left incomplete once `out` exceeds this size
   void Run(const Script& script, std::span<const std::string_view> keys,
            std::span<const std::string_view> arguments, int protocol, std::string& out,
            size_t out_bytes_max = SIZE_MAX);
 
-  /// Whether the last reply was an error of a command that the script had called. Such an error has
-  /// been counted already.
+  /// Whether the last reply was an error from a command that the script called. The error
+  /// statistics already include such an error.
   [[nodiscard]] bool error_was_counted() const;
 
-  /// Sets whose scripts run from now on. Each account has its own settings of `cjson`, and its own
-  /// sequence of `math.random`.
+  /// Selects the account for subsequent scripts. Each account has its own `cjson` settings and
+  /// `math.random` sequence.
   void SetAccount(const std::string& name);
   void set_memory_bytes_max(size_t bytes);
   /// The memory that Lua has allocated.
   [[nodiscard]] size_t memory_bytes() const;
-  /// The memory of the scripts' texts.
+  /// The memory used by script source text.
   [[nodiscard]] size_t text_bytes() const;
   [[nodiscard]] size_t size() const;
 

@@ -8,28 +8,27 @@
 
 namespace cloakroom {
 
-/// What scripts can ask of the server.
+/// The interface through which a running script uses the server.
 class ScriptHost {
  public:
-  /// A buffer for words or replies that has grown beyond this is freed between two commands.
+  /// Argument and reply buffers that grow beyond this size are freed between commands.
   static constexpr size_t kKeptBytesMax = size_t{64} << 10;
 
   /// Executes a command for the running script. Appends the reply to `out`, in RESP 2 or 3.
-  ///   words_bytes  the size of all words together
+  ///   words_bytes  the total size of the arguments
   ///   room_bytes   a longer reply becomes an error
-  ///   returns      how much memory all commands of the script have taken so far: their record,
-  ///                the data that they have added beyond it, and messages that wait for its end
+  ///   returns      the memory used by all of the script's commands so far: their log record, any
+  ///                data added beyond that, and messages queued until the script ends
   [[nodiscard]] virtual size_t CallFromScript(std::span<const std::string_view> words,
                                               size_t words_bytes, int protocol, size_t room_bytes,
                                               std::string& out) = 0;
-  /// Whether the script's client has the rights for a command. No value: there is no such command.
+  /// Whether the script's client is permitted to run a command. nullopt if the command is unknown.
   [[nodiscard]] virtual std::optional<bool> MayCall(
       std::span<const std::string_view> words) const = 0;
-  /// Writes a printable line to the server's log. Levels are those of Redis, from 0 (debug) to 3
-  /// (warning).
+  /// Writes a printable line to the server's log. `level` is from 0 (debug) to 3 (warning).
   virtual void LogFromScript(int level, std::string_view line) = 0;
-  /// Lets others use the processor. Called about every 100 us while a script runs. Returns whether
-  /// the script must end at once.
+  /// Lets the server do other work. Called about every 100 us while a script runs. Returns true
+  /// if the script must abort immediately.
   [[nodiscard]] virtual bool LetOthersRun() = 0;
 
  protected:

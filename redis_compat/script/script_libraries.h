@@ -4,10 +4,10 @@ struct lua_State;
 
 namespace cloakroom {
 
-/// Sets up a new state with the libraries for scripts, and makes them read-only. These are Lua's
-/// functions, table, string, math, coroutine, cjson, cmsgpack, struct, bit and `redis`. Functions
-/// that reach the machine, load compiled code or overflow the stack are removed or replaced. Leaves
-/// the table of the real globals on the stack, in which KEYS and ARGV are to be set.
+/// Opens the script libraries in a new Lua state and makes them read-only: the base functions,
+/// table, string, math, coroutine, cjson, cmsgpack, struct, bit and `redis`. Removes or
+/// replaces functions that access the OS, load bytecode or can overflow the stack. Leaves the
+/// real globals table on the stack, so that the caller can set KEYS and ARGV.
 void OpenScriptLibraries(lua_State* lua);
 
 }  // namespace cloakroom

@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-/// The first line of a script with its flags: `#!lua flags=no-writes,allow-oom`.
+/// A script's optional first line, which declares its flags: `#!lua flags=no-writes,allow-oom`.
 struct Shebang {
   enum Flag : uint8_t {
     kNoWrites = 1 << 0,
@@ -19,7 +19,7 @@ struct Shebang {
   };
   bool given = false;  // without the line, only the script's commands are checked
   uint8_t flags = 0;
-  size_t bytes = 0;  // length of the line without its end
+  size_t bytes = 0;  // the line's length, excluding the newline
 
   [[nodiscard]] bool Has(Flag flag) const { return (flags & flag) != 0; }
 };

@@ -7,15 +7,15 @@
 
 namespace cloakroom {
 
-/// Memory for small blocks with a short life. It is one piece that stays in the processor's cache.
-/// When it is used up, Take fails. The caller remembers the size of each block.
+/// A fixed-size arena for small, short-lived allocations, small enough to stay in the CPU
+/// cache. The caller must remember each block's size.
 class SmallBlocks {
  public:
   static constexpr size_t kBlockBytesMax = 256;
 
   SmallBlocks() : memory_(new char[kBytes]) {}
 
-  /// Returns nullptr if no memory is left. Precondition: 0 < bytes <= kBlockBytesMax.
+  /// Allocates a block, or returns nullptr if full. Precondition: 0 < bytes <= kBlockBytesMax.
   [[nodiscard]] void* Take(size_t bytes) {
     const size_t rounded = Rounded(bytes);
     Free*& free = free_[rounded / kStep];
@@ -29,7 +29,7 @@ class SmallBlocks {
     used_ += rounded;
     return block;
   }
-  /// Whether the block comes from Take.
+  /// Whether `block` was allocated by Take.
   [[nodiscard]] bool Owns(const void* block) const {
     return reinterpret_cast<uintptr_t>(block) - reinterpret_cast<uintptr_t>(memory_.get()) < kBytes;
   }

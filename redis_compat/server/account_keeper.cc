@@ -108,8 +108,8 @@ void AccountKeeper::WarnOfOverrides() {
   }
 }
 
-// The job of the cluster ends after the commands of a turn, and FollowCluster is called before
-// those of the next. So the client that is resumed finds the new users.
+// The cluster's job completes after an iteration's commands, and FollowCluster runs before
+// those of the next iteration. The resumed client therefore sees the new accounts.
 Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& self) {
   if (cluster_ == nullptr || cluster_->topology() == nullptr) {
     Apply(changes, self);

@@ -19,29 +19,29 @@
 
 namespace cloakroom {
 
-/// Owns the users of a server. Knows where they come from and where they are kept: the
-/// configuration, option aclfile, and the cluster.
+/// Owns a server's ACL accounts, and loads and stores them: in the configuration, the aclfile
+/// and the cluster topology.
 ///
-/// In a cluster each user is a setting of the topology: `user:NAME` has its rules, or is empty if
-/// the user was removed. These settings overrule the files of a node. A node offers the users of
-/// its files that the cluster has never had. It keeps the settings in a file too, so that they hold
-/// from its start on, even if it reaches no other node.
+/// In a cluster, the topology setting `user:NAME` holds an account's rules, or is empty if the
+/// account was deleted. These settings override a node's files. A node proposes any account
+/// from its files that the cluster has never had. It also caches the settings on disk, so that
+/// they apply from startup even if no other node is reachable.
 class AccountKeeper final : public UserControl {
  public:
-  /// The constructor does not use `server`. `changed` is called after the users have changed.
+  /// `changed` is called after the accounts change. The constructor does not use `server`.
   AccountKeeper(const ServerEnv& env, ServerControl& server, Dispatcher& dispatcher,
                 const Config& config, const std::string& directory, std::function<void()> changed);
 
-  /// Gives the server its first users. `cluster` is nullptr if the server stands alone.
-  ///   errors  aclfile or the file of the cluster's users cannot be read
+  /// Loads the initial accounts. `cluster` is nullptr on a standalone server.
+  ///   errors  the aclfile or the cached cluster accounts cannot be read
   [[nodiscard]] Result<void> Start(ClusterControl* cluster);
 
-  /// Whether the cluster decides about this user.
+  /// Whether the cluster topology manages this account.
   [[nodiscard]] bool IsShared(std::string_view name) const { return shared_.contains(name); }
-  /// Gives the default user of this node the password of option requirepass.
+  /// Sets this node's default account password to the value of requirepass.
   void Require(std::string_view password);
 
-  /// Takes over what the cluster says about users, and offers it those that it lacks.
+  /// Applies the accounts in the topology, and proposes local accounts that it lacks.
   void FollowCluster();
   /// Called ten times a second.
   void Housekeep(int64_t now_us);
@@ -64,7 +64,7 @@ class AccountKeeper final : public UserControl {
   }
 
  private:
-  using Rules = std::map<std::string, std::string, std::less<>>;  // by user; empty: removed
+  using Rules = std::map<std::string, std::string, std::less<>>;  // by account; empty: deleted
 
   [[nodiscard]] RuleContext rule_context() const;
   [[nodiscard]] Result<std::string> FilePath() const;
@@ -86,13 +86,13 @@ class AccountKeeper final : public UserControl {
   Accounts accounts_;
   FailedLogins failed_logins_;
   ClusterControl* cluster_ = nullptr;
-  AclUsers first_users_;  // those of the files, until WarnOfOverrides
+  AclUsers first_users_;  // the accounts from local files, kept until WarnOfOverrides
   Rules shared_;
-  ClusterId shared_by_ = kNoCluster;  // the topology from which `shared_` is
+  ClusterId shared_by_ = kNoCluster;  // the cluster that `shared_` came from
   uint64_t shared_version_ = 0;
-  bool is_unsaved_ = false;  // the file lacks a change of `shared_`
-  bool has_warned_ = false;  // of users that do not fit into the cluster
-  TimeMs offered_ms_ = 0;    // by the steady clock; 0: never
+  bool is_unsaved_ = false;  // `shared_` has changes that are not on disk
+  bool has_warned_ = false;  // about accounts that do not fit into the topology
+  TimeMs offered_ms_ = 0;    // the last proposal, by the steady clock; 0: never
 };
 
 }  // namespace cloakroom

@@ -10,11 +10,11 @@
 
 namespace cloakroom {
 
-/// A whole server with its shard, its files, its replication and its part in a cluster. The program
-/// and the simulation both make their servers here, each on its own kind of machine.
+/// Owns a complete server: its shard, persistence, replication and cluster node. Both main()
+/// and the simulation build servers with this class, each with its own ServerEnv.
 class Assembly {
  public:
-  /// What is known of the data directory before it is opened.
+  /// Information about the data directory, gathered before it is opened.
   struct Directory {
     RecoverUntil until{};
     FirstState first{};
@@ -23,10 +23,10 @@ class Assembly {
     std::function<Result<void>()> claim = [] { return Result<void>(); };
   };
 
-  /// Makes all parts. A node of a cluster votes from now on. The caller starts server().
+  /// Builds all components. A cluster node starts voting at once, but the caller starts server().
   ///   env     must have a disk
-  ///   errors  those of ClusterNode::Start; kInvalid: the directory is that of a node of a cluster,
-  ///           and cluster-enabled is no
+  ///   errors  see ClusterNode::Start; kInvalid if the directory belongs to a cluster node but
+  ///           cluster-enabled is off
   [[nodiscard]] static Result<std::unique_ptr<Assembly>> Make(const ServerEnv& env,
                                                               ServerSetup&& setup,
                                                               const Registry& registry,
@@ -41,10 +41,10 @@ class Assembly {
  private:
   Assembly();
 
-  // Each part uses those above it.
+  // In dependency order: each member uses those declared before it.
   std::unique_ptr<Shard> shard_;
   std::unique_ptr<Persistence> persistence_;
-  std::unique_ptr<ClusterNode> cluster_;  // nullptr: the server stands alone
+  std::unique_ptr<ClusterNode> cluster_;  // nullptr on a standalone server
   std::unique_ptr<Replication> replication_;
   std::unique_ptr<Server> server_;
 };

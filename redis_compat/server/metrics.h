@@ -6,11 +6,10 @@
 
 namespace cloakroom {
 
-/// The mean rate of a counter over the last samples, for INFO's instantaneous figures.
+/// The moving average of a counter's rate, for INFO's instantaneous_* fields.
 class RateMeter {
  public:
-  /// Adds a sample: the counter is at `count` at `now_us`, by the monotonic clock. The first sample
-  /// only sets the start.
+  /// Records the counter's value at monotonic time `now_us`. The first sample is only a baseline.
   void Sample(uint64_t count, int64_t now_us);
   [[nodiscard]] uint64_t PerSecond() const;
 

@@ -136,10 +136,10 @@ class ServerImpl final : public Server {
 
   std::function<void()> ready_;
   std::function<void(const Error& error)> failed_;
-  uint64_t synced_ = 0;           // the newest record on disk, as of the last turn
-  uint32_t executed_before_ = 0;  // requests of the last turn, if it has deferred its upkeep
+  uint64_t synced_ = 0;           // the newest record on disk, as of the last iteration
+  uint32_t executed_before_ = 0;  // requests in the last iteration, if it deferred its upkeep
   bool serves_ = false;           // BeginServing was called
-  bool is_partial_ = false;       // RestoreMark::is_partial, as of the last turn
+  bool is_partial_ = false;       // RestoreMark::is_partial, as of the last iteration
   bool has_failed_ = false;
   bool has_closed_listeners_ = false;  // for the script that is under way
   bool stops_after_script_ = false;    // SaveAndStop was called while a slow script was under way
@@ -363,7 +363,7 @@ Result<void> ServerImpl::BeginServing() {
   return {};
 }
 
-/// Loads a part of the state. Returns whether the next turn should begin at once.
+/// Loads part of the state. Returns whether the next iteration should start immediately.
 bool ServerImpl::LoadSlice() {
   const Result<bool> more = persistence_->Load();
   if (!more) {
@@ -375,11 +375,11 @@ bool ServerImpl::LoadSlice() {
   return true;
 }
 
-/// Called when an image or a backup has ended.
+/// Called when a snapshot or a backup has ended.
 void ServerImpl::OnImageEnded() {
   saves_.OnImageEnded();
   turn_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
-  sweeper_.SweepSoon();                               // some entries were only kept for the image
+  sweeper_.SweepSoon();                               // some entries were kept for the snapshot
   login_key_.EnsureKey();
 }
 
@@ -390,7 +390,7 @@ void ServerImpl::GiveUp(const Error& error) {
   if (failed_) failed_(error);
 }
 
-// Turns, and what is done between them
+// Event-loop iterations, and the work between them
 
 bool ServerImpl::RunTurn() {
   if (has_failed_) return false;
@@ -412,7 +412,7 @@ bool ServerImpl::RunTurn() {
   }
   bool more = turn_.Run();
   if (pauses) [[unlikely]]
-    return false;  // the cluster or the snapshot asks for the next turn
+    return false;  // the cluster or the backup requests the next iteration
   if (forwarding_ != nullptr && forwarding_->EndTurn()) more = true;
   if (dispatcher_.busy()) [[unlikely]]
     return true;  // what follows may change something
@@ -427,7 +427,7 @@ bool ServerImpl::RunTurn() {
   } else if (stop_.stage() != GracefulShutdown::Stage::kEndingLog) {
     if (RunUpkeep(executed)) more = true;
   }
-  events.UpdateSessionChannels();  // logins from other shards arrive between turns
+  events.UpdateSessionChannels();  // other shards' logins arrive between iterations
   if (dispatcher_.executor().tracking().Step()) more = true;
   if (turn_.replies().pushed_late()) more = true;
   if (stop_.began()) [[unlikely]] {
@@ -438,17 +438,17 @@ bool ServerImpl::RunTurn() {
   return more;
 }
 
-/// Whether replies wait for a write of the log, which mostly ends before the next turn.
-/// That turn sends them, and then does the upkeep of both. The two share one time limit, and are
-/// measured as one.
+/// Whether replies are waiting for a log write, which usually completes before the next
+/// iteration. That iteration sends them and then does the upkeep for both. The two iterations
+/// share one time limit and are measured as one.
 bool ServerImpl::DefersUpkeep() const {
   return turn_.executed() > 0 && executed_before_ == 0 && !stop_.began() && !shard_.loading() &&
          shard_.durability().promised() == AckLevel::kOs &&
          shard_.Reached(AckLevel::kOs) < shard_.last_change();
 }
 
-/// Does what follows the clients' commands in a turn. It may add to the log. Returns whether there
-/// is more to do at once.
+/// Runs the background work after an iteration's commands, which may append to the log. Returns
+/// whether more work is ready.
 bool ServerImpl::RunUpkeep(uint32_t executed) {
   const bool served = executed > 0;
   bool more = StepRows();
@@ -503,8 +503,7 @@ void ServerImpl::Sweep(bool served) {
     sweeper_.Run(served);
 }
 
-/// Runs a turn while a slow script is under way. Nothing happens then but the script and refusals.
-/// Returns whether to go on at once.
+/// Runs an iteration during a slow script. It only resumes the script and rejects commands.
 bool ServerImpl::RunBusyTurn() {
   if (stop_.began()) {  // by SHUTDOWN NOSAVE
     shard_.AbandonRecord();
@@ -519,8 +518,9 @@ bool ServerImpl::RunBusyTurn() {
   return true;
 }
 
-/// A replica applies no record and no topology while its script runs, but the primary goes on. So
-/// once the script is slow, nobody is left waiting for it.
+/// A replica applies no records or topology changes while a script runs, but the primary
+/// continues. So once the script is slow, close the connections that expect messages, and kill
+/// the script if the cluster changes or the server must stop.
 void ServerImpl::LimitScriptOfReplica() {
   constexpr int64_t kPatienceUs = 2'000'000;  // whatever busy-reply-threshold is
   ScriptRunner& scripts = dispatcher_.executor().scripts();
@@ -548,7 +548,7 @@ void ServerImpl::CloseListeners() {
   });
 }
 
-/// Whether primaries, slots, accounts or settings have changed since the last ordinary turn.
+/// Whether primaries, slots, accounts or settings have changed since the last ordinary iteration.
 bool ServerImpl::RoutesAreOutdated() const {
   const Topology* const newest = cluster_ == nullptr ? nullptr : cluster_->topology();
   if (newest == nullptr) return false;
@@ -631,7 +631,7 @@ void ServerImpl::PrimaryChanged(bool is_here) {
     clients_.EndForwarded();
     clients_.DirtyWatches();  // the next primary does not know what they watch
   }
-  // If its shard was removed, this node has another home already, whose primary has not changed.
+  // If its shard was removed, this node already has a new local shard, whose primary is unchanged.
   const ShardId left = is_here ? kNoShard : forwarding_->led_shard();
   forwarding_->PrimaryChanged(left != kNoShard ? left : forwarding_->router().home(), is_here);
   dispatcher_.executor().tracking().DropCaches();

@@ -27,14 +27,12 @@ struct ServerEnv;
 struct ServerSetup;
 struct Settings;
 
-/// Serves one shard to clients. It owns the parts that do the work, connects them, and gives each
-/// its share of a turn. The parts are known to server.cc alone, so that whoever runs a server does
-/// not compile their headers.
+/// Serves one shard to clients. Owns the server's components, wires them together, and runs them
+/// in each event-loop iteration. Only server.cc includes their headers, which keeps builds fast.
 class Server {
  public:
-  /// `persistence` keeps the shard on disk. `replication` connects it with other nodes. Both are
-  /// optional.
-  /// `cluster` decides about the role of this server. nullptr: the server stands alone.
+  /// Creates a server. `persistence` stores the shard on disk, `replication` replicates it, and
+  /// `cluster` assigns the server's role. Each is optional.
   [[nodiscard]] static std::unique_ptr<Server> Make(const ServerEnv& env, ServerSetup&& setup,
                                                     const Registry& registry, Shard& shard,
                                                     Persistence* persistence = nullptr,
@@ -42,42 +40,41 @@ class Server {
                                                     ClusterNode* cluster = nullptr);
   virtual ~Server() = default;
 
-  /// Opens the listeners and begins to load the state from disk. A small state is loaded when this
-  /// returns. A large one is loaded in the turns that follow, in which clients get the error
-  /// LOADING.
-  ///   errors  those of Listeners::Open, and of Persistence
+  /// Opens the listeners and starts loading the data from disk. A small data set is loaded before
+  /// this returns. A large one loads over later iterations, during which clients get LOADING.
+  ///   errors  from Listeners::Open and Persistence
   [[nodiscard]] virtual Result<void> Start() = 0;
-  /// `ready` is called when the state is loaded, from Start or from a turn.
+  /// `ready` is called once the data is loaded, from Start or from a later iteration.
   virtual void OnReady(std::function<void()> ready) = 0;
-  /// `failed` is called when the state cannot be loaded, or the log cannot be synced. The owner
-  /// must end the process. No more replies are sent.
+  /// `failed` is called if the data cannot be loaded or the log cannot be synced. The server
+  /// sends no more replies, and the owner must exit the process.
   virtual void OnFailed(std::function<void(const Error& error)> failed) = 0;
 
-  /// Stops the server: it closes the listeners and executes no more requests. Clients have
-  /// shutdown-timeout to take their last replies.
+  /// Closes the listeners and stops executing requests. Clients get shutdown-timeout to read
+  /// their pending replies.
   virtual void Stop() = 0;
-  /// Saves an image if the options ask for one, then stops. If that fails, the server goes on. This
-  /// is what SIGTERM does.
+  /// Handles SIGTERM: saves a snapshot if the options require one, then stops. If saving fails,
+  /// the server keeps running.
   virtual void SaveAndStop() = 0;
-  /// `stopped` is called when the server has stopped, from a turn or a timer.
+  /// `stopped` is called once the server has stopped, from an iteration or a timer.
   virtual void OnStopped(std::function<void()> stopped) = 0;
 
-  // In a cluster. A ClusterNode calls these by itself. Not to be called during a turn.
+  // Cluster hooks, called by ClusterNode. They must not be called during an iteration.
 
-  /// Makes this server a node of a cluster. Until PrimaryChanged is called, another node is taken
-  /// for the primary. Called before Start.
-  ///   cluster  what commands ask of the cluster; outlives this object
-  ///   open     opens a channel to the primary: see Forwarding::Open
+  /// Makes this server a cluster node. Call before Start. The server assumes that another node
+  /// is the primary until PrimaryChanged is called.
+  ///   cluster  the commands' interface to the cluster; must outlive this object
+  ///   open     opens a channel to a shard's primary; see Forwarding::Open
   virtual void JoinCluster(
       ClusterControl& cluster,
       std::function<StreamPtr(ShardId shard, std::string_view greeting)> open) = 0;
-  /// Called when another node than before is the primary, or when there is none any more.
-  ///   is_here  whether this node is the primary
+  /// Called when the shard gets a new primary or loses its primary. `is_here` is true if this
+  /// node is now the primary.
   virtual void PrimaryChanged(bool is_here) = 0;
-  /// Accepts a channel that another node has opened for one of its clients.
+  /// Accepts a channel over which another node forwards one client's commands.
   virtual void AcceptForwarded(StreamPtr stream, std::string_view greeting) = 0;
 
-  // The parts.
+  // The components.
 
   [[nodiscard]] virtual ServerControl& control() = 0;
   [[nodiscard]] virtual const Settings& settings() const = 0;
@@ -85,9 +82,9 @@ class Server {
   [[nodiscard]] virtual Turn& turn() = 0;
   [[nodiscard]] virtual const Clients& clients() const = 0;
   [[nodiscard]] virtual const Listeners& listeners() const = 0;
-  /// nullptr: this server is in no cluster.
+  /// Returns nullptr on a standalone server.
   [[nodiscard]] virtual Forwarding* forwarding() = 0;
-  /// nullptr: a cluster gives this server its role, or it has no replication.
+  /// Returns nullptr in a cluster, or if the server was created without replication.
   [[nodiscard]] virtual StandaloneRole* standalone() = 0;
 };
 

@@ -20,22 +20,22 @@ class AccountKeeper;
 class ClusterNode;
 class ServerReplication;
 
-/// The options of a running server. CONFIG SET first does all that can fail, so that a refused
-/// change leaves no trace.
+/// Manages a running server's options. CONFIG SET performs every fallible step before it
+/// applies anything, so a rejected change has no effect.
 ///
-/// In a cluster, CONFIG SET makes notify-keyspace-events a setting of the topology. From then on
-/// that holds on each node, whatever its own configuration says.
+/// In a cluster, CONFIG SET stores notify-keyspace-events in the topology. From then on, that
+/// value overrides each node's own configuration.
 class ServerOptions final : public OptionControl {
  public:
-  /// The parts that have a say in a change. The constructor does not use them.
+  /// The components involved in a change. The constructor does not use them.
   struct Parts {
     AccountKeeper& users;
     Listeners& listeners;
     ServerReplication& replication;
     const JobTable& jobs;
-    ClusterNode* cluster;  // nullptr: the server stands alone
+    ClusterNode* cluster;  // nullptr on a standalone server
   };
-  /// `file` is where CONFIG REWRITE writes; empty: nowhere. `changed` is called after CONFIG SET.
+  /// `file` is the target of CONFIG REWRITE, or empty. `changed` is called after CONFIG SET.
   ServerOptions(const ServerEnv& env, Config config, std::string file, const Parts& parts,
                 std::function<void()> changed)
       : env_(env),
@@ -45,14 +45,14 @@ class ServerOptions final : public OptionControl {
         changed_(std::move(changed)) {}
 
   [[nodiscard]] Config& config() { return config_; }
-  /// Stays at its address, whatever changes.
+  /// The reference stays valid when options change.
   [[nodiscard]] const Settings& settings() const { return config_.settings(); }
   [[nodiscard]] const std::string& file() const { return file_; }
-  /// Lowers maxclients to what the system's limit of open files allows, as Redis does.
-  ///   errors  those of MakeFileRoom
+  /// Lowers maxclients to fit the limit on open files, as Redis does.
+  ///   errors  see MakeFileRoom
   [[nodiscard]] Result<void> LowerClientsMax();
-  /// Takes notify-keyspace-events from the topology, and undoes a change of it on which the cluster
-  /// has not agreed. Returns whether the option is another one. `changed` is not called.
+  /// Applies the topology's notify-keyspace-events, and reverts a local change that the cluster
+  /// did not accept. Returns whether the option changed. Does not call `changed`.
   [[nodiscard]] bool FollowCluster();
 
   // OptionControl
@@ -72,7 +72,7 @@ class ServerOptions final : public OptionControl {
  private:
   struct TlsChange {
     ServerTls::Loaded certificates;
-    std::optional<std::vector<ListenerPtr>> listeners;  // no value: tls-port stays
+    std::optional<std::vector<ListenerPtr>> listeners;  // nullopt: tls-port is unchanged
   };
   [[nodiscard]] Result<TlsChange> PrepareTls(const Settings& changed);
   [[nodiscard]] bool MayShareEvents() const;
@@ -86,9 +86,9 @@ class ServerOptions final : public OptionControl {
   const Parts parts_;
   const std::function<void()> changed_;
   // notify-keyspace-events
-  std::optional<std::string> own_events_;  // what holds if the cluster does not agree
-  JobId sharing_ = kNoJob;                 // the newest job that has it agree
-  bool offers_events_ = false;  // CONFIG SET has changed it before the cluster could agree
+  std::optional<std::string> own_events_;  // the value to restore if the proposal fails
+  JobId sharing_ = kNoJob;                 // the job of the latest proposal
+  bool offers_events_ = false;             // changed by CONFIG SET before it could be proposed
 };
 
 }  // namespace cloakroom

@@ -91,8 +91,8 @@ void ServerProcess::Sample(int64_t now_us) {
   memory_meter_.Measure();
 }
 
-// With a log on disk no image is needed, because the stop writes the log to its end. A log that has
-// just begun is of no use without an image, so an image is saved in that case too.
+// With a log on disk no snapshot is needed, because shutdown flushes the log. A newly started
+// log is useless without a snapshot, so one is saved in that case too.
 Result<void> ServerProcess::Shutdown(ShutdownSave save, bool force) {
   Log(LogLevel::kWarning, "User requested shutdown...");
   const Persistence::Options& options = parts_.settings.persistence;

@@ -23,10 +23,10 @@
 
 namespace cloakroom {
 
-/// The server as a process: what INFO tells of it, its memory, and SHUTDOWN.
+/// Process-level functions of the server: INFO statistics, memory management and SHUTDOWN.
 class ServerProcess final : public ProcessControl {
  public:
-  /// The parts whose figures are reported.
+  /// The components whose statistics are reported.
   struct Parts {
     const Settings& settings;
     Dispatcher& dispatcher;
@@ -36,21 +36,20 @@ class ServerProcess final : public ProcessControl {
     DenialLog& denials;
     const Saves& saves;
     const GracefulShutdown& shutdown;
-    Persistence* persistence;  // nullptr: there is none
-    Replication* replication;  // nullptr: there is none
+    Persistence* persistence;  // may be nullptr
+    Replication* replication;  // may be nullptr
   };
-  /// What INFO says of how the process was started.
+  /// How the process was started, for INFO.
   struct Origin {
     std::string run_id;
     std::string executable;
     std::string config_file;
     std::string_view supervisor;
   };
-  /// `stop` stops the server.
   ServerProcess(const ServerEnv& env, const Parts& parts, Origin origin,
                 std::function<void()> stop);
 
-  /// Tells the shard its memory limit, and how it evicts and packs.
+  /// Passes the memory limit and the eviction and compression options to the shard.
   void ApplyMemoryOptions();
   /// Samples the rates and the memory. Called ten times a second.
   void Sample(int64_t now_us);
@@ -83,7 +82,7 @@ class ServerProcess final : public ProcessControl {
   Rates rates_;
   size_t heap_limit_ = 0;  // see Process::ReadHeapLimit
   uint64_t samples_ = 0;
-  mutable ServerMetrics metrics_;  // metrics() fills it in
+  mutable ServerMetrics metrics_;  // filled in by metrics()
 };
 
 }  // namespace cloakroom

@@ -25,8 +25,8 @@
 
 namespace cloakroom {
 
-/// Where the state of a server comes from, and where it goes: its primary, which may be a Redis,
-/// its replicas, and the Redis that it copies out to. Keeps option replicaof in step with the role.
+/// Manages a server's replication links: to its primary (which may be Redis), its replicas, and
+/// the `copy-out` target. Keeps the `replicaof` option consistent with the server's role.
 class ServerReplication final : public ReplicationControl, private PublishObserver {
  public:
   struct Parts {
@@ -35,25 +35,24 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
     Turn& turn;
     Clients& clients;
     const Accounts& accounts;
-    Replication* replication;       // nullptr: the server has no network for that
-    const ClusterControl* cluster;  // nullptr: no cluster decides about the role
+    Replication* replication;       // nullptr: replication is unavailable
+    const ClusterControl* cluster;  // nullptr on a standalone server
   };
-  /// `run_id` names this process. `failed` is called when the server cannot go on.
+  /// `run_id` identifies this process. `failed` is called on a fatal error.
   ServerReplication(const ServerEnv& env, const Parts& parts, std::string run_id,
                     std::function<void(const Error& error)> failed);
 
-  /// Hands the options to the links. Called when options or users have changed.
+  /// Passes the options to the links. Called when options or accounts change.
   void ApplyOptions();
-  /// Called when the state is loaded. Until then the server cannot be promoted.
+  /// Called once the data is loaded. The server cannot be promoted before then.
   void OnLoaded() { is_loaded_ = true; }
-  /// Tells the dispatcher and the own replicas of a replica how old its state may be. The
-  /// dispatcher refuses reads as replica-max-lag and replica-serve-stale-data say. Called before
-  /// each turn.
+  /// On a replica, reports the replication lag to chained replicas and to the dispatcher, which
+  /// enforces replica-max-lag and replica-serve-stale-data. Called before each iteration.
   void NoteLag();
-  /// Sends a turn's records to the replicas, ahead of replies that do not wait for the log.
+  /// Sends the iteration's records to the replicas, before replies that do not wait for the log.
   void SendRecords();
-  /// Receives from the primary, and sends to the replicas and the copy. Called after each turn.
-  ///   returns  whether there is more to do at once
+  /// Receives from the primary, and sends to the replicas and the `copy-out` target. Called
+  /// after each iteration. Returns whether more work is ready.
   [[nodiscard]] bool Step();
   /// Called ten times a second.
   void Housekeep();
@@ -61,7 +60,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   void Stop();
 
   [[nodiscard]] CopyOutJobs& copy_out() { return copy_out_; }
-  /// nullptr: a cluster gives the server its role, or it has no network for that.
+  /// Returns nullptr in a cluster, or if replication is unavailable.
   [[nodiscard]] StandaloneRole* standalone() { return standalone_.get(); }
 
   // ReplicationControl
@@ -96,7 +95,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   const std::function<void(const Error& error)> failed_;
   bool is_loaded_ = false;
   std::unique_ptr<StandaloneRole> standalone_;
-  std::unique_ptr<RedisPrimary> redis_;  // nullptr: the primary, if there is one, is no Redis
+  std::unique_ptr<RedisPrimary> redis_;  // set only while the primary is a Redis server
   CopyOutJobs copy_out_;
   SlideBatching slides_{env_.scheduler, dispatcher_};
 };

@@ -7,12 +7,12 @@
 
 namespace cloakroom {
 
-/// What a server is started with.
+/// A server's startup parameters.
 struct ServerSetup {
   Config config;
-  std::string config_file;  // an absolute path; empty: there is no such file
+  std::string config_file;  // an absolute path; empty: no config file
   std::string executable;   // an absolute path
-  std::string directory;    // an absolute path, where relative paths of `config` begin
+  std::string directory;    // the absolute base for relative paths in `config`
   /// The service manager, as INFO shows it. See Supervisor::name.
   std::string_view supervisor = "no";
 };

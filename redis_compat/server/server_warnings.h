@@ -18,8 +18,8 @@ namespace cloakroom {
 
 class ClusterNode;
 
-/// Collects the warnings of a server for INFO, the metrics and CLUSTER STATUS, and reports them to
-/// the other nodes.
+/// Collects a server's warnings for INFO, metrics and CLUSTER STATUS, and shares them with the
+/// other nodes.
 class ServerWarnings final : public WarningControl {
  public:
   struct Parts {
@@ -28,7 +28,7 @@ class ServerWarnings final : public WarningControl {
     const Accounts& accounts;
     const ConnectionCounters& connections;
     const CopyOutJobs& copy_out;
-    ClusterNode* cluster;  // nullptr: there is none
+    ClusterNode* cluster;  // nullptr on a standalone server
   };
   ServerWarnings(const ServerEnv& env, const Parts& parts) : env_(env), parts_(parts) {}
 
@@ -41,15 +41,15 @@ class ServerWarnings final : public WarningControl {
   void Reset() override;
 
  private:
-  /// The refusals with one cause.
+  /// Counts the refusals that have one particular cause.
   struct Refusals {
     uint64_t failed_logins = 0;  // at the last sample
-    uint64_t counted = 0;        // by the server's counter, at the last sample
-    uint64_t recent = 0;         // since the last pause
+    uint64_t counted = 0;        // the server's counter at the last sample
+    uint64_t recent = 0;         // refusals since the last quiet period
     TimeMs last_ms = 0;          // by the wall clock
   };
 
-  /// The warnings that are reported to other nodes.
+  /// Returns the warnings to share with other nodes.
   [[nodiscard]] std::vector<ServerWarning> Shared();
   void WarnOfRefusals(std::vector<ServerWarning>& warnings);
   void WarnOfPasswords(std::vector<ServerWarning>& warnings) const;
@@ -58,7 +58,7 @@ class ServerWarnings final : public WarningControl {
   ServerEnv env_;
   const Parts parts_;
   std::map<std::string_view, Refusals> refusals_;
-  uint64_t calls_ = 0;  // of Housekeep
+  uint64_t calls_ = 0;  // the number of Housekeep calls
 };
 
 }  // namespace cloakroom

@@ -8,17 +8,17 @@
 
 namespace cloakroom {
 
-/// Lets a primary with reading replicas replicate session extensions in batches. It gets little
-/// else from them, and sending each one alone would cost it more than the read.
+/// Batches the replication of session extensions (sliding expiry) on a primary whose replicas
+/// serve reads. Sending each one separately would cost the primary more than serving the read.
 class SlideBatching {
  public:
   static constexpr TimeMs kDelayMaxMs = 10;
 
   SlideBatching(Scheduler& scheduler, Dispatcher& dispatcher);
 
-  /// Whether the unsent records may wait: no reply depends on them, and each command since the last
-  /// batch was a SESSION.GET that made one. So a read that is forwarded for lack of the batch ends
-  /// it. If this returns false, the caller must send them.
+  /// Whether the unsent records may be delayed: no reply depends on them, and every command since
+  /// the last batch was a SESSION.GET that logged one. A read that a replica forwards because it
+  /// lacks the batch therefore ends the delay. On false, the caller must send the records.
   [[nodiscard]] bool Defers();
 
  private:
@@ -33,7 +33,7 @@ class SlideBatching {
   const Command* const get_;  // nullptr: the server has no SESSION.GET
   std::unique_ptr<Timer> timer_;
   State state_ = State::kEmpty;
-  Counts sent_;  // at the end of the last batch
+  Counts sent_;  // the counts when the last batch was sent
 };
 
 }  // namespace cloakroom
