@@ -50,8 +50,8 @@ Error RefusalOf(const Denial& denial, const Command& command, CheckedAt at) {
 }
 
 bool HasForbiddenSubscription(const ClientState& client, const PubSub& pubsub) {
-  if (client.rights == nullptr || !client.subscribed()) return false;
-  const std::vector<Selector>& selectors = client.rights->selectors;
+  if (client.auth.rights == nullptr || !client.subscribed()) return false;
+  const std::vector<Selector>& selectors = client.auth.rights->selectors;
   return pubsub.AnySubscription(client, [&selectors](Topic topic, std::string_view name) {
     return std::none_of(selectors.begin(), selectors.end(), [&](const Selector& selector) {
       return selector.AllowsChannel(name, topic == Topic::kPattern);
@@ -104,11 +104,11 @@ void Accounts::Change(const AclUsers& changes, PubSub& pubsub, const ClientState
   default_ = users_.find(kDefaultUser)->second;
   std::vector<uint64_t> subscribers;
   server_.clients.ForEach([&](ClientState& client) {
-    const auto change = changes.find(client.user);
+    const auto change = changes.find(client.auth.user);
     if (change == changes.end()) return;
-    const bool authenticated = client.authenticated;
+    const bool authenticated = client.auth.logged_in;
     Adopt(client, change->first);
-    client.authenticated = authenticated;
+    client.auth.logged_in = authenticated;
     if (HasForbiddenSubscription(client, pubsub)) subscribers.push_back(client.id);
   });
   for (const auto& [name, user] : changes) {
@@ -125,24 +125,25 @@ void Accounts::Change(const AclUsers& changes, PubSub& pubsub, const ClientState
 
 void Accounts::Adopt(ClientState& client, std::string_view name) const {
   const auto at = users_.find(name);
-  client.user = name;
-  client.authenticated = true;
+  client.auth.user = name;
+  client.auth.logged_in = true;
   if (at == users_.end())
-    client.rights = std::make_shared<const AclUser>();
+    client.auth.rights = std::make_shared<const AclUser>();
   else
-    client.rights = at->second->AllowsEverything() ? nullptr : at->second;
-  if (client.ceiling.empty() || at == users_.end() || client.ceiling == at->second->AsCeiling())
+    client.auth.rights = at->second->AllowsEverything() ? nullptr : at->second;
+  if (client.auth.ceiling.empty() || at == users_.end() ||
+      client.auth.ceiling == at->second->AsCeiling())
     return;
   std::string refused;
   auto both = std::make_shared<AclUser>(*at->second);
   both->ceiling = std::make_shared<const AclUser>(
-      UserOfRules(client.ceiling, {registry_}, refused).value_or(AclUser()));
-  client.rights = std::move(both);
+      UserOfRules(client.auth.ceiling, {registry_}, refused).value_or(AclUser()));
+  client.auth.rights = std::move(both);
 }
 
 void Accounts::LogOut(ClientState& client) const {
   Adopt(client, kDefaultUser);
-  client.authenticated = default_->IsOpen();
+  client.auth.logged_in = default_->IsOpen();
 }
 
 bool Accounts::LogIn(ClientState& client, std::string_view name) const {
@@ -163,7 +164,7 @@ bool Accounts::LogIn(ClientState& client, std::string_view name, std::string_vie
       with_line_break_.insert(PasswordHash(longer));
   server_.users.NoteFailedLogin(client);
   LogDenial(client, DenialReason::kAuth, "AUTH", name,
-            client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+            client.multi.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return false;
 }
 
@@ -171,20 +172,20 @@ std::optional<Error> Accounts::Refusal(const ClientState& client, const Command&
                                        CheckedAt at) {
   // The node that forwards a client checks these, and also sends them by itself.
   const Command& family = command.parent != nullptr ? *command.parent : command;
-  if (client.is_forwarded && at == CheckedAt::kArrival && IsSentByNodes(family.spec->name))
+  if (client.origin.is_forwarded && at == CheckedAt::kArrival && IsSentByNodes(family.spec->name))
     return std::nullopt;
-  const std::optional<Denial> denial = permissions_.Check(*client.rights, command, args);
+  const std::optional<Denial> denial = permissions_.Check(*client.auth.rights, command, args);
   if (!denial) [[likely]]
     return std::nullopt;
   if (at != CheckedAt::kTrial)
-    LogDenial(client, denial->reason, DeniedObject(*denial, command, args), client.user, at);
+    LogDenial(client, denial->reason, DeniedObject(*denial, command, args), client.auth.user, at);
   return RefusalOf(*denial, command, at);
 }
 
 void Accounts::LogDenial(const ClientState& client, DenialReason reason, std::string_view object,
                          std::string_view user, CheckedAt at) {
   const TimeMs now = steady_();
-  const bool in_multi = at == CheckedAt::kExec || client.in_multi;
+  const bool in_multi = at == CheckedAt::kExec || client.multi.is_open;
   std::string line = ClientLine(client, now);
   line.pop_back();  // its newline
   log_.Add({.reason = reason,

@@ -190,7 +190,7 @@ bool MayWatchMessage(const AclUser& user, std::string_view channel, std::string_
 }
 
 bool IsTenant(const ClientState& client) {
-  return client.rights != nullptr && HasPartOfData(*client.rights);
+  return client.auth.rights != nullptr && HasPartOfData(*client.auth.rights);
 }
 
 }  // namespace cloakroom

@@ -22,7 +22,7 @@ struct AclUser {
   /// Redis's flag for sanitizing RESTORE payloads, or empty. Ignored: payloads are always checked.
   std::string_view payload_flag;
   std::vector<Selector> selectors = std::vector<Selector>(1);  // the first is the root selector
-  /// If set, these permissions must also allow each command. See ClientState::ceiling.
+  /// If set, these permissions must also allow each command. See ClientState::Auth::ceiling.
   std::shared_ptr<const AclUser> ceiling;
 
   /// Returns the unrestricted default account. `password` is requirepass, or empty for none.

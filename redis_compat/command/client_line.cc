@@ -9,23 +9,23 @@ namespace {
 
 std::string ClientFlags(const ClientState& client) {
   std::string flags;
-  if (client.peer == ClientState::Peer::kReplica) flags += 'S';
-  if (client.peer == ClientState::Peer::kPrimary) flags += 'M';
-  if (client.monitor) flags += 'O';
+  if (client.origin.peer == ClientState::Peer::kReplica) flags += 'S';
+  if (client.origin.peer == ClientState::Peer::kPrimary) flags += 'M';
+  if (client.options.monitor) flags += 'O';
   if (client.subscribed()) flags += 'P';
-  if (client.in_multi) flags += 'x';
+  if (client.multi.is_open) flags += 'x';
   if (client.is_blocked()) flags += 'b';
   if (client.tracking != nullptr) {
     flags += 't';
     if (client.tracking->is_redirect_broken) flags += 'R';
     if (client.tracking->bcast) flags += 'B';
   }
-  if (client.watch_dirty) flags += 'd';
-  if (client.close_after_reply) flags += 'c';
-  if (client.unix_socket) flags += 'U';
-  if (client.reads_here) flags += 'r';
-  if (client.no_evict) flags += 'e';
-  if (client.no_touch) flags += 'T';
+  if (client.multi.watch_dirty) flags += 'd';
+  if (client.options.close_after_reply) flags += 'c';
+  if (client.origin.unix_socket) flags += 'U';
+  if (client.options.reads_here) flags += 'r';
+  if (client.options.no_evict) flags += 'e';
+  if (client.options.no_touch) flags += 'T';
   return flags.empty() ? "N" : flags;
 }
 
@@ -36,17 +36,18 @@ std::string ClientLine(const ClientState& client, TimeMs now) {
       "id={} addr={} laddr={} fd={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} "
       "multi={} qbuf={} qbuf-free={} argv-mem=0 multi-mem={} rbs=0 rbp=0 obl=0 oll={} omem={} "
       "tot-mem={} events={} cmd={} user={} redir={} resp={} lib-name={} lib-ver={}\n",
-      client.id, client.address, client.local_address, client.fd, client.name,
-      std::max<TimeMs>(0, now - client.created_ms) / 1000,
-      std::max<TimeMs>(0, now - client.last_active_ms) / 1000, ClientFlags(client), client.db,
+      client.id, client.origin.address, client.origin.local_address, client.origin.fd,
+      client.options.name, std::max<TimeMs>(0, now - client.origin.created_ms) / 1000,
+      std::max<TimeMs>(0, now - client.usage.last_active_ms) / 1000, ClientFlags(client), client.db,
       client.subscriptions_of(Topic::kChannel), client.subscriptions_of(Topic::kPattern),
       client.subscriptions_of(Topic::kShard),
-      client.in_multi ? static_cast<int64_t>(client.queue.size()) : -1, client.query_buffer_bytes,
-      client.query_buffer_free_bytes, client.in_multi ? client.queue.memory_bytes() : 0,
-      client.output_buffer_bytes > 0 ? 1 : 0, client.output_buffer_bytes, client.memory_bytes,
-      client.output_buffer_bytes > 0 ? "rw" : "r", client.last_command,
-      client.user.empty() ? "(superuser)" : client.user, client.redirect(), client.protocol,
-      client.lib_name, client.lib_version);
+      client.multi.is_open ? static_cast<int64_t>(client.multi.queue.size()) : -1,
+      client.usage.query_buffer_bytes, client.usage.query_buffer_free_bytes,
+      client.multi.is_open ? client.multi.queue.memory_bytes() : 0,
+      client.usage.output_buffer_bytes > 0 ? 1 : 0, client.usage.output_buffer_bytes,
+      client.usage.memory_bytes, client.usage.output_buffer_bytes > 0 ? "rw" : "r",
+      client.usage.last_command, client.auth.user.empty() ? "(superuser)" : client.auth.user,
+      client.redirect(), client.protocol, client.options.lib_name, client.options.lib_version);
 }
 
 }  // namespace cloakroom

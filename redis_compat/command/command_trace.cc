@@ -34,12 +34,12 @@ std::string MonitorLine(const ClientState& client, uint32_t db, const Command& c
   std::vector<std::string_view> words;
   const Args shown = WithoutSecrets(command, args, storage, words);
   std::string line = fmt::format("+{}.{:06} [{} ", now / 1000, now % 1000 * 1000, db);
-  if (client.unix_socket) {
+  if (client.origin.unix_socket) {
     // "/path/of.sock:0" is shown as unix:/path/of.sock.
     line += "unix:";
-    line += std::string_view(client.address).substr(0, client.address.rfind(':'));
+    line += std::string_view(client.origin.address).substr(0, client.origin.address.rfind(':'));
   } else {
-    line += client.address;
+    line += client.origin.address;
   }
   line += ']';
   for (const std::string_view word : shown.words()) {
@@ -58,8 +58,8 @@ SlowLogEntry MakeSlowLogEntry(const ClientState& client, const Command& command,
   SlowLogEntry entry;
   entry.unix_seconds = now / 1000;
   entry.duration_us = duration_us;
-  entry.client_address = client.address;
-  entry.client_name = client.name;
+  entry.client_address = client.origin.address;
+  entry.client_name = client.options.name;
   const size_t kept = std::min(shown.size(), kSlowLogWordsMax);
   entry.words.reserve(kept);
   for (size_t i = 0; i < kept; ++i) {

@@ -99,7 +99,7 @@ struct CommandContext {
   /// past.
   [[nodiscard]] TimeMs FromWall(TimeMs wall) const {
     const TimeMs time = cloakroom::FromWall(wall, ahead_ms);
-    return time <= now && client.decides_expiry ? now + 1 : time;
+    return time <= now && client.origin.decides_expiry ? now + 1 : time;
   }
   [[nodiscard]] TimeMs ToWall(TimeMs time) const { return cloakroom::ToWall(time, ahead_ms); }
 
@@ -156,7 +156,7 @@ struct CommandContext {
   }
   /// Counts a read of a compressed value, unless the client has said CLIENT NO-TOUCH.
   void NoteRead(const Entry& entry) const {
-    if (!client.no_touch) keys.NoteRead(client.db, entry);
+    if (!client.options.no_touch) keys.NoteRead(client.db, entry);
   }
 
   /// Adds a key event, which is published after the commit. `event` is a static string.
@@ -187,7 +187,7 @@ struct CommandContext {
   }
   /// Touches the entry, if there is one, unless the client has said CLIENT NO-TOUCH. Returns it.
   [[nodiscard]] const Entry* Touched(const Entry* entry) const {
-    if (entry != nullptr && !client.no_touch) Touch(*entry);
+    if (entry != nullptr && !client.options.no_touch) Touch(*entry);
     return entry;
   }
 

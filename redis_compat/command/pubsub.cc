@@ -52,8 +52,8 @@ void PubSub::Subscribe(ClientState& client, Topic topic, std::string_view name) 
   if (added) {
     mine->second = {subject.subscribers.size(), ++serial_};
     subject.subscribers.push_back(&client);
-    ++client.subscriptions[static_cast<size_t>(topic)];
-    client.subscription_memory_bytes += subject.bytes();
+    ++client.pubsub.counts[static_cast<size_t>(topic)];
+    client.pubsub.memory_bytes += subject.bytes();
   }
   Confirm(client, topic, true, &name);
 }
@@ -105,8 +105,8 @@ void PubSub::Drop(ClientState& client, Topic topic, Subject& subject) {
   subject.subscribers.pop_back();
 
   mine->second[which].erase(at);
-  --client.subscriptions[which];
-  client.subscription_memory_bytes -= subject.bytes();
+  --client.pubsub.counts[which];
+  client.pubsub.memory_bytes -= subject.bytes();
   if (!client.subscribed()) clients_.erase(mine);
   if (!subject.subscribers.empty()) return;
   if (MayMatchSessionChannel(topic, subject.name)) --session_subjects_;
@@ -169,16 +169,17 @@ size_t PubSub::Send(const Subject& subject, std::string_view channel, std::strin
   const bool is_guarded = may_receive_ != nullptr && channel.starts_with("__");
   size_t receivers = 0;
   for (ClientState* const client : subject.subscribers) {
-    if (audience == Audience::kPlainClients && client->cluster_aware) continue;
-    if (is_guarded && client->rights != nullptr && !may_receive_(*client->rights, channel, payload))
+    if (audience == Audience::kPlainClients && client->origin.cluster_aware) continue;
+    if (is_guarded && client->auth.rights != nullptr &&
+        !may_receive_(*client->auth.rights, channel, payload))
       continue;
     ++receivers;
     message_[0] = client->protocol == 2 ? '*' : '>';
     if (client == running_) {
       used_ = true;
       // Each matching pattern adds a copy.
-      if (kept_.size() > client->output_budget) client->reply_is_cut = true;
-      if (!client->reply_is_cut) kept_ += message_;
+      if (kept_.size() > client->reply.budget) client->reply.is_cut = true;
+      if (!client->reply.is_cut) kept_ += message_;
     } else {
       server_.clients.Push(*client, message_);
     }

@@ -105,11 +105,11 @@ struct ClientFilter {
   /// `now` is Shard::steady().
   [[nodiscard]] bool Matches(const ClientState& client, TimeMs now) const {
     if (id && client.id != *id) return false;
-    if (address && client.address != *address) return false;
-    if (local_address && client.local_address != *local_address) return false;
-    if (user && (*user != client.user || !client.authenticated)) return false;
+    if (address && client.origin.address != *address) return false;
+    if (local_address && client.origin.local_address != *local_address) return false;
+    if (user && (*user != client.auth.user || !client.auth.logged_in)) return false;
     if (type && *type != client.type()) return false;
-    if (max_age_s && (now - client.created_ms) / 1000 < *max_age_s) return false;
+    if (max_age_s && (now - client.origin.created_ms) / 1000 < *max_age_s) return false;
     return !skip_id || client.id != *skip_id;
   }
 };

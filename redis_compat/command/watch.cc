@@ -33,33 +33,34 @@ void WatchTable::Watch(ClientState& client, std::string_view key) {
   const bool existed = entry != nullptr;
   const bool is_hash = existed && entry->type() == ValueType::kHash;
   it->second.push_back({&client, existed});
-  client.watched.push_back({client.db, std::string(key), existed,
-                            is_hash ? HashNextDeadline(*entry, shard_.now()) : kNoDeadline});
-  client.watched_memory_bytes += kWatchBytes + 2 * key.size();
+  client.multi.watched.push_back({client.db, std::string(key), existed,
+                                  is_hash ? HashNextDeadline(*entry, shard_.now()) : kNoDeadline});
+  client.multi.watched_bytes += kWatchBytes + 2 * key.size();
 }
 
 void WatchTable::Unwatch(ClientState& client) {
-  for (const ClientState::WatchedKey& watched : client.watched) {
+  for (const ClientState::WatchedKey& watched : client.multi.watched) {
     const auto db = databases_.find(watched.db);
     const auto it = db->second.find(watched.key);
     std::erase_if(it->second, [&](const Watcher& watcher) { return watcher.client == &client; });
     if (it->second.empty()) db->second.erase(it);
     if (db->second.empty()) databases_.erase(db);
   }
-  if (!client.watched.empty() && databases_.empty()) shard_.keys().set_observer(nullptr);
-  client.watched =
+  if (!client.multi.watched.empty() && databases_.empty()) shard_.keys().set_observer(nullptr);
+  client.multi.watched =
       std::vector<ClientState::WatchedKey>();  // frees the memory, which is not counted afterwards
-  client.watched_memory_bytes = 0;
-  client.watch_dirty = false;
+  client.multi.watched_bytes = 0;
+  client.multi.watch_dirty = false;
 }
 
 bool WatchTable::Broken(const ClientState& client) const {
-  if (client.watch_dirty) return true;
-  return std::any_of(client.watched.begin(), client.watched.end(), [this](const auto& watched) {
-    if (watched.field_deadline != kNoDeadline && watched.field_deadline <= shard_.now())
-      return true;
-    return watched.existed && !Exists(watched.db, watched.key);
-  });
+  if (client.multi.watch_dirty) return true;
+  return std::any_of(
+      client.multi.watched.begin(), client.multi.watched.end(), [this](const auto& watched) {
+        if (watched.field_deadline != kNoDeadline && watched.field_deadline <= shard_.now())
+          return true;
+        return watched.existed && !Exists(watched.db, watched.key);
+      });
 }
 
 void WatchTable::KeyTouched(uint32_t db, std::string_view key) {
@@ -67,7 +68,7 @@ void WatchTable::KeyTouched(uint32_t db, std::string_view key) {
   if (keys == databases_.end()) return;
   const auto it = keys->second.find(key);
   if (it == keys->second.end()) return;
-  for (const Watcher& watcher : it->second) watcher.client->watch_dirty = true;
+  for (const Watcher& watcher : it->second) watcher.client->multi.watch_dirty = true;
 }
 
 // A client that found no key at WATCH sees no change by the flush. If the key was created since,
@@ -77,7 +78,7 @@ void WatchTable::DatabaseFlushed(uint32_t db) {
   if (keys == databases_.end()) return;
   for (auto& [key, watchers] : keys->second)
     for (const Watcher& watcher : watchers)
-      if (watcher.existed) watcher.client->watch_dirty = true;
+      if (watcher.existed) watcher.client->multi.watch_dirty = true;
 }
 
 // This may run before or after the swap. A key that did not exist at WATCH, and exists in either
@@ -90,7 +91,7 @@ void WatchTable::DatabasesSwapped(uint32_t db, uint32_t db2) {
     if (keys == databases_.end()) continue;
     for (auto& [key, watchers] : keys->second) {
       if (!Exists(db, key) && !Exists(db2, key)) continue;
-      for (const Watcher& watcher : watchers) watcher.client->watch_dirty = true;
+      for (const Watcher& watcher : watchers) watcher.client->multi.watch_dirty = true;
     }
   }
 }

@@ -33,14 +33,14 @@ void AckWaiter::Hold(Connection& connection, uint64_t sequence) {
     connection.output.HoldForReplicas({each.from, each.to, each.replicas, epoch, sequence,
                                        each.timeout_ms, until_us, each.undelivered, "", 0,
                                        each.delivery});
-    if (each.delivery && each.delivery->poll) ++connection.client.polled_replies;
+    if (each.delivery && each.delivery->poll) ++connection.client.reply.polled;
   }
   waits_ = true;
 }
 
 bool AckWaiter::HasPolledReplies() const {
   return std::ranges::any_of(replies_.flushing(), [](const Connection* connection) {
-    return connection->client.polled_replies != 0;
+    return connection->client.reply.polled != 0;
   });
 }
 
@@ -61,7 +61,7 @@ void AckWaiter::CheckAcks() {
     const bool waits = connection.output.CheckAcks([&](ReplicaHold& hold) {
       std::optional<std::string> error = hold.delivery ? CheckDelivery(hold) : Check(hold);
       if (error && error->starts_with('-')) dispatcher_.meter().CountError(*error);
-      if (error && hold.delivery && hold.delivery->poll && --connection.client.polled_replies == 0)
+      if (error && hold.delivery && hold.delivery->poll && --connection.client.reply.polled == 0)
         replies_.Answered(connection, true);
       return error;
     });

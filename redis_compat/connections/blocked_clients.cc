@@ -31,7 +31,7 @@ void BlockedClients::Suspend(Connection& connection, const Command* command, Arg
                              size_t bytes, Queue queue) {
   ClientState& client = connection.client;
   if (client.wait.pop_stage() == Wait::Pop::kNone && command != nullptr &&
-      (command->spec->flags & kBlocking) != 0 && !client.in_multi)
+      (command->spec->flags & kBlocking) != 0 && !client.multi.is_open)
     client.wait.pop().stage = Wait::Pop::kNotRun;
   const bool on_keys = client.wait.pop_stage() == Wait::Pop::kOnKeys && queue == Queue::kSuspended;
   if (queue == Queue::kSuspended)
@@ -44,7 +44,7 @@ void BlockedClients::Suspend(Connection& connection, const Command* command, Arg
   Add(connection, words);
   client.wait.pop().request_bytes = bytes;
   // A node sends something behind a blocking command only to end its wait.
-  const bool is_recalled = client.is_forwarded && connection.input().size() > bytes;
+  const bool is_recalled = client.origin.is_forwarded && connection.input().size() > bytes;
   const TimeMs until_ms = client.wait.until_ms;
   if (is_recalled || (until_ms != kNoDeadline && until_ms <= shard_.steady()))
     Unblock(connection, false);
@@ -53,12 +53,12 @@ void BlockedClients::Suspend(Connection& connection, const Command* command, Arg
 void BlockedClients::Unblock(Connection& connection, bool with_error) {
   ClientState& client = connection.client;
   Remove(connection);
-  client.last_active_ms = shard_.steady();
+  client.usage.last_active_ms = shard_.steady();
   if (with_error) meter_.CountError(kUnblockedReply);
   const std::string_view null = client.protocol == 3 ? "_\r\n" : "*-1\r\n";
-  if (client.reply_mode == ReplyMode::kOn)
+  if (client.options.reply_mode == ReplyMode::kOn)
     connection.output.Writer(replies_.pool()) += with_error ? kUnblockedReply : null;
-  if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
+  if (client.options.reply_mode == ReplyMode::kSkip) client.options.reply_mode = ReplyMode::kOn;
   replies_.NeedsFlush(connection);
   connection.ParseAgain();
   connection.Skip(client.wait.pop().request_bytes);

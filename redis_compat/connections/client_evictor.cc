@@ -9,7 +9,9 @@ namespace cloakroom {
 namespace {
 
 /// Whether the connection belongs to another node or transfers a snapshot.
-bool IsReplicating(const ClientState& client) { return client.user.empty() || client.takes_dump; }
+bool IsReplicating(const ClientState& client) {
+  return client.auth.user.empty() || client.options.takes_dump;
+}
 
 /// The input that cannot be executed yet: an incomplete request, or all behind a blocking command.
 size_t RequestBytes(const Connection& connection) {
@@ -26,8 +28,8 @@ bool CheckStuck(Connection& connection) {
   const bool awaits_peer =
       unwritten > 0 || client.is_blocked() || connection.gathered_bytes > 0 ||
       (connection.queue == Connection::Queue::kIdle && !connection.output.held() &&
-       connection.forwarded_bytes == 0 && (connection.input().size() > 0 || client.in_multi));
-  const uint64_t moved = client.net_input_bytes + client.net_output_bytes - unwritten;
+       connection.forwarded_bytes == 0 && (connection.input().size() > 0 || client.multi.is_open));
+  const uint64_t moved = client.usage.net_input_bytes + client.usage.net_output_bytes - unwritten;
   Connection::Memory& memory = connection.memory;
   constexpr TimeMs kStuckChecks = ClientEvictor::kStuckMs / 100;
   const auto progress = static_cast<uint16_t>(moved / BufferBudget::kSmallBytes);
@@ -46,9 +48,8 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
   const ClientState& client = connection.client;
   const InputBuffer& input = connection.input();
   const size_t request = RequestBytes(connection);
-  const size_t queued = client.queue.memory_bytes();
-  const size_t held =
-      request + queued + client.watched_memory_bytes + client.subscription_memory_bytes;
+  const size_t queued = client.multi.queue.memory_bytes();
+  const size_t held = request + queued + client.multi.watched_bytes + client.pubsub.memory_bytes;
   if ((request <= BufferBudget::kSmallBytes && held <= 4 * BufferBudget::kSmallBytes) ||
       IsReplicating(client) || connection.parser().discards())
     return Fit::kNow;
@@ -64,19 +65,19 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
   const size_t value_bytes =
       may_burst ? request + sizeof(std::string_view) * connection.parser().words() : 0;
   const size_t peak = missing + copies + held / 2;
-  const size_t of_others = budget_.used() - client.buffer_bytes;
+  const size_t of_others = budget_.used() - client.usage.buffer_bytes;
   const size_t slack = BufferBudget::SlackFor(of_others);
   if (peak + slack <= budget_.HardRoom()) {
     // Each client leaves a part of its own size free, so the largest ones wait first.
     const bool fits =
         peak + 4 * slack <= budget_.HardRoom() &&
-        (client.no_evict || missing + held / 8 <= budget_.RoomFor(client, value_bytes));
+        (client.options.no_evict || missing + held / 8 <= budget_.RoomFor(client, value_bytes));
     const bool may_finish =
         2 * (request + queued) > held &&
         (held <= kFinisherBytesMax || missing + held / 8 <= budget_.BurstRoomFor(client));
     if (!fits && may_finish && finisher_ == nullptr) {
       finisher_ = &connection;
-      finisher_commands_ = client.commands;
+      finisher_commands_ = client.usage.commands;
     }
     if (fits || (may_finish && finisher_ == &connection)) {
       connection.GrowInput();  // at once, or many clients would be promised the same memory
@@ -84,8 +85,9 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
       return Fit::kNow;
     }
   }
-  const bool fits_alone = peak <= budget_.HardRoom() + of_others &&
-                          client.buffer_bytes + missing + held / 8 <= budget_.Capacity(value_bytes);
+  const bool fits_alone =
+      peak <= budget_.HardRoom() + of_others &&
+      client.usage.buffer_bytes + missing + held / 8 <= budget_.Capacity(value_bytes);
   return fits_alone && client.wait.pop_stage() == Wait::Pop::kNone ? Fit::kLater : Fit::kNever;
 }
 
@@ -118,8 +120,8 @@ void ClientEvictor::Forget(Connection& connection) {
 }
 
 void ClientEvictor::EndTurn() {
-  if (finisher_ != nullptr && finisher_->client.commands != finisher_commands_ &&
-      !finisher_->client.in_multi)
+  if (finisher_ != nullptr && finisher_->client.usage.commands != finisher_commands_ &&
+      !finisher_->client.multi.is_open)
     finisher_ = nullptr;
   if (!paused_.empty()) ResumeReads();
   const size_t limit = ClientMemory::LimitOf(settings_);
@@ -135,9 +137,9 @@ void ClientEvictor::EndTurn() {
   if (budget_.used() <= capacity) return;
   const std::vector<Connection*> large = memory_.Above(BufferBudget::kSmallBytes / 2);
   for (size_t i = 1; i < large.size(); ++i) {  // the largest one may have a burst
-    if (budget_.used() - large[0]->client.buffer_bytes <= capacity) return;
+    if (budget_.used() - large[0]->client.usage.buffer_bytes <= capacity) return;
     const ClientState& client = large[i]->client;
-    if (large[i]->stream().Unwritten() > 0 && !client.is_forwarded && !IsReplicating(client))
+    if (large[i]->stream().Unwritten() > 0 && !client.origin.is_forwarded && !IsReplicating(client))
       Close(*large[i]);
   }
 }
@@ -147,7 +149,7 @@ void ClientEvictor::CloseNearHardLimit() {
   if (budget_.HardRoom() > BufferBudget::SlackFor(budget_.used())) return;
   const Connection* const largest = memory_.Largest();
   if (largest == nullptr) return;
-  const size_t slack = BufferBudget::SlackFor(budget_.used() - largest->client.buffer_bytes);
+  const size_t slack = BufferBudget::SlackFor(budget_.used() - largest->client.usage.buffer_bytes);
   if (budget_.HardRoom() <= slack) budget_.Measure();
   if (budget_.HardRoom() > slack) return;
   const size_t target = budget_.used() / 4 * 3;
@@ -176,7 +178,7 @@ void ClientEvictor::EvictStuck() {
   const size_t target = is_short ? budget_.used() / 8 * 7 : SIZE_MAX;
   for (Connection* const connection : stuck) {
     const bool is_crowded = budget_.RoomWithin(3) == 0 && budget_.bursting() == nullptr &&
-                            connection->client.buffer_bytes < budget_.used() / 2;
+                            connection->client.usage.buffer_bytes < budget_.used() / 2;
     if (budget_.used() > target || is_crowded || (connection == finisher_ && !paused_.empty()))
       Evict(*connection);
   }
@@ -187,14 +189,14 @@ void ClientEvictor::Evict(Connection& connection) {
   if (finisher_ == &connection) finisher_ = nullptr;
   ClientState& client = connection.client;
   const size_t request = RequestBytes(connection);
-  const size_t queued = client.queue.memory_bytes();
+  const size_t queued = client.multi.queue.memory_bytes();
   const size_t others =
-      connection.PendingBytes() + client.watched_memory_bytes + client.subscription_memory_bytes;
+      connection.PendingBytes() + client.multi.watched_bytes + client.pubsub.memory_bytes;
   if (std::max(request, queued) < others || client.wait.suspended() || client.is_blocked())
     return Close(connection);
   if (queued > request) {
-    client.queue = MultiQueue();
-    client.multi_broken = client.multi_dropped = true;
+    client.multi.queue = MultiQueue();
+    client.multi.is_broken = client.multi.is_dropped = true;
   } else if (connection.DiscardRequest() && connection.queue == Queue::kIdle) {
     queues_.MoveTo(connection, Queue::kFresh);
   }
@@ -206,7 +208,8 @@ void ClientEvictor::Close(Connection& connection) {
   if (connection.queue != Connection::Queue::kClosed) {
     Log(LogLevel::kNotice,
         "Evicting client id={} addr={} name={} cmd={} tot-mem={}: maxmemory-clients", client.id,
-        client.address, client.name, client.last_command, connection.memory.bytes);
+        client.origin.address, client.options.name, client.usage.last_command,
+        connection.memory.bytes);
     ++counters_.evicted_clients;
   }
   memory_.Forget(connection);

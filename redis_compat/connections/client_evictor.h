@@ -62,7 +62,7 @@ class ClientEvictor {
   // May finish its request beyond the soft limit. Otherwise incomplete requests could fill the
   // budget and wait for each other.
   Connection* finisher_ = nullptr;
-  uint64_t finisher_commands_ = 0;  // its ClientState::commands when it was chosen
+  uint64_t finisher_commands_ = 0;  // its ClientState::Usage::commands when it was chosen
 };
 
 }  // namespace cloakroom

@@ -42,7 +42,7 @@ struct LastWrite {
 ///     sized   name
 ///     varint  from version 2: the shard, whose primary alone takes the channel
 ///             from version 2: a LastWrite
-///     sized   from version 2: see ClientState::ceiling
+///     sized   from version 2: see ClientState::Auth::ceiling
 ///     u64     in version 3: the time of the kConfirm
 ///
 /// A sized text is preceded by its length as a varint.

@@ -7,13 +7,14 @@ namespace cloakroom {
 
 void ClientMemory::Recount(Connection& connection, size_t bytes) {
   const bool counts = !settings_.clients_memory_auto;
-  connection.client.input_memory_bytes = counts ? connection.input().kept_bytes() : 0;
-  connection.client.queue_counted_bytes = counts ? connection.client.queue.memory_bytes() : 0;
+  connection.client.usage.input_memory_bytes = counts ? connection.input().kept_bytes() : 0;
+  connection.client.usage.queue_counted_bytes =
+      counts ? connection.client.multi.queue.memory_bytes() : 0;
   Connection::Memory& memory = connection.memory;
   bytes_ += bytes - memory.bytes;
   memory.bytes = bytes;
   const auto bits = static_cast<unsigned>(std::bit_width(bytes - 1));
-  const size_t bucket = connection.client.no_evict
+  const size_t bucket = connection.client.options.no_evict
                             ? Connection::Memory::kNoBucket
                             : std::min<size_t>(bits - std::min(bits, kFirstBits), kBuckets - 1);
   if (bucket == memory.bucket) return;

@@ -25,17 +25,17 @@ class ClientMemory {
   void Count(Connection& connection) {
     const ClientState& client = connection.client;
     const size_t others = connection.forwarded_bytes + connection.gathered_bytes +
-                          connection.blocked_bytes + client.queue.memory_bytes() +
-                          client.watched_memory_bytes + client.subscription_memory_bytes;
+                          connection.blocked_bytes + client.multi.queue.memory_bytes() +
+                          client.multi.watched_bytes + client.pubsub.memory_bytes;
     const size_t allocated = others + AllocationSize(connection.input().own_bytes()) +
                              connection.output.allocated_bytes() +
                              sizeof(std::string_view) * connection.parser().words();
-    if (allocated != client.buffer_bytes) [[unlikely]]
+    if (allocated != client.usage.buffer_bytes) [[unlikely]]
       budget_.Charge(connection.client, allocated);
     const size_t bytes =
         kConnectionBytes + connection.input().kept_bytes() + connection.counted_output + others;
     const bool evictable = connection.memory.bucket != Connection::Memory::kNoBucket;
-    if (bytes != connection.memory.bytes || evictable == client.no_evict) [[unlikely]]
+    if (bytes != connection.memory.bytes || evictable == client.options.no_evict) [[unlikely]]
       Recount(connection, bytes);
   }
   /// Removes a connection that ends.

@@ -67,10 +67,10 @@ void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
                           [this, id = next_id_](const TlsPeer& peer) { Secured(id, peer); });
   Connection& connection = Add(std::move(stream));
   accounts_.LogOut(connection.client);
-  connection.client.cluster_aware = cluster_aware;
+  connection.client.origin.cluster_aware = cluster_aware;
   connection.over_limit = full;
   if (full) over_limit_.push_back(&connection);
-  Log(LogLevel::kVerbose, "Accepted {}", connection.client.address);
+  Log(LogLevel::kVerbose, "Accepted {}", connection.client.origin.address);
   if (denied)
     turn_.replies().RefuseConnection(connection, kProtectedMode);  // sent after the handshake
 }
@@ -84,7 +84,7 @@ void Clients::Secured(uint64_t id, const TlsPeer& peer) {
   const auto found = connections_.find(id);
   if (found == connections_.end()) return;
   ClientState& client = found->second->client;
-  client.has_tls = !peer.is_clear;
+  client.origin.has_tls = !peer.is_clear;
   if (names.empty()) return;
   for (const std::string& name : names)
     if (accounts_.LogIn(client, name)) return;
@@ -105,45 +105,45 @@ Connection& Clients::Add(StreamPtr stream) {
 ClientState& Clients::AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting) {
   ClientState& client = Add(std::move(stream)).client;
   ++forwarded_;
-  client.is_forwarded = true;
-  client.ceiling = greeting.ceiling;
-  client.confirmed_at = greeting.confirmed_at;
+  client.origin.is_forwarded = true;
+  client.auth.ceiling = greeting.ceiling;
+  client.route.confirmed_at = greeting.confirmed_at;
   accounts_.Adopt(client, greeting.user);
-  client.address = greeting.address;
-  client.name = greeting.name;
+  client.origin.address = greeting.address;
+  client.options.name = greeting.name;
   client.db = greeting.db;
   client.protocol = greeting.protocol;
-  client.no_touch = greeting.no_touch;
-  client.no_evict = greeting.no_evict;
-  client.takes_write_marks = greeting.shard != kNoShard;
-  client.loss = greeting.last_write.loss;
-  client.written = greeting.last_write.sequence;
+  client.options.no_touch = greeting.no_touch;
+  client.options.no_evict = greeting.no_evict;
+  client.origin.takes_write_marks = greeting.shard != kNoShard;
+  client.reply.loss = greeting.last_write.loss;
+  client.reply.written = greeting.last_write.sequence;
   // WAIT must cover what the client has written to an earlier primary, which was before this
   // record.
   if (greeting.has_written && greeting.last_write == LastWrite())
-    client.written = dispatcher_.shard().newest().sequence;
+    client.reply.written = dispatcher_.shard().newest().sequence;
   return client;
 }
 
 void Clients::AcceptNode(StreamPtr stream) {
   ClientState& client = Add(std::move(stream)).client;
-  client.authenticated = true;
-  client.user.clear();
+  client.auth.logged_in = true;
+  client.auth.user.clear();
 }
 
 void Clients::EndForwarded() {
   if (forwarded_ == 0) return;
   for (auto& [id, connection] : connections_)
-    if (connection->client.is_forwarded) turn_.replies().EndForwarded(*connection);
+    if (connection->client.origin.is_forwarded) turn_.replies().EndForwarded(*connection);
 }
 
 void Clients::Destroy(Connection& connection) {
   monitors_.Remove(connection);
-  if (connection.client.becomes_replica) peers_.NoteUser(connection.client);
+  if (connection.client.options.becomes_replica) peers_.NoteUser(connection.client);
   Log(LogLevel::kVerbose, "Client closed connection id={} addr={}", connection.client.id,
-      connection.client.address);
+      connection.client.origin.address);
   std::erase(over_limit_, &connection);
-  if (connection.client.is_forwarded) --forwarded_;
+  if (connection.client.origin.is_forwarded) --forwarded_;
   connections_.erase(connection.client.id);
 }
 
@@ -179,10 +179,11 @@ void Clients::Visit(Connection& connection, TimeMs now) {
   }
   const TimeMs timeout_ms = TimeMs{settings_.timeout_s} * 1000;
   const bool waits = connection.queue == Queue::kSuspended || connection.forwarded_bytes > 0 ||
-                     connection.client.is_blocked() || connection.client.takes_dump;
-  if (timeout_ms > 0 && !connection.client.monitor && !connection.client.subscribed() && !waits &&
-      !connection.client.is_forwarded && now - connection.client.last_active_ms > timeout_ms) {
-    Log(LogLevel::kVerbose, "Closing idle client {}", connection.client.address);
+                     connection.client.is_blocked() || connection.client.options.takes_dump;
+  if (timeout_ms > 0 && !connection.client.options.monitor && !connection.client.subscribed() &&
+      !waits && !connection.client.origin.is_forwarded &&
+      now - connection.client.usage.last_active_ms > timeout_ms) {
+    Log(LogLevel::kVerbose, "Closing idle client {}", connection.client.origin.address);
     turn_.queues().Close(connection);
   }
 }
@@ -191,9 +192,9 @@ void Clients::RefuseOverLimit() {
   const TimeMs now = dispatcher_.shard().steady();
   for (Connection* const connection : over_limit_) {
     const ClientState& client = connection->client;
-    const TimeMs age_ms = now - client.created_ms;
-    const bool unknown = client.commands > 0 && !client.authenticated;
-    if (unknown || age_ms > (client.commands == 0 ? kSilentMs : kOverLimitMs))
+    const TimeMs age_ms = now - client.origin.created_ms;
+    const bool unknown = client.usage.commands > 0 && !client.auth.logged_in;
+    if (unknown || age_ms > (client.usage.commands == 0 ? kSilentMs : kOverLimitMs))
       turn_.replies().RefuseConnection(*connection, kTooManyClients);
   }
 }
@@ -203,12 +204,13 @@ void Clients::ForEach(FunctionRef<void(ClientState&)> visit) {
     if (connection->queue == Connection::Queue::kClosed) continue;
     ClientState& client = connection->client;
     const InputBuffer& input = connection->input();
-    client.memory_bytes = connection->memory.bytes;
-    client.query_buffer_bytes = input.size();
-    client.query_buffer_free_bytes = input.own_bytes() - std::min(input.own_bytes(), input.size());
-    client.output_buffer_bytes = connection->PendingBytes();
-    client.output_buffer_max_bytes =
-        std::max(client.output_buffer_max_bytes, connection->output.memory_bytes());
+    client.usage.memory_bytes = connection->memory.bytes;
+    client.usage.query_buffer_bytes = input.size();
+    client.usage.query_buffer_free_bytes =
+        input.own_bytes() - std::min(input.own_bytes(), input.size());
+    client.usage.output_buffer_bytes = connection->PendingBytes();
+    client.usage.output_buffer_max_bytes =
+        std::max(client.usage.output_buffer_max_bytes, connection->output.memory_bytes());
     visit(client);
   }
   peers_.ForEach(visit);
@@ -229,7 +231,7 @@ size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
       continue;
     ++killed;
     if (&connection->client == &self) {
-      connection->client.close_after_reply = true;
+      connection->client.options.close_after_reply = true;
       continue;
     }
     turn_.queues().Close(*connection);
@@ -240,7 +242,7 @@ size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
 
 void Clients::DirtyWatches() {
   for (auto& [id, connection] : connections_)
-    if (!connection->client.watched.empty()) connection->client.watch_dirty = true;
+    if (!connection->client.multi.watched.empty()) connection->client.multi.watch_dirty = true;
 }
 
 void Clients::Push(ClientState& client, std::string_view message) {
@@ -273,7 +275,7 @@ size_t Clients::CountWaiting() const {
   return static_cast<size_t>(std::ranges::count_if(connections_, [](const auto& each) {
     const Connection& connection = *each.second;
     // A client that this node forwards to itself has two connections.
-    if (connection.client.is_blocked()) return !connection.client.also_writes_here;
+    if (connection.client.is_blocked()) return !connection.client.origin.also_writes_here;
     return connection.queue == Connection::Queue::kSuspended &&
            connection.client.wait.room() == nullptr;
   }));

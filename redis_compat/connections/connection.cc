@@ -10,12 +10,12 @@ Connection::Connection(uint64_t id, StreamPtr stream, ConnectionEvents& events, 
   Stream::Info info = stream_->info();
   client.id = id;
   client.connection = this;
-  client.address = std::move(info.peer);
-  client.local_address = std::move(info.local);
-  client.fd = info.fd;
-  client.unix_socket = info.unix_socket;
-  client.created_ms = now;
-  client.last_active_ms = now;
+  client.origin.address = std::move(info.peer);
+  client.origin.local_address = std::move(info.local);
+  client.origin.fd = info.fd;
+  client.origin.unix_socket = info.unix_socket;
+  client.origin.created_ms = now;
+  client.usage.last_active_ms = now;
   stream_->SetEvents(this);
 }
 
@@ -111,7 +111,7 @@ void Connection::SetReading(bool reading) {
 
 void Connection::Received(size_t size_bytes) {
   input_.Received(events_.arena(), size_bytes);
-  client.net_input_bytes += size_bytes;
+  client.usage.net_input_bytes += size_bytes;
   events_.Readable(*this, size_bytes);
 }
 

@@ -112,7 +112,7 @@ class Connection final : public StreamEvents {
   /// Whether its next request waits until the peer reads replies, local or forwarded ones.
   [[nodiscard]] bool AwaitsReader() const {
     return queue == Queue::kStalled ||
-           (queue == Queue::kForwarding && !client.is_forwarded &&
+           (queue == Queue::kForwarding && !client.origin.is_forwarded &&
             client.wait.pop_stage() == Wait::Pop::kNone && stream_->Unwritten() > 0);
   }
 

@@ -30,8 +30,9 @@ class Forwarder {
     const ClientState& client = connection.client;
     const uint32_t slot = first_key.position.slot;
     return held_ != nullptr && !misroutes_ && is_plain && spec.keys.first == spec.keys.last &&
-           first_key.bytes.data() != nullptr && !client.in_multi && !client.queues_for_primary &&
-           connection.route == nullptr && owned_[slot] && !(*held_)[slot];
+           first_key.bytes.data() != nullptr && !client.multi.is_open &&
+           !client.route.queues_for_primary && connection.route == nullptr && owned_[slot] &&
+           !(*held_)[slot];
   }
   /// Decides about the next request of a client.
   ///   command  nullptr: unknown, or the request is malformed

@@ -3,13 +3,13 @@
 namespace cloakroom {
 
 void Monitors::Add(Connection& connection) {
-  if (connection.client.monitor) return;
-  connection.client.monitor = true;
+  if (connection.client.options.monitor) return;
+  connection.client.options.monitor = true;
   monitors_.push_back(&connection);
 }
 
 void Monitors::Feed(std::string_view line) {
-  std::erase_if(monitors_, [](const Connection* each) { return !each->client.monitor; });
+  std::erase_if(monitors_, [](const Connection* each) { return !each->client.options.monitor; });
   for (Connection* const monitor : monitors_) {
     if (monitor->queue == Connection::Queue::kClosed ||
         !turn_.replies().AdmitMessage(*monitor, line.size()))

@@ -12,14 +12,14 @@ void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
   const TimeMs now = shard_.steady();
   replication_->feeds().ForEach([&](const ReplicationFeeds::Replica& replica) {
     ClientState peer;
-    peer.peer = ClientState::Peer::kReplica;
+    peer.origin.peer = ClientState::Peer::kReplica;
     peer.id = replica.client_id;
-    peer.address = replica.address;
-    peer.authenticated = true;
-    if (const auto at = users_.find(peer.id); at != users_.end()) peer.user = at->second;
-    peer.created_ms = now - replica.age_ms;
-    peer.last_active_ms = now - replica.silent_ms;
-    peer.last_command = "replicate";
+    peer.origin.address = replica.address;
+    peer.auth.logged_in = true;
+    if (const auto at = users_.find(peer.id); at != users_.end()) peer.auth.user = at->second;
+    peer.origin.created_ms = now - replica.age_ms;
+    peer.usage.last_active_ms = now - replica.silent_ms;
+    peer.usage.last_command = "replicate";
     visit(peer);
   });
   const ReplicaLink* const link = replication_->link();
@@ -27,19 +27,19 @@ void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
   if (primary_id_ == 0) primary_id_ = take_id_();
   const int64_t now_us = clock_.MonotonicUs();
   ClientState peer;
-  peer.peer = ClientState::Peer::kPrimary;
+  peer.origin.peer = ClientState::Peer::kPrimary;
   peer.id = primary_id_;
-  peer.address = fmt::format("{}:{}", link->primary().host, link->primary().port);
-  peer.authenticated = true;
-  peer.user.clear();
-  peer.created_ms = now - (now_us - link->up_since_us()) / 1000;
-  peer.last_active_ms = now - (now_us - link->heard_us()) / 1000;
+  peer.origin.address = fmt::format("{}:{}", link->primary().host, link->primary().port);
+  peer.auth.logged_in = true;
+  peer.auth.user.clear();
+  peer.origin.created_ms = now - (now_us - link->up_since_us()) / 1000;
+  peer.usage.last_active_ms = now - (now_us - link->heard_us()) / 1000;
   visit(peer);
 }
 
 void PeerNodes::NoteUser(const ClientState& replica) {
-  std::map<uint64_t, std::string> users = {{replica.id, replica.user}};
-  ForEach([&users](ClientState& peer) { users.emplace(peer.id, peer.user); });
+  std::map<uint64_t, std::string> users = {{replica.id, replica.auth.user}};
+  ForEach([&users](ClientState& peer) { users.emplace(peer.id, peer.auth.user); });
   users_ = std::move(users);
 }
 
@@ -54,7 +54,7 @@ size_t PeerNodes::Kill(const ClientFilter& filter) {
 
 void PeerNodes::End(const ClientState& peer) {
   constexpr std::string_view kReason = "a client asked to close it";
-  if (peer.peer == ClientState::Peer::kReplica)
+  if (peer.origin.peer == ClientState::Peer::kReplica)
     replication_->feeds().Drop(peer.id, kReason);
   else
     replication_->DropPrimary(kReason);

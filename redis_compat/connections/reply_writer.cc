@@ -35,7 +35,7 @@ void ReplyWriter::Push(Connection& connection, std::string_view message) {
     scheduler_.RequestTurn();
   }
   if (connection.PendingBytes() > kOutputUnchecked)
-    CheckOutputLimit(connection, !connection.client.takes_dump);
+    CheckOutputLimit(connection, !connection.client.options.takes_dump);
 }
 
 /// Once other clients hold much memory, the subscribers share one copy of a large message. Returns
@@ -43,9 +43,9 @@ void ReplyWriter::Push(Connection& connection, std::string_view message) {
 bool ReplyWriter::AppendMessage(Connection& connection, std::string_view message) {
   BufferBudget& budget = client_memory_.budget();
   const ClientState& client = connection.client;
-  if (message.size() < kOutputUnchecked || !budget.limited() || client.takes_dump ||
+  if (message.size() < kOutputUnchecked || !budget.limited() || client.options.takes_dump ||
       connection.output.awaits_replicas() ||
-      budget.used() - client.buffer_bytes <= BufferBudget::kReservedBytes) {
+      budget.used() - client.usage.buffer_bytes <= BufferBudget::kReservedBytes) {
     if (!AdmitMessage(connection, message.size())) return false;
     connection.output.Writer(pool_).append(message);
     return true;
@@ -82,7 +82,7 @@ size_t ReplyWriter::LimitedReplyBytes(const Connection& connection) const {
   size_t most = kAnyReplyBytes;
   if (const uint64_t hard_bytes = LimitOf(connection).hard_bytes; hard_bytes != 0)
     most = std::clamp<size_t>(hard_bytes, kOutputUnchecked, most);
-  if (ClientMemory::LimitOf(settings_) != 0 && !connection.client.no_evict)
+  if (ClientMemory::LimitOf(settings_) != 0 && !connection.client.options.no_evict)
     most = std::min(most, ClientMemory::LimitOf(settings_) + kKernelBytes);
   return most;
 }
@@ -92,8 +92,8 @@ void ReplyWriter::CloseForReply(Connection& connection, size_t reply_bytes) {
   const bool by_own_limit = hard_bytes != 0 && reply_bytes >= hard_bytes;
   Log(LogLevel::kWarning,
       "Client id={} addr={} name={} cmd={} omem={} closed for overcoming of {}.",
-      connection.client.id, connection.client.address, connection.client.name,
-      connection.client.last_command, reply_bytes,
+      connection.client.id, connection.client.origin.address, connection.client.options.name,
+      connection.client.usage.last_command, reply_bytes,
       by_own_limit ? "output buffer limits" : "maxmemory-clients");
   ++(by_own_limit ? counters_.output_buffer_limit_disconnections : counters_.evicted_clients);
   queues_.Close(connection);
@@ -102,14 +102,15 @@ void ReplyWriter::CloseForReply(Connection& connection, size_t reply_bytes) {
 bool ReplyWriter::CheckOutputLimit(Connection& connection, bool is_pushed) {
   const size_t pending_bytes = connection.PendingBytes();
   // Subscribers and monitors get output without requests, so not serving them does not stop it.
-  const bool unasked = is_pushed || connection.client.monitor || connection.client.subscribed();
+  const bool unasked =
+      is_pushed || connection.client.options.monitor || connection.client.subscribed();
   const bool hopeless = unasked && TooMuchUnsent(connection);
   if (!hopeless && !connection.watch.Exceeded(LimitOf(connection), pending_bytes, shard_.steady()))
     return false;
   Log(LogLevel::kWarning,
       "Client id={} addr={} name={} cmd={} omem={} closed for overcoming of output buffer limits.",
-      connection.client.id, connection.client.address, connection.client.name,
-      connection.client.last_command, pending_bytes);
+      connection.client.id, connection.client.origin.address, connection.client.options.name,
+      connection.client.usage.last_command, pending_bytes);
   ++counters_.output_buffer_limit_disconnections;
   queues_.Close(connection);
   return true;
@@ -123,7 +124,7 @@ bool ReplyWriter::TooMuchUnsent(const Connection& connection) const {
 }
 
 bool ReplyWriter::AdmitMessage(Connection& connection, size_t bytes) {
-  if (!client_memory_.budget().limited() || connection.client.takes_dump) return true;
+  if (!client_memory_.budget().limited() || connection.client.options.takes_dump) return true;
   std::string& out = connection.output.Writer(pool_);
   const size_t size = out.size() + bytes;
   if (size <= out.capacity()) return true;
@@ -140,9 +141,9 @@ bool ReplyWriter::AdmitGrowth(Connection& connection, size_t bytes, size_t alloc
   const ClientState& client = connection.client;
   const size_t pending = connection.PendingBytes();
   const bool keeps_up = connection.stream().Unwritten() == 0 || pending <= 2 * bytes;
-  const size_t room = client.no_evict ? budget.HardRoom()
-                      : keeps_up      ? budget.BurstRoomFor(client)
-                                      : budget.RoomFor(client);
+  const size_t room = client.options.no_evict ? budget.HardRoom()
+                      : keeps_up              ? budget.BurstRoomFor(client)
+                                              : budget.RoomFor(client);
   const bool is_small = pending + bytes <= BufferBudget::kSmallBytes &&
                         (budget.HardRoom() > 0 || budget.used() <= BufferBudget::kReservedBytes);
   // Each client leaves a part of its backlog free, so the slowest one is closed first.
@@ -160,7 +161,8 @@ bool ReplyWriter::IsThrottled(const Connection& connection) const {
 }
 
 bool ReplyWriter::TakeBurst(const Connection& connection) const {
-  if (MayReadAhead(connection) || TooMuchUnsent(connection) || connection.client.is_forwarded)
+  if (MayReadAhead(connection) || TooMuchUnsent(connection) ||
+      connection.client.origin.is_forwarded)
     return false;
   BufferBudget& budget = client_memory_.budget();
   return budget.HardRoom() >= 3 * connection.output.size() &&
@@ -179,7 +181,7 @@ void ReplyWriter::CloseUnanswered() {
   for (Connection* const connection : flushing_) {
     if (connection->leased && connection->PendingBytes() > 0) {
       // The other node answers the client.
-      if (connection->client.is_forwarded)
+      if (connection->client.origin.is_forwarded)
         static_cast<void>(connection->stream().TryWrite({&kRepliesLost, 1}));
       queues_.Close(*connection);
     }
@@ -258,7 +260,7 @@ void ReplyWriter::Flush(Connection& connection) {
       connection.stream(), pool_,
       [this](AckLevel level, uint64_t sequence) { return shard_.HasReached(level, sequence); });
   if (sent_bytes > 0) ++counters_.writes;
-  connection.client.net_output_bytes += sent_bytes;
+  connection.client.usage.net_output_bytes += sent_bytes;
   counters_.net_output_bytes += sent_bytes;
 
   const size_t pending_bytes = connection.PendingBytes();

@@ -40,7 +40,7 @@ void NameRunningRequest(ClusterControl& cluster, const Command& command, Connect
                         size_t size_bytes) {
   if ((command.spec->flags & kRunsQueue) == 0)
     return cluster.SetRunningRequest(connection.input().unread().substr(0, size_bytes));
-  const MultiQueue& queue = connection.client.queue;
+  const MultiQueue& queue = connection.client.multi.queue;
   if (queue.AnyHas(kWrite | kMayReplicate)) return;  // it is never sent again
   std::string bytes = "MULTI\r\n";
   queue.ForEach(
@@ -134,13 +134,13 @@ void Turn::RunBusy() {
   }
   Connection& connection = *queues_.First(Queue::kScript);
   std::string& out = connection.output.Writer(replies_.pool());
-  const bool marks = connection.client.takes_write_marks;
+  const bool marks = connection.client.origin.takes_write_marks;
   const size_t mark = marks ? BeginMark(nullptr, out) : 0;
   const size_t start = out.size();
   const auto outcome = dispatcher_.ContinueScript(out);
   if (marks) EndMark(connection.client, mark, out);
   if (outcome) {
-    if (connection.client.is_forwarded) control_.cluster->SetRunningRequest({});
+    if (connection.client.origin.is_forwarded) control_.cluster->SetRunningRequest({});
     queues_.MoveTo(connection, Queue::kRunning);
     replies_.NeedsFlush(connection);
     Finish(connection, *outcome, start);
@@ -176,7 +176,7 @@ void Turn::AnswerBusy(Connection& connection) {
     ++connection.taken;
     connection.Executed(item.bytes);
     replies_.NeedsFlush(connection);
-    if (connection.client.close_after_reply) replies_.CloseAfterReply(connection);
+    if (connection.client.options.close_after_reply) replies_.CloseAfterReply(connection);
   }
   AfterGroup();
 }
@@ -216,7 +216,7 @@ void Turn::Parse(Connection& connection) {
   NoteServed(connection, visit.fresh);
   const RequestLimits limits{
       .word_bytes_max = static_cast<int64_t>(std::min(settings_.bulk_bytes_max, kWordBytesMax)),
-      .unauthenticated = !connection.client.authenticated && control_.users.PasswordRequired()};
+      .unauthenticated = !connection.client.auth.logged_in && control_.users.PasswordRequired()};
   // If this request is AUTH, the next ones have other limits.
   const size_t items_max = limits.unauthenticated ? items_.size() + 1 : kGroup;
   const size_t items_before = items_.size();
@@ -302,7 +302,7 @@ void Turn::Execute(const Item& item) {
     Log(LogLevel::kWarning,
         "Client {} sent HTTP, possibly a cross-protocol attack through a browser. Connection "
         "closed.",
-        connection.client.address);
+        connection.client.origin.address);
     queues_.Close(connection);
     return;
   }
@@ -310,13 +310,13 @@ void Turn::Execute(const Item& item) {
   if (is_primary_) NoteLease(item);
   std::string& out = connection.output.Writer(replies_.pool());
   size_t mark = std::string::npos;
-  if (connection.client.takes_write_marks) [[unlikely]]
+  if (connection.client.origin.takes_write_marks) [[unlikely]]
     mark = BeginMark(item.prepared.command, out);
   const size_t start = out.size();
-  connection.client.output_bytes_max = start + replies_.ReplyBytesMax(connection);
+  connection.client.reply.bytes_max = start + replies_.ReplyBytesMax(connection);
   const bool was_blocked = connection.client.is_blocked();
   const bool is_watched =
-      connection.client.is_forwarded && MayStallNextPrimary(item.prepared.command);
+      connection.client.origin.is_forwarded && MayStallNextPrimary(item.prepared.command);
   if (is_watched)
     NameRunningRequest(*control_.cluster, *item.prepared.command, connection, item.bytes);
   const Dispatcher::Outcome outcome =
@@ -444,7 +444,7 @@ size_t Turn::BeginMark(const Command* command, std::string& out) {
 /// Fills the mark in, or removes it if no reply follows.
 void Turn::EndMark(const ClientState& client, size_t at, std::string& out) {
   if (out.size() == at + 1 + LastWrite::kBytes) return out.resize(at);
-  const LastWrite write{dispatcher_.shard().newest().epoch, client.written, client.LossNow()};
+  const LastWrite write{dispatcher_.shard().newest().epoch, client.reply.written, client.LossNow()};
   write.StoreAt(&out[at + 1]);
 }
 
@@ -462,9 +462,9 @@ void Turn::Finish(Connection& connection, const Dispatcher::Outcome& outcome, si
     acks_.Hold(connection, outcome.depends_on);
 
   if (connection.queue != Queue::kRunning) return;  // the command has closed its own connection
-  if (connection.client.reply_is_cut) [[unlikely]]
+  if (connection.client.reply.is_cut) [[unlikely]]
     return replies_.CloseForReply(connection, out.size() - start);
-  if (connection.client.becomes_replica) [[unlikely]] {
+  if (connection.client.options.becomes_replica) [[unlikely]] {
     std::string received;
     StreamPtr stream = connection.Release(received);
     const uint64_t id = connection.client.id;
@@ -472,7 +472,7 @@ void Turn::Finish(Connection& connection, const Dispatcher::Outcome& outcome, si
     adopt_(std::move(stream), received, id);
     return;
   }
-  if (connection.client.close_after_reply) [[unlikely]] {
+  if (connection.client.options.close_after_reply) [[unlikely]] {
     replies_.CloseAfterReply(connection);
     return;
   }
@@ -491,8 +491,9 @@ void Turn::EndMalformed(Connection& connection) {
     dispatcher_.RefuseDiscarded(connection.client, connection.output.Writer(replies_.pool()));
     return replies_.NeedsFlush(connection);
   }
-  Log(LogLevel::kVerbose, "{} from client {}", connection.parse_error(), connection.client.address);
-  if (connection.client.reply_mode == ReplyMode::kOn) {
+  Log(LogLevel::kVerbose, "{} from client {}", connection.parse_error(),
+      connection.client.origin.address);
+  if (connection.client.options.reply_mode == ReplyMode::kOn) {
     std::string& out = connection.output.Writer(replies_.pool());
     const size_t start = out.size();
     out.append("-ERR ").append(connection.parse_error()).append("\r\n");
@@ -530,16 +531,16 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
     connection.touched = true;
     touched_.push_back(&connection);
   }
-  const size_t held_bytes = connection.input().size() + connection.client.queue.word_bytes();
+  const size_t held_bytes = connection.input().size() + connection.client.multi.queue.word_bytes();
   if (held_bytes > settings_.query_buffer_bytes_max) [[unlikely]] {
     Log(LogLevel::kWarning, "Closing client {} that reached max query buffer length: {} bytes",
-        connection.client.address, held_bytes);
+        connection.client.origin.address, held_bytes);
     ++counters_.query_buffer_limit_disconnections;
     queues_.Close(connection);
   } else if (connection.peer_ended && connection.client.wait.pop_stage() != Wait::Pop::kNone)
       [[unlikely]] {
     blocked_.CloseGone(connection);
-  } else if (connection.client.is_forwarded && connection.client.is_blocked()) [[unlikely]] {
+  } else if (connection.client.origin.is_forwarded && connection.client.is_blocked()) [[unlikely]] {
     waiters_.Wake(connection);  // see BlockedClients::Suspend
   } else if (connection.queue == Queue::kIdle) {
     connection.taken = 0;
@@ -556,7 +557,7 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
 // first write fails, so requests that wait for other nodes are finished too.
 void Turn::Lost(Connection& connection) {
   const bool is_unfinished = connection.input().size() > 0 || connection.forwarded_bytes > 0;
-  if (forwarder_ == nullptr || !is_unfinished || connection.client.is_forwarded ||
+  if (forwarder_ == nullptr || !is_unfinished || connection.client.origin.is_forwarded ||
       connection.queue == Queue::kStalled || connection.queue == Queue::kClosed)
     return queues_.Close(connection);
   connection.DropStream();

@@ -36,13 +36,13 @@ void BufferBudget::Measure() {
 }
 
 void BufferBudget::Charge(ClientState& client, size_t bytes) {
-  const size_t before = std::exchange(client.buffer_bytes, bytes);
+  const size_t before = std::exchange(client.usage.buffer_bytes, bytes);
   DCHECK(before <= used_);
   used_ += bytes - before;
   Debit(Excess(bytes, before));
   reply_bytes_max_ = 0;
   if (bursting_ == &client && bytes <= kSmallBytes / 2) bursting_ = nullptr;
-  if (largest_ == nullptr || bytes >= largest_->buffer_bytes)
+  if (largest_ == nullptr || bytes >= largest_->usage.buffer_bytes)
     largest_ = bytes == 0 ? nullptr : &client;
   // A buffer that is resized leaves its old pages resident for a second.
   if (margin_ == 0 || std::max(Excess(bytes, before), Excess(before, bytes)) < kSmallBytes) return;
@@ -87,13 +87,14 @@ size_t BufferBudget::SoftLimit() const {
 
 // However much one client takes, half of the margin stays for the others.
 size_t BufferBudget::SoftRoom(const ClientState& client) const {
-  const size_t largest = largest_ == nullptr || largest_ == &client ? 0 : largest_->buffer_bytes;
+  const size_t largest =
+      largest_ == nullptr || largest_ == &client ? 0 : largest_->usage.buffer_bytes;
   const size_t limit = bursting_ == nullptr ? SoftLimit() : BurstLimit() + margin_ / 4;
   return Excess(std::max(limit, largest + margin_ / 2), used_);
 }
 
 size_t BufferBudget::HardRoomFor(const ClientState& client) {
-  return Excess(HardRoom(), 2 * SlackFor(used_ - client.buffer_bytes));
+  return Excess(HardRoom(), 2 * SlackFor(used_ - client.usage.buffer_bytes));
 }
 
 size_t BufferBudget::RoomWithin(size_t quarters) {
@@ -101,7 +102,7 @@ size_t BufferBudget::RoomWithin(size_t quarters) {
 }
 
 size_t BufferBudget::RoomFor(const ClientState& client, size_t value_bytes) {
-  const bool is_alone = used_ - client.buffer_bytes <= margin_ / 4;
+  const bool is_alone = used_ - client.usage.buffer_bytes <= margin_ / 4;
   return is_alone ? BurstRoomFor(client, value_bytes)
                   : std::min(SoftRoom(client), HardRoomFor(client));
 }
@@ -124,9 +125,9 @@ size_t BufferBudget::BurstReplyBytesMax(const ClientState& client) {
 }
 
 bool BufferBudget::TakePipelineBurst(const ClientState& client, size_t unsent_bytes) {
-  if (bursting_ == nullptr && client.buffer_bytes > kSmallBytes / 2) bursting_ = &client;
-  return bursting_ == &client && used_ - client.buffer_bytes + unsent_bytes < BurstLimit() &&
-         client.buffer_bytes < HardRoomFor(client);
+  if (bursting_ == nullptr && client.usage.buffer_bytes > kSmallBytes / 2) bursting_ = &client;
+  return bursting_ == &client && used_ - client.usage.buffer_bytes + unsent_bytes < BurstLimit() &&
+         client.usage.buffer_bytes < HardRoomFor(client);
 }
 
 }  // namespace cloakroom

@@ -44,11 +44,11 @@ class BufferBudget {
   void Measure();
   /// Reports memory that has been allocated, even if it is already freed.
   void Debit(size_t bytes) { debited_ += bytes; }
-  /// Sets ClientState::buffer_bytes.
+  /// Sets ClientState::Usage::buffer_bytes.
   void Charge(ClientState& client, size_t bytes);
   /// A copy of `text` for several clients. It counts as `bytes` until the last one drops it.
   [[nodiscard]] std::shared_ptr<const std::string> Share(std::string_view text, size_t bytes);
-  /// The sum of ClientState::buffer_bytes and of the shared copies.
+  /// The sum of ClientState::Usage::buffer_bytes and of the shared copies.
   [[nodiscard]] size_t used() const { return used_; }
 
   /// The distance to the hard limit.
@@ -74,7 +74,7 @@ class BufferBudget {
   /// The longest reply that `client` may build without knowing its size in advance. A buffer that
   /// doubles takes three times its contents while it is copied.
   [[nodiscard]] size_t ReplyBytesMax(const ClientState& client) {
-    if (client.buffer_bytes > kSmallBytes) return ComputeReplyBytesMax(client);
+    if (client.usage.buffer_bytes > kSmallBytes) return ComputeReplyBytesMax(client);
     if (reply_bytes_max_ == 0) reply_bytes_max_ = ComputeReplyBytesMax(client);
     return reply_bytes_max_;
   }

@@ -37,18 +37,19 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
   if (!misroute_.empty()) [[unlikely]]
     return Error{Code::kVerbatim, misroute_};
   const uint64_t flags = command->spec->flags;
-  if (!client.authenticated && (flags & kNoAuthNeeded) == 0 && server_.users.PasswordRequired())
+  if (!client.auth.logged_in && (flags & kNoAuthNeeded) == 0 && server_.users.PasswordRequired())
       [[unlikely]]
     return Error{Code::kNoAuth, ""};
-  if (client.in_multi && (flags & kNoMulti) != 0) [[unlikely]]
+  if (client.multi.is_open && (flags & kNoMulti) != 0) [[unlikely]]
     return Error{Code::kInvalid, "Command not allowed inside a transaction"};
   // A script checks the rights for its commands by itself.
-  if (client.rights != nullptr && !client.in_exec && !ResumesRestore(client, flags)) [[unlikely]]
+  if (client.auth.rights != nullptr && !client.multi.in_exec && !ResumesRestore(client, flags))
+      [[unlikely]]
     if (auto refusal = server_.users.RightsRefusal(client, *command, args, CheckedAt::kArrival))
       return refusal;
   if ((flags & kOfRows) != 0 && rows_.refusal()) [[unlikely]]
     return rows_.refusal();
-  if (shard_.durability().Refuses() && !client.queues_for_primary &&
+  if (shard_.durability().Refuses() && !client.route.queues_for_primary &&
       !TakesWrite(client, args, *command)) [[unlikely]]
     return shard_.durability().refusal();
   if (client.subscribed() && client.protocol == 2 && (flags & kForSubscribers) == 0) [[unlikely]]
@@ -56,19 +57,19 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
                  fmt::format("Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
                              "QUIT / RESET are allowed in this context",
                              command->full_name)};
-  if (shard_.loading() && (flags & kLoading) == 0 && !client.queues_for_primary) [[unlikely]]
+  if (shard_.loading() && (flags & kLoading) == 0 && !client.route.queues_for_primary) [[unlikely]]
     return Error{Code::kLoading, ""};
-  if (HasRestoreMark(shard_.keys()) && !client.queues_for_primary &&
+  if (HasRestoreMark(shard_.keys()) && !client.route.queues_for_primary &&
       AnyOf(client, args, *command, WaitsForRestore)) [[unlikely]]
     return Error{Code::kLoading, "A backup is being restored"};
-  if (guarded() && !client.queues_for_primary) [[unlikely]]
+  if (guarded() && !client.route.queues_for_primary) [[unlikely]]
     return RoleRefusal(client, args, *command);
   return std::nullopt;
 }
 
 std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args args,
                                               const Command& command) const {
-  if (client.cluster_aware && shard_.following())
+  if (client.origin.cluster_aware && shard_.following())
     if (std::optional<Error> moved =
             Redirection(client, args, *command.spec, registry_, *server_.cluster))
       return moved;
@@ -86,12 +87,12 @@ std::optional<Error> CommandGate::RoleRefusal(const ClientState& client, Args ar
   const RoleLimits::Lag& lag = role_limits_.lag;
   if (lag.cut_off && (command.spec->flags & (kStale | kAllowBusy)) == 0)
     return Error{Code::kPrimaryLost, ""};
-  const TimeMs lag_max_ms = client.lag_max_ms.value_or(lag.max_ms);
+  const TimeMs lag_max_ms = client.options.lag_max_ms.value_or(lag.max_ms);
   if (lag_max_ms > 0 && lag.behind_ms > lag_max_ms &&
       (command.spec->flags & (kReadonly | kRunsQueue)) != 0)
     return Error{Code::kVerbatim,
                  fmt::format("STALE This replica is further behind its primary than {} allows.",
-                             client.lag_max_ms ? "CLIENT MAX-LAG" : "replica-max-lag")};
+                             client.options.lag_max_ms ? "CLIENT MAX-LAG" : "replica-max-lag")};
   return std::nullopt;
 }
 
@@ -103,7 +104,7 @@ Result<void> CommandGate::CheckSequences() const {
 
 bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {
   if (!AnyOf(client, args, command, Writes)) return true;
-  uint64_t bytes = client.queue.log_bytes();
+  uint64_t bytes = client.multi.queue.log_bytes();
   for (const std::string_view word : args.words()) bytes += word.size() + kLoggedBesidesWord;
   return shard_.durability().CanAccept(bytes);
 }
@@ -114,7 +115,7 @@ bool CommandGate::MayWrite() const {
 }
 
 bool CommandGate::AnyQueued(const ClientState& client, IsSo is) {
-  return std::ranges::any_of(client.queue.commands(), [is](const MultiQueue::Queued& queued) {
+  return std::ranges::any_of(client.multi.queue.commands(), [is](const MultiQueue::Queued& queued) {
     return is(*queued.command->spec, queued.words.size());
   });
 }

@@ -39,7 +39,7 @@ class RunningCommand {
 
 bool MayRunScripts(const ClientState& client, const Command& command) {
   return (command.spec->flags & kRunsScripts) != 0 ||
-         ((command.spec->flags & kRunsQueue) != 0 && client.queue.AnyHas(kRunsScripts));
+         ((command.spec->flags & kRunsQueue) != 0 && client.multi.queue.AnyHas(kRunsScripts));
 }
 
 Dispatcher::Outcome Postpone(ClientState& client, const WaitReason& reason) {
@@ -50,7 +50,7 @@ Dispatcher::Outcome Postpone(ClientState& client, const WaitReason& reason) {
 /// A forwarding node expects no error for the commands with which it sets up tracking.
 bool RunsWhileBusy(const ClientState& client, const Command& command) {
   return (command.spec->flags & kAllowBusy) != 0 ||
-         (client.is_forwarded &&
+         (client.origin.is_forwarded &&
           (command.full_name == "client|tracking" || command.full_name == "client|caching"));
 }
 
@@ -76,11 +76,11 @@ Dispatcher::Prepared Dispatcher::Prepare(const ClientState& client, Args args) {
   prepared.command = registry().Resolve(args);
   prepared.db = client.db;
   if (prepared.command == nullptr) [[unlikely]] {
-    if (client.is_forwarded && IsSentByNodes(args[0]))
+    if (client.origin.is_forwarded && IsSentByNodes(args[0]))
       prepared.command = registry().ResolveOriginal(args);
     return prepared;
   }
-  if (client.in_multi) return prepared;
+  if (client.multi.is_open) return prepared;
   const CommandSpec& spec = *prepared.command->spec;
   const size_t at = FirstKeyAt(spec, args);
   if (at == 0) return prepared;
@@ -167,20 +167,20 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
   if (!refusal && Postpones(client, args, *command)) [[unlikely]]
     return Postpone(client, await::Event::kUnpaused);
   began_reading_us_ = executor_.StartTiming();
-  client.output_budget = SIZE_MAX;
+  client.reply.budget = SIZE_MAX;
   if (BufferBudget& buffers = executor_.buffers(); buffers.limited() && !refusal) {
     const bool can_wait = (command->spec->flags & (kRunsQueue | kRunsScripts)) == 0;
-    client.output_budget =
+    client.reply.budget =
         start + (can_wait ? buffers.ReplyBytesMax(client) : buffers.BurstReplyBytesMax(client));
   }
 
-  ++client.commands;
-  client.last_active_ms = shard_.steady();
-  if (client.reply_mode == ReplyMode::kSkipNext) [[unlikely]]
-    client.reply_mode = ReplyMode::kSkip;
-  if (command != nullptr) client.last_command = command->full_name;
+  ++client.usage.commands;
+  client.usage.last_active_ms = shard_.steady();
+  if (client.options.reply_mode == ReplyMode::kSkipNext) [[unlikely]]
+    client.options.reply_mode = ReplyMode::kSkip;
+  if (command != nullptr) client.usage.last_command = command->full_name;
 
-  if (!refusal && (!client.in_multi || (command->spec->flags & kNotQueued) != 0)) [[likely]] {
+  if (!refusal && (!client.multi.is_open || (command->spec->flags & kNotQueued) != 0)) [[likely]] {
     if (!MayRunScripts(client, *command)) [[likely]] {
       executor_.Call(client, args, *command, prepared.first_key, prepared.token(), out);
     } else if (executor_.scripts().Begin(client, args, *command, prepared.first_key,
@@ -221,14 +221,14 @@ bool Dispatcher::ScriptOnlyReads(Args args) const {
 
 void Dispatcher::Queue(ClientState& client, Args args, const Command& command, std::string& out) {
   // Another node may have forwarded a name that is renamed only here. EXEC would not find it.
-  if (client.is_forwarded && registry().Resolve(args) == nullptr)
+  if (client.origin.is_forwarded && registry().Resolve(args) == nullptr)
     return executor_.Refuse(client, nullptr, UnknownCommand(registry(), args), out);
-  if (client.multi_dropped)
+  if (client.multi.is_dropped)
     return executor_.Refuse(client, &command,
                             {Code::kNoMemory, "transaction is larger than the available memory"},
                             out);
   // EXEC will abort, so the queue is not needed.
-  if (!client.multi_broken && !client.watch_dirty) client.queue.Add(command, args);
+  if (!client.multi.is_broken && !client.multi.watch_dirty) client.multi.queue.Add(command, args);
   out.append("+QUEUED\r\n");
 }
 
@@ -244,12 +244,12 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
   if (command != nullptr &&
       ((command->spec->flags & kOfRows) != 0 || command->spec->routing.sends_value()))
     rows().EndCommand(client.id);
-  if (client.reply_mode != ReplyMode::kOn) [[unlikely]] {
+  if (client.options.reply_mode != ReplyMode::kOn) [[unlikely]] {
     out.resize(start);
     executor_.acks().ForgetAwaited();
-    client.reply_is_cut = false;
+    client.reply.is_cut = false;
     out += pubsub().placed();
-    if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
+    if (client.options.reply_mode == ReplyMode::kSkip) client.options.reply_mode = ReplyMode::kOn;
   }
   if (executor_.tracking().active()) [[unlikely]]
     executor_.tracking().EndCommand(client, command, out);
@@ -266,7 +266,7 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
       shard_.durability().NeedDisk(shard_.last_change(), executor_.acks().sync_for());
   } else if (!UsesData(command) && newest == shard_.last_change()) {
     // AUTH, INFO and the like work while the disk hangs. They confirm only the client's own writes.
-    depends_on = shard_.following() ? 0 : std::min(newest, client.written);
+    depends_on = shard_.following() ? 0 : std::min(newest, client.reply.written);
   }
   return {.depends_on = depends_on,
           .level = level,
@@ -298,14 +298,15 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
   const Command* const command = prepared.command;
   std::optional<Error> refusal = gate().Refusal(client, args, command);
   if (!refusal && !RunsWhileBusy(client, *command)) refusal = Error{Code::kBusy, ""};
-  ++client.commands;
-  client.output_bytes_max = client.output_budget = SIZE_MAX;  // these replies are short
-  if (client.reply_mode == ReplyMode::kSkipNext) client.reply_mode = ReplyMode::kSkip;
-  if (command != nullptr) client.last_command = command->full_name;
+  ++client.usage.commands;
+  client.reply.bytes_max = client.reply.budget = SIZE_MAX;  // these replies are short
+  if (client.options.reply_mode == ReplyMode::kSkipNext)
+    client.options.reply_mode = ReplyMode::kSkip;
+  if (command != nullptr) client.usage.last_command = command->full_name;
   if (refusal) {
     client.wait.End();
     executor_.Refuse(client, command, *std::move(refusal), out);
-  } else if (client.in_multi && (command->spec->flags & kNotQueued) == 0) {
+  } else if (client.multi.is_open && (command->spec->flags & kNotQueued) == 0) {
     Queue(client, args, *command, out);
   } else {
     // The paused script continues with its own demand.
@@ -314,18 +315,18 @@ void Dispatcher::ExecuteWhileBusy(ClientState& client, Args args, const Prepared
     executor_.acks() = std::move(of_script);
   }
   Tracking::EndCaching(client, command);
-  if (client.reply_mode == ReplyMode::kOn) return;
+  if (client.options.reply_mode == ReplyMode::kOn) return;
   out.resize(start);
-  if (client.reply_mode == ReplyMode::kSkip) client.reply_mode = ReplyMode::kOn;
+  if (client.options.reply_mode == ReplyMode::kSkip) client.options.reply_mode = ReplyMode::kOn;
 }
 
 void Dispatcher::RefuseDiscarded(ClientState& client, std::string& out) {
   const size_t start = out.size();
   executor_.Refuse(client, nullptr,
                    {Code::kNoMemory, "request is larger than the available memory"}, out);
-  if (client.reply_mode == ReplyMode::kOn) return;
+  if (client.options.reply_mode == ReplyMode::kOn) return;
   out.resize(start);
-  if (client.reply_mode != ReplyMode::kOff) client.reply_mode = ReplyMode::kOn;
+  if (client.options.reply_mode != ReplyMode::kOff) client.options.reply_mode = ReplyMode::kOn;
 }
 
 bool Dispatcher::busy() const {

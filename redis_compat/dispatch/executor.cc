@@ -47,7 +47,7 @@ void RestoreAccessClock(const CommandContext& ctx, std::string_view key) {
 /// A command need not have made that change: a repeated logout finds nothing to end.
 bool ReportsSessionChange(const CommandContext& ctx, std::string_view reply) {
   const CommandSpec& spec = *ctx.command.spec;
-  if (ctx.client.written == ctx.shard.replica_acks().session_change()) return true;
+  if (ctx.client.reply.written == ctx.shard.replica_acks().session_change()) return true;
   const bool has_found = IsSessionGet(spec) && (reply.starts_with('*') || reply.starts_with('%'));
   return UsesSessions(spec) && !has_found;
 }
@@ -86,7 +86,7 @@ Executor::~Executor() = default;
 
 void Executor::Refuse(ClientState& client, const Command* command, Error error, std::string& out) {
   const size_t start = out.size();
-  if (client.in_multi) client.multi_broken = true;
+  if (client.multi.is_open) client.multi.is_broken = true;
   if (command != nullptr) {
     ++command->stats.rejected;
     if ((command->spec->flags & kRunsQueue) != 0) {
@@ -125,8 +125,8 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   const uint32_t db = client.db;  // MONITOR shows SELECT in the old database
 
   Reply reply(out, client.protocol,
-              client.output_budget == SIZE_MAX ? client.output_bytes_max
-                                               : ReplyLimit(client, *command.spec, start));
+              client.reply.budget == SIZE_MAX ? client.reply.bytes_max
+                                              : ReplyLimit(client, *command.spec, start));
   CommandContext ctx(shard_, batch_, shard_.now(), shard_.wall_offset_ms(), client, random_,
                      server_, *this, command, lookups_, first_key);
   ctx.first_token = first_token;
@@ -135,12 +135,13 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   const bool was_counted = client.wait.pop_stage() == Wait::Pop::kOnKeys;  // when it began to wait
   Result<void> done = command.spec->handler(ctx, args, reply);
   reply.Flush();
-  if (reply.is_cut() && reply.bytes_max() < client.output_bytes_max && done) [[unlikely]]
+  if (reply.is_cut() && reply.bytes_max() < client.reply.bytes_max && done) [[unlikely]]
     done = MakeRoomForReply(ctx, args, reply, start);
   if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, args);
   if (batch_.has_sequences() && done) [[unlikely]]
     done = gate_.CheckSequences();
-  if (shard_.budget().limited() && done && !client.in_exec && MayGrow(*command.spec)) [[unlikely]] {
+  if (shard_.budget().limited() && done && !client.multi.in_exec && MayGrow(*command.spec))
+      [[unlikely]] {
     // The log comes first, because evicted entries are lost even if it has no room.
     if (!FitsLog()) done = MakeRoomInLog(shard_, ctx);
     if (done) done = MakeRoomInMemory(shard_, ctx, args, reply, start);
@@ -154,11 +155,11 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
       done = Fail(Code::kOutOfRange, "the reply of '{}' is larger than script-memory-max",
                   command.full_name);
     else
-      client.reply_is_cut = true;
+      client.reply.is_cut = true;
   }
   DCHECK(IsSuspended(done) == client.wait.suspended());
   if (client.wait.suspended()) [[unlikely]] {
-    CHECK(!client.in_exec);
+    CHECK(!client.multi.in_exec);
     batch_.Clear();
     static_cast<void>(rows_->outbox().TakeDelivery());
     key_events_.pending().Clear();
@@ -176,7 +177,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   } else if (!batch_.empty()) {
     buffers_.Debit(kBatchCopies * batch_.bytes().size());
     const AckLevel required = batch_.required();
-    client.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
+    client.reply.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
     acks_.NoteChange(ctx.ack);
     if (required != AckLevel::kMemory) [[unlikely]]
       AskForRequired(shard_, acks_, required);
@@ -214,7 +215,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
 
 void Executor::TrackRead(const ClientState& client, const CommandSpec& spec, Args args) {
   if (!Tracking::ReadsKeys(spec)) return;
-  if (client.is_script)
+  if (client.origin.is_script)
     tracking_->NoteRead(scripts_->caller(), spec, args, scripts_->TakeDeclaredKeys());
   else
     tracking_->NoteRead(client, spec, args, {});

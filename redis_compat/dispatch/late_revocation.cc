@@ -14,22 +14,23 @@ bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl
   constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;  // a silent link is closed much sooner
   // A confirmation holds for a moment in any case, or constant revocations could starve this one.
   constexpr TimeMs kConfirmedForMs = 100;
-  if (!client.takes_write_marks || client.in_exec || client.in_multi) return false;
+  if (!client.origin.takes_write_marks || client.multi.in_exec || client.multi.is_open)
+    return false;
   const TimeMs now = shard.now();
   const SessionSpace& space = shard.keys().sessions();
   const Namespace* const found = space.FindNamespace(ns);
   const TimeMs revoked_at = found == nullptr     ? 0
                             : user == kEveryUser ? space.users().RevokedAt(*found, user, now)
                                                  : LastRevocation(space, *found, user, now);
-  if (revoked_at > std::max(client.confirmed_at, now - kDelayMaxMs) &&
-      now - client.confirmed_at >= kConfirmedForMs &&
+  if (revoked_at > std::max(client.route.confirmed_at, now - kDelayMaxMs) &&
+      now - client.route.confirmed_at >= kConfirmedForMs &&
       AllSupport(*cluster->topology(), Feature::kConfirmations) &&
       !InjectBug(Bug::kRunsLateRevocation) && !InjectBug(Bug::kServesAbandonedLink)) {
     AppendInt(out += kConfirm, static_cast<uint64_t>(now));
     return true;
   }
   // The next round of a gathering is sent after this one has been answered.
-  if (client.is_gathered || user == kEveryUser) client.confirmed_at = now;
+  if (client.route.is_gathered || user == kEveryUser) client.route.confirmed_at = now;
   return false;
 }
 

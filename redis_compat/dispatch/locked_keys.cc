@@ -26,12 +26,12 @@ Result<bool> AwaitLockedKeys(LeavingValues& leaving, const ClientState& client,
                              const Command& command, Args args) {
   const bool has_own_lock = client.wait.has_call() && command.spec->routing.sends_value();
   if (has_own_lock) return false;
-  if (!client.in_multi) return AwaitKeysOf(leaving, client.id, *command.spec, args);
+  if (!client.multi.is_open) return AwaitKeysOf(leaving, client.id, *command.spec, args);
   if ((command.spec->flags & kRunsQueue) == 0) return false;
-  for (const ClientState::WatchedKey& watched : client.watched)
+  for (const ClientState::WatchedKey& watched : client.multi.watched)
     if (Result<bool> waits = leaving.Await(client.id, watched.key, false); !waits || *waits)
       return waits;
-  for (const MultiQueue::Queued& queued : client.queue.commands()) {
+  for (const MultiQueue::Queued& queued : client.multi.queue.commands()) {
     const std::vector<std::string_view> words(queued.words.begin(), queued.words.end());
     if (Result<bool> waits = AwaitKeysOf(leaving, client.id, *queued.command->spec, Args(words));
         !waits || *waits)

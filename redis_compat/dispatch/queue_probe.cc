@@ -41,13 +41,14 @@ size_t PlanStore(const CommandContext& ctx, Args args, RoomPlan& plan) {
 QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
   ClientState& client = exec.client;
   const uint32_t db = client.db;
-  const bool no_touch = std::exchange(client.no_touch, true);  // a probe does not count as use
-  client.in_exec = true;  // no handler may wait, or start a login in another shard
+  const bool no_touch =
+      std::exchange(client.options.no_touch, true);  // a probe does not count as use
+  client.multi.in_exec = true;  // no handler may wait, or start a login in another shard
   QueueProbe probe;
   LookupCounters lookups;
   WriteBatch batch;
   std::string out;
-  client.queue.ForEach([&](const Command& command, Args args) {
+  client.multi.queue.ForEach([&](const Command& command, Args args) {
     const CommandSpec& spec = *command.spec;
     const bool counts = plan != nullptr ? (spec.flags & kWrite) != 0 : MayGrow(spec);
     if (!counts && (spec.flags & kSelectsDb) == 0) return;
@@ -65,9 +66,9 @@ QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
     probe.positions.insert(probe.positions.end(), batch.positions().begin(),
                            batch.positions().end());
   });
-  client.in_exec = false;
+  client.multi.in_exec = false;
   client.db = db;
-  client.no_touch = no_touch;
+  client.options.no_touch = no_touch;
   return probe;
 }
 

@@ -31,8 +31,8 @@ size_t FirstKeyAt(const CommandSpec& spec, Args args) {
 std::optional<Error> Redirection(const ClientState& client, Args args, const CommandSpec& spec,
                                  const Registry& registry, ClusterControl& cluster) {
   const size_t at = FirstKeyAt(spec, args);
-  const bool stays = (spec.routing.IsNeverRedirected(args) && !client.in_multi) ||
-                     (client.reads_here && AllowsStaleRead(spec, args, registry, cluster));
+  const bool stays = (spec.routing.IsNeverRedirected(args) && !client.multi.is_open) ||
+                     (client.options.reads_here && AllowsStaleRead(spec, args, registry, cluster));
   if (at == 0 || !NeedsPrimary(spec) || stays) return std::nullopt;
   return MovedTo(
       client,
@@ -47,7 +47,7 @@ Error MovedTo(const ClientState& client, uint32_t slot, const ClusterControl& cl
   if (primary == nullptr || primary->id == cluster.self())
     return Error{Code::kVerbatim, "CLUSTERDOWN The slot has no primary at the moment"};
   return Error{Code::kVerbatim, fmt::format("MOVED {} {}:{}", slot, primary->host,
-                                            primary->ClientPort(client.has_tls))};
+                                            primary->ClientPort(client.origin.has_tls))};
 }
 
 }  // namespace cloakroom

@@ -20,9 +20,9 @@ bool WritesSessionsOrRows(const CommandSpec& spec) {
 /// one arrives, so delaying a reply of moderate size would save no memory.
 size_t RoomForReply(BufferBudget& budget, const ClientState& client, size_t bytes,
                     size_t value_bytes) {
-  const bool is_moderate = client.buffer_bytes + bytes <= 6 * BufferBudget::kSmallBytes;
-  return client.is_forwarded && is_moderate ? budget.HardRoom() / 2
-                                            : budget.RoomFor(client, value_bytes);
+  const bool is_moderate = client.usage.buffer_bytes + bytes <= 6 * BufferBudget::kSmallBytes;
+  return client.origin.is_forwarded && is_moderate ? budget.HardRoom() / 2
+                                                   : budget.RoomFor(client, value_bytes);
 }
 
 }  // namespace
@@ -35,10 +35,9 @@ Error ReplyCrowdedOut() {
 
 size_t ReplyLimit(const ClientState& client, const CommandSpec& spec, size_t start) {
   constexpr size_t kShortReplyBytes = 512;  // still fits after EXEC has used up the budget
-  if ((spec.flags & kRunsQueue) != 0 || (!client.in_exec && WritesSessionsOrRows(spec)))
-    return client.output_bytes_max;
-  return std::min(client.output_bytes_max,
-                  std::max(client.output_budget, start + kShortReplyBytes));
+  if ((spec.flags & kRunsQueue) != 0 || (!client.multi.in_exec && WritesSessionsOrRows(spec)))
+    return client.reply.bytes_max;
+  return std::min(client.reply.bytes_max, std::max(client.reply.budget, start + kShortReplyBytes));
 }
 
 Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size_t start) {
@@ -49,29 +48,30 @@ Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply, size
     if (ctx.executor.started_scripts()->has_written() || ctx.executor.acks().asks()) return {};
     return tl::unexpected(ReplyTooLarge());
   }
-  if (client.in_exec && (client.reply_is_cut || WritesSessionsOrRows(*ctx.command.spec))) return {};
+  if (client.multi.in_exec && (client.reply.is_cut || WritesSessionsOrRows(*ctx.command.spec)))
+    return {};
 
   constexpr size_t kSpareBytes = 8192;  // a random reply has another size the second time
   const size_t bytes = reply.uncut_size() + reply.uncut_size() / 64 + kSpareBytes;
   const size_t allocated = bytes + bytes / 4;  // the allocator rounds up
   const size_t value_bytes = reply.longest_cut_value();
-  const bool can_wait = !client.in_exec && (flags & kBlocking) == 0;
+  const bool can_wait = !client.multi.in_exec && (flags & kBlocking) == 0;
   // In a transaction, the next reply may double the buffer.
-  if (client.in_exec && (bytes < 2 * start || 3 * allocated > budget.HardRoom() ||
-                         allocated > budget.BurstRoomFor(client, value_bytes))) {
+  if (client.multi.in_exec && (bytes < 2 * start || 3 * allocated > budget.HardRoom() ||
+                               allocated > budget.BurstRoomFor(client, value_bytes))) {
     if ((flags & kReadonly) == 0) return {};  // a transaction stays whole
     return tl::unexpected(ReplyTooLarge());
   }
   budget.Debit(2 * reply.out().capacity());
   reply.out().resize(start);
-  if (!client.in_exec) reply.out().shrink_to_fit();
-  if (client.in_exec ||
+  if (!client.multi.in_exec) reply.out().shrink_to_fit();
+  if (client.multi.in_exec ||
       allocated <= (can_wait ? RoomForReply(budget, client, allocated, value_bytes)
                              : budget.BurstRoomFor(client, value_bytes))) {
-    client.output_budget = bytes;
-    reply.Reserve(std::min(bytes, client.output_bytes_max));
+    client.reply.budget = bytes;
+    reply.Reserve(std::min(bytes, client.reply.bytes_max));
     TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
-    if (reply.out().size() <= bytes || client.in_exec) return {};
+    if (reply.out().size() <= bytes || client.multi.in_exec) return {};
   } else if (allocated <= budget.Capacity(value_bytes)) {
     budget.NoteShortage();
     if (!can_wait) return tl::unexpected(ReplyCrowdedOut());

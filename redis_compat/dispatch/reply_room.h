@@ -7,7 +7,7 @@
 
 namespace cloakroom {
 
-// Keeps replies within the BufferBudget. A reply that outgrows ClientState::output_budget is only
+// Keeps replies within the BufferBudget. A reply that outgrows ClientState::Replies::budget is only
 // measured from there on. Its handler then runs again with a buffer of the exact size, at once or
 // when other clients have released theirs. Otherwise the command is refused, and has no effect.
 

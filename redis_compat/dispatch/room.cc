@@ -26,7 +26,8 @@ bool QueuesWhileFull(const MultiQueue& queue, const CommandSpec& spec) {
 
 Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
   const LogRoom room = shard.durability().MakeLogRoom(bytes);
-  if (room == LogRoom::kYes || (room == LogRoom::kLater && (client.is_script || client.in_exec)))
+  if (room == LogRoom::kYes ||
+      (room == LogRoom::kLater && (client.origin.is_script || client.multi.in_exec)))
     return {};
   if (room == LogRoom::kLater) return client.wait.Suspend(await::Room{.log_bytes = bytes});
   return Fail(Code::kRefused, "{}", shard.durability().log_denial());
@@ -34,8 +35,8 @@ Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
 
 Result<void> FitQueueInLog(const CommandContext& ctx, Shard& shard) {
   if (!shard.durability().has_journal()) return {};
-  uint64_t bytes = ctx.client.queue.log_bytes();
-  if (ctx.client.queue.AnyHas(kCopiesValues)) {
+  uint64_t bytes = ctx.client.multi.queue.log_bytes();
+  if (ctx.client.multi.queue.AnyHas(kCopiesValues)) {
     RoomPlan plan(shard.keys());
     bytes = std::max(bytes, ProbeQueue(ctx, &plan).log_bytes);
   }
@@ -45,11 +46,13 @@ Result<void> FitQueueInLog(const CommandContext& ctx, Shard& shard) {
 
 Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
   ClientState& client = ctx.client;
-  if (!shard.budget().limited() || !client.queue.AnyHas(kDenyOom | kMayGrow)) return {};
+  if (!shard.budget().limited() || !client.multi.queue.AnyHas(kDenyOom | kMayGrow)) return {};
   // Far from the limit, a rough bound is enough.
-  if (!client.queue.AnyHas(kCopiesValues) && shard.budget().Fits(ProbeQueue(ctx, nullptr).reach))
+  if (!client.multi.queue.AnyHas(kCopiesValues) &&
+      shard.budget().Fits(ProbeQueue(ctx, nullptr).reach))
     return {};
-  const size_t credit = std::min(client.queue.memory_bytes(), client.queue_counted_bytes);
+  const size_t credit =
+      std::min(client.multi.queue.memory_bytes(), client.usage.queue_counted_bytes);
   size_t reserved = 0;
   for (int runs = 0;; ++runs) {
     RoomPlan plan(shard.keys());
@@ -68,11 +71,11 @@ Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
 
 bool RefusesMemory(Shard& shard, const ServerControl& server, const ClientState& client,
                    const CommandSpec& spec) {
-  if (client.queues_for_primary || client.is_blocked()) return false;
-  const bool grows =
-      (spec.flags & kDenyOom) != 0 ||
-      ((spec.flags & kRunsQueue) != 0 && client.queue.AnyHas(kDenyOom)) ||
-      (client.in_multi && (spec.flags & kEndsQueue) == 0 && !QueuesWhileFull(client.queue, spec));
+  if (client.route.queues_for_primary || client.is_blocked()) return false;
+  const bool grows = (spec.flags & kDenyOom) != 0 ||
+                     ((spec.flags & kRunsQueue) != 0 && client.multi.queue.AnyHas(kDenyOom)) ||
+                     (client.multi.is_open && (spec.flags & kEndsQueue) == 0 &&
+                      !QueuesWhileFull(client.multi.queue, spec));
   return grows && server.clients.paused() == PauseMode::kOff && !shard.MakeRoom();
 }
 
@@ -96,10 +99,10 @@ namespace {
 
 Result<void> TakeHardRoom(const CommandContext& ctx, Args args) {
   const CommandSpec& spec = *ctx.command.spec;
-  if (!MayGrow(spec) || (ctx.client.in_exec && !ctx.client.is_script)) return {};
+  if (!MayGrow(spec) || (ctx.client.multi.in_exec && !ctx.client.origin.is_script)) return {};
   BufferBudget& budget = ctx.executor.buffers();
   // An explicit maxmemory decides about small writes, because eviction may make room for them.
-  const bool is_bounded = ctx.shard.evictor().options().enabled && !ctx.client.is_script;
+  const bool is_bounded = ctx.shard.evictor().options().enabled && !ctx.client.origin.is_script;
   if (!is_bounded && (spec.flags & kDenyOom) != 0 && budget.HardRoom() == 0)
     return Fail(Code::kNoMemory, "");
   if (ctx.batch.reach() <= BufferBudget::kSmallBytes) return {};
@@ -123,7 +126,7 @@ Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
   if (TakeHardRoom(ctx, args)) return {};
   ctx.executor.buffers().Measure();
   Result<void> fits = TakeHardRoom(ctx, args);
-  if (fits || ctx.client.in_exec || ctx.keys.Detached() == 0) return fits;
+  if (fits || ctx.client.multi.in_exec || ctx.keys.Detached() == 0) return fits;
   auto& progress = ctx.client.wait.progress;
   if (std::holds_alternative<std::monostate>(progress))
     progress = Wait::Freeing{ctx.shard.steady() + kWaitMaxMs};
@@ -137,7 +140,8 @@ Result<void> MakeRoomInMemory(Shard& shard, CommandContext& ctx, Args args, Repl
                               size_t start) {
   size_t reserved = 0;
   for (int runs = 0; !ctx.batch.empty() && !shard.budget().Fits(ctx.batch.reach()); ++runs) {
-    const Shard::Room room = shard.Reserve(ctx.batch, ctx.client.input_memory_bytes, reserved);
+    const Shard::Room room =
+        shard.Reserve(ctx.batch, ctx.client.usage.input_memory_bytes, reserved);
     if (room == Shard::Room::kYes) return {};
     if (room == Shard::Room::kLater) return ctx.Suspend(await::Room{.memory_bytes = reserved});
     if (room != Shard::Room::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
@@ -149,7 +153,8 @@ Result<void> MakeRoomInMemory(Shard& shard, CommandContext& ctx, Args args, Repl
 Result<void> MakeRoomInLog(Shard& shard, const CommandContext& ctx) {
   if ((ctx.command.spec->flags & kWrite) == 0) return {};
   // What a sparse HyperLogLog logs grows with each addition before it, which no probe can see.
-  if (ctx.client.in_exec && !ctx.client.is_script && ctx.command.spec->group != "hyperloglog")
+  if (ctx.client.multi.in_exec && !ctx.client.origin.is_script &&
+      ctx.command.spec->group != "hyperloglog")
     return Fail(Code::kRefused, "{}", shard.durability().log_denial());
   return ReserveLog(shard, ctx.client, ctx.batch.bytes().size());
 }

@@ -52,9 +52,9 @@ constexpr CommandSpec kAnyWrite = {.name = "eval",
 ScriptRunner::ScriptRunner(const Parts& parts, CallHandler call,
                            const ScriptEngine::Options& options)
     : parts_(parts), call_(std::move(call)), engine_(*this, options) {
-  client_.address = "lua";
-  client_.authenticated = true;
-  client_.in_exec = client_.is_script = true;
+  client_.origin.address = "lua";
+  client_.auth.logged_in = true;
+  client_.multi.in_exec = client_.origin.is_script = true;
 }
 
 // The command on the fiber
@@ -153,7 +153,7 @@ std::optional<Error> ScriptRunner::Refusal(const ClientState& client, const Scri
 Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Reply& reply) {
   const Shebang& says = call.script.shebang;
   ClientState& caller = ctx.client;
-  in_exec_ = caller.in_exec;
+  in_exec_ = caller.multi.in_exec;
   if (AwaitsSlots(caller, call)) return ctx.Suspend(await::Slot{});
   TRY_VOID(AwaitLogRoom(caller, call));
   // Eviction makes records, which is not possible while EXEC's record is open.
@@ -171,16 +171,17 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   keys_ = call.keys;
   slot_.reset();
   if (!call.keys.empty()) slot_ = SlotOf(call.keys.front());
-  crosses_slots_ = caller.cluster_aware && (!says.given || says.Has(Shebang::kAllowCrossSlotKeys));
+  crosses_slots_ =
+      caller.origin.cluster_aware && (!says.given || says.Has(Shebang::kAllowCrossSlotKeys));
   arguments_ = call.arguments;
   names_sessions_.reset();
-  engine_.SetAccount(caller.user);
-  client_.user = caller.user;
-  client_.rights = caller.rights;
+  engine_.SetAccount(caller.auth.user);
+  client_.auth.user = caller.auth.user;
+  client_.auth.rights = caller.auth.rights;
   client_.db = caller.db;
-  client_.no_touch = caller.no_touch;
-  client_.lag_max_ms = caller.lag_max_ms;
-  client_.written = 0;
+  client_.options.no_touch = caller.options.no_touch;
+  client_.options.lag_max_ms = caller.options.lag_max_ms;
+  client_.reply.written = 0;
 
   std::string& out = reply.out();
   const size_t start = out.size();
@@ -190,7 +191,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   parts_.pubsub.set_holds(false);
   failed_ = out[start] == '-';
   if (record_open_) parts_.shard.CloseRecord();
-  if (client_.written != 0) caller.written = client_.written;
+  if (client_.reply.written != 0) caller.reply.written = client_.reply.written;
   parts_.acks.Merge(awaited, start, out.size());
   return {};
 }
@@ -198,7 +199,7 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
 /// A script without keys at cluster-client-port may use all slots of this shard. So it waits for
 /// the moment in which some change their owner.
 bool ScriptRunner::AwaitsSlots(const ClientState& client, const ScriptCall& call) const {
-  if (!client.cluster_aware || !call.keys.empty() || in_exec_) return false;
+  if (!client.origin.cluster_aware || !call.keys.empty() || in_exec_) return false;
   const SlotSet* const held = parts_.server.cluster->held_slots();
   return held != nullptr && held->any() && !parts_.shard.following();
 }
@@ -254,7 +255,7 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
   const uint64_t flags = command->spec->flags;
   if ((flags & kNoScript) != 0)
     return Error{Code::kInvalid, "This Redis command is not allowed from script"};
-  if (caller_->rights != nullptr) [[unlikely]]
+  if (caller_->auth.rights != nullptr) [[unlikely]]
     if (auto refusal =
             parts_.server.users.RightsRefusal(*caller_, *command, args, CheckedAt::kScript))
       return refusal;
@@ -285,7 +286,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
                             !InjectBug(Bug::kScriptLeavesShardOut);
   if ((spec.routing.asks_all() || spec.routing.has_cursor() || is_scattered) &&
       (spec.flags & kPubsub) == 0 &&
-      !(caller_->cluster_aware && (spec.flags & kReadonly) != 0 && !IsOfNamespaces(spec))) {
+      !(caller_->origin.cluster_aware && (spec.flags & kReadonly) != 0 && !IsOfNamespaces(spec))) {
     if (has_many)
       return Error{Code::kVerbatim,
                    "CROSSSLOT This command spans several shards, so a script cannot call it"};
@@ -294,7 +295,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
   // A script without keys, or one that hides its calls, has not been sent to the primary.
   if (parts_.shard.following() && parts_.server.cluster != nullptr && IsOfNamespaces(spec) &&
       NeedsPrimary(spec) &&
-      (UsesSessions(spec) || (caller_->cluster_aware && !caller_->reads_here)))
+      (UsesSessions(spec) || (caller_->origin.cluster_aware && !caller_->options.reads_here)))
     return Error{Code::kInvalid, "Script attempted to access sessions on a replica"};
   if (crosses_slots_) slot_.reset();
   const bool has_plain_keys = (spec.flags & kSessionKeys) == 0;
@@ -340,12 +341,13 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, siz
     AppendError(out, *refusal);
     parts_.meter.CountError(out);
   } else {
-    client_.output_bytes_max = room_bytes;
+    client_.reply.bytes_max = room_bytes;
     // SCAN then ends with this shard. CallRefusal must not redirect the next command.
-    client_.cluster_aware = caller_->cluster_aware && command->spec->routing.has_cursor() &&
-                            !IsOfNamespaces(*command->spec);
+    client_.origin.cluster_aware = caller_->origin.cluster_aware &&
+                                   command->spec->routing.has_cursor() &&
+                                   !IsOfNamespaces(*command->spec);
     call_(client_, args, *command, FirstKey(*command->spec, args), out);
-    client_.cluster_aware = false;
+    client_.origin.cluster_aware = false;
   }
   return built_bytes_ + monitored_.size() + parts_.pubsub.kept_bytes();
 }
@@ -365,7 +367,7 @@ std::optional<bool> ScriptRunner::MayCall(std::span<const std::string_view> word
   const Args args(words);
   const Command* const command = parts_.registry.Resolve(args);
   if (command == nullptr) return std::nullopt;
-  if (caller_->rights == nullptr) return true;
+  if (caller_->auth.rights == nullptr) return true;
   return ArityFits(command->spec->arity, args.size()) &&
          !parts_.server.users.RightsRefusal(*caller_, *command, args, CheckedAt::kTrial);
 }

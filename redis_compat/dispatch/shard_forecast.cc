@@ -61,10 +61,11 @@ void ShardForecast::NoteCommand(const ClientState& client, const Command& comman
   const bool is_script = (spec.flags & kRunsScripts) != 0;
   Obstacle obstacle = is_script ? std::exchange(in_script_, Obstacle::kNone) : Obstacle::kNone;
   // NoteQueue and the script's runner judge what they call.
-  const bool is_free = client.in_exec || (spec.routing.split != nullptr && !client.cluster_aware);
+  const bool is_free =
+      client.multi.in_exec || (spec.routing.split != nullptr && !client.origin.cluster_aware);
   keys_.clear();
   if (!is_free && FindKeys(spec, words, keys_) && keys_.size() > 1 && !HasManyShards())
-    if (const Obstacle its = PlaceOf(spec, words, {}).ObstacleFor(client.cluster_aware);
+    if (const Obstacle its = PlaceOf(spec, words, {}).ObstacleFor(client.origin.cluster_aware);
         its != Obstacle::kNone)
       obstacle = its;
   constexpr size_t kKeysKept = 1024;
@@ -75,10 +76,11 @@ void ShardForecast::NoteCommand(const ClientState& client, const Command& comman
 void ShardForecast::NoteQueue(const ClientState& client, const Command& exec) {
   if (HasManyShards()) return;
   QueueSlots slots;
-  for (const ClientState::WatchedKey& watched : client.watched) slots.AddSlot(SlotOf(watched.key));
-  bool needs_primary = !client.watched.empty();
+  for (const ClientState::WatchedKey& watched : client.multi.watched)
+    slots.AddSlot(SlotOf(watched.key));
+  bool needs_primary = !client.multi.watched.empty();
   const Command* of_node = nullptr;  // changes the connection, or administers the node
-  client.queue.ForEach([&](const Command& command, Args words) {
+  client.multi.queue.ForEach([&](const Command& command, Args words) {
     if (NeedsPrimary(*command.spec)) {
       needs_primary = true;
       slots.Add(command, words, PlaceOf(*command.spec, words, {}));
@@ -86,11 +88,11 @@ void ShardForecast::NoteQueue(const ClientState& client, const Command& exec) {
       of_node = &command;
     }
   });
-  if (needs_primary && of_node != nullptr && !client.cluster_aware)
+  if (needs_primary && of_node != nullptr && !client.origin.cluster_aware)
     Count(*of_node, Obstacle::kNested);
   Count(slots.misfit() != nullptr ? *slots.misfit() : exec,
-        slots.ObstacleFor({.watches = !client.watched.empty(),
-                           .cluster_aware = client.cluster_aware,
+        slots.ObstacleFor({.watches = !client.multi.watched.empty(),
+                           .cluster_aware = client.origin.cluster_aware,
                            .splits = SplitsTransactions(topology())}));
 }
 

@@ -10,40 +10,41 @@ namespace cloakroom {
 
 void Transactions::Forget(ClientState& client) {
   watches_.Unwatch(client);
-  client.in_multi = client.multi_broken = client.multi_mixed = client.multi_dropped = false;
-  client.queue = MultiQueue();
+  client.multi.is_open = client.multi.is_broken = client.multi.is_mixed = client.multi.is_dropped =
+      false;
+  client.multi.queue = MultiQueue();
 }
 
 void Transactions::Execute(ClientState& client, Reply& reply, Run run) {
-  CHECK(client.in_multi && !client.in_exec);
-  const MultiQueue queue = std::move(client.queue);
+  CHECK(client.multi.is_open && !client.multi.in_exec);
+  const MultiQueue queue = std::move(client.multi.queue);
   // The queue's words are freed when EXEC ends, so its commands may use that memory.
   MemoryBudget& budget = shard_.budget();
   budget.set_outside(budget.outside() - std::min({budget.outside(), queue.memory_bytes(),
-                                                  client.queue_counted_bytes}));
+                                                  client.usage.queue_counted_bytes}));
   Forget(client);  // before the commands run: they must not break the transaction's own watches
-  client.in_exec = true;
+  client.multi.in_exec = true;
   shard_.OpenRecord();
   const bool was_following = shard_.following();
   static_cast<void>(reply.Array(queue.size()));
   queue.ForEach([&](const Command& command, Args args) {
-    if (client.reply_is_cut && (command.spec->flags & kReadonly) != 0) [[unlikely]]
+    if (client.reply.is_cut && (command.spec->flags & kReadonly) != 0) [[unlikely]]
       return;
     // An earlier command of the queue may have made this server a replica.
     std::optional<Error> refusal;
     if (!was_following && shard_.following()) [[unlikely]]
       refusal = gate_.RoleRefusal(client, args, command);
-    if (!refusal && client.rights != nullptr) [[unlikely]]
+    if (!refusal && client.auth.rights != nullptr) [[unlikely]]
       refusal = server_.users.RightsRefusal(client, command, args, CheckedAt::kExec);
     run(command, args, std::move(refusal));
   });
   shard_.CloseRecord();
-  client.in_exec = false;
+  client.multi.in_exec = false;
 }
 
 Result<void> Transactions::ChangeRole(const ClientState& client,
                                       FunctionRef<Result<void>()> change) {
-  if (!client.in_exec) return change();
+  if (!client.multi.in_exec) return change();
   shard_.CloseRecord();
   Result<void> changed = change();
   shard_.OpenRecord();

@@ -89,10 +89,10 @@ void ClientRoutes::ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChann
 /// Notes which clients may have lost their last write to a shard that has just gone.
 void ClientRoutes::CheckWritesToGone(ShardId shard) {
   control_.clients.ForEach([&](ClientState& client) {
-    const bool has_written = client.written != 0 || client.loss != WriteLoss::kNone;
-    if (shard != primaries_.led_shard() || !has_written || client.is_forwarded) return;
+    const bool has_written = client.reply.written != 0 || client.reply.loss != WriteLoss::kNone;
+    if (shard != primaries_.led_shard() || !has_written || client.origin.is_forwarded) return;
     primaries_.TakeOwnWrites(client, shard, Of(*client.connection).To(shard).last_write());
-    client.written = 0;
+    client.reply.written = 0;
   });
   ForEachChannelTo(shard, [this, shard](PrimaryChannel& channel) {
     primaries_.CheckWriteToGone(shard, channel.last_write());

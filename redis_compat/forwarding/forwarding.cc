@@ -82,12 +82,12 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     dispatcher_.gate().SetMisroute({});
   if (client.wait.pop_stage() >= Wait::Pop::kForwarded) [[unlikely]]
     return AwaitReplies(connection);
-  if (client.polled_replies != 0) [[unlikely]]
+  if (client.reply.polled != 0) [[unlikely]]
     return Verdict::kWait;
-  if (client.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
+  if (client.auth.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   const bool of_rows = command != nullptr && (command->spec->flags & kOfRows) != 0;
-  if (of_rows && (client.in_multi || dispatcher_.rows().refusal())) [[unlikely]]
+  if (of_rows && (client.multi.is_open || dispatcher_.rows().refusal())) [[unlikely]]
     return RunHere(connection, command, false);  // the dispatcher refuses it
   if (!is_here() && command != nullptr) {
     const CommandSpec& spec = *command->spec;
@@ -97,13 +97,13 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
                           !InjectBug(Bug::kAnswersBeforeTopology);
     if (is_blind &&
         (NeedsPrimary(spec) || (spec.flags & kRunsQueue) != 0 || spec.routing.shows_topology) &&
-        (client.authenticated || !control_.users.PasswordRequired()))
+        (client.auth.logged_in || !control_.users.PasswordRequired()))
       return AwaitTopology(connection, *command);
   }
-  const bool is_bound =
-      client.is_forwarded || (client.cluster_aware && !HasNoPlace(client, command, words));
+  const bool is_bound = client.origin.is_forwarded ||
+                        (client.origin.cluster_aware && !HasNoPlace(client, command, words));
   if (is_bound) return TakeBound(connection, command, words, first_key);
-  if (client.in_multi) [[unlikely]] {
+  if (client.multi.is_open) [[unlikely]] {
     if (command != nullptr && (command->spec->flags & kRunsQueue) != 0)
       return TakeExec(connection, *command, words);
     return RunHere(connection, command, router_.has_many() || !is_here());
@@ -173,7 +173,7 @@ Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Comm
 
 /// Whether the dispatcher will refuse a command for lack of a right. It must not leave this node.
 bool Forwarding::LacksRight(const ClientState& client, const Command* command, Args words) const {
-  return command != nullptr && !client.is_forwarded &&
+  return command != nullptr && !client.origin.is_forwarded &&
          ArityFits(command->spec->arity, words.size()) &&
          control_.users.RightsRefusal(client, *command, words, CheckedAt::kTrial);
 }
@@ -182,7 +182,7 @@ bool Forwarding::LacksRight(const ClientState& client, const Command* command, A
 /// messages and commands for all sessions, which concern all shards; a new visitor's session, which
 /// any shard with slots can make; and rows whose slot no word tells.
 bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args words) const {
-  if (command == nullptr || client.in_multi) return false;
+  if (command == nullptr || client.multi.is_open) return false;
   const CommandSpec& spec = *command->spec;
   const Routing& routing = spec.routing;
   if (routing.IsNeverRedirected(words) || (!is_here() && UsesSessions(spec))) return true;
@@ -232,9 +232,9 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
   const ClientState& client = connection.client;
   if (!router_.has_many() && ReadsHere(connection, spec, words)) return false;
   // The watches were lost with a channel. EXEC will answer a null, and then WATCH begins anew.
-  if (client.watch_dirty && (spec.flags & (kWatches | kUnwatches)) != 0) return false;
+  if (client.multi.watch_dirty && (spec.flags & (kWatches | kUnwatches)) != 0) return false;
   const bool is_refused = (client.subscribed() && client.protocol == 2) ||
-                          (!client.authenticated && control_.users.PasswordRequired());
+                          (!client.auth.logged_in && control_.users.PasswordRequired());
   return !is_refused;
 }
 
@@ -242,7 +242,8 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
 /// the reads: a key that this node shows may have changed there before it was watched.
 bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec,
                            Args words) const {
-  if (!connection.client.reads_here && (!settings_.replica_reads || settings_.apply_delay_s > 0))
+  if (!connection.client.options.reads_here &&
+      (!settings_.replica_reads || settings_.apply_delay_s > 0))
     return false;
   // A replica may not have heard yet that a namespace is scattered.
   if ((spec.routing.asks_other_shard || spec.routing.may_scatter()) && router_.has_many())
@@ -263,7 +264,7 @@ Forwarding::Verdict Forwarding::RunHere(Connection& connection, const Command* c
     if (!route->order().idle()) return AwaitReplies(connection);
     for (const auto& channel : route->channels()) channel->BeforeHere(command);
   }
-  connection.client.queues_for_primary = for_primary;
+  connection.client.route.queues_for_primary = for_primary;
   return Verdict::kHere;
 }
 
@@ -279,11 +280,11 @@ bool Forwarding::Count(ClientState& client, const Command& command) {
   ++routes_.counters().forwarded;
   if (client.tracking != nullptr) [[unlikely]]
     Tracking::NoteForwarded(client, *command.spec);
-  ++client.commands;
-  client.last_active_ms = dispatcher_.shard().steady();
-  client.last_command = command.full_name;
-  return client.reply_mode == ReplyMode::kOff ||
-         std::exchange(client.reply_mode, ReplyMode::kOn) != ReplyMode::kOn;
+  ++client.usage.commands;
+  client.usage.last_active_ms = dispatcher_.shard().steady();
+  client.usage.last_command = command.full_name;
+  return client.options.reply_mode == ReplyMode::kOff ||
+         std::exchange(client.options.reply_mode, ReplyMode::kOn) != ReplyMode::kOn;
 }
 
 bool Forwarding::EndTurn() {
@@ -291,7 +292,7 @@ bool Forwarding::EndTurn() {
   if (is_here() && !router_.has_many() && turn_.forwards() && routes_.EndIdle()) [[unlikely]] {
     turn_.SetForwarder(nullptr);
     if (std::exchange(misroutes_, false)) dispatcher_.gate().SetMisroute({});
-    control_.clients.ForEach([](ClientState& client) { client.queues_for_primary = false; });
+    control_.clients.ForEach([](ClientState& client) { client.route.queues_for_primary = false; });
   }
   return primaries_.loopback().due();
 }
@@ -324,11 +325,11 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       if (!is_idle && is_here() && shard == router_.own()) return AwaitReplies(connection);
       const PrimaryChannel* const watching = route == nullptr ? nullptr : route->watching();
       const bool elsewhere = watching != nullptr && has_slot && watching->shard() != shard;
-      const bool here = !connection.client.watched.empty() && shard != router_.own();
+      const bool here = !connection.client.multi.watched.empty() && shard != router_.own();
       if (elsewhere || (here && has_slot))
         return Refuse(connection, &command, std::string(kCrossSlot));
       if (!has_slot && watching != nullptr) shard = watching->shard();
-      if (has_slot) connection.client.watched_at_moves = router_.moves();
+      if (has_slot) connection.client.route.watched_at_moves = router_.moves();
     }
     if (shard == kNoShard) shard = router_.home();
     if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec, words))
@@ -336,7 +337,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
     // A request is in flight until its reply only if it takes a channel, even to this node.
     if (is_idle && is_here() && shard == router_.own() && !spec.routing.delivers_later) {
       if (has_slot && IsHeld(to.slot)) return Verdict::kPaused;
-      connection.client.queues_for_primary = false;
+      connection.client.route.queues_for_primary = false;
       return Verdict::kHere;
     }
     Footprint footprint = FootprintOf(spec, words, footprint_context());
@@ -362,8 +363,8 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
 bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
                                const KeyRef& first_key) {
   const Topology* const topology = control_.cluster->topology();
-  const bool reads_here =
-      client.reads_here && AllowsStaleRead(spec, words, dispatcher_.registry(), *control_.cluster);
+  const bool reads_here = client.options.reads_here &&
+                          AllowsStaleRead(spec, words, dispatcher_.registry(), *control_.cluster);
   if (topology == nullptr || reads_here || !NeedsPrimary(spec)) return false;
   const SlotRouter::Route to = router_.Find(spec, words, first_key);
   if (to.kind != Kind::kSlot) return false;
@@ -379,11 +380,13 @@ bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spe
 /// Whether this replica must redirect the EXEC of a cluster-aware client. Commands without a key
 /// were not redirected when they were queued, and the role may have changed since.
 bool Forwarding::QueueNeedsPrimary(const ClientState& client) const {
-  if (is_here() || !client.cluster_aware || client.multi_broken) return false;
-  return std::ranges::any_of(client.queue.commands(), [&client](const MultiQueue::Queued& each) {
-    const CommandSpec& spec = *each.command->spec;
-    return UsesSessions(spec) || (!client.reads_here && IsOfNamespaces(spec) && NeedsPrimary(spec));
-  });
+  if (is_here() || !client.origin.cluster_aware || client.multi.is_broken) return false;
+  return std::ranges::any_of(
+      client.multi.queue.commands(), [&client](const MultiQueue::Queued& each) {
+        const CommandSpec& spec = *each.command->spec;
+        return UsesSessions(spec) ||
+               (!client.options.reads_here && IsOfNamespaces(spec) && NeedsPrimary(spec));
+      });
 }
 
 /// Decides about a request that cannot go elsewhere: its client has connected to the shard's own
@@ -393,7 +396,7 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   ClientState& client = connection.client;
   if (const Verdict verdict = RunHere(connection, command, false); verdict != Verdict::kHere)
     return verdict;
-  if (client.cluster_aware && command != nullptr &&
+  if (client.origin.cluster_aware && command != nullptr &&
       AwaitsPrimary(client, *command->spec, words, first_key))
     return Verdict::kPaused;
   if (command == nullptr || HasBegun(client, *command)) return Verdict::kHere;
@@ -403,14 +406,15 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
     return Misroute(MovedTo(client, slot, *control_.cluster).message);
   }
   if (!router_.has_many()) return Verdict::kHere;
-  if ((spec.flags & kRunsQueue) != 0 && client.in_multi) {
+  if ((spec.flags & kRunsQueue) != 0 && client.multi.is_open) {
     const TransactionPlan plan = PlanOf(connection);
     std::string error = plan.BoundError();
     return error.empty() ? TakeBoundSlots(client, plan.slots()) : Misroute(std::move(error));
   }
-  if (!NeedsPrimary(spec) || (client.in_multi && client.is_forwarded)) return Verdict::kHere;
+  if (!NeedsPrimary(spec) || (client.multi.is_open && client.origin.is_forwarded))
+    return Verdict::kHere;
   SlotRouter::Route to = router_.Find(spec, words, first_key);
-  if (spec.routing.may_scatter() && client.takes_write_marks) {
+  if (spec.routing.may_scatter() && client.origin.takes_write_marks) {
     const bool is_part = IsPartOfFanOut(client, *command);
     // The two nodes may disagree on whether the namespace is scattered. The one that believes so
     // asks all shards.
@@ -426,9 +430,9 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
       to.kind = Kind::kAll;
   }
   if (to.kind == Kind::kAll && (spec.flags & kWrite) != 0 && AnyHeld()) return Verdict::kPaused;
-  if (spec.routing.has_cursor() && client.cluster_aware) return Verdict::kHere;
+  if (spec.routing.has_cursor() && client.origin.cluster_aware) return Verdict::kHere;
   if (to.kind == Kind::kHome || to.kind == Kind::kAll) return Verdict::kHere;
-  if (to.ObstacleFor(!client.is_forwarded) != Obstacle::kNone)
+  if (to.ObstacleFor(!client.origin.is_forwarded) != Obstacle::kNone)
     return Misroute(std::string(kCrossSlot));
   if (to.kind != Kind::kSplit) return TakeBoundSlots(client, {&to.slot, 1});
   // A node sends such a command whole only if it has not heard of the second shard yet.
@@ -441,7 +445,7 @@ Forwarding::Verdict Forwarding::TakeBoundSlots(ClientState& client,
                                                std::span<const uint32_t> slots) {
   for (const uint32_t slot : slots) {
     if (router_.OwnerOf(slot) == router_.own()) continue;
-    if (client.is_forwarded) return Verdict::kElsewhere;
+    if (client.origin.is_forwarded) return Verdict::kElsewhere;
     // The old owner learns of the change first, and would send the client straight back.
     if (control_.cluster->IsAboutToOwn(slot)) {
       routes_.WakePausedSoon();
@@ -473,16 +477,17 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
       connection.route == nullptr ? nullptr : connection.route->watching();
   // A WATCH from before this node became the primary is unknown to an EXEC that runs here.
   if (watching != nullptr && is_here() && watching->shard() == router_.own())
-    client.watch_dirty = true;
+    client.multi.watch_dirty = true;
   const bool is_local = is_here() && !router_.has_many();
-  if (is_local || words.size() != 1 || client.multi_broken || client.watch_dirty)
+  if (is_local || words.size() != 1 || client.multi.is_broken || client.multi.watch_dirty)
     return RunHere(connection, &command, !is_local);
   const TransactionPlan plan = PlanOf(connection);
   const auto [way, shard, error] =
       plan.Decide(watching == nullptr ? kNoShard : watching->shard(), is_here());
   if (way == Way::kRefused) return Refuse(connection, &command, error);
-  if (way == Way::kMixed) client.multi_broken = client.multi_mixed = true;  // it answers EXECABORT
-  if (way == Way::kUnwatched) client.watch_dirty = true;
+  if (way == Way::kMixed)
+    client.multi.is_broken = client.multi.is_mixed = true;  // it answers EXECABORT
+  if (way == Way::kUnwatched) client.multi.watch_dirty = true;
   if (way != Way::kWhole && way != Way::kSplit)
     return RunHere(connection, &command, way != Way::kHere);
   if (connection.route != nullptr && !plan.repeatable()) connection.route->NoteWrite();

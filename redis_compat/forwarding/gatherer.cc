@@ -56,9 +56,9 @@ void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
 
 bool IsPartOfFanOut(ClientState& client, const Command& command) {
   // A suspended command runs again, and is then its own predecessor.
-  if (client.last_command != command.full_name)
-    client.is_gathered = client.last_command == "cluster|owners";
-  return client.is_gathered;
+  if (client.usage.last_command != command.full_name)
+    client.route.is_gathered = client.usage.last_command == "cluster|owners";
+  return client.route.is_gathered;
 }
 
 void Gatherer::Ask(ClientRoute& route, const Command& command, Args words, bool silent) {
@@ -217,9 +217,9 @@ bool Gatherer::SeemsDead(ShardId shard) const {
 void Gatherer::AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
                            const FootprintContext& context, bool silent) {
   DCHECK(route.order().idle());
-  ShareScripts(control_.cluster->scripts(), client.queue);
-  route.order().SetSplit(std::make_unique<SplitTransaction>(std::move(client.queue), client.db,
-                                                            databases, router_, context));
+  ShareScripts(control_.cluster->scripts(), client.multi.queue);
+  route.order().SetSplit(std::make_unique<SplitTransaction>(
+      std::move(client.multi.queue), client.db, databases, router_, context));
   const bool is_sent = SendRound(route, silent);
   CHECK(is_sent);
 }

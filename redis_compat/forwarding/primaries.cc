@@ -38,10 +38,10 @@ void Primaries::OnPrimaryChanged(ShardId shard, bool is_here) {
 void Primaries::BeginLeading() {
   const ShardId home = router_.home();
   control_.clients.ForEach([&](ClientState& client) {
-    if (client.written == 0 || client.is_forwarded) return;
-    if (led_shard_ == home && keeps_(led_epoch_, client.written)) return;
-    client.loss = WriteLoss::kUntold;
-    client.written = 0;
+    if (client.reply.written == 0 || client.origin.is_forwarded) return;
+    if (led_shard_ == home && keeps_(led_epoch_, client.reply.written)) return;
+    client.reply.loss = WriteLoss::kUntold;
+    client.reply.written = 0;
   });
   led_shard_ = home;
   led_epoch_ = shard_.newest().epoch;
@@ -90,13 +90,13 @@ StreamPtr Primaries::OpenChannel(ShardId shard, ClientGreeting greeting) {
 }
 
 void Primaries::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& write) const {
-  if (shard != led_shard_ || client.is_forwarded) return;
+  if (shard != led_shard_ || client.origin.is_forwarded) return;
   write.loss = std::max(write.loss, client.LossNow());
-  client.loss = WriteLoss::kNone;
-  if (client.written != 0 && write.loss != WriteLoss::kTold &&
-      std::pair(led_epoch_, client.written) > std::pair(write.epoch, write.sequence))
-    write = {led_epoch_, client.written, write.loss};
-  if (!is_here_) client.written = 0;
+  client.reply.loss = WriteLoss::kNone;
+  if (client.reply.written != 0 && write.loss != WriteLoss::kTold &&
+      std::pair(led_epoch_, client.reply.written) > std::pair(write.epoch, write.sequence))
+    write = {led_epoch_, client.reply.written, write.loss};
+  if (!is_here_) client.reply.written = 0;
 }
 
 void Primaries::CheckOwnWrite(LastWrite& write) const {

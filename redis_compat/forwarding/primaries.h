@@ -102,7 +102,8 @@ class Primaries {
   Loopback loopback_;
   std::map<ShardId, History> shards_;
   bool is_here_ = false;
-  // The role in which this node has executed the writes that ClientState::written tells of.
+  // The role in which this node has executed the writes that ClientState::Replies::written tells
+  // of.
   ShardId led_shard_ = kNoShard;
   uint64_t led_epoch_ = 0;
 };

@@ -25,13 +25,14 @@ constexpr std::string_view kNoPrimaryReply =
 constexpr int64_t kSteadyUs = 1'000'000;
 
 std::string CeilingOf(const ClientState& client) {
-  return client.rights == nullptr ? "" : client.rights->AsCeiling();
+  return client.auth.rights == nullptr ? "" : client.auth.rights->AsCeiling();
 }
 
 }  // namespace
 
 bool PrimaryChannel::differs() const {
-  return differs_ || told_rights_ != connection_.client.rights || told_.db != connection_.client.db;
+  return differs_ || told_rights_ != connection_.client.auth.rights ||
+         told_.db != connection_.client.db;
 }
 
 /// Writes what must precede the client's next request.
@@ -92,7 +93,7 @@ void PrimaryChannel::Unblock() {
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
   DCHECK(order_.idle());
   Prepare();
-  const MultiQueue& queue = connection_.client.queue;
+  const MultiQueue& queue = connection_.client.multi.queue;
   std::string& out = requests_.Writer(context_.turn.replies().pool());
   out.append("MULTI\r\n");
   queue.ForEach(
@@ -124,7 +125,7 @@ void PrimaryChannel::SyncTracking() {
         context_.tracking.invalidations(), client, shard_,
         context_.primaries.is_here() && shard_ == context_.router.home());
   if (tracking_->Update()) FlushSoon();
-  if (client.tracking != nullptr && told_.user != client.user) TellChanges();
+  if (client.tracking != nullptr && told_.user != client.auth.user) TellChanges();
 }
 
 bool PrimaryChannel::Listen() {
@@ -140,7 +141,7 @@ void PrimaryChannel::NoteWatch(const CommandSpec& spec) {
 void PrimaryChannel::BeforeHere(const Command* command) {
   differs_ = true;
   if (!watches_ || command == nullptr) return;
-  const uint64_t ends_watches = connection_.client.in_multi ? kUnwatchesInMulti : kUnwatches;
+  const uint64_t ends_watches = connection_.client.multi.is_open ? kUnwatchesInMulti : kUnwatches;
   if ((command->spec->flags & ends_watches) == 0) return;
   watches_ = false;
   Tell({"UNWATCH"});
@@ -159,43 +160,44 @@ void PrimaryChannel::TellChanges() {
   const ClientState& client = connection_.client;
   if (std::exchange(told_.protocol, client.protocol) != client.protocol)
     Tell({"HELLO", client.protocol == 3 ? "3" : "2"});
-  if (std::exchange(told_rights_, client.rights) != client.rights || told_.user != client.user) {
-    told_.user = client.user;
-    Tell({"HELLO", client.protocol == 3 ? "3" : "2", "AUTH", client.user, CeilingOf(client)});
+  if (std::exchange(told_rights_, client.auth.rights) != client.auth.rights ||
+      told_.user != client.auth.user) {
+    told_.user = client.auth.user;
+    Tell({"HELLO", client.protocol == 3 ? "3" : "2", "AUTH", client.auth.user, CeilingOf(client)});
   }
   if (std::exchange(told_.db, client.db) != client.db) {
     const fmt::format_int digits(client.db);
     Tell({"SELECT", std::string_view(digits.data(), digits.size())});
   }
-  if (told_.name != client.name) {
-    told_.name = client.name;
-    Tell({"CLIENT", "SETNAME", client.name});
+  if (told_.name != client.options.name) {
+    told_.name = client.options.name;
+    Tell({"CLIENT", "SETNAME", client.options.name});
   }
-  if (std::exchange(told_.no_touch, client.no_touch) != client.no_touch)
-    Tell({"CLIENT", "NO-TOUCH", client.no_touch ? "ON" : "OFF"});
-  if (std::exchange(told_.no_evict, client.no_evict) != client.no_evict)
-    Tell({"CLIENT", "NO-EVICT", client.no_evict ? "ON" : "OFF"});
+  if (std::exchange(told_.no_touch, client.options.no_touch) != client.options.no_touch)
+    Tell({"CLIENT", "NO-TOUCH", client.options.no_touch ? "ON" : "OFF"});
+  if (std::exchange(told_.no_evict, client.options.no_evict) != client.options.no_evict)
+    Tell({"CLIENT", "NO-EVICT", client.options.no_evict ? "ON" : "OFF"});
 }
 
 bool PrimaryChannel::Open() {
   ClientState& client = connection_.client;
   // Without the lease, this node cannot tell whether its successor has answered the request.
-  if (client.is_forwarded && !context_.primaries.serves()) return false;
-  has_written_ = has_written_ || client.written != 0;
+  if (client.origin.is_forwarded && !context_.primaries.serves()) return false;
+  has_written_ = has_written_ || client.reply.written != 0;
   context_.primaries.TakeOwnWrites(client, shard_, last_write_);
-  const bool long_name = client.name.size() > ClientGreeting::kNameBytesMax;
+  const bool long_name = client.options.name.size() > ClientGreeting::kNameBytesMax;
   told_ = {.db = client.db,
            .protocol = client.protocol,
-           .no_touch = client.no_touch,
-           .no_evict = client.no_evict,
+           .no_touch = client.options.no_touch,
+           .no_evict = client.options.no_evict,
            .has_written = has_written_,
-           .address = client.address,
-           .name = long_name ? std::string() : client.name,
-           .user = client.user,
+           .address = client.origin.address,
+           .name = long_name ? std::string() : client.options.name,
+           .user = client.auth.user,
            .last_write = last_write_,
            .ceiling = CeilingOf(client),
            .confirmed_at = confirmed_at_};
-  told_rights_ = client.rights;
+  told_rights_ = client.auth.rights;
   stream_ = context_.primaries.OpenChannel(shard_, told_);
   if (stream_ == nullptr) return false;
   differs_ = long_name;
@@ -289,7 +291,7 @@ void PrimaryChannel::GiveUp() {
     Answer(context_.primaries.has_cluster() ? std::string(kNoPrimaryReply)
                                             : fmt::format("-{}\r\n", Primaries::kNoClusterError));
   }
-  if (std::exchange(watches_, false)) connection_.client.watch_dirty = true;
+  if (std::exchange(watches_, false)) connection_.client.multi.watch_dirty = true;
   Report();
 }
 
@@ -303,16 +305,16 @@ void PrimaryChannel::PrimaryChanged() {
 
 bool PrimaryChannel::EndIfIdle() {
   if (!idle() || held_up_) return false;
-  if (watches_) connection_.client.watch_dirty = true;
+  if (watches_) connection_.client.multi.watch_dirty = true;
   HandBackWrites();
   return true;
 }
 
 void PrimaryChannel::HandBackWrites() {
   ClientState& client = connection_.client;
-  if (std::exchange(has_written_, false)) client.written = context_.shard.newest().sequence;
+  if (std::exchange(has_written_, false)) client.reply.written = context_.shard.newest().sequence;
   if (std::exchange(last_write_.loss, WriteLoss::kNone) != WriteLoss::kNone)
-    client.loss = WriteLoss::kUntold;
+    client.reply.loss = WriteLoss::kUntold;
 }
 
 void PrimaryChannel::AddLoss(WriteLoss loss) {
@@ -392,7 +394,7 @@ void PrimaryChannel::Confirm() {
   // A client that has given up waiting may have repeated its request through another node.
   constexpr TimeMs kPromptMs = 100;
   if (connection_.peer_ended &&
-      context_.shard.steady() - connection_.client.last_active_ms > kPromptMs) {
+      context_.shard.steady() - connection_.client.usage.last_active_ms > kPromptMs) {
     Answer("-ERR The revocation was delayed, and was not executed\r\n");
   } else {
     confirmed_at_ = static_cast<TimeMs>(LoadInt<uint64_t>(mark_.data() + 1));
@@ -404,7 +406,7 @@ void PrimaryChannel::Confirm() {
 
 void PrimaryChannel::EndStrange() {
   Log(LogLevel::kWarning, "The primary sent an unexpected reply for client {}. Connection closed.",
-      connection_.client.address);
+      connection_.client.origin.address);
   EndClient();
 }
 
@@ -429,7 +431,7 @@ void PrimaryChannel::Show(std::string_view piece, bool is_end) {
     }
   }
   std::string& out = connection_.output.Writer(context_.turn.replies().pool());
-  const bool whole = client.subscribed() || client.monitor;
+  const bool whole = client.subscribed() || client.options.monitor;
   if (whole && !(is_end && partial_.empty())) [[unlikely]] {
     partial_.append(piece);
     if (is_end) out.append(std::exchange(partial_, {}));
@@ -523,7 +525,7 @@ void PrimaryChannel::Lose(bool none_executed) {
     context_.lacks_broadcasts = true;
   }
   if (!idle()) order_.Restart(requests_.front());
-  if (watches_) connection_.client.watch_dirty = true;
+  if (watches_) connection_.client.multi.watch_dirty = true;
   // The mark of a pop leaves the primary at once, while its reply waits for the log and for
   // replicas. Without one, a blocking command was waiting, and goes on with that at the next
   // primary.

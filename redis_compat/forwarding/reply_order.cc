@@ -175,7 +175,7 @@ void ReplyOrder::Report(size_t partial_bytes) {
   ClientState& client = connection_.client;
   if (client.wait.pop_stage() >= Wait::Pop::kForwarded && idle()) {
     client.wait.End();
-    client.last_active_ms = context_.shard.steady();
+    client.usage.last_active_ms = context_.shard.steady();
   }
   if (std::exchange(holds_pushes_, false)) context_.tracking.invalidations().Deliver(client);
   replies.Answered(connection_, unanswered() <= continue_at_);

@@ -16,7 +16,7 @@ TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& ro
                                  FunctionRef<bool(const CommandSpec&, Args)> reads_here)
     : client_(client), router_(router) {
   std::set<std::string_view> scattered;  // by earlier commands of the queue
-  client.queue.ForEach([&](const Command& command, Args words) {
+  client.multi.queue.ForEach([&](const Command& command, Args words) {
     const CommandSpec& spec = *command.spec;
     if (NeedsPrimary(spec)) {
       if (router.has_many() || !reads_here(spec, words)) needs_primary_ = true;
@@ -37,7 +37,7 @@ TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& ro
 }
 
 TransactionPlan::Decision TransactionPlan::Decide(ShardId watching, bool is_here) const {
-  const bool watches = watching != kNoShard || !client_.watched.empty();
+  const bool watches = watching != kNoShard || !client_.multi.watched.empty();
   if (!needs_primary_ && !watches) return {Way::kHere};
   if (is_mixed_) return {Way::kMixed};
   // A single shard takes everything. Yet the cluster may have got another, of which this node has
@@ -52,9 +52,9 @@ TransactionPlan::Decision TransactionPlan::Decide(ShardId watching, bool is_here
   ShardId shard = watching != kNoShard ? watching : router_.keyless();
   if (has_slot) shard = router_.OwnerOf(slots().front());
   const bool is_own = is_here && shard == router_.own();
-  if ((watching == kNoShard || watching == shard) && (client_.watched.empty() || is_own))
+  if ((watching == kNoShard || watching == shard) && (client_.multi.watched.empty() || is_own))
     return {Way::kWhole, shard};
-  if (has_slot && client_.watched_at_moves == router_.moves())
+  if (has_slot && client_.route.watched_at_moves == router_.moves())
     return {.way = Way::kRefused, .error = slots_.ErrorOf(Obstacle::kWatch)};
   return {Way::kUnwatched};
 }
@@ -62,8 +62,8 @@ TransactionPlan::Decision TransactionPlan::Decide(ShardId watching, bool is_here
 // The node that forwards a transaction has decided whether it may be split. If this one decided
 // again, by an older or newer topology, it could refuse a part after others were executed.
 std::string TransactionPlan::BoundError() const {
-  const Obstacle obstacle = slots_.ObstacleFor({.watches = !client_.watched.empty(),
-                                                .cluster_aware = !client_.is_forwarded,
+  const Obstacle obstacle = slots_.ObstacleFor({.watches = !client_.multi.watched.empty(),
+                                                .cluster_aware = !client_.origin.is_forwarded,
                                                 .splits = true});
   return obstacle == Obstacle::kNone ? "" : slots_.ErrorOf(obstacle);
 }

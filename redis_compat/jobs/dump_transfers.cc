@@ -14,7 +14,7 @@ constexpr size_t kDumpUnsentBytes = size_t{64} << 10;  // with more, a client ge
 }  // namespace
 
 void DumpTransfers::Add(Connection& connection) {
-  Log(LogLevel::kNotice, "Client {} requested an RDB file", connection.client.address);
+  Log(LogLevel::kNotice, "Client {} requested an RDB file", connection.client.origin.address);
   waiting_.push_back(&connection);
 }
 
@@ -67,7 +67,8 @@ bool DumpTransfers::Step() {
 
 /// Once the file has begun, only the missing mark at its end can tell the client of the failure.
 void DumpTransfers::GiveUp(Connection& connection, std::string_view reason) {
-  Log(LogLevel::kWarning, "The RDB file for client {} was {}", connection.client.address, reason);
+  Log(LogLevel::kWarning, "The RDB file for client {} was {}", connection.client.origin.address,
+      reason);
   if (mark_.empty()) {
     turn_.replies().Push(connection, fmt::format("-ERR The RDB file was {}\r\n", reason));
     turn_.replies().CloseAfterReply(connection);

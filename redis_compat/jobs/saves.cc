@@ -76,7 +76,7 @@ Result<bool> Saves::ScheduleSave(SaveOf what) {
 }
 
 void Saves::SendDump(ClientState& client) {
-  client.takes_dump = true;
+  client.options.takes_dump = true;
   dump_transfers_.Add(*client.connection);
 }
 

@@ -49,9 +49,9 @@ ShardTarget::ShardTarget(Shard& shard, Dispatcher& dispatcher, const Options& op
       ahead_ms_(shard.wall_offset_ms()),
       flush_all_(dispatcher.registry().FindOriginal("flushall")),
       left_out_(shard) {
-  client_.authenticated = true;
-  client_.decides_expiry = true;
-  client_.address = "primary";
+  client_.auth.logged_in = true;
+  client_.origin.decides_expiry = true;
+  client_.origin.address = "primary";
   shard_.set_time_held(true);
 }
 

@@ -11,7 +11,8 @@ namespace cloakroom {
 /// any node takes writes, but some libraries send none to a replica.
 [[nodiscard]] inline bool PosesAsMaster(const CommandContext& ctx) {
   const ClusterControl* const cluster = ctx.server.cluster;
-  return cluster != nullptr && !ctx.client.cluster_aware && kRoleMaster.IsOn(cluster->topology());
+  return cluster != nullptr && !ctx.client.origin.cluster_aware &&
+         kRoleMaster.IsOn(cluster->topology());
 }
 
 }  // namespace cloakroom

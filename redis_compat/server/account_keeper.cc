@@ -115,7 +115,7 @@ Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& 
     Apply(changes, self);
     return kNoJob;
   }
-  if (self.in_exec)
+  if (self.multi.in_exec)
     return Fail(Code::kInvalid,
                 "In a cluster, accounts cannot be changed inside a transaction, because all nodes "
                 "must agree first");

@@ -60,7 +60,7 @@ class AccountKeeper final : public UserControl {
   [[nodiscard]] Result<AclUsers> ReadFile() const override;
   [[nodiscard]] Result<void> WriteFile() const override;
   void NoteFailedLogin(const ClientState& client) override {
-    failed_logins_.Note(client.address, clock_.MonotonicUs());
+    failed_logins_.Note(client.origin.address, clock_.MonotonicUs());
   }
 
  private:

@@ -616,7 +616,7 @@ void ServerImpl::JoinCluster(ClusterControl& cluster, Forwarding::Open open) {
   forwarding_ = std::make_unique<Forwarding>(
       env_, turn_, dispatcher_, control_, settings(), std::move(open),
       [this](StreamPtr stream, const ClientGreeting& greeting) {
-        clients_.AcceptForwarded(std::move(stream), greeting).also_writes_here = true;
+        clients_.AcceptForwarded(std::move(stream), greeting).origin.also_writes_here = true;
       },
       [this](uint64_t epoch, uint64_t sequence) {
         return replication_ == nullptr || replication_->lineage().Keeps(epoch, sequence);

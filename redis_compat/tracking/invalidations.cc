@@ -14,7 +14,9 @@ namespace cloakroom {
 namespace {
 
 /// A channel carries pushes whatever its client speaks.
-bool TakesPushes(const ClientState& client) { return client.protocol == 3 || client.is_forwarded; }
+bool TakesPushes(const ClientState& client) {
+  return client.protocol == 3 || client.origin.is_forwarded;
+}
 
 /// Appends one message. Without keys it invalidates everything.
 void AppendInvalidation(std::string& out, const ClientState& to,
@@ -51,8 +53,8 @@ std::string EncodeInvalidations(const Tracker& tracker, const ClientState& to, b
 }  // namespace
 
 bool Invalidations::MayRead(const ClientState& client, std::string_view key) const {
-  return (client.authenticated || !server_.users.PasswordRequired()) &&
-         (client.rights == nullptr || MayReadKey(*client.rights, key));
+  return (client.auth.logged_in || !server_.users.PasswordRequired()) &&
+         (client.auth.rights == nullptr || MayReadKey(*client.auth.rights, key));
 }
 
 Invalidations::Queue& Invalidations::QueueOf(const ClientState& client) {
@@ -77,7 +79,7 @@ Invalidations::Queue Invalidations::Take(uint64_t id) {
 void Invalidations::AddKey(Tracker& tracker, std::string_view key) {
   if (!MayRead(*tracker.client, key)) {
     // The client may have cached the key under its earlier rights.
-    if (!tracker.bcast || tracker.rights != tracker.client->rights) AddLoss(tracker);
+    if (!tracker.bcast || tracker.rights != tracker.client->auth.rights) AddLoss(tracker);
     return;
   }
   Queue& queue = QueueOf(*tracker.client);
@@ -132,7 +134,7 @@ void Invalidations::Deliver(ClientState& client, std::string* out, bool in_order
   if (tracker != nullptr && (queue.drops_all || !queue.keys.empty())) {
     if (queue.drops_all) {
       tracker->has_read = tracker->has_read_here = false;
-      tracker->rights = client.rights;
+      tracker->rights = client.auth.rights;
     }
     if (tracker->redirect != 0)
       Redirect(*tracker, queue, out);

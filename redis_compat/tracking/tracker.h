@@ -37,13 +37,13 @@ struct Tracker : TrackingMode {
 
 /// The tracker of a client for which the primaries of other shards track too, or nullptr.
 [[nodiscard]] inline Tracker* ClusterTrackerOf(const ClientState& client) {
-  return client.cluster_aware || client.is_forwarded ? nullptr : TrackerOf(client);
+  return client.origin.cluster_aware || client.origin.is_forwarded ? nullptr : TrackerOf(client);
 }
 
 /// Whether `client` may have its invalidations sent to `target`, which may be nullptr.
 [[nodiscard]] inline bool MayRedirect(const ClientState& client, const ClientState* target) {
-  return target != nullptr && !target->is_forwarded &&
-         (client.rights == nullptr || client.user == target->user);
+  return target != nullptr && !target->origin.is_forwarded &&
+         (client.auth.rights == nullptr || client.auth.user == target->auth.user);
 }
 
 /// What tracking needs from the forwarding of a cluster node.

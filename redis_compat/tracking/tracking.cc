@@ -47,12 +47,12 @@ void Tracking::Start(ClientState& client, TrackingMode mode) {
   if (!active()) Observe(true);
   Tracker& tracker = trackers_[client.id];
   tracker.client = &client;
-  if (std::exchange(client.tracking, &tracker) == nullptr) tracker.rights = client.rights;
+  if (std::exchange(client.tracking, &tracker) == nullptr) tracker.rights = client.auth.rights;
   RemovePrefixes(tracker);
   *client.tracking = std::move(mode);
   for (const std::string& prefix : tracker.prefixes) {
     prefixes_[prefix.size()][prefix].push_back(&tracker);
-    client.subscription_memory_bytes += PrefixBytes(prefix);
+    client.pubsub.memory_bytes += PrefixBytes(prefix);
   }
 }
 
@@ -72,7 +72,7 @@ void Tracking::RemovePrefixes(Tracker& tracker) {
     std::erase(found->second, &tracker);
     if (found->second.empty()) of_length.erase(found);
     if (of_length.empty()) prefixes_.erase(prefix.size());
-    tracker.client->subscription_memory_bytes -= PrefixBytes(prefix);
+    tracker.client->pubsub.memory_bytes -= PrefixBytes(prefix);
   }
 }
 
@@ -94,7 +94,7 @@ Tracker* Tracking::Find(uint64_t id) {
 /// A loopback channel reads and writes in the name of the client that it redirects to.
 Tracker* Tracking::OwnerOf(const ClientState& client) {
   Tracker* const tracker = TrackerOf(client);
-  return tracker != nullptr && client.also_writes_here ? Find(tracker->redirect) : tracker;
+  return tracker != nullptr && client.origin.also_writes_here ? Find(tracker->redirect) : tracker;
 }
 
 // Commands
@@ -137,7 +137,7 @@ void Tracking::NoteForwarded(const ClientState& client, const CommandSpec& spec)
 
 // As in Redis, the flag lasts through a transaction and through other CLIENT commands.
 void Tracking::EndCaching(const ClientState& client, const Command* command) {
-  if (client.tracking != nullptr && !client.in_multi &&
+  if (client.tracking != nullptr && !client.multi.is_open &&
       (command == nullptr || !command->full_name.starts_with("client|")))
     client.tracking->caching = false;
 }
@@ -156,7 +156,7 @@ void Tracking::EndCommand(ClientState& client, const Command* command, std::stri
 
 /// Whether this node's own data concerns the tracker. At a replica it may hear the primary instead.
 bool Tracking::ListensHere(const Tracker& tracker) const {
-  if (tracker.client->also_writes_here) return false;
+  if (tracker.client->origin.also_writes_here) return false;
   return !shard_.following() || !tracker.uses_primaries || tracker.has_read_here;
 }
 
@@ -207,7 +207,7 @@ void Tracking::Flushed() {
 
 void Tracking::DropCaches() {
   for (auto& [id, tracker] : trackers_)
-    if (!tracker.client->is_forwarded) invalidations_.AddLoss(tracker);
+    if (!tracker.client->origin.is_forwarded) invalidations_.AddLoss(tracker);
   invalidations_.DeliverAll();
 }
 

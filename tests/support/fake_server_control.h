@@ -21,7 +21,7 @@ class FakePersistenceControl : public PersistenceControl {
     saved = what;
     return BeginJob();
   }
-  void SendDump(ClientState& client) override { client.takes_dump = true; }
+  void SendDump(ClientState& client) override { client.options.takes_dump = true; }
   [[nodiscard]] Result<bool> ScheduleSave(SaveOf what) override {
     saved = what;
     if (persisted.saving) {
@@ -175,12 +175,12 @@ class FakeServerControl final : public OptionControl,
     size_t killed = 0;
     for (ClientState* client : clients) {
       if (filter.id && client->id != *filter.id) continue;
-      if (filter.address && client->address != *filter.address) continue;
-      if (filter.local_address && client->local_address != *filter.local_address) continue;
-      if (filter.user && *filter.user != client->user) continue;
+      if (filter.address && client->origin.address != *filter.address) continue;
+      if (filter.local_address && client->origin.local_address != *filter.local_address) continue;
+      if (filter.user && *filter.user != client->auth.user) continue;
       if (filter.type && *filter.type != client->type()) continue;
       if (filter.skip_id && client->id == *filter.skip_id) continue;
-      client->close_after_reply = true;
+      client->options.close_after_reply = true;
       killed_ids.push_back(client->id);
       ++killed;
     }
@@ -202,7 +202,7 @@ class FakeServerControl final : public OptionControl,
   [[nodiscard]] size_t ScriptMemoryMax() const override { return size_t{64} << 20; }
   [[nodiscard]] bool HasMonitors() const override { return monitors > 0; }
   void StartMonitor(ClientState& client) override {
-    client.monitor = true;
+    client.options.monitor = true;
     ++monitors;
   }
   void FeedMonitors(std::string_view line) override { monitored.emplace_back(line); }

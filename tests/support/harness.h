@@ -44,10 +44,10 @@ class Harness {
   ClientState& AddClient() {
     ClientState& added = clients_.emplace_back();
     added.id = clients_.size();
-    added.address = "127.0.0.1:" + std::to_string(50000 + clients_.size());
-    added.local_address = "127.0.0.1:6379";
-    added.authenticated = true;
-    added.created_ms = clock.WallMs();
+    added.origin.address = "127.0.0.1:" + std::to_string(50000 + clients_.size());
+    added.origin.local_address = "127.0.0.1:6379";
+    added.auth.logged_in = true;
+    added.origin.created_ms = clock.WallMs();
     server.clients.push_back(&added);
     return added;
   }

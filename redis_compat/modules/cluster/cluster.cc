@@ -34,7 +34,7 @@ Result<void> CountKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
   uint64_t cursor = 0;
   do {
     cursor = ctx.keys.ScanSlot(ctx.db(), number, cursor, ctx.now, [&](const Entry& entry) {
-      if (MayListKey(*ctx.client.rights, ctx.command, args, entry.key())) ++count;
+      if (MayListKey(*ctx.client.auth.rights, ctx.command, args, entry.key())) ++count;
     });
   } while (cursor != 0);
   return reply.Integer(count);
@@ -47,16 +47,16 @@ constexpr std::string_view kListAll[][2] = {{"keys", "*"}, {"scan", "0"}};
 Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx) {
   std::vector<const Command*> allowed;
   const ClientState& client = ctx.client;
-  if (client.rights == nullptr) return allowed;
+  if (client.auth.rights == nullptr) return allowed;
   Accounts& accounts = ctx.server.users.accounts();
   for (const auto& words : kListAll) {
     const Command* const command = ctx.executor.registry().ResolveOriginal(Args(words));
-    if (command != nullptr && !accounts.Check(*client.rights, *command, Args(words)))
+    if (command != nullptr && !accounts.Check(*client.auth.rights, *command, Args(words)))
       allowed.push_back(command);
   }
   if (!allowed.empty()) return allowed;
-  accounts.LogDenial(client, DenialReason::kCommand, "scan", client.user,
-                     client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  accounts.LogDenial(client, DenialReason::kCommand, "scan", client.auth.user,
+                     client.multi.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return Fail(Code::kVerbatim,
               "NOPERM this user has no permissions to list keys, which needs permission to run the "
               "'scan' or 'keys' command");
@@ -71,7 +71,7 @@ Result<void> GetKeysInSlot(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const std::vector<const Command*> listing, ListingCommandsOf(ctx));
   const auto is_listed = [&](std::string_view key) {
     return listing.empty() || std::ranges::any_of(listing, [&](const Command* command) {
-             return MayListKey(*ctx.client.rights, *command, Args(kListAll[0]), key);
+             return MayListKey(*ctx.client.auth.rights, *command, Args(kListAll[0]), key);
            });
   };
   const size_t place = reply.DeferArray();

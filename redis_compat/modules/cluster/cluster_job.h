@@ -13,7 +13,7 @@ namespace cloakroom {
 ///          checks may be different when the job has ended, so it is called only once
 template <typename Begin>
 Result<void> RunClusterJob(CommandContext& ctx, Reply& reply, Begin begin) {
-  if (ctx.client.in_exec) {
+  if (ctx.client.multi.in_exec) {
     TRY_VOID(begin());
     return reply.Ok();
   }

@@ -143,11 +143,11 @@ Result<void> ClusterShards(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> ClusterNodes(CommandContext& ctx, Args /*args*/, Reply& reply) {
   // StackExchange.Redis asks every server, and takes any answer for a Redis Cluster. It would leave
   // `port` for the nodes that are listed here.
-  if (ctx.client.lib_name.starts_with("SE.Redis") && PosesAsMaster(ctx))
+  if (ctx.client.options.lib_name.starts_with("SE.Redis") && PosesAsMaster(ctx))
     return Fail(
         Code::kUnavailable,
         "This port appears as a standalone server to StackExchange.Redis. Use cluster-client-port");
-  ctx.client.knows_nodes = true;
+  ctx.client.options.knows_nodes = true;
   const ClusterView view(ctx);
   std::string text;
   for (const TopologyNode& node : view.topology().nodes)
@@ -231,7 +231,7 @@ Result<void> ClusterOwners(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 Result<void> ClusterTransits(CommandContext& ctx, Args args, Reply& reply) {
   TimeMs delay_ms = 0;
-  if (!ctx.client.is_forwarded || !ParseInteger(args[4], delay_ms) || delay_ms < 0)
+  if (!ctx.client.origin.is_forwarded || !ParseInteger(args[4], delay_ms) || delay_ms < 0)
     return Fail(Code::kInvalid, "CLUSTER TRANSITS is internal to the nodes of a cluster");
   CrossShardLogins* const logins = ctx.server.cluster->logins();
   if (logins == nullptr) return reply.Integer(INT64_MAX);

@@ -78,12 +78,12 @@ Result<void> ClusterFailover(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 Result<void> ReadOnly(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  ctx.client.reads_here = true;
+  ctx.client.options.reads_here = true;
   return reply.Ok();
 }
 
 Result<void> ReadWrite(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  ctx.client.reads_here = false;
+  ctx.client.options.reads_here = false;
   return reply.Ok();
 }
 

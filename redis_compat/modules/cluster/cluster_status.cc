@@ -409,7 +409,7 @@ Result<void> ClusterStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
   for (const auto& [name, value] : topology.settings) {
     if (!name.starts_with(kScatteredSetting)) continue;
     const std::string ns = name.substr(kScatteredSetting.size());
-    if (ctx.client.rights == nullptr || MayWatchNamespace(*ctx.client.rights, ns))
+    if (ctx.client.auth.rights == nullptr || MayWatchNamespace(*ctx.client.auth.rights, ns))
       status["scattered"].push_back(JsonText(ns));
   }
   for (const NodeId id : topology.voters) status["voters"].push_back(JsonId(id));

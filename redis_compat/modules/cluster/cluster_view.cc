@@ -38,7 +38,7 @@ TopologyNode LoneNode(const ServerControl& server, NodeId id) {
 
 ClusterView::ClusterView(CommandContext& ctx)
     : control_(*ctx.server.cluster),
-      has_tls_(ctx.client.has_tls),
+      has_tls_(ctx.client.origin.has_tls),
       newest_(ctx.server.replication.status().newest),
       topology_(control_.topology()) {
   if (topology_ == nullptr) {

@@ -127,7 +127,7 @@ Result<RestoredValue> ReadPayload(CommandContext& ctx, Args args, const KeyRef& 
   ++ctx.lookups.payloads_read;
   RestoredValue value(ctx);
   const size_t room = std::max<size_t>(ctx.executor.buffers().ScratchRoom() / 8, 1 << 20);
-  auto read = ReadDump(args[3], value, ctx.client.decides_expiry ? SIZE_MAX : room);
+  auto read = ReadDump(args[3], value, ctx.client.origin.decides_expiry ? SIZE_MAX : room);
   if (!read && read.error().code != Code::kInvalid) return tl::unexpected(std::move(read).error());
   if (!read || value.HasRepeats(key.position.hash)) return Fail(Code::kInvalid, "Bad data format");
   return value;

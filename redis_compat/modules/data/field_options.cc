@@ -31,7 +31,7 @@ Result<TimeMs> ParseFieldDeadline(const CommandContext& ctx, Args args, size_t w
   const bool relative = unit == ExpiryUnit::kSeconds || unit == ExpiryUnit::kMillis;
   const TimeMs latest = kRedisFieldDeadlineMax - (relative ? ctx.ToWall(ctx.now) : 0);
   // Valkey has no such limit, and what it sends to its replicas must be taken.
-  if (ctx.client.decides_expiry && unit == ExpiryUnit::kUnixMillis)
+  if (ctx.client.origin.decides_expiry && unit == ExpiryUnit::kUnixMillis)
     return StorableDeadline(ctx.FromWall(time));
   if (time > (seconds ? latest / 1000 : latest)) return InvalidExpireTime(ctx);
   if (seconds) time *= 1000;

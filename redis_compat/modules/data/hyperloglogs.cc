@@ -22,7 +22,7 @@ Result<HyperLogLog> ReadHll(const CommandContext& ctx, const Entry* entry) {
   if (entry == nullptr) return HyperLogLog();
   TRY(HyperLogLog hll, HyperLogLog::Parse(entry->value()));
   // Redis may add to a value with damaged runs, and that must not stop a migration.
-  if (!ctx.client.decides_expiry) TRY_VOID(hll.CheckRuns());
+  if (!ctx.client.origin.decides_expiry) TRY_VOID(hll.CheckRuns());
   return hll;
 }
 
@@ -68,8 +68,9 @@ Result<void> PfAdd(CommandContext& ctx, Args args, Reply& reply) {
 
 /// A script may be read-only, and writing to a compressed value takes memory.
 bool MayCacheCount(const CommandContext& ctx) {
-  return ctx.client.decides_expiry ||
-         (ctx.executor.gate().MayWrite() && !ctx.client.is_script && !ctx.shard.budget().IsOver());
+  return ctx.client.origin.decides_expiry ||
+         (ctx.executor.gate().MayWrite() && !ctx.client.origin.is_script &&
+          !ctx.shard.budget().IsOver());
 }
 
 /// PFCOUNT key [key ...] -> the estimated size of the union.

@@ -167,7 +167,7 @@ Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
     work += 1 + entry.key().size() / 64;
     if (IsListed(ctx, args, entry.key()) && ctx.random.Below(++listed) == 0) chosen = &entry;
   };
-  while (ends < 2 && (work < kSliceKeys || (ctx.client.in_exec && chosen == nullptr))) {
+  while (ends < 2 && (work < kSliceKeys || (ctx.client.multi.in_exec && chosen == nullptr))) {
     cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, draw);
     if (cursor == 0) ++ends;
   }

@@ -21,7 +21,7 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
     TRY_VOID(CommandContext::Typed(entry, keys.type));
     return PopSource{key, entry};
   }
-  if ((spec.flags & kBlocking) == 0 || client.in_exec || client.connection == nullptr)
+  if ((spec.flags & kBlocking) == 0 || client.multi.in_exec || client.connection == nullptr)
     return PopSource{};
   if (!is_blocked) {
     client.wait.pop() = {.stage = Wait::Pop::kOnKeys,

@@ -66,8 +66,8 @@ Result<void> Scan(CommandContext& ctx, Args args, Reply& reply) {
   while (buckets_left-- > 0 && seen < options.count && found.size() <= bytes_max) {
     const uint64_t before = cursor;
     // A cluster-aware client scans each shard by itself. For others, the next shard continues.
-    cursor = ctx.client.cluster_aware ? ctx.keys.Scan(ctx.db(), cursor, ctx.now, show)
-                                      : ctx.keys.ScanOwnRun(ctx.db(), cursor, ctx.now, show);
+    cursor = ctx.client.origin.cluster_aware ? ctx.keys.Scan(ctx.db(), cursor, ctx.now, show)
+                                             : ctx.keys.ScanOwnRun(ctx.db(), cursor, ctx.now, show);
     if (cursor == 0 || cursor == before) break;
   }
   TRY_VOID(reply.Array(2));

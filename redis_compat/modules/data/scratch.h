@@ -12,7 +12,8 @@ namespace cloakroom {
 /// Checks that the process can allocate `bytes` of temporaries. A handler calls this if they grow
 /// with the data and not with the request. Loading and replication are never refused.
 [[nodiscard]] inline Result<void> CheckScratch(const CommandContext& ctx, size_t bytes) {
-  return ctx.client.decides_expiry ? Result<void>() : ctx.executor.buffers().TakeScratch(bytes);
+  return ctx.client.origin.decides_expiry ? Result<void>()
+                                          : ctx.executor.buffers().TakeScratch(bytes);
 }
 
 /// About what a temporary vector and hash table take for each element while they grow.

@@ -40,7 +40,7 @@ std::optional<std::string> OpsToSend(const CommandContext& ctx, Args args, const
 }  // namespace
 
 Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
-  if (ctx.client.in_exec) return Sent::kHere;
+  if (ctx.client.multi.in_exec) return Sent::kHere;
   if (ctx.client.wait.has_call()) return AwaitSent(ctx);
   const bool is_member = offer.way == ValueOffer::Way::kMember;
   const KeyRef key = ctx.Ref(args[1]);

@@ -53,7 +53,8 @@ Result<void> CheckPattern(const CommandContext& ctx, Args args, size_t i, std::s
         "{} option of SORT denied in Cluster mode when keys formed by the pattern may be in "
         "different slots.",
         option);
-  if (ctx.client.rights != nullptr && !MayReadAllKeys(*ctx.client.rights, ctx.command, args))
+  if (ctx.client.auth.rights != nullptr &&
+      !MayReadAllKeys(*ctx.client.auth.rights, ctx.command, args))
     return Fail(Code::kInvalid, "{} option of SORT denied due to insufficient ACL permissions.",
                 option);
   return {};
@@ -164,7 +165,8 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
   const ValueType type = entry == nullptr ? ValueType::kList : entry->type();
   if (type != ValueType::kSet && !IsSequence(type)) return Fail(Code::kWrongType, "");
   // The order of a set differs between servers. What is stored, or a script sees, must not.
-  if (options.keeps_order && type == ValueType::kSet && (options.store || ctx.client.is_script)) {
+  if (options.keeps_order && type == ValueType::kSet &&
+      (options.store || ctx.client.origin.is_script)) {
     options.keeps_order = false;
     options.alpha = true;
     options.by.reset();
@@ -195,7 +197,8 @@ Result<void> Sort(CommandContext& ctx, Args args, Reply& reply) {
   ElementBuffer stored;
   GrowingScratch scratch(ctx);
   const MemoryBudget& budget = ctx.shard.budget();
-  const bool is_limited = budget.limited() && !ctx.client.decides_expiry;  // no Redis is refused
+  const bool is_limited =
+      budget.limited() && !ctx.client.origin.decides_expiry;  // no Redis is refused
   if (!options.store) reply.Array(count * options.gets.size());
   for (const SortItem& item : std::span(items).subspan(first, count)) {
     for (const std::string_view pattern : options.gets) {

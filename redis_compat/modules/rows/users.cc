@@ -63,7 +63,7 @@ class WantedFields {
 UserRow ReadUser(const CommandContext& ctx, const RowKey& key) {
   const Entry* const entry = ctx.Touched(key.Find(ctx.keys));
   if (entry == nullptr) return {};
-  if (entry->compressed() && !ctx.client.no_touch) ctx.keys.NoteRead(kUsersDb, *entry);
+  if (entry->compressed() && !ctx.client.options.no_touch) ctx.keys.NoteRead(kUsersDb, *entry);
   return UserRow(ctx.keys.Plain(*entry).value());
 }
 

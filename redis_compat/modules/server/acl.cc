@@ -155,7 +155,7 @@ Result<void> AclUserNames(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// ACL WHOAMI -> the client's user.
 Result<void> AclWhoAmI(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return reply.Bulk(ctx.client.user);
+  return reply.Bulk(ctx.client.auth.user);
 }
 
 /// ACL CAT [category] -> all categories, or the commands of one.

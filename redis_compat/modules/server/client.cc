@@ -23,7 +23,7 @@ Result<void> ClientId(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// CLIENT GETNAME -> the name, or nil.
 Result<void> ClientGetName(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  return ctx.client.name.empty() ? reply.Null() : reply.Bulk(ctx.client.name);
+  return ctx.client.options.name.empty() ? reply.Null() : reply.Bulk(ctx.client.options.name);
 }
 
 /// CLIENT SETNAME name -> OK.
@@ -34,8 +34,8 @@ Result<void> ClientSetName(CommandContext& ctx, Args args, Reply& reply) {
 
 /// CLIENT SETINFO LIB-NAME name | LIB-VER version -> OK.
 Result<void> ClientSetInfo(CommandContext& ctx, Args args, Reply& reply) {
-  std::string* field = args.Is(2, "LIB-NAME")  ? &ctx.client.lib_name
-                       : args.Is(2, "LIB-VER") ? &ctx.client.lib_version
+  std::string* field = args.Is(2, "LIB-NAME")  ? &ctx.client.options.lib_name
+                       : args.Is(2, "LIB-VER") ? &ctx.client.options.lib_version
                                                : nullptr;
   if (field == nullptr) return Fail(Code::kInvalid, "Unrecognized option '{}'", args[2]);
   for (const char c : args[3])
@@ -125,7 +125,7 @@ Result<void> ClientUnpause(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// CLIENT REPLY ON | OFF | SKIP -> OK for ON. The others have no reply.
 Result<void> ClientReply(CommandContext& ctx, Args args, Reply& reply) {
-  ReplyMode& mode = ctx.client.reply_mode;
+  ReplyMode& mode = ctx.client.options.reply_mode;
   if (args.Is(2, "ON")) {
     mode = ReplyMode::kOn;
     return reply.Ok();
@@ -152,25 +152,25 @@ Result<void> Switch(Args args, bool& setting, Reply& reply) {
 
 /// CLIENT NO-EVICT ON | OFF -> OK.
 Result<void> ClientNoEvict(CommandContext& ctx, Args args, Reply& reply) {
-  return Switch(args, ctx.client.no_evict, reply);
+  return Switch(args, ctx.client.options.no_evict, reply);
 }
 
 /// CLIENT NO-TOUCH ON | OFF -> OK.
 Result<void> ClientNoTouch(CommandContext& ctx, Args args, Reply& reply) {
-  return Switch(args, ctx.client.no_touch, reply);
+  return Switch(args, ctx.client.options.no_touch, reply);
 }
 
 /// CLIENT MAX-LAG ms | SERVER -> OK. This replica refuses reads of the connection while it is
 /// further behind. 0 sets no limit, and SERVER that of replica-max-lag.
 Result<void> ClientMaxLag(CommandContext& ctx, Args args, Reply& reply) {
   if (args.Is(2, "SERVER")) {
-    ctx.client.lag_max_ms.reset();
+    ctx.client.options.lag_max_ms.reset();
     return reply.Ok();
   }
   constexpr std::string_view kMessage = "MAX-LAG must be milliseconds, 0 or more, or SERVER";
   TRY(const int64_t lag_ms, args.Integer(2, kMessage));
   if (lag_ms < 0) return Fail(Code::kInvalid, kMessage);
-  ctx.client.lag_max_ms = lag_ms;
+  ctx.client.options.lag_max_ms = lag_ms;
   return reply.Ok();
 }
 
@@ -292,7 +292,7 @@ Result<void> SetClientName(ClientState& client, std::string_view name) {
     if (c < '!' || c > '~')
       return Fail(Code::kInvalid,
                   "Client names cannot contain spaces, newlines or special characters.");
-  client.name = name;
+  client.options.name = name;
   return {};
 }
 

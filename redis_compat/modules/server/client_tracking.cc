@@ -30,7 +30,7 @@ Result<TrackingRequest> ParseTracking(CommandContext& ctx, Args args) {
         return Fail(Code::kInvalid, "A client can only redirect to a single other client");
       TRY(const int64_t id, args.Integer(++i));
       mode.redirect = static_cast<uint64_t>(id);
-      if (!ctx.client.is_forwarded &&
+      if (!ctx.client.origin.is_forwarded &&
           !MayRedirect(ctx.client, ctx.server.clients.Find(mode.redirect)))
         return Fail(Code::kInvalid, "The client ID you want redirect to does not exist");
     } else if (args.Is(i, "PREFIX") && has_value) {
@@ -98,11 +98,11 @@ Result<void> SwitchTracking(CommandContext& ctx, Args args) {
     return {};
   }
   if (!args.Is(2, "ON")) return Fail(Code::kInvalid, "syntax error");
-  if (ctx.server.cluster != nullptr && !client.is_forwarded)
+  if (ctx.server.cluster != nullptr && !client.origin.is_forwarded)
     TRY_VOID(
         CheckSupport(ctx.server.cluster->topology(), Feature::kTracking, "CLIENT TRACKING needs"));
   TRY(TrackingMode mode,
-      NextTrackingMode(client.is_forwarded ? nullptr : client.tracking, std::move(request)));
+      NextTrackingMode(client.origin.is_forwarded ? nullptr : client.tracking, std::move(request)));
   ctx.executor.tracking().Start(client, std::move(mode));
   return {};
 }
@@ -115,7 +115,7 @@ Result<void> ClientTracking(CommandContext& ctx, Args args, Reply& reply) {
   ClientState& client = ctx.client;
   if (client.tracking == nullptr || TrackerOf(client)->starts_until_ms == 0)
     TRY_VOID(SwitchTracking(ctx, args));
-  if (ctx.executor.tracking().Sync(client) || client.in_exec) return reply.Ok();
+  if (ctx.executor.tracking().Sync(client) || client.multi.in_exec) return reply.Ok();
   TimeMs& until_ms = TrackerOf(client)->starts_until_ms;
   if (until_ms == 0) until_ms = ctx.shard.steady() + kConfirmMs;
   if (ctx.shard.steady() >= until_ms) return reply.Ok();
@@ -135,7 +135,8 @@ Result<void> ClientCaching(CommandContext& ctx, Args args, Reply& reply) {
                 "CLIENT CACHING {} is only valid when tracking is enabled in {} mode.",
                 yes ? "YES" : "NO", yes ? "OPTIN" : "OPTOUT");
   mode->caching = true;
-  if (ctx.client.is_forwarded) return {};  // its node sends this as a part of the next request
+  if (ctx.client.origin.is_forwarded)
+    return {};  // its node sends this as a part of the next request
   return reply.Ok();
 }
 

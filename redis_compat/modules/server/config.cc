@@ -58,7 +58,7 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
   for (size_t i = 2; i < args.size(); i += 2) settings.emplace_back(args[i], args[i + 1]);
   const auto set = [&]() -> Result<JobId> {
     TRY(const JobId job, ctx.server.options.Set(settings));
-    return ctx.client.in_exec ? kNoJob : job;  // nothing can wait in a transaction
+    return ctx.client.multi.in_exec ? kNoJob : job;  // nothing can wait in a transaction
   };
   TRY_VOID(AwaitJob(ctx, set));
   return reply.Ok();

@@ -33,7 +33,7 @@ Result<void> Echo(CommandContext& /*ctx*/, Args args, Reply& reply) { return rep
 
 /// QUIT -> OK, and the connection closes.
 Result<void> Quit(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  ctx.client.close_after_reply = true;
+  ctx.client.options.close_after_reply = true;
   return reply.Ok();
 }
 
@@ -47,8 +47,8 @@ Result<void> Authenticate(CommandContext& ctx, std::string_view user, std::strin
   Accounts& accounts = ctx.server.users.accounts();
   // Only the node that forwards a client sends this on its channel. It has checked the password,
   // and sends the client's rights in its place.
-  if (ctx.client.is_forwarded) {
-    ctx.client.ceiling = password;
+  if (ctx.client.origin.is_forwarded) {
+    ctx.client.auth.ceiling = password;
     accounts.Adopt(ctx.client, user);
   } else if (!accounts.LogIn(ctx.client, user, password)) {
     return Fail(Code::kWrongPass, "");
@@ -85,7 +85,7 @@ Result<void> WriteGreeting(const ClientState& client, bool is_replica, Reply& re
   static_cast<void>(reply.Bulk("id"));
   static_cast<void>(reply.Integer(static_cast<int64_t>(client.id)));
   static_cast<void>(reply.Bulk("mode"));
-  static_cast<void>(reply.Bulk(client.cluster_aware ? "cluster" : "standalone"));
+  static_cast<void>(reply.Bulk(client.origin.cluster_aware ? "cluster" : "standalone"));
   static_cast<void>(reply.Bulk("role"));
   static_cast<void>(reply.Bulk(is_replica ? "replica" : "master"));
   static_cast<void>(reply.Bulk("modules"));
@@ -118,7 +118,7 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
     }
   }
   if (user) TRY_VOID(Authenticate(ctx, *user, password));
-  if (!client.authenticated && ctx.server.users.PasswordRequired())
+  if (!client.auth.logged_in && ctx.server.users.PasswordRequired())
     return Fail(Code::kNoAuth,
                 "HELLO must be called with the client already authenticated, otherwise the HELLO "
                 "<proto> AUTH <user> <pass> option can be used to authenticate the client and "
@@ -152,15 +152,15 @@ Result<void> Reset(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ClientState& client = ctx.client;
   ctx.executor.Leave(client);
   ctx.executor.tracking().Sync(client);
-  client.monitor = false;
+  client.options.monitor = false;
   client.db = 0;
   client.protocol = 2;
-  client.name.clear();
-  client.reply_mode = ReplyMode::kOn;
-  client.no_evict = false;
-  client.no_touch = false;
-  client.reads_here = false;
-  client.lag_max_ms.reset();
+  client.options.name.clear();
+  client.options.reply_mode = ReplyMode::kOn;
+  client.options.no_evict = false;
+  client.options.no_touch = false;
+  client.options.reads_here = false;
+  client.options.lag_max_ms.reset();
   ctx.server.users.accounts().LogOut(client);
   reply.set_protocol(client.protocol);
   return reply.Simple("RESET");

@@ -16,7 +16,7 @@ namespace {
 /// DEBUG DIGEST -> 32 hex digits. They are equal for states that look equal to clients. Other
 /// clients are served meanwhile.
 Result<void> Digest(CommandContext& ctx, Reply& reply) {
-  if (ctx.client.in_exec)
+  if (ctx.client.multi.in_exec)
     return Fail(Code::kInvalid, "DEBUG DIGEST is not allowed inside a transaction");
   TRY(const std::string digest,
       AwaitJob(ctx, [&ctx]() -> Result<JobId> { return ctx.server.persistence.BeginDigest(); }));
@@ -24,7 +24,7 @@ Result<void> Digest(CommandContext& ctx, Reply& reply) {
 }
 
 bool IsLocal(const ClientState& client) {
-  const std::string_view address = client.address;
+  const std::string_view address = client.origin.address;
   return address.starts_with("127.0.0.1:") || address.starts_with("[::1]:") ||
          address.starts_with('/');
 }

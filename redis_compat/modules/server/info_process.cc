@@ -35,7 +35,7 @@ void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info) {
   info.Field("redis_git_sha1", "00000000");
   info.Field("redis_git_dirty", 0);
   info.Field("redis_build_id", 0);
-  info.Field("redis_mode", ctx.client.cluster_aware ? "cluster" : "standalone");
+  info.Field("redis_mode", ctx.client.origin.cluster_aware ? "cluster" : "standalone");
   CopyFact(facts, "os", info);
   info.Field("arch_bits", sizeof(void*) * 8);
   info.Field("monotonic_clock", "POSIX clock_gettime");
@@ -64,9 +64,9 @@ void InfoClients(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   size_t output_max = 0;
   size_t tracking = 0;
   ctx.server.clients.ForEach([&](ClientState& client) {
-    if (client.tracking != nullptr && !client.is_forwarded) ++tracking;
-    input_max = std::max(input_max, client.query_buffer_bytes);
-    output_max = std::max(output_max, client.output_buffer_max_bytes);
+    if (client.tracking != nullptr && !client.origin.is_forwarded) ++tracking;
+    input_max = std::max(input_max, client.usage.query_buffer_bytes);
+    output_max = std::max(output_max, client.usage.output_buffer_max_bytes);
   });
   const ServerMetrics& metrics = ctx.server.process.metrics();
   info.Section("Clients");

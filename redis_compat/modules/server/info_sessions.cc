@@ -71,7 +71,8 @@ void InfoSessions(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   if (space.NamespaceCount() > listed.size())
     info.Field("namespaces_left_out", space.NamespaceCount() - listed.size());
   for (const auto& [ns, counts] : listed) {
-    if (ctx.client.rights != nullptr && !MayWatchNamespace(*ctx.client.rights, ns->name)) continue;
+    if (ctx.client.auth.rights != nullptr && !MayWatchNamespace(*ctx.client.auth.rights, ns->name))
+      continue;
     const SessionCounters& counters = ns->counters;
     std::string figures =
         fmt::format("live={},anonymous={},created={},expired={},revoked={}", counts.live,

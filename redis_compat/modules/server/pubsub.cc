@@ -40,7 +40,7 @@ Result<void> PSubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
 
 /// SSUBSCRIBE shardchannel [shardchannel ...] -> a confirmation for each.
 Result<void> SSubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
-  if (ctx.client.in_exec)
+  if (ctx.client.multi.in_exec)
     return Fail(Code::kInvalid, "SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
   return SubscribeTo(ctx, args, Topic::kShard);
 }
@@ -64,7 +64,7 @@ Result<void> SUnsubscribe(CommandContext& ctx, Args args, Reply& /*reply*/) {
 /// Outside transactions and scripts, the sender's node asks all shards to publish.
 void PublishElsewhere(CommandContext& ctx, Args args, bool sharded) {
   ClusterControl* const cluster = ctx.server.cluster;
-  if (cluster != nullptr) cluster->Publish(args[1], args[2], sharded, !ctx.client.in_exec);
+  if (cluster != nullptr) cluster->Publish(args[1], args[2], sharded, !ctx.client.multi.in_exec);
 }
 
 /// PUBLISH channel message -> the number of receivers.
@@ -81,7 +81,7 @@ Result<void> SPublish(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 bool MaySee(const CommandContext& ctx, std::string_view channel) {
-  return ctx.client.rights == nullptr || MayListChannel(*ctx.client.rights, channel);
+  return ctx.client.auth.rights == nullptr || MayListChannel(*ctx.client.auth.rights, channel);
 }
 
 Result<void> ListChannels(CommandContext& ctx, Args args, Topic topic, Reply& reply) {
@@ -132,7 +132,8 @@ Result<void> PubSubShardNumSub(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> PubSubNumPat(CommandContext& ctx, Args /*args*/, Reply& reply) {
   int64_t count = 0;
   ctx.executor.pubsub().ForEach(Topic::kPattern, [&](std::string_view pattern) {
-    if (ctx.client.rights == nullptr || MayListPattern(*ctx.client.rights, pattern)) ++count;
+    if (ctx.client.auth.rights == nullptr || MayListPattern(*ctx.client.auth.rights, pattern))
+      ++count;
   });
   return reply.Integer(count);
 }

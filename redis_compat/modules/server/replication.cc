@@ -162,7 +162,7 @@ Result<void> AnswerRole(CommandContext& ctx, Args /*args*/, Reply& reply) {
 /// Suspends the command unless `enough` holds or its time is over. A timeout of 0 ms means no
 /// limit. Inside EXEC no command waits.
 Result<void> AwaitEnough(CommandContext& ctx, bool enough, int64_t timeout_ms) {
-  if (enough || ctx.client.in_exec) return {};
+  if (enough || ctx.client.multi.in_exec) return {};
   TimeMs& until_ms = ctx.client.wait.until_ms;
   if (until_ms == kNoDeadline)
     until_ms = ctx.shard.steady() +
@@ -190,12 +190,12 @@ Result<void> RefuseOnReplica(const CommandContext& ctx, std::string_view name) {
 bool HasWrites(const CommandContext& ctx) {
   ClientState& client = ctx.client;
   if (client.LossNow() != WriteLoss::kNone) {
-    client.loss = WriteLoss::kTold;
-    client.written = 0;
+    client.reply.loss = WriteLoss::kTold;
+    client.reply.written = 0;
     return false;
   }
-  if (client.also_writes_here && client.wait.until_ms == kNoDeadline)
-    client.written = ctx.shard.last_change();
+  if (client.origin.also_writes_here && client.wait.until_ms == kNoDeadline)
+    client.reply.written = ctx.shard.last_change();
   return true;
 }
 
@@ -206,7 +206,7 @@ Result<void> WaitForReplicas(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const int64_t timeout_ms, Timeout(args, 2));
   if (!HasWrites(ctx)) return reply.Integer(0);
   const auto count =
-      static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.written, false));
+      static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.reply.written, false));
   TRY_VOID(AwaitEnough(ctx, count >= wanted, timeout_ms));
   return reply.Integer(count);
 }
@@ -227,11 +227,12 @@ Result<void> WaitAof(CommandContext& ctx, Args args, Reply& reply) {
   int64_t local = 0;
   int64_t count = 0;
   if (HasWrites(ctx)) {
-    ctx.executor.RequestSync(ctx.client.written);
-    local = shard.durability().has_journal() && shard.Reached(AckLevel::kDisk) >= ctx.client.written
+    ctx.executor.RequestSync(ctx.client.reply.written);
+    local = shard.durability().has_journal() &&
+                    shard.Reached(AckLevel::kDisk) >= ctx.client.reply.written
                 ? 1
                 : 0;
-    count = static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.written, true));
+    count = static_cast<int64_t>(ctx.server.replication.ReplicasAt(ctx.client.reply.written, true));
     TRY_VOID(AwaitEnough(ctx, local >= local_wanted && count >= wanted, timeout_ms));
   }
   reply.Array(2);
@@ -245,9 +246,9 @@ Result<void> Replicate(CommandContext& ctx, Args args, Reply& /*reply*/) {
   TRY(const int64_t version, args.Integer(1));
   if (version < 1)
     return Fail(Code::kInvalid, "replication protocol version {} does not exist", version);
-  if (ctx.client.in_exec)
+  if (ctx.client.multi.in_exec)
     return Fail(Code::kInvalid, "REPLICATE is not allowed inside a transaction");
-  ctx.client.becomes_replica = true;
+  ctx.client.options.becomes_replica = true;
   return {};
 }
 

@@ -142,7 +142,7 @@ Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
     ctx.executor.scripts().engine().Flush();
     SharedScripts* const shared = SharedScriptsOf(ctx);
     const JobId job = shared == nullptr ? kNoJob : shared->Flush();
-    return ctx.client.in_exec ? kNoJob : job;
+    return ctx.client.multi.in_exec ? kNoJob : job;
   };
   TRY_VOID(AwaitJob(ctx, flush));
   return reply.Ok();
@@ -151,7 +151,7 @@ Result<void> ScriptFlush(CommandContext& ctx, Args args, Reply& reply) {
 /// SCRIPT KILL -> OK. Ends the slow script that is under way, if it has changed nothing.
 Result<void> ScriptKill(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ScriptRunner& scripts = ctx.executor.scripts();
-  if (scripts.busy() && scripts.caller().user != ctx.client.user && IsTenant(ctx.client))
+  if (scripts.busy() && scripts.caller().auth.user != ctx.client.auth.user && IsTenant(ctx.client))
     return Fail(Code::kVerbatim,
                 "NOPERM this user has no permissions to kill the script of another account");
   TRY_VOID(scripts.Kill());
@@ -247,7 +247,7 @@ constexpr CommandSpec kScripting[] = {
 
 Result<void> AwaitScripts(CommandContext& ctx, std::span<const std::string_view> shas) {
   SharedScripts* const shared = SharedScriptsOf(ctx);
-  if (shared == nullptr || ctx.client.in_exec) return {};
+  if (shared == nullptr || ctx.client.multi.in_exec) return {};
   const auto search = [&]() -> Result<JobId> {
     std::vector<std::string> missing;
     for (const std::string_view sha : shas)

@@ -25,9 +25,9 @@ Result<void> Time(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// MONITOR -> OK, then a line for each command of any client.
 Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  if (ctx.client.in_exec)
+  if (ctx.client.multi.in_exec)
     return Fail(Code::kInvalid, "MONITOR isn't allowed for DENY BLOCKING client");
-  if (ctx.client.monitor) return {};  // one OK is enough
+  if (ctx.client.options.monitor) return {};  // one OK is enough
   ctx.server.clients.StartMonitor(ctx.client);
   return reply.Ok();
 }

@@ -19,7 +19,7 @@ namespace {
 
 /// A replica goes on to SYNC after errors, so its connection is marked.
 Result<void> RefuseRedisReplica(CommandContext& ctx) {
-  ctx.client.is_redis_replica = true;
+  ctx.client.options.is_redis_replica = true;
   return Fail(Code::kUnavailable,
               "A Redis cannot be a replica of Cloakroom. COPYOUT fills a Redis and keeps it up to "
               "date, and redis-cli --rdb fetches an RDB file");
@@ -29,7 +29,7 @@ Result<void> RefuseRedisReplica(CommandContext& ctx) {
 Result<void> ReplConf(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() % 2 == 0) return Fail(Code::kInvalid, "syntax error");
   for (size_t i = 1; i < args.size(); i += 2) {
-    if (args.Is(i, "CAPA") && args.Is(i + 1, "EOF")) ctx.client.takes_end_mark = true;
+    if (args.Is(i, "CAPA") && args.Is(i + 1, "EOF")) ctx.client.options.takes_end_mark = true;
     if (args.Is(i, "CAPA") || args.Is(i, "VERSION")) continue;  // every Redis reads the file
     if (args.Is(i, "RDB-ONLY") && args[i + 1] == "1") continue;
     if (args.Is(i, "RDB-FILTER-ONLY") && args.Is(i + 1, "FUNCTIONS"))
@@ -65,12 +65,12 @@ Result<void> RestSlots(CommandContext& ctx) {
 void SendEmptyDump(ClientState& client, Reply& reply) {
   const std::string mark(40, 'e');
   reply.out() += fmt::format("$EOF:{0}\r\nREDIS0010\xff{1}{0}", mark, std::string(8, '\0'));
-  client.close_after_reply = true;
+  client.options.close_after_reply = true;
 }
 
 void SendOwnDump(CommandContext& ctx) {
-  ctx.client.reply_mode = ReplyMode::kOff;  // a reply would stand amid the file
-  if (!ctx.client.takes_dump) ctx.server.persistence.SendDump(ctx.client);
+  ctx.client.options.reply_mode = ReplyMode::kOff;  // a reply would stand amid the file
+  if (!ctx.client.options.takes_dump) ctx.server.persistence.SendDump(ctx.client);
 }
 
 /// `redis-cli --cluster backup` sends SYNC to one node after the other that CLUSTER NODES has
@@ -96,17 +96,17 @@ Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
 /// SYNC -> a dump file, and the connection closes.
 Result<void> Sync(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ClientState& client = ctx.client;
-  if (client.is_redis_replica) return RefuseRedisReplica(ctx);
-  if (client.monitor || client.subscribed())
+  if (client.options.is_redis_replica) return RefuseRedisReplica(ctx);
+  if (client.options.monitor || client.subscribed())
     return Fail(Code::kInvalid, "SYNC needs a connection that receives no push messages");
-  if (client.knows_nodes && !client.takes_end_mark && !client.takes_dump)
+  if (client.options.knows_nodes && !client.options.takes_end_mark && !client.options.takes_dump)
     return SyncForClusterBackup(ctx, reply);
   // An older redis-cli would take the mark for a size of 0, and report an empty file as a success.
-  if (!client.takes_end_mark && !client.takes_dump)
+  if (!client.options.takes_end_mark && !client.options.takes_dump)
     return Fail(Code::kUnavailable,
                 "The size of an RDB file is not known in advance, so SYNC needs REPLCONF capa eof. "
                 "Use redis-cli 6 or later, or copy the file that BGSAVE writes");
-  if (!client.takes_dump) TRY_VOID(CheckHasData(ctx.shard, ctx.server.cluster));
+  if (!client.options.takes_dump) TRY_VOID(CheckHasData(ctx.shard, ctx.server.cluster));
   SendOwnDump(ctx);
   return {};
 }

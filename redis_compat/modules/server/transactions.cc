@@ -14,16 +14,16 @@ namespace {
 
 /// MULTI -> OK.
 Result<void> Multi(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  if (ctx.client.in_multi) return Fail(Code::kInvalid, "MULTI calls can not be nested");
-  ctx.client.in_multi = true;
+  if (ctx.client.multi.is_open) return Fail(Code::kInvalid, "MULTI calls can not be nested");
+  ctx.client.multi.is_open = true;
   return reply.Ok();
 }
 
 /// Waits for the scripts that the queue calls by their hashes.
 Result<void> AwaitQueuedScripts(CommandContext& ctx) {
-  if (!ctx.client.queue.AnyHas(kRunsScripts)) return {};
+  if (!ctx.client.multi.queue.AnyHas(kRunsScripts)) return {};
   std::vector<std::string_view> shas;
-  for (const MultiQueue::Queued& queued : ctx.client.queue.commands())
+  for (const MultiQueue::Queued& queued : ctx.client.multi.queue.commands())
     if (CallsByHash(*queued.command->spec)) shas.push_back(queued.words[1]);
   return AwaitScripts(ctx, shas);
 }
@@ -31,9 +31,9 @@ Result<void> AwaitQueuedScripts(CommandContext& ctx) {
 /// EXEC -> the replies of the queued commands; nil if a watched key has changed.
 Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
   ClientState& client = ctx.client;
-  if (!client.in_multi) return Fail(Code::kInvalid, "EXEC without MULTI");
-  if (client.multi_broken) {
-    const bool mixed = client.multi_mixed;
+  if (!client.multi.is_open) return Fail(Code::kInvalid, "EXEC without MULTI");
+  if (client.multi.is_broken) {
+    const bool mixed = client.multi.is_mixed;
     ctx.executor.Forget(client);
     if (!mixed) return Fail(Code::kExecAbort, "");
     return Fail(Code::kExecAbort,
@@ -52,16 +52,16 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// DISCARD -> OK. Ends all watches, too.
 Result<void> Discard(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  if (!ctx.client.in_multi) return Fail(Code::kInvalid, "DISCARD without MULTI");
+  if (!ctx.client.multi.is_open) return Fail(Code::kInvalid, "DISCARD without MULTI");
   ctx.executor.Forget(ctx.client);
   return reply.Ok();
 }
 
 /// WATCH key [key ...] -> OK.
 Result<void> Watch(CommandContext& ctx, Args args, Reply& reply) {
-  if (ctx.client.in_multi) return Fail(Code::kInvalid, "WATCH inside MULTI is not allowed");
+  if (ctx.client.multi.is_open) return Fail(Code::kInvalid, "WATCH inside MULTI is not allowed");
   // EXEC fails already, so more watches change nothing.
-  if (!ctx.client.watch_dirty)
+  if (!ctx.client.multi.watch_dirty)
     for (const std::string_view key : args.From(1)) ctx.executor.watches().Watch(ctx.client, key);
   return reply.Ok();
 }

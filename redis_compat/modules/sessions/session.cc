@@ -18,7 +18,7 @@ namespace {
 template <Handler kHandler>
 Result<void> Limited(CommandContext& ctx, Args args, Reply& reply) {
   WorkLimit& work = ctx.keys.sessions().work();
-  if (!ctx.client.in_exec && !ctx.shard.time_held()) work.Begin(ctx.now);
+  if (!ctx.client.multi.in_exec && !ctx.shard.time_held()) work.Begin(ctx.now);
   Result<void> done = kHandler(ctx, args, reply);
   if (!work.End()) [[unlikely]] {
     // The delay must not count as a timeout of another shard.

@@ -148,7 +148,7 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token);
   token.ns = options.ns;
   if (options.has(kOptNoReuse)) token.if_spent = IfSpent::kRefuse;
   if (options.has(kOptFollow)) token.if_spent = IfSpent::kFollow;
-  if (ctx.client.rights != nullptr) [[unlikely]]
+  if (ctx.client.auth.rights != nullptr) [[unlikely]]
     ConfineToken(ctx, token);
   return token;
 }

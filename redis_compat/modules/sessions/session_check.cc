@@ -30,12 +30,12 @@ Result<SessionOptions> ParseCheck(Args args) {
 /// A handle is no secret, so the right to check must not be enough to keep a session alive.
 Result<void> CheckMayTouch(const CommandContext& ctx, std::string_view ns) {
   const ClientState& client = ctx.client;
-  if (client.rights == nullptr) return {};
+  if (client.auth.rights == nullptr) return {};
   const Command* const touch = ctx.executor.registry().FindOriginal("session.touch");
-  if (touch != nullptr && MayUseNamespace(*client.rights, *touch, ns)) return {};
-  ctx.server.users.accounts().LogDenial(client, DenialReason::kCommand, "session.touch",
-                                        client.user,
-                                        client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  if (touch != nullptr && MayUseNamespace(*client.auth.rights, *touch, ns)) return {};
+  ctx.server.users.accounts().LogDenial(
+      client, DenialReason::kCommand, "session.touch", client.auth.user,
+      client.multi.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return Fail(Code::kVerbatim,
               "NOPERM this user has no permissions to run the 'session.touch' command");
 }
@@ -54,7 +54,7 @@ Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
   const SessionSpace& space = ctx.keys.sessions();
   for (const SessionKey& key : keys) {
     if (!space.IsOpen(key.slot())) {  // only in a scattered namespace
-      if (!ctx.client.in_exec && !ctx.client.in_multi) return ctx.Suspend(await::Slot{});
+      if (!ctx.client.multi.in_exec && !ctx.client.multi.is_open) return ctx.Suspend(await::Slot{});
       return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
     }
     TRY_VOID(OpenSession(space, ShownToken({}, key), true, ctx.executor.gate().MayWrite(), ctx.now,

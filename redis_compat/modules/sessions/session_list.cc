@@ -30,7 +30,7 @@ namespace {
 /// Whether a command that needs memory must be refused. Inside EXEC it must not, because EXEC has
 /// made room before.
 bool MemoryIsFull(const CommandContext& ctx) {
-  return !ctx.client.in_exec && ctx.shard.evictor().IsStuck();
+  return !ctx.client.multi.in_exec && ctx.shard.evictor().IsStuck();
 }
 
 /// Checks that all nodes of the cluster, if there is one, can read a policy with a quota.
@@ -55,9 +55,9 @@ void WaitUntilFinal(CommandContext& ctx, std::string_view ns) {
 
 /// What a client's page of SESSION.SCAN must cover in this shard.
 ScanScope ScopeOf(const CommandContext& ctx, const SessionOptions& options) {
-  if (ctx.client.cluster_aware && !options.has(kOptAll)) return ScanScope::kShard;
+  if (ctx.client.origin.cluster_aware && !options.has(kOptAll)) return ScanScope::kShard;
   if (ctx.keys.sessions().OwnsAll()) return ScanScope::kShard;
-  return ctx.client.is_gathered ? ScanScope::kPartOfAll : ScanScope::kOwnRun;
+  return ctx.client.route.is_gathered ? ScanScope::kPartOfAll : ScanScope::kOwnRun;
 }
 
 /// Whether this shard tells that `ns` is scattered, or any namespace if that is empty. The answers
@@ -234,9 +234,9 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   options.has(kOptNoSync) ? WaitAsPolicySays(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
   const size_t ended = options.has(kOptAll)
                            ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
-                                        ctx.client.user, ctx.shard.evictor().IsStuck())
+                                        ctx.client.auth.user, ctx.shard.evictor().IsStuck())
                            : RevokeHandles(space, args[1], args[2], options.handles, except,
-                                           ctx.now, ctx.batch, ctx.client.user);
+                                           ctx.now, ctx.batch, ctx.client.auth.user);
   return ReplyEnded(ended, is_complete, reply);
 }
 
@@ -247,7 +247,7 @@ Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply) {
   if (AsksToConfirm(ctx, args[1], kEveryUser, reply)) return {};
   WaitUntilFinal(ctx, args[1]);
   const uint64_t ended =
-      RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, ctx.client.user);
+      RevokeNamespace(ctx.keys.sessions(), args[1], ctx.now, ctx.batch, ctx.client.auth.user);
   return ReplyEnded(ended, is_complete, reply);
 }
 
@@ -307,7 +307,7 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
 Result<void> SessionNamespaces(CommandContext& ctx, Args /*args*/, Reply& reply) {
   std::set<std::string_view> names;
   const auto add = [&](std::string_view ns) {
-    const AclUser* const rights = ctx.client.rights.get();
+    const AclUser* const rights = ctx.client.auth.rights.get();
     if (rights == nullptr || MayUseNamespace(*rights, ctx.command, ns)) names.insert(ns);
   };
   for (const auto& each : ctx.keys.sessions().CountByName(ctx.now, SIZE_MAX))

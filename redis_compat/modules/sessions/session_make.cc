@@ -183,7 +183,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   if (!rotated) return Refuse(ctx, rotated.error(), reply);
   TRY_VOID(others.AgreeToRotate(token));
   EvictElsewhere(ctx, others, *rotated);
-  if (ctx.client.in_exec && SlotOf(rotated->token) != token.key.slot())
+  if (ctx.client.multi.in_exec && SlotOf(rotated->token) != token.key.slot())
     static_cast<void>(ctx.executor.forecast().Refuses(ctx.command, Obstacle::kNested));
   WaitAsPolicySays(ctx, TokenAt(ctx, args, 1));
   return ReplyMinted(ctx, *rotated, undelivered, reply);

@@ -10,9 +10,11 @@ namespace cloakroom {
 
 bool CheckMayUse(const CommandContext& ctx, std::string_view ns) {
   const ClientState& client = ctx.client;
-  if (client.rights == nullptr || MayUseNamespace(*client.rights, ctx.command, ns)) return true;
-  ctx.server.users.accounts().LogDenial(client, DenialReason::kNamespace, ns, client.user,
-                                        client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  if (client.auth.rights == nullptr || MayUseNamespace(*client.auth.rights, ctx.command, ns))
+    return true;
+  ctx.server.users.accounts().LogDenial(
+      client, DenialReason::kNamespace, ns, client.auth.user,
+      client.multi.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return false;
 }
 
@@ -22,7 +24,7 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token) {
   if (found.entry != nullptr && !CheckMayUse(ctx, space.NamespaceOf(found.view).name))
     token.ns = kNoNamespace;
   // Only the shard of the session knows its namespace. It is told for which ones the use counts.
-  const AclUser& rights = *ctx.client.rights;
+  const AclUser& rights = *ctx.client.auth.rights;
   if (!found.elsewhere || MayUseNamespace(rights, ctx.command, kNoNamespace)) return;
   const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);
   if (ctx.client.wait.has_call() || ctx.shard.following() || token.if_spent != IfSpent::kReuse)
@@ -35,14 +37,14 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token) {
 }
 
 Result<void> CheckMayChangeQuota(const CommandContext& ctx) {
-  if (ctx.client.rights == nullptr) return {};
+  if (ctx.client.auth.rights == nullptr) return {};
   constexpr std::string_view kWords[] = {"config", "set", "maxmemory", "0"};
   const Args args(kWords);
   const Command* const command = ctx.executor.registry().ResolveOriginal(args);
   Accounts& accounts = ctx.server.users.accounts();
-  if (command != nullptr && !accounts.Check(*ctx.client.rights, *command, args)) return {};
-  accounts.LogDenial(ctx.client, DenialReason::kCommand, "config|set", ctx.client.user,
-                     ctx.client.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
+  if (command != nullptr && !accounts.Check(*ctx.client.auth.rights, *command, args)) return {};
+  accounts.LogDenial(ctx.client, DenialReason::kCommand, "config|set", ctx.client.auth.user,
+                     ctx.client.multi.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return Fail(Code::kVerbatim,
               "NOPERM this user has no permissions to change a quota, which needs permission to "
               "run the 'config|set' command");

@@ -60,7 +60,7 @@ bool IsLive(const SessionSpace::Found& found) {
 
 void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns) {
   const ClusterControl* const cluster = ctx.server.cluster;
-  if (cluster == nullptr || ctx.client.in_multi || ctx.keys.sessions().OwnsAll() ||
+  if (cluster == nullptr || ctx.client.multi.is_open || ctx.keys.sessions().OwnsAll() ||
       !AllSupport(*cluster->topology(), Feature::kSessionTransits))
     return;
   const TimeMs until_ms = ctx.shard.steady() + ScatteredNamespaces::kSpreadUs / 1000;
@@ -77,7 +77,7 @@ void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns) {
 OtherShards::OtherShards(CommandContext& ctx, const SessionOptions& options)
     : ctx_(ctx),
       options_(options),
-      cluster_(ctx.client.in_multi ? nullptr : ctx.server.cluster),
+      cluster_(ctx.client.multi.is_open ? nullptr : ctx.server.cluster),
       checks_(cluster_ == nullptr ? nullptr : cluster_->user_checks()) {}
 
 /// nullptr: there is no other shard.
@@ -92,7 +92,7 @@ CrossShardLogins* OtherShards::logins() const {
 Result<void> OtherShards::Agree(std::string_view ns, std::string_view user,
                                 std::optional<SessionHandle> self, bool is_stray) {
   const bool is_admitted = !is_stray || logins()->Admit(ns);
-  if (!is_admitted && !ctx_.client.in_exec) return ctx_.Suspend(await::Event::kNodeAnswered);
+  if (!is_admitted && !ctx_.client.multi.in_exec) return ctx_.Suspend(await::Event::kNodeAnswered);
   TRY_VOID(CheckUserElsewhere(ns, user, self, is_stray));
   if (!is_admitted && !InjectBug(Bug::kMissesFirstStray))
     HoldReply(ctx_, [cluster = cluster_, name = std::string(ns)]() -> std::optional<std::string> {
@@ -117,7 +117,7 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
   // Only the user's shard is sure to know of a REVOKE ALL.
   const bool may_be_revoked = options_.has(kOptAuthAt) && !sessions.IsOpen(SlotOf(user));
   if (cap.max == 0 && (!may_be_revoked || goes_far_)) return {};
-  if (ctx_.client.in_exec)
+  if (ctx_.client.multi.in_exec)
     return Fail(Code::kVerbatim,
                 "CROSSSLOT Other shards must check {}, so this cannot be part of a transaction or "
                 "script",
@@ -144,7 +144,7 @@ Result<void> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& toke
     // Only a later AUTHAT is a login, so only that is worth refusing a transaction.
     const TimeMs known = ctx_.ToWall(found.view.auth_at);
     if (!options_.has(kOptAuthAt) || options_.auth_at == known ||
-        (ctx_.client.in_exec && options_.auth_at < known))
+        (ctx_.client.multi.in_exec && options_.auth_at < known))
       return {};
     return CheckUserElsewhere(ns, user, found.view.handle(), false);
   }
@@ -187,7 +187,7 @@ void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
 
 /// The namespaces of which a session in another shard may be: see LoginMessage::namespaces.
 std::vector<std::string> OtherShards::AllowedNamespaces() const {
-  const AclUser* const rights = ctx_.client.rights.get();
+  const AclUser* const rights = ctx_.client.auth.rights.get();
   const auto may_use = [&](std::string_view ns) {
     return rights == nullptr || MayUseNamespace(*rights, ctx_.command, ns);
   };
@@ -203,7 +203,7 @@ std::vector<std::string> OtherShards::AllowedNamespaces() const {
 void OtherShards::FindEarlierLogin(std::string_view token) {
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   const bool may_go_far = options_.has(kOptUser) || options_.has(kOptTo);
-  if (logins() == nullptr || !may_go_far || ctx_.client.in_exec || job != 0) return;
+  if (logins() == nullptr || !may_go_far || ctx_.client.multi.in_exec || job != 0) return;
   const std::string_view to = options_.token;
   job = logins()->Find(token, options_.user, to, [this](std::string_view ns) {
     return (options_.ns.empty() || options_.ns == ns) && CheckMayUse(ctx_, ns);
@@ -270,7 +270,7 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
 
 Result<std::optional<MintedSession>> OtherShards::LogInFar(const ShownToken& token,
                                                            const RotateRequest& request) {
-  if (logins() == nullptr || (!request.user && !request.to) || ctx_.client.in_exec)
+  if (logins() == nullptr || (!request.user && !request.to) || ctx_.client.multi.in_exec)
     return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
@@ -318,16 +318,17 @@ Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
         local.push_back(key);
     }
     if (heirs.empty()) return 0;
-    if (!ctx_.client.in_exec && logins()->AwaitHandover(ctx_.client.id))
+    if (!ctx_.client.multi.in_exec && logins()->AwaitHandover(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     // The tokens' slot may move while the command waits, so the job ends all their sessions.
-    if (!ctx_.client.in_exec) heirs.insert(heirs.begin(), local.begin(), local.end());
-    if (ctx_.client.is_script)
+    if (!ctx_.client.multi.in_exec) heirs.insert(heirs.begin(), local.begin(), local.end());
+    if (ctx_.client.origin.is_script)
       return Fail(Code::kVerbatim,
                   "CROSSSLOT The session has moved to another shard, so a script cannot end it by "
                   "its old id");
-    (ctx_.client.in_exec ? heirs_job_ : job) = logins()->End(std::move(heirs), AllowedNamespaces());
-    if (ctx_.client.in_exec) return 0;
+    (ctx_.client.multi.in_exec ? heirs_job_ : job) =
+        logins()->End(std::move(heirs), AllowedNamespaces());
+    if (ctx_.client.multi.in_exec) return 0;
   }
   const std::optional<Result<size_t>> ended = logins()->EndedBy(job, ctx_.client.id);
   if (!ended) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
@@ -374,8 +375,8 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
   const Namespace* const known = sessions.FindNamespace(ns);
   if (known == nullptr || sessions.users().Count(*known, user, ctx_.now) == 0) return std::nullopt;
   if (!sessions.Owns(token.slot())) {
-    if (ctx_.client.in_exec && InjectBug(Bug::kEndsSparedDevice)) return std::nullopt;
-    if (ctx_.client.in_exec)
+    if (ctx_.client.multi.in_exec && InjectBug(Bug::kEndsSparedDevice)) return std::nullopt;
+    if (ctx_.client.multi.in_exec)
       return Fail(
           Code::kVerbatim,
           "CROSSSLOT The token of EXCEPT belongs to another shard, so this cannot be part of "
@@ -394,7 +395,7 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
 bool HoldForReuse(CommandContext& ctx, const decltype(Delivery::poll)& then) {
   ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->logins() == nullptr || !cluster->serves() ||
-      ctx.client.in_multi || !MayRevokeOnReuse(cluster->topology()->settings, ""))
+      ctx.client.multi.is_open || !MayRevokeOnReuse(cluster->topology()->settings, ""))
     return false;
   const std::vector<uint64_t> jobs = cluster->logins()->ReportReuses();
   if (jobs.empty()) return false;

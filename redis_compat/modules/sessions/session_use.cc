@@ -67,7 +67,7 @@ ShownToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
   id.ns = options.ns;
   id = TokenOfId(ctx.keys.sessions(), id, ctx.now);
   if (id.key == token.key) return token;
-  if (ctx.client.rights != nullptr) ConfineToken(ctx, id);
+  if (ctx.client.auth.rights != nullptr) ConfineToken(ctx, id);
   return id;
 }
 
@@ -98,7 +98,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   const ShownToken token = TokenAt(ctx, args, 1, options);
   const auto opened =
       OpenSession(space, token, !options.has(kOptNoTouch), ctx.executor.gate().MayWrite(), ctx.now,
-                  ctx.batch, !ctx.client.no_touch);
+                  ctx.batch, !ctx.client.options.no_touch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
     if (token.if_spent != IfSpent::kReuse) TRY_VOID(CheckNotReplaced(ctx, token));

@@ -19,14 +19,15 @@ constexpr TimeMs kNewOwnerWaitMs = 500;
 /// nullptr: there is no other shard, this is a replica, or EXEC is only probing its queue.
 CrossShardLogins* LoginsOfPrimary(const CommandContext& ctx) {
   ClusterControl* const cluster = ctx.server.cluster;
-  return cluster == nullptr || ctx.shard.following() || ctx.client.in_multi ? nullptr
-                                                                            : cluster->logins();
+  return cluster == nullptr || ctx.shard.following() || ctx.client.multi.is_open
+             ? nullptr
+             : cluster->logins();
 }
 
 /// Sets the command's deadline to `limit_ms` after it began to wait. Returns whether that is still
 /// to come.
 Result<bool> MayWaitUpTo(CommandContext& ctx, TimeMs limit_ms) {
-  if (ctx.client.in_exec)
+  if (ctx.client.multi.in_exec)
     return Fail(Code::kVerbatim, "TRYAGAIN A transaction or script cannot wait for other shards");
   TimeMs& since_ms = ctx.client.wait.Progress<Wait::Call>().since_ms;
   if (since_ms == 0) since_ms = ctx.shard.steady();
@@ -56,7 +57,8 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   if (logins == nullptr) return true;
   if (!user.empty()) TRY_VOID(AwaitCurrentTopology(ctx, ns));
   // A revocation would end the sessions of slots that have just arrived, and no shard count them.
-  if (ctx.client.is_forwarded && !ctx.client.in_exec && ctx.server.cluster->takes_over_slots())
+  if (ctx.client.origin.is_forwarded && !ctx.client.multi.in_exec &&
+      ctx.server.cluster->takes_over_slots())
     TRY_VOID(AwaitOtherShard(ctx, kNewOwnerWaitMs));
   if (!logins->IsLeaving(ns, user, ctx.client.id)) return true;
   TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
@@ -82,14 +84,14 @@ Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
 bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view user, Reply& reply) {
   if (!AsksToConfirm(ctx.client, ctx.shard, ctx.server.cluster, ns, user, reply.out()))
     return false;
-  ctx.client.close_after_reply = true;
+  ctx.client.options.close_after_reply = true;
   return true;
 }
 
 Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns, std::string_view user) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   const UserChecks* const checks = logins == nullptr ? nullptr : ctx.server.cluster->user_checks();
-  if (checks == nullptr || ctx.client.in_exec || !checks->IsEvicting(ns, user)) return {};
+  if (checks == nullptr || ctx.client.multi.in_exec || !checks->IsEvicting(ns, user)) return {};
   logins->transits().Note(ns, user);  // other shards may have answered already
   TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
   return may_wait ? ctx.RetryAfter(1) : Result<void>();
@@ -99,7 +101,7 @@ Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns) {
   constexpr TimeMs kRetryMs = 20;
   const SessionSpace& space = ctx.keys.sessions();
   const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(ns));
-  if (policy.ack != PolicyAck::kReplicas || ctx.client.in_multi) return {};
+  if (policy.ack != PolicyAck::kReplicas || ctx.client.multi.is_open) return {};
   const size_t replicas = ctx.shard.replica_acks().CountAt(ctx.shard.newest().epoch, 0);
   if (replicas >= policy.ack_replicas) return {};
   const TimeMs limit_ms = policy.ack_timeout_ms == 0 ? kSpanMsMax : policy.ack_timeout_ms;
@@ -121,14 +123,14 @@ Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key) {
 Result<void> AwaitDistinctMark(CommandContext& ctx, const SessionView& session) {
   const ClientState& client = ctx.client;
   if (session.login_changed_at() >= ctx.now && client.wait.until_ms == kNoDeadline &&
-      !client.in_exec && !client.in_multi && !ctx.shard.following())
+      !client.multi.in_exec && !client.multi.is_open && !ctx.shard.following())
     return ctx.RetryAfter(1);
   return {};
 }
 
 std::optional<bool> HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key, bool asks) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
-  if (logins == nullptr || logins->idle() || ctx.client.in_exec) return false;
+  if (logins == nullptr || logins->idle() || ctx.client.multi.in_exec) return false;
   return logins->HasArrived(key, asks, ctx.client.id);
 }
 

@@ -15,8 +15,8 @@ class CommandTraceTest : public ::testing::Test {
  protected:
   CommandTraceTest() {
     command_.spec = &spec_;
-    client_.address = "127.0.0.1:50001";
-    client_.name = "web";
+    client_.origin.address = "127.0.0.1:50001";
+    client_.options.name = "web";
   }
 
   CommandSpec spec_{};
@@ -28,8 +28,8 @@ TEST_F(CommandTraceTest, MonitorLinesLookAsRedissDo) {
   const std::vector<std::string_view> words = {"set", "k\"\\", std::string_view("\x00\n\xff", 3)};
   EXPECT_EQ(MonitorLine(client_, 3, command_, Args(words), kNow),
             "+1700000000.123000 [3 127.0.0.1:50001] \"set\" \"k\\\"\\\\\" \"\\x00\\n\\xff\"\r\n");
-  client_.unix_socket = true;
-  client_.address = "/run/c.sock:0";
+  client_.origin.unix_socket = true;
+  client_.origin.address = "/run/c.sock:0";
   EXPECT_EQ(MonitorLine(client_, 0, command_, Args(std::span(words).first(1)), kNow),
             "+1700000000.123000 [0 unix:/run/c.sock] \"set\"\r\n");
 }

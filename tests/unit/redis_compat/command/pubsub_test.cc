@@ -150,7 +150,7 @@ TEST_F(PubSubTest, AgreesWithASimpleModel) {
     } else {
       pubsub.Forget(client);
       std::erase_if(model, [&](const auto& each) { return std::get<0>(each) == client.id; });
-      EXPECT_EQ(client.subscription_memory_bytes, 0U);
+      EXPECT_EQ(client.pubsub.memory_bytes, 0U);
     }
     const auto subscribers = [&](Topic of, const std::string& wanted) {
       return static_cast<size_t>(std::count_if(model.begin(), model.end(), [&](const auto& each) {

@@ -37,7 +37,7 @@ TEST_F(WatchTest, AChangedKeyBreaks) {
   EXPECT_TRUE(watches_.Broken(client_));
   watches_.Unwatch(client_);
   EXPECT_FALSE(watches_.Broken(client_));
-  EXPECT_TRUE(client_.watched.empty());
+  EXPECT_TRUE(client_.multi.watched.empty());
 }
 
 TEST_F(WatchTest, TheSameNameInAnotherDatabaseIsAnotherKey) {
@@ -60,15 +60,15 @@ TEST_F(WatchTest, AKeyThatExpiresBreaks) {
 // only while it is watched.
 TEST_F(WatchTest, WatchedKeysCountAsMemoryOfTheClient) {
   watches_.Watch(client_, "a");
-  const size_t one = client_.watched_memory_bytes;
+  const size_t one = client_.multi.watched_bytes;
   EXPECT_GT(one, sizeof(ClientState::WatchedKey));
   watches_.Watch(client_, "a");
-  EXPECT_EQ(client_.watched_memory_bytes, one);
+  EXPECT_EQ(client_.multi.watched_bytes, one);
   watches_.Watch(client_, std::string(1000, 'b'));
-  EXPECT_GE(client_.watched_memory_bytes, one + 2 * 1000);
+  EXPECT_GE(client_.multi.watched_bytes, one + 2 * 1000);
   watches_.Unwatch(client_);
-  EXPECT_EQ(client_.watched_memory_bytes, 0U);
-  EXPECT_EQ(client_.watched.capacity(), 0U);
+  EXPECT_EQ(client_.multi.watched_bytes, 0U);
+  EXPECT_EQ(client_.multi.watched.capacity(), 0U);
 }
 
 // A key that had expired before WATCH counts as absent. Sweeping it changes nothing.
@@ -115,7 +115,7 @@ TEST_F(WatchTest, ASwapBreaksWhereAKeyGoesOrComes) {
 TEST_F(WatchTest, WatchingTwiceIsWatchingOnce) {
   watches_.Watch(client_, "a");
   watches_.Watch(client_, "a");
-  EXPECT_EQ(client_.watched.size(), 1U);
+  EXPECT_EQ(client_.multi.watched.size(), 1U);
   watches_.Unwatch(client_);
   Put(0, "a");
   EXPECT_FALSE(watches_.Broken(client_));
@@ -125,7 +125,7 @@ TEST_F(WatchTest, WatchingTwiceIsWatchingOnce) {
 // key.
 TEST_F(WatchTest, ManyKeysOfOneClientBreakTogether) {
   for (int i = 0; i < 20'000; ++i) watches_.Watch(client_, "k" + std::to_string(i));
-  EXPECT_EQ(client_.watched.size(), 20'000U);
+  EXPECT_EQ(client_.multi.watched.size(), 20'000U);
   Commit([](WriteBatch& batch) { batch.FlushDb(0); });
   EXPECT_FALSE(watches_.Broken(client_)) << "none of them was there";
   Put(0, "k19999");

@@ -266,7 +266,7 @@ TEST_F(TurnTest, AReaderThatNeverReadsIsHeldUp) {
   network.Settle();
   size_t pending = 0;
   server->control().clients.ForEach(
-      [&](ClientState& client) { pending = client.output_buffer_bytes; });
+      [&](ClientState& client) { pending = client.usage.output_buffer_bytes; });
   EXPECT_GE(pending, ReplyWriter::kOutputMax - 2 * ReplyWriter::kOutputEnough);
   EXPECT_LE(pending, ReplyWriter::kOutputMax + 2 * ReplyWriter::kOutputEnough);
   EXPECT_EQ(Ask(Connect(), "PING\r\n"), "+PONG\r\n");

@@ -21,7 +21,7 @@ class WaitersTest : public ServerTest {
   uint64_t Runs(std::string_view command) {
     uint64_t runs = 0;
     server->control().clients.ForEach([&](const ClientState& client) {
-      if (client.last_command == command) runs += client.commands;
+      if (client.usage.last_command == command) runs += client.usage.commands;
     });
     return runs;
   }

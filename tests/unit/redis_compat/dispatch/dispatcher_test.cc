@@ -28,9 +28,9 @@ Result<void> PutAndRefuse(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Error({Code::kNoSession, ""});
 }
 Result<void> Hush(CommandContext& ctx, Args args, Reply& /*reply*/) {
-  ctx.client.reply_mode = args[1] == "off"    ? ReplyMode::kOff
-                          : args[1] == "skip" ? ReplyMode::kSkipNext
-                                              : ReplyMode::kOn;
+  ctx.client.options.reply_mode = args[1] == "off"    ? ReplyMode::kOff
+                                  : args[1] == "skip" ? ReplyMode::kSkipNext
+                                                      : ReplyMode::kOn;
   return {};
 }
 void HideSecond(std::span<std::string> words) { words[1] = "(redacted)"; }
@@ -104,11 +104,11 @@ TEST_F(DispatcherTest, RepliesDependOnTheNewestRecord) {
 
 TEST_F(DispatcherTest, WithoutThePasswordOnlyTheHandshakeRuns) {
   h.server.Require("hunter2");
-  h.client().authenticated = false;
+  h.client().auth.logged_in = false;
   EXPECT_EQ(h.Run("look", "k"), "-NOAUTH Authentication required.\r\n");
   EXPECT_EQ(h.Run("hush", "on"), "");
   EXPECT_EQ(h.Run("nope"), "-ERR unknown command 'nope', with args beginning with: \r\n");
-  h.client().authenticated = true;
+  h.client().auth.logged_in = true;
   EXPECT_EQ(h.Run("look", "k"), "$-1\r\n");
 }
 
@@ -165,7 +165,7 @@ TEST_F(DispatcherTest, MonitorsSeeAllButAdminsAndSecrets) {
 }
 
 TEST_F(DispatcherTest, MultiQueuesAndExecRunsOneRecord) {
-  h.client().in_multi = true;
+  h.client().multi.is_open = true;
   EXPECT_EQ(h.Run("put", "a", "1"), "+QUEUED\r\n");
   EXPECT_EQ(h.Run("fail", "b", "2"), "+QUEUED\r\n");
   EXPECT_EQ(h.Run("put", "c", "3"), "+QUEUED\r\n");
@@ -177,19 +177,19 @@ TEST_F(DispatcherTest, MultiQueuesAndExecRunsOneRecord) {
   reply.Flush();
   EXPECT_EQ(out, "*4\r\n+OK\r\n-ERR no such luck\r\n+OK\r\n$1\r\n3\r\n");
   EXPECT_EQ(h.Records(), 1U) << "one record for all of an EXEC";
-  EXPECT_FALSE(h.client().in_multi);
-  EXPECT_EQ(h.client().queue.size(), 0U);
+  EXPECT_FALSE(h.client().multi.is_open);
+  EXPECT_EQ(h.client().multi.queue.size(), 0U);
 }
 
 TEST_F(DispatcherTest, WhatIsRefusedWhileQueueingBreaksTheTransaction) {
-  h.client().in_multi = true;
+  h.client().multi.is_open = true;
   EXPECT_EQ(h.Run("alone"), "-ERR Command not allowed inside a transaction\r\n");
-  EXPECT_TRUE(h.client().multi_broken);
+  EXPECT_TRUE(h.client().multi.is_broken);
   h.dispatcher.executor().Forget(h.client());
-  h.client().in_multi = true;
-  EXPECT_FALSE(h.client().multi_broken);
+  h.client().multi.is_open = true;
+  EXPECT_FALSE(h.client().multi.is_broken);
   static_cast<void>(h.Run("nope"));
-  EXPECT_TRUE(h.client().multi_broken);
+  EXPECT_TRUE(h.client().multi.is_broken);
 }
 
 TEST_F(DispatcherTest, StatsAddUpAndReset) {
@@ -198,8 +198,8 @@ TEST_F(DispatcherTest, StatsAddUpAndReset) {
   EXPECT_EQ(h.registry.Find("look")->stats.calls, 3U);
   EXPECT_EQ(h.dispatcher.meter().counters().commands, 4U);
   EXPECT_EQ(h.dispatcher.meter().counters().error_replies, 1U);
-  EXPECT_EQ(h.client().commands, 4U);
-  EXPECT_EQ(h.client().last_command, "fail");
+  EXPECT_EQ(h.client().usage.commands, 4U);
+  EXPECT_EQ(h.client().usage.last_command, "fail");
   h.dispatcher.executor().ResetStats();
   EXPECT_EQ(h.registry.Find("look")->stats.calls, 0U);
   EXPECT_EQ(h.dispatcher.meter().counters().commands, 0U);

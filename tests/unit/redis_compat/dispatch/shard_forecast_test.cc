@@ -84,7 +84,7 @@ TEST_F(ShardForecastTest, EachObstacleIsCountedOnceACall) {
                        {"EVAL", "redis.call('GET', KEYS[2])", "2", "a", "b"},
                        {"EVAL", "redis.call('KEYS', '*')", "0"}}),
               ElementsAre("eval keys 1", "eval script_keys 1", "eval script_asks_all 1"));
-  h.client().cluster_aware = true;
+  h.client().origin.cluster_aware = true;
   EXPECT_THAT(Counted({{"MGET", "a", "b"}}), ElementsAre("mget cluster_client_port 1"));
   EXPECT_THAT(h.Run("INFO"),
               HasSubstr("\nsecond_shard_refuses_mget_cluster_client_port:calls=1,remedy=Give"));

@@ -176,7 +176,7 @@ TEST_F(ForwardingTest, AClientThatDoesNotReadHoldsUpItsChannel) {
   Settle();
   size_t pending = 0;
   nodes[1]->server->control().clients.ForEach(
-      [&](ClientState& client) { pending = client.output_buffer_bytes; });
+      [&](ClientState& client) { pending = client.usage.output_buffer_bytes; });
   EXPECT_GE(pending, ReplyWriter::kOutputEnough / 2);
   EXPECT_LE(pending, 4 * ReplyWriter::kOutputEnough);
   EXPECT_EQ(Ask(Connect(1), "EXISTS k\r\n"), ":1\r\n") << "others are served";

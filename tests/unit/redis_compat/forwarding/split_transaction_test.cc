@@ -46,13 +46,13 @@ class SplitTransactionTest : public testing::Test {
   }
 
   void Queue(const std::vector<std::vector<std::string_view>>& commands) {
-    client.queue = MultiQueue();
+    client.multi.queue = MultiQueue();
     for (const auto& words : commands)
-      client.queue.Add(*registry.Resolve(Args(words)), Args(words));
+      client.multi.queue.Add(*registry.Resolve(Args(words)), Args(words));
   }
   void Begin(const std::vector<std::vector<std::string_view>>& commands) {
     Queue(commands);
-    split = std::make_unique<SplitTransaction>(client.queue, 0, 16, router,
+    split = std::make_unique<SplitTransaction>(client.multi.queue, 0, 16, router,
                                                FootprintContext{registry, router.settings()});
   }
   TransactionPlan::Decision Decide(ShardId watching = kNoShard) const {

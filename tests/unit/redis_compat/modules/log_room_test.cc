@@ -82,7 +82,7 @@ TEST_F(LogRoomTest, AWriteLargerThanTheReserveWaitsForSpaceAndIsDone) {
 
 // Otherwise the client would take that reply for the next command's.
 TEST_F(LogRoomTest, AReplyIsSkippedEvenIfItsCommandWaits) {
-  h.client().reply_mode = ReplyMode::kSkipNext;
+  h.client().options.reply_mode = ReplyMode::kSkipNext;
   EXPECT_EQ(Run("SET", "big", std::string(100'000, 'x')), "");
   EXPECT_GT(waits_, 0);
   EXPECT_EQ(Run("STRLEN", "big"), ":100000\r\n");

@@ -206,7 +206,7 @@ TEST_F(MemoryTransactionTest, TheWordsOfATransactionAreCreditedOnce) {
   Fill(10);
   h.Run("MULTI");
   for (int i = 0; i < 3; ++i) h.Run("SET", "big" + std::to_string(i), std::string(20'000, 'x'));
-  h.client().input_memory_bytes = 25'000;
+  h.client().usage.input_memory_bytes = 25'000;
   Limit(2000);
   EXPECT_EQ(h.Run("EXEC"), kExecOom);
   EXPECT_EQ(h.Run("EXISTS", "big0", "big1", "big2"), ":0\r\n");

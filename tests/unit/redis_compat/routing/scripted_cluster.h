@@ -76,8 +76,8 @@ class ScriptedCluster {
       client = network_.Connect(6379);
     network_.Settle();
     server_->control().clients.ForEach([this](ClientState& each) {
-      each.cluster_aware = Has("aware");
-      each.reads_here = Has("reader");
+      each.origin.cluster_aware = Has("aware");
+      each.options.reads_here = Has("reader");
     });
     std::string bytes;
     for (const Request& request : requests) bytes += Encoded(request);

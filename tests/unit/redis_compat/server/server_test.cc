@@ -356,8 +356,8 @@ TEST_F(ServerTest, IdleConnectionsHoldNoBuffers) {
   const SimPeerPtr peer = Connect();
   EXPECT_EQ(Ask(peer, "PING\r\n"), "+PONG\r\n");
   server->control().clients.ForEach([](ClientState& client) {
-    EXPECT_EQ(client.query_buffer_bytes + client.query_buffer_free_bytes, 0U);
-    EXPECT_EQ(client.output_buffer_bytes, 0U);
+    EXPECT_EQ(client.usage.query_buffer_bytes + client.usage.query_buffer_free_bytes, 0U);
+    EXPECT_EQ(client.usage.output_buffer_bytes, 0U);
   });
   EXPECT_LE(sizeof(Connection), 1024U);
 }

@@ -245,7 +245,7 @@ TEST_F(CopierTest, WhatTheRedisRefusesIsSentAgain) {
 
 TEST_F(CopierTest, AWrongPasswordIsAnErrorBeforeItBegins) {
   redis.server.Require("secret");
-  redis.client().authenticated = false;
+  redis.client().auth.logged_in = false;
   Copy();
   EXPECT_EQ(error.substr(0, 6), "NOAUTH");
   Make({.user = {}, .password = "wrong", .first_db = 0, .replace = false, .owners = {}, .run = {}});

@@ -318,13 +318,13 @@ TEST_F(ClusterFamilyTest, SubcommandsWithoutUseNameAnother) {
 
 TEST_F(ClusterFamilyTest, ReadOnlyLastsUntilReadWriteOrReset) {
   EXPECT_EQ(h.Run("READONLY"), "+OK\r\n");
-  EXPECT_TRUE(h.client().reads_here);
+  EXPECT_TRUE(h.client().options.reads_here);
   EXPECT_THAT(h.Run("CLIENT", "INFO"), HasSubstr(" flags=r "));
   EXPECT_EQ(h.Run("READWRITE"), "+OK\r\n");
-  EXPECT_FALSE(h.client().reads_here);
+  EXPECT_FALSE(h.client().options.reads_here);
   h.Run("READONLY");
   h.Run("RESET");
-  EXPECT_FALSE(h.client().reads_here);
+  EXPECT_FALSE(h.client().options.reads_here);
 }
 
 TEST_F(ClusterFamilyTest, StatusHasWhatToolsNeed) {

@@ -116,12 +116,12 @@ TEST_F(KeysTest, OnlyUsesSetTheIdleTimeBack) {
   h.clock.Advance(5000);
   for (const char* command : {"TTL", "TYPE", "EXISTS", "PTTL", "EXPIRETIME"}) Run(command, "k");
   EXPECT_EQ(Run("OBJECT", "IDLETIME", "k"), ":5\r\n");
-  h.client().no_touch = true;
+  h.client().options.no_touch = true;
   Run("GET", "k");
   EXPECT_EQ(Run("OBJECT", "IDLETIME", "k"), ":5\r\n");
   Run("TOUCH", "k");
   EXPECT_EQ(Run("OBJECT", "IDLETIME", "k"), ":0\r\n") << "TOUCH is a use all the same";
-  h.client().no_touch = false;
+  h.client().options.no_touch = false;
   h.clock.Advance(2000);
   Run("GET", "k");
   EXPECT_EQ(Run("OBJECT", "IDLETIME", "k"), ":0\r\n");

@@ -118,7 +118,7 @@ TEST_F(AclTest, WhatCopiesOrStopsTheServerIsOfTheAdministrator) {
       const std::vector<std::string_view> words = WordsOf(line);
       const Command* const command = h_.registry.Resolve(Args(words));
       ASSERT_NE(command, nullptr) << line;
-      EXPECT_FALSE(ana_.rights->selectors.front().AllowsCommand(*command, {})) << line;
+      EXPECT_FALSE(ana_.auth.rights->selectors.front().AllowsCommand(*command, {})) << line;
     }
   }
 }

@@ -24,7 +24,7 @@ TEST_F(ClientTest, NamesAndLibraries) {
   EXPECT_EQ(h.Run("CLIENT", "SETNAME", ""), "+OK\r\n");
   EXPECT_EQ(h.Run("CLIENT", "GETNAME"), "$-1\r\n");
   EXPECT_EQ(h.Run("CLIENT", "SETINFO", "lib-name", "jedis"), "+OK\r\n");
-  EXPECT_EQ(h.client().lib_name, "jedis");
+  EXPECT_EQ(h.client().options.lib_name, "jedis");
   EXPECT_EQ(h.Run("CLIENT", "SETINFO", "lib-ver", "a b"),
             "-ERR lib-ver cannot contain spaces, newlines or special characters.\r\n");
   EXPECT_EQ(h.Run("CLIENT", "SETINFO", "lib-foo", "x"), "-ERR Unrecognized option 'lib-foo'\r\n");
@@ -33,19 +33,19 @@ TEST_F(ClientTest, NamesAndLibraries) {
 TEST_F(ClientTest, TheLineSaysWhatClientsParse) {
   ClientState client;
   client.id = 7;
-  client.address = "10.0.0.1:5000";
-  client.local_address = "10.0.0.2:6379";
-  client.fd = 9;
-  client.name = "web";
-  client.in_multi = true;
+  client.origin.address = "10.0.0.1:5000";
+  client.origin.local_address = "10.0.0.2:6379";
+  client.origin.fd = 9;
+  client.options.name = "web";
+  client.multi.is_open = true;
   const CommandSpec spec{};
   Command get;
   get.spec = &spec;
   constexpr std::string_view kWords[] = {"get", "k"};
-  client.queue.Add(get, Args(kWords));
-  client.created_ms = 1000;
-  client.last_active_ms = 4000;
-  client.last_command = "client|list";
+  client.multi.queue.Add(get, Args(kWords));
+  client.origin.created_ms = 1000;
+  client.usage.last_active_ms = 4000;
+  client.usage.last_command = "client|list";
   const std::string line = ClientLine(client, 6500);
   EXPECT_TRUE(
       line.starts_with("id=7 addr=10.0.0.1:5000 laddr=10.0.0.2:6379 fd=9 name=web age=5 "
@@ -109,9 +109,9 @@ TEST_F(ClientTest, ReplyModes) {
 
 TEST_F(ClientTest, AcceptsSwitchesAndFindsNobodyToUnblock) {
   EXPECT_EQ(h.Run("CLIENT", "NO-EVICT", "on"), "+OK\r\n");
-  EXPECT_TRUE(h.client().no_evict);
+  EXPECT_TRUE(h.client().options.no_evict);
   EXPECT_EQ(h.Run("CLIENT", "NO-TOUCH", "on"), "+OK\r\n");
-  EXPECT_TRUE(h.client().no_touch);
+  EXPECT_TRUE(h.client().options.no_touch);
   EXPECT_EQ(h.Run("CLIENT", "NO-TOUCH", "maybe"), "-ERR syntax error\r\n");
   EXPECT_EQ(h.Run("CLIENT", "GETREDIR"), ":-1\r\n");
   EXPECT_EQ(h.Run("CLIENT", "UNBLOCK", "5"), ":0\r\n");

@@ -24,7 +24,7 @@ TEST_F(ConnectionTest, PingAndEcho) {
 
 TEST_F(ConnectionTest, QuitClosesAfterItsReply) {
   EXPECT_EQ(h.Run("QUIT", "whatever"), "+OK\r\n");
-  EXPECT_TRUE(h.client().close_after_reply);
+  EXPECT_TRUE(h.client().options.close_after_reply);
 }
 
 TEST_F(ConnectionTest, SelectChoosesTheDatabase) {
@@ -47,23 +47,23 @@ TEST_F(ConnectionTest, AuthWithoutAPasswordSet) {
 
 TEST_F(ConnectionTest, AuthWithAPassword) {
   h.server.Require("hunter2");
-  h.client().authenticated = false;
+  h.client().auth.logged_in = false;
   EXPECT_EQ(h.Run("GET", "k"), "-NOAUTH Authentication required.\r\n");
   EXPECT_EQ(h.Run("AUTH", "wrong"), kWrongPass);
   EXPECT_EQ(h.Run("AUTH", "ana", "hunter2"), kWrongPass);
-  EXPECT_FALSE(h.client().authenticated);
+  EXPECT_FALSE(h.client().auth.logged_in);
   EXPECT_EQ(h.server.failed_logins, 2) << "of which the log tells";
   EXPECT_EQ(h.Run("AUTH", "hunter2"), "+OK\r\n");
   EXPECT_EQ(h.server.failed_logins, 2);
   EXPECT_EQ(h.Run("AUTH", "wrong"), kWrongPass);
-  EXPECT_TRUE(h.client().authenticated) << "a failed AUTH takes nothing away";
+  EXPECT_TRUE(h.client().auth.logged_in) << "a failed AUTH takes nothing away";
 }
 
 TEST_F(ConnectionTest, HelloNegotiates) {
   const std::string greeting = h.Run("HELLO", "3", "SETNAME", "web");
   EXPECT_TRUE(greeting.starts_with("%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n")) << greeting;
   EXPECT_EQ(h.client().protocol, 3);
-  EXPECT_EQ(h.client().name, "web");
+  EXPECT_EQ(h.client().options.name, "web");
   EXPECT_EQ(h.Run("GET", "absent"), "_\r\n");
   EXPECT_EQ(h.Run("HELLO", "4"), "-NOPROTO unsupported protocol version\r\n");
   EXPECT_EQ(h.Run("HELLO", "x"), "-ERR Protocol version is not an integer or out of range\r\n");
@@ -78,13 +78,13 @@ TEST_F(ConnectionTest, HelloNegotiates) {
 
 TEST_F(ConnectionTest, HelloAuthenticates) {
   h.server.Require("hunter2");
-  h.client().authenticated = false;
+  h.client().auth.logged_in = false;
   EXPECT_TRUE(h.Run("HELLO", "3").starts_with("-NOAUTH HELLO must be called with the client "));
   EXPECT_EQ(h.Run("HELLO", "3", "AUTH", "default", "no", "SETNAME", "x"), kWrongPass);
   EXPECT_EQ(h.client().protocol, 2);
-  EXPECT_EQ(h.client().name, "");
+  EXPECT_EQ(h.client().options.name, "");
   EXPECT_TRUE(h.Run("HELLO", "3", "AUTH", "default", "hunter2").starts_with("%7\r\n"));
-  EXPECT_TRUE(h.client().authenticated);
+  EXPECT_TRUE(h.client().auth.logged_in);
 }
 
 TEST_F(ConnectionTest, PasswordsAreNotShownToMonitors) {
@@ -109,16 +109,16 @@ TEST_F(ConnectionTest, PasswordsAreNotShownToMonitors) {
 TEST_F(ConnectionTest, ResetMakesTheConnectionNew) {
   static_cast<void>(h.Run("HELLO", "3", "SETNAME", "web"));
   static_cast<void>(h.Run("SELECT", "3"));
-  h.client().in_multi = true;
-  h.client().no_evict = true;
+  h.client().multi.is_open = true;
+  h.client().options.no_evict = true;
   h.server.Require("hunter2");
   EXPECT_EQ(h.Run("RESET"), "+RESET\r\n");
   EXPECT_EQ(h.client().protocol, 2);
   EXPECT_EQ(h.client().db, 0U);
-  EXPECT_EQ(h.client().name, "");
-  EXPECT_FALSE(h.client().in_multi);
-  EXPECT_FALSE(h.client().no_evict);
-  EXPECT_FALSE(h.client().authenticated) << "it must show the password again";
+  EXPECT_EQ(h.client().options.name, "");
+  EXPECT_FALSE(h.client().multi.is_open);
+  EXPECT_FALSE(h.client().options.no_evict);
+  EXPECT_FALSE(h.client().auth.logged_in) << "it must show the password again";
 }
 
 }  // namespace

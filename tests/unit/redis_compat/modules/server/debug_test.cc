@@ -26,7 +26,7 @@ TEST_F(DebugFamilyTest, TheRestIsAsEnableDebugCommandSays) {
   EXPECT_TRUE(h.Run("DEBUG", "HELP").starts_with("-ERR DEBUG command not allowed. If the "));
   h.server.options["enable-debug-command"] = "local";
   EXPECT_TRUE(h.Run("DEBUG", "HELP").starts_with("*5\r\n"));
-  h.client().address = "10.0.0.1:5000";
+  h.client().origin.address = "10.0.0.1:5000";
   EXPECT_TRUE(h.Run("DEBUG", "HELP").starts_with("-ERR DEBUG command not allowed"));
   h.server.options["enable-debug-command"] = "yes";
   EXPECT_EQ(

@@ -242,7 +242,7 @@ TEST_F(MemoryTest, UsesAreCountedOnce) {
   h.Run("SETEX", "e", "100", "1");
   h.Run("SETEX", "e", "100", "2");
   EXPECT_EQ(h.Run("OBJECT", "FREQ", "e"), ":6\r\n");
-  h.client().no_touch = true;
+  h.client().options.no_touch = true;
   h.Run("SET", "n", "1");
   h.Run("GET", "n");
   EXPECT_EQ(h.Run("OBJECT", "FREQ", "n"), ":5\r\n");

@@ -115,7 +115,7 @@ TEST_F(TransactionsTest, DiscardFreesTheQueue) {
   EXPECT_EQ(h.Run("MULTI"), "+OK\r\n");
   for (int i = 0; i < 100; ++i) EXPECT_EQ(h.Run("GET", "k"), "+QUEUED\r\n");
   EXPECT_EQ(h.Run("DISCARD"), "+OK\r\n");
-  EXPECT_EQ(h.client().queue.commands().capacity(), 0U);
+  EXPECT_EQ(h.client().multi.queue.commands().capacity(), 0U);
 }
 
 // A pause of writes delays only an EXEC that would write.
