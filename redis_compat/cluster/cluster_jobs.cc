@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "store/base/check.h"
+
 namespace cloakroom {
 namespace {
 
@@ -13,6 +15,7 @@ constexpr int64_t kLookAgainUs = 100'000;  // for trouble
 }  // namespace
 
 JobId ClusterJobs::Begin(Job job) {
+  DCHECK(job.outcome != nullptr && jobs_.size() <= kJobsMax);
   if (jobs_.size() == kJobsMax) {
     table_.End(jobs_.front().number, JobTable::Forgotten());
     jobs_.pop_front();

@@ -12,6 +12,7 @@
 #include "redis_compat/config/cluster_secrets.h"
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/config/tls_settings.h"
+#include "store/base/check.h"
 #include "store/base/log.h"
 #include "store/cluster/failover/placement_warnings.h"
 #include "store/cluster/failover/shard_plan.h"
@@ -180,6 +181,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
 }
 
 void ClusterNode::Attach(JobTable& jobs, ShardRpc& rpc, ShardRows& rows, Events events) {
+  DCHECK(rpc_ == nullptr);
   requests_->Attach(jobs);
   events_ = std::move(events);
   scripts_.Attach(member_->run(), jobs,
@@ -203,6 +205,7 @@ Result<void> ClusterNode::SetSecrets(const std::vector<std::string>& secrets) {
 }
 
 Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool state_is_whole) {
+  DCHECK(rpc_ != nullptr && shard_ == nullptr);  // once, after Attach
   shard_ = &shard;
   disk_watch_ = &replication.persistence()->disk_watch();
   if (is_witness_ && IsWorthKeeping(shard.keys(), shard.now()))
@@ -425,6 +428,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
   }
   if (event_relay_.any()) event_relay_.Flush(*topology(), self(), rpc_->shard.replica_acks());
   if (!is_here_) return false;
+  DCHECK(moves_ != nullptr && member_->topology() != nullptr);  // a chosen topology appointed it
   moves_->Served(served, now_us);
   bool more = moves_->Step(slice_us);
   if (logins_->Step()) more = true;

@@ -11,6 +11,7 @@
 
 #include "redis_compat/command/cluster/cluster_names.h"
 #include "redis_compat/command/cluster/cluster_settings.h"
+#include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/cluster/failover/membership.h"
 #include "store/cluster/failover/placement.h"
@@ -74,6 +75,7 @@ Result<void> NodeRequests::CheckEmpty() const {
 }
 
 JobId NodeRequests::Begin(ClusterJobs::Job job) {
+  DCHECK(jobs_.has_value());  // Attach was called
   member_.Consider();
   return jobs_->Begin(std::move(job));
 }

@@ -101,6 +101,7 @@ void ScriptExchange::Announce(std::string_view text, bool keep) {
 
 JobId ScriptExchange::Search(std::vector<std::string> shas) {
   if (peers_.empty()) return kNoJob;
+  DCHECK(jobs_ != nullptr);  // Attach was called
   shas.resize(std::min(shas.size(), kSearchedMax));
   searches_.push_back({++last_search_, jobs_->Begin(), std::move(shas)});
   due_us_ = 0;
@@ -116,6 +117,7 @@ JobId ScriptExchange::Flush() {
 }
 
 void ScriptExchange::Forget(uint64_t flushed) {
+  DCHECK(flushed >= flushed_ || flushed_ == UINT64_MAX);  // a flush is never undone
   flushed_ = flushed;
   library_.Clear();
   unshared_.clear();

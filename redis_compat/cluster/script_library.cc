@@ -46,7 +46,8 @@ const ScriptLibrary::Entry* ScriptLibrary::Add(std::string_view text, bool keep,
     entry.is_own = is_own;
   }
   DCHECK(by_serial_.size() == by_sha_.size() && unkept_.size() <= kUnkeptMax);
-  DCHECK(kept_bytes_ <= bytes_);
+  DCHECK(kept_bytes_ <= bytes_ && (!is_new || bytes_ <= bytes_max_));
+  DCHECK(by_serial_.rbegin()->first <= last_serial_);  // readers rely on rising serial numbers
   return &entry;
 }
 
@@ -86,6 +87,7 @@ ScriptPage ScriptLibrary::Read(uint64_t serial, uint64_t offset, bool all) const
     }
     room -= std::min(room, rest.size() + 1);
   }
+  DCHECK(!page.has_more || (!page.pieces.empty() && page.next >= serial));  // the reader advances
   return page;
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/log.h"
 #include "store/cluster/failover/placement_warnings.h"
 
@@ -12,6 +13,7 @@ namespace cloakroom {
 bool Attendance::Learn(const Topology& newest) {
   const std::optional<uint64_t> before = std::exchange(version_, newest.version);
   if (before == newest.version) return false;
+  DCHECK(before < newest.version);
   if (const std::string text = SizeWarning(newest);
       !text.empty() && nodes_.size() <= kTestedNodesMax)
     Log(LogLevel::kWarning, "{}", text);

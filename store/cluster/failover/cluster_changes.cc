@@ -1,6 +1,7 @@
 // How a ClusterMember changes the topology.
 
 #include <algorithm>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -36,9 +37,18 @@ constexpr TimeMs kDrainMs = 1000;  // how long a shard outlives its last slot
   });
 }
 
+[[maybe_unused]] bool HasOneReplicaPerNode(const Topology& topology) {
+  std::set<NodeId> nodes;
+  for (const TopologyShard& shard : topology.shards)
+    for (const ShardReplica& replica : shard.replicas)
+      if (!nodes.insert(replica.node).second) return false;
+  return true;
+}
+
 }  // namespace
 
 void ClusterMember::Tick() {
+  CheckRole();
   // After a long command, what was received meanwhile comes first. Otherwise the replicas would
   // seem to be late.
   DiscountStall();
@@ -84,6 +94,8 @@ bool ClusterMember::IsCalm() {
 
 void ClusterMember::Propose(Topology next) {
   DCHECK(!proposing_ && RespectsEpochs(*topology(), next, run()));
+  DCHECK(HasOneReplicaPerNode(next) || !HasOneReplicaPerNode(*topology()));
+  DCHECK(next.voters == topology()->voters || topology()->IsSettled());
   proposing_ = true;
   const uint64_t version = next.version;
   const Result<void> begun =
@@ -140,6 +152,7 @@ std::vector<NodeId> ClusterMember::FitHeirs(const Topology& next, TopologyShard 
 /// Begins the next epoch if a replica has everything. If that takes too long, this node goes on.
 bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
+  DCHECK(leaving_ == Leaving::kWaits && shard.epoch == led_epoch_ && !host_->IsBusy());
   const bool has_readers = !InjectBug(Bug::kHandsOverWithoutRecall) && !RecallReads();
   bool has_live_heir = false;
   for (const NodeId heir : is_asked ? std::vector{shard.wanted} : FitHeirs(next, shard)) {
@@ -148,6 +161,7 @@ bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
     if (has_readers || !host_->HasAnswered() || !replicas_->Has(heir, host_->newest().sequence))
       continue;
     DCHECK(!Serves());  // otherwise the successor could lack a later record
+    DCHECK(heir != node() && HasNode(InStepOf(shard.replicas), heir));
     ++shard.epoch;
     shard.primary = kNoNode;
     shard.run = 0;

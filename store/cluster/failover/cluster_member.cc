@@ -74,6 +74,7 @@ Result<void> ClusterMember::StartRegister() {
 }
 
 void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
+  DCHECK(host_ == nullptr);
   host_ = &host;
   const Topology* const heard = register_->newest_heard();
   const TopologyShard* const has = heard == nullptr ? nullptr : heard->ShardWith(node());
@@ -85,6 +86,7 @@ void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
 ///   same_incarnation  whether the replica has every record that it has confirmed since the machine
 ///                     was started
 void ClusterMember::TakeShard(ShardId shard, bool same_incarnation) {
+  DCHECK(!leads() && followed_epoch_ == 0);
   shard_ = shard;
   const std::optional<ReplicaMark> known = register_->ReplicaOf(shard);
   mark_ = known.value_or(ReplicaMark{.shard = shard});
@@ -105,6 +107,7 @@ ShardHost::Position ClusterMember::PositionHere() const {
 }
 
 void ClusterMember::Suspend() {
+  DCHECK(!leads());  // a primary never gives up records
   host_ = nullptr;
   followed_epoch_ = 0;
   role_is_due_ = false;
@@ -299,6 +302,18 @@ void ClusterMember::OnBusy(NodeId from, const ShardMessage& notice) {
 
 // The role of this node's replica
 
+/// Asserts the invariants of this replica's role, which hold between events.
+void ClusterMember::CheckRole() const {
+  DCHECK(host_ != nullptr || (!leads() && followed_epoch_ == 0 && !role_is_due_));
+  DCHECK(host_ == nullptr || (mark_.shard == shard_ && mark_.incarnation != 0));
+  DCHECK(leads() == (replicas_ != nullptr));
+  // A fenced replica neither leads nor follows in an earlier epoch, and an ended epoch stays ended.
+  DCHECK(followed_epoch_ == 0 || (!leads() && followed_epoch_ >= mark_.fenced_epoch));
+  DCHECK(!leads() || (led_epoch_ >= mark_.fenced_epoch && led_epoch_ != ended_epoch_));
+  // Only a primary holds a lease or hands over.
+  DCHECK(leads() || (!lease_->Holds(shard_) && leaving_ == Leaving::kNo && !hands_over_));
+}
+
 void ClusterMember::Changed() {
   const Topology& newest = *topology();
   was_member_ = was_member_ || newest.Find(node()) != nullptr;
@@ -311,6 +326,7 @@ void ClusterMember::Changed() {
   // A process leads only while the topology names its run. A busy one steps down after its command.
   DCHECK(!leads() || role_is_due_ ||
          (shard != nullptr && shard->epoch == led_epoch_ && shard->run == run()));
+  CheckRole();
   tick_->Start(0);
   events_.changed();
 }
@@ -369,6 +385,7 @@ void ClusterMember::StopLeading() {
   leaving_ = Leaving::kNo;
   replicas_.reset();
   host_->Rest();
+  DCHECK(!MayAnswer());  // the voters may grant the lease to a successor at once
   lease_->End(shard_);
 }
 
@@ -417,6 +434,7 @@ bool ClusterMember::BeginNewIncarnation() {
     KeepMark();
   }
   if (kept_incarnation_ != new_incarnation_) return false;
+  DCHECK(incarnation() == kept_incarnation_);  // the primary is told the one that is on disk
   new_incarnation_ = 0;
   return true;
 }

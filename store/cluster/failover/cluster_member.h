@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/base/result.h"
 #include "store/base/time.h"
 #include "store/cluster/failover/attendance.h"
@@ -156,8 +157,10 @@ class ClusterMember {
   /// The epoch whose primary this replica follows. 0: none.
   [[nodiscard]] uint64_t followed_epoch() const { return followed_epoch_; }
   [[nodiscard]] Lease& lease() { return *lease_; }
-  /// Precondition: leads().
-  [[nodiscard]] const ReplicasInStep& replicas() const { return *replicas_; }
+  [[nodiscard]] const ReplicasInStep& replicas() const {
+    DCHECK(leads());
+    return *replicas_;
+  }
   /// See Events::recall_reads.
   [[nodiscard]] bool RecallReads() const { return events_.recall_reads(); }
   /// Whether this process may execute commands on the shard's data now. Reads the clock: ask before
@@ -216,6 +219,7 @@ class ClusterMember {
   [[nodiscard]] bool HearsPrimary(ShardId shard) const;
   void FindDetours(const Topology& newest);
 
+  void CheckRole() const;
   void Changed();
   void Direct();
   void TakeShard(ShardId shard, bool same_incarnation);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
@@ -20,6 +21,7 @@ constexpr int64_t kUsedUs = 2'000'000;  // how long after a request its reply ma
 void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
                         std::optional<TimeMs> silent_ms) {
   const int64_t now_us = clock_.BootUs();
+  DCHECK(newest.FindShard(shard.id) != nullptr);
   const bool is_new = std::exchange(primary_, shard.primary) != shard.primary;
   if (is_new || !watches_) watched_us_ = now_us;
   searches_ = false;

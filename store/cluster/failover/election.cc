@@ -17,6 +17,9 @@ constexpr int64_t kForgottenUs = 2'000'000;  // a node that is being removed may
 // than the one before it in the list.
 constexpr TimeMs kRankMs = 30;
 
+// No failover begins while an ordinary grant to the old primary still holds.
+static_assert(kFailoverTimeoutMinMs > LeaseVoter::kGrantMs);
+
 /// How many voters act before `self`. The last primary is probably gone, so it is the last one.
 TimeMs RankOf(const Topology& topology, NodeId self, NodeId primary) {
   if (self == primary) return static_cast<TimeMs>(topology.voters.size()) - 1;
@@ -28,9 +31,24 @@ TimeMs RankOf(const Topology& topology, NodeId self, NodeId primary) {
   return rank;
 }
 
+/// Whether the new primary of `shard` is in sync, every in-sync replica is fenced, and none of them
+/// has a record that the primary lacks.
+[[maybe_unused]] bool IsSafeAppointment(const TopologyShard& shard, const auto& reports) {
+  const auto position = [&reports](NodeId node) {
+    return std::pair(reports.at(node).last_epoch, reports.at(node).last_sequence);
+  };
+  return reports.contains(shard.primary) && reports.at(shard.primary).run == shard.run &&
+         std::ranges::all_of(shard.replicas, [&](const ShardReplica& replica) {
+           if (!replica.in_step) return replica.node != shard.primary;
+           return reports.contains(replica.node) &&
+                  position(replica.node) <= position(shard.primary);
+         });
+}
+
 }  // namespace
 
 bool Election::Step(Topology& next) {
+  DCHECK(HasNode(next.voters, self_));
   timeout_ms_ = FailoverTimeoutMs(next);
   bool changes = false;
   for (TopologyShard& shard : next.shards) {
@@ -55,6 +73,7 @@ bool Election::Step(Topology& next) {
       const TimeMs waited_ms =
           (clock_.BootUs() - state.since_us) / 1000 - RankOf(next, self_, state.former) * kRankMs;
       if (waited_ms < 0 || !Appoint(next, shard, waited_ms)) continue;
+      DCHECK(state.epoch == shard.epoch && IsSafeAppointment(shard, state.reports));
     }
     changes = true;
   }
@@ -90,6 +109,7 @@ void Election::OnQuiet(NodeId voter, const ShardMessage& answer) {
 
 /// Asks the replicas that have not answered yet to take no records of earlier epochs.
 void Election::Fence(Shard& state, const TopologyShard& shard) {
+  DCHECK(shard.primary == kNoNode);  // the epoch is raised first
   const int64_t now_us = clock_.BootUs();
   if (state.fenced_us != 0 && now_us - state.fenced_us < kAskAgainUs) return;
   state.fenced_us = now_us;
@@ -206,9 +226,9 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
       if (report_of(replica) == nullptr && needed && !is_forgotten) return false;
     }
   }
-  // Only a replica that was fenced for this epoch is appointed.
-  DCHECK(state.epoch == shard.epoch && shard.primary == kNoNode && report_of(*best) != nullptr);
+  DCHECK(!sure || (best->in_step && rollback == Rollback::kNone));
   const Report& chosen = *report_of(*best);
+  DCHECK(rollback != Rollback::kDone || chosen.rollback == Rollback::kDone);
   for (ShardReplica& replica : shard.replicas) {
     const bool stays = replica.in_step && sure && report_of(replica) != nullptr;
     if (&replica == best || !replica.in_step || stays || InjectBug(Bug::kKeepsSilentInStep))

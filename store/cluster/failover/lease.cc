@@ -10,6 +10,7 @@ namespace cloakroom {
 
 // A lease ends before its grants, even if the two clocks are 8 % off in opposite directions.
 static_assert(Lease::kHoldMs * 108 < LeaseVoter::kGrantMs * 92);
+static_assert(2 * Lease::kAskMs < Lease::kHoldMs);  // a lease survives one lost round
 
 Lease::Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events)
     : clock_(clock),
@@ -18,6 +19,7 @@ Lease::Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events)
       timer_(scheduler.MakeTimer([this] { Ask(); })) {}
 
 void Lease::OnTopologyChanged(const Topology& newest) {
+  DCHECK(newest.version >= version_);
   version_ = newest.version;
   if (newest.list == list_) return;
   list_ = newest.list;
@@ -26,7 +28,7 @@ void Lease::OnTopologyChanged(const Topology& newest) {
 }
 
 void Lease::Begin(ShardId shard, uint64_t epoch) {
-  DCHECK(!shards_.contains(shard));
+  DCHECK(epoch != 0 && !shards_.contains(shard));
   shards_[shard] = {.epoch = epoch, .until_us = 0};
   timer_->Start(0);
 }
@@ -99,6 +101,7 @@ void Lease::Answered(NodeId voter, const ShardMessage& answer) {
     const bool held_before = clock_.BootUs() < held.until_us;
     const TimeMs hold_ms = InjectBug(Bug::kTrustsClocks) ? LeaseVoter::kGrantMs : kHoldMs;
     held.until_us = std::max(held.until_us, round.began_us + hold_ms * 1000);
+    DCHECK(held.until_us <= clock_.BootUs() + kHoldMs * 1000);  // whatever the voters granted
     if (!held_before && clock_.BootUs() < held.until_us) events_.gained(entry.id);
   }
 }

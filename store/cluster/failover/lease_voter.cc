@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
@@ -46,6 +47,9 @@ ShardMessage LeaseVoter::Answer(const ShardMessage& request, const Topology& hea
     if (asked.epoch < grant.epoch && !InjectBug(Bug::kGrantsOldEpochs)) continue;
     if (grant.run != request.run && now_us < grant.until_us && !InjectBug(Bug::kGrantsTwice))
       continue;
+    // Grants never overlap, not even with one that a restart has made this voter forget.
+    DCHECK(asked.epoch >= grant.epoch && (grant.run == request.run || now_us >= grant.until_us));
+    DCHECK(grant.epoch > 0 || request.run == 0 || now_us >= started_us_ + kGrantMs * 1000);
     const TimeMs span_ms = std::clamp(asked.span_ms, kGrantMs, kLongGrantMs);
     grant.run = request.run;
     grant.epoch = asked.epoch;

@@ -1,5 +1,6 @@
 #include "store/cluster/failover/liveness.h"
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
@@ -15,6 +16,7 @@ int64_t Liveness::StallUs(int64_t now_us) const {
 int64_t Liveness::OnRunning() {
   const int64_t now_us = clock_.BootUs();
   const int64_t stall_us = StallUs(now_us);
+  DCHECK(now_us >= ran_us_);  // leases rely on this clock too
   ran_us_ = now_us;
   if (stall_us == 0) return 0;
   resumed_us_ = now_us;

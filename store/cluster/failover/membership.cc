@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/failover/shard_plan.h"
 #include "store/cluster/topology/slot_placement.h"
@@ -31,6 +32,7 @@ size_t ReplicasInSight(const Topology& topology, const TopologyShard& shard, Sil
 }  // namespace
 
 bool EnterNode(Topology& next, const TopologyNode& self) {
+  DCHECK(self.id != kNoNode);
   const auto place =
       std::lower_bound(next.nodes.begin(), next.nodes.end(), self.id,
                        [](const TopologyNode& node, NodeId wanted) { return node.id < wanted; });

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/base/hash.h"
 #include "store/base/log.h"
 #include "store/cluster/failover/membership.h"
@@ -104,6 +105,7 @@ class Placer {
     for (Group* const group : chosen)
       if (!move && repairs_) move = BeginExchange(*group);
     if (!move && options_.further_replicas) move = BestMove(chosen, kParts);
+    DCHECK(!move || IsAllowed(*move));
     if (move) return Make(*move);
     if (PlaceDelayed() || (is_modern_ && MakeSpare())) return Placing::kMoved;
     turn += count;
@@ -308,6 +310,19 @@ class Placer {
     });
     return are_whole && !is_busy && options_.further_replicas &&
            std::ranges::all_of(next_.voters, [this](NodeId id) { return IsAlive(silent_ms_(id)); });
+  }
+
+  /// Whether `move` follows the rules of PLACEMENT.md. Only a crowded shard in a healthy cluster
+  /// gives up a replica that it needs, and never to a new shard.
+  [[maybe_unused]] [[nodiscard]] bool IsAllowed(const Move& move) const {
+    const Member& member = *move.member;
+    const Group* const from = member.group;
+    if (!Serves(*member.node) || !member.is_alive || from == move.to || !move.to->is_served)
+      return false;
+    if (options_.only_free && member.role != Member::Role::kFree) return false;
+    return from == nullptr || CanSpare(*from) ||
+           (move.to->shard != nullptr && from->cost[kZonePairs] > 0 &&
+            std::ranges::all_of(groups_, &Group::is_whole));
   }
 
   /// Whether the member's shard relies on a node that has not arrived. Its primary would release

@@ -38,6 +38,7 @@ ReplicasInStep::ReplicasInStep(Clock& clock, const TopologyShard& shard, uint64_
 }
 
 void ReplicasInStep::OnTopologyChanged(uint64_t version, const TopologyShard& shard) {
+  DCHECK(shard.epoch == epoch_);
   in_step_ = InStepOf(shard.replicas);
   if (proposed_ && version >= proposed_->version) proposed_.reset();
 }
@@ -109,6 +110,10 @@ std::optional<uint64_t> ReplicasInStep::CommitIndex() {
     all = std::min(all, confirmed);
     if (InjectBug(Bug::kOneReplicaSuffices)) break;
   }
+  // The next primary may come from either in-sync set, so each member has what is promised.
+  DCHECK(std::ranges::all_of(Awaited(), [&](NodeId node) {
+    return all == 0 || (replicas_.contains(node) && replicas_.at(node).confirmed >= all);
+  }));
   promised_ = std::max(promised_, all);
   return all;
 }
@@ -162,6 +167,7 @@ bool ReplicasInStep::MayJoin(const Replica& replica) {
   if (!Awaited().empty()) return true;
   if (!joining_) joining_ = {.sequence = newest_, .since_us = clock_.BootUs()};
   if (replica.confirmed < joining_->sequence) return false;
+  DCHECK(joining_->sequence >= answered_alone_);
   answered_alone_ = joining_->sequence;
   return true;
 }
@@ -176,6 +182,8 @@ bool ReplicasInStep::Change(uint64_t version, TopologyShard& next,
                             const std::vector<NodeId>& leaving,
                             const std::vector<NodeId>& delayed) {
   DCHECK(next.epoch == epoch_ && next.primary == self_);
+  DCHECK(InStepOf(next.replicas) == in_step_);  // no other code changes the in-sync set
+  DCHECK(!proposed_ || proposed_->version <= version);
   const auto never = [&](NodeId node) { return HasNode(leaving, node) || HasNode(delayed, node); };
   if (joining_ && clock_.BootUs() - joining_->since_us > 2 * kNearlyUs) joining_.reset();
   // A replica that leaves is struck out first, like any other.
@@ -207,7 +215,7 @@ bool ReplicasInStep::Change(uint64_t version, TopologyShard& next,
         replica.out_epoch = epoch_;
         replica.out_sequence = newest_;
       } else if (!replica.in_step && !never(replica.node) && HasCaughtUp(known) && MayJoin(known)) {
-        DCHECK(known.confirmed >= promised_);  // it may become the next primary
+        DCHECK(known.confirmed >= std::max(promised_, answered_alone_));  // it may be promoted
         replica.in_step = true;
         replica.incarnation = known.incarnation;
         replica.out_epoch = replica.out_sequence = 0;
@@ -217,6 +225,7 @@ bool ReplicasInStep::Change(uint64_t version, TopologyShard& next,
       changes = true;
     }
   }
+  DCHECK(HasNode(InStepOf(next.replicas), self_));
   if (changes) proposed_ = {.version = version, .replicas = next.replicas};
   if (!Awaited().empty()) joining_.reset();
   return changes;

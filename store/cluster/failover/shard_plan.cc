@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
 #include "store/base/number.h"
@@ -149,6 +150,7 @@ bool Shrink(Topology& next, SilenceOf silent_ms) {
     };
     std::ranges::min_element(next.shards, {}, rank_of)->leaves = true;
   }
+  DCHECK(Staying(next) == std::min(staying, allowed));
   return staying > allowed;
 }
 
@@ -186,6 +188,7 @@ ShardId ComingShard(const Topology& topology, SilenceOf silent_ms) {
 
 /// Makes the shard `id`, once the nodes that are meant for it are free.
 bool MakeShard(Topology& next, ShardId id, SilenceOf silent_ms) {
+  DCHECK(id == NextShardId(next));  // a reused id would reuse epochs
   TopologyShard shard{.id = id, .epoch = FirstEpochOf(id)};
   for (const TopologyNode& node : next.nodes) {
     if (node.shard != id) continue;
@@ -228,6 +231,7 @@ bool HasSlots(const Topology& topology, ShardId shard) {
 }
 
 ShardId NextShardId(const Topology& topology) {
+  DCHECK(!topology.shards.empty());
   return static_cast<ShardId>(
       std::max<size_t>(NumberIn(topology, kMadeSetting, 0), topology.shards.back().id + size_t{1}));
 }

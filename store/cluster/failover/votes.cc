@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/cluster/failover/placement.h"
 #include "store/cluster/topology/features.h"
 
@@ -89,9 +90,12 @@ class VoterChoice {
     TrySwaps();
     if (best_.empty()) TryOtherCounts();
     if (best_.empty()) return std::nullopt;
+    DCHECK(FlawsOf(best_) < FlawsOf(voters_));  // so the steps come to an end
+    DCHECK(best_.size() % 2 == voters_.size() % 2);
     std::vector<NodeId> ids;
     for (const Seat* const seat : best_) ids.push_back(seat->node->id);
     std::ranges::sort(ids);
+    DCHECK(std::ranges::adjacent_find(ids) == ids.end());
     return ids;
   }
 
@@ -190,6 +194,7 @@ bool DecidesForAll(const Topology& topology, NodeId self, SilenceOf silent_ms) {
 }
 
 bool MendVoters(Topology& next, NodeId self, SilenceOf silent_ms) {
+  DCHECK(HasNode(next.voters, self) && next.IsSettled());
   const auto silence = [&](NodeId node) {
     return node == self && !IsLost(silent_ms(node)) ? 0 : silent_ms(node);
   };

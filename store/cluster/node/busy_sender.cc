@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/failover/lease_voter.h"
 #include "store/cluster/failover/liveness.h"
@@ -30,6 +31,8 @@ BusySender::BusySender(Clock& clock, SideLoop& loop, std::shared_ptr<LoopPulse> 
       queue_timer_(loop.scheduler().MakeTimer([this] { ConnectQueued(); })) {}
 
 void BusySender::SetPlan(Plan plan) {
+  DCHECK(plan.led.size() <= 1 && !plan.targets.contains(plan.self.node));
+  DCHECK(plan.self.namesakes == nullptr);  // the threads share nothing but the pulse
   std::erase_if(links_, [&](const auto& each) {
     const auto target = plan.targets.find(each.first);
     const Target& old = plan_.targets.at(each.first);
@@ -104,6 +107,7 @@ std::string BusySender::NoticeFor(NodeId node, Mode mode, TimeMs busy_ms) {
   ShardMessage message{
       .kind = NodeMessageKind::kBusy, .run = plan_.run, .round = request, .shards = plan_.led};
   if (mode == Mode::kLongGrant) {
+    DCHECK(!plan_.led.empty());  // only a primary asks for a grant
     message.kind = NodeMessageKind::kLease;
     message.round = UINT64_MAX;  // no round of the Lease, so the answer extends nothing
     message.version = plan_.list;

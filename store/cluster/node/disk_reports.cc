@@ -19,6 +19,8 @@ constexpr TimeMs kElectionStallMaxMs = 2400;
 constexpr TimeMs kHungRetryMs = 2000;
 constexpr TimeMs kFullRetryMs = 10'000;
 
+static_assert(DiskReports::kExpiryMs > 2 * DiskReports::kRepeatMs);  // a report may be lost
+
 }  // namespace
 
 void DiskReports::Update(const Topology& topology, Report own, TimeMs wait_ms) {

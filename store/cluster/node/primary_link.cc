@@ -22,6 +22,7 @@ PrimaryLink::PrimaryLink(Scheduler& scheduler, NodeLinks& links, Events events)
       farewell_(scheduler.MakeTimer([this] { former_.reset(); })) {}
 
 void PrimaryLink::SetPrimary(NodeId node, const PeerAddress& address) {
+  DCHECK(node != links_.identity().node);  // a node never forwards to itself
   if (node == node_ && address == address_) return;
   node_ = node;
   address_ = address;
@@ -30,6 +31,7 @@ void PrimaryLink::SetPrimary(NodeId node, const PeerAddress& address) {
 }
 
 void PrimaryLink::SetEpoch(ShardId shard, uint64_t epoch) {
+  DCHECK(!label_ || label_->shard == shard);
   label_ = {.run = links_.identity().run, .shard = shard, .epoch = epoch};
   SendLabel();
 }
@@ -40,6 +42,7 @@ void PrimaryLink::SendLabel() {
   if (!label_ || channels_ == nullptr) return;
   label_->number = made_;
   label_->draining = former_ != nullptr && former_->channels() > 0 ? former_number_ : 0;
+  DCHECK(label_->draining < label_->number);  // the primary fences the lower numbers
   channels_->SetLabel(*label_);
 }
 
@@ -97,6 +100,7 @@ void PrimaryLink::Connect() {
 }
 
 void PrimaryLink::Connected(Result<StreamPtr> stream) {
+  DCHECK(node_ != kNoNode && channels_ == nullptr);  // an abandoned attempt never completes
   const ConnectingPtr ended = std::move(connecting_);
   if (!stream) return Lost(stream.error().message);
   last_error_.clear();

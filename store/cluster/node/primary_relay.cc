@@ -3,9 +3,12 @@
 #include <iterator>
 #include <utility>
 
+#include "store/base/check.h"
+
 namespace cloakroom {
 
 void PrimaryRelay::Accept(StreamPtr stream, const TopologyNode& primary) {
+  DCHECK(primary.id != links_.identity().node);
   ways_.emplace_back();
   const auto way = std::prev(ways_.end());
   way->relay = std::make_unique<StreamRelay>(std::move(stream), [this, way] { ways_.erase(way); });

@@ -9,6 +9,8 @@
 namespace cloakroom {
 namespace {
 
+static_assert(WarningReports::kExpiryMs > 2 * WarningReports::kRepeatMs);  // a report may be lost
+
 std::string NamesOfSecrets(std::span<const std::string> secrets) {
   std::string names;
   for (const std::string& secret : secrets) names += TlsContext::NameOfKey(secret);

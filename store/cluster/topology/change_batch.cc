@@ -89,6 +89,7 @@ void ChangeBatch::Add(const Topology& base, NodeId from, const Topology& change)
   }
   DCHECK(merged_->version == base.version);  // a change is void once its base is replaced
   if (!ChangesOverlap(base, change, *merged_)) ApplyMergeable(base, change, *merged_);
+  DCHECK(IsMergeable(base, *merged_));  // no epoch, voter, placement or setting has changed
 }
 
 std::set<NodeId> ChangeBatch::Reset() {

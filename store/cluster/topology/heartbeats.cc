@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/cluster/topology/features.h"
 
@@ -70,6 +71,7 @@ std::string Heartbeats::Report(const Topology& topology) const {
     const auto peer = peers_.find(node.id);
     const auto heard_us = peer == peers_.end() ? std::nullopt : peer->second.heard_us;
     const int64_t units = heard_us ? (now_us - *heard_us) / kReportUnitUs : kNotHeardLately;
+    DCHECK(units >= 0);
     AppendInt(report, static_cast<uint8_t>(std::min(units, kNotHeardLately)));
   }
   return report;
@@ -98,6 +100,7 @@ void Heartbeats::OnVoterBusy() {
 
 void Heartbeats::DiscountStall(int64_t stall_us) {
   const int64_t pause_us = std::min(stall_us, clock_.BootUs() - paused_us_);
+  DCHECK(pause_us >= 0);
   paused_us_ += pause_us;
   for (auto& [node, peer] : peers_)
     if (peer.reported_us) *peer.reported_us += pause_us;

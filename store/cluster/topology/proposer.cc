@@ -40,6 +40,8 @@ void Proposer::Saw(const Ballot& ballot) { seen_ = std::max(seen_, ballot.counte
 
 void Proposer::Begin(TopologyDocumentPtr next, const TopologyDocumentPtr& fallback) {
   CHECK(!busy());
+  DCHECK(seen_ >= ballot_.counter);  // no ballot is used twice
+  DCHECK(!next || (newest_ && next->topology.version <= newest_->topology.version + 1));
   phase_ = Phase::kAsks;
   ballot_ = {.counter = ++seen_, .run = run_};
   next_ = std::move(next);
@@ -109,6 +111,8 @@ void Proposer::Propose(TopologyDocumentPtr document) {
   DCHECK(phase_ == Phase::kAsks);
   DCHECK(document == found_ ||
          (found_->Is(*newest_) && document->topology.voters_before == found_->topology.voters));
+  DCHECK(!newest_ || document->topology.version > newest_->topology.version);
+  DCHECK(IsQuorum(answered_, document->topology.voters_before));  // they have promised
   phase_ = Phase::kProposes;
   proposed_ = std::move(document);
   answered_.clear();
@@ -151,6 +155,7 @@ void Proposer::Finish() {
 }
 
 void Proposer::Rest() {
+  DCHECK(!busy());
   attempt_ms_ = kAttemptMs;
   pause_ms_ = kPauseMs;
 }

@@ -3,6 +3,7 @@
 #include <limits>
 #include <utility>
 
+#include "store/base/check.h"
 #include "store/base/coding.h"
 
 namespace cloakroom {
@@ -220,6 +221,11 @@ TopologyShard ReadShard(ByteReader& in) {
   return shard;
 }
 
+[[maybe_unused]] bool DecodesTo(const std::string& bytes, const Topology& topology) {
+  const Result<TopologyDocumentPtr> read = DecodeTopology(bytes);
+  return read && (*read)->topology == topology;
+}
+
 }  // namespace
 
 Result<TopologyDocumentPtr> EncodeTopology(Topology topology) {
@@ -246,6 +252,7 @@ Result<TopologyDocumentPtr> EncodeTopology(Topology topology) {
   if (out.size() > kTopologyBytesMax)
     return Fail(Code::kOutOfRange, "the topology has {} bytes, at most {} are allowed", out.size(),
                 kTopologyBytesMax);
+  DCHECK(DecodesTo(out, topology));  // other nodes act on the bytes, this one on the struct
   return std::make_shared<const TopologyDocument>(
       TopologyDocument{std::move(topology), std::move(out)});
 }

@@ -31,6 +31,8 @@ constexpr TimeMs kFinishMs = 500;
 constexpr uint64_t kAboveAllVersions = UINT64_MAX;  // so each node answers with its own
 constexpr uint64_t kPleaseRelay = 1;                // as the version of a Chosen
 
+static_assert(kTopologyBytesMax < kNodeMessageBytesMax);  // a document fits into one message
+
 bool ChangesVoters(const Topology& topology) { return topology.list == topology.version; }
 
 }  // namespace
@@ -203,6 +205,7 @@ void TopologyRegister::Handle(NodeId from, const PeerAddress& address,
 void TopologyRegister::OnPrepare(NodeId from, const PeerAddress& address,
                                  const RegisterMessage& message) {
   const auto refused = voter_.Prepare(message.ballot, [=, this](const Vote& vote) {
+    DCHECK(vote.promised == message.ballot);  // the answer reports the vote as of the promise
     const TopologyDocumentPtr& document = vote.document;
     const bool has_it = document && document->topology.version == message.version &&
                         document->topology.author == message.author;
@@ -256,11 +259,13 @@ void TopologyRegister::OnSubmit(NodeId from, const PeerAddress& address, const T
 }
 
 void TopologyRegister::SendNewest(NodeId to, const PeerAddress& address) {
+  DCHECK(newest_ != nullptr);
   Send(to, address,
        {.kind = NodeMessageKind::kChosen, .ballot = newest_ballot_, .document = newest_});
 }
 
 bool TopologyRegister::AskIfPrimariesKnow(uint64_t version) {
+  DCHECK(newest_ != nullptr);
   const int64_t now_us = clock_.MonotonicUs();
   const bool asks = now_us >= asks_primaries_us_;
   bool all_know = true;
@@ -497,6 +502,7 @@ void TopologyRegister::EndChanges() {
     if (change.document == nullptr) return end(Outcome::kConflict);
     const Topology& wanted = change.document->topology;
     if (change.chosen) {
+      DCHECK(newest.version >= wanted.version);  // after kOk, newest() includes the change
       // The former voters may be needed until the same voters have chosen a document alone.
       const bool settled = !ChangesVoters(wanted) ||
                            (newest.version > wanted.version && newest.IsSettled()) ||

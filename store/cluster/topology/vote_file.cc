@@ -193,10 +193,13 @@ Result<std::unique_ptr<VoteFile>> VoteFile::Open(Disk& disk, const std::string& 
 }
 
 void VoteFile::Save(const Vote& vote, std::function<void(Result<void> result)> done) {
+  // A node id never outlives the promises that were made under it.
+  DCHECK(vote.node == found_.node && vote.promised >= found_.promised);
   const uint64_t serial = serial_ + 1;
   files_[serial % 2]->Write(
       0, EncodeVote(vote, serial), DiskFile::Then::kSync,
       [this, serial, done = std::move(done)](Result<void> written, const std::string& /*bytes*/) {
+        DCHECK(serial == serial_ + 1);  // overlapping writes could tear both files
         if (written) serial_ = serial;
         done(std::move(written));
       });

@@ -42,6 +42,7 @@ std::optional<Ballot> Voter::Prepare(Ballot ballot,
 std::optional<Ballot> Voter::Accept(Ballot ballot, TopologyDocumentPtr document,
                                     std::function<void()> accepted) {
   if (ballot < vote_.promised) return vote_.promised;
+  DCHECK(document != nullptr && ballot >= vote_.accepted);
   // Why the promise rises too: a late Accept of a ballot in between would put an old document back.
   if (!InjectBug(Bug::kAcceptRaisesNoPromise)) vote_.promised = ballot;
   vote_.accepted = ballot;
@@ -55,6 +56,7 @@ void Voter::KeepReplica(const ReplicaMark& replica, std::function<void()> kept) 
   const auto known =
       std::find_if(vote_.replicas.begin(), vote_.replicas.end(),
                    [&](const ReplicaMark& each) { return each.shard == replica.shard; });
+  DCHECK(known == vote_.replicas.end() || replica.fenced_epoch >= known->fenced_epoch);
   if (known != vote_.replicas.end() && *known == replica) {
     // Fences are repeated until they are answered. A write for each would delay the next vote.
     if (!saving_) return kept();
@@ -87,8 +89,7 @@ void Voter::Save() {
 }
 
 void Voter::Saved(uint64_t revision, const Result<void>& result) {
-  DCHECK(saving_ &&
-         revision <= revision_);  // one write at a time, so votes reach the disk in order
+  DCHECK(saving_ && revision <= revision_);  // one write at a time keeps the votes in order
   if (!result && result.error().code == Code::kSyncFailed) return failed_(result.error());
   if (!result) {
     if (!std::exchange(fails_, true))
@@ -100,6 +101,9 @@ void Voter::Saved(uint64_t revision, const Result<void>& result) {
   last_save_us_ = clock_.MonotonicUs() - save_began_us_;
   if (std::exchange(fails_, false))
     Log(LogLevel::kNotice, "This node's vote on the topology can be saved again");
+  // No answer leaves before its vote is on disk, and no change of the vote stays unsaved.
+  DCHECK(std::ranges::is_sorted(answers_, {}, &Answer::revision));
+  DCHECK(!answers_.empty() && answers_.back().revision == revision_);
   const auto later = std::find_if(answers_.begin(), answers_.end(), [revision](const Answer& each) {
     return each.revision > revision;
   });

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "store/base/check.h"
 #include "store/base/result.h"
 #include "store/cluster/topology/ballot.h"
 #include "store/cluster/topology/topology_document.h"
@@ -41,7 +42,10 @@ class Voter {
   void KeepReplica(const ReplicaMark& replica, std::function<void()> kept);
 
   /// Makes this a node of `cluster`. That is written with the next vote.
-  void Join(ClusterId cluster) { vote_.cluster = cluster; }
+  void Join(ClusterId cluster) {
+    DCHECK(vote_.cluster == kNoCluster);
+    vote_.cluster = cluster;
+  }
 
   [[nodiscard]] const Vote& vote() const { return vote_; }
   /// How long the last write of the vote took, or the running one if that is longer.
