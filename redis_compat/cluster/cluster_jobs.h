@@ -14,32 +14,31 @@
 
 namespace cloakroom {
 
-/// What people have asked of the cluster, such as to remove a node. Each job says how the topology
-/// must change, and by which topology it has ended.
+/// Operators' pending requests to the cluster, such as removing a node. Each job defines how to
+/// change the topology, and how to recognise that it has finished.
 class ClusterJobs {
  public:
   struct Job {
-    /// Changes a copy of the newest topology. False: nothing is to change now.
+    /// Edits a copy of the newest topology. Returns whether it has changed anything.
     std::function<bool(Topology& next)> change;
-    /// The outcome, as far as the newest topology tells it. nullptr: there is none yet.
+    /// Returns the outcome, or no value while the job runs. `newest` may be nullptr.
     std::function<std::optional<Result<void>>(const Topology* newest)> outcome;
     TimeMs patience_ms = 10'000;
-    /// Why it may not have ended in time. Empty: that is not known.
+    /// Returns what is keeping the job from finishing. Empty: nothing is known.
     std::function<std::string()> trouble = [] { return std::string(); };
-    /// The job also ends if it has had trouble for so long without a break.
+    /// The job also fails if `trouble` has been non-empty for this long.
     std::optional<TimeMs> trouble_ms{};
-    /// Nothing is changed until this has succeeded. If it fails, so does the job. No value: it is
-    /// not known yet.
+    /// Must succeed before `change` is called. If it fails, so does the job. No value: undecided.
     std::function<std::optional<Result<void>>()> check{};
   };
 
   ClusterJobs(Clock& clock, JobTable& table) : clock_(clock), table_(table) {}
 
-  /// Returns the job's number in the table, which gets its outcome.
+  /// Starts `job`. Returns its id in the JobTable, which will receive the outcome.
   [[nodiscard]] JobId Begin(Job job);
-  /// Makes the changes that all jobs want. See ClusterMember::Events::change.
+  /// Applies the changes of all jobs. See ClusterMember::Events::change.
   [[nodiscard]] bool Change(Topology& next);
-  /// Ends the jobs that have an outcome.
+  /// Ends the jobs that have an outcome or have timed out.
   void Step(const Topology* newest);
 
  private:
@@ -47,13 +46,13 @@ class ClusterJobs {
     JobId number;
     Job job;
     int64_t began_us;
-    int64_t untroubled_us;  // when it had no trouble last
+    int64_t untroubled_us;  // when `trouble` was last empty
   };
   [[nodiscard]] std::optional<Result<void>> Look(Entry& entry, const Topology* newest);
 
   Clock& clock_;
   JobTable& table_;
-  std::deque<Entry> jobs_;  // those under way
+  std::deque<Entry> jobs_;  // the running jobs, oldest first
 };
 
 }  // namespace cloakroom

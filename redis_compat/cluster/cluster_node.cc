@@ -24,8 +24,8 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kMoveStepMs = 1;   // between turns while slots wait for another shard
-constexpr TimeMs kRowsSoonMs = 20;  // what is due later waits for any turn
+constexpr TimeMs kMoveStepMs = 1;   // between iterations while slots wait for another shard
+constexpr TimeMs kRowsSoonMs = 20;  // later work waits for the next iteration
 constexpr int64_t kLeaveMaxUs = 1'700'000;
 constexpr TimeMs kLeaveStepMs = 5;
 constexpr TimeMs kStrangerMs = 10'000;  // how long a node of another cluster is remembered
@@ -384,7 +384,7 @@ bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
   return true;
 }
 
-// Turns
+// Event-loop iterations
 
 bool ClusterNode::BeginTurn() {
   if (scripts_.TakeFlush()) events_.scripts_flushed();
@@ -442,7 +442,7 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
 ClusterControl::Heard ClusterNode::HeardOf(NodeId node) const {
   Heard heard;
   if (node == self()) {
-    // Nobody has heard a process that is kept out, or that has another secret.
+    // No node is in contact with a process that is rejected, or that has another secret.
     const bool is_refused = links_->namesakes().is_second() ||
                             (member_->topology() == nullptr && topology() != nullptr &&
                              !admission_.WhoHasAnotherSecret(*topology()).empty());
@@ -502,8 +502,8 @@ ClusterHealth ClusterNode::Health() {
   return health;
 }
 
-/// Notes a message that was refused because its sender is of another cluster. Perhaps one of the
-/// two was recovered from the other.
+/// Records a message that was refused because its sender belongs to another cluster. One of the
+/// two clusters may have been recovered from the other.
 void ClusterNode::NoteStranger(const PeerAddress& from, std::string_view message) {
   const Result<NodeMessage> read = DecodeNodeMessage(message);
   const Topology* const known = topology();

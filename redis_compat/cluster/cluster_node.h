@@ -45,9 +45,8 @@ namespace cloakroom {
 
 class ShardRows;
 
-/// A server's part in a cluster. It ties together the member, which agrees with the other nodes,
-/// the connections between them, this server's copy of a shard, and the slots that move to other
-/// shards.
+/// Makes a server a cluster node. It connects the ClusterMember, the links to other nodes, the
+/// local replica of a shard, and slot migration.
 class ClusterNode final : public ClusterControl {
  public:
   struct Env {
@@ -60,62 +59,58 @@ class ClusterNode final : public ClusterControl {
     SideLoop& side_loop;
   };
   struct Events {
-    /// This node begins to serve the data of its shard, or ceases to.
+    /// Called when this node starts or stops serving its shard as the primary.
     std::function<void(bool is_here)> primary_changed;
-    /// Another node has become the primary of `shard`, or none is.
+    /// Called when the primary of `shard` has changed, unless this node is serving that shard.
     std::function<void(ShardId shard)> other_primary_changed;
-    /// The topology is another one. Called before a turn.
+    /// Called before an event-loop iteration if the topology has changed.
     std::function<void()> topology_changed;
-    /// Slots are not held any more: see held_slots.
+    /// Called when held slots have been released: see `held_slots`.
     std::function<void()> slots_released;
     /// See ClusterMember::Events::answered.
     std::function<void()> answered = [] {};
-    /// Clients can be forwarded again.
+    /// Called when clients can be forwarded again.
     std::function<void()> link_is_up;
-    /// Another node has opened a channel for one of its clients.
+    /// Called when another node opens a channel for one of its clients.
     std::function<void(StreamPtr channel, std::string_view greeting)> client_accepted;
-    /// Another node has connected, and will say REPLICATE.
+    /// Called when a replica connects. It will send REPLICATE.
     std::function<void(StreamPtr stream)> replica_accepted;
-    /// Whether this node has subscribers.
     std::function<bool()> has_subscribers;
     std::function<bool()> has_session_listeners;
-    /// Another node has sent a key event or a message for them.
+    /// Called with each key event or published message from another node.
     EventRelay::Receive message;
     /// The text of a script that this node has compiled, or nullptr.
     std::function<const std::string*(std::string_view sha)> compiled_script;
-    /// Another node has flushed the scripts. Called before a turn.
+    /// Called before an iteration if another node has flushed the scripts.
     std::function<void()> scripts_flushed;
-    /// Asks whether a script is under way that has paused.
+    /// Whether a script is running and has yielded to the event loop.
     std::function<bool()> is_busy;
-    /// Asks whether a reply waits for a Delivery::poll. A handover would lose that reply.
+    /// Whether a reply waits for a Delivery::poll. A handover would lose that reply.
     std::function<bool()> has_polled_replies;
-    /// Another node has sent kForecast.
+    /// Called with each kForecast message.
     std::function<void(NodeId from, std::string_view payload)> forecast;
     /// See ClusterMember::Events::change.
     std::function<bool(Topology& next)> change;
-    /// Another node has sent kSnapshot.
+    /// Called with each kSnapshot message.
     std::function<void(NodeId from, std::string_view payload)> snapshot;
     /// The disk has failed, or this node cannot join. The process must stop.
     std::function<void(const Error& error)> failed;
   };
 
-  /// Starts to vote and to listen for other nodes. The shard may still be loading. Blocks.
+  /// Starts voting and listening for other nodes. The shard may still be loading. Blocks.
   ///   directory_stamp  see ClusterMember::Options
   ///   errors           those of ClusterMember::Start and NodeLinks::Start; a bad secret
   [[nodiscard]] static Result<std::unique_ptr<ClusterNode>> Start(const Env& env,
                                                                   const Settings& settings,
                                                                   uint64_t directory_stamp);
 
-  /// Applies changed options: where others reach this node, its memory, and how fast slots move.
+  /// Applies changed options, such as this node's addresses, its memory and the migration rate.
   void SetOptions(const Settings& settings);
-  /// Replaces the secrets. None: they stay as they are.
-  ///   errors  those of TlsContext::WithKeys; then the old ones stay, too
+  /// Replaces the cluster secrets. An empty list or an error of TlsContext::WithKeys keeps them.
   [[nodiscard]] Result<void> SetSecrets(const std::vector<std::string>& secrets);
-  /// Connects this node with its server, before the first turn. `jobs` gets the outcomes of
-  /// requests.
+  /// Connects this node to its server, before the first iteration. `jobs` receives job outcomes.
   void Attach(JobTable& jobs, ShardRpc& rpc, ShardRows& rows, Events events);
-  /// Opens a channel to the primary of `shard` for a client. nullptr: there is no connection to it
-  /// now.
+  /// Opens a channel to the primary of `shard` for a client. nullptr: there is no connection now.
   [[nodiscard]] StreamPtr OpenChannel(ShardId shard, std::string_view greeting) {
     return shard_links_->Open(shard, greeting);
   }
@@ -124,23 +119,20 @@ class ClusterNode final : public ClusterControl {
     member_->Post(to, kind, payload);
   }
   [[nodiscard]] WarningReports& warning_reports() { return warning_reports_; }
-  /// The subscribers at other nodes.
   [[nodiscard]] RemoteListeners& remote_listeners() { return event_relay_; }
-  /// The network over which copies follow their primary.
+  /// The network over which replicas follow their primary.
   [[nodiscard]] Network& network() { return *replica_network_; }
 
-  /// Directs the copy of the shard from now on.
-  ///   precondition     the state is loaded
+  /// Takes control of the local replica's role.
+  ///   precondition     Attach was called, and the data is loaded
   ///   state_is_whole   see ClusterMember::Begin
   ///   errors           those of the disk
   [[nodiscard]] Result<void> Begin(Shard& shard, Replication& replication, bool state_is_whole);
 
-  /// The shard has loaded its state again: see ClusterReplica::Reloaded.
-  ///   errors  those of the disk
+  /// Called when the shard has reloaded its data: see ClusterReplica::Reloaded.
   [[nodiscard]] Result<void> Reloaded() { return copy_->Reloaded(); }
 
-  /// Hands the primary's role over, because the server is about to stop. `then` is called from the
-  /// loop when that has succeeded, or after a second.
+  /// Hands over before a shutdown. `then` is called from the loop on success, or after 1.7 s.
   ///   returns  false: there is nothing to hand over, or it was tried already. `then` is not called
   [[nodiscard]] bool LeaveBeforeStop(std::function<void()> then);
   /// See ClusterMember::Withdraw.
@@ -149,27 +141,27 @@ class ClusterNode final : public ClusterControl {
     if (read_lease_) read_lease_->Withdraw();
   }
 
-  /// Called before each turn. Tells the server whether it may serve.
-  ///   returns  false: in this turn nothing may be executed. See ClusterMember::RenewsLease
+  /// Called before each event-loop iteration. Delivers pending events, such as a change of role.
+  ///   returns  false: this iteration must execute no commands. See ClusterMember::RenewsLease
   [[nodiscard]] bool BeginTurn();
-  /// Called before a turn in which a slow script goes on.
+  /// Called before an iteration during which a slow script is running.
   void BeginBusyTurn() {
     copy_->HandOnConfirmations();
     read_grants_->Advance();
     if (member_->topology() != nullptr && events_.has_subscribers())
       event_relay_.Announce(*member_->topology(), self(), events_.has_session_listeners());
   }
-  /// Whether a shard has lost or got a primary since BeginTurn.
+  /// Whether the primary of any shard has changed since BeginTurn.
   [[nodiscard]] bool has_new_primary() const { return !with_new_primary_.empty(); }
-  /// Called after the commands of each turn. Moves slots for about `slice_us`.
-  ///   served   how many requests the turn has taken
-  ///   returns  whether the next turn should begin at once
+  /// Called after the commands of each iteration. Migrates slots for about `slice_us`.
+  ///   served   how many requests the iteration has executed
+  ///   returns  whether the next iteration should begin at once
   [[nodiscard]] bool EndTurn(int64_t slice_us, size_t served);
 
   // ClusterControl
   [[nodiscard]] NodeId self() const override { return member_->node(); }
   [[nodiscard]] const Topology* topology() const override {
-    // After a start, the other nodes may not be there to confirm what is on this disk.
+    // After a start, the other nodes may not be up yet to confirm the topology on this disk.
     return member_->topology() != nullptr ? member_->topology() : member_->newest_heard();
   }
   [[nodiscard]] std::vector<std::string> Warnings() const override;
@@ -255,7 +247,7 @@ class ClusterNode final : public ClusterControl {
   std::unique_ptr<PrimaryRelay> relay_;
   ScriptExchange scripts_{env_.clock};
   EventRelay event_relay_;
-  std::unique_ptr<Timer> events_timer_;  // asks for a turn while there are subscribers
+  std::unique_ptr<Timer> events_timer_;  // wakes the loop while there are subscribers
   InboundLinks clients_{env_.scheduler, std::bind_front(&ClusterNode::AcceptClient, this)};
   std::vector<PeerAddress> seeds_;
   Admission admission_{env_.clock,
@@ -266,9 +258,9 @@ class ClusterNode final : public ClusterControl {
                                     Post(to, NodeMessageKind::kWarnings, payload);
                                   }};
   HealthWatch health_{env_.clock};
-  int64_t health_due_us_ = 0;  // when it is to look next
+  int64_t health_due_us_ = 0;  // when to call Health next
 
-  Shard* shard_ = nullptr;  // nullptr: it is loading
+  Shard* shard_ = nullptr;  // nullptr: the shard is loading
   const DiskWatch* disk_watch_ = nullptr;
   std::unique_ptr<ClusterReplica> copy_;
   std::unique_ptr<ReadLease> read_lease_;
@@ -276,22 +268,22 @@ class ClusterNode final : public ClusterControl {
   SlotMoves::Options move_options_;
   std::unique_ptr<SlotMoves> moves_;                     // nullptr: the shard is loading
   std::unique_ptr<ShardLogins> logins_;                  // nullptr: the shard is loading
-  mutable std::pair<uint64_t, uint32_t> slots_to_move_;  // with the version that has so many
+  mutable std::pair<uint64_t, uint32_t> slots_to_move_;  // a cache: topology version, slot count
   bool has_many_ = false;                                // whether there are several shards
-  bool had_many_ = false;  // in this process; a login may outlast the shard that it went to
-  std::unique_ptr<Timer> moves_timer_;     // asks for a turn, mostly while slots move
-  bool slots_are_free_ = false;            // the server has not been told
-  bool topology_is_new_ = false;           // the server has not been told
-  std::vector<ShardId> with_new_primary_;  // the server has not been told
-  bool is_here_ = false;                   // what the server was told last
-  bool holds_replies_ = false;             // may_answer has last said no
-  bool has_shard_ = false;                 // by the newest topology
+  bool had_many_ = false;  // ever in this process; a login may outlast its target shard
+  std::unique_ptr<Timer> moves_timer_;     // wakes the loop, mostly during slot migration
+  bool slots_are_free_ = false;            // not yet reported through Events
+  bool topology_is_new_ = false;           // not yet reported through Events
+  std::vector<ShardId> with_new_primary_;  // not yet reported through Events
+  bool is_here_ = false;                   // as last reported by `primary_changed`
+  bool holds_replies_ = false;             // `may_answer` last returned false
+  bool has_shard_ = false;                 // according to the newest topology
   bool has_fresh_copy_ = false;
-  size_t voters_ = 0;        // how many the topology has
+  size_t voters_ = 0;        // the number of voters that was last logged
   std::string stranger_;     // a warning: see NoteStranger
-  int64_t stranger_us_ = 0;  // when that was
+  int64_t stranger_us_ = 0;  // when that warning was last raised
 
-  std::unique_ptr<Timer> leaving_;  // asks whether the role is handed over; see LeaveBeforeStop
+  std::unique_ptr<Timer> leaving_;  // polls for the end of the handover: see LeaveBeforeStop
   int64_t leaves_until_us_ = 0;
 };
 

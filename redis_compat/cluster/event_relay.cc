@@ -9,7 +9,7 @@ namespace {
 
 constexpr int64_t kListensUs = 4 * EventRelay::kAnnounceUs;
 constexpr std::string_view kWantsLogins = "\x01";
-constexpr size_t kEventBytesMax = size_t{1} << 20;  // of a turn. What is more is lost
+constexpr size_t kEventBytesMax = size_t{1} << 20;  // per iteration; the excess is dropped
 static_assert(kEventBytesMax < kNodeMessageBytesMax);
 
 void Append(std::string& out, std::string_view channel, std::string_view payload, bool sharded) {

@@ -16,11 +16,11 @@
 
 namespace cloakroom {
 
-/// Brings key events to subscribers at other nodes. A node with subscribers says so to the
-/// primaries of all shards again and again. As with all messages to subscribers, some may be lost.
+/// Delivers key events to subscribers at other nodes. A node with subscribers periodically
+/// registers with the primaries of all shards. As with all pub/sub messages, some may be lost.
 ///
-/// Key events go in messages of the kind kShardEvents, so that kEventsOwn can keep them from some
-/// subscribers. kKeyEvents has what clients publish, and for older builds the events, too.
+/// Key events travel in kShardEvents, so that kEventsOwn can hide them from some subscribers.
+/// kKeyEvents carries the messages that clients publish, and for older builds the events too.
 class EventRelay final : public RemoteListeners {
  public:
   using Post = std::function<void(NodeId to, NodeMessageKind kind, std::string_view payload)>;
@@ -32,17 +32,17 @@ class EventRelay final : public RemoteListeners {
   EventRelay(Clock& clock, Post post, Receive receive)
       : clock_(clock), post_(std::move(post)), receive_(std::move(receive)) {}
 
-  /// Tells the primaries that this node has subscribers, if it is time to.
+  /// Registers this node's subscribers with the primaries, if that is due.
   ///   wants_logins  whether some of them may listen to a session channel
   void Announce(const Topology& newest, NodeId self, bool wants_logins);
-  /// Takes a message of the kinds kListens, kKeyEvents and kShardEvents. Others are ignored.
+  /// Handles kListens, kKeyEvents and kShardEvents, and ignores other kinds.
   void OnMessage(const NodeMessage& message, const Topology& newest);
-  /// Sends a message to subscribers at nodes that have no copy of this node's shard. The others get
-  /// it with the records of the shard. If it is published `by_all_shards`, only witnesses and spare
-  /// nodes lack it, and the first shard sends it to them.
+  /// Queues a message for subscribers at nodes outside this node's shard. The shard's replicas get
+  /// it through the replication stream. If it is published `by_all_shards`, only witnesses and
+  /// spare nodes lack it, and the first shard sends it to them.
   void Publish(std::string_view channel, std::string_view payload, bool sharded,
                bool by_all_shards);
-  /// Sends what this turn has brought. Key events wait for the replicas that answer session reads.
+  /// Sends the queued events. Key events wait for the replicas that hold read leases.
   void Flush(const Topology& newest, NodeId self, const ReplicaAcks& acks);
 
   // RemoteListeners
@@ -56,17 +56,17 @@ class EventRelay final : public RemoteListeners {
   Clock& clock_;
   const Post post_;
   const Receive receive_;
-  std::map<NodeId, int64_t> listeners_;  // and until when they count
-  std::string events_;                   // of each: whether it is sharded, channel, payload
-  std::string messages_;                 // the same for what only this shard publishes
-  std::string all_messages_;             // the same for all that Publish got
-  // The events of each turn, with the read index that they wait for.
+  std::map<NodeId, int64_t> listeners_;  // nodes with subscribers, and their expiry times
+  std::string events_;                   // encoded key events: see PROTOCOL.md
+  std::string messages_;                 // encoded messages that only this shard publishes
+  std::string all_messages_;             // all encoded messages passed to Publish
+  // The events of each iteration, with the read index that they wait for.
   std::deque<std::pair<uint64_t, std::string>> held_;
-  int64_t logins_until_us_ = 0;  // until when another node wants the session channels; 0: none does
+  int64_t logins_until_us_ = 0;  // until when a node wants the session channels, or 0
   bool wants_logins_ = false;    // as of the last announcement
-  bool allows_logins_ = false;   // whether all nodes knew the session channels then
+  bool allows_logins_ = false;   // whether all nodes supported session channels at that time
   int64_t announced_us_ = 0;
-  uint64_t version_ = 0;  // of the topology, when that was
+  uint64_t version_ = 0;  // of the topology at the last announcement
 };
 
 }  // namespace cloakroom

@@ -23,7 +23,7 @@ bool IsInStep(const HealthWatch::Facts& facts, const TopologyShard& shard) {
       });
 }
 
-/// A shard with a copy on a silent node, or nullptr.
+/// A shard with a replica on an unreachable node, or nullptr.
 const TopologyShard* ShardWithSilentCopy(const HealthWatch::Facts& facts) {
   for (const TopologyShard& shard : facts.topology.shards)
     for (const ShardReplica& copy : shard.replicas)
@@ -31,7 +31,7 @@ const TopologyShard* ShardWithSilentCopy(const HealthWatch::Facts& facts) {
   return nullptr;
 }
 
-/// A shard that has too few copies in step, though it has more nodes, or nullptr.
+/// A shard that has too few in-sync replicas although it has more nodes, or nullptr.
 const ClusterHealth::Shard* ShardBehind(const HealthWatch::Facts& facts,
                                         const ClusterHealth& health) {
   for (const ClusterHealth::Shard& shard : health.shards) {
@@ -81,7 +81,7 @@ ClusterHealth HealthWatch::Look(const Facts& facts) {
     if (!with_slots.contains(shard.id)) continue;
     ClusterHealth::Shard& its = health.shards.emplace_back();
     its.id = shard.id;
-    // A primary that is heard has no lease if the voters are gone.
+    // A reachable primary has no lease if the voters are gone.
     its.is_served =
         shard.primary == facts.self ? facts.serves : health.has_quorum && Reaches(facts, shard);
     for (const ShardReplica& copy : shard.replicas)
@@ -115,7 +115,7 @@ std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& 
   const Topology& topology = facts.topology;
   if (!member_us_) member_us_ = clock_.MonotonicUs();
   if (self.leaves) return {};
-  const bool keeps_data = !self.witness && !self.delayed;  // a delayed copy is never in step
+  const bool keeps_data = !self.witness && !self.delayed;  // a delayed replica is never in sync
   const TopologyShard* const own = topology.ShardWith(self.id);
   if (keeps_data && own != nullptr) {
     if (!IsInStep(facts, *own) || (!was_in_place_ && !facts.has_fresh_copy))
@@ -125,7 +125,7 @@ std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& 
   }
   if (was_in_place_) return {};
 
-  // A node that has returned empty has never heard its predecessor.
+  // A node that has returned empty has had no contact with its predecessor.
   const bool may_replace = facts.is_new && IsWithin(member_us_, kReplacedMs);
   if (keeps_data && own == nullptr) {
     const TopologyShard* const lacking = may_replace ? ShardWithSilentCopy(facts) : nullptr;

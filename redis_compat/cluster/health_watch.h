@@ -14,29 +14,29 @@
 
 namespace cloakroom {
 
-/// Decides whether a member of a cluster is ready: its clients get answers, and a rollout may stop
-/// the next node. It remembers what it has seen, so that a failover makes no node unready.
+/// Decides whether a cluster node is ready: its clients get replies, and a rollout may stop the
+/// next node. It keeps recent history, so that a failover makes no node unready.
 class HealthWatch {
  public:
-  static constexpr TimeMs kLookMs = 250;  // how often Look is to be called at least
-  /// A node that is silent for longer is not there.
+  static constexpr TimeMs kLookMs = 250;  // the longest interval between calls of Look
+  /// A node counts as unreachable after this time without contact.
   static constexpr TimeMs kSilentMs = 2000;
-  /// For so long clients may wait for a primary, and the node stays ready.
+  /// The node stays ready while clients wait this long for a primary.
   static constexpr TimeMs kFailoverMs = 1500;
-  /// A node without a copy is a spare if it gets none within this time.
+  /// A node is a spare if it gets no replica within this time.
   static constexpr TimeMs kPlacedMs = 3000;
-  /// Within this time a new node has taken over from a dead one, if it ever does.
+  /// A new node that replaces a dead one does so within this time.
   static constexpr TimeMs kReplacedMs = 90'000;
 
-  /// What the node knows at one moment.
+  /// The node's current view of the cluster.
   struct Facts {
     const Topology& topology;
     bool is_chosen;  // otherwise no other node has confirmed the topology since the start
     NodeId self;
     bool is_new;           // this process has joined with an empty directory
     bool serves;           // it is a primary with a lease
-    uint64_t incarnation;  // of its copy
-    bool has_fresh_copy;   // the copy was level with a primary a moment ago
+    uint64_t incarnation;  // of its replica
+    bool has_fresh_copy;   // the replica was caught up with a primary a moment ago
     SilenceOf silent_ms;
     FunctionRef<DiskState(NodeId node)> disk_state;
     FunctionRef<bool(ShardId shard)> has_link;  // for forwarding clients to the primary
@@ -44,7 +44,7 @@ class HealthWatch {
 
   explicit HealthWatch(Clock& clock) : clock_(clock) {}
 
-  /// Another node hears the primary of `shard`, and this one does not.
+  /// Records that the primary of `shard` is reachable only through another node.
   void NoteDetour(ShardId shard) { detours_us_[shard] = clock_.MonotonicUs(); }
   [[nodiscard]] ClusterHealth Look(const Facts& facts);
 
@@ -59,7 +59,7 @@ class HealthWatch {
   std::map<ShardId, int64_t> detours_us_;  // when NoteDetour was called last
   std::optional<int64_t> answered_us_;     // when clients last got answers
   std::optional<int64_t> member_us_;       // when this node was first seen in the topology
-  std::optional<int64_t> unplaced_us_;     // since when nothing says that it is to get a copy
+  std::optional<int64_t> unplaced_us_;     // since when no replica has been in prospect for it
   bool was_in_place_ = false;
 };
 

@@ -28,7 +28,7 @@ namespace {
 constexpr TimeMs kRemoveMs = 60'000;
 constexpr TimeMs kMoveMs = 24 * 3'600'000;  // slots may have to move first
 constexpr TimeMs kTroubleMs = 10'000;
-constexpr TimeMs kAwayMs = 2000;  // a node that is silent for longer is not there
+constexpr TimeMs kAwayMs = 2000;  // a node is unreachable after this time without contact
 constexpr int64_t kAskVersionsAgainUs = 20'000;
 
 /// A job that ends as soon as the topology is as `change` makes it.
@@ -136,8 +136,7 @@ Result<void> NodeRequests::CheckVoters() const {
               known->shards.size() > 1 ? "cloakroom-server --recover-from" : "CLUSTER RECOVER");
 }
 
-/// Whether a node was heard just now. One that was never heard counts until this process has
-/// waited for it.
+/// Whether a node has made contact recently. Just after this process starts, all nodes count.
 bool NodeRequests::IsThere(NodeId node) const {
   const TimeMs up_ms = (clock_.MonotonicUs() - started_us_) / 1000;
   return node == self() || member_.SilentMs(node).value_or(up_ms) < kAwayMs;
@@ -203,8 +202,7 @@ Result<void> NodeRequests::CheckAlive(const TopologyShard& shard) const {
                   : fmt::format("discard the data with `cluster abandon {}` first", shard.id));
 }
 
-/// Begins a job that may have shards give all their slots away. Then it changes nothing unless the
-/// other shards have memory for them.
+/// Begins a job. If it drains shards, it first checks that the others have memory for the slots.
 ///   awaits_slots  whether the job ends only when the slots have moved
 Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots) {
   const Topology& now = *topology();
@@ -216,7 +214,7 @@ Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots)
   for (const TopologyShard& shard : now.shards) {
     if (gives_all(shard) || !gives_all(*after.FindShard(shard.id)) || !HasSlots(now, shard.id))
       continue;
-    // While moves are stopped, people may make several changes that fit only together.
+    // While migration is stopped, operators may make several changes that fit only together.
     if (!MayMoveSlots(now) && !awaits_slots) break;
     if (!MayMoveSlots(now))
       return Fail(
@@ -353,7 +351,7 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
 Result<JobId> NodeRequests::Set(std::string_view name, std::string_view value) {
   TRY_VOID(CheckVoters());
   const auto change = [name = std::string(name), value = std::string(value)](Topology& next) {
-    // Who sets the number of shards does not want a node to be held back.
+    // Setting the number of shards releases a node that was held back as a replacement.
     const bool releases = name == ShardRules::kShardsSetting &&
                           next.settings.erase(std::string(ShardRules::kNodesSetting)) > 0;
     return std::exchange(next.settings[name], value) != value || releases;
@@ -390,7 +388,7 @@ Result<JobId> NodeRequests::SetEverywhere(std::string_view name, std::string_vie
   return Begin({.change = change, .outcome = outcome});
 }
 
-/// Whether all nodes that are there have told of `version` of the topology. Asks the others.
+/// Whether all reachable nodes have reported `version` of the topology. Asks those that have not.
 bool NodeRequests::AllHave(uint64_t version) {
   const int64_t now_us = clock_.MonotonicUs();
   const bool may_ask = now_us >= asks_versions_us_;

@@ -17,7 +17,7 @@
 
 namespace cloakroom {
 
-/// Checks what people ask of the cluster at this node, and keeps their jobs.
+/// Validates operators' cluster requests at this node, and runs them as jobs.
 class NodeRequests final : public ClusterRequests {
  public:
   /// The other parts of the node. They outlive this one.
@@ -30,19 +30,17 @@ class NodeRequests final : public ClusterRequests {
   };
   NodeRequests(const Parts& parts, bool is_witness);
 
-  /// `table` gets the outcomes. Called before the first request.
+  /// `table` receives the outcomes. Called before the first request.
   void Attach(JobTable& table) { jobs_.emplace(clock_, table); }
-  /// The state is loaded.
   void Loaded(Shard& shard, const ClusterReplica& copy) {
     shard_ = &shard;
     copy_ = &copy;
   }
   /// How many ids the sequences skip after Abandon and Recover.
   void set_id_margin(int64_t margin) { id_margin_ = margin; }
-  /// See ClusterJobs.
   [[nodiscard]] bool Change(Topology& next) { return jobs_ && jobs_->Change(next); }
   void Step() { jobs_->Step(member_.topology()); }
-  /// Takes a message of the kinds kMemory and kVersion. Others are ignored.
+  /// Handles kMemory and kVersion, and ignores other kinds.
   void OnMessage(const NodeMessage& message);
 
   [[nodiscard]] Result<JobId> Create() override;
@@ -84,10 +82,10 @@ class NodeRequests final : public ClusterRequests {
   const bool is_witness_;
   int64_t id_margin_ = 0;
   MemorySurvey survey_;
-  std::map<NodeId, uint64_t> versions_;  // of the topology, as the nodes have told them
-  int64_t asks_versions_us_ = 0;         // from when they may be asked again
+  std::map<NodeId, uint64_t> versions_;  // the topology version that each node has reported
+  int64_t asks_versions_us_ = 0;         // the earliest time to ask for versions again
   std::optional<ClusterJobs> jobs_;
-  Shard* shard_ = nullptr;  // nullptr: it is loading
+  Shard* shard_ = nullptr;  // nullptr: the shard is loading
   const ClusterReplica* copy_ = nullptr;
 };
 

@@ -9,10 +9,7 @@ namespace cloakroom {
 
 /// Checks --recover-until before a cluster node loads its data, and sets the rollback mark. Does
 /// nothing without `until`, or outside a cluster. Changes no data. Blocks.
-///   errors  kInvalid     slots had other owners then. The topology does not go back, so their data
-///                        would be lost
-///           kOutOfRange  the node's files do not reach that point. The mark records this too
-///           those of ReadState
+///   errors  kInvalid     slots have moved since that point, so their data would be lost
 [[nodiscard]] Result<void> PrepareRollback(Disk& disk, const Settings& settings,
                                            const RecoverUntil& until);
 

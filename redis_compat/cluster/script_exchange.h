@@ -21,13 +21,13 @@
 
 namespace cloakroom {
 
-/// Makes the scripts that clients send to this node known to all nodes, and gets theirs. Nothing
-/// waits for that but a client whose script has not arrived yet. PROTOCOL.md describes it.
+/// Shares the scripts of this node's clients with all nodes, and fetches theirs. Only a client
+/// whose script has not arrived yet waits for that. PROTOCOL.md describes the exchange.
 class ScriptExchange final : public SharedScripts {
  public:
-  /// How long the answer of a node is awaited. Then it is silent, until it answers.
+  /// How long to wait for a node's answer. It then counts as unreachable until it answers.
   static constexpr int64_t kPatienceUs = 1'000'000;
-  /// So many new scripts are shared at once. After that, one in each kShareUs.
+  /// The rate limit for sharing: a burst of kBurst scripts, then one every kShareUs.
   static constexpr int64_t kBurst = 500;
   static constexpr int64_t kShareUs = 20'000;
 
@@ -38,19 +38,18 @@ class ScriptExchange final : public SharedScripts {
   };
   explicit ScriptExchange(Clock& clock) : clock_(clock) {}
 
-  /// Called before the first turn. `run` is the random number of this process.
+  /// Called before the first event-loop iteration. `run` is the random id of this process.
   void Attach(uint64_t run, JobTable& jobs, Events events);
   void set_bytes_max(size_t bytes) { library_.set_bytes_max(bytes); }
-  /// Learns which nodes there are. Nothing is exchanged while one lacks kSharedScripts.
+  /// Updates the list of peers. Nothing is exchanged while any node lacks kSharedScripts.
   void Learn(const Topology& newest, NodeId self);
-  /// Takes a message of the kinds kAskScripts and kScripts. Others are ignored.
+  /// Handles kAskScripts and kScripts, and ignores other kinds.
   void OnMessage(const NodeMessage& message);
-  /// Called after each turn. Sends the questions that are due, and ends searches.
+  /// Called after each iteration. Sends the requests that are due, and ends finished searches.
   void Step(int64_t now_us) {
     if (now_us >= due_us_) Work(now_us);
   }
-  /// Whether another node has flushed the scripts since the last call. The caller then forgets the
-  /// compiled ones.
+  /// Whether another node has flushed since the last call, so compiled scripts must be dropped.
   [[nodiscard]] bool TakeFlush() { return std::exchange(is_flushed_, false); }
 
   // SharedScripts
@@ -62,17 +61,17 @@ class ScriptExchange final : public SharedScripts {
   [[nodiscard]] JobId Flush() override;
 
  private:
-  /// What this node has read of another one's list.
+  /// This node's progress in reading a peer's list.
   struct Peer {
     uint64_t run = 0;
-    uint64_t next = 0;      // the serial number at which to go on
-    std::string partial{};  // the beginning of that text
+    uint64_t next = 0;      // the serial number at which to continue
+    std::string partial{};  // the part of that script received so far
     bool wants_all = true;  // the end of the list was not reached yet
-    uint64_t question = 0;  // the number of the one that is not answered; 0: there is none
-    int64_t silent_us = 0;  // from when it counts as silent, if that stays so
+    uint64_t question = 0;  // the number of the unanswered request; 0: none
+    int64_t silent_us = 0;  // when that request times out
     int64_t ask_us = 0;     // when to ask next, or again
-    uint64_t heard = 0;     // the newest search that it has heard of
-    uint64_t answered = 0;  // the newest one for which it has sent everything
+    uint64_t heard = 0;     // the newest search that it has received
+    uint64_t answered = 0;  // the newest search that it has fully answered
     [[nodiscard]] bool IsSilent(int64_t now_us) const {
       return question != 0 && now_us >= silent_us;
     }
@@ -105,8 +104,8 @@ class ScriptExchange final : public SharedScripts {
   std::list<OpenSearch> searches_;
   uint64_t last_search_ = 0;
   uint64_t last_question_ = 0;
-  int64_t paid_until_us_ = 0;         // by when all that was announced is within the rate
-  std::deque<std::string> unshared_;  // the hashes of the newest scripts that were above the rate
+  int64_t paid_until_us_ = 0;         // when the rate limit will have refilled
+  std::deque<std::string> unshared_;  // hashes of the newest scripts held back by the limit
   int64_t due_us_ = 0;
 };
 

@@ -12,35 +12,35 @@
 
 namespace cloakroom {
 
-/// The texts of the scripts that the nodes of a cluster have shared. They form a list, which other
-/// nodes read in pages. Nothing is compiled here, so it may change while a script runs.
+/// The source texts of the scripts that cluster nodes have shared, as a list that other nodes read
+/// in pages. Nothing is compiled here, so the list may change while a script runs.
 class ScriptLibrary {
  public:
   static constexpr size_t kUnkeptMax = 500;
-  /// A script in use is shared again after so many newer ones, long before they displace it.
+  /// A script in use is shared again after this many newer ones, long before it would be evicted.
   static constexpr uint64_t kRenewAfter = 100;
   static constexpr size_t kPageBytes = size_t{256} << 10;
 
   struct Entry {
     std::string text;
-    bool kept = false;      // it is never displaced
+    bool kept = false;      // loaded by SCRIPT LOAD, so never evicted
     bool is_own = false;    // this node has shared it
     uint64_t serial = 0;    // its place in the list
     uint64_t renew_at = 0;  // see additions()
   };
 
-  /// The entry with this SHA-1, in letters of any case, or nullptr.
+  /// The entry with this hex SHA-1, in upper or lower case, or nullptr.
   [[nodiscard]] const Entry* Find(std::string_view sha) const;
-  /// Adds a text, or notes that it is still in use. Displaces the scripts that are not kept, the
-  /// least recently added first, if there are too many or they take too much memory.
-  ///   is_own   whether this node shares it. Then it moves to the end of the list
-  ///   returns  nullptr if there is no room
+  /// Adds a script, or marks it as recently used. If the count or memory limit is reached, evicts
+  /// scripts that are not kept, the least recently added first.
+  ///   is_own   whether this node shares the script, which moves it to the end of the list
+  ///   returns  nullptr if the script does not fit
   const Entry* Add(std::string_view text, bool keep, bool is_own);
   /// Forgets all scripts. Serial numbers are never used again.
   void Clear();
 
-  /// The page that begins at `offset` in the text with the number `serial`, or with the next text.
-  ///   all  whether it has the scripts of other nodes, too
+  /// The page that begins at `offset` in the script numbered `serial`, or else at the next script.
+  ///   all  whether to include scripts that other nodes have shared
   [[nodiscard]] ScriptPage Read(uint64_t serial, uint64_t offset, bool all) const;
 
   /// Rises with each new script that is not kept. It is never 0.
@@ -54,7 +54,7 @@ class ScriptLibrary {
 
   Entries by_sha_;
   std::map<uint64_t, const Entry*> by_serial_;
-  std::deque<Entries::iterator> unkept_;  // the next to be displaced is first
+  std::deque<Entries::iterator> unkept_;  // in eviction order
   size_t bytes_ = 0;
   size_t kept_bytes_ = 0;
   size_t bytes_max_ = 0;

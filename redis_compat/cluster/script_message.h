@@ -9,7 +9,7 @@
 
 namespace cloakroom {
 
-/// A part of the list of scripts that a node has.
+/// One page of a node's list of scripts.
 struct ScriptPage {
   struct Piece {
     std::string_view bytes;
@@ -27,21 +27,20 @@ struct ScriptPage {
 /// The payload of kAskScripts and kScripts. PROTOCOL.md describes it.
 struct ScriptMessage {
   uint64_t run = 0;      // of the sender's process
-  uint64_t flushed = 0;  // names the newest SCRIPT FLUSH that the sender knows
-  uint64_t number = 0;   // of the question; 0: nobody has asked
-  uint64_t search = 0;   // the newest search that the question serves
-  // Only in a question.
-  uint64_t list_run = 0;   // the process of whose list the sender has read a part
+  uint64_t flushed = 0;  // identifies the newest SCRIPT FLUSH known to the sender
+  uint64_t number = 0;   // of the request; 0: an unsolicited message
+  uint64_t search = 0;   // the newest search that the request serves
+  // Only in a request.
+  uint64_t list_run = 0;   // the process whose list the sender has partly read
   bool wants_all = false;  // also the scripts that the receiver has from other nodes
-  /// In a question: `next` and `offset` tell where the sender goes on reading, and the pieces are
-  /// the hashes that it searches.
+  /// In a request, `next` and `offset` are where the sender continues reading, and the pieces are
+  /// the hashes that it is searching for.
   ScriptPage page{};
   friend bool operator==(const ScriptMessage&, const ScriptMessage&) = default;
 };
 
 [[nodiscard]] std::string EncodeScriptMessage(const ScriptMessage& message);
-/// The pieces are parts of `bytes`.
-///   errors  kDamaged  the bytes are malformed
+/// The pieces point into `bytes`. Fails with kDamaged on a malformed message.
 [[nodiscard]] Result<ScriptMessage> DecodeScriptMessage(std::string_view bytes);
 
 }  // namespace cloakroom

@@ -11,35 +11,34 @@
 
 namespace cloakroom {
 
-/// For how long nothing was heard of a node. No value: that is not known yet.
+/// Returns the time since the last contact with a node, or no value if that is not known yet.
 using SilenceOf = FunctionRef<std::optional<TimeMs>(NodeId node)>;
 
-inline constexpr TimeMs kAliveMs = 3000;  // each node is heard about once a second
+inline constexpr TimeMs kAliveMs = 3000;  // each node makes contact about once a second
 inline constexpr TimeMs kLostMs = 60'000;
 
-/// Whether a node can be given a task.
+/// Whether a node has made contact recently enough to be given a replica or a vote.
 [[nodiscard]] constexpr bool IsAlive(std::optional<TimeMs> silent_ms) {
   return silent_ms && *silent_ms < kAliveMs;
 }
-/// Whether a node should have been heard by now.
+/// Whether a node is known to be unreachable.
 [[nodiscard]] constexpr bool IsSilent(std::optional<TimeMs> silent_ms) {
   return silent_ms && *silent_ms >= kAliveMs;
 }
-/// Whether other nodes take over the tasks of a node.
+/// Whether a node has been unreachable for so long that its replica and vote are reassigned.
 [[nodiscard]] constexpr bool IsLost(std::optional<TimeMs> silent_ms) {
   return silent_ms && *silent_ms >= kLostMs;
 }
 
-/// Judges the silence of nodes by when they and others have entered the topology.
+/// Decides when an unreachable node counts as lost, taking into account when nodes have joined.
 class Attendance {
  public:
-  /// Nodes that are started together join within that time. Each living node is heard within it.
+  /// Nodes that are started together join within this time, and every live node makes contact.
   static constexpr TimeMs kJoinsMs = 2000;
 
   explicit Attendance(Clock& clock) : clock_(clock) {}
 
-  /// Notes who has joined. Costs nothing if the version is the same as before.
-  ///   returns  whether a node has joined
+  /// Records joins, and returns whether there was one. Costs nothing if the version is unchanged.
   bool Learn(const Topology& newest);
   /// Whether a node has joined within kJoinsMs, so that more may follow.
   [[nodiscard]] bool expects_more() const;
@@ -47,24 +46,24 @@ class Attendance {
   /// The pause that ends this grows with the cluster, as the cost of a rebalancing does.
   [[nodiscard]] bool is_growing() const;
 
-  /// The silence of a node, for SilenceOf. One that was never heard is silent since this process
-  /// knows of it. One in whose place another has come is lost at once: that is a node with its
-  /// address, or any node that has joined during its silence, kJoinsMs ago.
-  ///   heard_ms  how long ago the node was heard. No value: never
+  /// The value for SilenceOf. A node that has never made contact counts from when this process
+  /// first saw it listed. A replaced node is lost at once: another node has joined with its
+  /// address, or any node has joined since its last contact and at least kJoinsMs ago.
+  ///   heard_ms  the time since the last contact. No value: there was none
   [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node, std::optional<TimeMs> heard_ms) const;
   /// Whether a node counts as alive, but may have died just before another one joined in its place.
   [[nodiscard]] bool IsInDoubt(NodeId node, std::optional<TimeMs> heard_ms) const;
 
  private:
   struct Entry {
-    int64_t listed_us = 0;               // since when this process knows the node
-    std::optional<int64_t> ousted_us{};  // when another node with its address has joined
+    int64_t listed_us = 0;               // when this process first saw the node listed
+    std::optional<int64_t> ousted_us{};  // when another node joined with its address
   };
   Clock& clock_;
   std::optional<uint64_t> version_;
   std::map<NodeId, Entry> nodes_;
-  std::optional<int64_t> joined_us_;   // when the newest node has joined
-  std::optional<int64_t> settled_us_;  // an earlier join, of at least kJoinsMs ago
+  std::optional<int64_t> joined_us_;   // when the newest node joined
+  std::optional<int64_t> settled_us_;  // an earlier join, at least kJoinsMs ago
 };
 
 }  // namespace cloakroom

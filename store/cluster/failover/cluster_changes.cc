@@ -25,8 +25,7 @@ constexpr TimeMs kHungHandOverMs = 5000;
 constexpr TimeMs kHandOverAgainMs = 5000;
 constexpr TimeMs kDrainMs = 1000;  // how long a shard outlives its last slot
 
-/// Whether `next` respects the epochs of `before`. An epoch never goes back and has one primary,
-/// which alone changes its in-sync replicas.
+/// Whether no epoch goes back, and each keeps one primary, which alone changes its in-sync set.
 [[maybe_unused]] bool RespectsEpochs(const Topology& before, const Topology& next, uint64_t run) {
   return std::ranges::all_of(next.shards, [&](const TopologyShard& shard) {
     const TopologyShard* const old = before.FindShard(shard.id);
@@ -49,13 +48,12 @@ constexpr TimeMs kDrainMs = 1000;  // how long a shard outlives its last slot
 
 void ClusterMember::Tick() {
   CheckRole();
-  // After a long command, what was received meanwhile comes first. Otherwise the replicas would
-  // seem to be late.
+  // After a stall, pending messages are handled first, or the replicas would seem to be late.
   DiscountStall();
   if (std::exchange(has_stalled_, false) && !std::exchange(tick_waits_, true))
     return tick_->Start(1);
   tick_waits_ = false;
-  // The replica waits for a turn in which it learns that it does not serve any more.
+  // The replica needs an event-loop iteration to notice that it no longer serves.
   if (led_epoch_ != 0 && !lease_->Holds(shard_) && host_ != nullptr) {
     host_->Wake();
     // Replication pauses while the primary waits for busy voters.
@@ -65,7 +63,7 @@ void ClusterMember::Tick() {
   const Topology* const newest = topology();
   if (newest != nullptr && attendance_.Learn(*newest) &&
       DecidesForAll(*newest, node(), [this](NodeId id) { return AbsentMs(id); })) {
-    // Plans wait until all have been heard since the join. Every node answers this at once.
+    // Planning waits for contact with every node after the join. Nodes answer this at once.
     for (const TopologyNode& other : newest->nodes)
       if (other.id != node()) Send(other.id, {.kind = NodeMessageKind::kAskQuiet});
   }
@@ -82,7 +80,7 @@ void ClusterMember::Tick() {
   tick_->Start(Election::kTickMs);
 }
 
-/// Whether nothing is to be expected within the next moment.
+/// Whether no failover or handover is imminent, so that ticks can be less frequent.
 bool ClusterMember::IsCalm() {
   const Topology* const newest = topology();
   if (newest == nullptr || newest->shards.empty() || leaving_ != Leaving::kNo) return false;
@@ -214,7 +212,7 @@ bool ClusterMember::ChangeMembers(Topology& next) {
     return entered;
   const bool planned = PlanShards(next, silent_ms, plan_);
   const bool removed = RemoveLeftNodes(next);
-  // A node with a hung disk is heard, but cannot vote.
+  // A node with a hung disk is reachable, but cannot vote.
   const auto unable_ms = [this](NodeId id) {
     return IsLost(events_.disk_hung_ms(id)) ? kLostMs : AbsentMs(id);
   };

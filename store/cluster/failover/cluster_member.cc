@@ -15,12 +15,12 @@
 namespace cloakroom {
 namespace {
 
-constexpr TimeMs kPatienceMs = 3000;  // after that a change is thought over again
+constexpr TimeMs kPatienceMs = 3000;  // after this time, a proposed change is reconsidered
 // How long the other replicas are awaited if this one has been with no primary since its start. Its
 // files may have lost records in a way that it cannot notice.
 constexpr TimeMs kRestartedMs = 2000;
 constexpr TimeMs kUnfitMs = 10'000;  // how long a replica that could not lead gives way to others
-// How far a recovery raises the epoch. Nobody else can have got there meanwhile.
+// How far a recovery raises the epoch. The old cluster cannot have reached that epoch meanwhile.
 constexpr uint64_t kRecoveredEpochs = 1'000'000;
 
 }  // namespace
@@ -82,15 +82,13 @@ void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
   if (topology() != nullptr) Direct();
 }
 
-/// From now on this node has a replica of `shard`.
-///   same_incarnation  whether the replica has every record that it has confirmed since the machine
-///                     was started
+/// Makes `shard` the shard of the local replica. `same_incarnation`: see Begin's `state_is_whole`.
 void ClusterMember::TakeShard(ShardId shard, bool same_incarnation) {
   DCHECK(!leads() && followed_epoch_ == 0);
   shard_ = shard;
   const std::optional<ReplicaMark> known = register_->ReplicaOf(shard);
   mark_ = known.value_or(ReplicaMark{.shard = shard});
-  // The replica may have followed an epoch for which nobody has fenced it.
+  // The replica may have followed an epoch without having been fenced for it.
   mark_.fenced_epoch = std::max(mark_.fenced_epoch, PositionHere().epoch);
   same_incarnation = same_incarnation && known && known->boot == boot_;
   if (!same_incarnation || mark_.incarnation == 0) mark_.incarnation = DrawId(env_.random);
@@ -99,8 +97,7 @@ void ClusterMember::TakeShard(ShardId shard, bool same_incarnation) {
   KeepMark();
 }
 
-/// The newest record of the replica. The state may still be that of another shard, of which this
-/// node had a replica before.
+/// The replica's newest record. It has none while its data still belongs to a previous shard.
 ShardHost::Position ClusterMember::PositionHere() const {
   const ShardHost::Position newest = host_->newest();
   return ShardOfEpoch(newest.epoch) == shard_ ? newest : ShardHost::Position();
@@ -123,8 +120,7 @@ void ClusterMember::KeepMark() {
       mark_, [this, incarnation = mark_.incarnation] { kept_incarnation_ = incarnation; });
 }
 
-/// A cluster with this node as its only one, and the state that it has. The shard keeps the id that
-/// its records have in their epochs.
+/// A single-node cluster with this node's data. The shard keeps the id encoded in `epoch`.
 Topology ClusterMember::Alone(uint64_t epoch) const {
   Topology first;
   TopologyNode self = options_.self;
@@ -184,8 +180,7 @@ void ClusterMember::DiscountStall() {
   if (replicas_) replicas_->OnOwnStall(stall_us);
 }
 
-/// Whether the primary has sent this node anything just now, and is not busy. No detour helps
-/// against a busy one.
+/// Whether the primary has just made contact and is not busy. No detour helps a busy one.
 bool ClusterMember::HearsPrimary(ShardId id) const {
   const Topology* const newest = topology();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
@@ -194,7 +189,7 @@ bool ClusterMember::HearsPrimary(ShardId id) const {
          !liveness_.WasBusy(shard->primary);
 }
 
-/// Looks for a way to each primary that cannot be reached directly.
+/// Looks for a detour to each primary that cannot be reached directly.
 void ClusterMember::FindDetours(const Topology& newest) {
   std::erase_if(detours_, [&newest](const auto& each) { return !newest.FindShard(each.first); });
   for (const TopologyShard& shard : newest.shards) {
@@ -331,7 +326,7 @@ void ClusterMember::Changed() {
   events_.changed();
 }
 
-/// Has the replica do what the newest topology says.
+/// Gives the local replica the role that the newest topology assigns to it.
 void ClusterMember::Direct() {
   const Topology& newest = *topology();
   if (host_ == nullptr) return;
@@ -399,7 +394,7 @@ void ClusterMember::OnFence(NodeId from, const PeerAddress& address, const Shard
   if (decided) return;
   if (led_epoch_ != 0) StopLeading();
   Rest();
-  if (has_withdrawn_) return;  // the election passes over a silent replica
+  if (has_withdrawn_) return;  // the election skips a replica that does not answer
   // The position is read after the replica has stopped. What it confirmed later would be missed.
   DCHECK(followed_epoch_ == 0 && !lease_->Holds(shard_));
   const ShardHost::Position position = PositionHere();

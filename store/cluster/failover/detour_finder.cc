@@ -9,7 +9,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kSearchAgainUs = 100'000;
-// One idle primary is probed in each turn.
+// One idle primary is probed in each period.
 constexpr int64_t kIdleTurnPerNodeUs = 15'000;
 constexpr int64_t kIdleTurnMinUs = 200'000;
 constexpr int64_t kIdleTurnMaxUs = 1'000'000;

@@ -12,30 +12,28 @@
 
 namespace cloakroom {
 
-/// Notices that only the way between this node and the primary is cut. Then another node still
-/// hears the primary, and can hand on what clients of this one want from it.
+/// Detects that a primary is unreachable from here, but reachable through another node.
 ///
 /// A primary is probed ten times a second while clients use it or a probe is unanswered. Otherwise
 /// the shards take turns, so idle traffic does not grow with their number.
 class DetourFinder {
  public:
-  /// After this time without a word of the primary, others are asked.
+  /// After this time without contact with the primary, the voters are asked whether they reach it.
   static constexpr TimeMs kSilentMs = 500;
-  /// A node that has heard the primary so recently still reaches it.
+  /// A node whose last contact with the primary is this recent still reaches it.
   static constexpr TimeMs kHeardMs = 250;
 
   using Send = std::function<void(NodeId to, const ShardMessage& message)>;
-  /// `found` is called again and again while a way through `via` is there and the direct one is
-  /// not.
+  /// `found` is called repeatedly while the primary is reachable through `via` but not directly.
   DetourFinder(Clock& clock, NodeId self, Send send, std::function<void(NodeId via)> found)
       : clock_(clock), self_(self), send_(std::move(send)), found_(std::move(found)) {}
 
-  /// Does what is due. Called several times a second.
-  ///   silent_ms  for how long nothing was heard of the primary of `shard`; nullopt: never heard
+  /// Sends the probes that are due. Called several times a second.
+  ///   silent_ms  the time since the last contact with the primary of `shard`, if there was any
   void Step(const Topology& newest, const TopologyShard& shard, std::optional<TimeMs> silent_ms);
-  /// Clients of this node have sent requests to the shard.
+  /// Records that clients of this node have sent requests to the shard.
   void OnUsed();
-  /// Another node has heard the primary just now.
+  /// Records that `node` has just been in contact with the primary.
   void OnPrimaryHeardBy(NodeId node);
 
  private:
@@ -47,7 +45,7 @@ class DetourFinder {
   const Send send_;
   const std::function<void(NodeId via)> found_;
   NodeId primary_ = kNoNode;
-  int64_t watched_us_ = 0;  // silence before this time does not count
+  int64_t watched_us_ = 0;  // when the current monitoring of the primary began
   int64_t used_until_us_ = 0;
   bool watches_ = false;
   int64_t asked_us_ = 0;

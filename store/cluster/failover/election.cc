@@ -13,8 +13,7 @@ namespace {
 
 constexpr int64_t kAskAgainUs = 30'000;
 constexpr int64_t kForgottenUs = 2'000'000;  // a node that is being removed may still answer
-// If several voters acted at the same moment, they would refuse each other. So each waits longer
-// than the one before it in the list.
+// Voters act in list order, this far apart, because simultaneous proposals refuse each other.
 constexpr TimeMs kRankMs = 30;
 
 // No failover begins while an ordinary grant to the old primary still holds.
@@ -80,8 +79,7 @@ bool Election::Step(Topology& next) {
   return changes;
 }
 
-/// Whether a quorum of the voters has not heard of the shard's primary for long. Asks them if
-/// this node has not.
+/// Whether a quorum of voters confirms the primary's timeout. Asks them once it has passed here.
 bool Election::IsGone(const Topology& topology, const TopologyShard& shard) {
   Shard& state = shards_[shard.id];
   const TimeMs rank_ms = RankOf(topology, self_, shard.primary) * kRankMs;
@@ -134,8 +132,8 @@ void Election::OnFenced(NodeId node, const ShardMessage& answer) {
   }
 }
 
-/// How far the replicas that have answered have got with a rollback. It does not count if one of
-/// them has run alongside a primary: then the operator has not stopped the shard.
+/// The furthest rollback state that the replicas report. It is ignored if one of them has caught
+/// up with a primary since its start, because then the operator has not stopped the shard.
 Rollback Election::RollbackOf(const Shard& state) {
   Rollback furthest = Rollback::kNone;
   for (const auto& [node, report] : state.reports) {
@@ -153,9 +151,8 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
     const auto found = state.reports.find(replica.node);
     return found == state.reports.end() ? nullptr : &found->second;
   };
-  // Of equally advanced replicas, one that is not delayed becomes the primary: the one that
-  // somebody has asked for, or else one that was not the primary before. That one may have handed
-  // its role over. Then comes one that does not avoid failover.
+  // Among equally advanced replicas prefer, in this order: not delayed, requested, not the last
+  // primary (which may have handed over), not avoiding failover.
   const auto avoids = [&](const ShardReplica& replica) {
     const TopologyNode* const node = topology.Find(replica.node);
     return node != nullptr && node->no_failover && replica.node != shard.wanted;
@@ -168,7 +165,7 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
                       replica.node == shard.wanted, !report.led, !avoids(replica));
   };
   const Rollback rollback = RollbackOf(state);
-  // A replica in step that has kept its incarnation has every promised record.
+  // An in-sync replica that has kept its incarnation has every promised record.
   bool sure = false;
   bool lacks_in_step = false;
   TimeMs others_ms = INT32_MAX;  // how long those are awaited
@@ -196,7 +193,7 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
   NodeId heir = kNoNode;
   if (sure) {
     if (lacks_in_step && waited_ms < others_ms) return false;
-    // The replica that somebody has asked for is alive, so it gets more time.
+    // The requested replica is alive, so it gets more time.
     const auto wanted = state.reports.find(shard.wanted);
     bool waits = shard.wanted != kNoNode && wanted == state.reports.end();
     // So does one that can stand in for a replica that avoids failover.
@@ -211,10 +208,9 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
     if (waits && clock_.BootUs() - state.since_us < kQuietMs * 1000) return false;
     best = best_in_step;
   } else {
-    // Any replica may have records that were promised and that others have lost. One that was
-    // struck out cannot have any if the best one has what there was at that moment. People end the
-    // wait for a node that is gone by having it forgotten. After a missed rollback, any replica may
-    // be one that was rolled back.
+    // Any replica may have promised records that the others have lost, unless it left the in-sync
+    // set and the best one has all records up to that moment. An operator ends the wait for a lost
+    // node by removing it. After a missed rollback, any replica may have been rolled back.
     const Report& most = *report_of(*best);
     const bool is_late = clock_.BootUs() - state.since_us >= kForgottenUs;
     for (const ShardReplica& replica : shard.replicas) {

@@ -15,19 +15,18 @@
 
 namespace cloakroom {
 
-/// A voter's part in replacing a primary that is gone. Every voter may do each step, and goes on
-/// where another one has stopped:
+/// A voter's side of a failover. Any voter may perform any step, and continue after another voter:
 ///
 ///   1. No voter has granted a lease for the failover timeout, and a quorum confirms it.
-///   2. The epoch rises by one, and names no primary.
-///   3. All replicas are fenced: they refuse records of earlier epochs, and say what they have.
-///   4. The most advanced replica in step becomes the primary.
+///   2. The epoch is incremented, and the shard has no primary.
+///   3. All replicas are fenced: they reject earlier epochs, and report their last record.
+///   4. The most advanced in-sync replica becomes the primary.
 ///
-/// PROTOCOL.md has the rules, and why they are as they are.
+/// PROTOCOL.md has the rules and their reasons.
 class Election {
  public:
   static constexpr TimeMs kQuietMs = kFailoverTimeoutMinMs;
-  /// How long the replicas in step are awaited once one of them is known to be complete.
+  /// How long to wait for the other in-sync replicas once one is known to be complete.
   static constexpr TimeMs kOthersMs = 50;
 
   /// Sends a message to a node, which may be this one.
@@ -36,15 +35,13 @@ class Election {
   Election(Clock& clock, LeaseVoter& leases, NodeId self, Send send)
       : clock_(clock), leases_(leases), self_(self), send_(std::move(send)) {}
 
-  /// Does what is due, and changes `next`, a copy of the newest topology, where a shard needs
-  /// another epoch or primary. Called every kTickMs on a voter.
+  /// Sends the requests that are due, and sets new epochs and primaries in `next`, a copy of the
+  /// newest topology. Called every kTickMs, on voters only.
   ///   returns  whether `next` has changed, and the caller must propose it
   [[nodiscard]] bool Step(Topology& next);
   static constexpr TimeMs kTickMs = 10;
 
-  /// Takes a kQuiet.
   void OnQuiet(NodeId voter, const ShardMessage& answer);
-  /// Takes a kFenced.
   void OnFenced(NodeId node, const ShardMessage& answer);
 
  private:
@@ -53,19 +50,19 @@ class Election {
     uint64_t incarnation = 0;
     uint64_t last_epoch = 0;
     uint64_t last_sequence = 0;
-    TimeMs doubt_ms = 0;  // how long the others in step are awaited if it alone is complete
-    bool led = false;     // it was the primary of the epoch before
+    TimeMs doubt_ms = 0;  // how long to wait for the other in-sync replicas
+    bool led = false;     // it led the previous epoch, or is unfit to lead
     Rollback rollback = Rollback::kNone;
   };
   struct Shard {
     // While there is a primary.
-    std::vector<NodeId> quiet{};  // voters that have confirmed it
+    std::vector<NodeId> quiet{};  // voters that confirm the primary's timeout
     int64_t asked_us = 0;
     NodeId former = kNoNode;  // the last primary
-    // While there is none.
-    uint64_t epoch = 0;     // that of the reports
+    // While there is no primary.
+    uint64_t epoch = 0;     // the epoch of `reports`
     int64_t since_us = 0;   // when the first report arrived
-    int64_t fenced_us = 0;  // when the replicas were asked last
+    int64_t fenced_us = 0;  // when kFence was last sent
     std::map<NodeId, Report> reports{};
   };
 

@@ -60,7 +60,7 @@ void Lease::Ask() {
   timer_->Stop();
   if (shards_.empty() || voters_.empty()) return;
   timer_->StartRound(kAskMs);
-  // Somebody may have died while replacing the topology.
+  // A proposer may have died while replacing the topology.
   if (needed_version_ > version_) events_.refresh();
   const int64_t now_us = clock_.BootUs();
   // Former voters may have granted a lease that still holds, and may not be among the present ones.

@@ -16,39 +16,36 @@
 
 namespace cloakroom {
 
-/// A primary's right to serve. It holds for a moment, and a quorum of the voters must renew it
-/// again and again. So a primary that is cut off stops by itself before another one can begin.
-/// PROTOCOL.md has the rules.
+/// A primary's permission to serve. It is short, and a quorum of voters must keep renewing it, so
+/// a partitioned primary stops before its successor can start. PROTOCOL.md has the rules.
 class Lease {
  public:
-  static constexpr TimeMs kAskMs = 100;  // the time between two questions
+  static constexpr TimeMs kAskMs = 100;  // the interval between lease requests
   /// How long a lease holds by the clock of the primary. Voters wait for LeaseVoter::kGrantMs,
   /// because time services may run one clock 8 % fast and another one 8 % slow.
   static constexpr TimeMs kHoldMs = 330;
-  /// How long after its end a lease may be renewed as if it had not ended.
+  /// How long an expired lease may still be renewed without interrupting clients.
   static constexpr TimeMs kRenewMs = 500;
-  /// See KnowsNewestTopology.
   static constexpr TimeMs kCurrentMs = 1000;
 
   struct Events {
-    /// Sends a message to a voter. The voter may be this node.
+    /// Sends a message to a voter, which may be this node.
     std::function<void(NodeId voter, const ShardMessage& message)> send;
-    /// Voters have heard of a topology that this node does not know, and nobody has finished it.
+    /// Called when voters report a newer topology, which this node must fetch or finish.
     std::function<void()> refresh;
-    /// A lease has been granted after a time without one.
+    /// Called when a lease is granted after a time without one.
     std::function<void(ShardId shard)> gained;
   };
-  /// `run` is this process's random number.
+  /// `run` is the random id of this process.
   Lease(Clock& clock, Scheduler& scheduler, uint64_t run, Events events);
 
-  /// Notes the newest topology.
   void OnTopologyChanged(const Topology& newest);
 
-  /// Begins to ask for the lease of `shard`, whose primary this process is in `epoch`.
+  /// Starts requesting the lease of `shard`, whose primary this process is in `epoch`.
   void Begin(ShardId shard, uint64_t epoch);
-  /// Gives the lease back for good. The caller must have stopped serving.
+  /// Releases the lease permanently. The caller must have stopped serving.
   void End(ShardId shard);
-  /// While replicas hold read leases, End lets the grants of the voters expire.
+  /// While replicas hold read leases, End does not notify the voters, so their grants must expire.
   void set_has_readers(bool has_readers) { has_readers_ = has_readers; }
 
   /// Whether this process may serve `shard` now. Reads the clock.
@@ -57,14 +54,12 @@ class Lease {
   /// When the lease ends, by Clock::BootUs. Precondition: Holds(shard).
   [[nodiscard]] int64_t UntilUs(ShardId shard) const { return shards_.at(shard).until_us; }
 
-  /// Whether the lease was held within the last `span_ms`.
   [[nodiscard]] bool WasHeld(ShardId shard, TimeMs span_ms) const;
 
-  /// Whether this process knows every topology that was chosen more than kCurrentMs ago. A quorum
-  /// has then granted a lease since, and none of its voters had heard of a newer topology.
+  /// Whether this process knows every topology that was chosen more than kCurrentMs ago. That is
+  /// so if a quorum has granted a lease since then without reporting a newer topology.
   [[nodiscard]] bool KnowsNewestTopology() const;
 
-  /// Takes a kGranted.
   void Answered(NodeId voter, const ShardMessage& answer);
 
  private:
@@ -72,7 +67,7 @@ class Lease {
     uint64_t epoch = 0;
     int64_t until_us = 0;
   };
-  /// One question to all voters. Only answers to the same question count together.
+  /// One request to all voters. Only grants of the same round count towards a quorum.
   struct Round {
     uint64_t number = 0;
     int64_t began_us = 0;
@@ -97,7 +92,7 @@ class Lease {
   int64_t list_since_us_ = 0;
 
   uint64_t round_ = 0;
-  std::array<Round, 4> rounds_;   // a distant voter may answer after the next question
+  std::array<Round, 4> rounds_;   // a distant voter may answer after the next request
   uint64_t needed_version_ = 0;   // the newest version that a voter knows and this node must fetch
   int64_t current_until_us_ = 0;  // see KnowsNewestTopology
 };

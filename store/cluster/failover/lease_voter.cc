@@ -70,7 +70,7 @@ void LeaseVoter::Ended(const ShardMessage& message) {
 void LeaseVoter::OnBusy(const ShardMessage& notice) {
   for (auto& [shard, grant] : grants_) {
     if (grant.known_run != notice.run) continue;
-    // A process that has stalled before it heard of its appointment cannot name the epoch.
+    // A process that has stalled before it learned of its appointment cannot name the epoch.
     const bool is_new = grant.epoch < grant.known_epoch;
     if (is_new || std::ranges::count(notice.shards, grant.known_epoch, &ShardEntry::epoch) > 0)
       grant.quiet_since_us = clock_.BootUs();

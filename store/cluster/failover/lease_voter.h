@@ -10,39 +10,37 @@
 
 namespace cloakroom {
 
-/// A voter's part in leases: it grants them to the primaries of shards, and knows for how long it
-/// has heard of none. PROTOCOL.md has the rules, and why they are as they are. Nothing here is on
-/// disk. So after a start the voter grants nothing until every earlier grant is over.
+/// A voter's side of leases: it grants them to primaries, and tracks how long each primary has
+/// been out of contact. Grants are not persisted, so after a start the voter grants nothing for
+/// kGrantMs. PROTOCOL.md has the rules and their reasons.
 class LeaseVoter {
  public:
-  /// How long an ordinary grant holds. A primary counts with less: see Lease::kHoldMs.
+  /// How long an ordinary grant lasts. A primary assumes less: see Lease::kHoldMs.
   static constexpr TimeMs kGrantMs = 400;
-  /// The longest grant that a primary can ask for. Long grants stand in for busy notices if the
-  /// primary or the voter is older than build 8.
+  /// The longest grant. Long grants replace busy notices if either side is older than build 8.
   static constexpr TimeMs kLongGrantMs = 10'000;
 
   explicit LeaseVoter(Clock& clock) : clock_(clock), started_us_(clock.BootUs()) {}
 
-  /// Notes the newest topology.
   void OnTopologyChanged(const Topology& newest);
 
-  /// Answers a kLease. `heard` is the newest document that this node has heard of, chosen or not.
+  /// Answers a kLease. `heard` is the newest topology that this node has received, chosen or not.
   [[nodiscard]] ShardMessage Answer(const ShardMessage& request, const Topology& heard);
-  /// Takes a kEnded.
+  /// Handles a kEnded, which releases a grant early.
   void Ended(const ShardMessage& message);
-  /// Takes a kBusy. It restarts QuietMs if it is from the current primary, and grants nothing.
+  /// Handles a kBusy. One from the current primary restarts QuietMs. It grants nothing.
   void OnBusy(const ShardMessage& notice);
-  /// Leaves the last `stall_us` out of QuietMs, because this voter could hear nobody.
+  /// Excludes the last `stall_us` from QuietMs, because this voter could not receive messages.
   void DiscountStall(int64_t stall_us);
 
-  /// For how long there was no grant to or notice from a primary of `shard`, no start of this node,
-  /// and no change of the shard's epoch or primary, or of the voters.
+  /// The time since the latest of: a grant to or a busy notice from the primary of `shard`, this
+  /// node's start, and a change of the shard's epoch, its primary, or the voters.
   [[nodiscard]] TimeMs QuietMs(ShardId shard);
 
  private:
   struct Grant {
     uint64_t run = 0;    // the process that has the grant
-    uint64_t epoch = 0;  // the highest for which this voter has granted anything
+    uint64_t epoch = 0;  // the highest epoch that this voter has granted
     int64_t until_us = 0;
     int64_t quiet_since_us = 0;
     // From the newest topology.

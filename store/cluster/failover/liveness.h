@@ -11,8 +11,8 @@
 
 namespace cloakroom {
 
-/// Tracks when other nodes were last heard, and whose event loop is busy. The time in which this
-/// node's own loop has stalled does not count as silence of the others.
+/// Tracks the last contact with each node, and which nodes have a busy event loop. A stall of this
+/// node's own loop does not count against the others.
 class Liveness {
  public:
   /// A loop runs at least every 100 ms. After a gap of this length it has stalled.
@@ -24,15 +24,15 @@ class Liveness {
 
   explicit Liveness(Clock& clock) : clock_(clock), ran_us_(clock.BootUs()) {}
 
-  /// Notes that this node's loop runs. Call it every 100 ms, and before OnHeard and OnBusy.
-  ///   returns  for how many microseconds it has stalled since the last call, or 0
+  /// Records that this node's loop runs. Call it every 100 ms, and before OnHeard and OnBusy.
+  ///   returns  how many microseconds the loop has stalled since the last call, or 0
   int64_t OnRunning();
-  /// The loop of `node` has sent a message.
+  /// Records a message from the event loop of `node`.
   void OnHeard(NodeId node) { peers_[node].heard_us = ran_us_; }
-  /// A busy notice of `node` has arrived. That counts as hearing it.
+  /// Records a busy notice from `node`, which also counts as contact.
   void OnBusy(NodeId node) { peers_[node] = {.heard_us = ran_us_, .busy_us = ran_us_}; }
 
-  /// No value: the node was never heard.
+  /// The time since the last contact with `node`. No value: there was none.
   [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
   /// Whether `node` has sent a busy notice within `span_ms`.
   [[nodiscard]] bool WasBusy(NodeId node, TimeMs span_ms = kNoticeMs) const;

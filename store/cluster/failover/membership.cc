@@ -17,7 +17,7 @@ bool Goes(const TopologyNode& node, const TopologyShard& shard) {
 }
 
 /// How many nodes that stay have a replica of `shard` that counts, or can get one at once.
-///   hurries  whether people wait, so that a silent node is not waited for
+///   hurries  whether an operator is waiting, so that unreachable nodes do not count
 size_t ReplicasInSight(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms,
                        bool hurries) {
   return static_cast<size_t>(std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
@@ -61,7 +61,7 @@ bool AddReplicas(const Topology& topology, TopologyShard& shard, uint64_t newest
   for (const TopologyNode& node : topology.nodes) {
     if (node.shard != shard.id || shard.leaves || node.leaves || node.witness) continue;
     if (topology.ShardWith(node.id) != nullptr || !IsAlive(silent_ms(node.id))) continue;
-    // The new replica has nothing that anybody was promised so far.
+    // The new replica has none of the records promised so far.
     shard.replicas.insert(
         std::ranges::lower_bound(shard.replicas, node.id, {}, &ShardReplica::node),
         {.node = node.id, .out_epoch = shard.epoch, .out_sequence = newest});
@@ -81,7 +81,7 @@ std::vector<NodeId> ReleasedReplicas(const Topology& topology, const TopologySha
     const TopologyNode& node = *topology.Find(replica.node);
     if (!Goes(node, shard)) continue;
     size_t needed = ShardRules::Of(topology).replication_factor();
-    // Among several shards, a node that leaves is replaced, or else its shard leaves.
+    // With several shards, an outgoing node is replaced, or else its shard is removed.
     if (!node.leaves || topology.shards.size() == 1)
       needed =
           std::clamp<size_t>(ReplicasInSight(topology, shard, silent_ms, node.leaves), 1, needed);

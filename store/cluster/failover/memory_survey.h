@@ -13,43 +13,41 @@
 
 namespace cloakroom {
 
-/// How much memory a node uses.
 struct NodeMemory {
-  uint64_t data_bytes = 0;  // for what its slots hold
-  uint64_t used_bytes = 0;  // for that and all else
+  uint64_t data_bytes = 0;  // memory for the data in its slots
+  uint64_t used_bytes = 0;  // all memory in use
   friend bool operator==(const NodeMemory&, const NodeMemory&) = default;
 };
 
-/// Reads the answer of a node: see PROTOCOL.md.
-///   errors  kDamaged  the bytes are malformed
+/// Decodes the answer to a kMemory request (see PROTOCOL.md), or fails with kDamaged.
 [[nodiscard]] Result<NodeMemory> DecodeNodeMemory(std::string_view bytes);
 
-/// Asks the primaries how much memory they use, and answers that question of other nodes.
+/// Collects the memory usage of all primaries, and reports this node's usage on request.
 class MemorySurvey {
  public:
-  /// How long answers are awaited. Builds before 4 give none.
+  /// How long to wait for answers. Builds before 4 do not answer.
   static constexpr TimeMs kPatienceMs = 1500;
 
   struct Events {
-    /// Sends a message of the kind kMemory to another node.
+    /// Sends a kMemory to another node.
     std::function<void(NodeId to, std::string_view payload)> send;
-    /// What this node uses. No value: it is loading.
+    /// Returns this node's usage, or no value while it is loading.
     std::function<std::optional<NodeMemory>()> measure;
   };
   MemorySurvey(Clock& clock, Events events) : clock_(clock), events_(std::move(events)) {}
 
-  /// What the primaries have used since `since_us`, by Clock::MonotonicUs. Asks those that have not
-  /// answered yet. No value: call it again. After kPatienceMs, the silent ones are left out.
+  /// Returns the usage that each primary has reported since `since_us`, by Clock::MonotonicUs, and
+  /// asks the others. No value: call again. After kPatienceMs, missing primaries are left out.
   [[nodiscard]] std::optional<std::map<ShardId, NodeMemory>> Ask(const Topology& topology,
                                                                  NodeId self, int64_t since_us);
-  /// Takes a message of the kind kMemory.
+  /// Handles a kMemory request or answer.
   void OnMessage(NodeId from, std::string_view payload);
 
  private:
   Clock& clock_;
   const Events events_;
   int64_t asks_from_us_ = 0;
-  std::map<NodeId, std::pair<int64_t, NodeMemory>> answers_;  // with the time of their arrival
+  std::map<NodeId, std::pair<int64_t, NodeMemory>> answers_;  // with their arrival times
 };
 
 }  // namespace cloakroom

@@ -69,7 +69,7 @@ struct Group {
   size_t alive = 0;
   bool is_served = true;
   bool awaits = false;   // a member still has the replica of another shard
-  bool is_whole = true;  // all members are alive and in step
+  bool is_whole = true;  // all members are alive and in sync
 };
 
 struct Move {
@@ -181,8 +181,7 @@ class Placer {
     return group.shard == nullptr || group.alive > rules_.replication_factor();
   }
 
-  /// The cost of a group without `out` and with `in`. Either may be nullptr. The members that count
-  /// are the ones that are furthest apart.
+  /// The cost of a group without `out` and with `in`, if given. The members furthest apart count.
   [[nodiscard]] Cost CostOf(const Group& group, const Member* out, const Member* in) {
     rest_.clear();
     for (const Member* const member : group.members)
@@ -284,7 +283,7 @@ class Placer {
            group.alive >= rules_.replication_factor();
   }
 
-  /// Some spare nodes from outside of `group`, at different places, that nobody would miss.
+  /// Some spare nodes outside `group`, in different places, that no shard needs.
   [[nodiscard]] std::vector<Member*> HelpersOf(const Group& group) {
     std::vector<Member*> helpers;
     for (Member* const member : spares_) {
@@ -358,7 +357,7 @@ class Placer {
   /// Takes a node out of a shard that does not need it: a lost one, or one too many.
   bool MakeSpare() {
     for (const auto& [node, group] : lost_) {
-      // While nobody can take over its vote, nobody has come in its place.
+      // Keep a lost voter until it is replaced.
       if (!group->is_whole || !IsSound(*group) || HasNode(next_.voters, node->id)) continue;
       node->shard = kSpare;
       return true;

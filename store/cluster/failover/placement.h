@@ -8,46 +8,43 @@
 
 namespace cloakroom {
 
-/// Where a node runs. Nodes with the same number may fail together.
+/// Hashes of a node's zone and machine. Nodes that share one may fail together.
 struct Place {
   uint64_t zone = 0;
   uint64_t machine = 0;
   friend bool operator==(const Place&, const Place&) = default;
 };
-/// A machine is an address at which other nodes connect, within a zone. The name for clients may be
-/// that of a load balancer, or differ between the nodes of a machine. A machine in no zone is a
-/// zone of its own.
+/// A machine is identified by its zone and its address for other nodes, since the address for
+/// clients may be a load balancer's or vary by node. A machine without a zone is its own zone.
 [[nodiscard]] Place PlaceOf(const TopologyNode& node);
 
-/// Whether the node can have a replica that counts.
+/// Whether a replica on `node` counts towards the replication factor.
 [[nodiscard]] inline bool Serves(const TopologyNode& node) {
   return !node.witness && !node.leaves && !node.delayed;
 }
 
-/// As TopologyNode::shard: the node is to give up its replica, and becomes a spare.
+/// A value of TopologyNode::shard: the node must give up its replica and become a spare.
 inline constexpr ShardId kSpare = kNoShard - 1;
 
 struct PlacementOptions {
-  /// A shard that is about to be made. The nodes that are meant for it have no replica of it yet.
+  /// A shard that is about to be created. The nodes assigned to it have no replica of it yet.
   ShardId coming = kNoShard;
-  /// Whether shards take more nodes than they need. If a new shard is to be expected, these would
-  /// be filled in vain.
+  /// Whether shards take extra replicas. False while a new shard is expected to need those nodes.
   bool further_replicas = true;
-  /// Only nodes without any shard are placed. For a node that does not decide for all.
+  /// Places only nodes without a shard. Used by a node for which DecidesForAll is false.
   bool only_free = false;
 };
 
 enum class Placing : uint8_t {
-  kRests,  // nothing is to be gained
-  kWaits,  // the next step needs an earlier one to end
+  kRests,  // no step lowers the cost
+  kWaits,  // the next step must wait for an earlier one
   kMoved,
 };
 
-/// Takes one step towards the best arrangement of nodes in shards: it sets TopologyNode::shard. The
-/// primaries then add and release replicas: see membership.h. PLACEMENT.md has the cost that each
-/// step lowers.
-///   turn  kept between calls. In a large cluster, a call looks at shards that lack nodes, and at a
-///         few others in turn
+/// Takes one step towards the best assignment of nodes to shards (see PLACEMENT.md), by setting
+/// TopologyNode::shard. The primaries then add and release replicas: see membership.h.
+///   turn  a cursor, kept between calls. In a large cluster, a call examines only the shards that
+///         lack nodes and a few others, round robin
 ///   cost  about linear in the number of nodes
 [[nodiscard]] Placing PlaceNodes(Topology& next, SilenceOf silent_ms,
                                  const PlacementOptions& options, size_t& turn);

@@ -24,7 +24,7 @@ struct Domain {
 };
 using Domains = std::map<uint64_t, Domain>;
 
-/// Looks at machines, or at zones.
+/// Collects the warnings for either machines or zones.
 class Review {
  public:
   Review(const Topology& topology, SilenceOf silent_ms, bool of_zones)
@@ -127,7 +127,7 @@ class Review {
   std::string_view hindrance_;  // why the cluster does not do what it could
 };
 
-/// People drain a shard in order to stop its nodes, and dedicate one so that logins do not need it.
+/// Operators drain a shard to stop its nodes, and dedicate one so that logins do not need it.
 void WarnOfDrained(const Topology& topology, SilenceOf silent_ms, bool or_dedicated,
                    std::vector<std::string>& warnings) {
   std::vector<NodeId> drained;

@@ -15,9 +15,8 @@ inline constexpr size_t kTestedNodesMax = 256;
 /// Empty unless the cluster has more nodes than were tested.
 [[nodiscard]] std::string SizeWarning(const Topology& topology);
 
-/// Tells people of replicas and votes that would be lost together, and that the cluster cannot move
-/// apart by itself. Says nothing of machines if there is only one, nor of zones if there is only
-/// one: then nobody expects to survive its loss.
+/// Warns of replicas and votes that would be lost together, and that the cluster cannot spread by
+/// itself. The only machine or zone of a cluster is a known risk, and causes no warning.
 [[nodiscard]] std::vector<std::string> PlacementWarnings(const Topology& topology,
                                                          SilenceOf silent_ms);
 

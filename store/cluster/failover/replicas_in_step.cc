@@ -14,7 +14,7 @@ constexpr int64_t kSampleEachUs = 25'000;
 constexpr size_t kSamplesMax = 300;        // enough for the longest wait of IsLate
 constexpr int64_t kPresentUs = 1'500'000;  // a replica confirms something at least once a second
 constexpr int64_t kNearlyUs = 100'000;     // how late a replica may be that is taken in
-constexpr int64_t kAbsentUs = 5'000'000;   // a leaving replica does not wait for an absent one
+constexpr int64_t kAbsentUs = 5'000'000;   // an outgoing replica does not wait for an absent one
 
 }  // namespace
 
@@ -62,8 +62,7 @@ void ReplicasInStep::Confirmed(NodeId node, uint64_t incarnation, uint64_t seque
   replica.heard_us = clock_.BootUs();
 }
 
-/// The replicas whose confirmations count. While a change of them is under way, those are the
-/// replicas of both lists.
+/// The replicas that must confirm. During a change, these are the old and the new in-sync set.
 std::vector<NodeId> ReplicasInStep::Awaited() const {
   std::vector<NodeId> nodes = in_step_;
   if (proposed_)
@@ -100,7 +99,7 @@ std::optional<uint64_t> ReplicasInStep::CommitIndex() {
   std::erase(proposed, self_);
   const bool lasting = std::any_of(in_step_.begin(), in_step_.end(),
                                    [&](NodeId node) { return HasNode(proposed, node); });
-  // Until it is known who stays in step, nothing more can be promised.
+  // Until it is known which replicas stay in sync, nothing more can be promised.
   if (!lasting && !InjectBug(Bug::kPromisesWithoutLastingReplica)) return promised_;
   if (InjectBug(Bug::kForgetsStruckOutAtOnce)) awaited = proposed;
   uint64_t all = UINT64_MAX;
@@ -160,9 +159,8 @@ bool ReplicasInStep::HasCaughtUp(const Replica& replica) const {
   return lacking == samples_.end() || now_us - lacking->at_us < kNearlyUs;
 }
 
-/// Whether a replica that has caught up has all that was answered while no replica was in step.
-/// Such answers count as safe, because no other node could take over. If it has not, further
-/// answers wait for it.
+/// Whether a replica has every record that the primary acknowledged alone, which was safe because
+/// no other node could take over. If it lacks some, further replies wait for it.
 bool ReplicasInStep::MayJoin(const Replica& replica) {
   if (!Awaited().empty()) return true;
   if (!joining_) joining_ = {.sequence = newest_, .since_us = clock_.BootUs()};
@@ -186,7 +184,7 @@ bool ReplicasInStep::Change(uint64_t version, TopologyShard& next,
   DCHECK(!proposed_ || proposed_->version <= version);
   const auto never = [&](NodeId node) { return HasNode(leaving, node) || HasNode(delayed, node); };
   if (joining_ && clock_.BootUs() - joining_->since_us > 2 * kNearlyUs) joining_.reset();
-  // A replica that leaves is struck out first, like any other.
+  // An outgoing replica is first removed from the in-sync set, like any other.
   bool changes = !proposed_ && std::erase_if(next.replicas, [&](const ShardReplica& replica) {
                                  return !replica.in_step && HasNode(leaving, replica.node);
                                }) > 0;

@@ -12,60 +12,52 @@
 
 namespace cloakroom {
 
-/// The nodes of those `replicas` that are in sync.
 [[nodiscard]] std::vector<NodeId> InStepOf(const std::vector<ShardReplica>& replicas);
 
-/// The primary's knowledge of which replicas of its shard have every record that was promised to a
-/// client. Any of these replicas may become the next primary. Exists while this process is the
-/// primary of one epoch. PROTOCOL.md has the rules.
+/// The primary's view, for one epoch, of the in-sync set: the replicas that have every
+/// acknowledged synchronous write, and so may be promoted. PROTOCOL.md has the rules.
 class ReplicasInStep {
  public:
-  /// How late a replica may confirm a record before it is struck out.
+  /// How late a replica may confirm a record before it is removed from the in-sync set.
   static constexpr TimeMs kLateMs = 1000;
-  static constexpr TimeMs kLateWhileAwaitedMs = 200;  // while an answer waits for it
+  static constexpr TimeMs kLateWhileAwaitedMs = 200;  // while a reply waits for the record
 
   /// `shard` names this node as its primary. `newest` is the newest record before the epoch.
   ReplicasInStep(Clock& clock, const TopologyShard& shard, uint64_t newest);
 
-  /// Notes the newest topology, as far as it is about this shard.
+  /// Takes the in-sync set from `shard`, as chosen in topology `version`.
   void OnTopologyChanged(uint64_t version, const TopologyShard& shard);
 
-  /// Notes the newest record. Called at least every 50 ms.
+  /// Samples the sequence number of the newest record. Called at least every 50 ms.
   void Wrote(uint64_t newest);
-  /// The primary could not send records until now, so no replica is late because of them.
+  /// Restarts the lag of all replicas, because the primary could not send records until now.
   void ResetLagTimer() { lag_reset_us_ = clock_.BootUs(); }
-  /// The primary's loop has stalled. That resets the lag of the records since the last call. The
-  /// stall may have made a large record, so all replicas count as busy for `stall_us` while that is
-  /// sent.
+  /// Restarts the lag of the records written since the primary's previous stall. This stall may
+  /// have produced a large record, so all replicas count as busy for `stall_us` while it is sent.
   void OnOwnStall(int64_t stall_us);
   /// Whether any replica has counted as busy within `span_ms`.
   [[nodiscard]] bool WasAnyBusy(TimeMs span_ms) const;
-  /// A replica has sent a busy notice.
   void OnBusy(NodeId node);
-  /// A replica has confirmed all records up to `sequence`, in its present `incarnation`. `sequence`
-  /// is of this epoch's history.
+  /// Records that `node`, in `incarnation`, has confirmed this epoch's history up to `sequence`.
   void Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence);
 
-  /// Up to which record every replica in step has confirmed everything. No value: there is no
-  /// replica in step besides the primary, so nothing can be promised.
+  /// The last record confirmed by all in-sync replicas. No value: only the primary is in sync.
   [[nodiscard]] std::optional<uint64_t> CommitIndex();
-  /// Whether a replica in step besides the primary has confirmed record `sequence`. `wanted`: only
-  /// this replica counts; kNoNode: any.
+  /// Whether the in-sync replica `wanted` (kNoNode: any but the primary) has confirmed `sequence`.
   [[nodiscard]] bool Has(NodeId wanted, uint64_t sequence) const;
-  /// Up to which record `node` has confirmed everything in this `incarnation`.
+  /// The last record that `node` has confirmed in `incarnation`, or 0.
   [[nodiscard]] uint64_t ConfirmedBy(NodeId node, uint64_t incarnation) const;
-  /// An answer waits until record `sequence` is promised.
+  /// Records that a reply is waiting for CommitIndex to reach `sequence`.
   void SetAwaited(uint64_t sequence) { awaited_ = sequence; }
 
-  /// Changes the replicas of `next`, the shard in the next topology, if a replica is late, has
-  /// caught up, or is on one of the `leaving` nodes. Or repeats a change whose outcome is not
-  /// known. Replicas on `delayed` nodes are never in step.
-  ///   returns  whether anything is to change. Then the caller must propose `next` in `version`, or
-  ///            the change is made by nobody
+  /// Updates the replicas of `next`, this shard in the next topology, if one is late, has caught
+  /// up, or is on a node in `leaving`. While the outcome of an earlier change is unknown, repeats
+  /// that change instead. Replicas on `delayed` nodes are never in sync.
+  ///   returns  whether `next` has changed. The caller must then propose it as `version`
   [[nodiscard]] bool Change(uint64_t version, TopologyShard& next,
                             const std::vector<NodeId>& leaving,
                             const std::vector<NodeId>& delayed = {});
-  /// Whether answers wait for a replica that Change can take in now.
+  /// Whether replies are waiting for a replica that Change can add to the in-sync set now.
   [[nodiscard]] bool IsJoinDue() const;
 
  private:
@@ -89,27 +81,27 @@ class ReplicasInStep {
   const uint64_t epoch_;
   const int64_t began_us_;
   uint64_t newest_;
-  uint64_t promised_;  // the newest record that an answer may have promised
+  uint64_t promised_;  // the newest record that may have been acknowledged as replicated
   uint64_t awaited_ = 0;
   int64_t lag_reset_us_ = 0;         // when ResetLagTimer was called last
   int64_t lag_reset_of_new_us_ = 0;  // when OnOwnStall was called last
   std::map<NodeId, Replica> replicas_;
-  std::deque<Sample> samples_;   // when records were made; the oldest ones that matter first
-  std::vector<NodeId> in_step_;  // of the newest topology, with the primary
+  std::deque<Sample> samples_;   // when records were written, oldest first
+  std::vector<NodeId> in_step_;  // as of the newest topology; includes the primary
 
-  // A change that was proposed and whose outcome is not known. Meanwhile both lists count.
+  // A proposed change whose outcome is unknown. Meanwhile the old and the new set must confirm.
   struct Proposal {
     uint64_t version;
     std::vector<ShardReplica> replicas;
   };
   std::optional<Proposal> proposed_;
-  /// The first replica is about to be in step, and must have everything up to `sequence` before.
+  /// The first replica to join the in-sync set must first confirm all records up to `sequence`.
   struct Joining {
     uint64_t sequence;
     int64_t since_us;
   };
   std::optional<Joining> joining_;
-  uint64_t answered_alone_ = 0;  // the last record that was answered while no replica was in step
+  uint64_t answered_alone_ = 0;  // the last record acknowledged by the primary alone
 };
 
 }  // namespace cloakroom

@@ -9,8 +9,7 @@
 
 namespace cloakroom {
 
-/// This node's replica of a shard, as a ClusterMember directs it. It does what it is told, and
-/// decides nothing about its role by itself.
+/// The local replica of a shard, as controlled by a ClusterMember. It never chooses its own role.
 class ShardHost {
  public:
   virtual ~ShardHost() = default;
@@ -20,36 +19,35 @@ class ShardHost {
     uint64_t sequence = 0;
     friend auto operator<=>(const Position&, const Position&) = default;
   };
-  /// The newest record that this replica has.
   [[nodiscard]] virtual Position newest() const = 0;
 
-  /// The topology of the cluster from which the state comes, encoded. Empty: it is not known.
+  /// The encoded topology of the cluster from which the data came. Empty: unknown.
   [[nodiscard]] virtual std::string_view origin() const { return {}; }
 
-  /// Whether a command is under way that pauses for the events of the loop. Until it has ended, the
-  /// replica cannot change its role, and newest() may lack what the command has written.
+  /// Whether a long command is running and has yielded to the event loop. Until it ends, the role
+  /// cannot change, and newest() may lack the command's writes.
   [[nodiscard]] virtual bool IsBusy() const { return false; }
 
-  /// Whether this process has had all that a primary had, at some moment.
+  /// Whether this process has ever been caught up with a primary.
   [[nodiscard]] virtual bool WasCurrent() const { return true; }
 
   [[nodiscard]] virtual Rollback rollback() const { return Rollback::kNone; }
 
-  /// Whether the replica could make records. If it cannot, another one should lead.
+  /// Whether the replica can write records. If not, elections prefer another replica.
   [[nodiscard]] virtual bool CanWrite() const { return true; }
 
-  /// Whether no reply waits any more until a record is kept as promised.
+  /// Whether no reply is still waiting for its record to become durable or replicated.
   [[nodiscard]] virtual bool HasAnswered() const { return true; }
 
-  /// Leads the shard in `epoch`. Until the next call it may make records and answer clients, but
-  /// only while ClusterMember::Serves says so.
+  /// Becomes the primary of `epoch`. Until the next role change, the replica may write records and
+  /// reply to clients, but only while ClusterMember::Serves is true.
   ///   returns  false: the disk has failed, and another replica must lead
   [[nodiscard]] virtual bool Lead(uint64_t epoch) = 0;
-  /// Follows the primary of `epoch`, and takes no records of earlier epochs.
+  /// Follows the primary of `epoch`, and rejects records of earlier epochs.
   virtual void Follow(NodeId primary, const PeerAddress& address, uint64_t epoch) = 0;
-  /// Neither leads nor follows. The state stays as it is, and takes no records.
+  /// Stops leading and following. The data is kept, and no records are accepted.
   virtual void Rest() = 0;
-  /// The member may serve again, or has confirmed more: replies and commands may go on.
+  /// Requests an event-loop iteration, because ClusterMember::Serves may have changed.
   virtual void Wake() = 0;
 };
 

@@ -105,9 +105,9 @@ bool GiveUpEmpty(Topology& next, SilenceOf silent_ms) {
   return false;
 }
 
-/// Lets a leaving shard stay if nodes have come for it, or if no other can take its slots. An empty
-/// shard gets slots only with all its replicas, and it may be waiting for the nodes of the leaving
-/// one. Then the empty shards leave.
+/// Keeps an outgoing shard if nodes have joined for it, or if no other shard can take its slots.
+/// An empty shard gets slots only once it has all its replicas, and may be waiting for the nodes
+/// of the outgoing one. In that case the empty shards are removed instead.
 bool Reprieve(Topology& next, SilenceOf silent_ms) {
   if (Staying(next) == next.shards.size()) return false;
   if (AllSupport(next, Feature::kPlacement) && MayAddShard(next, silent_ms))
@@ -165,8 +165,7 @@ bool RemoveEmpty(Topology& next, const PlanState& state) {
   return true;
 }
 
-/// Frees the nodes that are meant for a shard which neither exists nor is `coming`, and those that
-/// have become spares.
+/// Unassigns new spares, and the nodes assigned to a shard that neither exists nor is `coming`.
 bool FreeNodes(Topology& next, ShardId coming, SilenceOf silent_ms) {
   bool changes = false;
   for (TopologyNode& node : next.nodes) {

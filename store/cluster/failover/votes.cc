@@ -44,8 +44,8 @@ enum Flaw : uint8_t {
 };
 using Flaws = std::array<size_t, kFlaws>;
 
-/// Whether logins must go on without any node of the shard: people may stop them all, or soon will,
-/// or the shard has friendships alone.
+/// Whether logins must continue without the shard's nodes: an operator may stop them all, now or
+/// soon, or the shard holds only friendships.
 bool IsDrained(const TopologyShard& shard) {
   return shard.weight == 0 || shard.leaves || shard.dedicated;
 }
@@ -82,7 +82,7 @@ class VoterChoice {
   /// Better voters, which differ as little as possible: those that take over may just have died.
   [[nodiscard]] std::optional<std::vector<NodeId>> Step() {
     best_flaws_ = FlawsOf(voters_);
-    // A voter that is silent may only be restarting.
+    // An unreachable voter may only be restarting.
     const bool must = best_flaws_[kLeaving] > 0 || best_flaws_[kLost] > 0;
     if (best_flaws_[kUnheard] > 0 && !must) return std::nullopt;
     std::stable_partition(voters_.begin(), voters_.end(),
@@ -127,7 +127,7 @@ class VoterChoice {
 
   void Try(const Seats& seats) {
     const Flaws flaws = FlawsOf(seats);
-    // If most of the new voters were silent, nobody could go on from this change.
+    // If most of the new voters were unreachable, no later change could be chosen.
     if (flaws >= best_flaws_ || 2 * (flaws[kLost] + flaws[kUnheard]) >= seats.size()) return;
     if (seats.size() == 1 && seats.front()->silent_ms >= kSurelyAliveMs) return;
     if (seats.size() == 1 && voters_.size() > 1 && seats.front()->node->id != self_) return;

@@ -5,13 +5,13 @@
 
 namespace cloakroom {
 
-/// Whether `self` makes the changes that concern the whole cluster: it is the first living voter,
-/// if possible one that stays.
+/// Whether `self` makes the cluster-wide changes. That is the first live voter, preferably one
+/// that is not outgoing. False on all nodes during a change of voters.
 [[nodiscard]] bool DecidesForAll(const Topology& topology, NodeId self, SilenceOf silent_ms);
 
-/// Takes one step towards the best voters: up to three, or five if there are several shards, that
-/// stay, are not lost, and are far apart. PLACEMENT.md has the cost that each step lowers.
-///   precondition  `self` decides for all
+/// Takes one step towards the best set of voters: up to three, or five with several shards, that
+/// are neither outgoing nor lost, and are far apart. PLACEMENT.md defines the cost.
+///   precondition  DecidesForAll is true for `self`
 ///   returns       whether `next` has changed
 [[nodiscard]] bool MendVoters(Topology& next, NodeId self, SilenceOf silent_ms);
 

@@ -54,7 +54,7 @@ std::string Admission::WhyOutside(const Topology* known, NodeId self) const {
          "`cluster add`";
 }
 
-/// While a seed cannot be asked, it may have a cluster. Then nobody is advised to found a second.
+/// An unreachable seed may belong to a cluster, so the text then does not suggest creating one.
 std::string Admission::WhyNotTakenIn() const {
   std::string text = "This node is waiting to join a cluster";
   bool any_fails = false;

@@ -12,27 +12,27 @@
 
 namespace cloakroom {
 
-/// Tells people why this node is not among the nodes of a cluster, and what to do about it.
+/// Explains to operators why this node is not in a cluster, and what to do about it.
 class Admission {
  public:
-  /// Why messages do not reach the node at an address. Empty: they do, as far as is known.
+  /// Returns why the node at `address` is unreachable. Empty: no failure is known.
   using TroubleWith = std::function<std::string(const PeerAddress& address)>;
 
   Admission(Clock& clock, TroubleWith trouble_with)
       : clock_(clock), trouble_with_(std::move(trouble_with)) {}
 
-  /// This node begins to ask the nodes at `seeds` to take it in.
+  /// Records that this node has started to join through `seeds`.
   void Ask(std::vector<PeerAddress> seeds);
-  /// This node asks nobody, though it was told to, because it would lose its data.
+  /// Records that this node ignores its seeds, because joining would discard its data.
   void StayOut() { stays_out_ = true; }
   /// Called with each topology that is chosen.
   void Learn(const Topology& newest, NodeId self);
 
-  /// Whether this process has brought the node into the cluster.
+  /// Whether the node joined the cluster during the life of this process.
   [[nodiscard]] bool is_new() const { return is_new_; }
-  /// Empty: this node is in `known`. nullptr: it has heard of no topology.
+  /// The explanation, or empty if `known` lists this node. `known` is nullptr without a topology.
   [[nodiscard]] std::string WhyOutside(const Topology* known, NodeId self) const;
-  /// Names the nodes of `known` that have another secret than this one. Empty: there are none.
+  /// A warning that lists the nodes with a different cluster secret. Empty: there are none.
   [[nodiscard]] std::string WhoHasAnotherSecret(const Topology& known) const;
 
  private:

@@ -79,7 +79,7 @@ void BusySender::Check() {
   ConnectQueued();
 }
 
-/// Many TLS handshakes in one pass of the loop would hold up the notices to the voters.
+/// Many TLS handshakes in one iteration would delay the notices to the voters.
 void BusySender::ConnectQueued() {
   for (int count = 0; count < kConnectsPerMs && !queued_.empty(); ++count) {
     Connect(queued_.front());

@@ -19,20 +19,20 @@ namespace cloakroom {
 /// All the state that the main loop and the side loop share.
 struct LoopPulse {
   std::atomic<int64_t> beat_us = 0;    // when the main loop last ran its timers
-  std::atomic<uint64_t> running = 0;   // the fingerprint of the request that it executes; 0: none
-  std::atomic<uint64_t> reported = 0;  // the last fingerprint that a notice has named
+  std::atomic<uint64_t> running = 0;   // the fingerprint of the running request; 0: none
+  std::atomic<uint64_t> reported = 0;  // the last fingerprint sent in a notice
 };
 
-/// Sends busy notices in the first 5 s of a stall of the main loop, and nothing otherwise. It lives
-/// on the side loop. store/cluster/failover/PROTOCOL.md has the rules.
+/// Sends busy notices during the first 5 s of a stall of the main loop, and nothing otherwise. It
+/// runs on the side loop. store/cluster/failover/PROTOCOL.md has the rules.
 class BusySender {
  public:
   enum class Mode : uint8_t {
     kConnected,  // the notice is urgent, so a connection is kept open
     kOnDemand,   // connects early in a stall
-    kQueued,     // like kOnDemand, but one of many, which connect in turn
+    kQueued,     // like kOnDemand, but connections are rate-limited
     kBystander,  // queued last, because no lease or role depends on the notice
-    kLongGrant,  // the node knows no notices, and is asked for one long grant in each stall
+    kLongGrant,  // the node predates notices, so each stall requests one long grant
   };
   struct Target {
     PeerAddress address{};

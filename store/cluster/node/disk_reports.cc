@@ -14,8 +14,7 @@ constexpr TimeMs kFasterDiskFactor = 4;
 constexpr TimeMs kUnreportedStallMs = 2000;  // assumed of all disks while nodes cannot report
 // A vote and the start of an epoch each take two syncs, and time out after 5 s.
 constexpr TimeMs kElectionStallMaxMs = 2400;
-// Pauses between two handover attempts. Each attempt delays the reads that a full disk still
-// allows.
+// Pauses between handover attempts, each of which delays the reads that a full disk still allows.
 constexpr TimeMs kHungRetryMs = 2000;
 constexpr TimeMs kFullRetryMs = 10'000;
 

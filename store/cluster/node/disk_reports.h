@@ -14,8 +14,8 @@
 
 namespace cloakroom {
 
-/// What this node knows about the disks of all nodes, and whether its own is a reason to hand over
-/// the primary's role. Nodes with healthy disks send nothing. PROTOCOL.md has the rules.
+/// Tracks the disk health of all nodes, and decides when this primary should hand over because of
+/// its own disk. Healthy nodes send nothing. redis_compat/cluster/PROTOCOL.md has the rules.
 class DiskReports {
  public:
   static constexpr TimeMs kRepeatMs = 500;
@@ -26,16 +26,16 @@ class DiskReports {
     TimeMs stall_ms = 0;  // see DiskWatch::recent_stall_ms
     friend bool operator==(const Report&, const Report&) = default;
   };
-  /// Sends a message of the kind kDiskHealth.
+  /// Sends a kDiskHealth.
   using Send = std::function<void(NodeId to, std::string_view payload)>;
 
   DiskReports(Clock& clock, NodeId self, Send send)
       : clock_(clock), self_(self), send_(std::move(send)) {}
 
-  /// Notes the state of this node's disk, and reports it if that is due. Called in each turn.
+  /// Records the state of this node's disk, and reports it when due. Called in each iteration.
   ///   wait_ms  how long this node has been waiting for its disk
   void Update(const Topology& topology, Report own, TimeMs wait_ms);
-  /// Takes a message of the kind kDiskHealth. A malformed one is ignored.
+  /// Handles a kDiskHealth. A malformed one is ignored.
   void OnMessage(NodeId from, std::string_view payload);
 
   [[nodiscard]] Report Of(NodeId node) const;

@@ -15,29 +15,28 @@
 
 namespace cloakroom {
 
-/// This node's connection to the primary of a shard, which carries a channel for each forwarded
-/// client. It is made when it is first needed, and again whenever it ends.
+/// This node's connection to the primary of a shard, with one channel per forwarded client. It
+/// connects on first use, and reconnects automatically.
 class PrimaryLink {
  public:
   struct Events {
-    /// Channels can be opened after a time without a connection.
+    /// Called when a connection is established, so that channels can be opened.
     std::function<void()> up;
-    /// The detour has ended. Its channels stay open for a moment, for their last replies.
+    /// Called when a detour ends. Its channels stay open briefly for their last replies.
     std::function<void()> returned;
   };
   PrimaryLink(Scheduler& scheduler, NodeLinks& links, Events events);
 
-  /// Connects to another primary. Channels to the last one stay open for a moment, for its last
-  /// replies. kNoNode: there is no other node that is the primary.
+  /// Switches to another primary. Channels to the previous one stay open briefly for their last
+  /// replies. kNoNode: the shard has no primary, or it is this node.
   void SetPrimary(NodeId node, const PeerAddress& address);
   /// Labels the connections from now on, so that the primary can fence the abandoned ones.
   void SetEpoch(ShardId shard, uint64_t epoch);
-  /// Connects through another node, at `via`, because the direct way is cut. When that connection
-  /// ends, the direct way is tried again.
+  /// Connects through the node at `via`. When that connection ends, a direct one is tried again.
   void SetDetour(const PeerAddress& via);
-  /// Tries the direct way, because the primary is heard there. The detour stays until that works.
+  /// Tries to connect directly again. The detour stays in use until that succeeds.
   void TryDirect();
-  /// The node through which clients are forwarded. No value: they take the direct way.
+  /// The node through which clients are forwarded. No value: the connection is direct.
   [[nodiscard]] const std::optional<PeerAddress>& detour() const { return detour_; }
   /// Keeps a connection from now on. Open implies it.
   void KeepConnected();
@@ -64,13 +63,13 @@ class PrimaryLink {
   bool is_needed_ = false;
   NodeId node_ = kNoNode;
   PeerAddress address_;
-  std::optional<PeerAddress> detour_;  // the node through which the primary is reached
+  std::optional<PeerAddress> detour_;
   ConnectingPtr connecting_;
   ConnectingPtr returning_;  // to the primary itself, during a detour
   StreamMultiplexerPtr channels_;
-  uint64_t made_ = 0;               // counts the connections that were in channels_
-  StreamMultiplexerPtr former_;     // to the last primary
-  uint64_t former_number_ = 0;      // made_ when former_ was in channels_
+  uint64_t made_ = 0;               // numbers the connections in `channels_`
+  StreamMultiplexerPtr former_;     // to the previous primary
+  uint64_t former_number_ = 0;      // the number of `former_`
   std::optional<LinkLabel> label_;  // no value: some node does not know labels
   std::string last_error_;          // so that it is logged once
 };

@@ -10,13 +10,13 @@
 
 namespace cloakroom {
 
-/// Helps nodes that cannot reach a primary directly: hands their connections on to it.
+/// Relays connections to a primary for nodes that cannot reach it directly.
 class PrimaryRelay {
  public:
   explicit PrimaryRelay(NodeLinks& links) : links_(links) {}
 
-  /// Hands a connection that another node has made for LinkUse::kForPrimary on to `primary`. The
-  /// other node ends it when there is another primary.
+  /// Relays an incoming LinkUse::kForPrimary connection to `primary`, which must be another node.
+  /// The client node closes the connection when the primary changes.
   void Accept(StreamPtr stream, const TopologyNode& primary);
 
  private:

@@ -17,20 +17,18 @@ namespace cloakroom {
 class ShardLinks {
  public:
   struct Events {
-    /// Clients can be forwarded again.
+    /// Called when a link has connected, so that clients can be forwarded again.
     std::function<void()> up;
-    /// Another node is the primary of `shard`, or none is. Or there is another way to it.
+    /// Called when the primary of `shard` has changed, or a detour to it has ended.
     std::function<void(ShardId shard)> changed;
   };
   ShardLinks(Scheduler& scheduler, NodeLinks& links, Events events)
       : scheduler_(scheduler), links_(links), events_(std::move(events)) {}
 
-  /// Notes the primaries that the newest topology names, except `self`. In a full mesh it connects
-  /// to them at once, otherwise for the first client.
+  /// Links to each primary except `self`: at once in a full mesh, otherwise on first use.
   void Learn(const Topology& newest, NodeId self);
-  /// The link to the primary of a shard that Learn was told of.
+  /// The link to the primary of `shard`, which must have been in a topology passed to Learn.
   [[nodiscard]] PrimaryLink& To(ShardId shard) const { return *shards_.at(shard).link; }
-  /// See PrimaryLink::is_up.
   [[nodiscard]] bool IsUp(ShardId shard) const {
     const auto found = shards_.find(shard);
     return found != shards_.end() && found->second.link->is_up();

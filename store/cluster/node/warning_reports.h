@@ -15,14 +15,14 @@
 
 namespace cloakroom {
 
-/// Tells the other nodes this node's warnings and which cluster secrets it has, and keeps what they
-/// report. PROTOCOL.md has the message.
+/// Reports this node's warnings and the names of its cluster secrets to other nodes, and stores
+/// their reports. redis_compat/cluster/PROTOCOL.md describes the message.
 class WarningReports {
  public:
   static constexpr TimeMs kRepeatMs = 4000;
   static constexpr TimeMs kExpiryMs = 10'000;
 
-  /// Sends a message of the kind kWarnings.
+  /// Sends a kWarnings.
   using Send = std::function<void(NodeId to, std::string_view payload)>;
 
   WarningReports(Clock& clock, Send send) : clock_(clock), send_(std::move(send)) {}
@@ -32,11 +32,11 @@ class WarningReports {
   [[nodiscard]] bool AreLoaded(std::span<const std::string> secrets) const;
   /// Sends a report if it has changed, or is due again.
   void Update(const Topology& topology, NodeId self, const std::vector<std::string>& warnings);
-  /// Takes a message of the kind kWarnings. A malformed one is ignored.
+  /// Handles a kWarnings. A malformed one is ignored.
   void OnMessage(NodeId from, std::string_view payload);
 
   [[nodiscard]] std::span<const std::string> WarningsOf(NodeId node) const;
-  /// Whether `node` has reported other secrets than this node has, or another order.
+  /// Whether the secrets that `node` has reported, or their order, differ from this node's.
   [[nodiscard]] bool HasOtherSecrets(NodeId node) const;
 
  private:
@@ -45,7 +45,7 @@ class WarningReports {
     std::vector<std::string> warnings;
     int64_t expires_us = 0;
   };
-  /// nullptr: there is no recent one.
+  /// nullptr: `node` has sent no recent report.
   [[nodiscard]] const Report* ReportOf(NodeId node) const;
 
   Clock& clock_;

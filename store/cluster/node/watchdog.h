@@ -16,8 +16,8 @@ namespace cloakroom {
 class BusySender;
 struct LoopPulse;
 
-/// Has a second thread tell the other nodes when this node's event loop is busy, and with which
-/// request. This is the main loop's side, and BusySender is the other.
+/// Has a second thread notify other nodes while this node's event loop is busy, and of the running
+/// request. This class is the main loop's half, and BusySender is the other.
 class Watchdog {
  public:
   /// Precondition: `side` has started, and outlives this object.
@@ -26,13 +26,12 @@ class Watchdog {
   Watchdog(const Watchdog&) = delete;
   Watchdog& operator=(const Watchdog&) = delete;
 
-  /// Sets whom to notify. Call it when the topology or the identity has changed.
-  ///   run  this process, as the topology names it
+  /// Sets the nodes to notify. Call it when the topology or the identity has changed.
   void Configure(const Topology& topology, LinkIdentity self, uint64_t run);
 
-  /// Names the request that the loop executes, by its bytes. Empty: none.
+  /// Records the bytes of the request that the loop is executing. Empty: none.
   void SetRunningRequest(std::string_view request);
-  /// A notice has named the request with this fingerprint. 0: none.
+  /// Records that the request with this fingerprint has stalled a node. Ignores 0.
   void AddSuspect(uint64_t fingerprint);
   /// Whether `request` has recently stalled a node, which may be this one.
   [[nodiscard]] bool IsSuspect(std::string_view request) const;
@@ -46,7 +45,7 @@ class Watchdog {
   const std::shared_ptr<std::unique_ptr<BusySender>> sender_;  // used only on the side loop
   const std::unique_ptr<Timer> timer_;
   TimeMs suspect_ms_ = 0;                 // how long a request stays a suspect
-  std::map<uint64_t, int64_t> suspects_;  // until when, by fingerprint
+  std::map<uint64_t, int64_t> suspects_;  // expiry times by fingerprint
 };
 
 }  // namespace cloakroom

@@ -10,10 +10,10 @@
 
 namespace cloakroom {
 
-/// Whether `change`, an edited copy of `base`, may share a version with other such changes. That
-/// holds for what many nodes do at once, each to its own entry: a node joins or announces itself,
-/// and a primary changes its replicas or transfers slots. None of these changes an epoch, a voter,
-/// a placement or a setting, so none invalidates the reasons for another.
+/// Whether `change`, an edited copy of `base`, may share a version with other such changes. This
+/// covers what many nodes do at once, each to its own entry: a node joins or updates itself, or a
+/// primary changes its replicas or transfers slots. None of these changes an epoch, a voter, a
+/// placement or a setting, so none invalidates another.
 [[nodiscard]] bool IsMergeable(const Topology& base, const Topology& change);
 
 /// Collects changes of one version for a few milliseconds, and merges them into one proposal.
@@ -22,10 +22,10 @@ class ChangeBatch {
   /// `propose` is called from the loop, at most once between two calls of Reset.
   ChangeBatch(Scheduler& scheduler, std::function<void(Topology merged)> propose);
 
-  /// Adds what node `from` has changed in `base`, which is the same until Reset. Drops a change
-  /// that is late, is not mergeable, or touches the same node or shard as an earlier one.
+  /// Adds the `change` of node `from`. `base` must stay the same until Reset. Drops a change that
+  /// is late, is not mergeable, or touches the same node or shard as an earlier one.
   void Add(const Topology& base, NodeId from, const Topology& change);
-  /// Called when the base has been replaced. Returns the nodes that have sent changes of it.
+  /// Called when the base has been replaced. Returns the nodes that submitted changes to it.
   [[nodiscard]] std::set<NodeId> Reset();
 
  private:

@@ -10,7 +10,7 @@
 
 namespace cloakroom {
 
-/// A setting: for how many milliseconds a primary must be silent before the voters replace it.
+/// The setting for how many milliseconds a primary must be unreachable before it is replaced.
 inline constexpr std::string_view kFailoverTimeoutSetting = "failover-timeout";
 inline constexpr TimeMs kFailoverTimeoutMinMs = 500;  // also the default
 inline constexpr TimeMs kFailoverTimeoutMaxMs = 60'000;

@@ -12,7 +12,7 @@ namespace cloakroom {
 /// The build that this node announces in the topology.
 inline constexpr uint32_t kNodeBuild = 9;
 
-/// Ops, messages and settings that older nodes do not know. The value is the first build that does.
+/// Ops, messages and settings that older nodes lack. Each value is the first build with support.
 enum class Feature : uint8_t {
   kShards = 1,
   kUserChecks = 2,  // caps and AUTHAT across shards
@@ -34,14 +34,14 @@ enum class Feature : uint8_t {
   kDiskHealth = 8,
   kLinkLabels = 8,
   kLargeClusters = 8,  // batched changes of the topology, and heartbeats through the voters
-  kBackups = 8,        // consistent snapshots of a cluster, and the restore into a running one
+  kBackups = 8,        // consistent cluster backups, and restoring into a running cluster
   kReadLeases = 8,
   kRingPlacement = 8,
   kTracking = 8,       // invalidations for clients of other nodes
   kSessionChecks = 8,  // SESSION.CHECK and the session channels
   kUserSearch = 8,     // USER.COUNT, and MATCH in USER.SCAN
   kDropInStores = 9,   // SESSION.LOAD and SESSION.SAVE
-  kWarnings = 9,       // their reports, and the settings for copy-out and the number of nodes
+  kWarnings = 9,       // warning reports, and the settings for copy-out and the node count
   kConfirmations = 9,  // a primary has the sender confirm a revocation that may be late
   kScanByUser = 9,     // SESSION.SCAN asks all shards in a scattered namespace
 };
@@ -65,7 +65,7 @@ enum class Feature : uint8_t {
 [[nodiscard]] inline bool AllSupport(const Topology& topology, Feature feature) {
   return NodeWithout(topology, feature) == nullptr;
 }
-/// Fails with the node to upgrade. `what_needs` starts the message. Without a topology it succeeds.
+/// Fails with a message that starts with `what_needs` if a node lacks `feature`. nullptr succeeds.
 [[nodiscard]] inline Result<void> CheckSupport(const Topology* topology, Feature feature,
                                                std::string_view what_needs,
                                                Code code = Code::kUnavailable) {

@@ -19,9 +19,9 @@ inline constexpr size_t kFullMeshNodesMax = 8;
 /// Whether all nodes keep connections to each other, used or not.
 [[nodiscard]] bool IsFullMesh(const Topology& topology);
 
-/// Heartbeats in a cluster that is no full mesh. A node exchanges them only with its neighbours:
-/// the voters and the nodes of its shard. It learns of the others from the reports of the voters,
-/// and probes those that no report covers.
+/// Heartbeats in a cluster that is not a full mesh. A node exchanges them only with its
+/// neighbours: the voters and the nodes of its shard. It learns about other nodes from the voters'
+/// reports, and probes those that no report covers.
 class Heartbeats {
  public:
   static constexpr TimeMs kRoundMs = 500;
@@ -30,33 +30,32 @@ class Heartbeats {
 
   Heartbeats(Clock& clock, NodeId self) : clock_(clock), self_(self) {}
 
-  /// Notes a message from `node`.
   void Heard(NodeId node) { peers_[node].heard_us = clock_.BootUs(); }
 
   struct Round {
     std::vector<NodeId> neighbours{};
-    std::vector<NodeId> overdue{};  // other nodes, which must be asked for an answer
+    std::vector<NodeId> overdue{};  // other nodes that must be probed
     bool hears_voter = false;
   };
-  /// Whom to contact now. Called every kRoundMs.
+  /// Returns the nodes to contact now. Called every kRoundMs.
   [[nodiscard]] Round NextRound(const Topology& topology);
 
-  /// How long ago this node has heard each node, in the format of PROTOCOL.md.
+  /// Encodes the time since the last contact with each node, in the format of PROTOCOL.md.
   [[nodiscard]] std::string Report(const Topology& topology) const;
-  /// Takes the report of a voter. Ignores one that is malformed, or about another list of nodes.
+  /// Applies a voter's report, unless it is malformed or describes another list of nodes.
   void TakeReport(const Topology& topology, std::string_view report);
-  /// A voter has sent a busy notice. If no other one reports, the last reports do not age.
+  /// Handles a voter's busy notice: if no other voter reports, the last reports stop ageing.
   void OnVoterBusy();
-  /// Keeps the reports from ageing for a time in which none could be received.
+  /// Excludes `stall_us`, in which no report could be received, from the age of the reports.
   void DiscountStall(int64_t stall_us);
-  /// How long ago a voter has heard `node`. Reports on neighbours are not taken.
+  /// The time since a voter's last contact with `node`. Reports on neighbours are ignored.
   [[nodiscard]] std::optional<TimeMs> ReportedSilentMs(NodeId node) const;
 
  private:
   struct Peer {
     std::optional<int64_t> heard_us{};
     std::optional<int64_t> reported_us{};
-    std::optional<int64_t> listed_us{};  // its first round
+    std::optional<int64_t> listed_us{};  // the time of its first round
   };
   [[nodiscard]] bool IsNeighbour(const Topology& topology, const TopologyShard* own,
                                  NodeId node) const;

@@ -10,7 +10,7 @@
 
 namespace cloakroom {
 
-// The frame of all messages that the nodes of a cluster send each other. PROTOCOL.md describes it.
+// The frame of all messages between the nodes of a cluster. PROTOCOL.md describes it.
 
 inline constexpr uint8_t kNodeProtocol = 1;
 inline constexpr uint8_t kNodeProtocolOldest = 1;  // the oldest version that this build speaks
@@ -27,7 +27,7 @@ enum class NodeMessageKind : uint8_t {
   kNews = 7,
   kAddresses = 25,
   kSubmit = 37,
-  // Who serves a shard: see store/cluster/failover/shard_message.h.
+  // Leases and failover: see store/cluster/failover/shard_message.h.
   kLease = 8,
   kGranted = 9,
   kEnded = 10,
@@ -40,8 +40,7 @@ enum class NodeMessageKind : uint8_t {
   kSlotsAnswer = 16,
   kSlots = 23,
   kSlotsReport = 24,
-  // Logins of visitors whose users belong to other shards: see
-  // store/cluster/logins/login_message.h.
+  // Logins of anonymous sessions across shards: see store/cluster/logins/login_message.h.
   kLogin = 17,
   kLoginAnswer = 18,
   // Key events for subscribers at other nodes: see redis_compat/cluster/event_relay.h.
@@ -81,7 +80,7 @@ struct NodeMessage {
   NodeMessageKind kind{};
   ClusterId cluster = kNoCluster;  // kNoCluster: the sender belongs to none yet
   NodeId from = kNoNode;
-  NodeId to = kNoNode;  // kNoNode: whoever has the address
+  NodeId to = kNoNode;  // kNoNode: any node at the address
   std::string_view payload;
 };
 
@@ -90,12 +89,11 @@ inline constexpr size_t kNodeMessageBytesMax = size_t{2} << 20;
 
 [[nodiscard]] std::string EncodeNodeMessage(const NodeMessage& message);
 
-/// The size of the message with which `bytes` begin, so that a reader of a stream knows where the
-/// next one begins. 0: the first bytes do not tell it yet.
-///   errors  kDamaged  more than kNodeMessageBytesMax, or too few for a message
+/// The size of the first message in `bytes`, for splitting a stream. 0: more bytes are needed.
+///   errors  kDamaged  the size exceeds kNodeMessageBytesMax, or is too small for a message
 [[nodiscard]] Result<size_t> NodeMessageBytes(std::string_view bytes);
 
-/// Reads one whole message. Its payload is a part of `bytes`.
+/// Decodes one complete message. Its payload points into `bytes`.
 ///   errors  kDamaged      wrong size or checksum
 ///           kUnavailable  the sender speaks only versions that this build does not
 [[nodiscard]] Result<NodeMessage> DecodeNodeMessage(std::string_view bytes);

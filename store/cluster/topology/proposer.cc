@@ -101,8 +101,7 @@ void Proposer::Decide() {
   const bool has_quorums =
       IsQuorum(answered_, found.voters) && IsQuorum(answered_, found.voters_before);
   if (!has_quorums && !InjectBug(Bug::kSkipsFoundQuorums)) return;
-  // Somebody has proposed this document, and it may be chosen already. Whoever proposed another one
-  // in its place would undo it.
+  // This document may be chosen already. Proposing another one in its place would undo it.
   Propose(found_);
 }
 
@@ -125,9 +124,8 @@ void Proposer::Propose(TopologyDocumentPtr document) {
                  {.kind = NodeMessageKind::kAccept, .ballot = ballot_, .document = proposed_});
 }
 
-// Why both quorums: the former voters keep two histories apart, since each successor of the
-// version before needs them. The present ones must have the document, because the former ones may
-// be switched off next.
+// The former voters prevent a second history, since every successor of the previous version needs
+// them. The new voters must have the document, because the former ones may be switched off next.
 bool Proposer::IsChosen() const {
   const Topology& topology = proposed_->topology;
   return (IsQuorum(answered_, topology.voters_before) || InjectBug(Bug::kIgnoresFormerVoters)) &&

@@ -14,57 +14,52 @@
 
 namespace cloakroom {
 
-/// Makes attempts to replace the topology, one at a time. An attempt first asks the voters for
-/// promises, which tell what they have accepted. Then it proposes a document to them. PROTOCOL.md
-/// has the rules, and why they are as they are.
+/// The Paxos proposer. In each attempt to replace the topology, it collects promises, which report
+/// what the voters have accepted, and then proposes a document. PROTOCOL.md has the rules.
 class Proposer {
  public:
   struct Events {
-    /// Sends a message to a node, which may be this one. Never calls the proposer back at once.
+    /// Sends a message to a node, which may be this one. Must not reenter the proposer.
     std::function<void(const TopologyNode& to, RegisterMessage message)> send;
-    /// The voters have chosen `document`. The proposer is idle. The owner must call
-    /// OnTopologyChanged.
+    /// Called, while idle, when `document` is chosen. The owner must call OnTopologyChanged.
     std::function<void(Ballot ballot, TopologyDocumentPtr document)> chosen;
-    /// An attempt has ended without that, and the pause after it is over. `nothing_found`: the
-    /// voters have nothing newer than what this node knows as chosen.
+    /// Called when an attempt has ended without a chosen document, after any backoff.
+    /// `nothing_found`: the voters have nothing newer than this node's newest chosen document.
     std::function<void(bool nothing_found)> idle;
     /// How much longer than usual an attempt may take because of slow disks.
     std::function<TimeMs()> disk_delay_ms = [] { return 0; };
   };
 
-  /// `run` is this process's random number. No other process ever has the same.
+  /// `run` is the random id of this process. It must be unique.
   Proposer(Scheduler& scheduler, Random& random, uint64_t run, Events events);
 
-  /// Begins an attempt. If the newest document that the voters have is the one that this node knows
-  /// as chosen, it proposes `next`. If they have a newer one, which perhaps nobody has finished, it
-  /// proposes that one again, unchanged.
-  ///   next          the successor of that document. nullptr: only looks for something unfinished
+  /// Begins an attempt to propose `next`. If the voters have a document that is newer than this
+  /// node's newest chosen one, it may be unfinished, and is proposed again instead.
+  ///   next          the successor of the chosen document. nullptr: only finishes other proposals
   ///   fallback      whose voters to ask if this node knows no chosen document
   ///   precondition  not busy()
   void Begin(TopologyDocumentPtr next, const TopologyDocumentPtr& fallback);
   [[nodiscard]] bool busy() const { return phase_ != Phase::kIdle; }
 
-  /// Nothing is due. The next attempt begins with the shortest waits again.
-  ///   precondition  not busy()
+  /// Resets the timeout and the backoff, because no attempt is needed. Precondition: not busy().
   void Rest();
 
-  /// The answers to its messages. `from` is the voter.
+  /// Handle the answers of the voter `from`.
   void Promised(NodeId from, const RegisterMessage& message);
   void Accepted(NodeId from, const RegisterMessage& message);
   void Refused(NodeId from, const RegisterMessage& message);
 
-  /// A newer document is known to be chosen. An attempt that this has overtaken ends, and so does a
-  /// pause.
+  /// Records a newer chosen document. Ends an attempt that it makes obsolete, and any backoff.
   void OnTopologyChanged(TopologyDocumentPtr newest);
-  /// A ballot has been seen. Later attempts will be above it.
+  /// Makes later attempts use ballots above `ballot`.
   void Saw(const Ballot& ballot);
 
  private:
   enum class Phase : uint8_t {
     kIdle,
-    kAsks,      // for promises
+    kAsks,      // waits for promises
     kProposes,  // waits until enough voters have accepted
-    kPauses,    // after a refusal or a silence
+    kPauses,    // backs off after a refusal or a timeout
   };
 
   void Ask(const Topology& topology, const std::vector<NodeId>& voters);
@@ -89,21 +84,19 @@ class Proposer {
 
   // The present attempt.
   Phase phase_ = Phase::kIdle;
-  TimeMs extended_ms_ = 0;  // by how much its timeout was put off
+  TimeMs extended_ms_ = 0;  // how far its timeout has been extended
   Ballot ballot_;
   TopologyDocumentPtr next_;
-  TopologyDocumentPtr known_;  // newest_ when the attempt began, which no promise repeats
+  TopologyDocumentPtr known_;  // `newest_` when the attempt began; promises omit it
   std::vector<NodeId> asked_;
   std::vector<NodeId> answered_;  // in this phase
   std::vector<NodeId> refused_;   // in this phase
-  Ballot found_ballot_;           // the highest of all accepted ones that were told
+  Ballot found_ballot_;           // the highest accepted ballot in any promise
   TopologyDocumentPtr found_;     // its document
   TopologyDocumentPtr proposed_;
 };
 
-/// The document that replaces `before`, with the parts of `next` that its author decides on. The
-/// rest follows from `before`.
-///   errors  those of EncodeTopology
+/// Calls EncodeTopology on `next`, after filling in the fields that follow from `before`.
 [[nodiscard]] Result<TopologyDocumentPtr> SuccessorOf(const Topology& before, Topology next,
                                                       uint64_t author);
 

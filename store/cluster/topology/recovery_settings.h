@@ -14,11 +14,11 @@ namespace cloakroom {
 
 /// The prefix of the settings that keep a cluster from adding a second shard by itself.
 inline constexpr std::string_view kSingleShardSetting = "single-shard:";
-/// With a table such as "users web" behind it, a setting that asks for `table check`. It holds the
-/// table, or is empty once that was checked.
+/// The prefix of a setting that requests `table check`, followed by a table such as "users web".
+/// The value is the table, or empty once it has been checked.
 inline constexpr std::string_view kTableCheckSetting = "table-check:";
 
-/// Whether a cluster that receives the data of another one also takes this setting.
+/// Whether the setting `name` is copied along when a new cluster takes over a cluster's data.
 [[nodiscard]] bool SurvivesRecovery(std::string_view name);
 
 /// What the primary of a shard must do after a loss of data, before it issues ids again.
@@ -27,7 +27,7 @@ struct IdSkip {
   bool needs_table_check = false;  // whether the shards may disagree about rows
   friend bool operator==(const IdSkip&, const IdSkip&) = default;
 };
-/// Requests a skip, unless a node is too old for that. Without a value, it ends the request.
+/// Requests a skip, unless a node is too old to support it. Without a value, clears the request.
 void SetIdSkip(Topology& next, ShardId shard, std::optional<IdSkip> skip);
 [[nodiscard]] std::optional<IdSkip> DueIdSkip(const Topology& topology, ShardId shard);
 [[nodiscard]] bool IsAnyIdSkipDue(const Topology& topology);
@@ -36,9 +36,9 @@ void SetIdSkip(Topology& next, ShardId shard, std::optional<IdSkip> skip);
 [[nodiscard]] int64_t IdFloor(const Topology& topology);
 void RaiseIdFloor(Topology& next, int64_t floor);
 
-/// Asks for a check of `table`, unless so many are due that the topology has no room for more.
+/// Requests a check of `table`, unless the limit of pending checks has been reached.
 void RequireTableCheck(std::map<std::string, std::string>& settings, std::string_view table);
-/// Tells the operator which checks are due. Empty: none is.
+/// A warning that lists the pending checks. Empty: there are none.
 [[nodiscard]] std::string TableCheckWarning(const Topology& topology);
 
 }  // namespace cloakroom

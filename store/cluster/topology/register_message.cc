@@ -6,8 +6,7 @@
 namespace cloakroom {
 namespace {
 
-// Each attempt raises the counter by one, so a higher one is damage. If it were taken, the next
-// attempts would be above what can be counted.
+// Each attempt adds one to the counter, so a higher one is corrupt, and could make it overflow.
 constexpr uint64_t kCounterMax = uint64_t{1} << 62;
 
 void AppendBallot(std::string& out, const Ballot& ballot) {

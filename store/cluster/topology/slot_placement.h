@@ -19,8 +19,7 @@ struct SlotPlacement {
 
 inline constexpr char kPlacementSetting[] = "placement";
 
-/// The default of new clusters. Plans balance exactly, so more virtual nodes would only lengthen
-/// CLUSTER SLOTS.
+/// The default. Plans balance exactly, so more virtual nodes would only lengthen CLUSTER SLOTS.
 inline constexpr SlotPlacement kPlaceByRing{"ring", 8};
 inline constexpr SlotPlacement kPlaceByRanges{"ranges", 0};
 /// The only placement of builds before 7.

@@ -21,8 +21,7 @@ constexpr uint64_t kReads = 2;
 constexpr uint64_t kShardLeaves = 1;
 constexpr uint64_t kShardDedicated = 2;
 
-/// The oldest format in which all of `topology` can be said. Builds that know format 1 only know a
-/// single shard.
+/// The oldest format that can represent `topology`. Format 1 has only a single shard.
 uint32_t DocumentFormatFor(const Topology& topology) {
   if (!topology.friend_slots.empty()) return 3;
   return topology.shards.size() > 1 ? 2 : 1;
@@ -35,8 +34,7 @@ void AppendIds(std::string& out, const std::vector<NodeId>& ids) {
   for (const NodeId id : ids) AppendInt(out, id);
 }
 
-/// Appends each of `parts` as its size and what `append` makes of it. A reader can so tell its
-/// known fields from the later ones.
+/// Appends each part with its size, so that a reader can tell known fields from later ones.
 template <typename Parts, typename Append>
 void AppendParts(std::string& out, const Parts& parts, Append append) {
   AppendVarint(out, parts.size());

@@ -11,8 +11,7 @@
 
 namespace cloakroom {
 
-/// A topology with its encoded bytes. FORMAT.md describes them. Who passes a document on passes on
-/// these bytes, so that nothing is lost that a newer build has written.
+/// A topology with its encoding (see FORMAT.md), which nodes forward byte for byte.
 struct TopologyDocument {
   Topology topology;
   std::string bytes;
@@ -24,7 +23,7 @@ struct TopologyDocument {
 };
 using TopologyDocumentPtr = std::shared_ptr<const TopologyDocument>;
 
-/// The newest format. A document that an older build can read has an older one.
+/// The newest format. Each document uses the oldest format that can represent it.
 inline constexpr uint32_t kTopologyFormat = 3;
 /// About ten times what the largest clusters need.
 inline constexpr size_t kTopologyBytesMax = size_t{1} << 20;
@@ -34,7 +33,7 @@ inline constexpr size_t kTopologyBytesMax = size_t{1} << 20;
 ///           kOutOfRange  it has more than kTopologyBytesMax bytes
 [[nodiscard]] Result<TopologyDocumentPtr> EncodeTopology(Topology topology);
 
-/// Reads a document that another node has sent, or that was stored.
+/// Decodes and validates a received or stored document.
 ///   errors  kUnavailable  a newer build wrote it in a format that this build must not change
 ///           kDamaged      the bytes are malformed, or say what cannot be
 [[nodiscard]] Result<TopologyDocumentPtr> DecodeTopology(std::string bytes);

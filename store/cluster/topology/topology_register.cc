@@ -19,14 +19,13 @@ constexpr int64_t kAskPrimariesUs = 10'000;
 // asks the voters itself. Up to kHearMs are added at random.
 constexpr TimeMs kHearMs = 300;
 constexpr TimeMs kHearOthersMs = 3000;  // if it is no voter
-// If it is the only voter by files that may have gone back in time. The cluster may have grown
-// since, and only the others can tell it.
+// For a sole voter whose files may be an older copy: the cluster may have grown since.
 constexpr TimeMs kHearGrownMs = 4000;
 // How long voters leave it to the author of a change of voters to confirm it.
 constexpr TimeMs kSettleMs = 50;
 constexpr TimeMs kSettleSpreadMs = 200;
-// How long a voter waits to hear that a document which it has accepted is chosen, before it
-// finishes that document itself. Up to kHearMs are added at random.
+// How long a voter waits to learn that a document it has accepted is chosen, before it finishes
+// that document itself. Up to kHearMs are added at random.
 constexpr TimeMs kFinishMs = 500;
 constexpr uint64_t kAboveAllVersions = UINT64_MAX;  // so each node answers with its own
 constexpr uint64_t kPleaseRelay = 1;                // as the version of a Chosen
@@ -233,8 +232,7 @@ void TopologyRegister::OnAccept(NodeId from, const PeerAddress& address,
   if (HasNewerVote()) upkeep_->Start(kFinishMs + static_cast<TimeMs>(random_.Below(kHearMs)));
 }
 
-/// Whether this node has accepted a document that it does not know to be chosen, and that is newer
-/// than what it knows.
+/// Whether this node has accepted a document that is newer than its newest chosen one.
 bool TopologyRegister::HasNewerVote() const {
   const TopologyDocumentPtr& accepted = voter_.vote().document;
   return accepted && (!newest_ || accepted->topology.version > newest_->topology.version);
@@ -313,8 +311,8 @@ void TopologyRegister::SetSeeds(std::vector<PeerAddress> seeds) {
   news_->Start(0);
 }
 
-/// At the start asks everybody, and later, in a full mesh, half of the others in turn. So each node
-/// hears each other one about once a second, and knows who is there.
+/// Asks all nodes at the start. Later, in a full mesh, asks half of them in each round, so that
+/// any two nodes make contact about once a second.
 void TopologyRegister::AskForNews() {
   news_->StartRound(Heartbeats::kRoundMs);
   if (asked_all_ && newest_ && !IsFullMesh(*newest())) return SendHeartbeats(*newest());
@@ -362,8 +360,7 @@ std::optional<ReplicaMark> TopologyRegister::ReplicaOf(ShardId shard) const {
 }
 
 void TopologyRegister::Learn(NodeId from, Ballot ballot, const TopologyDocumentPtr& document) {
-  // Who hears that a document was chosen may not have heard that it was proposed. So this counts as
-  // a late Accept, to which nobody waits for an answer.
+  // Chosen counts as a late Accept, because this node may have missed the proposal.
   if (ballot > voter_.vote().accepted) static_cast<void>(voter_.Accept(ballot, document, [] {}));
   if (newest_ && newest_->topology.version >= document->topology.version) return;
   newest_ = document;
@@ -373,7 +370,7 @@ void TopologyRegister::Learn(NodeId from, Ballot ballot, const TopologyDocumentP
   leader_timeout_->Stop();
   rival_us_.reset();
   for (const NodeId id : batch_.Reset())
-    if (newest()->Find(id) == nullptr) SendNewest(id, {});  // nobody else tells a joining node
+    if (newest()->Find(id) == nullptr) SendNewest(id, {});  // no other node informs a joining one
   for (Change& change : changes_)
     if (change.document && change.document->Is(*document)) change.chosen = true;
   if (!HasNewerVote()) {
@@ -517,9 +514,8 @@ void TopologyRegister::EndChanges() {
   for (auto& [done, outcome] : ended) done(outcome);
 }
 
-/// Begins the next attempt, if one is needed and none is under way: the oldest change that is not
-/// chosen; else a repetition of the newest document, if it has changed the voters; else a look for
-/// something unfinished.
+/// Begins an attempt if one is needed and none is running. In order of priority: the oldest
+/// pending change, the confirmation of a change of voters, or a search for an unfinished proposal.
 void TopologyRegister::Advance() {
   if (proposer_.busy()) return;
   TopologyDocumentPtr next;

@@ -28,29 +28,28 @@
 
 namespace cloakroom {
 
-/// This node's part in the topology that all nodes of a cluster share: it knows the newest version,
-/// replaces it, and votes. It has no sockets. The owner carries the messages.
+/// This node's instance of the replicated topology: it tracks the newest version, proposes
+/// changes, and votes. It has no sockets: its owner sends and delivers the messages.
 class TopologyRegister {
  public:
   struct Options {
-    /// For topology.0 and topology.1. It must exist, and no other process may use it: two processes
-    /// would vote as one node.
+    /// For the vote files. It must exist and be exclusive, or two processes would vote as one
+    /// node.
     std::string directory;
     std::vector<PeerAddress> seeds;  // nodes to ask while this one knows no document
     TimeMs patience_ms = 10'000;     // after this time a Replace ends with kUnknown
-    /// ReplicaMark::boot of this start. If no mark has it, the files may have gone back in time.
+    /// The ReplicaMark::boot of this start. If no mark has it, the files may be an older copy.
     uint64_t boot = 0;
   };
-  /// None of these is called from within a call to the register, except for `send` and, from
-  /// within Receive, the others. None may destroy the register.
+  /// Only `send` may be called from within any method of the register. The others are called from
+  /// the loop or from Receive. None may destroy the register.
   struct Events {
-    /// Sends one message to whoever is at `to`: a node of the document, a seed, or a sender that
-    /// Receive has named. Messages may be lost, late, repeated, or out of order.
+    /// Sends a message to `to`: a listed node, a seed, or a reply address passed to Receive.
+    /// Messages may be lost, delayed, duplicated or reordered.
     std::function<void(const PeerAddress& to, std::string message)> send;
-    /// newest() is another one.
+    /// Called when newest() has changed.
     std::function<void()> changed;
-    /// Another node of this cluster has sent a message, of any kind. The register takes those of
-    /// its own kinds afterwards. `from` is where an answer can be sent.
+    /// Called first with every message from this cluster. `from` is the reply address.
     std::function<void(const PeerAddress& from, const NodeMessage& message)> received{};
     /// How long the disk of this node has been hung, or 0.
     std::function<TimeMs()> disk_hung_ms = [] { return 0; };
@@ -59,19 +58,16 @@ class TopologyRegister {
   };
 
   enum class Outcome : uint8_t {
-    /// The document is chosen. If it changed the voters, a former one can be shut down unless a
-    /// later document names it again.
+    /// The document is chosen. A removed voter can be shut down, unless it is listed again.
     kOk,
-    kConflict,  // another one was chosen instead, and this one never will be
-    /// The voters did not answer in time, the outcome was missed, or the change went into a batch.
-    /// The document may be chosen, or
-    /// still be chosen later. The caller looks at the next newest().
+    kConflict,  // another document was chosen, and this one never will be
+    /// The voters timed out, this node missed the outcome, or the change went into a batch. The
+    /// document may have been chosen, or may be chosen later. Check the next newest().
     kUnknown,
   };
   using Done = std::function<void(Outcome outcome)>;
 
-  /// Starts with what the last process has left on the disk. Blocks.
-  ///   errors  those of VoteFile::Open
+  /// Loads the vote from disk, blocking. Fails as VoteFile::Open does.
   [[nodiscard]] static Result<std::unique_ptr<TopologyRegister>> Start(Clock& clock,
                                                                        Scheduler& scheduler,
                                                                        Disk& disk, Random& random,
@@ -79,63 +75,58 @@ class TopologyRegister {
                                                                        Events events);
   ~TopologyRegister();
 
-  /// Replaces the addresses of Options::seeds, and asks there for news at once.
+  /// Replaces Options::seeds, and asks them for the topology at once.
   void SetSeeds(std::vector<PeerAddress> seeds);
 
   [[nodiscard]] NodeId node() const { return voter_.vote().node; }
   [[nodiscard]] bool has_cluster() const { return voter_.vote().cluster != kNoCluster; }
-  /// This process's random number. It is another one after each start.
+  /// The random id of this process, which changes with each start.
   [[nodiscard]] uint64_t run() const { return run_; }
 
-  /// The newest document that this node knows to be chosen. It may be stale, but never goes back.
-  /// The pointer is valid until the next call to the register, or its next event: when `changed` is
-  /// called, the one before is gone. nullptr: this node knows none yet.
+  /// The newest document that this node knows to be chosen, or nullptr. It may be stale, but its
+  /// version never decreases. The pointer is valid until the next call or event of the register.
   [[nodiscard]] const Topology* newest() const { return newest_ ? &newest_->topology : nullptr; }
 
-  /// Founds a cluster with this node as its only voter. `first` must have this node among its
-  /// nodes. Its version, author, voters and, if it has none, its cluster are set here. `changed`
-  /// follows once the document is on disk.
+  /// Creates a cluster with this node as its only voter. `first` must list this node. Its version,
+  /// author, voters and, if unset, cluster id are filled in. `changed` follows once it is on disk.
   ///   errors  kUnavailable  this node belongs to a cluster already
   ///           kInvalid      see CheckTopology
   [[nodiscard]] Result<void> Bootstrap(Topology first);
 
-  /// Founds another cluster, though this node belongs to one, whose voters are lost for good. The
-  /// nodes of the old cluster and the new one refuse each other.
+  /// Like Bootstrap, for a node whose cluster has permanently lost its voters. The nodes of the
+  /// old and the new cluster reject each other.
   ///   errors  kInvalid  see CheckTopology
   [[nodiscard]] Result<void> ForceNewCluster(Topology first);
 
-  /// Replaces version `version`, which newest() has returned, by `next`. Its version, author, list
-  /// and former voters are set here. Changes wait for those before them, so of several that replace
-  /// one version at most one succeeds. `done` is called once, from the loop, unless the register is
-  /// destroyed before. A voter that is removed must stay among the nodes in this version.
+  /// Compare-and-swap: replaces `version`, as returned by newest(), with `next`, whose version,
+  /// author, list and former voters are filled in. At most one change of a version succeeds.
+  /// `done` is called once, from the loop, unless the register is destroyed first. A removed voter
+  /// must still be among the nodes of `next`.
   ///   errors  kInvalid      see CheckTopology; kOutOfRange: it is too large. `done` is not called
   ///           kUnavailable  this node knows no document yet
   [[nodiscard]] Result<void> Replace(uint64_t version, Topology next, Done done);
 
-  /// Asks the voters for a document that somebody has proposed and not finished. If there is one,
-  /// finishes it, and newest() becomes that one.
+  /// Finishes any unfinished proposal that the voters have, which updates newest().
   void Refresh();
 
-  /// The newest document that this node has heard of, whether it is chosen or not. nullptr: none.
+  /// The newest document that this node has received, chosen or not. nullptr: none.
   [[nodiscard]] const Topology* newest_heard() const;
 
   [[nodiscard]] Heartbeats& heartbeats() { return heartbeats_; }
 
-  /// Whether the primaries of all shards have said that they know `version`. The others are asked,
-  /// and get newest(). Precondition: there is one.
+  /// Whether all primaries know `version`. The others are asked, and sent newest(). It must exist.
   [[nodiscard]] bool AskIfPrimariesKnow(uint64_t version);
 
-  /// Sends a message that is not the register's own to another node, which is at `address`.
+  /// Sends a message of another module to the node `to` at `address`.
   void Post(NodeId to, const PeerAddress& address, NodeMessageKind kind, std::string_view payload);
 
-  /// What this node knows of its replica of `shard`. Without a value it has never had one.
+  /// The stored state of this node's replica of `shard`. No value: it has never had one.
   [[nodiscard]] std::optional<ReplicaMark> ReplicaOf(ShardId shard) const;
-  /// See Voter::KeepReplica.
   void KeepReplica(const ReplicaMark& replica, std::function<void()> kept) {
     voter_.KeepReplica(replica, std::move(kept));
   }
 
-  /// Takes a message that has come from `from`, where an answer can be sent.
+  /// Handles a message from another node. `from` is the reply address.
   ///   errors  kDamaged      it is malformed
   ///           kUnavailable  a newer build has sent what this one cannot read
   ///           kRefused      it is of another cluster, or for another node
@@ -143,10 +134,10 @@ class TopologyRegister {
 
  private:
   struct Change {
-    TopologyDocumentPtr document;  // nullptr: it was too late from the beginning
+    TopologyDocumentPtr document;  // nullptr: its base version was already stale
     int64_t deadline_us = 0;
     Done done;
-    bool proposed = false;  // then it may be chosen, whatever this node hears
+    bool proposed = false;  // if so, it may be chosen without this node's knowledge
     bool chosen = false;
     bool submitted = false;  // to the leader, whose batch may have it
   };
@@ -192,21 +183,21 @@ class TopologyRegister {
   Heartbeats heartbeats_;
 
   TopologyDocumentPtr newest_;
-  Ballot newest_ballot_;        // in which it was chosen
-  NodeId leader_ = kNoNode;     // who has announced newest_
-  int64_t learned_us_ = 0;      // and when
+  Ballot newest_ballot_;        // the ballot in which `newest_` was chosen
+  NodeId leader_ = kNoNode;     // the node that announced `newest_`
+  int64_t learned_us_ = 0;      // when it did
   bool awaits_leader_ = false;  // this node leaves its submitted changes to the leader
   NodeId last_acceptor_ = kNoNode;
   std::optional<int64_t> rival_us_;  // when another proposer got a promise here
   std::vector<Change> changes_;
-  bool asked_all_ = false;                  // for news, at the start
-  size_t asked_ = 0;                        // counts whom it has asked
-  bool upkeep_due_ = false;                 // see Advance
-  bool refreshes_ = false;                  // Refresh was called after the present attempt began
-  NodeAddresses addresses_;                 // where each node was last heard
-  std::map<NodeId, uint64_t> versions_;     // of each node's last News
-  int64_t asks_primaries_us_ = 0;           // they are not asked again before
-  std::vector<RegisterMessage> to_itself_;  // messages of this node to itself
+  bool asked_all_ = false;               // the first News has gone to all nodes
+  size_t asked_ = 0;                     // the round-robin cursor for News
+  bool upkeep_due_ = false;              // see Advance
+  bool refreshes_ = false;               // Refresh was called during the current attempt
+  NodeAddresses addresses_;              // the sender address of each node's last message
+  std::map<NodeId, uint64_t> versions_;  // of each node's last News
+  int64_t asks_primaries_us_ = 0;        // the earliest time to ask the primaries again
+  std::vector<RegisterMessage> to_itself_;
 
   std::unique_ptr<Timer> loop_;  // runs Loop soon
   std::unique_ptr<Timer> news_;  // asks for news

@@ -18,16 +18,16 @@
 
 namespace cloakroom {
 
-/// What a node must not forget about its replica of a shard.
+/// The persistent state of a node's replica of a shard.
 struct ReplicaMark {
   ShardId shard = kNoShard;
   uint64_t incarnation = 0;   // see ShardReplica::incarnation
-  uint64_t fenced_epoch = 0;  // the replica takes no records of earlier epochs
-  uint64_t boot = 0;  // names the start of the machine in which `incarnation` was last in use
+  uint64_t fenced_epoch = 0;  // the replica rejects records of earlier epochs
+  uint64_t boot = 0;          // identifies the machine boot in which `incarnation` was last used
   friend bool operator==(const ReplicaMark&, const ReplicaMark&) = default;
 };
 
-/// What a node must not forget. All its answers to other nodes follow from it.
+/// A node's persistent voting state, on which all its answers to other nodes are based.
 struct Vote {
   NodeId node = kNoNode;
   ClusterId cluster = kNoCluster;  // kNoCluster: the node has joined none yet
@@ -37,12 +37,12 @@ struct Vote {
   std::vector<ReplicaMark> replicas{};
 };
 
-/// Keeps a Vote on disk, in two files that are written in turn. If a write is cut off, the other
-/// file still has the vote before. FORMAT.md describes the files.
+/// Stores a Vote in two files that are written alternately, so that a torn write leaves the
+/// previous vote intact. FORMAT.md describes the files.
 class VoteFile {
  public:
-  /// Opens the files in `directory`, which must exist. On an empty disk it draws a node id and
-  /// makes them. Afterwards vote() is on disk. Blocks.
+  /// Opens the files in `directory`, which must exist. If there are none, creates them with a
+  /// random node id. On success, found() is synced to disk. Blocks.
   ///   errors  kDamaged      the files are unreadable, or one is missing. The message says what the
   ///                         operator can do
   ///           kUnavailable  a newer build has written them
@@ -51,16 +51,16 @@ class VoteFile {
                                                               const std::string& directory,
                                                               Random& random);
 
-  /// The newest vote in `directory`, whose files stay as they are. No value: none is intact.
-  ///   errors  kUnavailable  as Open has it, and those of the disk
+  /// Reads the newest vote in `directory` without changing the files. No value: none is intact.
+  ///   errors  kUnavailable as for Open, and those of the disk
   [[nodiscard]] static Result<std::optional<Vote>> Peek(Disk& disk, const std::string& directory);
 
-  /// The vote that was found at the start.
+  /// The vote that Open has read.
   [[nodiscard]] const Vote& found() const { return found_; }
 
-  /// Writes and syncs `vote`. One at a time. `done` is called from the loop, unless the VoteFile is
-  /// destroyed before. After an error other than kSyncFailed, the vote before is still on disk, and
-  /// Save can be called again.
+  /// Writes and syncs `vote`. Calls must not overlap. `done` is called from the loop, unless the
+  /// VoteFile is destroyed first. After an error other than kSyncFailed, the previous vote is
+  /// intact, and Save can be retried.
   void Save(const Vote& vote, std::function<void(Result<void> result)> done);
 
  private:
@@ -73,14 +73,14 @@ class VoteFile {
 
 inline constexpr uint32_t kVoteFormat = 1;
 
-/// The contents of a file, for VoteFile and tests.
+/// The contents of a vote file. Public for tests.
 [[nodiscard]] std::string EncodeVote(const Vote& vote, uint64_t serial);
 struct StoredVote {
   Vote vote;
   uint64_t serial = 0;
 };
-/// Reads a vote at the beginning of `bytes`. What an older, longer one has left may follow.
-///   errors  kDamaged, kUnavailable  as Open has them
+/// Decodes the vote at the start of `bytes`. The remains of an older, longer vote may follow it.
+///   errors  kDamaged, kUnavailable  as for Open
 [[nodiscard]] Result<StoredVote> DecodeVote(std::string_view bytes);
 
 /// A random id, never 0.

@@ -12,8 +12,8 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kWriteAgainMs = 200;
-// Beyond this number of promises that wait for the disk, the oldest is dropped. Each keeps a
-// document in memory, and nobody waits for it any more.
+// If more promises wait for the disk, the oldest is dropped. Each keeps a document in memory, and
+// its proposer has stopped waiting.
 constexpr int kWaitingPromisesMax = 64;
 
 }  // namespace

@@ -16,32 +16,28 @@
 
 namespace cloakroom {
 
-/// Judges what proposers ask of this node. It judges at once, by what it has in memory. An answer
-/// that others rely on waits until the vote behind it is on disk.
+/// The Paxos acceptor. It decides at once in memory, and answers once the vote is on disk.
 class Voter {
  public:
-  /// `failed` is called when a sync has failed. Then the process must stop, because it cannot know
-  /// what is on disk. No answer follows.
+  /// `failed` is called when a sync fails. The process must stop: its vote on disk is unknown.
   Voter(Clock& clock, Scheduler& scheduler, std::unique_ptr<VoteFile> file,
         std::function<void(const Error& error)> failed);
 
-  /// Promises to accept nothing below `ballot`. Calls `promised` once that is on disk, with the
-  /// vote of the moment of the promise. A ballot that is promised already gets no second answer.
-  ///   returns the promised ballot that forbids it; no value: the promise is made
+  /// Promises to accept nothing below `ballot`. Once that is on disk, calls `promised` with the
+  /// vote as of the promise. A repeated ballot gets no second answer.
+  ///   returns  the higher promised ballot, if the request is refused
   [[nodiscard]] std::optional<Ballot> Prepare(Ballot ballot,
                                               std::function<void(const Vote& vote)> promised);
 
-  /// Accepts `document` in `ballot`, and so promises that ballot too. Calls `accepted` once that is
-  /// on disk.
-  ///   returns the promised ballot that forbids it; no value: the document is accepted
+  /// Accepts `document` and promises `ballot`. Calls `accepted` once that is on disk.
+  ///   returns  the higher promised ballot, if the request is refused
   [[nodiscard]] std::optional<Ballot> Accept(Ballot ballot, TopologyDocumentPtr document,
                                              std::function<void()> accepted);
 
-  /// Replaces what is known of one replica. Calls `kept` once that is on disk, which may be at
-  /// once.
+  /// Stores the state of one replica. Calls `kept` once it is on disk, possibly before returning.
   void KeepReplica(const ReplicaMark& replica, std::function<void()> kept);
 
-  /// Makes this a node of `cluster`. That is written with the next vote.
+  /// Sets the cluster id, which is written with the next vote.
   void Join(ClusterId cluster) {
     DCHECK(vote_.cluster == kNoCluster);
     vote_.cluster = cluster;
@@ -72,7 +68,7 @@ class Voter {
   int64_t last_save_us_ = 0;     // a duration
   uint64_t revision_ = 0;        // counts the changes of vote_
   bool fails_ = false;           // the last write has failed
-  bool saving_ = false;          // also while a failed write waits for its repetition
+  bool saving_ = false;          // also true while a failed write awaits its retry
   std::vector<Answer> answers_;  // in the order of their revisions
 };
 
