@@ -135,9 +135,9 @@ struct ClientState {
   struct Replies {
     size_t bytes_max = SIZE_MAX;  // the output size beyond which the next reply is cut
     size_t budget = SIZE_MAX;     // the output size beyond which it is only measured
-    bool is_cut = false;          // a reply was cut, so the client must be disconnected
-    uint32_t polled = 0;          // replies held for Delivery::poll; later requests wait for them
     uint64_t written = 0;         // the record of the client's last write, which WAIT checks
+    uint32_t polled = 0;          // replies held for Delivery::poll; later requests wait for them
+    bool is_cut = false;          // a reply was cut, so the client must be disconnected
     WriteLoss loss = WriteLoss::kNone;
   } reply;
 
