@@ -326,8 +326,13 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
                   NodeIdText(copy.node), shard,
                   CheckAlive(*found) ? "drain the shard instead"
                                      : "stop it first, since it lacks confirmed writes");
-  return Begin(JobOf([shard, margin = id_margin_](Topology& next) {
-    if (next.FindShard(shard) == nullptr) return false;
+  const auto outcome = [shard](const Topology* now) -> std::optional<Result<void>> {
+    if (now->FindShard(shard) == nullptr) return Result<void>();
+    if (now->shards.size() > 1) return std::nullopt;
+    return Fail(Code::kUnavailable, "this is the only shard");  // another was abandoned meanwhile
+  };
+  const auto change = [shard, margin = id_margin_](Topology& next) {
+    if (next.FindShard(shard) == nullptr || next.shards.size() == 1) return false;
     std::erase_if(next.shards, [shard](const TopologyShard& each) { return each.id == shard; });
     for (TopologyNode& each : next.nodes)
       if (each.shard == shard) each.shard = kNoShard;
@@ -345,7 +350,8 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
     if (!slots.empty())
       for (const TopologyShard& each : next.shards) SetIdSkip(next, each.id, IdSkip{margin, true});
     return true;
-  }));
+  };
+  return Begin({.change = change, .outcome = outcome});
 }
 
 Result<JobId> NodeRequests::Set(std::string_view name, std::string_view value) {

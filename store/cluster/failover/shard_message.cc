@@ -1,5 +1,7 @@
 #include "store/cluster/failover/shard_message.h"
 
+#include <algorithm>
+
 #include "store/base/coding.h"
 
 namespace cloakroom {
@@ -12,7 +14,7 @@ void AppendEntry(std::string& out, const ShardEntry& entry) {
   std::string part;
   AppendVarint(part, entry.id);
   AppendVarint(part, entry.epoch);
-  AppendVarint(part, static_cast<uint64_t>(entry.span_ms));
+  AppendVarint(part, static_cast<uint64_t>(std::min(entry.span_ms, kSpanMsMax)));
   AppendInt(part, static_cast<uint8_t>(entry.yes));
   AppendInt(part, entry.incarnation);
   AppendVarint(part, entry.last_epoch);
