@@ -46,7 +46,6 @@ void RegisterUsers(Registry& registry);
 void RegisterFriends(Registry& registry);
 void RegisterScripting(Registry& registry);
 
-/// Registers all families.
 void RegisterAllModules(Registry& registry);
 
 }  // namespace cloakroom

@@ -11,11 +11,10 @@
 
 namespace cloakroom {
 
-/// Begins a job, and has the client wait until it has ended. The handler runs again then, and other
-/// clients are served meanwhile.
-///   begin    begins the job, and returns a Result<JobId>; kNoJob: the work is done already
-///   returns  the text of the job's outcome
-///   errors   those of `begin`, and those of the job
+/// Starts a job and suspends the command until it ends. The handler then runs again.
+///   begin    starts the job and returns a Result<JobId>, or kNoJob if the work is already done
+///   returns  the job's result text
+///   errors   those of `begin` and of the job
 template <typename Begin>
 Result<std::string> AwaitJob(CommandContext& ctx, Begin begin) {
   JobId& job = ctx.client.wait.Progress<Wait::Job>().id;

@@ -8,14 +8,14 @@
 
 namespace cloakroom {
 
-/// One subcommand of a family, for its HELP.
+/// The HELP entry of one subcommand.
 struct HelpLine {
   std::string_view usage;    // "ENCODING <key>"
   std::string_view meaning;  // one line
 };
 
-/// Writes the reply of `<family> HELP`: a line with the form, and two lines for each subcommand.
-/// HELP itself comes last. `family` is in upper case.
+/// Writes the reply to `<family> HELP`: a syntax line, then two lines per subcommand, with HELP
+/// itself last. `family` is in upper case.
 inline Result<void> ReplyHelp(Reply& reply, std::string_view family,
                               std::initializer_list<HelpLine> lines) {
   TRY_VOID(reply.Array(1 + 2 * (lines.size() + 1)));
@@ -29,7 +29,7 @@ inline Result<void> ReplyHelp(Reply& reply, std::string_view family,
   return reply.Simple("    Prints this help.");
 }
 
-/// Redis's error for a subcommand with unknown words, or too many.
+/// Redis's error for a subcommand with unknown or too many arguments.
 inline tl::unexpected<Error> SubcommandSyntaxError(std::string_view family, std::string_view word) {
   constexpr size_t kQuotedBytesMax = 128;
   return Fail(Code::kInvalid,

@@ -12,10 +12,10 @@
 
 namespace cloakroom {
 
-/// The keys, sessions, users and friend lists of a shard.
+/// A shard's numbers of keys, sessions, users and friend lists.
 using SnapshotCounts = std::array<uint64_t, 4>;
 
-/// A consistent snapshot of a cluster, or of a standalone server: one image for each shard.
+/// A consistent backup of a cluster or a standalone server: one snapshot per shard.
 struct SnapshotInfo {
   struct Image {
     ShardId shard = 0;
@@ -25,30 +25,30 @@ struct SnapshotInfo {
   uint64_t id = 0;
   TimeMs wall_ms = 0;
   ClusterId cluster = kNoCluster;
-  std::map<std::string, std::string> settings{};  // of the topology
+  std::map<std::string, std::string> settings{};  // the topology's settings
   std::vector<Image> images{};                    // ascending by shard
 };
 
-/// The next bytes of one image.
+/// The next bytes of one shard's snapshot.
 struct SnapshotChunk {
-  size_t image = 0;      // an index of SnapshotInfo::images
-  uint64_t percent = 0;  // of the whole snapshot
-  std::string bytes{};   // empty: all images are complete
+  size_t image = 0;      // an index into SnapshotInfo::images
+  uint64_t percent = 0;  // progress of the whole backup
+  std::string bytes{};   // empty: all snapshots are complete
 };
 
-/// The snapshot that a client has asked for. It ends with the client's connection.
+/// Runs backups for clients. Each client has at most one, which ends with its connection.
 class SnapshotControl {
  public:
   virtual ~SnapshotControl() = default;
 
-  /// Begins a snapshot in place of the client's last one. With a `file` name, each primary saves
-  /// its image in its backup-dir, and the job ends when all are durable. Otherwise the job ends
-  /// when the images can be read. It fails with TRYAGAIN while other snapshots are in the way.
+  /// Starts a backup, replacing the client's previous one. With a `file` name, each primary saves
+  /// its snapshot in its backup-dir, and the job ends when all are durable. Otherwise the job ends
+  /// when the snapshots can be read. It fails with TRYAGAIN while other backups block it.
   [[nodiscard]] virtual Result<JobId> Begin(uint64_t client, std::optional<std::string> file) = 0;
   ///   precondition  the job of Begin has succeeded
   [[nodiscard]] virtual const SnapshotInfo& InfoOf(uint64_t client) const = 0;
-  /// Returns chunk `number`, which is the last one again or the next one, counted from 0.
-  /// nullptr: it has not arrived, and await::RemoteCall follows.
+  /// Returns chunk `number` (from 0), which must be the previous chunk again or the next one.
+  /// Returns nullptr if it has not arrived yet: the caller then suspends with await::RemoteCall.
   [[nodiscard]] virtual Result<const SnapshotChunk*> Read(uint64_t client, uint64_t number) = 0;
 };
 

@@ -7,8 +7,8 @@
 
 namespace cloakroom {
 
-/// Whether INFO and HELLO tell this client that the node is a master, whatever its role. At `port`
-/// any node takes writes, but some libraries send none to a replica.
+/// Whether INFO and HELLO report this node to the client as a master, whatever its real role. Any
+/// node accepts writes on `port`, but some libraries refuse to send them to a replica.
 [[nodiscard]] inline bool PosesAsMaster(const CommandContext& ctx) {
   const ClusterControl* const cluster = ctx.server.cluster;
   return cluster != nullptr && !ctx.client.origin.cluster_aware &&

@@ -4,12 +4,11 @@
 
 namespace cloakroom {
 
-// Subcommands of CLUSTER, whose rows are in cluster.cc. All need a server that is a node of a
-// cluster.
+// The subcommands of CLUSTER, whose table is in cluster.cc. All require cluster mode.
 
-// What Redis tells of a cluster; in cluster_reports.cc.
+// cluster_reports.cc: reports on the cluster
 
-/// CLUSTER SLOTS -> each range of slots with its primary and the replicas that can be read.
+/// CLUSTER SLOTS -> each slot range with its primary and readable replicas.
 Result<void> ClusterSlots(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER SHARDS -> each shard with its slots and nodes.
 Result<void> ClusterShards(CommandContext& ctx, Args args, Reply& reply);
@@ -17,51 +16,47 @@ Result<void> ClusterShards(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ClusterNodes(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER REPLICAS node-id -> the lines of the node's replicas.
 Result<void> ClusterReplicas(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER INFO -> lines of name:value.
 Result<void> ClusterInfo(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER MYID -> the id of this node.
 Result<void> ClusterMyId(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER EPOCHS -> a text that changes when any shard gets another primary.
+/// CLUSTER EPOCHS -> a hash that changes when any shard gets a new primary.
 Result<void> ClusterEpochs(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER OWNERS -> a text that names the owners of all slots. Nodes that know the same owners
-/// answer the same.
+/// CLUSTER OWNERS -> a hash of all slot owners, equal on nodes that agree about them.
 Result<void> ClusterOwners(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER TRANSITS ns user milliseconds -> SessionTransits::QuietUs. Delays departures that long.
+/// CLUSTER TRANSITS ns user ms -> SessionTransits::QuietUs. Delays outgoing sessions for `ms`.
 Result<void> ClusterTransits(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER LINKS -> a map for each connection to another node.
 Result<void> ClusterLinks(CommandContext& ctx, Args args, Reply& reply);
 
-/// CLUSTER STATUS -> a JSON text for tools and people; in cluster_status.cc.
+/// CLUSTER STATUS -> a JSON report for tools and operators; in cluster_status.cc.
 Result<void> ClusterStatus(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER LOCATE name -> JSON: the slot, ring point, shard and nodes of a key, token or user.
 Result<void> ClusterLocate(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER PLAN count -> JSON: the slots that would move if `count` shards joined.
 Result<void> ClusterPlan(CommandContext& ctx, Args args, Reply& reply);
 
-// What changes a cluster; in cluster_requests.cc. Each answers OK when the change is done.
+// cluster_requests.cc: topology changes. Each replies OK once its change is complete.
 
-/// CLUSTER CREATE founds a cluster with this node as its only one.
+/// CLUSTER CREATE creates a single-node cluster.
 Result<void> ClusterCreate(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER RECOVER founds a new cluster with this node and its data, after the old one was lost.
+/// CLUSTER RECOVER creates a new cluster from this node's data, after the old one was lost.
 Result<void> ClusterRecover(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER MEET ip port [cluster-bus-port] has this node join the cluster of that one.
+/// CLUSTER MEET ip port [cluster-bus-port] adds this node to the given node's cluster.
 Result<void> ClusterMeet(CommandContext& ctx, Args args, Reply& reply);
 /// CLUSTER FORGET node-id removes another node.
 Result<void> ClusterForget(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER FAILOVER [TO node-id] makes this node the primary, or the named one.
+/// CLUSTER FAILOVER [TO node-id] makes this node, or the named one, the primary.
 Result<void> ClusterFailover(CommandContext& ctx, Args args, Reply& reply);
 
-/// CLUSTER ABANDON shard removes a shard whose nodes and data are gone for good; in
-/// cluster_shards.cc.
+// cluster_shards.cc
+/// CLUSTER ABANDON shard removes a shard whose nodes and data are permanently lost.
 Result<void> ClusterAbandon(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER REWEIGH shard weight changes how many slots a shard gets; in cluster_shards.cc.
+/// CLUSTER REWEIGH shard weight changes how many slots a shard gets.
 Result<void> ClusterReweigh(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER DEDICATE shard FRIENDS|NONE gives a shard to friendships alone; in cluster_shards.cc.
+/// CLUSTER DEDICATE shard FRIENDS|NONE reserves a shard for friendships, or releases it.
 Result<void> ClusterDedicate(CommandContext& ctx, Args args, Reply& reply);
-/// CLUSTER SET setting value changes the rules for all shards; in cluster_shards.cc.
+/// CLUSTER SET setting value changes a cluster-wide setting.
 Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply);
 
-/// READONLY and READWRITE -> OK.
 Result<void> ReadOnly(CommandContext& ctx, Args args, Reply& reply);
 Result<void> ReadWrite(CommandContext& ctx, Args args, Reply& reply);
 

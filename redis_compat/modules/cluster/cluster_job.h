@@ -7,10 +7,10 @@
 
 namespace cloakroom {
 
-/// Begins a job of the cluster, and answers OK when it has succeeded. In a transaction or a script
-/// no command can wait, so there OK means that the job has begun.
-///   begin  checks the request, and returns the job as a Result<JobId>. What it
-///          checks may be different when the job has ended, so it is called only once
+/// Starts a cluster job and replies OK once it succeeds. A transaction or script cannot wait, so
+/// there OK only means that the job has started.
+///   begin  validates the request and returns a Result<JobId>. It is called only once, because
+///          the job may change the state that it validates
 template <typename Begin>
 Result<void> RunClusterJob(CommandContext& ctx, Reply& reply, Begin begin) {
   if (ctx.client.multi.in_exec) {

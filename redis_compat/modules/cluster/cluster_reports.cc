@@ -23,8 +23,8 @@ const TopologyShard& ShardWith(const Topology& topology, ShardId id) {
                        [id](const TopologyShard& shard) { return shard.id == id; });
 }
 
-/// The nodes that clients may ask for the keys of a shard, its primary first. While a failover has
-/// yet to appoint the next primary, a copy in step comes first: clients expect an owner of each
+/// The nodes that clients may ask for the keys of a shard, its primary first. Until a failover
+/// appoints the next primary, an in-sync replica comes first: clients expect an owner for each
 /// slot, and ask again when it redirects them.
 std::vector<NodeId> ServersOf(const ClusterView& view, const TopologyShard& shard) {
   std::vector<NodeId> servers;

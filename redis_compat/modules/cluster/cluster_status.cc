@@ -67,7 +67,7 @@ std::string_view RoleOf(const ClusterView& view, const TopologyNode& node) {
   return HasNode(view.topology().voters, node.id) ? "witness" : "spare";
 }
 
-/// Whether all copies of the node are in step, and there is one.
+/// Whether the node has at least one replica, and all of them are in sync.
 bool IsInStep(const Topology& topology, NodeId node) {
   bool has_replica = false;
   for (const TopologyShard& shard : topology.shards) {
@@ -164,7 +164,7 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
       text += " has been unreachable since this node started";
     else
       AppendFormat(text, " has been unreachable for {} s", silent_ms / 1000);
-    // The nodes of a shard that is dead have the only copies of its data.
+    // The nodes of a shard that is dead have the only replicas of its data.
     const TopologyShard* const shard = view.ShardOf(node.id);
     const bool may_go = can_change && (shard == nullptr || view.IsServed(*shard));
     text += may_go ? ". Start it again, or remove it with `cluster forget`" : ". Start it again";
@@ -247,7 +247,7 @@ void WarnOfUserFile(ServerControl& server, std::vector<std::string>& warnings) {
 std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& health,
                                   const CommandContext& ctx) {
   std::vector<std::string> warnings = view.control().Warnings();
-  // A node outside of the cluster is not talked to, so it would take all others for silent.
+  // A node outside the cluster gets no messages, so it would report all others as unreachable.
   const NodeId self = view.control().self();
   if (view.topology().cluster == kNoCluster || view.topology().Find(self) == nullptr ||
       view.control().HeardOf(self).silent_ms > 0)

@@ -13,51 +13,46 @@
 
 namespace cloakroom {
 
-/// The cluster as one command tells of it: the topology, and what this node has heard of the
-/// others.
+/// One command's view of the cluster: the topology, and the last contact with each node.
 class ClusterView {
  public:
-  /// A node that has been silent for longer counts as lost. All nodes send something several times
-  /// a second.
+  /// A node is unreachable after this long without contact. Nodes send several messages a second.
   static constexpr TimeMs kSilentMsMax = 2000;
 
-  /// Precondition: the server is a node of a cluster, or may become one.
+  /// Precondition: the server runs in cluster mode.
   explicit ClusterView(CommandContext& ctx);
   ClusterView(const ClusterView&) = delete;
   ClusterView& operator=(const ClusterView&) = delete;
 
   [[nodiscard]] const ClusterControl& control() const { return control_; }
-  /// The newest topology. If this node belongs to no cluster yet, it is the only one in it.
+  /// The latest topology. Before this node has joined a cluster, it lists only this node.
   [[nodiscard]] const Topology& topology() const { return *topology_; }
-  /// Who has which slots. Neighbouring ranges belong to different shards.
+  /// The slot owners. Adjacent ranges always belong to different shards.
   [[nodiscard]] std::span<const SlotRange> slots() const { return slots_; }
 
-  /// The port of a node for the command's client.
+  /// The port at which the current client reaches `node`, depending on whether it uses TLS.
   [[nodiscard]] uint16_t ClientPortOf(const TopologyNode& node) const {
     return node.ClientPort(has_tls_);
   }
-  /// How long a node has been silent. 0: it is this node. -1: it has said nothing since this
-  /// process began.
+  /// The time since the last contact: 0 for this node, -1 if there was none since startup.
   [[nodiscard]] TimeMs SilentMs(NodeId node) const;
   [[nodiscard]] bool IsOnline(NodeId node) const;
-  /// The newest record that the node is known to have. 0: not known.
+  /// The latest record that the node is known to have, or 0 if unknown.
   [[nodiscard]] uint64_t NewestOf(NodeId node) const;
 
-  /// The shard whose primary the node is, or otherwise the first of which it has a copy. nullptr:
-  /// it has no copy.
+  /// The shard whose primary is `node`, or else the first shard it replicates, or else nullptr.
   [[nodiscard]] const TopologyShard* ShardOf(NodeId node) const;
-  /// Whether clients can use the shard now: it has a primary, which is there.
+  /// Whether the shard has a reachable primary. If that is this node, it must be serving.
   [[nodiscard]] bool IsServed(const TopologyShard& shard) const;
 
-  /// The node that a client has named by its id.
-  ///   errors  kInvalid  there is no such node
+  /// Looks up a node id given by a client. Fails with kInvalid if there is no such node.
   [[nodiscard]] Result<NodeId> Named(std::string_view id) const;
 
  private:
   const ClusterControl& control_;
   const bool has_tls_;
-  const uint64_t newest_;  // the newest record here
-  Topology alone_;         // in place of a topology that there is not yet
+  const uint64_t newest_;  // this node's latest record
+  Topology alone_;         // used until this node has a topology
   const Topology* topology_;
   std::vector<SlotRange> slots_;
 };

@@ -32,7 +32,7 @@ Result<uint64_t> ParseOffset(const CommandContext& ctx, std::string_view word, i
   return Fail(Code::kOutOfRange, "bit offset is not an integer or out of range");
 }
 
-/// The number of bits of the unit in word `i`. Without that word the unit is a byte.
+/// The number of bits of the unit in argument `i`. Without that argument the unit is a byte.
 Result<int> ParseUnit(Args args, size_t i) {
   if (i >= args.size() || args.Is(i, "BYTE")) return 8;
   if (args.Is(i, "BIT")) return 1;

@@ -9,19 +9,18 @@
 
 namespace cloakroom {
 
-/// HSCAN, SSCAN and ZSCAN, but for the list of what was found. It scans until COUNT elements were
-/// visited, or the scan is over. As in Redis, the number of steps is bounded as well, so that a
-/// sparse table does not hold up other clients. Then it writes the reply up to the next cursor.
-///   scan_once  scans a step of the entry from a cursor, and returns the next one. It calls its
-///              third argument with each element's name, and keeps those for which that is true
-///   returns    the options
+/// The common part of HSCAN, SSCAN and ZSCAN. Scans until COUNT elements are visited or the scan
+/// ends. As in Redis, the number of steps is also bounded, so that a sparse table cannot stall
+/// other clients. Writes the array header and the next cursor; the caller writes the elements.
+///   scan_once  (entry, cursor, matches) -> next cursor. Scans one step, and collects the elements
+///              for which matches(name) is true
 template <typename ScanOnce>
 Result<ScanOptions> ScanCollection(CommandContext& ctx, Args args, ValueType type, Scanned scanned,
                                    Reply& reply, ScanOnce&& scan_once) {
   TRY(uint64_t cursor, ParseScanCursor(args[2]));
   TRY(const Entry* const entry, ctx.FindForRead(ctx.Ref(args[1]), type));
   TRY(ScanOptions options, ParseScanOptions(args, entry == nullptr ? args.size() : 3, scanned));
-  // A collection that is not a table is scanned whole, whatever the cursor.
+  // A collection that is not a hash table is scanned in full, whatever the cursor.
   if (entry == nullptr || (entry->encoding() == Encoding::kTable && cursor >= kScanCursorEnd)) {
     cursor = 0;
   } else {

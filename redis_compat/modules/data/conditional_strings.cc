@@ -16,7 +16,7 @@
 namespace cloakroom {
 namespace {
 
-/// The words of MSETEX before its options.
+/// The arguments of MSETEX before its options.
 Result<Args> WithoutOptions(Args args) {
   int64_t pairs = 0;
   if (args.size() < 2 || !ParseInteger(args[1], pairs) || pairs < 1 ||

@@ -8,14 +8,13 @@
 
 namespace cloakroom {
 
-/// args[word] as a 32-bit integer.
-///   message  the text of all errors; empty: the texts of Redis, which name the range
+/// Parses `args[word]` as a 32-bit integer. A non-empty `message` replaces Redis's error texts.
 [[nodiscard]] Result<int64_t> ParseInt32(Args args, size_t word, std::string_view message = {});
 
-/// Fails with "DB index is out of range" unless `index` is a database.
+/// Fails with "DB index is out of range" unless `index` is a valid database number.
 [[nodiscard]] Result<void> CheckDatabase(const CommandContext& ctx, int64_t index);
 
-/// args[word] as the number of a database. Fails like ParseInt32 and CheckDatabase.
+/// Parses `args[word]` as a database number. Fails like ParseInt32 and CheckDatabase.
 [[nodiscard]] Result<uint32_t> ParseDatabase(const CommandContext& ctx, Args args, size_t word);
 
 }  // namespace cloakroom

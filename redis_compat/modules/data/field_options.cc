@@ -51,9 +51,9 @@ Result<std::span<const std::string_view>> ParseFieldsAt(Args args, size_t at,
   return args.From(at + 2);
 }
 
-/// Calls `parse`, which wants the fields last. If that fails and words follow the fields, calls it
-/// again with those words before FIELDS.
-///   stride  words a field
+/// Calls `parse`, which wants the fields last. If that fails and arguments follow the fields, calls
+/// it again with those arguments before FIELDS.
+///   stride  arguments per field
 Result<FieldOptions> ParseInEitherOrder(Args args, size_t stride,
                                         FunctionRef<Result<FieldOptions>(Args)> parse) {
   Result<FieldOptions> as_given = parse(args);
@@ -108,7 +108,7 @@ Result<FieldOptions> ParseHGetExInOrder(const CommandContext& ctx, Args args) {
   return options;
 }
 
-/// Parses the option of HSETEX at args[at]. Returns how many words it has.
+/// Parses the option of HSETEX at args[at]. Returns how many arguments it has.
 Result<size_t> ParseHSetExOption(const CommandContext& ctx, Args args, size_t at,
                                  FieldOptions& options) {
   const ExpiryUnit unit = UnitOfOption(args, at);

@@ -13,10 +13,9 @@
 
 namespace cloakroom {
 
-/// The words of a command about the deadlines of hash fields, behind its key.
-///
-/// Redis 8.0 wants the options before FIELDS. Later versions take them behind the fields too, and
-/// send them so to their replicas. Both orders are parsed. The errors are those of Redis 8.0.
+/// The arguments after the key of a hash field expiry command.
+/// Redis 8.0 requires the options before FIELDS. Later versions also accept and replicate them
+/// after the fields, so both orders are parsed. The errors are those of Redis 8.0.
 struct FieldOptions {
   std::span<const std::string_view> fields;  // for HSETEX: field, value, field, value, ...
   std::optional<TimeMs> deadline;            // store time, at least 1
@@ -25,11 +24,11 @@ struct FieldOptions {
   bool keep_deadlines = false;               // KEEPTTL
   bool only_new_fields = false;              // FNX
   bool only_old_fields = false;              // FXX
-  bool only_new_key = false;                 // NX of HSETEX, which Valkey has
+  bool only_new_key = false;                 // NX of HSETEX, a Valkey extension
   bool only_old_key = false;                 // XX of HSETEX
 };
 
-/// key FIELDS count field ..., as HTTL, HPERSIST and HGETDEL have it.
+/// key FIELDS count field ..., as in HTTL, HPERSIST and HGETDEL.
 [[nodiscard]] Result<std::span<const std::string_view>> ParseFields(Args args);
 /// key time [NX | XX | GT | LT] FIELDS count field ...
 [[nodiscard]] Result<FieldOptions> ParseHExpire(const CommandContext& ctx, Args args,

@@ -8,12 +8,12 @@
 
 namespace cloakroom {
 
-/// Calls visit(KeyRef, index) for the words args[first], args[first + step], ... in order. The keys
+/// Calls visit(KeyRef, index) for args[first], args[first + step], ... in order. The keys
 /// are hashed and prefetched in groups, so that their cache misses overlap.
 template <typename Visit>
 void ForEachKey(const CommandContext& ctx, Args args, size_t first, size_t step, Visit&& visit) {
   constexpr size_t kGroup = 16;
-  if (first + step >= args.size()) {  // a single key, which the turn has prefetched
+  if (first + step >= args.size()) {  // a single key, which the event loop has prefetched
     visit(ctx.Ref(args[first]), first);
     return;
   }

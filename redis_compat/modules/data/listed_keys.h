@@ -7,8 +7,8 @@
 
 namespace cloakroom {
 
-/// Whether the running command may show its client the name of `key`. A name can be a session's id,
-/// so a user is shown only those that its patterns match.
+/// Whether the current command may reveal the name `key`. A name can contain a session id, so an
+/// account sees only names that match its key patterns.
 [[nodiscard]] inline bool IsListed(const CommandContext& ctx, Args args, std::string_view key) {
   return ctx.client.auth.rights == nullptr ||
          MayListKey(*ctx.client.auth.rights, ctx.command, args, key);

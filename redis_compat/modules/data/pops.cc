@@ -28,7 +28,7 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
                          .type = keys.type,
                          .first_key = keys.first,
                          .keys = keys.count};
-    // The turn's time is rounded down, and the wait must not be too short.
+    // The iteration's time is rounded down, and the wait must not be too short.
     if (timeout_ms != 0) client.wait.until_ms = ctx.shard.steady() + timeout_ms + 1;
   }
   return ctx.Suspend(await::Keys{});

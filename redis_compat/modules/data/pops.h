@@ -10,9 +10,9 @@
 
 namespace cloakroom {
 
-// What the commands of lists and sorted sets share that pop from the first of several keys.
+// Helpers for the list and sorted set commands that pop from the first non-empty key.
 
-// For their rows.
+// Flags and key ranges for the command tables.
 inline constexpr uint64_t kWaitsForKeys = kBlocking | kNoScript;
 inline constexpr KeyRange kPoppedKey = kFirstKey.As("RW access delete");
 inline constexpr KeyRange kAwaitedKeys{1, -2, 1, "RW access delete"};
@@ -20,41 +20,39 @@ inline constexpr KeyRange kAwaitedKeys{1, -2, 1, "RW access delete"};
   return {.use = "RW access delete", .count_word = count_word};
 }
 
-/// The keys of such a command: `count` words from `first` on.
+/// The keys of a pop command: `count` arguments, starting at index `first`.
 struct PopKeys {
   ValueType type;
   size_t first;
   size_t count;
 };
 
-/// The key to pop from, and its entry.
 struct PopSource {
   KeyRef key;
   const Entry* entry = nullptr;  // nullptr: none of the keys exists
 };
 
-/// Finds the first of the keys that exists. If there is none, a command with kBlocking blocks its
-/// client, except in a transaction or script. Its reply is dropped then, and it runs again when one
-/// of them may have come.
-///   errors  kWrongType  a key before it has another type
-///           kInvalid    the timeout is wrong
+/// Finds the first key that exists. If none does, a kBlocking command is suspended until one of
+/// the keys may have been created, except in a transaction or script.
+///   errors  kWrongType  the first existing key has another type
+///           kInvalid    the timeout is invalid
 [[nodiscard]] Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& keys);
 
-/// The words of LMPOP, ZMPOP and their blocking forms.
+/// The arguments of LMPOP, ZMPOP and their blocking forms.
 struct MultiPop {
   PopKeys keys;
   End end;
   size_t count;
 };
-/// `front` and `back` are the words that name the ends.
+/// `front` and `back` are the keywords for the two ends, such as LEFT and RIGHT.
 [[nodiscard]] Result<MultiPop> ParseMultiPop(const CommandContext& ctx, Args args, ValueType type,
                                              std::string_view front, std::string_view back);
 
-/// Word `i` as a number that is not negative.
+/// Parses argument `i` as a non-negative integer.
 [[nodiscard]] Result<size_t> ParseCount(
     Args args, size_t i, std::string_view error = "value is out of range, must be positive");
 
-/// Adds the event `del` if `removed` elements are all that `items` has.
+/// Adds the `del` event if removing `removed` elements empties `items`.
 inline void NotifyIfEmptied(const CommandContext& ctx, const KeyRef& key, const ItemView& items,
                             size_t removed) {
   if (removed == items.size()) ctx.Notify(EventClass::kGeneric, "del", key.bytes);

@@ -11,9 +11,9 @@
 
 namespace cloakroom {
 
-/// Shared by HRANDFIELD and SRANDMEMBER, whose elements may repeat if the count is negative.
+// Shared by HRANDFIELD and SRANDMEMBER, whose elements may repeat if the count is negative.
 
-/// Word `i` as a count from -(2^63 - 1) to 2^63 - 1.
+/// Parses argument `i` as a count from -(2^63 - 1) to 2^63 - 1.
 [[nodiscard]] inline Result<int64_t> SignedCount(Args args, size_t i) {
   TRY(const int64_t count, args.Integer(i));
   if (count == std::numeric_limits<int64_t>::min())
@@ -22,12 +22,12 @@ namespace cloakroom {
   return count;
 }
 
-/// The largest reply of repeated draws. They may ask for any number of elements, even of a small
-/// collection, so a single word could use up all memory.
+/// The size limit for a reply with repeated random elements. The count is independent of the size
+/// of the collection, so a short request could otherwise exhaust memory.
 inline constexpr size_t kRepeatedReplyBytesMax = size_t{512} << 20;
 
-/// Calls `write_one` `count` times. The first draws tell whether the reply will be too large.
-///   errors  kOutOfRange  it exceeds kRepeatedReplyBytesMax, or the limit of `reply`
+/// Calls `write_one` `count` times. Fails early if the size so far predicts an oversized reply.
+///   errors  kOutOfRange  the reply exceeds kRepeatedReplyBytesMax, or the limit of `reply`
 template <typename WriteOne>
 [[nodiscard]] Result<void> WriteRepeated(uint64_t count, Reply& reply, WriteOne&& write_one) {
   constexpr uint64_t kSample = 4096;

@@ -20,26 +20,24 @@ struct ScanOptions {
   [[nodiscard]] bool Matches(std::string_view text) const {
     return !pattern || pattern->Matches(text);
   }
-  /// How much of COUNT it takes to examine `text`. A long one that must be matched counts as many.
+  /// How much examining `text` counts toward COUNT. Matching a long text counts as several.
   [[nodiscard]] int64_t CountOf(std::string_view text) const {
     constexpr size_t kStepsEach = 4096;
     return 1 + (pattern ? static_cast<int64_t>(text.size() * pattern->cost() / kStepsEach) : 0);
   }
 };
 
-/// The end of cursors. They are below 2^53, because many clients parse them as doubles. A scan from
-/// a larger cursor is over.
+/// Cursors stay below 2^53, because many clients parse them as doubles. Larger ones end a scan.
 inline constexpr uint64_t kScanCursorEnd = uint64_t{1} << 53;
 
-/// Parses a cursor like Redis, with strtoul: an empty word is 0, and signs are allowed.
+/// Parses a cursor like Redis, with strtoul: an empty string is 0, and signs are allowed.
 ///   errors  kInvalid  "invalid cursor"
 [[nodiscard]] Result<uint64_t> ParseScanCursor(std::string_view text);
 
 enum class Scanned : uint8_t { kKeys, kFields, kMembers, kScores };
 
-/// Parses [MATCH pattern] [COUNT count], for keys [TYPE type], for fields [NOVALUES] and for scores
-/// [NOSCORES]. They begin at args[from]. A repeated option replaces the earlier one. Fails with
-/// Redis's errors.
+/// Parses the options from args[from] on: MATCH, COUNT, and TYPE (kKeys), NOVALUES (kFields) or
+/// NOSCORES (kScores). The last of a repeated option wins. Fails with Redis's errors.
 [[nodiscard]] Result<ScanOptions> ParseScanOptions(Args args, size_t from, Scanned scanned);
 
 }  // namespace cloakroom

@@ -10,12 +10,10 @@
 
 namespace cloakroom {
 
-// What the families of sorted set commands share.
-
-/// How an array shows members: alone, each followed by its score, or as pairs of the two.
+/// The layout of a reply array: members only, alternating with their scores, or nested pairs.
 enum class Scores : uint8_t { kHidden, kFlat, kPaired };
 
-/// The form of a command that has the option WITHSCORES.
+/// The layout for a command with a WITHSCORES option. It depends on the RESP version.
 [[nodiscard]] inline Scores ScoresIf(bool with_scores, const Reply& reply) {
   return !with_scores ? Scores::kHidden : reply.protocol() == 2 ? Scores::kFlat : Scores::kPaired;
 }
@@ -37,8 +35,7 @@ inline Result<void> WriteAllScored(std::span<const Scored> members, Scores score
   return {};
 }
 
-/// Stores the result of a command at args[1], and answers its size. The event has the command's
-/// name.
+/// Stores `members` at key args[1] and replies with their count. The event is the command's name.
 inline Result<void> StoreScored(CommandContext& ctx, Args args, std::span<const Scored> members,
                                 Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
@@ -53,7 +50,6 @@ inline Result<void> StoreScored(CommandContext& ctx, Args args, std::span<const 
   return {};
 }
 
-/// The row of a command of sorted sets.
 [[nodiscard]] constexpr CommandSpec SortedRow(std::string_view name, int arity, uint64_t flags,
                                               KeyRange keys, std::string_view since,
                                               std::string_view summary, std::string_view syntax,

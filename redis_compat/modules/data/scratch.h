@@ -9,18 +9,18 @@
 
 namespace cloakroom {
 
-/// Checks that the process can allocate `bytes` of temporaries. A handler calls this if they grow
-/// with the data and not with the request. Loading and replication are never refused.
+/// Checks that the process can allocate `bytes` of temporary memory. Handlers call this if their
+/// temporaries grow with the data rather than the request. Loading and replication always pass.
 [[nodiscard]] inline Result<void> CheckScratch(const CommandContext& ctx, size_t bytes) {
   return ctx.client.origin.decides_expiry ? Result<void>()
                                           : ctx.executor.buffers().TakeScratch(bytes);
 }
 
-/// About what a temporary vector and hash table take for each element while they grow.
+/// The approximate cost per element of a growing temporary vector and hash table.
 inline constexpr size_t kScratchBytesPerElement = 128;
 
-/// The temporaries of a command that collects up to `count` elements of a collection, for
-/// CheckScratch. `entry` may be nullptr. A command that writes also copies them into its batch.
+/// Estimates, for CheckScratch, the temporary memory needed to collect up to `count` elements of
+/// `entry`, which may be nullptr. For a write, this includes the copies in its batch.
 inline size_t ScratchFor(const CommandContext& ctx, const Entry* entry, size_t count = SIZE_MAX) {
   if (entry == nullptr || !ctx.executor.buffers().has_hard_limit()) return 0;
   const size_t size = std::max<size_t>(TypeOf(entry->type()).Size(*entry, kBeforeAllDeadlines), 1);
@@ -29,12 +29,12 @@ inline size_t ScratchFor(const CommandContext& ctx, const Entry* entry, size_t c
          (kScratchBytesPerElement + (copies ? 3 * ctx.keys.EntryBytes(*entry) / size : 0));
 }
 
-/// Checks temporaries whose size is not known in advance, each time they have grown by a quarter.
+/// Calls CheckScratch for temporaries of unknown final size, each time they grow by a quarter.
 class GrowingScratch {
  public:
   explicit GrowingScratch(const CommandContext& ctx) : ctx_(ctx) {}
 
-  /// Called before an element of `bytes` is copied.
+  /// Call this before copying an element of size `bytes`.
   [[nodiscard]] Result<void> Add(size_t bytes) {
     total_ += 5 * bytes + kScratchBytesPerElement;  // a buffer and the batch, which both double
     if (total_ <= checked_) return {};

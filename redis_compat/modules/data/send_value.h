@@ -16,14 +16,15 @@ inline constexpr Routing kSendsValue{
         "UNCERTAIN The primary was lost: the command may or may not have been executed"};
 
 enum class Sent : uint8_t {
-  kHere,     // no other shard is concerned: the handler executes the command itself
+  kHere,     // no other shard is involved: the handler executes the command locally
   kDone,     // the other shard has the value
   kNotDone,  // the destination exists, or the source lacks the member
 };
 
-/// Sends the value of the key args[1] to the key args[2], if that belongs to another shard.
-///   offer   says the way, the database, and whether it replaces a value. A member is args[3]
-///   errors  kVerbatim  CROSSSLOT for a value that is too large; what the other shard answers
+/// Sends the value of key args[1] to key args[2] if that key belongs to another shard, and
+/// suspends the command until the outcome is known.
+///   offer   the kind of transfer, the database, and whether to overwrite. SMOVE sends args[3]
+///   errors  kVerbatim  CROSSSLOT if the value is too large, or the other shard's error
 [[nodiscard]] Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer);
 
 }  // namespace cloakroom

@@ -7,7 +7,7 @@
 
 namespace cloakroom {
 
-/// Handlers for several sets. Their rows are in sets.cc.
+/// The multi-set commands. Their table is in sets.cc.
 Result<void> SInter(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SUnion(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SDiff(CommandContext& ctx, Args args, Reply& reply);

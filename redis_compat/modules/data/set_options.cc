@@ -23,7 +23,7 @@ constexpr ExpiryWord kExpiryWords[] = {
     {"PXAT", ExpiryUnit::kUnixMillis},
 };
 
-/// Parses word `i` if it is an expiry option, with the number after it. If the same option is
+/// Parses argument `i` if it is an expiry option, with the number after it. If the same option is
 /// repeated, the last one counts. A second expiry option of another kind is refused.
 bool TakeExpiry(Args args, size_t i, SetOptions& options) {
   if (options.keep_deadline || options.persist || i + 1 >= args.size()) return false;
@@ -37,7 +37,7 @@ bool TakeExpiry(Args args, size_t i, SetOptions& options) {
   return false;
 }
 
-/// Parses word `i` if it is an option without a value.
+/// Parses argument `i` if it is an option without a value.
 bool TakeFlag(Args args, size_t i, SetOptionsOf command, SetOptions& options) {
   const bool has_expiry = options.unit != ExpiryUnit::kNone;
   if (command == SetOptionsOf::kGetEx) {
@@ -51,8 +51,8 @@ bool TakeFlag(Args args, size_t i, SetOptionsOf command, SetOptions& options) {
   return false;
 }
 
-/// Parses word `i` if it is a condition on the value, with the word after it. As in Redis, it may
-/// not follow NX, XX or a condition of another kind.
+/// Parses argument `i` if it is a condition on the value, with the argument after it. As in Redis,
+/// it may not follow NX, XX or a condition of another kind.
 bool TakeCondition(Args args, size_t i, SetOptions& options) {
   if (options.only_absent || options.only_present || i + 1 >= args.size()) return false;
   const std::optional<ValueCondition> before = options.condition;

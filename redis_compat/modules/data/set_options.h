@@ -13,22 +13,22 @@
 
 namespace cloakroom {
 
-/// What the number of an expiry option means: seconds or milliseconds, from now or since 1970.
+/// The unit of an expiry option: seconds or milliseconds, relative or as Unix time.
 enum class ExpiryUnit : uint8_t { kNone, kSeconds, kMillis, kUnixSeconds, kUnixMillis };
 
-/// A condition on the value of a string: IFEQ, IFNE, IFDEQ or IFDNE with the word after it.
+/// A condition on the value of a string: IFEQ, IFNE, IFDEQ or IFDNE with its operand.
 struct ValueCondition {
   bool equal = true;       // IFEQ, IFDEQ
   bool by_digest = false;  // IFDEQ, IFDNE
   std::string_view word;
 
-  /// The condition whose name is args[i], or nullopt. Precondition: a word follows.
+  /// Parses the condition named by args[i], if it is one. Precondition: an argument follows.
   [[nodiscard]] static std::optional<ValueCondition> Parse(Args args, size_t i);
   ///   errors  kInvalid  `word` does not have the length of a digest
   [[nodiscard]] Result<bool> HoldsFor(std::string_view value) const;
 };
 
-/// The answer of DIGEST: the 64-bit XXH3 hash of `value`, as 16 hexadecimal digits.
+/// The reply to DIGEST: the 64-bit XXH3 hash of `value`, as 16 hexadecimal digits.
 [[nodiscard]] std::string ValueDigest(std::string_view value);
 
 /// The options of SET, GETEX and MSETEX.
@@ -45,11 +45,10 @@ struct SetOptions {
 
 enum class SetOptionsOf : uint8_t { kSet, kGetEx, kMSetEx };
 
-/// Parses the options, which begin at args[from] and may have any order. Options that exclude each
-/// other, or that the command does not take, are a "syntax error".
+/// Parses the options from args[from] on. Conflicting or unsupported ones are a "syntax error".
 [[nodiscard]] Result<SetOptions> ParseSetOptions(Args args, size_t from, SetOptionsOf command);
 
-/// The deadline that args[word] gives. Unlike for EXPIRE, the number must be positive.
+/// Parses `args[word]` as an expiry time. Unlike in EXPIRE, the number must be positive.
 ///   errors  kInvalid     not an integer
 ///           kOutOfRange  0, negative, or beyond 64 bits of milliseconds
 [[nodiscard]] Result<TimeMs> ParseDeadline(const CommandContext& ctx, Args args, size_t word,

@@ -43,7 +43,7 @@ bool StaysInSlot(std::string_view pattern, std::string_view key) {
   return close != std::string_view::npos && close > open + 1 && SlotOf(fixed) == SlotOf(key);
 }
 
-/// Checks that the client may read the keys of the pattern at word `i`, and that this shard has
+/// Checks that the client may read the keys of the pattern at argument `i`, and that this shard has
 /// them.
 Result<void> CheckPattern(const CommandContext& ctx, Args args, size_t i, std::string_view option) {
   if (args[i].find('*') != std::string_view::npos && !StaysInSlot(args[i], args[1]) &&

@@ -38,7 +38,7 @@ struct Bounds {
   ScoreBound min_score{}, max_score{};
   MemberBound min_member{}, max_member{};
 
-  /// Reads the words at `min` and `max`.
+  /// Reads the arguments at `min` and `max`.
   [[nodiscard]] Result<void> Parse(Args args, size_t min, size_t max) {
     if (by == By::kRank) {
       TRY(start, args.Integer(min));
@@ -76,7 +76,7 @@ struct RangeQuery {
   }
 };
 
-/// Parses the words behind the key at `key_at`. Options may set what the command has left open.
+/// Parses the arguments after the key at `key_at`. Options may set what the command has left open.
 Result<RangeQuery> ParseQuery(Args args, size_t key_at, std::optional<By> by,
                               std::optional<bool> backwards) {
   RangeQuery query{.bounds = {By::kRank}};

@@ -10,8 +10,8 @@
 
 namespace cloakroom {
 
-/// The largest size that a string of about `size` bytes may reach. Reads proto-max-bulk-len only if
-/// it could matter: it cannot be set below 1 MiB.
+/// The length limit to check a string of about `size` bytes against. Small strings skip the lookup
+/// of proto-max-bulk-len, which cannot be set below 1 MiB.
 inline uint64_t LengthMax(const CommandContext& ctx, uint64_t size) {
   constexpr uint64_t kLeast = 1 << 20;
   constexpr int64_t kDefault = 512 << 20;

@@ -7,9 +7,9 @@
 
 namespace cloakroom {
 
-/// What Redis answers if INCR or one of its relatives cannot store a sum.
+/// Redis's error texts for a failed INCR or similar command.
 struct SumErrors {
-  std::string_view not_a_number;  // for kInvalid: the stored value is none
+  std::string_view not_a_number;  // for kInvalid: the stored value is not a number
   std::string_view too_large;     // for kOutOfRange
 };
 
@@ -22,7 +22,7 @@ inline constexpr SumErrors kFieldIntegerErrors = {"hash value is not an integer"
 inline constexpr SumErrors kFieldFloatErrors = {"hash value is not a float",
                                                 "increment would produce NaN or Infinity"};
 
-/// Returns `sum`, with the text of an error replaced by Redis's.
+/// Returns `sum`, with any error text replaced by Redis's.
 template <class T>
 [[nodiscard]] Result<T> InRedisWords(Result<T> sum, const SumErrors& errors) {
   if (sum) [[likely]]

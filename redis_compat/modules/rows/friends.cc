@@ -95,7 +95,7 @@ Result<FriendPair> PairOf(Args args) {
   return FriendPair{args[1], args[2], args[3]};
 }
 
-/// The row of a pair, as its home has it.
+/// The row of a pair, as stored in its owner slot.
 FriendRow DecidingRow(const CommandContext& ctx, const FriendPair& pair) {
   const FriendRow row = FindFriendRow(ctx.keys, pair.AtHome());
   return pair.IsAtHome() ? row : row.Mirrored();
@@ -188,7 +188,7 @@ constexpr CommandSpec FriendCommand(std::string_view name, int arity, uint64_t f
       .With(Routing{.is_never_redirected = WhateverArgs, .delivers_later = (flags & kWrite) != 0});
 }
 
-// Writes of one pair have the same home, and those of different pairs are independent.
+// Writes of one pair have the same owner, and those of different pairs are independent.
 constexpr auto kOfPair = FixedFootprint<Footprint::kFriendWrites>;
 constexpr auto kOfLists = FixedFootprint<Footprint::kFriendReads, Footprint::kFriendWrites>;
 constexpr auto kOfAllPairs = FixedFootprint<Footprint::kFriendWrites, Footprint::kFriendWrites>;

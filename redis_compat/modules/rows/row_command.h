@@ -11,12 +11,12 @@
 
 namespace cloakroom {
 
-// What the families ID.*, USER.* and FRIEND.* share.
+// Helpers for ID.*, USER.* and FRIEND.*.
 
-/// A line of a family's table.
-///   categories  begin with the name of the family
-///   key         the word that cluster-aware clients take for the key; 0: there is none
-///   row_key     see CommandSpec; there is one if there is a key
+/// Builds an entry of a family's command table.
+///   categories  the first one is the family's name
+///   key         index of the argument that cluster-aware clients route by, or 0 for none
+///   row_key     see CommandSpec; set if `key` is not 0
 [[nodiscard]] constexpr CommandSpec RowCommand(std::string_view name, int arity, uint64_t flags,
                                                std::string_view categories, int key,
                                                RowKey (*row_key)(Args), std::string_view summary,
@@ -35,7 +35,7 @@ namespace cloakroom {
   return spec;
 }
 
-/// Checks the namespace in word 1, and the ids in the `ids` words after it.
+/// Validates the namespace in argument 1 and the `ids` arguments after it.
 [[nodiscard]] Result<void> CheckRowNames(Args args, size_t ids);
 
 /// Suspends the command until ShardRows wakes its client.
@@ -50,8 +50,8 @@ struct RowPage {
 
 inline constexpr size_t kRowPageBytes = size_t{4} << 20;
 
-/// Takes one step of a scan over all shards, through the entries of `db` that belong to `ns`. The
-/// step ends after about `count` entries, or values of about `bytes_max`.
+/// Performs this shard's next step of a cluster-wide scan over the entries of `ns` in `db`. The
+/// step ends after about `count` entries or `bytes_max` bytes of values.
 [[nodiscard]] Result<RowPage> ScanRows(const CommandContext& ctx, uint32_t db, std::string_view ns,
                                        std::string_view cursor, size_t count,
                                        size_t bytes_max = kRowPageBytes);

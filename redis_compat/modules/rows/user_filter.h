@@ -15,16 +15,16 @@ namespace cloakroom {
 class UserFilter {
  public:
   ///   words      MATCH, a field and a pattern for each clause
-  ///   folds_all  whether all fields are compared like `email`
-  ///   errors     kOutOfRange  too many clauses, or too long a pattern
+  ///   folds_all  whether all fields are case-folded like `email`
+  ///   errors     kOutOfRange  too many clauses, or a pattern is too long
   ///              kInvalid     a pattern that must be folded is not UTF-8
   [[nodiscard]] static Result<UserFilter> Parse(std::span<const std::string_view> words,
                                                 bool folds_all);
 
-  /// Folds one field or tries one clause, and adds the estimated time for that to `work_ns`.
-  ///   returns  whether the user passes. No value: call it again with the same row
+  /// Folds one field or tries one clause, and adds the estimated time to `work_ns`.
+  ///   returns  whether the user passes. No value: undecided, call again with the same row
   [[nodiscard]] std::optional<bool> Step(std::string_view id, const UserRow& row, size_t& work_ns);
-  /// A rough factor by which filtering a row costs more than listing it.
+  /// The approximate cost of filtering a row, as a multiple of the cost of listing it.
   [[nodiscard]] size_t Cost() const;
 
  private:
@@ -40,11 +40,11 @@ class UserFilter {
                                const std::optional<std::u32string>& folded) const;
   };
 
-  std::vector<Clause> clauses_;  // by field, so that each is folded once
+  std::vector<Clause> clauses_;  // sorted by field, so that each field is folded once
 
   // The progress in the current row.
   size_t next_ = 0;
-  bool has_folded_ = false;  // the field of the next clause
+  bool has_folded_ = false;  // whether the next clause's field has been folded
   std::optional<std::u32string> folded_;
 };
 

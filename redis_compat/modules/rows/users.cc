@@ -59,7 +59,7 @@ class WantedFields {
   std::vector<std::string_view> names_;
 };
 
-/// The row at `key`. Counts as a use, so that it is not packed.
+/// The row at `key`. Counts as a use, so that it is not compressed.
 UserRow ReadUser(const CommandContext& ctx, const RowKey& key) {
   const Entry* const entry = ctx.Touched(key.Find(ctx.keys));
   if (entry == nullptr) return {};
@@ -136,7 +136,7 @@ Result<void> UserCount(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Integer(static_cast<int64_t>(ctx.keys.OwnUsers(args[1])));
 }
 
-/// A page of USER.SCAN. Large rows can make it take several turns.
+/// A page of USER.SCAN. Large rows can make it take several iterations.
 struct UserPage {
   UserFilter filter;
   int64_t cursor = 0;
@@ -195,7 +195,7 @@ Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
   std::any& progress = ctx.executor.rows().ScanOf(ctx.client.id);
   const bool is_first_turn = ctx.client.wait.Progress<Wait::Job>().count++ == 0;
   auto* page = std::any_cast<UserPage>(&progress);
-  // A row that has moved to another shard since the last turn must not be taken for deleted.
+  // A row that has moved to another shard since the last iteration must not count as deleted.
   const auto is_here = [&ctx](const RowKey& key) { return ctx.keys.sessions().Owns(key.slot()); };
   if (is_first_turn || page == nullptr || !std::ranges::all_of(page->keys, is_here)) {
     TRY(UserPage first, BeginUserPage(ctx, args[1], options));
@@ -230,7 +230,7 @@ std::vector<UniqueValue> ValuesBesides(std::vector<UniqueValue> values,
 
 /// Replaces the row `old`, once the index has the new unique values, and frees the old ones.
 ///   next     a row that does not exist deletes the user
-///   returns  false: the client must wait
+///   returns  false if a claim is pending: the caller must then return AwaitRows
 Result<bool> ReplaceUser(CommandContext& ctx, const RowKey& key, const UserRow& old,
                          const UserRow& next) {
   ShardRows& rows = ctx.executor.rows();
@@ -298,7 +298,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   else
     TRY_VOID(CheckRoomToRevoke(ctx, args[1]));
   WaitAsPolicySays(ctx, args[1]);
-  // A deleted row makes room for the mark.
+  // A deleted row frees memory for the marker.
   const bool lacks_memory = !old.exists() && ctx.shard.evictor().IsStuck();
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);
   ForgetUser(ctx.keys.sessions(), args[1], args[2], ctx.batch);
@@ -352,7 +352,7 @@ Footprint UserSetFootprint(Args args, const FootprintContext& /*context*/) {
   return {.kinds = Footprint::kClaims, .conflicts = kAnyValue};
 }
 
-/// Hides all words but the first `kShown`. The options begin at word `kOptions`.
+/// Hides all arguments but the first `kShown`. The options begin at argument `kOptions`.
 template <size_t kShown, size_t kOptions>
 void RedactUser(std::span<std::string> words) {
   for (size_t i = kShown; i < std::min(kOptions, words.size()); ++i) words[i] = kRedacted;

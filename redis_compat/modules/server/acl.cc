@@ -259,7 +259,7 @@ Result<void> AclHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"WHOAMI", "Show the account of this connection."}});
 }
 
-/// Hides the words from `kFrom` on, which may be passwords or tokens.
+/// Hides the arguments from `kFrom` on, which may be passwords or tokens.
 template <size_t kFrom>
 void RedactAclWords(std::span<std::string> words) {
   for (size_t i = kFrom; i < words.size(); ++i) words[i] = kRedacted;

@@ -7,8 +7,8 @@
 
 namespace cloakroom {
 
-/// Prepares a command that needs the scripts with these hashes. A node of a cluster asks the others
-/// for those that it lacks. Within a transaction nothing can wait, so EXEC calls this for all.
+/// Suspends the command while a cluster node fetches missing scripts from other nodes. Commands in
+/// a transaction cannot wait, so EXEC first calls this for all of them.
 [[nodiscard]] Result<void> AwaitScripts(CommandContext& ctx,
                                         std::span<const std::string_view> shas);
 

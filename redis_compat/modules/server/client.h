@@ -11,20 +11,15 @@
 
 namespace cloakroom {
 
-/// Shared by the families `connection` and `client`.
-
-/// The subcommands of CLIENT.
 [[nodiscard]] std::span<const CommandSpec> ClientSubcommands();
 
-/// Sets the client's name. An empty name removes it. Only printable ASCII without blanks is
-/// allowed.
+/// Sets the client's name, or clears it if empty. Only printable ASCII without spaces is allowed.
 [[nodiscard]] Result<void> SetClientName(ClientState& client, std::string_view name);
 
-/// The canonical name of a client type: normal, master, replica or pubsub. nullopt if it is
-/// unknown.
+/// The canonical name of a client type (normal, master, replica or pubsub), or nullopt if unknown.
 [[nodiscard]] std::optional<std::string_view> ClientType(std::string_view word);
 
-/// CLIENT KILL, in its old and its new form.
+/// CLIENT KILL, with either an address or filters.
 Result<void> ClientKill(CommandContext& ctx, Args args, Reply& reply);
 
 /// CLIENT TRACKING ON | OFF [options] -> OK.

@@ -6,7 +6,7 @@
 namespace cloakroom {
 namespace {
 
-/// Parses a pair `NAME value` of the new form, at words i and i + 1.
+/// Parses a pair `NAME value` of the new form, at arguments i and i + 1.
 Result<void> ReadFilter(const CommandContext& ctx, Args args, size_t i, ClientFilter& filter) {
   const std::string_view value = args[i + 1];
   if (args.Is(i, "ID")) {

@@ -17,7 +17,7 @@ namespace {
 
 struct TrackingRequest {
   TrackingMode mode;                       // without prefixes
-  std::vector<std::string_view> prefixes;  // in the order of the words
+  std::vector<std::string_view> prefixes;  // in the order of the arguments
 };
 
 Result<TrackingRequest> ParseTracking(CommandContext& ctx, Args args) {

@@ -25,7 +25,7 @@ bool HasKeys(const Command& command) {
                      [](const KeySpec& spec) { return spec.flags != "not_key"; });
 }
 
-/// The command that begins at word 2, with the positions of its keys.
+/// The command that begins at argument 2, with the positions of its keys.
 Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
   Target target{nullptr, Args(args.From(2)), {}};
   target.command = ctx.executor.registry().Resolve(target.words);
@@ -35,7 +35,7 @@ Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
   if (!ArityFits(spec.arity, target.words.size()))
     return Fail(Code::kInvalid, "Invalid number of arguments specified for command");
   const bool valid = FindKeys(spec, target.words, target.keys);
-  // Keys count even if the words end within a group, such as a key without its value.
+  // Keys count even if the arguments end within a group, such as a key without its value.
   if (!valid && ((spec.flags & kMovableKeys) != 0 || target.keys.empty()))
     return Fail(Code::kInvalid, "Invalid arguments specified for command");
   return target;

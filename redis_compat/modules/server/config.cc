@@ -64,7 +64,7 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// If the words are not in pairs, a password with a blank may have come as several words.
+/// If the arguments are not in pairs, a password with a blank may have come as several arguments.
 void RedactConfigSet(std::span<std::string> words) {
   const bool in_pairs = words.size() % 2 == 0;
   for (size_t i = 2; i + 1 < words.size(); i += 2) {

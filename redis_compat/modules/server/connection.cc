@@ -113,7 +113,7 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
       ClientState trial;  // checks the name before anything changes
       TRY_VOID(SetClientName(trial, *name));
     } else {
-      // After AUTH, the word may be the rest of a password with a blank.
+      // After AUTH, the argument may be the rest of a password with a blank.
       return Fail(Code::kInvalid, "Syntax error in HELLO option '{}'", user ? kRedacted : args[i]);
     }
   }
@@ -130,11 +130,11 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
                        reply);
 }
 
-/// Hides all words but the protocol's number, the names of options and the client's name.
+/// Redacts all arguments except the protocol version, option names and the client's name.
 void RedactHello(std::span<std::string> words) {
   int64_t protocol = 0;
   if (words.size() > 1 && !ParseInteger(words[1], protocol)) words[1] = kRedacted;
-  size_t secrets = 0;  // how many of the next words are secret
+  size_t secrets = 0;  // how many of the next arguments are secret
   for (size_t i = 2; i < words.size(); ++i) {
     if (secrets == 0 && EqualsIgnoreCase(words[i], "SETNAME")) {
       ++i;

@@ -76,7 +76,7 @@ DocArgument AsBlock(Arguments arguments) {
   return Group("block", std::move(arguments));
 }
 
-/// The argument to which a token belongs. In `n f v ...`, the words after the count become a
+/// The argument to which a token belongs. In `n f v ...`, the names after the count become a
 /// repeated block.
 DocArgument WithToken(const DocArgument& token, Arguments values) {
   if (values.size() > 2 && values[0].type == "integer" && values.back().multiple) {

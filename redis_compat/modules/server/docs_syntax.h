@@ -10,7 +10,7 @@ namespace cloakroom {
 struct DocArgument {
   std::string name;
   std::string type;   // string, integer, double, key, pattern, unix-time, pure-token, oneof, block
-  std::string token;  // the word before the value; empty: none
+  std::string token;  // the keyword before the value, if any
   int key_spec = -1;  // for keys: index of the key specification
   bool optional = false;
   bool multiple = false;
@@ -22,16 +22,15 @@ struct DocArgument {
 
 /// Parses the notation of CommandSpec::syntax:
 ///
-///   key value             arguments in order; their names determine the types
-///   EX seconds            a word in capitals is a token. It is a flag if it is alone. Otherwise
-///                         it belongs to what follows: in brackets up to the next token, elsewhere
-///                         to one word
-///   [a | b]               optional, one of; <a | b> one of, not optional
-///   [a ...]               optional, any number; if it repeats the words before it, as in
-///                         (field value [field value ...]), those become `multiple`
-///   FIELDS n f v ...      a count, and as many elements
+///   key value          arguments in order; their names determine the types
+///   EX seconds         an upper-case name is a token, and a flag if it stands alone. Otherwise it
+///                      covers the next argument, or in brackets everything up to the next token
+///   [a | b]            an optional choice; <a | b> is a required choice
+///   [a ...]            optional and repeatable. If it repeats the preceding arguments, as in
+///                      (field value [field value ...]), those become `multiple`
+///   FIELDS n f v ...   a count, followed by that many elements
 ///
-/// Every text gives some tree. Brackets that are not closed end with the text.
+/// Never fails: unclosed brackets end with the text.
 [[nodiscard]] std::vector<DocArgument> ParseDocSyntax(std::string_view syntax);
 
 }  // namespace cloakroom

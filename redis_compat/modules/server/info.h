@@ -40,10 +40,10 @@ class InfoText {
   std::string text_;
 };
 
-/// A size such as "1.02M", for the fields *_human.
+/// A size such as "1.02M", for the *_human fields.
 [[nodiscard]] std::string HumanBytes(uint64_t bytes);
 
-/// Facts about the process by name, from ServerControl::ForEachFact.
+/// Information about the process by field name, from ServerControl::ForEachFact.
 using Facts = std::map<std::string, std::string, std::less<>>;
 
 // Each function writes one section with its heading.

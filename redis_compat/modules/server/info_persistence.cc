@@ -1,4 +1,4 @@
-// INFO persistence, with Redis's names: `rdb` is the image, and `aof` the log.
+// INFO persistence, with Redis's names: `rdb` is the snapshot, and `aof` the log.
 
 #include <algorithm>
 
@@ -17,7 +17,7 @@ double Percent(uint64_t part, uint64_t whole) {
 
 TimeMs SecondsOf(TimeMs span_ms) { return span_ms < 0 ? -1 : span_ms / 1000; }
 
-/// How long an image has been under way. -1: there is none.
+/// How long the current snapshot has been running, or -1 if there is none.
 TimeMs SavingSeconds(const PersistenceStatus& status) {
   return status.saving ? status.save_took_ms / 1000 : -1;
 }
@@ -29,7 +29,7 @@ void WriteLoading(const PersistenceStatus& status, InfoText& info) {
       std::max(static_cast<double>(status.loaded_bytes) / static_cast<double>(took_ms), 1.0);
   info.Field("loading_start_time", status.loading_since_ms / 1000);
   info.Field("loading_total_bytes", status.total_bytes);
-  info.Field("loading_rdb_used_mem", 0);  // an image does not contain this figure
+  info.Field("loading_rdb_used_mem", 0);  // a snapshot does not contain this figure
   info.Field("loading_loaded_bytes", status.loaded_bytes);
   info.Decimal("loading_loaded_perc", Percent(status.loaded_bytes, status.total_bytes));
   info.Field("loading_eta_seconds",
@@ -38,7 +38,7 @@ void WriteLoading(const PersistenceStatus& status, InfoText& info) {
 
 void WriteImages(const PersistenceStatus& status, InfoText& info) {
   const bool saving = status.saving || status.saving_backup;
-  // There is no fork. These fields are about the buffers of an image.
+  // There is no fork. These fields are about the buffers of a snapshot.
   info.Field("current_cow_peak", status.save_memory_peak_bytes);
   info.Field("current_cow_size", status.save_memory_bytes);
   info.Field("current_cow_size_age", 0);

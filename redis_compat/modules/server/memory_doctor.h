@@ -7,7 +7,7 @@
 
 namespace cloakroom {
 
-/// Describes problems with memory. Each paragraph has the figures, and a remedy.
+/// The text of MEMORY DOCTOR: one paragraph per problem, with measurements and a remedy.
 [[nodiscard]] std::string DiagnoseMemory(const MemoryFigures& figures,
                                          const ServerMetrics& metrics);
 

@@ -10,21 +10,21 @@
 
 namespace cloakroom {
 
-/// The figures of INFO memory, MEMORY STATS and MEMORY DOCTOR, measured at one time.
+/// One set of measurements for INFO memory, MEMORY STATS and MEMORY DOCTOR.
 struct MemoryFigures {
   MemoryMetrics process;
-  Table::Memory databases;  // with their collections
+  Table::Memory databases;  // including their collections
   SessionSpace::Parts sessions;
   IdleCompressor::Figures packing;
   int64_t packing_us = 0;   // see Shard::compressing_us
-  uint64_t tombstones = 0;  // memory of tombstones
-  uint64_t freeing = 0;     // used memory that is being freed in slices
+  uint64_t tombstones = 0;  // in bytes
+  uint64_t freeing = 0;     // used memory that is being freed incrementally
   uint64_t keys = 0;
   uint64_t sessions_live = 0;
-  uint64_t overhead = 0;  // used memory beside keys, sessions and their values
+  uint64_t overhead = 0;  // used memory other than keys, sessions and their values
   uint64_t dataset = 0;   // the rest of the used memory
   uint64_t limit = 0;     // maxmemory; 0: none
-  bool replica = false;   // a replica holds what its primary sends, even above its own limit
+  bool replica = false;   // a replica keeps all of its primary's data, even above its own limit
 
   /// Used memory that does not count against the limit.
   [[nodiscard]] uint64_t uncounted() const {
@@ -57,7 +57,7 @@ struct MemoryFigures {
 [[nodiscard]] inline double Ratio(uint64_t part, uint64_t whole) {
   return whole == 0 ? 0 : static_cast<double>(part) / static_cast<double>(whole);
 }
-/// Returns `a` less `b`, which may be negative.
+/// Returns `a - b`, which may be negative.
 [[nodiscard]] inline int64_t Excess(uint64_t a, uint64_t b) {
   return static_cast<int64_t>(a) - static_cast<int64_t>(b);
 }

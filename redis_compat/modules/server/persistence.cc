@@ -10,7 +10,7 @@
 namespace cloakroom {
 namespace {
 
-/// SAVE -> OK when an image and the dump file are safe on disk. Other clients are served meanwhile.
+/// SAVE -> OK when a snapshot and the dump file are durable. Other clients are served meanwhile.
 Result<void> Save(CommandContext& ctx, Args /*args*/, Reply& reply) {
   TRY_VOID(
       AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kImageAndDump); }));
@@ -19,14 +19,14 @@ Result<void> Save(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 constexpr int64_t kKeepMax = 1'000'000;
 
-/// Whether this node has a current copy of all data, and not only one of several shards.
+/// Whether this node has a current replica of all data, and not only one of several shards.
 bool HasAllData(const ClusterControl* cluster) {
   return cluster == nullptr || (cluster->topology() != nullptr && cluster->has_fresh_copy() &&
                                 cluster->topology()->shards.size() == 1);
 }
 
-/// BACKUP name [KEEP n] -> OK when the image is safe in that file of backup-dir. With KEEP, the
-/// backups older than the newest n are removed first.
+/// BACKUP name [KEEP n] -> OK when the snapshot is durable in that file of backup-dir. With KEEP,
+/// the backups older than the newest n are removed first.
 Result<void> Backup(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() == 3 && args.Is(2, "CLUSTER")) return BackupCluster(ctx, args[1], reply);
   if (ctx.client.wait.Progress<Wait::Job>().count != 0) return FinishBackup(ctx, reply);
@@ -39,7 +39,7 @@ Result<void> Backup(CommandContext& ctx, Args args, Reply& reply) {
     if (keep < 1 || keep > kKeepMax)
       return Fail(Code::kOutOfRange, "KEEP {}, must be 1 to {}", keep, kKeepMax);
   }
-  // An image of the server may be under way. The backup waits for its end instead of failing.
+  // A snapshot may be in progress. The backup waits for it instead of failing.
   if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob && ctx.server.persistence.IsSaving())
     return ctx.Suspend(await::Event::kSaveEnded);
   const auto begin = [&]() -> Result<JobId> {
@@ -62,8 +62,8 @@ Result<void> BgSave(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Simple(now ? "Background saving started" : "Background saving scheduled");
 }
 
-/// BGREWRITEAOF -> a line, at once. Begins an image, after which the log can be cut. An image that
-/// is under way does not count, because it may lack the newest records.
+/// BGREWRITEAOF -> a line, at once. Starts a snapshot, after which the log can be truncated. A
+/// snapshot in progress does not count, because it may lack the newest records.
 Result<void> BgRewriteAof(CommandContext& ctx, Args /*args*/, Reply& reply) {
   TRY(const bool now, ctx.server.persistence.ScheduleSave(SaveOf::kImage));
   return reply.Simple(now ? "Background append only file rewriting started"

@@ -32,12 +32,12 @@ Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Ok();
 }
 
-/// Saves an image before SHUTDOWN if there is a log. The log must be on disk before the image, so
-/// clients are served until the image is safe.
+/// Saves a snapshot before SHUTDOWN if there is a log. The log must be on disk before the
+/// snapshot, so clients are served until the snapshot is durable.
 Result<void> SaveBehindLog(CommandContext& ctx, bool force) {
   const PersistenceStatus status = ctx.server.persistence.status();
   if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob && (status.saving || status.saving_backup))
-    return ctx.Suspend(await::Event::kSaveEnded);  // that image lacks the newest changes
+    return ctx.Suspend(await::Event::kSaveEnded);  // that snapshot lacks the newest changes
   const auto saved =
       AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kImage); });
   if (saved || force || IsSuspended(saved)) return IgnoreFailure(saved);

@@ -39,8 +39,7 @@ void AddAccountSettings(ServerControl& server, std::map<std::string, std::string
   }
 }
 
-/// SNAPSHOT BEGIN -> id, unix milliseconds, cluster id, settings, and the shard and counts of each
-/// image.
+/// SNAPSHOT BEGIN -> id, unix milliseconds, cluster id, settings, and each shard's id and counts.
 Result<void> SnapshotBegin(CommandContext& ctx, Args /*args*/, Reply& reply) {
   TRY(SnapshotControl* const snapshots, SnapshotsOf(ctx));
   TRY_VOID(AwaitJob(ctx, [&] { return snapshots->Begin(ctx.client.id, std::nullopt); }));
@@ -61,8 +60,8 @@ Result<void> SnapshotBegin(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return {};
 }
 
-/// SNAPSHOT READ number -> the index of an image, a percentage, and that image's next bytes; null
-/// at the end. The number makes it safe to run the handler again when its reply finds no memory.
+/// SNAPSHOT READ number -> a snapshot's index, a percentage, and that snapshot's next bytes, or
+/// null at the end. The number makes it safe to rerun the handler if its reply lacks memory.
 Result<void> SnapshotRead(CommandContext& ctx, Args args, Reply& reply) {
   TRY(SnapshotControl* const snapshots, SnapshotsOf(ctx));
   TRY(const int64_t number, args.Integer(2, "the chunk number is not an integer"));

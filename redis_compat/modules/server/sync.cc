@@ -51,7 +51,7 @@ Result<void> PSync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
 Result<void> RestSlots(CommandContext& ctx) {
   ClusterControl& cluster = *ctx.server.cluster;
   const TimeMs steady = ctx.shard.steady();
-  // While the client waits for an image, the value is new each second. That prolongs the rest.
+  // While the client waits for a snapshot, the value changes each second to extend the pause.
   TRY_VOID(AwaitJob(ctx, [&] {
     return cluster.requests().Set(SlotRest::SettingOf(cluster.self()),
                                   fmt::format("{} {}", ctx.client.id, steady / 1000));

@@ -32,7 +32,7 @@ constexpr uint64_t kGrow = kWrite | kDenyOom | kFast;
 constexpr uint64_t kShrink = kWrite | kFast;
 constexpr uint64_t kEnd = kShrink | kEndsSessions;
 
-// Clients that route by slot take tokens and users for keys. A minted token has the slot of its
+// Clients that route by slot take tokens and users for keys. An issued token has the slot of its
 // user. Many libraries do not know these commands, and do not follow MOVED for them in a pipeline.
 constexpr KeyRange kTokens = {1, -1, 1};
 constexpr KeyRange kSecond = {2, 2, 1};

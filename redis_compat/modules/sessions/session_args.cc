@@ -20,7 +20,7 @@ namespace {
 constexpr size_t kNamespaceBytesMax = 255;
 constexpr size_t kUserBytesMax = 1024;
 
-/// The words after an option.
+/// The arguments after an option.
 enum class Form : uint8_t { kFlag, kNumber, kWord, kCap, kNames, kPairs, kClauses };
 
 struct OptionRow {
@@ -209,7 +209,7 @@ size_t TokensEnd(std::span<Word> words) {
   return end > 2 && EqualsIgnoreCase(words[end - 1], "FOLLOW") ? end - 1 : end;
 }
 
-/// Parses the words after args[i], which is an option. Returns their number.
+/// Parses the arguments after args[i], which is an option. Returns their number.
 Result<size_t> ReadOption(Args args, size_t i, const OptionRow& row, SessionOptions& out) {
   switch (row.form) {
     case Form::kFlag:
@@ -267,12 +267,12 @@ Result<void> ReadOptions(Args args, size_t from, uint64_t taken, SessionOptions&
   return {};
 }
 
-/// Which words of a command may be shown. Numbers and flags always may.
+/// Which arguments of a command may be shown. Numbers and flags always may.
 struct ShownWords {
   std::string_view command;
-  std::string_view first;   // a letter for each word before the options: kOpen, or hidden
-  uint64_t options = 0;     // options with words that may be shown
-  bool has_secrets = true;  // false: all other words may be shown
+  std::string_view first;   // a letter for each argument before the options: kOpen, or hidden
+  uint64_t options = 0;     // options with arguments that may be shown
+  bool has_secrets = true;  // false: all other arguments may be shown
 };
 constexpr char kOpen = 'o';
 constexpr uint64_t kData = kOptMeta | kOptFields;
@@ -301,20 +301,20 @@ constexpr ShownWords kShown[] = {
 };
 
 static_assert(kTokenBytesMin <= kForeignTokenCharsMin);
-/// Replaces a hidden word, and any word that may be a misplaced token.
+/// Replaces a hidden argument, and any argument that may be a misplaced token.
 void Redact(std::string& word, bool open) {
   if (!open || word.size() >= kTokenBytesMin) word = kRedacted;
 }
 
-/// Redacts the option at the beginning of `words`. Returns the number of its words. Words that do
-/// not have the right form are hidden.
+/// Redacts the option at the beginning of `words`. Returns the number of its arguments. Arguments
+/// that do not have the right form are hidden.
 size_t RedactOption(std::span<std::string> words, uint64_t shown) {
   const auto row = std::find_if(kRows.begin(), kRows.end(), [&](const OptionRow& each) {
     const bool tells_words = each.words != nullptr || each.text != nullptr;
     return EqualsIgnoreCase(words[0], each.word) &&
            (!tells_words || ((shown | kOptTokens) & each.option) != 0);
   });
-  if (row == kRows.end()) {  // the meaning of the following words is not known
+  if (row == kRows.end()) {  // the meaning of the following arguments is not known
     for (std::string& word : words) Redact(word, false);
     return words.size();
   }
@@ -332,7 +332,7 @@ size_t RedactOption(std::span<std::string> words, uint64_t shown) {
       Redact(words[2], EqualsIgnoreCase(words[2], "EVICT") || EqualsIgnoreCase(words[2], "REJECT"));
     return std::min<size_t>(words.size(), 3);
   }
-  // If the count is wrong, the meaning of the words is not known.
+  // If the count is wrong, the meaning of the arguments is not known.
   const size_t left = words.size() - 2;
   const size_t parts = row->form == Form::kPairs ? 2 : 1;
   const bool fits = is_number && number >= 0 && static_cast<uint64_t>(number) <= left / parts;

@@ -16,8 +16,7 @@
 
 namespace cloakroom {
 
-/// The options of the commands on sessions and rows, as bits. Each command names the options that
-/// it takes.
+/// The options of session and table commands, as bits. Each command lists those it accepts.
 enum SessionOption : uint64_t {
   kOptIdle = 1 << 0,              // IDLE seconds
   kOptAbs = 1 << 1,               // ABS seconds
@@ -71,7 +70,7 @@ enum SessionOption : uint64_t {
   kOptNoSync = 1ULL << 49,        // NOSYNC
 };
 
-/// The parsed options of a command. `given` has a bit for each of them.
+/// The parsed options of a command. `given` has a bit set for each option that was present.
 struct SessionOptions {
   uint64_t given = 0;
   TimeMs idle_ms = 0;
@@ -81,7 +80,7 @@ struct SessionOptions {
   TimeMs max_auth_age_ms = 0;
   SessionCap cap;
   WordSpan meta;
-  WordSpan fields;  // FIELDS, with values or without
+  WordSpan fields;  // FIELDS, with or without values
   WordSpan deleted;
   WordSpan unchanged;
   WordSpan order;
@@ -111,35 +110,33 @@ struct SessionOptions {
 
 inline constexpr SessionOptions kNoOptions;
 
-/// Parses the options in `taken`, which begin at args[from]. They may have any order, and each may
-/// occur once. An error names the option, and tells whether it is unknown, repeated, without a
-/// value, not a number, out of range, or excluded by another one. If a count does not fit the words
-/// after it, the error tells how many words came.
+/// Parses the options from args[from] on. Each option in `taken` may occur once, in any order. An
+/// error names the option and the problem: unknown, repeated, missing its value, not a number, out
+/// of range, conflicting, or with a count that does not match the arguments after it.
 [[nodiscard]] Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint64_t taken);
 
-/// Whether the client may use the command on sessions of `ns`. If not, that is logged.
+/// Whether the client may run the command on sessions of `ns`. A denial is added to the ACL log.
 [[nodiscard]] bool CheckMayUse(const CommandContext& ctx, std::string_view ns);
-/// Makes `token` unknown if its session is in a namespace that the client may not use.
-///   precondition  the client has `rights`
+/// Makes `token` behave as unknown if the client may not use its session's namespace.
+///   precondition  the client's `rights` are set
 void ConfineToken(const CommandContext& ctx, ShownToken& token);
 
-/// Checks that all nodes of the cluster, if there is one, have `feature`.
-///   what_needs  starts the error
+/// Fails unless all cluster nodes, if any, support `feature`. The error starts with `what_needs`.
 [[nodiscard]] Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs,
                                           Feature feature = Feature::kSessionStores);
 
-/// The time that AUTHAT gives.
+/// The value of the AUTHAT option, if given.
 [[nodiscard]] std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx,
                                                  const SessionOptions& options);
 
-/// What the options of SET or ROTATE change in a session, and on which condition.
+/// The changes and the precondition that the options of SET or ROTATE specify.
 [[nodiscard]] SetSessionRequest ChangesOf(const SessionOptions& options);
 
 /// Checks that the client may run CONFIG SET. An application must not raise its own quota.
 [[nodiscard]] Result<void> CheckMayChangeQuota(const CommandContext& ctx);
 
-/// args[i] as a token under the options NS, NOREUSE and FOLLOW. Uses the session key that the turn
-/// has computed, if there is one.
+/// Returns args[i] as a token, applying the options NS, NOREUSE and FOLLOW. Reuses the session key
+/// if the event loop has already computed it.
 [[nodiscard]] inline ShownToken TokenAt(const CommandContext& ctx, Args args, size_t i,
                                         const SessionOptions& options = kNoOptions) {
   const std::string_view word = args[i];
@@ -153,37 +150,37 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token);
   return token;
 }
 
-/// The end of the tokens of SESSION.DESTROY. All its words are tokens, except a last `NS name` and
-/// a FOLLOW before that. No token is so short.
+/// The index after SESSION.DESTROY's last token. All arguments are tokens except a trailing `NS
+/// name` and a FOLLOW before it. Tokens are longer than these keywords.
 [[nodiscard]] size_t DestroyedEnd(Args args);
 
-/// The handle of the option `name`.
+/// Parses `options.handle`. `name` is the option to mention in the error.
 [[nodiscard]] Result<SessionHandle> HandleOf(const SessionOptions& options, std::string_view name);
 
-/// Checks the name of a namespace or a user: it must not be empty or too long.
+/// Checks that a namespace or user name is neither empty nor too long.
 [[nodiscard]] Result<void> CheckNamespace(std::string_view ns);
 [[nodiscard]] Result<void> CheckUser(std::string_view user);
 
-/// A word for an error message. A word that may be a misplaced token is replaced.
+/// Returns an argument for quoting in an error, or a placeholder if it may be a misplaced token.
 [[nodiscard]] std::string_view Shown(std::string_view word);
 
-/// Replaces secrets in the words of a command, even if it is malformed: tokens, values of fields
-/// and meta, and every other word that is long enough to be a token. Namespaces, users, handles,
-/// names of fields and numbers stay.
+/// Redacts the secrets in a command, even a malformed one: tokens, field and meta values, and any
+/// other argument long enough to be a token. Keeps namespaces, users, handles, field names and
+/// numbers.
 void RedactSession(std::span<std::string> words);
-/// Does so for the options of a command. Only those in `shown` are taken for options with words.
+/// Redacts a list of options. Of the options with operands, only those in `shown` are recognized.
 void RedactOptions(std::span<std::string> words, uint64_t shown);
 
-/// Checks that a revocation may create the namespace `ns`. Namespaces are never freed, so a full
-/// shard takes only a limited number of them.
+/// Checks that a revocation may create the namespace `ns`. Namespaces are never freed, so a shard
+/// that is out of memory accepts only a limited number.
 [[nodiscard]] Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns);
 
-/// Returns an error. If the command has ended the session of a reused token, replies with the error
-/// instead, so that the batch is committed.
+/// Fails with `error`. If the command has ended the session of a reused token, it instead writes
+/// the error as a reply and succeeds, so that the batch is committed.
 [[nodiscard]] Result<void> Refuse(CommandContext& ctx, const Error& error, Reply& reply);
 
-/// Has the reply wait as the policy's `ack` says. The policy is that of the namespace `ns`, or that
-/// of the session of `token`. Call this before the command's batch ends that session.
+/// Holds the reply as the policy's `ack` setting requires. The overloads use the policy of `ns` or
+/// of the token's session. Call this before the command's batch ends that session.
 void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy);
 void WaitAsPolicySays(CommandContext& ctx, std::string_view ns);
 void WaitAsPolicySays(CommandContext& ctx, const ShownToken& token);

@@ -28,7 +28,7 @@ namespace cloakroom {
 namespace {
 
 /// Whether a command that needs memory must be refused. Inside EXEC it must not, because EXEC has
-/// made room before.
+/// already freed memory.
 bool MemoryIsFull(const CommandContext& ctx) {
   return !ctx.client.multi.in_exec && ctx.shard.evictor().IsStuck();
 }
@@ -87,7 +87,7 @@ std::string_view PositionOf(const CommandContext& ctx, Args args, std::string_vi
   return cursor.substr(at) == CursorSuffix(ctx, args[1], args[2]) ? cursor.substr(0, at) : "0";
 }
 
-/// As FindNamedSession. A session that is leaving the shard is still named by its last token.
+/// As FindNamedSession. An outgoing session is still named by its last token.
 NamedSession FindNamed(CommandContext& ctx, std::string_view ns, std::string_view user,
                        std::string_view token, bool may_write) {
   const SessionSpace& space = ctx.keys.sessions();

@@ -11,13 +11,13 @@
 
 namespace cloakroom {
 
-/// Writes the meta of a session as a map.
+/// Writes a session's metadata as a map.
 inline void WriteMeta(const SessionView& session, const FieldNames& names, Reply& reply) {
   reply.Map(session.meta_count);
   ForEachMeta(session, names, [&](const SessionItem& item) { reply.Pair(item.name, item.value); });
 }
 
-/// How many fields a session has.
+/// Counts a session's fields, excluding deleted ones.
 [[nodiscard]] inline size_t CountFields(const SessionView& session, const FieldNames& names) {
   size_t live = session.field_count;
   if (session.may_have_deleted())
@@ -33,9 +33,9 @@ inline void WriteFields(const SessionView& session, const FieldNames& names, Rep
   });
 }
 
-/// Writes `head`, then the names and values of the meta and the fields that are asked for, as one
-/// string. A byte that none of them contains precedes each. Without such a byte, writes an array.
-/// Clients in scripting languages split a string much faster than they parse an array.
+/// Writes `head` and the requested meta and field pairs as one string, which clients in scripting
+/// languages split much faster than they parse an array. Each item is preceded by a separator byte
+/// that occurs in no item. If there is no such byte, writes an array instead.
 inline void WriteJoined(std::initializer_list<std::string_view> head, const SessionView& session,
                         const FieldNames& names, bool meta, bool fields, Reply& reply) {
   const auto for_each = [&](auto visit) {
@@ -65,7 +65,7 @@ inline void WriteJoined(std::initializer_list<std::string_view> head, const Sess
   reply.Bulk(joined);
 }
 
-/// Writes "handle" and the handle of a session.
+/// Writes the map entry "handle".
 inline void WriteHandle(const SessionHandle& handle, Reply& reply) {
   char text[kHandleChars];
   PutHandleText(text, handle);

@@ -11,7 +11,7 @@
 
 namespace cloakroom {
 
-/// The handlers of SESSION.*; session.cc has their table.
+// The handlers of SESSION.*. Their table is in session.cc.
 
 // session_make.cc: commands that create sessions or tokens
 inline constexpr uint64_t kCreateOptions =
@@ -30,7 +30,7 @@ Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply);
 
-// session_by_id.cc: commands on the session of a framework's id
+// session_by_id.cc: commands that identify a session by a web framework's session id
 inline constexpr uint64_t kSaveOptions = kOptNx | kOptXx | kOptIfHandle | kOptReplace |
                                          kOptRestart | kOptUser | kOptLogout | kOptAuthAt |
                                          kOptIdle | kOptDel | kOptMeta | kOptFields | kOptOrder;
@@ -50,7 +50,7 @@ Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply);
 bool FindCheckedUsers(Args args, std::vector<size_t>& keys);
 
-// session_ended.cc: commands on the history
+// session_ended.cc: commands on the history of ended sessions
 Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply);
 

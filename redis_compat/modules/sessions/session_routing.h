@@ -11,14 +11,14 @@
 
 namespace cloakroom {
 
-// How the session commands reach other shards. A user's sessions are in the user's slot, unless the
-// namespace is scattered. Routing has the contracts of the functions.
+// The Routing of each session command. Routing's fields document the contracts of these functions.
+// A user's sessions are in the user's slot, unless the namespace is *scattered* across shards.
 
 [[nodiscard]] bool SessionsAreScattered(const Topology& topology, Args args);
 /// Also true if only ended sessions may be outside their users' slots.
 [[nodiscard]] bool HistoryIsScattered(const Topology& topology, Args args);
-/// On a new channel, a primary cannot tell a part of a fan-out from a client's command, and so
-/// answers for all shards.
+/// Whether a shard answered a part that was resent. On a new channel, a primary cannot distinguish
+/// part of a fan-out from a client's command, so it may have answered for all shards.
 [[nodiscard]] bool AnyPartWasResent(const ShardReplies& replies);
 
 [[nodiscard]] std::vector<std::string> ListArgsFor(uint32_t shard, Args args);

@@ -219,7 +219,7 @@ void OtherShards::FindEarlierLogin(std::string_view token) {
                          spent->session);
 }
 
-/// Begins the job that brings the session to another shard, unless the client must wait first.
+/// Starts the job that moves the session to another shard. May suspend the command first.
 Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest& request,
                                    const SessionSpace::Found& found) {
   const SessionSpace& sessions = ctx_.keys.sessions();
@@ -283,7 +283,7 @@ Result<std::optional<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     }
     const FoundSession found = FindSession(sessions, token.key, ctx_.now, token.ns);
     if (found.entry == nullptr) return std::nullopt;
-    // A stray stays where it is.
+    // A scattered session stays where it is.
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
     if (logins()->AwaitHandover(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});

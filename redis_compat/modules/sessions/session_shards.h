@@ -17,15 +17,15 @@ namespace cloakroom {
 class ClusterControl;
 class CrossShardLogins;
 
-/// Holds the reply until this node's topology says that `ns` revokes on reuse, because pipelines
-/// are ordered by that. The wait is limited, since the shard that announces it may be down.
+/// Holds the reply until this node's topology shows that `ns` revokes on reuse, because pipeline
+/// ordering depends on that setting. The wait is bounded, since the announcing shard may be down.
 void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns);
 
-/// The part that other shards of a cluster have in a command that gives a user a session. It lives
-/// for one run of the handler. Without other shards it agrees to everything.
+/// Coordinates a login, rotation or logout with other shards, for one run of the handler. Without
+/// other shards, all checks pass. Any function that returns a Result may suspend the command.
 ///
-/// The functions AgreeTo... are called when the command has filled its batch. If other shards must
-/// be asked first, they suspend the command. Their errors are those of UserChecks::Check.
+/// Call the AgreeTo... functions after filling the batch. They ask other shards to check the
+/// session limit and AUTHAT if necessary, and fail like UserChecks::Check.
 class OtherShards {
  public:
   OtherShards(CommandContext& ctx, const SessionOptions& options);
@@ -42,34 +42,33 @@ class OtherShards {
   [[nodiscard]] Result<void> AgreeToPut(std::string_view ns, const ShownToken& token,
                                         std::string_view user);
   [[nodiscard]] Result<void> AgreeToRotate(const ShownToken& token);
-  /// Whether other shards must evict sessions for the login to which they have agreed.
+  /// Whether the approved login requires other shards to evict sessions.
   [[nodiscard]] bool NeedsEvictions() const { return needs_evictions_; }
-  /// Makes the reply anew from the handles that other shards have evicted.
+  /// Rebuilds the reply from the handles that other shards have evicted.
   using WriteEvicted = std::function<std::string(const std::vector<SessionHandle>& evicted)>;
-  /// Has those sessions evicted once the session at `key` is committed, and holds the reply for
-  /// that.
+  /// Starts the evictions once the session at `key` is committed, and holds the reply for them.
   void Evict(const SessionKey& key, WriteEvicted write = {});
 
-  /// Has the client get the outcome of the login that it repeats with `token`, if there was one.
+  /// If the client is retrying a cross-shard login with `token`, attaches it to the earlier job.
   void FindEarlierLogin(std::string_view token);
-  /// Logs a visitor in whose user belongs to another shard, or gives a session a chosen token of
-  /// another shard, if that is so. The client waits for it.
-  ///   returns  no value: RotateSession can do it here, or must refuse it
+  /// Moves the session to another shard if the rotation requires it: the user of an anonymous
+  /// session, or the token chosen with TO, belongs there. Suspends until the move is complete.
+  ///   returns  no value if no move is needed: RotateSession then performs or rejects the rotation
   [[nodiscard]] Result<std::optional<MintedSession>> LogInFar(const ShownToken& token,
                                                               const RotateRequest& request);
 
-  /// Ends the sessions that have gone from `tokens` to other shards: see HeirOf. The client waits
-  /// for it. A transaction goes on, and HoldForHeirs corrects its reply. A script gets CROSSSLOT.
-  ///   returns  how many have ended
+  /// Ends the successors of `tokens` in other shards (see HeirOf), and returns how many sessions
+  /// ended. A transaction continues without waiting, and HoldForHeirs corrects its reply. A script
+  /// gets CROSSSLOT.
   [[nodiscard]] Result<size_t> EndHeirs(WordSpan tokens);
-  /// In a transaction, holds the reply until those sessions have ended, and adds them to `count`.
+  /// In a transaction, holds the reply until the successors have ended, and adds them to `count`.
   void HoldForHeirs(size_t count);
-  /// Ends the session of an old token that is in its grace, if a slot move has separated the two.
-  /// Returns whether it holds the reply for that; the handler must succeed then.
+  /// Ends the session of a rotated token in its grace period, if slot migration has moved the two
+  /// to different shards. Returns true if it holds the reply; the handler must then succeed.
   [[nodiscard]] bool EndSeparated(const ShownToken& token);
-  /// The session of `user` in this shard that the token of EXCEPT names, also across shards if
-  /// it is an old one: see HeirOf. May suspend the command.
-  ///   errors  kVerbatim  PARTIAL or CROSSSLOT: the shard of the token cannot be asked
+  /// Finds the local session of `user` that the EXCEPT token names, following a rotated token
+  /// across shards (see HeirOf).
+  ///   errors  kVerbatim  PARTIAL or CROSSSLOT: the token's shard cannot be asked
   [[nodiscard]] Result<std::optional<SessionKey>> FindSeparated(std::string_view ns,
                                                                 std::string_view user);
 
@@ -87,17 +86,16 @@ class OtherShards {
   const SessionOptions& options_;
   ClusterControl* const cluster_;          // nullptr: there is no cluster, or EXEC is only probing
   UserChecks* const checks_;               // nullptr: no other shard can be asked
-  uint64_t heirs_job_ = 0;                 // that EndHeirs has begun in a transaction
+  uint64_t heirs_job_ = 0;                 // started by EndHeirs in a transaction
   std::string_view user_;                  // of the login that other shards have checked
   std::optional<SessionKey> destination_;  // see UserChecks::Request
   bool needs_evictions_ = false;
-  bool goes_far_ = false;  // the user's shard will get the session, and check AUTHAT then
+  bool goes_far_ = false;  // the session moves to the user's shard, which checks AUTHAT
 };
 
-/// If the command has reused an old token whose session is in another shard, holds the reply until
-/// `on-reuse revoke` has ended that session. Returns whether it does; the handler must succeed
-/// then.
-///   then  what else the reply waits for
+/// If the command has reused a rotated token whose session is in another shard, holds the reply
+/// until `on-reuse revoke` has ended that session. Returns true if so; the handler must then
+/// succeed. `then` is a further condition to poll for: see Delivery::poll.
 bool HoldForReuse(CommandContext& ctx,
                   const std::function<std::optional<std::string>()>& then = {});
 

@@ -71,7 +71,7 @@ ShownToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
   return id;
 }
 
-/// Fails with REPLACED if `token` is spent and its session lives on, here or in another shard.
+/// Fails with REPLACED if `token` is rotated and its session lives on, here or in another shard.
 Result<void> CheckNotReplaced(const CommandContext& ctx, const ShownToken& token) {
   const SessionSpace& space = ctx.keys.sessions();
   const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);

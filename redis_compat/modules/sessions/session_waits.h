@@ -11,53 +11,53 @@
 
 namespace cloakroom {
 
-// What a command waits for so that it misses no session of another shard. Each function Await...
-// may suspend the command. A transaction or script cannot be suspended, and gets TRYAGAIN instead.
+// Waits that keep a command from missing sessions in other shards. Each Await... function may
+// suspend the command, which TRY propagates. A transaction or script cannot be suspended: it gets
+// an error, usually TRYAGAIN, or skips an optional wait.
 
-/// Waits for another shard's answer. Succeeds when the command has waited for `limit_ms` in all.
+/// Suspends until another shard answers. Succeeds once the total wait reaches `limit_ms`.
 [[nodiscard]] Result<void> AwaitOtherShard(CommandContext& ctx, TimeMs limit_ms);
 
-/// Waits until this primary can rely on its topology to tell whether `ns` is scattered.
+/// Waits until this primary's topology is recent enough to show whether `ns` is scattered.
 [[nodiscard]] Result<void> AwaitCurrentTopology(CommandContext& ctx, std::string_view ns);
 
-/// Waits until no session of `user` is leaving this shard. Empty names match all. For a user, it
-/// includes AwaitCurrentTopology.
-///   returns  false if the wait has timed out, so that another shard may have a copy
+/// Waits until no session of `user` is moving out of this shard. An empty name matches all. If
+/// `user` is given, it also calls AwaitCurrentTopology.
+///   returns  false after a timeout, in which case another shard may have a copy
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns,
                                            std::string_view user);
-/// Waits until no session of `tokens` is leaving this shard. Returns false after a timeout.
+/// Waits until no session of `tokens` is moving out of this shard. Returns false after a timeout.
 [[nodiscard]] Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens);
 
-/// As in dispatch/late_revocation.h. If it returns true, it has replied and closed the client.
+/// See dispatch/late_revocation.h. Returns true if it has replied and marked the client to close.
 [[nodiscard]] bool AsksToConfirm(CommandContext& ctx, std::string_view ns, std::string_view user,
                                  Reply& reply);
 
-/// Waits until the logins of `user` in this shard have made their evictions in other shards, so
-/// that no list shows more sessions than the limit.
+/// Waits until other shards have completed the evictions for this shard's logins of `user`, so
+/// that a listing never exceeds the session limit.
 [[nodiscard]] Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns,
                                           std::string_view user);
 
-/// For a login that would evict a session, and that NOREPLICAS would undo: waits until as many
-/// replicas are connected as `ack` asks for.
+/// Waits until as many replicas are connected as `ack` requires. Call this before a login that
+/// evicts a session, so that the eviction is not wasted on a login that fails with NOREPLICAS.
 ///   errors  kVerbatim  NOREPLICAS
 [[nodiscard]] Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns);
 
-/// Waits briefly for the session at `key`, which is leaving this shard, and then fails with
-/// TRYAGAIN.
+/// Waits briefly for the outgoing session at `key`, and then fails with TRYAGAIN.
 [[nodiscard]] Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key);
 
 /// Delays the command once if the session's password was checked in this millisecond, because a
 /// further check within it would not change the AuthMark.
 [[nodiscard]] Result<void> AwaitDistinctMark(CommandContext& ctx, const SessionView& session);
 
-/// Whether the session at `key` is leaving this shard, and its destination already has it. No
-/// value: the destination has not answered yet.
-///   asks  whether this is the first run of the command
+/// Whether the session at `key` is outgoing and its destination already has it. No value means
+/// that the destination has not answered yet. The caller must then suspend the command itself.
+///   asks  whether to query the destination: true in the command's first run
 [[nodiscard]] std::optional<bool> HasArrivedElsewhere(CommandContext& ctx, const SessionKey& key,
                                                       bool asks);
 
-/// Replies with the count of a command that has ended sessions, or with PARTIAL if AwaitDepartures
-/// has timed out. The batch is committed in both cases.
+/// Replies with the number of ended sessions, or with PARTIAL if AwaitDepartures timed out. The
+/// batch is committed in both cases.
 Result<void> ReplyEnded(size_t count, bool is_complete, Reply& reply);
 
 }  // namespace cloakroom
