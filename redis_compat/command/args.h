@@ -10,8 +10,8 @@
 
 namespace cloakroom {
 
-/// The words of one command, with its name first. The bytes belong to the read buffer, and last as
-/// long as the turn.
+/// The arguments of one command, with its name at index 0. They point into the read buffer and are
+/// valid until the end of the event-loop iteration.
 class Args {
  public:
   Args() = default;
@@ -22,23 +22,22 @@ class Args {
   [[nodiscard]] std::span<const std::string_view> words() const { return words_; }
   [[nodiscard]] std::span<const std::string_view> From(size_t i) const { return words_.subspan(i); }
 
-  /// Word `i` as a signed 64-bit integer in Redis's strict form: no blanks, no +, no leading 0.
+  /// Parses argument `i` as a 64-bit integer in Redis's strict form: no spaces, + or leading 0.
   ///   errors  kInvalid  "value is not an integer or out of range"
   [[nodiscard]] Result<int64_t> Integer(size_t i) const;
-  /// Word `i` as an integer.
-  ///   errors  kInvalid  `message`
+  /// Like Integer(i), but fails with `message`.
   [[nodiscard]] Result<int64_t> Integer(size_t i, std::string_view message) const;
 
-  /// Whether word `i` is `word`, which is in upper case. Case does not matter in word `i`.
+  /// Whether argument `i` equals `word`, ignoring case. `word` must be in upper case.
   [[nodiscard]] bool Is(size_t i, std::string_view word) const;
-  /// Whether Is holds for any word from `first` on.
+  /// Whether any argument from index `first` on equals `word`, as Is compares them.
   [[nodiscard]] bool Has(size_t first, std::string_view word) const;
 
  private:
   std::span<const std::string_view> words_;
 };
 
-/// Compares two strings, and ignores the case of ASCII letters.
+/// Compares two strings, ignoring the case of ASCII letters.
 [[nodiscard]] bool EqualsIgnoreCase(std::string_view a, std::string_view b);
 
 }  // namespace cloakroom

@@ -12,21 +12,21 @@
 
 namespace cloakroom {
 
-/// Longer timeouts are shortened to this one, which is 3,000 years.
+/// Longer timeouts are clamped to this value, about 3,000 years.
 inline constexpr TimeMs kTimeoutMaxMs = 100'000'000'000'000;
 
-/// The word of a command with kBlocking that is its timeout.
+/// The index of the timeout argument of a kBlocking command.
 [[nodiscard]] inline size_t TimeoutWordOf(const CommandSpec& spec, Args args) {
   return spec.keys.count_word != 0 ? 1 : args.size() - 1;
 }
 
-/// Reads a timeout in seconds, and returns it in milliseconds. 0: there is none.
+/// Parses a timeout in seconds and returns it in milliseconds. 0 means no timeout.
 [[nodiscard]] inline Result<TimeMs> ParseTimeout(std::string_view word) {
   long double seconds = 0;
   if (!ParseLongDouble(word, seconds))
     return Fail(Code::kInvalid, "timeout is not a float or out of range");
   const long double ms = std::ceil(seconds * 1000);
-  // Redis calls a timeout negative that overflows.
+  // Redis reports a timeout that overflows as negative.
   if (ms < 0 || ms >= 0x1p63L) return Fail(Code::kInvalid, "timeout is negative");
   return ms < kTimeoutMaxMs ? static_cast<TimeMs>(ms) : kTimeoutMaxMs;
 }

@@ -16,18 +16,17 @@
 
 namespace cloakroom {
 
-/// The modes of CLIENT REPLY. SKIP sets kSkipNext, which becomes kSkip for the next command and
-/// then kOn.
+/// CLIENT REPLY modes. SKIP sets kSkipNext, which becomes kSkip for the next command, then kOn.
 enum class ReplyMode : uint8_t { kOn, kOff, kSkipNext, kSkip };
 
-/// What a subscription is for: a channel, a pattern of channels, or a sharded channel.
+/// The kind of a subscription: a channel, a channel pattern or a sharded channel.
 enum class Topic : uint8_t { kChannel, kPattern, kShard };
 
 class Connection;
 struct AclUser;
 
-/// Whether a failover has lost a write of a client. WAIT then counts no replica, until it has told
-/// the client so and the client has written again.
+/// Whether a failover has lost one of a client's writes. WAIT then counts no replicas until it has
+/// reported the loss and the client has written again.
 enum class WriteLoss : uint8_t { kNone, kTold, kUntold };
 
 inline constexpr std::string_view kUnblockedReply =
@@ -46,11 +45,11 @@ struct TrackingMode {
   bool caching = false;  // CLIENT CACHING applies to the next command
   bool is_redirect_broken = false;
   uint64_t redirect = 0;  // the id of the client that gets the invalidations; 0: this one
-  Prefixes prefixes;      // of BCAST
+  Prefixes prefixes;      // for BCAST
 };
 
-/// What commands know of a client. It has no socket and no buffers, and the connection owns it.
-/// Everybody may read its parts. The comment of each names the owner that maintains it.
+/// The per-client state that commands see. The connection owns it, and keeps the socket and
+/// buffers to itself. Any code may read it; each group's comment names the code that maintains it.
 struct ClientState {
   enum class Peer : uint8_t { kNone, kReplica, kPrimary };
   struct WatchedKey {
@@ -67,7 +66,7 @@ struct ClientState {
   TrackingMode* tracking = nullptr;  // owned by Tracking; nullptr: off
   Wait wait;                         // of the command that is running or suspended
 
-  /// Set once, by whoever creates the client.
+  /// Set once, when the client is created.
   struct Origin {
     std::string address;        // "127.0.0.1:50412", or "/path/of.sock:0"
     std::string local_address;  // "127.0.0.1:6379"
@@ -77,23 +76,23 @@ struct ClientState {
     bool unix_socket = false;
     bool has_tls = false;
     bool is_script = false;
-    bool decides_expiry = false;     // a Redis that this server follows, which deletes expired keys
+    bool decides_expiry = false;     // an upstream Redis, which deletes expired keys itself
     bool cluster_aware = false;      // came through cluster-client-port, so it gets MOVED
     bool is_forwarded = false;       // another node forwards its requests
-    bool takes_write_marks = false;  // that node gets a kWriteMark before replies
-    bool also_writes_here = false;   // that node is this one
+    bool takes_write_marks = false;  // the forwarding node wants kWriteMark before replies
+    bool also_writes_here = false;   // the forwarding node is this node (loopback)
   } origin;
 
   /// Maintained by Accounts.
   struct Auth {
-    bool logged_in = false;                 // from the start if no password is required
-    std::string user{kDefaultUser};         // empty: another node, to which no rule applies
+    bool logged_in = false;                 // true from the start if no password is required
+    std::string user{kDefaultUser};         // empty: another node, exempt from ACL rules
     std::shared_ptr<const AclUser> rights;  // nullptr: unrestricted
-    /// A forwarded client's rights at its own node: see AclUser::AsCeiling. Empty: unrestricted.
+    /// A forwarded client's rights at the forwarding node (AclUser::AsCeiling). Empty: no limit.
     std::string ceiling;
   } auth;
 
-  /// What the client has asked for. The handlers of those commands set it.
+  /// Per-connection settings, set by the handlers of the commands that change them.
   struct Options {
     std::string name;
     std::string lib_name;
@@ -105,7 +104,7 @@ struct ClientState {
     bool reads_here = false;  // READONLY: a replica may answer reads
     bool monitor = false;
     bool takes_end_mark = false;     // REPLCONF capa eof: a dump file may come without its size
-    bool is_redis_replica = false;   // has asked to replicate as a Redis does, and was refused
+    bool is_redis_replica = false;   // attempted Redis replication and was refused
     bool takes_dump = false;         // has sent SYNC
     bool knows_nodes = false;        // has sent CLUSTER NODES, as `redis-cli --cluster` does
     bool becomes_replica = false;    // REPLICATE: takes effect when the command has ended
@@ -116,9 +115,9 @@ struct ClientState {
   struct Multi {
     bool is_open = false;
     bool is_broken = false;    // a command was refused, so EXEC replies EXECABORT
-    bool is_mixed = false;     // broken because no node can execute the whole queue
-    bool is_dropped = false;   // broken because the queue did not fit into memory
-    bool in_exec = false;      // EXEC or a script is running the command, which cannot wait
+    bool is_mixed = false;     // broken: no node can execute the whole queue
+    bool is_dropped = false;   // broken: the queue did not fit into memory
+    bool in_exec = false;      // inside EXEC or a script, so suspension is not allowed
     bool watch_dirty = false;  // a watched key has changed
     MultiQueue queue;
     std::vector<WatchedKey> watched;
@@ -131,20 +130,20 @@ struct ClientState {
     size_t memory_bytes = 0;           // estimated, including BCAST prefixes
   } pubsub;
 
-  /// What limits or delays the replies. Maintained by the Dispatcher.
+  /// Reply size limits and delayed replies. Maintained by the Dispatcher.
   struct Replies {
-    size_t bytes_max = SIZE_MAX;  // the output size beyond which the next reply is cut
-    size_t budget = SIZE_MAX;     // the output size beyond which it is only measured
+    size_t bytes_max = SIZE_MAX;  // the next reply is truncated beyond this output size
+    size_t budget = SIZE_MAX;     // beyond this output size, the reply is only measured
     uint64_t written = 0;         // the record of the client's last write, which WAIT checks
     uint32_t polled = 0;          // replies held for Delivery::poll; later requests wait for them
-    bool is_cut = false;          // a reply was cut, so the client must be disconnected
+    bool is_cut = false;          // a reply was truncated, so the client must be disconnected
     WriteLoss loss = WriteLoss::kNone;
   } reply;
 
-  /// Maintained by Forwarding.
+  /// Maintained by Forwarding. With `queues_for_primary`, another node will execute the MULTI
+  /// queue, so this node's role, disk and memory are no reason to refuse a command.
   struct Route {
-    bool queues_for_primary =
-        false;                      // another node executes the queue, so this one's state is moot
+    bool queues_for_primary = false;
     bool is_gathered = false;       // see IsPartOfFanOut
     TimeMs confirmed_at = 0;        // see kConfirm
     uint64_t watched_at_moves = 0;  // SlotRouter::moves at the last WATCH
@@ -155,10 +154,10 @@ struct ClientState {
     TimeMs last_active_ms = 0;
     std::string_view last_command = "NULL";  // its name in the registry
     uint64_t commands = 0;
-    size_t memory_bytes = 0;         // all that maxmemory-clients counts
-    size_t buffer_bytes = 0;         // what BufferBudget counts
-    size_t input_memory_bytes = 0;   // what maxmemory counts of the input
-    size_t queue_counted_bytes = 0;  // what maxmemory counts of the transaction's queue
+    size_t memory_bytes = 0;         // the total that counts toward maxmemory-clients
+    size_t buffer_bytes = 0;         // charged to BufferBudget
+    size_t input_memory_bytes = 0;   // input that counts toward maxmemory
+    size_t queue_counted_bytes = 0;  // MULTI queue bytes that count toward maxmemory
     size_t query_buffer_bytes = 0;
     size_t query_buffer_free_bytes = 0;
     size_t output_buffer_bytes = 0;

@@ -72,7 +72,7 @@ std::vector<KeySpec> KeySpecsOf(const Command& command) {
   if (!keys.use_of_rest.empty())
     return {{.flags = use, .begin = keys.first}, from(keys.first + keys.step, keys.use_of_rest)};
   if (command.spec->find_keys == nullptr) return {from(keys.first, use)};
-  // The number of keys depends on the words, so the specification names the first one only.
+  // The number of keys depends on the arguments, so the specification names the first one only.
   return {{.flags = writes ? "RW access update incomplete" : "RO access incomplete",
            .begin = keys.first,
            .step = keys.step}};

@@ -9,21 +9,21 @@
 
 namespace cloakroom {
 
-// What COMMAND shows and ACL needs, as it follows from the row of a command.
+// Command metadata for COMMAND and ACL checks, derived from the CommandSpec.
 
-/// A key specification: which words are keys, and how the command uses them.
+/// A key specification: which arguments are keys, and how the command uses them.
 struct KeySpec {
   std::string_view flags;  // "RW access update"
-  int begin = 0;           // index of the first word
-  bool counted = false;    // the word at `begin` is the number of keys that follow
-  int last = 0;            // counts from `begin`; negative: from the end
+  int begin = 0;           // index of the first argument
+  bool counted = false;    // argument `begin` is the number of keys that follow
+  int last = 0;            // relative to `begin`; negative: from the end
   int step = 1;
   bool unknown = false;  // the keys are somewhere from `begin` on
 };
 
 [[nodiscard]] std::vector<KeySpec> KeySpecsOf(const Command& command);
 
-/// How the command uses the key at args[word], as the flags of a KeySpec.
+/// The KeySpec flags of the key argument at index `word`.
 [[nodiscard]] std::string_view KeyUseOf(const Command& command, Args args, size_t word);
 
 /// Names of the command's flags, in Redis's order.
@@ -34,11 +34,11 @@ inline constexpr std::string_view kCategoryNames =
     "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin "
     "fast slow blocking dangerous connection transaction scripting session id user friend";
 
-/// Some categories are implied by flags, others come from the row.
+/// Some categories are implied by flags, others are listed in the CommandSpec.
 [[nodiscard]] bool IsInCategory(const Command& command, std::string_view category);
 [[nodiscard]] std::vector<std::string_view> CategoriesOf(const Command& command);
 
-/// Whether `list`, whose words are separated by blanks, contains `word`.
+/// Whether the space-separated `list` contains `word`.
 [[nodiscard]] bool HasWord(std::string_view list, std::string_view word);
 
 /// Calls `visit` with each word of `list`.

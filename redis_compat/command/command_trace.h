@@ -12,20 +12,18 @@
 
 namespace cloakroom {
 
-/// The words with secrets replaced. They lie in `storage` and `words`. If the command has no
-/// secrets, nothing is copied.
+/// Returns `args` with secrets redacted. The result points into `storage` and `words`, unless the
+/// command has no secrets, in which case nothing is copied.
 [[nodiscard]] Args WithoutSecrets(const Command& command, Args args,
                                   std::vector<std::string>& storage,
                                   std::vector<std::string_view>& words);
 
-/// How SLOWLOG and MONITOR show a command. Secret words are replaced.
-
-/// A line for MONITOR: +1700000000.123000 [0 127.0.0.1:50412] "set" "k" "v" and CRLF.
+/// A redacted MONITOR line: +1700000000.123000 [0 127.0.0.1:50412] "set" "k" "v" and CRLF.
 [[nodiscard]] std::string MonitorLine(const ClientState& client, uint32_t db,
                                       const Command& command, Args args, TimeMs now);
 
-/// An entry for SLOWLOG, whose `id` the slow log sets. It has at most 32 words of at most 128
-/// bytes, and says how much was cut.
+/// A redacted SLOWLOG entry, whose `id` SlowLog::Add sets. It keeps at most 32 arguments of at
+/// most 128 bytes, and states how much was omitted.
 [[nodiscard]] SlowLogEntry MakeSlowLogEntry(const ClientState& client, const Command& command,
                                             Args args, TimeMs now, int64_t duration_us);
 

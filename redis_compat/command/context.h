@@ -18,18 +18,18 @@ namespace cloakroom {
 struct ServerControl;
 class Executor;
 
-/// Counters of lookups, for INFO stats.
+/// Lookup counters for INFO stats.
 struct LookupCounters {
   uint64_t hits = 0;
   uint64_t misses = 0;
   uint64_t payloads_read = 0;  // values that RESTORE has checked
 };
 
-/// What a handler works with. A handler reads `keys` and fills `batch`. It changes nothing else but
-/// its client's state and, through `server`, what belongs to the process.
+/// The context of one handler call. A handler reads `keys` and fills `batch`. Apart from that, it
+/// may change only its client's state and, through `server`, the state of the process.
 struct CommandContext {
-  // An aggregate of this size would be zeroed first, which costs more than a small command. So the
-  // constructor is written out.
+  // Explicit, because aggregate initialization would first zero the whole struct, which costs more
+  // than a small command.
   CommandContext(const Shard& its_shard, WriteBatch& its_batch, TimeMs its_now, TimeMs its_ahead_ms,
                  ClientState& its_client, Random& its_random, ServerControl& its_server,
                  Executor& its_executor, const Command& its_command, LookupCounters& its_lookups,
@@ -53,7 +53,7 @@ struct CommandContext {
   WriteBatch& batch;
   /// Store time, the clock of all deadlines in the keyspace.
   const TimeMs now;
-  /// Wall clock less store time. Clients send and receive wall clock times.
+  /// Wall clock minus store time. Clients send and receive wall-clock times.
   const TimeMs ahead_ms;
   ClientState& client;
   Random& random;
@@ -62,41 +62,40 @@ struct CommandContext {
   const Command& command;
   LookupCounters& lookups;
   const AccessClock& access;
-  /// The command's first key with its hash, if the turn has computed it. Ref() uses it.
+  /// The command's first key with its hash, if that was precomputed. Ref() uses it.
   KeyRef first_key;
-  /// The session key of the command's first token, or nullptr if the turn has not computed it.
+  /// The session key of the command's first token, or nullptr if it was not precomputed.
   const SessionKey* first_token = nullptr;
-  /// FLUSHALL SYNC sets this: the commit then frees at once what the command has set aside.
-  /// Otherwise the sweep frees it in slices.
+  /// Set by FLUSHALL SYNC: free the flushed data right after the commit instead of incrementally.
   bool free_at_once = false;
-  /// How far this command's record must come before the reply leaves, if a namespace's policy says
-  /// so. Without a value the server's own promise holds.
+  /// The durability level that a namespace's policy requires before the reply is sent. No value:
+  /// the server's default level applies.
   std::optional<AckLevel> ack;
   /// The policy whose `ack replicas N` this command's reply waits for, or nullptr.
   const SessionPolicy* awaited = nullptr;
-  /// Set by a handler whose row has no kEndsSessions, if this call is to wait as those do.
+  /// Makes this call's reply wait as if the command had kEndsSessions.
   bool ends_login = false;
-  /// Set, with ends_login, by a handler that has called AckDemand::SetPolled. What a failed command
-  /// has left there must not hold a later reply.
+  /// Set together with `ends_login` by a handler that has called AckDemand::SetPolled. Without
+  /// this flag, a delivery left over from a failed command could hold a later reply.
   bool is_polled = false;
   /// The access clock that RESTORE gives the first key after the commit.
   std::optional<uint32_t> restored_clock;
-  /// Where the command's key events are collected, or nullptr if nobody listens.
+  /// Collects the command's key events. nullptr: there are no subscribers.
   KeyEventList* events = nullptr;
 
   /// See Wait::Suspend.
   [[nodiscard]] tl::unexpected<Error> Suspend(const WaitReason& reason) const {
     return client.wait.Suspend(reason);
   }
-  /// Suspends the command for a while, if nobody announces what it waits for.
+  /// Suspends the command for `delay_ms`, to poll a condition that has no wake-up event.
   [[nodiscard]] tl::unexpected<Error> RetryAfter(TimeMs delay_ms) const {
     client.wait.until_ms = shard.steady() + delay_ms;
     return Suspend(await::Timeout{});
   }
 
   [[nodiscard]] uint32_t db() const { return client.db; }
-  /// A time that the client has sent, in store time. For a client that decides expiry, none is
-  /// past.
+  /// Converts a client's wall-clock time to store time. For a client with `decides_expiry`, the
+  /// result is always in the future.
   [[nodiscard]] TimeMs FromWall(TimeMs wall) const {
     const TimeMs time = cloakroom::FromWall(wall, ahead_ms);
     return time <= now && client.origin.decides_expiry ? now + 1 : time;
@@ -136,7 +135,7 @@ struct CommandContext {
     return keys.Find(client.db, key, now);
   }
 
-  // Lookups of a given type. The value of their entry can be read: see Plain.
+  // Typed lookups. They return the entry with its value decompressed: see Plain.
   //   errors  kWrongType  the entry has another type
 
   [[nodiscard]] Result<const Entry*> FindForRead(const KeyRef& key, ValueType type) {
@@ -147,14 +146,14 @@ struct CommandContext {
     TRY(const Entry* const entry, Typed(FindForWrite(key), type));
     return Plain(entry);
   }
-  /// An entry whose value can be read, as Keyspace::Plain gives it. nullptr stays nullptr.
+  /// Returns the entry with its value decompressed (see Keyspace::Plain), or nullptr for nullptr.
   [[nodiscard]] const Entry* Plain(const Entry* entry) const {
     if (entry == nullptr || !entry->compressed()) [[likely]]
       return entry;
     NoteRead(*entry);
     return &keys.Plain(*entry);
   }
-  /// Counts a read of a compressed value, unless the client has said CLIENT NO-TOUCH.
+  /// Counts a read of a compressed value, unless CLIENT NO-TOUCH is on.
   void NoteRead(const Entry& entry) const {
     if (!client.options.no_touch) keys.NoteRead(client.db, entry);
   }
@@ -177,15 +176,15 @@ struct CommandContext {
     events->Add(type, event, client.db, key.bytes);
   }
 
-  /// Notes in the entry's access clock that a command has used it. Eviction reads that clock.
+  /// Records a use in the entry's access clock, which eviction reads.
   void Touch(const Entry& entry) const { access.Touch(entry, now, random); }
-  /// Touches what stands at `key` before the command replaces it without a lookup. Only an access
-  /// clock that counts uses needs this. One that keeps the last use learns it from the record.
+  /// Touches the entry at `key` before the command overwrites it without a lookup. Only a clock
+  /// that counts uses (LFU) needs this. An LRU clock is updated from the log record.
   void TouchBeforeReplace(const KeyRef& key) const {
     if (access.counts_uses()) [[unlikely]]
       (void)FindForWrite(key);
   }
-  /// Touches the entry, if there is one, unless the client has said CLIENT NO-TOUCH. Returns it.
+  /// Touches the entry, if there is one, unless CLIENT NO-TOUCH is on. Returns `entry`.
   [[nodiscard]] const Entry* Touched(const Entry* entry) const {
     if (entry != nullptr && !client.options.no_touch) Touch(*entry);
     return entry;

@@ -4,8 +4,9 @@
 
 namespace cloakroom {
 
-// What Redis and Valkey have, and may be missing here. Configuration files and ACL rules may name
-// it. Any other unknown name is a typing error, which would leave the command open that was meant.
+// Commands and ACL categories of Redis and Valkey that Cloakroom may lack. Configuration files and
+// ACL rules may name them. Any other unknown name is treated as a typo, because ignoring it would
+// leave the intended command unprotected.
 
 inline constexpr std::string_view kCommandsOfRedis =
     "acl arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen "

@@ -14,33 +14,32 @@
 
 namespace cloakroom {
 
-/// The number of a job in the JobTable.
 using JobId = uint64_t;
 inline constexpr JobId kNoJob = 0;
-/// How a job has ended. Most jobs succeed with an empty text.
+/// The result of a job. Most jobs succeed with an empty string.
 using JobOutcome = Result<std::string>;
 
-/// The jobs of a server: work that a command begins and that takes many turns, such as a save or a
-/// change of the cluster. The part that does the work tells the table when a job ends. The table
-/// keeps the outcome, and resumes only the clients that wait for it.
+/// Tracks jobs: work that a command starts and that spans many event-loop iterations, such as a
+/// save or a topology change. The component that does the work calls End. The table then keeps the
+/// outcome and wakes only the clients that wait for that job.
 class JobTable {
  public:
   static constexpr size_t kOutcomesKept = 256;
 
   explicit JobTable(std::function<void(await::Job)> wake) : wake_(std::move(wake)) {}
 
-  /// Adds a job that is under way. Returns its number, which is never kNoJob.
+  /// Registers a running job and returns its id, which is never kNoJob.
   [[nodiscard]] JobId Begin();
   /// Ends a job, and wakes the clients that wait for it.
-  ///   precondition  the job is under way
+  ///   precondition  the job is running
   void End(JobId job, JobOutcome outcome);
-  /// Ends a job that has no text.
+  /// Ends a job that has no result text.
   void End(JobId job, const Result<void>& result);
 
-  /// How a job has ended. No value: it is under way. A job with more than kOutcomesKept newer
-  /// outcomes counts as failed.
+  /// The outcome of a job, or nullopt while it runs. After kOutcomesKept newer outcomes, the job
+  /// counts as failed.
   [[nodiscard]] std::optional<JobOutcome> OutcomeOf(JobId job) const;
-  /// The outcome of a job that is too old to be known.
+  /// The outcome reported for a job whose real outcome has been discarded.
   [[nodiscard]] static JobOutcome Forgotten() {
     return Fail(Code::kUnavailable, "The job result has expired");
   }

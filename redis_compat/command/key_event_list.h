@@ -10,8 +10,7 @@
 
 namespace cloakroom {
 
-/// The two kinds of channels, and the classes of key events. These are the bits of
-/// notify-keyspace-events, with their letters.
+/// The bits and letters of notify-keyspace-events: two channel kinds, then the event classes.
 enum class EventClass : uint32_t {
   kKeyspace = 1 << 0,  // K: to __keyspace@<db>__:<key>, the event as payload
   kKeyevent = 1 << 1,  // E: to __keyevent@<db>__:<event>, the key as payload
@@ -31,10 +30,10 @@ enum class EventClass : uint32_t {
 
 [[nodiscard]] constexpr uint32_t BitOf(EventClass type) { return static_cast<uint32_t>(type); }
 
-/// The key events of a command, which are published when its batch is committed. If the command
-/// fails, only the events of reads that found nothing are published. Names are static, and keys
-/// belong to the command's words. If the client subscribes to its own events, it gets each of them
-/// at the place in the reply where it was added.
+/// The key events of one command, published when its batch is committed. If the command fails,
+/// only its `keymiss` events are published. Event names are static strings, and keys point into
+/// the command's arguments. A client that subscribes to its own events receives each one at the
+/// position in the reply where it was added.
 class KeyEventList {
  public:
   struct Event {
@@ -52,13 +51,12 @@ class KeyEventList {
   void Add(EventClass type, std::string_view name, uint32_t db, std::string_view key) {
     if (Wants(type)) events_.push_back({type, db, name, key, reply_->out().size()});
   }
-  /// A copy of a key that no word of the command names. It lasts until Clear.
+  /// Copies a key that is not among the command's arguments. The copy is valid until Clear.
   [[nodiscard]] std::string_view Keep(std::string_view key) { return kept_.emplace_front(key); }
   /// Sets the reply of the command that is about to add events.
   void set_reply(Reply& reply) { reply_ = &reply; }
   [[nodiscard]] const std::vector<Event>& events() const { return events_; }
-  /// Removes all events but those of reads that found nothing. The reply has been cut back to
-  /// `reply_at`.
+  /// Removes all events except misses, after the reply has been truncated to `reply_at`.
   void KeepMisses(size_t reply_at) {
     std::erase_if(events_, [](const Event& event) { return event.type != EventClass::kMiss; });
     for (Event& event : events_) event.reply_at = reply_at;

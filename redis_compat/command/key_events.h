@@ -15,11 +15,10 @@ namespace cloakroom {
 /// Parses a value of notify-keyspace-events, such as "KEA", into bits of EventClass.
 ///   returns  nullopt if a letter is unknown
 [[nodiscard]] std::optional<uint32_t> ParseEventClasses(std::string_view letters);
-/// The letters of `classes`, in the order in which Redis shows them. "A" replaces the letters that
-/// it includes.
+/// The letters of `classes` in Redis's order, with "A" replacing the letters that it includes.
 [[nodiscard]] std::string EventClassLetters(uint32_t classes);
 
-/// The subscribers at other nodes of a cluster, who get the key events of this one, too.
+/// The subscribers on other nodes of a cluster, which also receive this node's key events.
 class RemoteListeners {
  public:
   virtual ~RemoteListeners() = default;
@@ -41,28 +40,28 @@ class KeyEvents final : public EventObserver {
   KeyEvents& operator=(const KeyEvents&) = delete;
 
   void set_classes(uint32_t classes);
-  /// `observer` also gets the expiries and evictions of keys, whatever the classes. nullptr: none.
+  /// `observer`, if not nullptr, is notified of all key expiries and evictions.
   void SetKeyObserver(EventObserver* observer);
   /// In a cluster, only the primary of a shard publishes events, and other nodes get them from it.
   void set_remote(RemoteListeners* remote) { remote_ = remote; }
 
-  /// Switches the session channels on or off, depending on whether anybody listens.
+  /// Enables the session channels if they have subscribers, and disables them otherwise.
   void UpdateSessionChannels();
 
-  /// The list for the events of the command that writes `reply`. nullptr: there are no subscribers.
+  /// The event list for the command that writes `reply`, or nullptr if there are no subscribers.
   [[nodiscard]] KeyEventList* ListFor(Reply& reply) {
     if (!on_ || !HasListeners()) [[likely]]
       return nullptr;
     pending_.set_reply(reply);
     return &pending_;
   }
-  /// Whether anybody may receive events of expired keys or fields, or of sessions.
+  /// Whether expiry events of keys, hash fields or sessions may have a receiver.
   [[nodiscard]] bool HasExpiryListeners() const {
     return key_observer_ != nullptr || (expiry_enabled_ && HasListeners());
   }
 
-  /// Publishes the events of the list in order, and clears the list. `out` holds the reply, and has
-  /// grown by `shift` bytes before it since the events were added.
+  /// Publishes the pending events in order and clears them. `out` holds the reply, and `shift` is
+  /// the number of bytes inserted before the reply since the events were added.
   void PublishPending(std::string& out, size_t shift);
   [[nodiscard]] KeyEventList& pending() { return pending_; }
   /// Publishes an event that belongs to no command.
@@ -81,7 +80,7 @@ class KeyEvents final : public EventObserver {
   [[nodiscard]] bool HasListeners() const {
     return pubsub_.HasListeners() || (remote_ != nullptr && remote_->any());
   }
-  /// Loading a state repeats events of the past, and a cluster's replica gets its primary's.
+  /// Loading would replay past events, and a cluster replica receives its primary's events.
   [[nodiscard]] bool IsMuted() const {
     return shard_.loading() || (remote_ != nullptr && shard_.following());
   }

@@ -16,28 +16,28 @@
 
 namespace cloakroom {
 
-/// What took at least latency-monitor-threshold, by the name of the event.
+/// Events that took at least latency-monitor-threshold, by name, for the LATENCY command.
 class LatencyEvents {
  public:
   struct Sample {
     int64_t unix_seconds = 0;
-    int64_t duration_ms = 0;  // the longest of that second
+    int64_t duration_ms = 0;  // the maximum within that second
   };
   struct Series {
     std::deque<Sample> samples;  // oldest first; never empty
-    int64_t longest_ms = 0;      // also of samples that are gone
+    int64_t longest_ms = 0;      // includes discarded samples
   };
   static constexpr size_t kSamplesMax = 160;
 
-  /// 0: nothing is noted.
+  /// A threshold of 0 disables recording.
   void set_threshold_ms(int64_t threshold_ms);
   [[nodiscard]] bool enabled() const { return threshold_us_ != INT64_MAX; }
   [[nodiscard]] bool IsLong(int64_t duration_us) const { return duration_us >= threshold_us_; }
-  /// Notes a duration for which IsLong holds.
+  /// Records a duration for which IsLong holds.
   void Add(std::string_view event, int64_t duration_us, int64_t unix_seconds);
 
   [[nodiscard]] const std::map<std::string, Series, std::less<>>& all() const { return all_; }
-  /// Both return how many events they have forgotten.
+  /// Both overloads return the number of event names removed.
   size_t Reset() { return std::exchange(all_, {}).size(); }
   size_t Reset(std::string_view event);
 
@@ -46,8 +46,8 @@ class LatencyEvents {
   std::map<std::string, Series, std::less<>> all_;
 };
 
-/// How long the calls of each command took. Most take at most kShortUs, and cost nothing here: they
-/// are the calls in CommandStats that were not added.
+/// A latency histogram for each command. Most calls take at most kShortUs and are not added, which
+/// saves time. Their number is derived from CommandStats.
 class LatencyHistograms {
  public:
   static constexpr int64_t kShortUs = 1;
@@ -58,14 +58,14 @@ class LatencyHistograms {
 
   struct Step {
     int64_t within_us = 0;
-    uint64_t calls = 0;  // all that took at most so long
+    uint64_t calls = 0;  // cumulative: all calls of at most `within_us`
   };
-  /// The distribution of the command's calls, with a step for each class of durations that has any.
-  /// Each power of two ends a class, and no class is wider than an eighth of its bound.
+  /// The command's cumulative distribution, with one step per non-empty bucket. Every power of two
+  /// is a bucket bound, and no bucket is wider than an eighth of its bound.
   [[nodiscard]] std::vector<Step> StepsOf(const Command& command) const;
 
  private:
-  static constexpr size_t kClasses = 256;  // the last one has all from 4.5 hours on
+  static constexpr size_t kClasses = 256;  // the last bucket starts at 4.5 hours
 
   std::unordered_map<const Command*, std::array<uint64_t, kClasses>> counts_;
 };

@@ -11,7 +11,7 @@
 
 namespace cloakroom {
 
-/// About how much a record holds beside the words of a command: for each word, and for the command.
+/// Estimated log overhead in bytes, per argument and per command.
 inline constexpr uint64_t kLoggedBesidesWord = 32;
 inline constexpr uint64_t kLoggedBesidesCommand = 128;
 
@@ -23,7 +23,7 @@ class MultiQueue {
     std::vector<std::string> words;
   };
 
-  /// Copies the words.
+  /// Copies the arguments.
   void Add(const Command& command, Args args) {
     commands_.push_back({&command, {args.words().begin(), args.words().end()}});
     flags_ |= command.spec->flags;
@@ -42,15 +42,15 @@ class MultiQueue {
   }
   [[nodiscard]] const std::vector<Queued>& commands() const { return commands_; }
   [[nodiscard]] size_t size() const { return commands_.size(); }
-  /// Whether any command has one of these CommandFlag.
+  /// Whether any queued command has one of the CommandFlag bits in `flags`.
   [[nodiscard]] bool AnyHas(uint64_t flags) const { return (flags_ & flags) != 0; }
 
   [[nodiscard]] size_t word_bytes() const { return word_bytes_; }
-  /// About how much the commands add to the log, unless one has kCopiesValues.
+  /// The estimated log size of the commands. Not valid if one has kCopiesValues.
   [[nodiscard]] uint64_t log_bytes() const {
     return size() * kLoggedBesidesCommand + words_ * kLoggedBesidesWord + word_bytes_;
   }
-  /// About how much memory the queue takes.
+  /// The estimated memory use of the queue.
   [[nodiscard]] size_t memory_bytes() const {
     return size() * sizeof(Queued) + words_ * sizeof(std::string) + word_bytes_;
   }

@@ -23,8 +23,8 @@ struct ServerControl;
 /// The prefix of a session channel, which reports logins and logouts. The namespace follows it.
 inline constexpr std::string_view kSessionChannel = "__sessions__:";
 
-/// Gets every message that a client publishes, to pass it on to replicas. Key events are not among
-/// them, because each node makes its own.
+/// Receives every message that a client publishes, to relay it to replicas. Key events are
+/// excluded, because each node generates its own.
 class PublishObserver {
  public:
   virtual ~PublishObserver() = default;
@@ -37,19 +37,17 @@ enum class Audience : uint8_t {
   kPlainClients,  // not those of cluster-client-port
 };
 
-/// The subscriptions of all clients. All messages are sent from here.
+/// The subscriptions of all clients. All pub/sub messages are sent from here.
 ///
-/// A message to the client whose command is running must not land in the middle of that command's
-/// reply. It is kept until the dispatcher calls Place or EndCommand. Other clients get their
-/// messages at once.
+/// A message to the client whose command is running must not split that command's reply, so it is
+/// buffered until the dispatcher calls Place or EndCommand. Other clients get messages at once.
 class PubSub {
  public:
   PubSub(ServerControl& server, const Keyspace& keys);
   PubSub(const PubSub&) = delete;
   PubSub& operator=(const PubSub&) = delete;
 
-  // For the client whose command is running. Each name gets a confirmation, even if nothing
-  // changes.
+  // `client` must be the running client. Each name is confirmed, even if nothing changes.
   void Subscribe(ClientState& client, Topic topic, std::string_view name);
   void Unsubscribe(ClientState& client, Topic topic, std::string_view name);
   /// Ends all subscriptions of a kind, in the order in which they began. If there are none, the
@@ -60,19 +58,18 @@ class PubSub {
   void Forget(ClientState& client);
 
   /// Sends a message for PUBLISH, or for SPUBLISH if `sharded` is set. O(receivers + patterns).
-  ///   returns  the number of receivers; a client counts once for the channel and once a pattern
+  ///   returns  the number of receivers; a client counts once per matching subscription
   size_t Publish(std::string_view channel, std::string_view payload, bool sharded);
-  /// Sends a message that no client has published, such as a key event. It reaches the subscribers
-  /// as from Publish, but not the observer.
+  /// Like Publish, but for server-generated messages such as key events. Bypasses the observer.
   size_t Deliver(std::string_view channel, std::string_view payload, bool sharded,
                  Audience audience = Audience::kAll);
   void set_observer(PublishObserver* observer) { observer_ = observer; }
-  /// Sets the check of rights for each message of the server's own channels, which begin with `__`.
+  /// The permission check for each message on the server's own channels, which begin with `__`.
   using MayReceive = bool (*)(const AclUser& user, std::string_view channel,
                               std::string_view payload);
   void set_may_receive(MayReceive may_receive) { may_receive_ = may_receive; }
 
-  /// Whether anybody is subscribed to a channel or pattern. Sharded channels do not count.
+  /// Whether any client is subscribed to a channel or pattern. Sharded channels do not count.
   [[nodiscard]] bool HasListeners() const {
     return !Of(Topic::kChannel).empty() || !Of(Topic::kPattern).empty();
   }
@@ -83,26 +80,25 @@ class PubSub {
   [[nodiscard]] size_t SubscribersOf(Topic topic, std::string_view name) const;
   void ForEach(Topic topic, FunctionRef<void(std::string_view name)> visit) const;
 
-  /// Whether `is` holds for any subscription of the client.
+  /// Whether any of the client's subscriptions satisfies the predicate.
   [[nodiscard]] bool AnySubscription(
       const ClientState& client, FunctionRef<bool(Topic topic, std::string_view name)> is) const;
 
-  /// Begins a command of `client`. Until EndCommand, messages to that client are kept.
+  /// Begins a command of `client`. Until EndCommand, messages to that client are buffered.
   void BeginCommand(const ClientState& client) { running_ = &client; }
   /// The client whose command is running, or nullptr.
   [[nodiscard]] const ClientState* running() const { return running_; }
-  /// Whether there are kept messages for Place.
+  /// Whether there are buffered messages for Place.
   [[nodiscard]] bool HasKept() const { return !kept_.empty() && !holds_; }
   [[nodiscard]] size_t kept_bytes() const { return kept_.size(); }
   /// While `holds` is set, HasKept is false. A script sets this, because the commands that it calls
   /// have no place in the client's output.
   void set_holds(bool holds) { holds_ = holds; }
-  /// Inserts the kept messages into the client's output at `at`. Returns their size.
+  /// Inserts the buffered messages into the client's output at `at`. Returns their size.
   size_t Place(std::string& out, size_t at);
-  /// The messages that Place has inserted during this command. CLIENT REPLY drops replies, but not
-  /// messages.
+  /// The messages that Place has inserted during this command. CLIENT REPLY must not drop them.
   [[nodiscard]] const std::string& placed() const { return placed_; }
-  /// Ends the command, and appends the messages that are still kept.
+  /// Ends the command, and appends the messages that are still buffered.
   void EndCommand(std::string& out) {
     running_ = nullptr;
     if (used_) [[unlikely]]
@@ -118,7 +114,7 @@ class PubSub {
     std::vector<ClientState*> subscribers;
     std::unique_ptr<const Glob> pattern;  // nullptr: it is a channel
 
-    /// About the memory that each subscription is charged.
+    /// The estimated memory that is charged for each subscription.
     [[nodiscard]] size_t bytes() const;
   };
   // Hashes with the keyspace's secret, because clients choose the names.
@@ -157,7 +153,7 @@ class PubSub {
   std::string message_;  // the message being sent; its first byte depends on the receiver
 
   const ClientState* running_ = nullptr;
-  bool used_ = false;  // whether the command has kept or placed messages
+  bool used_ = false;  // whether the command has buffered or placed messages
   bool holds_ = false;
   std::string kept_;
   std::string placed_;

@@ -25,7 +25,7 @@ struct RowKey;
 /// nothing is committed.
 using Handler = Result<void> (*)(CommandContext& ctx, Args args, Reply& reply);
 
-/// Properties of commands. COMMAND shows them under Redis's names.
+/// Command properties. COMMAND shows them under Redis's names.
 enum CommandFlag : uint64_t {
   kWrite = 1 << 0,
   kReadonly = 1 << 1,
@@ -44,67 +44,66 @@ enum CommandFlag : uint64_t {
   kMovableKeys = 1 << 14,
   kAllowBusy = 1 << 15,
   kNoAsyncLoading = 1 << 16,
-  // Flags that Redis does not have, or does not show. The keys of kSessionKeys are tokens or users:
-  // they have a slot, but are in no database.
+  // Flags that Redis lacks or does not show. The keys of a kSessionKeys command are tokens or
+  // users, which have a slot but belong to no database.
   kSessionKeys = 1 << 17,
-  kMayReplicate = 1 << 18,     // may send something to replicas: CLIENT PAUSE WRITE holds it
+  kMayReplicate = 1 << 18,     // may send to replicas, so CLIENT PAUSE WRITE holds it
   kForSubscribers = 1 << 19,   // a subscriber may send it, even in RESP2
-  kUserSessions = 1 << 20,     // lists or changes the sessions of a user; goes with kSessionKeys
-  kShowsAlone = 1 << 21,       // only reads if it has no optional words; goes with kWrite
+  kUserSessions = 1 << 20,     // lists or changes a user's sessions; requires kSessionKeys
+  kShowsAlone = 1 << 21,       // read-only without its optional arguments; requires kWrite
   kRunsScripts = 1 << 22,      // may run a slow script, so it runs on a fiber
   kNoMandatoryKeys = 1 << 23,  // no_mandatory_keys
-  // Uses what only the primary has, though no entries: scripts, watches, replicas.
+  // Uses no entries, but other state that only the primary has: scripts, watches, replicas.
   kPrimaryOnly = 1 << 24,
-  kEndsSessions = 1 << 25,  // in a cluster, its reply waits for the copies in step
+  kEndsSessions = 1 << 25,  // in a cluster, its reply waits for the in-sync replicas
   // Transactions.
   kNotQueued = 1 << 26,  // runs at once inside MULTI
-  kEndsQueue = 1 << 27,  // leaves no queue, so it needs no memory; goes with kNotQueued
+  kEndsQueue = 1 << 27,  // ends the queue, so it needs no memory; requires kNotQueued
   kRunsQueue = 1 << 28,  // executes the queued commands, and has their properties
   kWatches = 1 << 29,
   kUnwatches = 1 << 30,            // ends the watches outside MULTI
-  kUnwatchesInMulti = 1ULL << 31,  // ends them inside MULTI
-  kSelectsDb = 1ULL << 32,         // word 1 is the database of the commands that follow
-  // Room in memory and in the log.
+  kUnwatchesInMulti = 1ULL << 31,  // ends the watches inside MULTI
+  kSelectsDb = 1ULL << 32,         // argument 1 is the database of later commands
+  // Memory and log space.
   kMayGrow = 1ULL << 33,       // may need memory, although it has no kDenyOom
-  kCopiesValues = 1ULL << 34,  // may log far more than its own words
+  kCopiesValues = 1ULL << 34,  // may log far more than its arguments
   kStoresUnion = 1ULL << 35,   // its first key gets at most the members of all the others
   kStoresSubset = 1ULL << 36,  // its first key gets at most the members of the second
   // What ACL checks besides keys.
-  kNamesChannel = 1ULL << 37,     // word 1 is a channel
-  kNamesChannels = 1ULL << 38,    // all words from 1 on are channels
-  kNamesPatterns = 1ULL << 39,    // all words from 1 on are patterns of channels
-  kAboveMaxClients = 1ULL << 40,  // a connection above maxclients may send it: replicas do
+  kNamesChannel = 1ULL << 37,     // argument 1 is a channel
+  kNamesChannels = 1ULL << 38,    // all arguments after the name are channels
+  kNamesPatterns = 1ULL << 39,    // all arguments after the name are channel patterns
+  kAboveMaxClients = 1ULL << 40,  // allowed beyond maxclients, so that replicas can connect
   kFloatIncrement = 1ULL << 41,   // COMMAND DOCS shows its argument "increment" as a double
-  kReadsByPatterns = 1ULL << 42,  // reads keys that no word names
-  // Ids, users and friendships.
-  kOfRows = 1ULL << 43,  // is of these families; with kWrite, its reply waits until it is safe
-  // Has no key. COMMAND shows word 1 as one, because some cluster-aware libraries need a slot.
+  kReadsByPatterns = 1ULL << 42,  // reads keys that no argument names
+  // Tables: ids, user records and friendships.
+  kOfRows = 1ULL << 43,  // a table command; with kWrite, its reply waits for AckLevel::kSafe
+  // Has no key, but COMMAND reports argument 1 as one: some cluster-aware clients need a slot.
   kShowsKey = 1ULL << 44,
-  kCallsByHash = 1ULL << 45,     // word 1 is the SHA-1 of a script; goes with kRunsScripts
+  kCallsByHash = 1ULL << 45,     // argument 1 is a script's SHA-1; requires kRunsScripts
   kRestoresBackup = 1ULL << 46,  // runs despite a RestoreMark
 };
-/// The flags of commands that do not use the state. They are allowed while the state is loading,
-/// and on a replica without a primary.
+/// For commands that use no data, and so may run during loading or on a disconnected replica.
 inline constexpr uint64_t kAnytime = kLoading | kStale;
 
-/// The positions and the use of a command's keys, as COMMAND shows them. `last` counts from the end
-/// if it is negative. No keys: all 0.
+/// The positions and access modes of a command's keys, as COMMAND shows them. A negative `last`
+/// counts from the end. All positions are 0 if there are no keys.
 struct KeyRange {
   int first = 0;
   int last = 0;
   int step = 0;
-  /// How the keys are used, as the flags of a key specification of Redis: "RW insert". ACL derives
-  /// from it which rights they need. Empty: "RW access update" with kWrite, or else "RO access".
+  /// Redis key-specification flags, such as "RW insert", from which ACL checks derive the required
+  /// permissions. Empty: "RW access update" with kWrite, otherwise "RO access".
   std::string_view use{};
-  /// How the keys after the first are used. Empty: like the first.
+  /// The flags of the keys after the first. Empty: the same as `use`.
   std::string_view use_of_rest{};
-  /// The use that depends on the words, for a `use` with "variable_flags".
+  /// Computes the flags from the arguments, if `use` contains "variable_flags".
   std::string_view (*use_in)(Args args) = nullptr;
-  /// The word that says how many keys follow it, `counted_step` words apart. 0: there is none.
+  /// The index of the argument that counts the keys after it, `counted_step` apart. 0: none.
   int count_word = 0;
   int counted_step = 1;
 
-  /// A range with these positions and another use.
+  /// Returns a copy of the positions with other key-specification flags.
   [[nodiscard]] constexpr KeyRange As(std::string_view its_use,
                                       std::string_view of_rest = {}) const {
     return {first, last, step, its_use, of_rest};
@@ -124,11 +123,11 @@ inline constexpr std::string_view kTipAllShards =
 inline constexpr std::string_view kTipShardReports =
     "nondeterministic_output request_policy:all_shards response_policy:special";
 
-/// One row of a family's table, with all facts about a command. COMMAND, COMMAND DOCS, ACL
-/// categories, slot routing and help derive from it.
+/// The definition of a command: one row of its family's table. COMMAND, COMMAND DOCS, ACL
+/// categories, routing and help all derive from it.
 struct CommandSpec {
-  std::string_view name;  // lower case; of a subcommand "id", not "client|id"
-  int arity;              // number of words with the name; negative: at least so many
+  std::string_view name;  // lower case; for a subcommand "id", not "client|id"
+  int arity;              // argument count including the name; -n: at least n
   uint64_t flags;         // CommandFlag
   KeyRange keys;
   std::string_view categories;  // ACL categories that the flags do not imply: "string", "hash", ...
@@ -140,27 +139,26 @@ struct CommandSpec {
   ///   "key value [NX | XX] [EX seconds | PX milliseconds] [field value ...]"
   std::string_view syntax;
   Handler handler;
-  /// The tips for proxies that COMMAND shows, separated by blanks.
+  /// The tips for proxies that COMMAND shows, separated by spaces.
   std::string_view tips{};
   Routing routing{};
   std::span<const CommandSpec> subcommands = {};
-  /// Appends the indexes of the key words. Returns false if `args` are wrong. nullptr: `keys` tells
-  /// them.
+  /// Appends the indexes of the keys, or returns false if `args` are invalid. nullptr: use `keys`.
   bool (*find_keys)(Args args, std::vector<size_t>& keys) = nullptr;
-  /// Removes passwords and session tokens from a copy of the words, which SLOWLOG or MONITOR then
-  /// shows. nullptr: the command has no secrets.
+  /// Removes passwords and session tokens from a copy of the arguments, for SLOWLOG and MONITOR.
+  /// nullptr: the command has no secrets.
   void (*redact)(std::span<std::string> words) = nullptr;
-  /// The key of the session whose token is the command's first key, or nullptr if that is no token.
-  /// For kSessionKeys. The turn computes it once, and prefetches the session.
+  /// Set if the first key of a kSessionKeys command is a token. Computes its session key, which
+  /// the dispatcher does once, before execution, to prefetch the session.
   SessionKey (*token_key)(std::string_view token) = nullptr;
-  /// The key of the row that the command reads first, whose slot decides where it is executed. For
-  /// kOfRows with a key. The number of words fits the arity.
+  /// For a kOfRows command with a key: returns the key of the row that it reads first, whose slot
+  /// decides where it runs. `args` must fit the arity.
   RowKey (*row_key)(Args args) = nullptr;
-  /// Puts into ctx.batch what the command may write if earlier commands of a transaction change its
-  /// keys. The handler has just filled the batch, and has succeeded if `done`. nullptr: no more
-  /// than the handler has written.
+  /// Adds to ctx.batch what the command might write if earlier commands of a transaction change
+  /// its keys. Called right after the handler, and `done` says whether that succeeded. nullptr:
+  /// the handler's batch is already the worst case.
   void (*possible_ops)(CommandContext& ctx, Args args, bool done) = nullptr;
-  /// Which commands of other slots it must keep its order with in a pipeline. nullptr: none.
+  /// The commands of other slots that a pipeline must not reorder with this one. nullptr: none.
   Footprint (*footprint)(Args args, const FootprintContext& context) = nullptr;
 
   [[nodiscard]] constexpr CommandSpec With(decltype(footprint) its_footprint) const {
@@ -175,7 +173,7 @@ struct CommandSpec {
   }
 };
 
-/// The row of a command that only has subcommands.
+/// The spec of a command that only has subcommands.
 [[nodiscard]] constexpr CommandSpec ContainerRow(std::string_view name, std::string_view group,
                                                  std::string_view since, std::string_view summary,
                                                  std::span<const CommandSpec> subcommands) {
@@ -184,24 +182,24 @@ struct CommandSpec {
   return row;
 }
 
-/// Whether a command with this arity takes `words` words.
+/// Whether an argument count, which includes the name, satisfies `arity`.
 [[nodiscard]] inline bool ArityFits(int arity, size_t words) {
   return arity >= 0 ? words == static_cast<size_t>(arity) : words >= static_cast<size_t>(-arity);
 }
 
-/// Whether only the primary of a cluster can answer the command. Other commands concern the node or
-/// the connection. MULTI, EXEC and DISCARD concern the connection, too: see Forwarding.
+/// Whether, in a cluster, only a primary can execute the command. All other commands concern the
+/// node or the connection, including MULTI, EXEC and DISCARD: see Forwarding.
 [[nodiscard]] inline bool NeedsPrimary(const CommandSpec& spec) {
   constexpr uint64_t kOfPrimary = kWrite | kReadonly | kMayReplicate | kRunsScripts | kPrimaryOnly;
   return (spec.flags & kOfPrimary) != 0;
 }
 
-/// Whether the command is about the sessions or rows of namespaces, and not about keys.
+/// Whether the command operates on a namespace's sessions or rows rather than on plain keys.
 [[nodiscard]] inline bool IsOfNamespaces(const CommandSpec& spec) {
   return spec.group == "session" || ((spec.flags & kOfRows) != 0 && NeedsPrimary(spec));
 }
 
-/// Whether the command changes nothing and sends no message. To execute it twice does no harm.
+/// Whether the command is safe to retry, because it changes nothing and sends no message.
 [[nodiscard]] inline bool IsRepeatable(const CommandSpec& spec) {
   return (spec.flags & (kWrite | kMayReplicate)) == 0;
 }
@@ -214,46 +212,45 @@ struct CommandStats {
   uint64_t failed = 0;
 };
 
-/// How many commands and subcommands a registry may have.
+/// The maximum number of commands and subcommands in a registry.
 inline constexpr size_t kCommandsMax = 512;
 
 /// A registered command with its counters.
 struct Command {
   const CommandSpec* spec = nullptr;
   const Command* parent = nullptr;
-  uint32_t id = 0;        // below kCommandsMax; a subcommand has one of its own
+  uint32_t id = 0;        // below kCommandsMax; subcommands have their own
   std::string full_name;  // "get", "client|id"
-  std::string called;     // its name for clients: that of its row, unless it was renamed
+  std::string called;     // the name that clients use: the spec's, unless renamed
   mutable CommandStats stats;
   std::vector<std::unique_ptr<Command>> subcommands;
 };
 
-/// All commands by name. Clients know a renamed command only by its new name, and a removed one not
-/// at all. The original name is that of the row.
+/// All commands by name. Clients can call a renamed command only by its new name, and a removed
+/// one not at all. A command's original name is the one in its CommandSpec.
 class Registry {
  public:
   Registry();
   ~Registry();
   /// Adds a family's table, which must outlive the registry.
   void Add(std::span<const CommandSpec> family);
-  /// The command called `name`, in letters of any case, or nullptr. O(1), no allocation.
+  /// Looks up a command, ignoring case. Returns nullptr if there is none. O(1), no allocation.
   [[nodiscard]] const Command* Find(std::string_view name) const;
   /// The command or subcommand that `args` name, or nullptr.
   [[nodiscard]] const Command* Resolve(Args args) const;
   /// All commands that clients can call, in order of registration.
   [[nodiscard]] const std::vector<std::unique_ptr<Command>>& commands() const;
 
-  /// Gives the command that is called `name` another name. An empty one removes the command. `name`
-  /// may be that of a command which only Redis has.
+  /// Renames a command, or removes it if `new_name` is empty. `name` may be a Redis-only command.
   ///   precondition  no other command is called `new_name`
   void Rename(std::string_view name, std::string_view new_name);
   /// Whether the command with this original name was renamed or removed.
   [[nodiscard]] bool IsRenamed(std::string_view original) const;
   /// The original name of the command that was renamed to `name`, if there is one.
   [[nodiscard]] std::optional<std::string_view> OriginalName(std::string_view name) const;
-  /// As Find, but an original name counts too, and comes first. Not for what clients send.
+  /// Like Find, but tries original names first. Must not be used for client input.
   [[nodiscard]] const Command* FindOriginal(std::string_view name) const;
-  /// As Resolve, but an original name counts too, and comes first. Not for what clients send.
+  /// Like Resolve, but tries original names first. Must not be used for client input.
   [[nodiscard]] const Command* ResolveOriginal(Args args) const;
 
  private:
@@ -261,11 +258,10 @@ class Registry {
   std::unique_ptr<Impl> impl_;
 };
 
-/// Whether the nodes of a cluster send this command among the requests that they forward. They use
-/// its original name.
+/// Whether forwarding nodes themselves send this command, which they do by its original name.
 [[nodiscard]] bool IsSentByNodes(std::string_view original);
 
-/// Appends the indexes of the key words of `args`. Returns false if `args` are wrong.
+/// Appends the indexes of the key arguments to `keys`. Returns false if `args` are invalid.
 bool FindKeys(const CommandSpec& spec, Args args, std::vector<size_t>& keys);
 
 }  // namespace cloakroom

@@ -32,7 +32,7 @@ constexpr std::array<uint64_t, 1000> kShortHeads = [] {
   return heads;
 }();
 
-/// Writes `type`, `n` and CRLF to `out`, which needs room for eight bytes. `n` is an index of
+/// Writes `type`, `n` and CRLF to `out`, which needs space for eight bytes. `n` is an index of
 /// kShortHeads. Returns the end.
 char* PutShortHead(char* out, char type, size_t n) {
   StoreInt(out, kShortHeads[n]);
@@ -40,7 +40,7 @@ char* PutShortHead(char* out, char type, size_t n) {
   return out + (kShortHeads[n] >> 56);
 }
 
-/// Writes a bulk string of at most kShortBulkBytes to `out`, which needs room for kBulkFrameBytes
+/// Writes a bulk string of at most kShortBulkBytes to `out`, which needs space for kBulkFrameBytes
 /// more. Returns the end.
 inline char* PutShortBulk(char* out, std::string_view bytes) {
   out = PutBytes(PutShortHead(out, '$', bytes.size()), bytes);

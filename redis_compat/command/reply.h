@@ -10,15 +10,14 @@
 
 namespace cloakroom {
 
-/// Writes one reply in the client's protocol, at the end of the client's output. A handler that
-/// fails need not undo what it has written: the dispatcher removes it and writes the error. The
-/// writers return Result<void>, so that a handler can end in `return reply.Integer(n)`.
+/// Appends one reply to a client's output, in the client's protocol. A handler that fails need not
+/// undo what it has written: the dispatcher replaces it with the error. The writers return
+/// Result<void>, so that a handler can end with `return reply.Integer(n)`.
 ///
-/// Small parts are collected in a buffer, which Flush appends to the output. Most replies are
-/// appended at once. Before Flush, nothing else may append to the output.
+/// Small pieces are collected in a buffer, so most replies take a single append. Nothing else may
+/// append to the output before Flush.
 ///
-/// Nothing is appended to an output of more than `bytes_max`. The reply is then cut, and must not
-/// be sent.
+/// Once the output exceeds `bytes_max`, the reply is truncated (`is_cut`) and must not be sent.
 class Reply {
  public:
   Reply(std::string& out, int protocol, size_t bytes_max = SIZE_MAX)
@@ -65,7 +64,7 @@ class Reply {
   Result<void> Verbatim(std::string_view text);       // =n txt:, or a bulk string in RESP2
   Result<void> Error(const cloakroom::Error& error);  // -WORD message
 
-  /// Appends bytes that are encoded already.
+  /// Appends bytes that are already RESP-encoded.
   void Put(std::string_view bytes);
 
   /// DeferArray and SettleArray write an array whose size is not known before its elements are
@@ -85,13 +84,12 @@ class Reply {
   }
   [[nodiscard]] size_t bytes_max() const { return bytes_max_; }
   [[nodiscard]] bool is_cut() const { return out_.size() > bytes_max_; }
-  /// The size that the output would have if the reply were not cut.
+  /// The size that the output would have if the reply were not truncated.
   [[nodiscard]] size_t uncut_size() const { return out_.size() + dropped_ + used_; }
   [[nodiscard]] size_t longest_cut_value() const { return longest_cut_value_; }
   /// Raises the limit to `bytes_max`, and allocates that much output at once.
   void Reserve(size_t bytes_max);
-  /// The output with the whole reply so far. The reference is valid until the next call of a
-  /// writer.
+  /// Flushes and returns the output. The reference is valid until the next write.
   [[nodiscard]] std::string& out() {
     Flush();
     return out_;
@@ -99,11 +97,9 @@ class Reply {
 
  private:
   static constexpr size_t kTextBytes = 1024;
-  static constexpr size_t kNamedBytesMax =
-      7 + kIntegerTextMax + 2;  // what NamedInteger adds to the name
+  static constexpr size_t kNamedBytesMax = 7 + kIntegerTextMax + 2;
 
-  /// Returns a place in the buffer for `bytes`, which are at most kTextBytes. After writing there,
-  /// call Wrote with the end.
+  /// Returns buffer space for `bytes` <= kTextBytes. After writing, pass the end to Wrote.
   [[nodiscard]] char* Room(size_t bytes) {
     if (kTextBytes - used_ < bytes) [[unlikely]]
       Flush();

@@ -27,10 +27,10 @@ namespace cloakroom {
 class ClusterControl;
 class SnapshotControl;
 
-/// Figures of the event loop since the start or CONFIG RESETSTAT. A turn is all work between two
-/// waits for the network: reading, executing, writing and upkeep.
+/// Event-loop metrics since startup or CONFIG RESETSTAT. An iteration is all work between two
+/// network polls: reading, executing, writing and background work ("upkeep").
 struct LoopMetrics {
-  /// Upper bounds of how long turns last, for a histogram. Of longer turns there is one more class.
+  /// Upper bounds of the histogram of iteration durations. One more bucket holds longer ones.
   static constexpr std::array<int64_t, 11> kTurnBoundsUs = {
       100, 250, 500, 1000, 2500, 5000, 10'000, 25'000, 100'000, 500'000, 2'500'000};
 
@@ -38,18 +38,17 @@ struct LoopMetrics {
   std::array<uint64_t, kTurnBoundsUs.size() + 1> turns_by_bound{};
   int64_t turn_sum_us = 0;
   int64_t turn_max_us = 0;
-  /// The most processor time that a turn has used, to some 50 us. Time that other threads got on
-  /// the core does not count.
+  /// The maximum CPU time of this thread in one iteration, accurate to about 50 us.
   int64_t turn_max_cpu_us = 0;
-  uint32_t turn_max_commands = 0;  // requests in the longest turn
-  int64_t turn_max_upkeep_us = 0;  // upkeep in the longest turn
+  uint32_t turn_max_commands = 0;  // requests in the longest iteration
+  int64_t turn_max_upkeep_us = 0;  // upkeep in the longest iteration
   int64_t upkeep_sum_us = 0;       // freeing, compacting and housekeeping
   int64_t upkeep_max_us = 0;       // the longest slice of upkeep
   int64_t sweep_sum_us = 0;        // the part of upkeep that freed expired and detached entries
-  uint64_t sweeps_cut = 0;         // slices of sweeping that ended with more to do
+  uint64_t sweeps_cut = 0;         // sweep slices that ended with work left
 };
 
-/// What the process counts for INFO, beside the counters of commands and of the keyspace.
+/// Process-wide counters for INFO. Commands and the keyspace have their own.
 struct ServerMetrics {
   TimeMs started_ms = 0;
   uint64_t connections_received = 0;
@@ -66,27 +65,27 @@ struct ServerMetrics {
   double input_kbps = 0;
   double output_kbps = 0;
   uint64_t connected_clients = 0;
-  uint64_t blocked_clients = 0;  // their command waits, as for the end of CLIENT PAUSE
+  uint64_t blocked_clients = 0;  // with a suspended command, such as during CLIENT PAUSE
   uint64_t max_clients = 0;
   uint64_t evicted_clients = 0;
   bool stopping = false;  // no new clients, and no more requests
   LoopMetrics loop;
 };
 
-/// How much memory the process uses, and for what. The keyspace knows the sizes of its own tables.
+/// The memory use of the process. The keyspace reports the sizes of its own tables.
 struct MemoryMetrics {
-  uint64_t used = 0;     // tables, all that is outside them, and `io_buffers`
+  uint64_t used = 0;     // tables, other allocations and `io_buffers`
   uint64_t peak = 0;     // the largest `used`, measured ten times a second
   uint64_t startup = 0;  // `used` when the server had started
   uint64_t allocator_allocated = 0;
   uint64_t allocator_active = 0;
   uint64_t allocator_resident = 0;
   uint64_t resident = 0;
-  uint64_t clients = 0;         // connections with their buffers and queues
-  uint64_t shared_buffers = 0;  // buffers for reads and replies, which connections share
-  uint64_t log = 0;             // the backlog of records
-  uint64_t io_buffers = 0;  // buffers of the log, images and replicas; no memory limit counts them
-  uint64_t replicas = 0;    // the part of `io_buffers` that is for replicas
+  uint64_t clients = 0;            // connections with their buffers and queues
+  uint64_t shared_buffers = 0;     // buffers for reads and replies, which connections share
+  uint64_t log = 0;                // the backlog of records
+  uint64_t io_buffers = 0;         // for the log, snapshots and replicas; exempt from memory limits
+  uint64_t replicas = 0;           // the part of `io_buffers` that is for replicas
   uint64_t uncounted_clients = 0;  // client buffers that maxmemory does not count
   uint64_t system = 0;
   uint64_t cgroup_limit = 0;  // 0: none
@@ -117,22 +116,22 @@ struct ClientFilter {
 class Accounts;
 struct Command;
 using AclUserPtr = std::shared_ptr<const AclUser>;
-/// Users by name.
+/// ACL accounts by name.
 using AclUsers = std::map<std::string, AclUserPtr, std::less<>>;
 
-/// When the rights of a client are checked. A trial leaves no trace.
+/// When a client's permissions are checked. kTrial is a dry run without side effects.
 enum class CheckedAt : uint8_t { kArrival, kExec, kScript, kTrial };
 
 enum class PauseMode : uint8_t { kOff, kWrite, kAll };
 
-/// Whether SHUTDOWN saves an image first. With kAsConfigured it does if the options keep the state
-/// on disk. No image is saved if the log on disk holds the whole state.
+/// Whether SHUTDOWN saves a snapshot first. kAsConfigured does if persistence is configured. No
+/// snapshot is saved if the log on disk holds the whole state.
 enum class ShutdownSave : uint8_t { kAsConfigured, kYes, kNo };
 
-/// What a save writes: an image, or also the dump file that dbfilename names.
+/// What a save writes: a snapshot, or also the dump file that dbfilename names.
 enum class SaveOf : uint8_t { kImage, kImageAndDump };
 
-/// The options of the server.
+/// Reads and changes the server's options.
 class OptionControl {
  public:
   virtual ~OptionControl() = default;
@@ -142,9 +141,9 @@ class OptionControl {
   /// Visits all options, with their values as CONFIG GET shows them.
   virtual void ForEach(
       FunctionRef<void(std::string_view name, const std::string& value)> visit) const = 0;
-  /// Sets all `values`, or none if one is invalid. The error has the message that Redis gives.
-  ///   returns  a job, after whose success all nodes of the cluster have what they share of the
-  ///            options; kNoJob: the change is made
+  /// Sets all `values`, or none if one is invalid. Errors use Redis's messages.
+  ///   returns  a job that succeeds once all nodes have the cluster-wide options among `values`,
+  ///            or kNoJob if the change is already complete
   [[nodiscard]] virtual Result<JobId> Set(
       const std::vector<std::pair<std::string, std::string>>& values) = 0;
   [[nodiscard]] virtual Result<void> Rewrite() = 0;
@@ -154,7 +153,7 @@ class OptionControl {
   [[nodiscard]] virtual size_t ScriptMemoryMax() const = 0;
 };
 
-/// The users of the server, and their rights.
+/// ACL accounts and their permissions.
 class UserControl {
  public:
   virtual ~UserControl() = default;
@@ -166,15 +165,14 @@ class UserControl {
   [[nodiscard]] virtual std::optional<Error> RightsRefusal(const ClientState& client,
                                                            const Command& command, Args args,
                                                            CheckedAt at) = 0;
-  /// Adds, replaces and removes users, in all nodes of a cluster. See Accounts::Change.
-  ///   returns  a job, after whose success this node has the new users; kNoJob: the change is made
-  ///   errors   kVersionConflict  also from the job: the users have changed, so compute the
-  ///                              changes anew
+  /// Adds, replaces and removes accounts, on all nodes of a cluster. See Accounts::Change.
+  ///   returns  a job that succeeds once this node has the new accounts; kNoJob: already done
+  ///   errors   kVersionConflict  (also from the job) a concurrent change: recompute `changes`
   [[nodiscard]] virtual Result<JobId> Change(const AclUsers& changes, const ClientState& self) = 0;
-  /// The changes that would make the users those of option aclfile.
+  /// The changes that would make the accounts match the file that aclfile names.
   [[nodiscard]] virtual Result<AclUsers> ReadFile() const = 0;
   [[nodiscard]] virtual Result<void> WriteFile() const = 0;
-  /// Logs that a client has sent a wrong password or an unknown user.
+  /// Logs that a client has sent a wrong password or an unknown account name.
   virtual void NoteFailedLogin(const ClientState& client) = 0;
 };
 
@@ -183,58 +181,55 @@ class ClientControl {
  public:
   virtual ~ClientControl() = default;
 
-  /// Visits each client, with the figures that CLIENT LIST shows. The connections to the primary
-  /// and to replicas count as clients.
+  /// Visits each client, with its CLIENT LIST statistics. Replication links count as clients.
   virtual void ForEach(FunctionRef<void(ClientState&)> visit) = 0;
   /// The client with this id. nullptr: there is none, or it is being closed.
   [[nodiscard]] virtual ClientState* Find(uint64_t id) = 0;
-  /// Closes the clients that match, and returns how many. The connection of `self` is closed after
-  /// its reply.
+  /// Closes the matching clients and returns their number. `self` is closed after its reply.
   virtual size_t Kill(const ClientFilter& filter, const ClientState& self) = 0;
   /// Sends a message to a client. The client must not be the one whose command is running.
   virtual void Push(ClientState& client, std::string_view message) = 0;
-  /// Ends the wait of a client in a blocking command, as if its time were up or with an error.
-  /// False: there is no such client.
+  /// Ends a client's blocking command, with a timeout reply or an error. Returns false if there is
+  /// no such client.
   virtual bool Unblock(uint64_t id, bool with_error) = 0;
-  /// Pauses clients until `until_ms`, in steady time. A pause that is under way never becomes
-  /// shorter or weaker.
+  /// Pauses clients until `until_ms` (steady time). Never shortens or weakens an active pause.
   virtual void Pause(PauseMode mode, TimeMs until_ms) = 0;
   virtual void Unpause() = 0;
   [[nodiscard]] virtual PauseMode paused() const = 0;
   [[nodiscard]] virtual bool HasMonitors() const = 0;
   virtual void StartMonitor(ClientState& client) = 0;
-  /// Sends `line`, which has its + and CRLF, to every monitor.
+  /// Sends `line`, which includes its + and CRLF, to every monitor.
   virtual void FeedMonitors(std::string_view line) = 0;
 };
 
-/// Images, backups, dump files and digests of the state.
+/// Snapshots, backups, dump files and digests of the state.
 class PersistenceControl {
  public:
   virtual ~PersistenceControl() = default;
 
   [[nodiscard]] virtual PersistenceStatus status() const = 0;
-  /// Whether an image or a backup is under way. Only one can be at a time.
-  /// await::Event::kSaveEnded is announced when it has ended.
+  /// Whether a snapshot or backup is in progress. Only one runs at a time, and
+  /// await::Event::kSaveEnded is signaled when it ends.
   [[nodiscard]] virtual bool IsSaving() const = 0;
   /// Begins a save.
-  ///   errors   kSaving       an image or a backup is under way
+  ///   errors   kSaving       a snapshot or backup is in progress
   ///            kUnavailable  there is no disk
   [[nodiscard]] virtual Result<JobId> BeginSave(SaveOf what) = 0;
-  /// Begins a save, at once or when the one under way has ended. Returns whether it was at once.
+  /// Begins a save now, or after the current one. Returns whether it began now.
   [[nodiscard]] virtual Result<bool> ScheduleSave(SaveOf what) = 0;
   /// Sends the client a dump file, and then closes its connection.
   virtual void SendDump(ClientState& client) = 0;
   /// Begins a backup in a file of backup-dir.
-  ///   name     the name of the file; if `keep` is not 0, a pattern as DatedName reads it
-  ///   keep     once the backup is safe, all but the newest `keep` files of the pattern are removed
-  ///   errors   kInvalid  the name is not allowed, or taken; those of BeginSave
+  ///   name     the name of the file; if `keep` is not 0, a pattern for DatedName
+  ///   keep     once the backup is durable, all but the newest `keep` files of the pattern are
+  ///   removed errors   kInvalid  the name is not allowed or in use; also the errors of BeginSave
   [[nodiscard]] virtual Result<JobId> BeginBackup(std::string_view name, uint32_t keep) = 0;
-  /// Records that a backup of all data is complete, for monitoring. `cluster` may be nullptr. The
-  /// job ends when the time is durable. Its failure is no failure of the backup.
+  /// Records the time of a complete backup, for monitoring. `cluster` may be nullptr. The job ends
+  /// when that time is durable. If the job fails, the backup is still valid.
   [[nodiscard]] virtual JobId NoteBackup(ClusterControl* cluster) = 0;
   /// Begins a digest of the whole state. The digest is the text of the job's outcome.
   [[nodiscard]] virtual JobId BeginDigest() = 0;
-  /// Consistent backups of all shards. nullptr: there are none.
+  /// Consistent backups of all shards. nullptr: not available.
   [[nodiscard]] virtual SnapshotControl* snapshots() { return nullptr; }
 };
 
@@ -246,36 +241,35 @@ class ReplicationControl {
   [[nodiscard]] virtual ReplicationStatus status() const = 0;
   /// Makes this server a replica of the primary at `host`, or a primary if `host` is empty.
   ///   errors  kUnavailable  this server has no replication
-  ///           kInvalid      this replica holds records back: use Promote
-  ///           those of the disk
+  ///           kInvalid      this replica has delayed records: use Promote
+  ///           any disk error
   [[nodiscard]] virtual Result<void> ReplicaOf(std::string_view host, uint16_t port) = 0;
-  /// Makes this replica a primary after it has applied the records that it holds back, up to
-  /// `point`.
-  ///   returns  false if that takes longer; await::Event::kPromotionEnded follows
-  ///   errors   kOutOfRange  the point is before the newest applied record, or beyond what is here
-  ///            those of ReplicaOf
+  /// Promotes this replica after it has applied its delayed records up to `point`.
+  ///   returns  false if still in progress; await::Event::kPromotionEnded follows
+  ///   errors   kOutOfRange  `point` is before the last applied record, or beyond the last received
+  ///            the errors of ReplicaOf
   [[nodiscard]] virtual Result<bool> Promote(const PromotionPoint& point) = 0;
   /// Begins to hand the primary's role over to a replica. Returns at once.
-  ///   precondition  this server is a primary, and no failover is under way
+  ///   precondition  this server is a primary, and no failover is in progress
   virtual void BeginFailover(const FailoverRequest& request) = 0;
-  /// Ends the failover. This server stays the primary.
-  ///   errors  kInvalid  no failover is under way
-  ///           those of the disk
+  /// Aborts the failover. This server stays the primary.
+  ///   errors  kInvalid  no failover is in progress
+  ///           disk errors
   [[nodiscard]] virtual Result<void> AbortFailover() = 0;
   /// How many replicas have applied record `sequence`, or have it on disk if `on_disk` is set.
   [[nodiscard]] virtual size_t ReplicasAt(uint64_t sequence, bool on_disk) const = 0;
 };
 
-/// Copying the state out to a Redis.
+/// COPYOUT: copies the data to a Redis server.
 class CopyOutControl {
  public:
   virtual ~CopyOutControl() = default;
 
-  /// Begins to copy the state into the Redis at `url`, and then all changes.
-  /// await::Event::kCopyChanged is announced whenever status().state changes.
+  /// Begins to copy the data, and then all changes, to the Redis at `url`.
+  /// await::Event::kCopyChanged is signaled whenever status().state changes.
   ///   replace  whether the Redis may hold other data, which is deleted
-  ///   returns  the number of the copy: see CopyStatus::job
-  ///   errors   kInvalid  `url` is wrong, a copy is under way, or this server is a replica
+  ///   returns  the id of the copy: see CopyStatus::job
+  ///   errors   kInvalid  `url` is invalid, a copy is in progress, or this server is a replica
   [[nodiscard]] virtual Result<uint64_t> Begin(std::string_view url, bool replace) = 0;
   /// Ends the copying: at once if `now` is set, otherwise when all changes so far have arrived.
   virtual void Stop(bool now) = 0;
@@ -283,30 +277,30 @@ class CopyOutControl {
   [[nodiscard]] virtual CopyStatus status() const = 0;
 };
 
-/// The process: its figures, its memory and its end.
+/// Metrics, memory and shutdown of the process.
 class ProcessControl {
  public:
   virtual ~ProcessControl() = default;
 
-  /// Stops the server gracefully, as SIGTERM does. Saves an image first if `save` asks for it.
-  ///   force   whether to stop even if the image cannot be saved
-  ///   errors  kUnavailable  the image could not be saved
+  /// Stops the server gracefully, as SIGTERM does. Saves a snapshot first if `save` requires it.
+  ///   force   whether to stop even if the snapshot cannot be saved
+  ///   errors  kUnavailable  the snapshot could not be saved
   [[nodiscard]] virtual Result<void> Shutdown(ShutdownSave save, bool force) = 0;
   [[nodiscard]] virtual const ServerMetrics& metrics() const = 0;
   virtual void ResetStats() = 0;
-  /// Visits facts about the process for INFO, such as process_id, tcp_port and config_file.
+  /// Visits the INFO fields of the process, such as process_id, tcp_port and config_file.
   virtual void ForEachFact(
       FunctionRef<void(std::string_view name, std::string value)> visit) const = 0;
-  /// Measures the memory of the process. Takes some 50 us.
+  /// Measures the memory of the process. Takes about 50 us.
   [[nodiscard]] virtual MemoryMetrics Memory() = 0;
-  /// Frees what is detached, and returns unused memory to the system at once.
+  /// Frees all detached data and returns unused memory to the system at once.
   virtual void PurgeMemory() = 0;
   [[nodiscard]] virtual std::string AllocatorReport() const = 0;
 };
 
-/// Something that refuses clients now, or will break later, although the server is ready.
+/// A problem that rejects clients now or will cause a failure later, although the server is ready.
 struct ServerWarning {
-  /// The label of the metric cloakroom_warning. Its first word is the check of `doctor`.
+  /// Label values of the metric cloakroom_warning. Each begins with the name of a `doctor` check.
   static constexpr std::array<std::string_view, 8> kKinds = {
       "tls_expiry", "tls_address", "tls_files",      "cluster_secret",
       "password",   "copyout",     "logins_refused", "logins_limited"};
@@ -327,8 +321,8 @@ class WarningControl {
   virtual void Reset() = 0;
 };
 
-/// What commands can ask of the server, by subject. The part of Server that does the work
-/// implements each interface. FakeServerControl stands in for all of them in tests.
+/// The server's interfaces for commands, by subject. Each is implemented by the part of Server
+/// that does the work, and by FakeServerControl in tests.
 struct ServerControl {
   OptionControl& options;
   UserControl& users;

@@ -21,7 +21,7 @@ struct SlowLogEntry {
 class SlowLog {
  public:
   struct Options {
-    int64_t threshold_us = -1;  // a command that takes so long is slow; -1: none is
+    int64_t threshold_us = -1;  // the minimum duration to log; -1: disabled
     uint64_t entries_max = 128;
   };
   void SetOptions(const Options& options) { options_ = options; }

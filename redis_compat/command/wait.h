@@ -18,40 +18,40 @@ struct SlotSearch;
 
 namespace await {
 
-/// The end of a job of the JobTable.
+/// Waits for a job in the JobTable to end.
 struct Job {
   uint64_t id = 0;
 };
-/// A change of the server's state.
+/// Waits for a change of the server's state.
 enum class Event : uint8_t {
   kUnpaused,
   kScriptEnded,
   kAcknowledged,  // the disk or a replica has confirmed further records
   kSaveEnded,
   kPromotionEnded,
-  kNodeAnswered,  // a voter has answered a lease request, or a node has told its topology version
-  kCopyChanged,   // the copy to a Redis has reached another state
+  kNodeAnswered,  // a voter answered a lease request, or a node sent its topology version
+  kCopyChanged,   // the state of COPYOUT has changed
 };
-/// An element at one of the keys of Wait::pop.
+/// Waits for an element at one of the keys of Wait::pop.
 struct Keys {};
-/// Memory that eviction has yet to free, or space in the log.
+/// Waits for eviction to free memory, or for space in the log.
 struct Room {
   size_t memory_bytes = 0;
   uint64_t log_bytes = 0;
 };
-/// Memory for a large reply, which other clients hold. The command polls for it.
+/// Polls until other clients release enough memory for a large reply.
 struct ReplyRoom {
   size_t bytes = 0;
   size_t value_bytes = 0;  // see BufferBudget::RoomFor
   TimeMs gives_up_ms = 0;
 };
-/// A route for the request: its slot is migrating or has no known primary, or forwarding is paused.
+/// Waits for a route: the slot is migrating or has no known primary, or forwarding is paused.
 struct Slot {};
-/// The answer of another shard, or the release of a lock that is held until one answers.
+/// Waits for another shard's response, or for a lock that is held until that response.
 struct RemoteCall {
   uint64_t client = 0;
 };
-/// Nothing but Wait::until_ms.
+/// Waits only for Wait::until_ms.
 struct Timeout {};
 
 }  // namespace await
@@ -59,8 +59,8 @@ struct Timeout {};
 using WaitReason = std::variant<std::monostate, await::Job, await::Event, await::Keys, await::Room,
                                 await::ReplyRoom, await::Slot, await::RemoteCall, await::Timeout>;
 
-/// The code with which a suspended command leaves its handler, so that TRY propagates it. No client
-/// sees it. It is not a member of Code, which the client library exports.
+/// The error code that a handler returns when it suspends, so that TRY propagates the suspension.
+/// Clients never see it. It is not an enumerator of Code, because the client library exports that.
 inline constexpr auto kSuspendedCode = static_cast<Code>(0xff);
 
 template <typename T>
@@ -73,25 +73,25 @@ template <typename T>
   return IsSuspended(result) ? Fail(kSuspendedCode, "") : Result<void>();
 }
 
-/// The state of a suspended command. It stays in its client's input, and runs again from the start
-/// when it is woken. That may happen early, so a handler checks its condition each time.
+/// The state of a suspended command. The command stays in its client's input buffer and reruns
+/// from the start when woken. Wake-ups may be spurious, so a handler must recheck its condition.
 struct Wait {
-  // What an earlier run of the command has started. An id of 0 means nothing yet.
+  // Progress that is kept between runs of the command. An id of 0 means not started.
   struct Job {
     uint64_t id = 0;
     int64_t count = 0;  // the reply, if it is known at the start
   };
   struct Call {
-    uint64_t id = 0;      // of a login or rename between shards
+    uint64_t id = 0;      // of a cross-shard login or rename
     TimeMs since_ms = 0;  // steady time at which it began to wait for other calls
-    std::shared_ptr<const Evictions> evictions{};  // that follow the login
-    std::shared_ptr<SlotSearch> search{};          // of SESSION.SCAN
+    std::shared_ptr<const Evictions> evictions{};  // that the login causes
+    std::shared_ptr<SlotSearch> search{};          // for SESSION.SCAN
   };
   struct CopyOut {
     uint64_t id = 0;
   };
   struct Promotion {};
-  /// A write that needs the memory of flushed data.
+  /// A write that is waiting for flushed data to be freed.
   struct Freeing {
     TimeMs gives_up_ms = 0;
   };
@@ -100,10 +100,10 @@ struct Wait {
     enum Stage : uint8_t { kNone, kNotRun, kOnKeys, kForwarded, kUnblocking };
     Stage stage = kNotRun;
     ValueType type{};      // of the keys that it waits for
-    size_t first_key = 0;  // the index of a word
+    size_t first_key = 0;  // an argument index
     size_t keys = 0;
     size_t request_bytes = 0;
-    std::optional<std::string_view> ready_key{};  // the key for which it runs again
+    std::optional<std::string_view> ready_key{};  // the key that woke the command
     bool ends_with_error = false;                 // kUnblocking: for CLIENT UNBLOCK ERROR
   };
 
@@ -111,8 +111,8 @@ struct Wait {
   TimeMs until_ms = kNoDeadline;  // steady time at which it is woken, whatever the reason
   std::variant<std::monostate, Job, Call, CopyOut, Promotion, Freeing, Pop> progress;
 
-  /// Suspends the command until it is woken for `why`. The handler must return the result, and its
-  /// batch and reply are dropped. Not allowed inside a transaction or script.
+  /// Suspends the command until it is woken for `why`. The handler must return the result, as it
+  /// would an error, and its batch and reply are dropped. Not allowed in a transaction or script.
   [[nodiscard]] tl::unexpected<Error> Suspend(const WaitReason& why) {
     reason = why;
     return Fail(kSuspendedCode, "");

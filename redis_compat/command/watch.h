@@ -12,18 +12,18 @@
 
 namespace cloakroom {
 
-/// The keys that clients watch. It observes the keyspace only while there are any, so a server
-/// without WATCH pays nothing.
+/// The keys that clients WATCH. It observes the keyspace only while any key is watched, so a
+/// server without WATCH pays nothing.
 ///
-/// The expiry of a key is not an op, because each node frees expired keys by itself. A KeyObserver
-/// does not hear of it, so Broken checks at EXEC whether the watched keys still exist.
+/// Expiry is not an op, because each node frees expired keys independently. A KeyObserver is
+/// therefore not notified of it, and Broken checks at EXEC whether the watched keys still exist.
 class WatchTable final : public KeyObserver {
  public:
   explicit WatchTable(Shard& shard) : shard_(shard) {}
   ~WatchTable() override;
 
-  /// Watches a key in the client's database, and adds the memory that this takes to
-  /// client.watched_memory_bytes. Does nothing if the client watches the key already.
+  /// Watches a key in the client's database, and charges the memory to
+  /// `client.multi.watched_bytes`. Does nothing if the client already watches the key.
   void Watch(ClientState& client, std::string_view key);
   /// Ends all watches of a client.
   void Unwatch(ClientState& client);

@@ -15,12 +15,13 @@ class Registry;
 class SessionSpace;
 class SharedScripts;
 
-/// Tells which commands can observe each other although they belong to different slots. Commands of
-/// one slot need none, because they share a channel. A footprint may overstate a conflict.
+/// Describes what a command touches, to detect pipelined commands that can observe each other
+/// across slots. Commands of one slot share a channel and so stay in order anyway. A footprint may
+/// overstate conflicts.
 struct Footprint {
   enum Kind : uint16_t {
     kTokens = 1 << 0,  // uses a session whose user it does not name
-    kLogins = 1 << 1,  // names all users and tokens that it concerns
+    kLogins = 1 << 1,  // names every user and token that it affects
     kLists = 1 << 2,   // lists or revokes sessions
     kSessions = kTokens | kLogins | kLists,
     kClaims = 1 << 4,   // claims unique values
@@ -30,20 +31,20 @@ struct Footprint {
   };
   uint16_t kinds = 0;
   uint16_t conflicts = 0;  // the kinds of command that it must not overlap with
-  /// Hashes of its users, tokens and unique values. Two commands that share one conflict if either
-  /// is `remote`, which means that it uses its names outside its own slot.
+  /// Hashes of the command's users, tokens and unique values. Two commands that share one conflict
+  /// if either is `remote`, which means that it uses its names outside its own slot.
   std::vector<uint64_t> names{};
   bool remote = false;
-  /// The namespace in which it may store a session outside the user's slot. Empty: any namespace.
+  /// The namespace in which the command may store a session outside the user's slot. Empty: any.
   std::optional<std::string_view> scatters{};
-  /// Commands with the same slot never conflict. No value: it has none, or its effects in other
-  /// slots may still be pending when its primary executes the next command.
+  /// Commands with the same slot never conflict. No value: the command has no slot, or its effects
+  /// in other slots may still be pending when its primary executes the next command.
   std::optional<uint32_t> slot{};
 
   void AddName(std::string_view name) { names.push_back(HashBytes(name, 0)); }
 };
 
-/// What the routing node knows. Where a pointer is null, footprints assume the worst.
+/// The forwarding node's state for computing footprints. If a pointer is null, assume the worst.
 struct FootprintContext {
   const Registry& registry;
   const TopologySettings& settings;

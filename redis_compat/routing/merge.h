@@ -39,22 +39,22 @@ struct ShardReplies {
 
 // Values of Routing::merge.
 
-/// Adds up integers and joins arrays. Of other replies, it picks one that is not null.
+/// Adds up integers and concatenates arrays. Otherwise picks a non-null reply at random.
 [[nodiscard]] std::string MergeByType(const ShardReplies& replies);
 /// Adds up integers, or the integers at each index of arrays.
 [[nodiscard]] std::string MergeSums(const ShardReplies& replies);
-/// Takes the least integer, or the least at each index of arrays.
+/// Takes the minimum of integers, or the minimum at each index of arrays.
 [[nodiscard]] std::string MergeLeast(const ShardReplies& replies);
 /// Puts the elements in the order of the command's keys.
 [[nodiscard]] std::string MergeByKeys(const ShardReplies& replies);
 
-// For other merges. Elements stay encoded in RESP.
+// Helpers for custom merge functions. Elements stay RESP-encoded.
 
 /// An element for each key. If several shards got a key, a value wins over a null.
 ///   if_failed  the element for the keys of a part that has failed
 [[nodiscard]] std::vector<std::string_view> ElementsByKeys(const ShardReplies& replies,
                                                            std::string_view if_failed = {});
-/// The elements of all replies, one reply after the other.
+/// The elements of all replies, concatenated.
 [[nodiscard]] std::vector<std::string_view> JoinedElements(const ShardReplies& replies);
 [[nodiscard]] std::string EncodeArray(const std::vector<std::string_view>& elements);
 [[nodiscard]] bool IsNilReply(std::string_view reply);

@@ -12,13 +12,13 @@
 
 namespace cloakroom {
 
-// What a cluster of several shards takes, judged by the slots of keys alone. Forwarding refuses by
-// these rules, and ShardForecast counts by them.
+// Which commands a cluster with several shards accepts, based only on the slots of their keys.
+// Forwarding enforces these rules, and ShardForecast counts violations while there is one shard.
 
 inline constexpr std::string_view kCrossSlot =
     "CROSSSLOT Keys in request don't hash to the same slot";
 
-/// Why several shards refuse a command. Nodes send each other the numbers: never reuse one.
+/// Why a multi-shard cluster refuses a command. Nodes exchange these numbers: never reuse one.
 enum class Obstacle : uint8_t {
   kNone = 0,
   kKeys = 1,           // it has keys of several slots, and cannot be split
@@ -33,7 +33,7 @@ enum class Obstacle : uint8_t {
   kClusterClient = 10  // it has keys of several slots, and came through cluster-client-port
 };
 
-/// Where a command belongs.
+/// Where a command must run, based on its keys.
 struct KeyPlace {
   enum class Kind : uint8_t {
     kSlot,     // all keys are in `slot`
@@ -46,8 +46,8 @@ struct KeyPlace {
   Kind kind = Kind::kHome;
   uint32_t slot = 0;
 
-  /// Why the command is refused outside of a transaction.
-  ///   cluster_aware  it came through cluster-client-port
+  /// Why the command is refused outside a transaction, or kNone.
+  ///   cluster_aware  whether the client uses cluster-client-port
   [[nodiscard]] Obstacle ObstacleFor(bool cluster_aware) const {
     if (kind == Kind::kCrossed) return Obstacle::kKeys;
     const bool has_several = kind == Kind::kSplit || kind == Kind::kSends;
@@ -55,36 +55,36 @@ struct KeyPlace {
   }
 };
 
-/// Decides about a command that needs the data.
-///   first_key  the first key with its position, if it is known. Else its `bytes` are empty
+/// Locates a command for which NeedsPrimary holds.
+///   first_key  the first key with its position if already known, otherwise empty
 [[nodiscard]] KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key);
 
 /// The slot at which a scan continues. 0 if the cursor is invalid.
 [[nodiscard]] uint32_t SlotOfCursor(std::string_view cursor);
 
-/// Whether the shards execute their parts of a transaction: CLUSTER SET MULTI SPLIT has said so,
-/// and each node would take a part. `topology` may be nullptr.
+/// Whether cross-slot transactions are split among shards: CLUSTER SET MULTI SPLIT is on, and all
+/// nodes support it. `topology` may be nullptr.
 [[nodiscard]] bool SplitsTransactions(const Topology* topology);
 
 /// The slots that a transaction uses.
 class QueueSlots {
  public:
-  /// What besides its commands decides about a transaction.
+  /// The conditions, apart from its commands, that decide whether a transaction is accepted.
   struct Terms {
     bool watches = false;
     bool cluster_aware = false;
     bool splits = false;  // see SplitsTransactions
   };
 
-  /// Adds a command that needs the data, and belongs to `place`.
+  /// Adds a queued command. `place` is its result from PlaceOf.
   void Add(const Command& command, Args words, KeyPlace place);
   void AddSlot(uint32_t slot) {
     if (slots_.empty() || slots_.back() != slot) slots_.push_back(slot);
   }
 
-  /// A slot may be there several times, unless it is the only one.
+  /// May contain duplicates, but has exactly one element if the transaction uses only one slot.
   [[nodiscard]] const std::vector<uint32_t>& slots() const { return slots_; }
-  /// The first command that no transaction may have, even if that is split. nullptr: none.
+  /// The first command that not even a split transaction may contain, or nullptr.
   [[nodiscard]] const Command* misfit() const { return misfit_; }
   [[nodiscard]] Obstacle ObstacleFor(const Terms& terms) const;
   /// The error for an obstacle other than kNone.

@@ -26,8 +26,8 @@ inline constexpr const char* kLastBackupSetting = "last-backup";
   return status.last_backup_ms;
 }
 
-/// Fails unless this node holds the data that a backup of it is expected to have. A node that has
-/// only lost contact with the others passes, because it may have the last copy.
+/// Fails unless this node holds the data that its backup should contain. A node that has merely
+/// lost contact with the others passes, because it may have the last copy.
 [[nodiscard]] inline Result<void> CheckHasData(const Shard& shard, const ClusterControl* cluster) {
   const auto refuse = [](const char* why) {
     return Fail(Code::kUnavailable, "this node has no data to back up: {}", why);

@@ -14,17 +14,17 @@ namespace cloakroom {
 struct ClusterHealth {
   struct Shard {
     ShardId id = kNoShard;
-    bool is_served = false;     // it has a primary that clients of this node get to
-    size_t copies_in_step = 0;  // with the primary's own, and without those of silent nodes
+    bool is_served = false;     // its primary is reachable for this node's clients
+    size_t copies_in_step = 0;  // includes the primary, excludes unreachable nodes
   };
 
   /// Why clients should go to other nodes, or a rollout should wait. Empty: the node is ready.
   std::string why_not_ready;
   size_t silent_nodes = 0;
-  size_t voters_heard = 0;  // with this node, if it votes
+  size_t voters_heard = 0;  // reachable voters, including this node if it votes
   bool has_quorum = false;
-  size_t copies_wanted = 0;   // of each shard
-  std::vector<Shard> shards;  // those that have slots
+  size_t copies_wanted = 0;   // per shard
+  std::vector<Shard> shards;  // only shards that own slots
   std::map<NodeId, DiskState> disk_faults;
   /// This node's disk is hung or full, and no other node has a healthy one.
   bool all_disks_impaired = false;

@@ -10,21 +10,20 @@
 
 namespace cloakroom {
 
-// How clients of a Redis Cluster name its nodes.
+// Node ids and port numbers as Redis Cluster clients expect them.
 
-/// How much higher than `port` the port for other nodes is, unless an option sets it.
+/// The default offset from `port` to the port for other nodes.
 inline constexpr uint16_t kClusterPortDistance = 10000;
-/// How much higher than `port` the port for cluster-aware clients is, unless an option sets it.
+/// The default offset from `port` to the port for cluster-aware clients.
 inline constexpr uint16_t kClusterClientDistance = 1000;
 
-/// How many digits an id has in Redis. Clients rely on it.
+/// The length of a Redis node id, which clients rely on.
 inline constexpr size_t kNodeIdDigits = 40;
 
-/// An id in hex, as long as those of Redis. Its 16 digits come first, and zeros follow.
+/// Formats an id as 16 hex digits, padded on the right with zeros to kNodeIdDigits.
 [[nodiscard]] std::string NodeIdText(NodeId id);
 
-/// Reads the text of an id, or only its first 16 digits, in letters of any case.
-///   returns  nullopt if `text` is neither
+/// Parses a full id or its first 16 digits, ignoring case. Returns nullopt for anything else.
 [[nodiscard]] std::optional<NodeId> ParseNodeId(std::string_view text);
 
 }  // namespace cloakroom

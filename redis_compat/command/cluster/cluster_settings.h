@@ -9,8 +9,7 @@
 
 namespace cloakroom {
 
-/// A rule for clients that CLUSTER SET switches on and off. It is a setting of the topology, and
-/// off in a new cluster.
+/// A client-visible switch of CLUSTER SET. It is stored in the topology, and is off by default.
 struct ClusterSwitch {
   std::string_view word;  // of CLUSTER SET
   std::string_view name;  // in the topology
@@ -25,7 +24,7 @@ struct ClusterSwitch {
   }
 };
 
-/// At `port`, each node calls itself a master in INFO and HELLO.
+/// At `port`, each node reports itself as a master in INFO and HELLO.
 inline constexpr ClusterSwitch kRoleMaster{"ROLE", "cluster-role", "master", "true"};
 /// Each shard executes its part of a transaction that has keys of several slots.
 inline constexpr ClusterSwitch kMultiSplit{"MULTI", "cluster-multi", "split", "refuse"};
@@ -35,8 +34,7 @@ inline constexpr ClusterSwitch kEventsOwn{"EVENTS", "cluster-events", "own", "al
 /// See Topology::settings.
 using TopologySettings = std::map<std::string, std::string>;
 
-/// Whether `ns` may have sessions outside the slots of their users. Empty: whether any namespace
-/// may.
+/// Whether `ns` may have sessions outside their users' slots. An empty `ns` means any namespace.
 [[nodiscard]] inline bool IsScattered(const TopologySettings& settings, std::string_view ns) {
   if (settings.empty()) return false;
   const std::string name = NamespaceSetting(kScatteredSetting, ns);

@@ -11,25 +11,25 @@
 
 namespace cloakroom {
 
-/// The texts of the scripts that clients have sent to any node of a cluster.
+/// The source of the scripts that clients have sent to any node of a cluster.
 class SharedScripts {
  public:
   virtual ~SharedScripts() = default;
 
-  /// The text with this SHA-1, in letters of any case. nullptr: it has not come to this node.
+  /// The script with this SHA-1 (in any case), or nullptr if this node has not received it.
   [[nodiscard]] virtual const std::string* Find(std::string_view sha) const = 0;
-  /// Whether there are nodes that could be asked for a script which Find does not have.
+  /// Whether there are other nodes to ask for a missing script.
   [[nodiscard]] virtual bool has_peers() const = 0;
-  /// Called before a script runs. Tells the other nodes of it, if it is time to.
-  ///   mark  belongs to the script, and is 0 at its first run
+  /// Called before a script runs. Announces it to the other nodes if that is due.
+  ///   mark  per-script state, which must be 0 before its first run
   virtual void NoteRun(std::string_view sha, std::string_view text, uint64_t& mark) = 0;
-  /// Tells the other nodes of a script that need not have run here.
+  /// Announces a script to the other nodes, whether or not it has run here.
   ///   keep  whether it stays until Flush, as after SCRIPT LOAD
   virtual void Share(std::string_view text, bool keep) = 0;
-  /// Asks the other nodes for scripts. The job ends when Find has them all, or when each node has
-  /// answered or is silent. kNoJob: there is nobody to ask.
+  /// Asks the other nodes for scripts. The job ends when all are found, or when every reachable
+  /// node has answered. Returns kNoJob if there is no node to ask.
   [[nodiscard]] virtual JobId Search(std::vector<std::string> shas) = 0;
-  /// Has all nodes forget their scripts. The job ends as one of Search does.
+  /// Flushes the scripts on all nodes. The job ends when every reachable node has answered.
   [[nodiscard]] virtual JobId Flush() = 0;
 };
 
@@ -38,8 +38,8 @@ class SharedScripts {
   return (spec.flags & kCallsByHash) != 0;
 }
 
-/// Whether the command calls a script that no shard may know yet. An earlier request of the client
-/// may be about to bring its text to another shard. `scripts` may be nullptr.
+/// Whether the command calls a script by a hash that this node does not know. An earlier request
+/// of the client may still be carrying its source to another shard. `scripts` may be nullptr.
 [[nodiscard]] inline bool MayLackScript(const SharedScripts* scripts, const CommandSpec& spec,
                                         Args words) {
   return CallsByHash(spec) && words.size() > 1 && scripts != nullptr && scripts->has_peers() &&
