@@ -15,21 +15,21 @@
 
 namespace cloakroom {
 
-/// The memory that is left for requests, replies and the temporaries of commands. Two limits apply:
+/// The memory available for requests, replies and commands' temporary data. Two limits apply:
 ///
-///   soft  what the data leaves of maxmemory, plus a margin. A burst may exceed it
+///   soft  the part of maxmemory that the data does not use, plus a margin
 ///   hard  what the process can allocate before it hits its cgroup limit or rlimit
 ///
-/// A burst is for a client that is alone, and for output that cannot wait for memory.
-/// The hard limit is measured only now and then. Allocations in between are debited.
+/// A "burst" may exceed the soft limit. It is for a client that is alone, and for output that
+/// cannot wait. The hard limit is measured occasionally, and allocations in between are debited.
 class BufferBudget {
  public:
   static constexpr size_t kUnlimited = SIZE_MAX / 16;
   /// A request or reply up to this size is always admitted.
   static constexpr size_t kSmallBytes = size_t{64} << 10;
-  /// What all clients may hold during a burst, even if the soft limit is lower.
+  /// The total that clients may hold during a burst, even if the soft limit is lower.
   static constexpr size_t kBurstBytes = size_t{64} << 20;
-  /// What small buffers may take beyond the hard limit, which leaves a reserve for them.
+  /// How far small buffers may exceed the hard limit, which leaves this reserve for them.
   static constexpr size_t kReservedBytes = size_t{4} << 20;
 
   enum class Limits : uint8_t { kNone, kHard, kSoftAndHard };
@@ -40,18 +40,18 @@ class BufferBudget {
   [[nodiscard]] bool limited() const { return limited_; }
   [[nodiscard]] bool has_hard_limit() const { return measured_free_ != kUnlimited; }
 
-  /// Reads how far the hard limit is. Takes some 30 us if there is one.
+  /// Measures the free memory below the hard limit. Takes about 30 us if there is such a limit.
   void Measure();
   /// Reports memory that has been allocated, even if it is already freed.
   void Debit(size_t bytes) { debited_ += bytes; }
   /// Sets ClientState::Usage::buffer_bytes.
   void Charge(ClientState& client, size_t bytes);
-  /// A copy of `text` for several clients. It counts as `bytes` until the last one drops it.
+  /// Copies `text` for several clients, and charges `bytes` until the last reference is dropped.
   [[nodiscard]] std::shared_ptr<const std::string> Share(std::string_view text, size_t bytes);
   /// The sum of ClientState::Usage::buffer_bytes and of the shared copies.
   [[nodiscard]] size_t used() const { return used_; }
 
-  /// The distance to the hard limit.
+  /// The free memory below the hard limit.
   [[nodiscard]] size_t HardRoom() {
     if (debited_ > measured_free_ / 8 + 4 * kSmallBytes) [[unlikely]]
       Measure();
@@ -62,12 +62,12 @@ class BufferBudget {
   [[nodiscard]] static size_t SlackFor(size_t bytes) { return std::min(bytes / 4, kBurstBytes); }
   /// The part of HardRoom that a large buffer of `client` may take.
   [[nodiscard]] size_t HardRoomFor(const ClientState& client);
-  /// What is left of the first `quarters` quarters of the budget.
+  /// How much can still be allocated before `quarters`/4 of the budget is in use.
   [[nodiscard]] size_t RoomWithin(size_t quarters);
-  /// How much more `client` may take.
+  /// How many more bytes `client` may allocate.
   ///   value_bytes  the size of a single value that it transfers, which may exceed kBurstBytes
   [[nodiscard]] size_t RoomFor(const ClientState& client, size_t value_bytes = 0);
-  /// Like RoomFor, but with a burst even if other clients hold much.
+  /// Like RoomFor, but grants a burst even if the client is not alone.
   [[nodiscard]] size_t BurstRoomFor(const ClientState& client, size_t value_bytes = 0);
   /// What RoomFor would return if no client held a buffer.
   [[nodiscard]] size_t Capacity(size_t value_bytes);
@@ -81,16 +81,16 @@ class BufferBudget {
   /// ReplyBytesMax for a transaction or script, which cannot wait and run again.
   [[nodiscard]] size_t BurstReplyBytesMax(const ClientState& client);
 
-  /// Whether a client with `unsent_bytes` of output may go on beyond its share, because it may read
-  /// nothing before it has written its whole pipeline. One client at a time gets this burst, and
-  /// keeps it until its buffers are small again.
+  /// Whether a client with `unsent_bytes` of output may exceed its share, because it may not read
+  /// until it has sent its whole pipeline. One client at a time gets this burst, and keeps it
+  /// until its buffers are small again.
   [[nodiscard]] bool TakePipelineBurst(const ClientState& client, size_t unsent_bytes);
-  /// The client that has that burst, or nullptr.
+  /// The client that holds the pipeline burst, or nullptr.
   [[nodiscard]] const ClientState* bursting() const { return bursting_; }
 
   /// The most that TakeScratch grants.
   [[nodiscard]] size_t ScratchRoom();
-  /// Debits the temporaries that a command is about to allocate.
+  /// Debits the temporary buffers that a command is about to allocate.
   ///   errors  kNoMemory  they would exceed the hard limit, or several times maxmemory
   [[nodiscard]] Result<void> TakeScratch(size_t bytes);
 
@@ -108,8 +108,8 @@ class BufferBudget {
   Process* process_ = nullptr;  // nullptr: Limits::kNone
   size_t margin_ = 0;           // 0: there is no soft limit
   size_t used_ = 0;
-  const ClientState* largest_ = nullptr;  // about the largest buffer_bytes, which is not 0
-  size_t released_ = 0;                   // by large buffers, since the allocator was last checked
+  const ClientState* largest_ = nullptr;  // roughly the largest client, if not empty
+  size_t released_ = 0;                   // by large buffers since the last allocator check
   size_t measured_free_ = kUnlimited;
   size_t debited_ = 0;  // since Measure
   const ClientState* bursting_ = nullptr;

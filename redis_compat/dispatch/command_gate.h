@@ -18,32 +18,32 @@ namespace cloakroom {
 
 class ShardRows;
 
-/// Whether a command of `words` words may change anything.
+/// Whether a call with this many arguments may write.
 [[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t words) {
   if ((spec.flags & kWrite) == 0) return false;
   return (spec.flags & kShowsAlone) == 0 || words > static_cast<size_t>(-spec.arity);
 }
 
-/// Decides whether a command is refused before its handler runs: for its words, for the state or
-/// the rights of its client, or for the role of the shard. Clients and scripts pass the same gate.
+/// Decides whether to refuse a command before its handler runs, based on its arguments, the
+/// client's state and permissions, and the shard's role. Clients and scripts pass the same checks.
 class CommandGate {
  public:
   CommandGate(const Registry& registry, const Shard& shard, const ShardRows& rows,
               ServerControl& server)
       : registry_(registry), shard_(shard), rows_(rows), server_(server) {}
 
-  /// Has the next commands answer `error`, because they do not belong to this node, or to any one
-  /// shard. Empty: they are executed.
+  /// Makes subsequent commands fail with `error`, because they belong to another node or to no
+  /// single shard. An empty `error` clears this.
   void SetMisroute(std::string error) { misroute_ = std::move(error); }
   [[nodiscard]] RoleLimits& role_limits() { return role_limits_; }
   [[nodiscard]] const RoleLimits& role_limits() const { return role_limits_; }
 
-  /// Why `command` is refused, if it is. nullptr: there is no such command.
+  /// The error that refuses the request, if any. `command` is nullptr if its name is unknown.
   [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, Args args,
                                              const Command* command) const;
   /// Whether RoleRefusal may refuse any command.
   [[nodiscard]] bool guarded() const { return shard_.following() || role_limits_.lacks_replicas; }
-  /// The errors of a replica, and of a primary without enough replicas.
+  /// The refusals that are specific to a replica, or to a primary without enough replicas.
   [[nodiscard]] std::optional<Error> RoleRefusal(const ClientState& client, Args args,
                                                  const Command& command) const;
   /// Whether the log accepts what the command may write.
@@ -52,9 +52,9 @@ class CommandGate {
   [[nodiscard]] bool MayWrite() const;
 
   using IsSo = bool (*)(const CommandSpec& spec, size_t words);
-  /// Whether `is` holds for any queued command.
+  /// Whether any queued command satisfies the predicate.
   [[nodiscard]] static bool AnyQueued(const ClientState& client, IsSo is);
-  /// Whether `is` holds for `command`, or for any queued command if `command` is EXEC.
+  /// Whether `command` satisfies the predicate or, for EXEC, whether any queued command does.
   [[nodiscard]] static bool AnyOf(const ClientState& client, Args args, const Command& command,
                                   IsSo is) {
     return (command.spec->flags & kRunsQueue) != 0 ? AnyQueued(client, is)

@@ -23,10 +23,10 @@ class CommandMeter {
   struct Counters {
     uint64_t commands = 0;
     uint64_t error_replies = 0;
-    std::map<std::string, uint64_t, std::less<>> errors;  // by the reply's first word
+    std::map<std::string, uint64_t, std::less<>> errors;  // by error prefix
     uint64_t expired_keys_before = 0;    // the keyspace's count of expired keys at the last reset
-    uint64_t expired_fields_before = 0;  // its count of expired hash fields at the last reset
-    uint64_t freed_before = 0;           // its count of lazily freed objects at the last reset
+    uint64_t expired_fields_before = 0;  // likewise for expired hash fields
+    uint64_t freed_before = 0;           // likewise for lazily freed objects
     int64_t longest_us = 0;              // duration of the slowest command
     const Command* longest = nullptr;    // the slowest command
     std::array<uint64_t, kReplicaReadFields.size()> replica_reads{};
@@ -42,10 +42,10 @@ class CommandMeter {
     if (duration_us > LatencyHistograms::kShortUs) [[unlikely]]
       NoteDuration(command, duration_us);
   }
-  /// Counts an error reply, also one that the server sends by itself, such as a protocol error.
+  /// Counts an error reply, including one without a command, such as a protocol error.
   void CountError(std::string_view reply);
   void CountReplicaRead(ReplicaRead read) { ++counters_.replica_reads[static_cast<size_t>(read)]; }
-  /// Resets all counters and the histograms. `counted` is what the keyspace has counted so far.
+  /// Resets all counters and histograms. `counted` holds the keyspace's current totals.
   void Reset(const Keyspace::Counters& counted);
 
   [[nodiscard]] const Counters& counters() const { return counters_; }

@@ -9,21 +9,20 @@
 
 namespace cloakroom {
 
-/// Decides what becomes of a client's request: it is refused, suspended, queued inside MULTI, or
-/// passed to the Executor. Then it tells what the reply must wait for.
+/// Decides whether a client's request is refused, suspended, queued by MULTI or passed to the
+/// Executor, and reports what its reply must wait for.
 class Dispatcher {
  public:
   Dispatcher(const Registry& registry, Shard& shard, ServerControl& server, Clock& clock,
              Random& random);
   ~Dispatcher();
 
-  /// What became of a command.
   struct Outcome {
-    /// The record that must reach `level` before the reply leaves. For a write it is the command's
-    /// own record, for a read the newest one that changed something.
+    /// The record that must reach `level` before the reply is sent. For a write, this is the
+    /// command's own record. For a read, it is the latest record that changed any data.
     uint64_t depends_on = 0;
     AckLevel level = AckLevel::kMemory;
-    /// How long the command took, also if it was refused.
+    /// How long the command took, even if it was refused.
     int64_t duration_us = 0;
     /// The command is suspended without a reply: see ClientState::wait.
     bool postponed = false;
@@ -33,7 +32,6 @@ class Dispatcher {
     bool busy = false;
   };
 
-  /// What Prepare has found out about a command.
   struct Prepared {
     const Command* command = nullptr;  // nullptr: there is no such command
     KeyRef first_key;                  // empty if the command has no key
@@ -43,29 +41,28 @@ class Dispatcher {
     uint32_t db = 0;
 
     [[nodiscard]] const SessionKey* token() const { return has_token ? &first_token : nullptr; }
-    /// Whether the first key is a key of a database, or stands for a row.
+    /// Whether the first key is a plain key or identifies a row.
     [[nodiscard]] bool OfDatabase() const {
       return !has_token && !of_user && first_key.bytes.data() != nullptr;
     }
   };
   /// Finds the command and hashes its first key. O(1).
   [[nodiscard]] Prepared Prepare(const ClientState& client, Args args);
-  /// Prefetches the table's bucket for the first key. Called for a group of commands in a row, so
-  /// that their cache misses overlap.
+  /// Prefetches the first key's hash bucket. Call it for a whole group of commands, so that their
+  /// cache misses overlap.
   void PrefetchBucket(const Prepared& prepared) const;
   /// Prefetches the entry of the first key. Called when the bucket has had time to arrive.
   void PrefetchEntry(const Prepared& prepared) const;
 
-  /// Executes one command for `client` and appends its reply to `out`. `prepared` is the result of
-  /// Prepare for `args`.
+  /// Executes one command and appends its reply to `out`. `prepared` must come from `args`.
   Outcome Execute(ClientState& client, Args args, const Prepared& prepared, std::string& out);
 
   // A slow script runs in slices. Between them other clients are served by ExecuteWhileBusy. Until
-  // the script has ended, its client must exist and nobody else may use the shard.
+  // the script has ended, its client must exist and nothing else may use the shard.
 
-  /// Whether a script is under way that has paused.
+  /// Whether a script is paused between two slices.
   [[nodiscard]] bool busy() const;
-  /// Whether that script is slow, so that others are answered meanwhile. If not, they wait for it.
+  /// Whether the paused script is slow, so that other clients get BUSY instead of waiting for it.
   [[nodiscard]] bool answers_while_busy() const;
   /// Runs the next slice of the script. When the script ends, this appends its reply to `out`, the
   /// output of its client, and returns the outcome.
@@ -98,7 +95,7 @@ class Dispatcher {
   ServerControl& server_;
   std::unique_ptr<ShardRpc> rpc_;
   Executor executor_;
-  int64_t began_reading_us_ = 0;       // when the command that Execute was given began
+  int64_t began_reading_us_ = 0;       // when the current command began
   uint64_t newest_before_script_ = 0;  // last_change() before the command that is paused
 };
 

@@ -25,8 +25,8 @@
 namespace cloakroom {
 namespace {
 
-/// Replaces all words but the name and, for a script, the number of its keys. For a script that may
-/// know secrets, and for the commands that it calls.
+/// Replaces all arguments but the name and, for a script, the number of its keys. For a script that
+/// may know secrets, and for the commands that it calls.
 Args WithoutArguments(Args args, bool is_script, std::vector<std::string_view>& words) {
   constexpr size_t kCountAt = 2;
   constexpr size_t kDigitsMax = 4;
@@ -142,7 +142,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     done = gate_.CheckSequences();
   if (shard_.budget().limited() && done && !client.multi.in_exec && MayGrow(*command.spec))
       [[unlikely]] {
-    // The log comes first, because evicted entries are lost even if it has no room.
+    // The log comes first, because evicted entries are lost even if the log is full.
     if (!FitsLog()) done = MakeRoomInLog(shard_, ctx);
     if (done) done = MakeRoomInMemory(shard_, ctx, args, reply, start);
   }

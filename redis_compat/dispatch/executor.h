@@ -21,32 +21,30 @@ struct ShardRpc;
 class RestoreTarget;
 class Tracking;
 
-/// Runs handlers, and commits their batches on success. It owns the state that commands share
-/// besides the data. Handlers reach it through their context; it never hands out the shard.
+/// Runs handlers and commits their batches on success. It also owns the state that commands share
+/// apart from the data. Handlers reach it through their context, so it never exposes the shard.
 class Executor {
  public:
   Executor(const Registry& registry, ShardRpc& rpc, ServerControl& server, Random& random);
   ~Executor();
 
-  /// Runs a handler and appends its reply to `out`. EXEC and scripts call this again for each of
-  /// their commands.
+  /// Runs a handler and appends its reply to `out`. EXEC and scripts call this recursively.
   void Call(ClientState& client, Args args, const Command& command, const KeyRef& first_key,
             const SessionKey* first_token, std::string& out);
-  /// Answers `error` instead. `command` is nullptr if it is unknown.
+  /// Replies with `error` without running the command. `command` is nullptr if it is unknown.
   void Refuse(ClientState& client, const Command* command, Error error, std::string& out);
-  /// Executes a command from the Redis that this shard follows. There is no reply, and none of the
-  /// checks for clients (authentication, role, memory, pause). The shard's time is held meanwhile,
-  /// so that every key that lives at the Redis lives here.
-  ///   command    the command that `args` name; it writes
-  ///   first_key  one of the words with its hash, if that is known
-  ///   ahead_ms   wall clock of the Redis less store time
-  ///   errors     the number of words is wrong, or the handler fails. Then nothing was changed
+  /// Executes a command from an upstream Redis, without a reply and without the checks for clients
+  /// (authentication, role, memory, pause). The shard's time must be frozen, so that every key
+  /// that is live in Redis is live here.
+  ///   command    the write command that `args` name
+  ///   first_key  one of the arguments with its hash, if known
+  ///   ahead_ms   Redis's wall clock minus store time
+  ///   errors     wrong number of arguments, or the handler's error; nothing is changed
   [[nodiscard]] Result<void> ExecuteForPrimary(ClientState& client, Args args,
                                                const Command& command, const KeyRef& first_key,
                                                TimeMs ahead_ms);
-  /// Undoes a login whose client gets an error instead of the token. Called between two commands,
-  /// on a shard that takes writes.
-  ///   returns  the number of the record; 0 if there was nothing to undo
+  /// Undoes a login whose client gets an error instead of the token. Call it between commands, on
+  /// a shard that accepts writes. Returns the record's number, or 0 if there was nothing to undo.
   uint64_t UndoLogin(const UndeliveredToken& undelivered);
 
   /// See room.h.
@@ -55,13 +53,11 @@ class Executor {
   void ExecuteQueue(ClientState& client, const Command& exec, Reply& reply);
   /// Drops a client's watches and its MULTI queue.
   void Forget(ClientState& client) { transactions_.Forget(client); }
-  /// Drops a client's watches, MULTI queue, subscriptions and tracking. Called for RESET, and when
-  /// the client disconnects.
+  /// Drops a client's watches, MULTI queue, subscriptions and tracking, at RESET or disconnect.
   void Leave(ClientState& client);
-  /// Releases what a suspended command holds in other shards, because its handler will not run
-  /// again.
+  /// Releases what a suspended command holds in other shards, when its handler will not rerun.
   void Abandon(const ClientState& client);
-  /// CONFIG RESETSTAT: resets the meter, the counters of lookups, and those of each command.
+  /// CONFIG RESETSTAT: resets the meter, the lookup counters and the per-command counters.
   void ResetStats();
   /// Asks for a sync of the log up to `record`.
   void RequestSync(uint64_t record) { shard_.durability().NeedDisk(record); }
@@ -86,7 +82,7 @@ class Executor {
   /// Reads the wall clock. A script may wait for it to advance.
   [[nodiscard]] int64_t WallUs() const { return clock_.WallUs(); }
 
-  /// The server's secret from which tokens of logins are made. See LoginToken.
+  /// The secret from which login tokens are derived. See LoginToken.
   void set_login_key(std::string key) { login_key_ = std::move(key); }
   [[nodiscard]] std::string_view login_key() const { return login_key_; }
   /// What the reply of the current or last command waits for.
@@ -111,7 +107,7 @@ class Executor {
   }
   void AskForSafety(const CommandContext& ctx, size_t from, size_t to);
   void TrackRead(const ClientState& client, const CommandSpec& spec, Args args);
-  /// Counts a command for INFO, and feeds SLOWLOG and MONITOR.
+  /// Counts a command for INFO, and reports it to SLOWLOG and MONITOR.
   void Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
                int64_t duration_us);
 
@@ -129,7 +125,7 @@ class Executor {
   std::unique_ptr<RestoreTarget> restore_;
   CommandGate gate_;
   Transactions transactions_;
-  std::string dropped_;  // the reply to a command of a primary, which gets none
+  std::string dropped_;  // the discarded reply of ExecuteForPrimary
   LookupCounters lookups_;
   CommandMeter meter_;
   int64_t last_reading_us_ = 0;

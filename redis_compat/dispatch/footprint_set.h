@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-/// Whether the command runs a script that is unknown, names a session command, or computes the name
-/// of a command. `scripts` may be nullptr.
+/// Whether the command runs a script that is unknown, calls a session or table command, or
+/// computes a command name. `scripts` may be nullptr.
 [[nodiscard]] bool ScriptMayUseSessions(const CommandSpec& spec, Args words,
                                         const Registry& registry, const SharedScripts* scripts);
 
@@ -20,14 +20,14 @@ namespace cloakroom {
 /// The footprints of a client's requests in flight.
 class FootprintSet {
  public:
-  /// Also true when the set is full, which bounds its memory and the cost of this call.
+  /// Also true if the set is full, which bounds its memory and the cost of this call.
   [[nodiscard]] bool ConflictsWith(const Footprint& next) const;
   void Add(const Footprint& footprint);
 
  private:
   uint16_t kinds_ = 0;
   uint16_t conflicts_ = 0;
-  std::optional<uint32_t> slot_;  // that all of them share
+  std::optional<uint32_t> slot_;  // set if all footprints have the same slot
   std::vector<uint64_t> names_;
   std::vector<uint64_t> remote_names_;
 };

@@ -11,7 +11,7 @@ namespace cloakroom {
 
 bool AsksToConfirm(ClientState& client, const Shard& shard, const ClusterControl* cluster,
                    std::string_view ns, std::string_view user, std::string& out) {
-  constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;  // a silent link is closed much sooner
+  constexpr TimeMs kDelayMaxMs = 60 * kSecondMs;  // a dead link is closed much sooner
   // A confirmation holds for a moment in any case, or constant revocations could starve this one.
   constexpr TimeMs kConfirmedForMs = 100;
   if (!client.origin.takes_write_marks || client.multi.in_exec || client.multi.is_open)

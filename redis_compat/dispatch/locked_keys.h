@@ -12,10 +12,10 @@
 
 namespace cloakroom {
 
-// What the dispatcher does about keys whose values are on their way to another shard.
+// Handling of keys that are locked while their values are sent to another shard.
 
-/// Has the client wait if its command, or the transaction that this ends, may use such a key.
-///   returns, errors  see LeavingValues::Await
+/// Whether the command, or for EXEC its transaction, must wait because it may use a locked key.
+///   errors  see LeavingValues::Await
 [[nodiscard]] Result<bool> AwaitLockedKeys(LeavingValues& leaving, const ClientState& client,
                                            const Command& command, Args args);
 

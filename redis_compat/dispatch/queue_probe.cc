@@ -24,7 +24,7 @@ size_t PlanStore(const CommandContext& ctx, Args args, RoomPlan& plan) {
     sets.push_back(ctx.Ref(word));
     changes = changes || plan.Names(ctx.db(), sets.back());
   }
-  // A range or an intersection of sorted sets is mostly a tiny part of a large one. To make room
+  // A range or an intersection of sorted sets is mostly a tiny part of a large one. Freeing memory
   // for all of that would evict far too much.
   if (!changes || ((flags & kStoresSubset) != 0 && ctx.command.spec->group == "sorted-set")) {
     WriteBatch before;  // the command replaces what the queue has stored there

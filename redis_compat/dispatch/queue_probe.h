@@ -20,15 +20,14 @@ namespace cloakroom {
 struct QueueProbe {
   uint64_t log_bytes = 0;
   size_t reach = 0;                 // see WriteBatch::reach
-  std::vector<Position> positions;  // positions of the keys
+  std::vector<Position> positions;  // of the keys
 };
 
-/// Runs the handlers of a queue, each on the keyspace as it is now. It commits and counts nothing,
-/// and drops the replies. O(the queue).
+/// Dry-runs the queued commands, each against the current keyspace. Commits and counts nothing,
+/// and discards the replies. Linear in the size of the queue.
 ///   exec  the context of EXEC
-///   plan  gets an upper bound of the memory that the queue needs, which includes copies of values
-///         that earlier commands of the queue write. nullptr: runs only commands that may need
-///         memory, each as if it were alone.
+///   plan  receives an upper bound on the memory needed, including copies of values that earlier
+///         queued commands write. nullptr: run only the commands that may grow, each in isolation
 [[nodiscard]] QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan);
 
 }  // namespace cloakroom

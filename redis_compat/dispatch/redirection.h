@@ -13,7 +13,7 @@ namespace cloakroom {
 
 class ClusterControl;
 
-/// Where the first key of a command is among its words. 0: it has none.
+/// The index of the command's first key argument, or 0 if it has none.
 [[nodiscard]] size_t FirstKeyAt(const CommandSpec& spec, Args args);
 
 /// Whether the command reads or changes sessions.
@@ -21,7 +21,7 @@ class ClusterControl;
   return spec.group == "session" && NeedsPrimary(spec);
 }
 
-/// Whether the command is the one that a replica may answer under a read lease.
+/// Whether the command is SESSION.GET, which a replica may answer under a read lease.
 [[nodiscard]] inline bool IsSessionGet(const CommandSpec& spec) {
   return spec.name == "session.get";
 }
@@ -31,15 +31,14 @@ class ClusterControl;
 [[nodiscard]] bool AllowsStaleRead(const CommandSpec& spec, Args args, const Registry& registry,
                                    ClusterControl& cluster);
 
-/// The error MOVED, by which a node that is not the primary sends a cluster-aware client to the one
-/// that is. Without a primary the error is CLUSTERDOWN. No value: this node may execute the
-/// command, because it has no key, or because the client has said READONLY and AllowsStaleRead
-/// holds.
+/// The MOVED error that redirects a cluster-aware client from a replica to its primary, or
+/// CLUSTERDOWN if there is no primary. No value: this node may execute the command, because it has
+/// no key, or because the client has sent READONLY and AllowsStaleRead holds.
 [[nodiscard]] std::optional<Error> Redirection(const ClientState& client, Args args,
                                                const CommandSpec& spec, const Registry& registry,
                                                ClusterControl& cluster);
 
-/// The error MOVED for a slot, or CLUSTERDOWN if no other node can serve it.
+/// The MOVED error for a slot, or CLUSTERDOWN if no other node can serve it.
 [[nodiscard]] Error MovedTo(const ClientState& client, uint32_t slot,
                             const ClusterControl& cluster);
 

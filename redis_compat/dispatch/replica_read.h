@@ -16,14 +16,14 @@ class Shard;
 enum class ReplicaRead : uint8_t {
   kLocal,
   kNoLease,
-  kSlide,     // the primary has to record the use, or to cut the lifetimes
-  kToken,     // it is not the newest token of a live session
+  kSlide,     // the primary must extend the session, or clamp its timeouts
+  kToken,     // the token is not the current one of a live session
   kDeadline,  // the session may have expired by the primary's clock
   kOtherShard,
-  kCommand,   // it is not SESSION.GET
-  kPipeline,  // it would have to wait for forwarded requests of its connection
+  kCommand,   // the command is not SESSION.GET
+  kPipeline,  // earlier forwarded requests of the connection are pending
 };
-/// The fields of INFO, by ReplicaRead.
+/// INFO field names, indexed by ReplicaRead.
 inline constexpr std::array<std::string_view, 8> kReplicaReadFields = {
     "session_reads_local",
     "session_reads_forwarded_no_lease",
@@ -34,8 +34,8 @@ inline constexpr std::array<std::string_view, 8> kReplicaReadFields = {
     "session_reads_forwarded_command",
     "session_reads_forwarded_pipeline"};
 
-/// Decides about a session read that has arrived at a replica. It stays local only if the primary
-/// would give the same reply and change nothing. Has no effects, and reads the clock.
+/// Decides whether a replica may answer a session read, which it may only if the primary would
+/// give the same reply and change nothing. Reads the clock, but has no side effects.
 [[nodiscard]] ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& shard,
                                            const ClusterControl& cluster);
 

@@ -16,8 +16,8 @@ bool WritesSessionsOrRows(const CommandSpec& spec) {
   return (spec.flags & kWrite) != 0 && (spec.flags & (kSessionKeys | kOfRows | kEndsSessions)) != 0;
 }
 
-/// The room for a reply of `bytes`. A forwarding node holds the replies of other shards until this
-/// one arrives, so delaying a reply of moderate size would save no memory.
+/// The memory for a reply of `bytes`. A forwarding node holds the replies of other shards until
+/// this one arrives, so delaying a reply of moderate size would save no memory.
 size_t RoomForReply(BufferBudget& budget, const ClientState& client, size_t bytes,
                     size_t value_bytes) {
   const bool is_moderate = client.usage.buffer_bytes + bytes <= 6 * BufferBudget::kSmallBytes;

@@ -14,11 +14,11 @@ namespace cloakroom {
 /// How long a command waits for memory that other clients hold.
 inline constexpr TimeMs kReplyRoomWaitMs = 10'000;
 
-/// The size of the output beyond which the reply that begins at `start` is cut.
+/// The size of the output beyond which the reply that begins at `start` is truncated.
 [[nodiscard]] size_t ReplyLimit(const ClientState& client, const CommandSpec& spec, size_t start);
 
-/// Rebuilds a reply that the budget has cut, or suspends its command. The reply stays cut if the
-/// command can be neither repeated nor refused.
+/// Rebuilds a reply that exceeded the budget, or suspends its command. The reply stays truncated
+/// if the command can be neither rerun nor refused.
 ///   errors  kNoMemory  the reply does not fit
 [[nodiscard]] Result<void> MakeRoomForReply(CommandContext& ctx, Args args, Reply& reply,
                                             size_t start);

@@ -4,13 +4,12 @@
 
 namespace cloakroom {
 
-/// Which commands a node refuses because of the state of its replication. The server renews this
-/// in each turn.
+/// The replication state that makes a node refuse commands. Updated every event-loop iteration.
 struct RoleLimits {
-  /// Whether writes are refused because fewer replicas follow than min-replicas-to-write asks for.
+  /// Whether writes are refused because there are fewer replicas than min-replicas-to-write.
   bool lacks_replicas = false;
 
-  /// It counts only while the shard follows a primary.
+  /// Applies only to a replica.
   struct Lag {
     TimeMs behind_ms = 0;  // how far this replica is behind its primary
     TimeMs max_ms = 0;     // replica-max-lag, beyond which reads are refused; 0: no limit

@@ -101,7 +101,7 @@ Result<void> TakeHardRoom(const CommandContext& ctx, Args args) {
   const CommandSpec& spec = *ctx.command.spec;
   if (!MayGrow(spec) || (ctx.client.multi.in_exec && !ctx.client.origin.is_script)) return {};
   BufferBudget& budget = ctx.executor.buffers();
-  // An explicit maxmemory decides about small writes, because eviction may make room for them.
+  // An explicit maxmemory decides about small writes, because eviction may free memory for them.
   const bool is_bounded = ctx.shard.evictor().options().enabled && !ctx.client.origin.is_script;
   if (!is_bounded && (spec.flags & kDenyOom) != 0 && budget.HardRoom() == 0)
     return Fail(Code::kNoMemory, "");
@@ -160,7 +160,7 @@ Result<void> MakeRoomInLog(Shard& shard, const CommandContext& ctx) {
 }
 
 Result<void> MakeRoomForQueue(Shard& shard, const CommandContext& ctx) {
-  // The log comes first, because evicted entries are lost even if the log has no room.
+  // The log comes first, because evicted entries are lost even if the log is full.
   Result<void> fits = FitQueueInLog(ctx, shard);
   if (fits) fits = FitQueueInMemory(ctx, shard);
   if (fits || IsSuspended(fits)) return fits;

@@ -204,7 +204,7 @@ bool ScriptRunner::AwaitsSlots(const ClientState& client, const ScriptCall& call
   return held != nullptr && held->any() && !parts_.shard.following();
 }
 
-/// Asks for as much space in the log as the script's words need, and has the client wait for it.
+/// Reserves as much log space as the script's arguments need, and makes the client wait for it.
 /// Larger records of the script delay its reply, and are refused only if the disk is full.
 Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& call) {
   if (in_exec_ || call.reads_only || parts_.shard.following()) return {};
@@ -263,7 +263,7 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
   const bool writes = Writes(*command->spec, args.size());
   if (reads_only_ && (writes || (flags & kMayReplicate) != 0))
     return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
-  if (writes && kRecordCopies * words_bytes > room_bytes)  // its record may hold all of its words
+  if (writes && kRecordCopies * words_bytes > room_bytes)  // its record may hold all arguments
     return Error{Code::kOutOfRange, "the changes are larger than script-memory-max"};
   // Once a script has written something, no temporary state may stop it.
   if (!writes_) {

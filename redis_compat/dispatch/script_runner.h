@@ -20,15 +20,15 @@
 
 namespace cloakroom {
 
-/// Runs scripts for a dispatcher, which creates it for the first one.
+/// Runs Lua scripts. The Executor creates it on first use.
 ///
-/// A command that may run scripts runs on a fiber. When it has taken longer than
-/// busy-reply-threshold, it pauses now and then, and the server answers other clients with BUSY. In
-/// a cluster it also pauses before that: the server must renew its right to serve.
-/// Meanwhile nothing else may use the shard, and no time passes on it.
+/// A command that may run scripts runs on a fiber. After busy-reply-threshold it pauses
+/// periodically, and the server answers other clients with BUSY. In a cluster it also pauses
+/// before that, so that the server can renew its lease. While a script is paused, nothing else may
+/// use the shard, and the shard's time stands still.
 class ScriptRunner final : private ScriptHost {
  public:
-  /// What the runner shares with its dispatcher.
+  /// The components that the runner shares with the Executor.
   struct Parts {
     const Registry& registry;
     Shard& shard;
@@ -40,7 +40,7 @@ class ScriptRunner final : private ScriptHost {
     CommandMeter& meter;
   };
   /// Runs the handler of a command, commits or drops its batch, and appends its reply to `out`.
-  ///   first_key  with its hash, if that is known
+  ///   first_key  the first key with its hash, if known
   using CallHandler = std::function<void(ClientState& client, Args args, const Command& command,
                                          const KeyRef& first_key, std::string& out)>;
 
@@ -49,15 +49,14 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] ScriptEngine& engine() { return engine_; }
   [[nodiscard]] const ScriptEngine& engine() const { return engine_; }
 
-  /// Runs a script for EVAL, EVALSHA and their _RO variants. All changes of the script become one
-  /// record.
-  ///   errors  the script may not run at this time, or not in this way
+  /// Runs a script for EVAL, EVALSHA or their _RO variants. All its changes become one record.
+  ///   errors  the script is not allowed in the current state or with this call
   [[nodiscard]] Result<void> Run(CommandContext& ctx, const ScriptCall& call, Reply& reply);
 
   /// Runs `command`, which may run scripts, on the fiber. Copies `args`, because the command may
   /// outlive them.
-  ///   first_key  the script's first key, if it is hashed already
-  ///   returns    whether the command has ended; if not, the server calls Resume between its events
+  ///   first_key  the script's first key, if already hashed
+  ///   returns    whether the command has ended; if not, the caller must call Resume later
   [[nodiscard]] bool Begin(ClientState& client, Args args, const Command& command,
                            const KeyRef& first_key, int64_t began_us);
   [[nodiscard]] bool Resume() { return fiber_.Resume(); }
@@ -65,40 +64,39 @@ class ScriptRunner final : private ScriptHost {
   /// Whether the command on the fiber has taken longer than busy-reply-threshold.
   [[nodiscard]] bool slow() const { return told_; }
   [[nodiscard]] int64_t began_us() const { return began_us_; }
-  /// Appends the reply of the command on the fiber to `out`, and forgets it.
+  /// Appends the reply of the command on the fiber to `out`, and clears it.
   void MoveOutputTo(std::string& out);
   /// The client that has sent the command on the fiber. It must exist until the command has ended.
   [[nodiscard]] ClientState& caller() { return *caller_; }
   [[nodiscard]] const Command& command() const { return *command_; }
 
-  /// Whether the script's reply is an error that one of its commands had returned. Such an error
-  /// has been counted already.
+  /// Whether the script's reply is an error from one of its commands, which is already counted.
   [[nodiscard]] bool ReplyWasCounted() const {
     return script_ != nullptr && failed_ && engine_.error_was_counted();
   }
 
   /// SCRIPT KILL.
-  ///   errors  no slow script is under way, or it has changed something
+  ///   errors  no slow script is running, or it has already written
   [[nodiscard]] Result<void> Kill();
 
   /// Called when EXEC opens its record. Its scripts share one limit for their changes.
   void BeginTransaction() { built_bytes_ = 0; }
-  /// Whether `client` is the one that calls the commands of scripts.
+  /// Whether `client` is the internal client that issues the commands of scripts.
   [[nodiscard]] bool Is(const ClientState& client) const { return &client == &client_; }
-  /// Keeps a MONITOR line of a script's command. The script's own line must come first.
+  /// Buffers the MONITOR line of a script's command, because the script's own line comes first.
   void Monitor(std::string_view line) { monitored_ += line; }
   [[nodiscard]] std::string TakeMonitored() { return std::exchange(monitored_, {}); }
-  /// Whether the words of the script, or of the commands that it calls, may contain secrets.
+  /// Whether the arguments of the script, or of the commands that it calls, may contain secrets.
   [[nodiscard]] bool MayHaveSecrets();
   /// The running script's KEYS, only at the first call. Empty if they may be session tokens.
   [[nodiscard]] std::span<const std::string_view> TakeDeclaredKeys() {
     return MayHaveSecrets() ? keys_.first(0) : std::exchange(keys_, {});
   }
-  /// Whether the script has called commands and has not failed. Otherwise its words may hold a
-  /// token for a command that it did not reach.
+  /// Whether the script has called commands and has not failed. Otherwise its arguments may hold a
+  /// token for a command that it never reached.
   [[nodiscard]] bool has_succeeded() const { return calls_ && !failed_; }
   [[nodiscard]] bool has_written() const { return writes_; }
-  /// Forgets the script's words, because the command that has run it ends.
+  /// Releases the script's arguments, when the command that ran it ends.
   void EndCall() { script_ = nullptr; }
 
  private:
@@ -127,27 +125,27 @@ class ScriptRunner final : private ScriptHost {
   ScriptEngine engine_;
   ClientState client_;  // calls the scripts' commands
 
-  // The script that runs.
+  // The running script.
   bool in_exec_ = false;          // EXEC runs it, and has opened its record
-  std::optional<uint32_t> slot_;  // that of the keys
+  std::optional<uint32_t> slot_;  // the slot of its keys
   bool crosses_slots_ = false;    // each of its commands may use another slot of this shard
   bool reads_only_ = false;
   bool lacks_memory_ = false;
   bool writes_ = false;  // it has called a command that may write
   bool record_open_ = false;
-  size_t built_bytes_ = 0;       // for its record, and the data that it has added
+  size_t built_bytes_ = 0;       // its record plus the data that it has added
   size_t unmeasured_bytes_ = 0;  // at most this much data was added since the last measurement
-  std::optional<size_t> measured_bytes_;  // all data at that time; nullopt: there was none
+  std::optional<size_t> measured_bytes_;  // data size at that measurement, if any
   bool killed_ = false;
   bool calls_ = false;                 // it has called a command
-  bool calls_secret_command_ = false;  // it has called one that has secrets or is unknown
+  bool calls_secret_command_ = false;  // it has called a secret or unknown command
   bool failed_ = false;
   const Script* script_ = nullptr;  // nullptr: the script was refused
   std::span<const std::string_view> keys_;
   std::span<const std::string_view> arguments_;
   std::optional<bool> names_sessions_;  // cached by MayHaveSecrets
   std::string monitored_;
-  std::vector<size_t> key_words_;  // of a command; kept for its memory
+  std::vector<size_t> key_words_;  // reused buffer
   std::string known_key_;
   Position known_position_;  // the position of known_key_
 
@@ -161,7 +159,7 @@ class ScriptRunner final : private ScriptHost {
   int64_t began_us_ = 0;
   int64_t slow_us_ = 0;   // when busy-reply-threshold is over
   int64_t pause_us_ = 0;  // when the script pauses next
-  bool told_ = false;     // whether the server's log says that it is slow
+  bool told_ = false;     // whether the slow-script warning has been logged
 };
 
 }  // namespace cloakroom

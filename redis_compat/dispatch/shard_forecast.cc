@@ -135,7 +135,7 @@ void ShardForecast::Reset() {
   resets_ = true;
 }
 
-// The others are told even that there is nothing: they may have heard older counts since.
+// Empty counts are sent too, because the other nodes may have received older ones since.
 void ShardForecast::Clear() {
   own_.clear();
   heard_.clear();

@@ -17,11 +17,11 @@
 
 namespace cloakroom {
 
-/// Counts the commands that a second shard would refuse, while there is only one. A node counts
-/// what it executes, and tells the other nodes. So each of them has the counts of the cluster.
+/// While there is only one shard, counts the commands that would be refused with several. Each
+/// node counts what it executes and sends its counts to the others, so all know the totals.
 class ShardForecast {
  public:
-  /// How often a command has met an obstacle.
+  /// How often a command has hit an obstacle.
   struct Row {
     std::string command;
     Obstacle obstacle = Obstacle::kNone;
@@ -41,24 +41,24 @@ class ShardForecast {
   void NoteCommand(const ClientState& client, const Command& command, Args words);
   /// Called before `exec` executes the client's queue.
   void NoteQueue(const ClientState& client, const Command& exec);
-  /// Notes what the running script has done. It is counted when it ends.
+  /// Records an obstacle that the running script has hit. It is counted when the script ends.
   void NoteInScript(Obstacle obstacle) { in_script_ = obstacle; }
-  /// For a handler that has met an obstacle. Returns whether it must refuse, because there are
-  /// several shards. If not, the call is counted, once however often the handler runs.
+  /// Called by a handler that has hit an obstacle. Returns true if there are several shards, so
+  /// the handler must refuse. Otherwise counts the call, only once even if the handler reruns.
   [[nodiscard]] bool Refuses(const Command& command, Obstacle obstacle);
 
   /// The counts of all nodes, by command.
   [[nodiscard]] std::vector<Row> Rows() const;
   /// The rows that would still be refused if the cluster got its second shard now.
   [[nodiscard]] std::vector<Row> OpenRows() const;
-  /// Forgets all counts, and has the other nodes do so.
+  /// Clears the counts on all nodes.
   void Reset();
 
-  /// Sends this node's counts to the others, if that is due. Called in each turn of a cluster.
+  /// Sends this node's counts to the others when due. Call it every iteration in a cluster.
   void Tell(TimeMs now, FunctionRef<void(NodeId to, std::string_view payload)> post);
-  /// Takes what Tell has sent. A malformed payload is ignored.
+  /// Receives a payload from another node's Tell. A malformed payload is ignored.
   void Hear(NodeId from, std::string_view payload);
-  /// Keeps a kSingleShardSetting in the topology for each obstacle that clients have met within the
+  /// Keeps a kSingleShardSetting in the topology for each obstacle that clients have hit within the
   /// last day. Returns whether `next` has changed.
   [[nodiscard]] bool Change(Topology& next, TimeMs wall_ms);
 
@@ -73,15 +73,15 @@ class ShardForecast {
   const ServerControl& server_;
   Counts own_;
   std::map<NodeId, Counts> heard_;
-  std::map<Obstacle, const Command*> unrecorded_;  // met since the topology last covered them
+  std::map<Obstacle, const Command*> unrecorded_;  // not yet recorded in the topology
   TimeMs hold_max_ms_ = kNever;  // after a reset, how long the settings may still last
   std::array<uint64_t, kCommandsMax> counted_call_{};  // by command: its last call that was counted
   Obstacle in_script_ = Obstacle::kNone;
-  std::vector<size_t> keys_;  // kept for its memory
+  std::vector<size_t> keys_;  // reused buffer
 
-  bool resets_ = false;  // the others are to forget their counts
+  bool resets_ = false;  // the next message makes the others clear their counts
   TimeMs told_ms_ = 0;
-  TimeMs pause_ms_ = kNever;  // from then until the others are told again
+  TimeMs pause_ms_ = kNever;  // the delay from `told_ms_` until the next message
   static constexpr TimeMs kNever = INT64_MAX;
 };
 

@@ -18,7 +18,7 @@ void Transactions::Forget(ClientState& client) {
 void Transactions::Execute(ClientState& client, Reply& reply, Run run) {
   CHECK(client.multi.is_open && !client.multi.in_exec);
   const MultiQueue queue = std::move(client.multi.queue);
-  // The queue's words are freed when EXEC ends, so its commands may use that memory.
+  // The queued arguments are freed when EXEC ends, so its commands may use that memory.
   MemoryBudget& budget = shard_.budget();
   budget.set_outside(budget.outside() - std::min({budget.outside(), queue.memory_bytes(),
                                                   client.usage.queue_counted_bytes}));

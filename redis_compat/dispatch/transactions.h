@@ -13,7 +13,7 @@ namespace cloakroom {
 
 class CommandGate;
 
-/// The transactions of all clients: what they watch, and the record that EXEC makes of a queue.
+/// Manages the watches of all clients, and executes MULTI queues.
 class Transactions {
  public:
   /// Executes a queued command, or answers `refusal` if there is one.
@@ -25,11 +25,11 @@ class Transactions {
   [[nodiscard]] WatchTable& watches() { return watches_; }
   /// Drops a client's watches and its queue, and ends MULTI.
   void Forget(ClientState& client);
-  /// Executes the client's queue as one record, and ends MULTI. `run` appends the elements of the
-  /// array that this begins in `reply`.
+  /// Executes the client's queue as one record, and ends MULTI. Writes the array header to
+  /// `reply`, and `run` appends each element.
   void Execute(ClientState& client, Reply& reply, Run run);
-  /// Calls `change`, which gives this server another role. No record may be open then. So within a
-  /// transaction, the commands before and after it have a record each.
+  /// Calls `change`, which changes this server's role. No record may be open during that, so
+  /// inside a transaction the commands before and after it go into separate records.
   [[nodiscard]] Result<void> ChangeRole(const ClientState& client,
                                         FunctionRef<Result<void>()> change);
 

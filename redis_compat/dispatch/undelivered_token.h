@@ -10,16 +10,16 @@ namespace cloakroom {
 class SessionSpace;
 class WriteBatch;
 
-/// A new token in a reply that waits for replicas. If the reply becomes an error instead, nobody
-/// gets the token, and `verb` undoes or notes that.
+/// A new token in a reply that waits for replicas. If an error replaces the reply, the client
+/// never receives the token, and `verb` ends the session or records the failed delivery.
 struct UndeliveredToken {
   using Verb = void (*)(const SessionSpace& space, const SessionKey& token, TimeMs now,
                         WriteBatch& batch);
 
   Verb verb = nullptr;       // fills a batch, which is then committed; nullptr: there is no token
-  std::string_view outcome;  // how the text of the error begins
+  std::string_view outcome;  // the beginning of the error message
   SessionKey token;
-  /// Used instead of this if the reply fails because of a failover.
+  /// Replaces this object if the reply fails because of a failover.
   const UndeliveredToken* elsewhere = nullptr;
 };
 

@@ -19,8 +19,8 @@ constexpr size_t kTinyNameMax = 3;
 constexpr std::string_view kNameChars =
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-|";
 
-/// The part of a word that an error may quote: up to the first NUL, and at most `bytes_max` bytes.
-/// A long word may be a token whose command was left out.
+/// The part of an argument that an error may quote: at most `bytes_max` bytes, up to the first
+/// NUL. A long argument may be a token whose command was left out.
 std::string_view Quotable(std::string_view word, size_t bytes_max) {
   if (word.size() >= kTokenBytesMin) return kRedacted;
   return word.substr(0, std::min(word.find('\0'), bytes_max));
@@ -59,14 +59,14 @@ Error UnknownCommand(const Registry& registry, Args args) {
             fmt::format("unknown subcommand '{}'. Try {} HELP.",
                         is_url ? kRedacted : Quotable(args[1], kQuotedBytesMax), parent)};
   }
-  // The row of a command that was renamed still knows which words are secret.
+  // The spec of a renamed command still knows which arguments are secret.
   std::vector<std::string> storage;
   std::vector<std::string_view> shown;
   const Command* const renamed = registry.ResolveOriginal(args);
   if (renamed != nullptr && ArityFits(renamed->spec->arity, args.size())) {
     args = WithoutSecrets(*renamed, args, storage, shown);
   } else if (args.size() > 0 && ResemblesSecret(registry, args[0])) {
-    // "AUTH secret" may have been sent as one word.
+    // "AUTH secret" may have been sent as one argument.
     const std::string_view name = args[0].substr(0, args[0].find_first_not_of(kNameChars));
     return {Code::kInvalid,
             fmt::format("unknown command '{}', with args beginning with: {}",

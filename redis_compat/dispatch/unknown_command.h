@@ -6,9 +6,9 @@
 
 namespace cloakroom {
 
-/// The error for words that name no command: Redis's text, which repeats the beginning of the
-/// words. Applications log such errors. So no other word is repeated if the name resembles a
-/// command that takes passwords or tokens, as in "SESION.GET" or "AUHT".
+/// Redis's error for an unknown command, which quotes the first arguments. Applications log such
+/// errors, so the arguments are omitted if the name resembles a command that takes passwords or
+/// tokens, as "SESION.GET" and "AUHT" do.
 [[nodiscard]] Error UnknownCommand(const Registry& registry, Args args);
 
 }  // namespace cloakroom

@@ -16,7 +16,7 @@ namespace cloakroom {
 /// Queues invalidations until they may enter a client's output. Applies REDIRECT and ACLs.
 class Invalidations {
  public:
-  /// A longer queue is replaced by one invalidation of everything.
+  /// A longer queue is replaced by one full invalidation, which drops the whole cache.
   static constexpr size_t kQueueBytesMax = size_t{4} << 20;
   /// The limit for the queues of all clients together.
   static constexpr size_t kTotalBytesMax = size_t{16} << 20;
@@ -27,17 +27,17 @@ class Invalidations {
   [[nodiscard]] TrackingRoutes* routes() const { return routes_; }
 
   void AddKey(Tracker& tracker, std::string_view key);
-  /// Queues the invalidation of everything for a flush of `shard`. kNoShard: this node's data.
+  /// Queues a full invalidation for a flush of `shard`, or of this node's data if it is kNoShard.
   void AddFlush(Tracker& tracker, ShardId shard);
-  /// Queues the invalidation of everything, unless the client's cache is known to be empty.
+  /// Queues a full invalidation, unless the client's cache is known to be empty.
   void AddLoss(Tracker& tracker);
-  /// Takes a push from the primary of `shard`.
-  ///   in_order  every reply that it may outdate is in the client's output
+  /// Relays a push from the primary of `shard`.
+  ///   in_order  whether every reply that it may invalidate is already in the client's output
   void Relay(Tracker& tracker, ShardId shard, std::string_view push, bool in_order);
 
   /// Sends the client's queue, unless its command is running or its pushes are held.
   void Deliver(ClientState& client);
-  /// Sends the new queues. Those that are held leave through Deliver.
+  /// Sends all queues created since the last call. Those that are held are sent later by Deliver.
   ///   out  the output of the running client, if its reply is complete
   void DeliverAll(std::string* out = nullptr);
   /// Drops the queue of a client that disconnects or stops tracking.

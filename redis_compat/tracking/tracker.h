@@ -14,13 +14,13 @@ struct Tracker : TrackingMode {
   enum class Request : uint8_t { kOther, kTrackedRead, kWait };
 
   ClientState* client = nullptr;
-  std::shared_ptr<const AclUser> rights;  // the client's, when its cache was last empty
+  std::shared_ptr<const AclUser> rights;  // as of when the cache was last empty
 
   // In a cluster.
   bool has_read = false;         // since its cache was last dropped
-  bool has_read_here = false;    // one of those reads was executed by this node
-  bool uses_primaries = false;   // another node has tracked for it
-  std::set<ShardId> flushed_by;  // the shards whose flush the last drop has covered
+  bool has_read_here = false;    // this node executed a read since then
+  bool uses_primaries = false;   // another node has tracked reads for it
+  std::set<ShardId> flushed_by;  // shards whose flush the last cache drop covered
   Request last_forwarded = Request::kOther;
   TimeMs starts_until_ms = 0;  // steady time; 0: CLIENT TRACKING is not waiting for primaries
 
@@ -35,7 +35,7 @@ struct Tracker : TrackingMode {
   return static_cast<Tracker*>(client.tracking);
 }
 
-/// The tracker of a client for which the primaries of other shards track too, or nullptr.
+/// The client's tracker if other shards' primaries also track for it, otherwise nullptr.
 [[nodiscard]] inline Tracker* ClusterTrackerOf(const ClientState& client) {
   return client.origin.cluster_aware || client.origin.is_forwarded ? nullptr : TrackerOf(client);
 }
@@ -46,13 +46,13 @@ struct Tracker : TrackingMode {
          (client.auth.rights == nullptr || client.auth.user == target->auth.user);
 }
 
-/// What tracking needs from the forwarding of a cluster node.
+/// The interface that tracking needs from a cluster node's forwarding.
 class TrackingRoutes {
  public:
   virtual ~TrackingRoutes() = default;
 
-  /// Tells the primaries the client's current mode and user. No request may be in flight.
-  ///   returns  whether all that must broadcast to it have confirmed that
+  /// Sends the client's current mode and account to the primaries. No request may be in flight.
+  ///   returns  whether all primaries that must broadcast to the client have confirmed
   virtual bool SyncTracking(ClientState& client) = 0;
   /// Whether a push must wait for forwarded replies. If so, Invalidations::Deliver is called when
   /// more of them have arrived.

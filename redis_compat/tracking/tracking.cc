@@ -154,7 +154,7 @@ void Tracking::EndCommand(ClientState& client, const Command* command, std::stri
 
 // Changes
 
-/// Whether this node's own data concerns the tracker. At a replica it may hear the primary instead.
+/// Whether local changes concern the tracker. On a replica, the primary may notify it instead.
 bool Tracking::ListensHere(const Tracker& tracker) const {
   if (tracker.client->origin.also_writes_here) return false;
   return !shard_.following() || !tracker.uses_primaries || tracker.has_read_here;
@@ -232,7 +232,7 @@ bool Tracking::Shrink() {
   return true;
 }
 
-/// Drops the caches when a primary falls silent, long before its link times out.
+/// Drops the caches when a primary becomes unreachable, long before its link times out.
 void Tracking::CheckPrimaries() {
   constexpr TimeMs kCheckMs = 100;
   constexpr TimeMs kSilentMs = 2000;

@@ -19,8 +19,8 @@
 
 namespace cloakroom {
 
-/// CLIENT TRACKING: decides whom a change of this node's keys concerns. It observes the keyspace
-/// only while a client tracks.
+/// Implements CLIENT TRACKING: decides which clients to notify when this node's keys change. It
+/// observes the keyspace only while some client has tracking on.
 class Tracking final : private ChangeObserver, private EventObserver {
  public:
   Tracking(Shard& shard, ServerControl& server, const PubSub& pubsub, KeyEvents& key_events);
@@ -31,12 +31,12 @@ class Tracking final : private ChangeObserver, private EventObserver {
   void Stop(ClientState& client);
   /// See TrackingRoutes::SyncTracking.
   bool Sync(ClientState& client);
-  /// 0: only memory limits the table.
+  /// With a limit of 0, only memory bounds the table.
   void set_keys_max(uint64_t keys_max) { keys_max_ = keys_max; }
 
   /// Whether the command reads keys that can be tracked. Sessions and rows cannot.
   [[nodiscard]] static bool ReadsKeys(const CommandSpec& spec);
-  /// Called after a tracking client, or its script, has executed a command of ReadsKeys.
+  /// Called after a tracking client or its script has run a command that satisfies ReadsKeys.
   ///   declared  the script's KEYS, which Redis 7.0 tracks too
   void NoteRead(const ClientState& client, const CommandSpec& spec, Args args,
                 std::span<const std::string_view> declared);
@@ -46,10 +46,9 @@ class Tracking final : private ChangeObserver, private EventObserver {
   static void EndCaching(const ClientState& client, const Command* command);
   /// Sends the invalidations of a command whose whole reply is in `out`.
   void EndCommand(ClientState& client, const Command* command, std::string& out);
-  /// Sends what has changed outside commands, and shrinks the table. Returns whether there is more
-  /// to do at once.
+  /// Sends invalidations that no command caused, and shrinks the table. True: work remains.
   bool Step();
-  /// Tells this node's own clients that they may have missed an invalidation.
+  /// Invalidates the caches of directly connected clients, which may have missed an invalidation.
   void DropCaches();
 
   [[nodiscard]] bool active() const { return !trackers_.empty(); }
@@ -92,9 +91,9 @@ class Tracking final : private ChangeObserver, private EventObserver {
   std::map<size_t, Prefixes> prefixes_;   // of BCAST, by length
   uint64_t keys_max_ = 0;
   uint64_t skipped_id_ = 0;  // the client from which NOLOOP has hidden the last change; 0: none
-  uint64_t resets_ = 0;      // of the keyspace, as of the last Step
+  uint64_t resets_ = 0;      // keyspace resets as of the last Step
   bool is_stale_ = false;    // this is a replica that is cut off from its cluster's primary
-  TimeMs check_due_ms_ = 0;  // of CheckPrimaries, in steady time
+  TimeMs check_due_ms_ = 0;  // the next CheckPrimaries, in steady time
   int64_t silent_primaries_ = 0;
   std::vector<size_t> key_words_;  // reused buffer
 };

@@ -13,7 +13,7 @@
 
 namespace cloakroom {
 
-/// Which clients have read which keys. As in Redis, a key name stands for all databases.
+/// Maps each key to the clients that have read it. As in Redis, a key name covers all databases.
 class TrackingTable {
  public:
   struct Row {
@@ -31,7 +31,7 @@ class TrackingTable {
   [[nodiscard]] Row TakeOldest() { return Take(rows_.front().key); }
   /// Empties the table without freeing its rows.
   void Clear();
-  /// Frees a slice of what Clear has left. Returns whether there is more.
+  /// Frees some of the rows that Clear has detached. Returns whether any remain.
   [[nodiscard]] bool FreeCleared();
 
   [[nodiscard]] size_t keys() const { return rows_.size(); }
