@@ -15,9 +15,9 @@
 
 namespace cloakroom {
 
-/// Holds replies until replicas have acknowledged their records (`ack replicas N` of a policy), or
-/// until other shards have the second rows of friendships. If they do not in time, an error
-/// replaces the reply. A login whose token nobody gets then is undone, even if its client has gone.
+/// Holds replies until replicas have acknowledged their records (a policy's `ack replicas N`), or
+/// until other shards have stored the second row of a friendship. On timeout an error replaces the
+/// reply. A login whose token is thus never delivered is undone, even after a disconnect.
 class AckWaiter {
  public:
   AckWaiter(Dispatcher& dispatcher, const LoopMeter& meter, Scheduler& scheduler,
@@ -31,25 +31,24 @@ class AckWaiter {
   [[nodiscard]] bool waits() const { return waits_; }
   /// Whether any reply waits for a Delivery::poll.
   [[nodiscard]] bool HasPolledReplies() const;
-  /// Decides about all replies that wait. This may make records, so it runs before the turn's
-  /// records go to the disk, and not while a script is paused.
+  /// Releases or fails the held replies whose wait is over. This may commit records, so it must run
+  /// before the iteration's log write, and not while a script is paused.
   void CheckAcks();
-  /// Undoes the logins for which no record could be made when their wait failed. Called before a
+  /// Undoes the failed logins whose undo record could not be written earlier. Must run before any
   /// command can use their sessions.
   void BeginTurn() {
     if (!logins_to_undo_.empty()) [[unlikely]]
       UndoLogins();
   }
-  /// Takes over the new tokens of a connection that is about to be destroyed.
+  /// Takes over the undelivered tokens of a connection that is about to be destroyed.
   void AdoptTokens(Connection& connection);
-  /// Makes no more records, because the server stops.
+  /// Stops writing undo records, for shutdown.
   void Stop() { stopped_ = true; }
 
-  /// Limits how long replies wait for replicas, because this node hands the primary's role over.
-  /// From the first call on, they wait for at most Failover::kSettleUs.
-  ///   returns  whether no reply waits any more, and no login is left to undo
+  /// For a primary that is handing over its role: ends all waits for replicas at most
+  /// Failover::kSettleUs after the first call. Returns true once no reply or undo is pending.
   [[nodiscard]] bool SettleForFailover();
-  /// Ends the limit of SettleForFailover, because the failover has succeeded or failed.
+  /// Lifts the limit of SettleForFailover, after the failover has succeeded or failed.
   void EndFailoverLimit() { failover_until_us_ = INT64_MAX; }
 
  private:
@@ -67,11 +66,11 @@ class AckWaiter {
   ReplyWriter& replies_;
   bool waits_ = false;
   bool stopped_ = false;
-  std::vector<ReplicaHold> orphaned_;  // replies with tokens, to clients that have disconnected
-  std::vector<UndeliveredToken> logins_to_undo_;  // as soon as the log takes a record
+  std::vector<ReplicaHold> orphaned_;             // replies with tokens for disconnected clients
+  std::vector<UndeliveredToken> logins_to_undo_;  // undone as soon as the log accepts a record
   std::unique_ptr<Timer> timer_;
   int64_t due_us_ = 0;                     // when timer_ fires; 0: it is stopped
-  int64_t failover_until_us_ = INT64_MAX;  // replies wait for replicas at most until then
+  int64_t failover_until_us_ = INT64_MAX;  // the deadline of SettleForFailover
 };
 
 }  // namespace cloakroom

@@ -43,7 +43,7 @@ void BlockedClients::Suspend(Connection& connection, const Command* command, Arg
   if (!on_keys) return;
   Add(connection, words);
   client.wait.pop().request_bytes = bytes;
-  // A node sends something behind a blocking command only to end its wait.
+  // A node sends a request after a blocking command only to end its wait.
   const bool is_recalled = client.origin.is_forwarded && connection.input().size() > bytes;
   const TimeMs until_ms = client.wait.until_ms;
   if (is_recalled || (until_ms != kNoDeadline && until_ms <= shard_.steady()))
@@ -73,8 +73,8 @@ void BlockedClients::CloseGone(Connection& connection) {
   replies_.CloseAfterReply(connection);
 }
 
-/// Puts a client at the end of the lines that its Wait::pop names among `words`, unless it
-/// stands in them already.
+/// Appends a client to the queues of the keys that its Wait::pop names in `words`, unless it is
+/// already in them.
 void BlockedClients::Add(Connection& connection, Args words) {
   constexpr size_t kBytesPerKey = 64;  // at least: clients of the same key share a list
   if (waiters_.empty()) shard_.keys().AddChangeObserver(*this);
@@ -108,7 +108,7 @@ void BlockedClients::Remove(Connection& connection) {
   if (waiters_.empty()) shard_.keys().RemoveChangeObserver(*this);
 }
 
-// Keys that come
+// Keys that become ready
 
 void BlockedClients::WillApply(const Op& op) {
   if (op.kind == OpKind::kListSplice) {

@@ -21,30 +21,31 @@
 
 namespace cloakroom {
 
-/// The clients that wait for a list or sorted set, in a line for each key. It
-/// observes the keyspace only while there are any, and then costs a lookup for each op that may
-/// make such a key. A client keeps its places while its command runs again.
+/// The clients blocked on lists or sorted sets, in one FIFO queue (a Line) per key. While any are
+/// blocked, each op that may create such a key costs a lookup. A client keeps its queue positions
+/// while its command runs again.
 class BlockedClients final : private ChangeObserver {
  public:
   BlockedClients(Dispatcher& dispatcher, Waiters& suspended, ConnectionQueues& queues,
                  ReplyWriter& replies);
   ~BlockedClients() override;
 
-  /// Has a connection wait in `queue` with a request of `bytes`. If that waits for keys, it also
-  /// stands in their lines. nullptr: there is no such command.
+  /// Suspends a connection in `queue`. If its request waits for keys, also adds it to their queues.
+  ///   command  nullptr if the request is unknown or malformed
+  ///   bytes    the length of the request
   void Suspend(Connection& connection, const Command* command, Args words, size_t bytes,
                Connection::Queue queue);
-  /// Ends the wait of a client that is in its lines, with a null or with the error UNBLOCKED.
+  /// Ends a client's wait for keys with a null reply, or with the error UNBLOCKED.
   void Unblock(Connection& connection, bool with_error);
-  /// Closes a client that has gone during a blocking command, so that nothing is popped for it.
+  /// Closes a client that has disconnected while blocked, so that nothing is popped for it.
   void CloseGone(Connection& connection);
-  /// Takes a client out of its lines, if it is in any.
+  /// Removes a client from the queues of all keys, if it is in any.
   void Remove(Connection& connection);
 
-  /// Whether a key may have come for which somebody waits.
+  /// Whether an awaited key may have been created.
   [[nodiscard]] bool any_ready() const { return !ready_.empty(); }
-  /// Has the clients of such keys run their commands, the first in a line first, as long as the key
-  /// exists. `run` removes a client that waits no longer.
+  /// Calls `run` for the clients of each ready key in FIFO order, as long as the key exists. `run`
+  /// must Remove a client that is no longer blocked.
   void Serve(FunctionRef<void(Connection&, std::string_view key)> run);
 
  private:
@@ -53,7 +54,7 @@ class BlockedClients final : private ChangeObserver {
     std::list<Connection*> clients;
     bool is_ready = false;  // its name is in ready_
   };
-  /// The name of a line is the database, the type and the key.
+  /// Indexed by NameOf: the database, the type and the key.
   using Lines = std::unordered_map<std::string, Line, KeyedHash, std::equal_to<>>;
   using Places = std::vector<std::pair<Lines::value_type*, std::list<Connection*>::iterator>>;
 
@@ -72,8 +73,8 @@ class BlockedClients final : private ChangeObserver {
   ReplyWriter& replies_;
   Lines lines_;
   std::unordered_map<Connection*, Places> waiters_;
-  std::deque<std::string> ready_;  // names of lines
-  std::string name_;               // a buffer, kept for its memory
+  std::deque<std::string> ready_;  // keys of lines_
+  std::string name_;               // scratch buffer of NameOf
 };
 
 }  // namespace cloakroom

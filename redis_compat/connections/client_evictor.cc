@@ -13,7 +13,7 @@ bool IsReplicating(const ClientState& client) {
   return client.auth.user.empty() || client.options.takes_dump;
 }
 
-/// The input that cannot be executed yet: an incomplete request, or all behind a blocking command.
+/// The input that cannot be executed yet: an incomplete request, or all after a blocking command.
 size_t RequestBytes(const Connection& connection) {
   const bool blocks = connection.client.wait.pop_stage() != Wait::Pop::kNone;
   return blocks ? connection.input().size() : connection.parser().known_bytes();
@@ -58,7 +58,7 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
   const size_t missing = request - std::min(request, input.own_bytes());
   // Execution copies a request into a batch, and a queue also into the record and the logs.
   const size_t copies = 2 * request + 6 * queued + kBytesPerWord * connection.parser().words();
-  // Eviction can make room for a value of up to maxmemory.
+  // Eviction can free memory for a value of up to maxmemory.
   const bool may_evict = settings_.eviction.policy != EvictionPolicy::kNone;
   const bool may_burst = request <= std::max<size_t>(BufferBudget::kBurstBytes / 2,
                                                      may_evict ? settings_.memory_bytes_max : 0);
@@ -104,7 +104,7 @@ void ClientEvictor::ResumeReads() {
   std::erase_if(paused_, [this](const Paused& each) {
     Connection& connection = *each.connection;
     if (connection.queue == Connection::Queue::kScript) return false;
-    // In the later queues, the turn decides whether a connection is read.
+    // In the later queues, Turn decides whether a connection is read.
     if (connection.queue > Connection::Queue::kScript) return true;
     const Fit fit = Admit(connection);
     if (fit == Fit::kLater && shard_.steady() - each.since_ms < 2 * kStuckMs) return false;

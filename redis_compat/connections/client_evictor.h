@@ -11,9 +11,9 @@
 
 namespace cloakroom {
 
-/// Keeps requests within the BufferBudget, and takes memory away from clients that hold it too
-/// long. An incomplete request or a MULTI queue first waits, and is then dropped and answered with
-/// OOM. For any other buffer, the client is closed.
+/// Keeps requests within the BufferBudget, and reclaims memory from clients that hold it too long.
+/// An incomplete request or MULTI queue that does not fit first waits, and is then dropped with an
+/// OOM error. To reclaim any other buffer, the client is closed.
 class ClientEvictor {
  public:
   /// A client counts as stuck after this long without progress.
@@ -28,13 +28,13 @@ class ClientEvictor {
         queues_(queues),
         counters_(counters) {}
 
-  /// Checks that the input, queue, watches and subscriptions of a client fit the budget. Called
-  /// after each read, and when it has been parsed.
+  /// Pauses reading or evicts unless the client's input, MULTI queue, watches and subscriptions fit
+  /// the budget. Called after each read, and again after parsing.
   void CheckRequests(Connection& connection);
-  /// Closes the largest clients above an explicit maxmemory-clients, or at the hard limit.
-  /// Resumes the reads that fit.
+  /// Resumes the paused reads that now fit. Closes the largest clients if an explicit
+  /// maxmemory-clients or the budget is exceeded.
   void EndTurn();
-  /// Evicts stuck clients if others lack memory. Called ten times a second, between turns.
+  /// Evicts stuck clients if others lack memory. Called ten times a second, between iterations.
   void EvictStuck();
   /// Forgets a connection that is about to be destroyed.
   void Forget(Connection& connection);
@@ -58,9 +58,9 @@ class ClientEvictor {
   const Settings& settings_;
   ConnectionQueues& queues_;
   ConnectionCounters& counters_;
-  std::vector<Paused> paused_;  // are not read until their requests fit; the oldest is first
-  // May finish its request beyond the soft limit. Otherwise incomplete requests could fill the
-  // budget and wait for each other.
+  std::vector<Paused> paused_;  // not read until their requests fit; oldest first
+  // The one client that may complete its request beyond the soft limit. Otherwise incomplete
+  // requests could fill the budget and deadlock.
   Connection* finisher_ = nullptr;
   uint64_t finisher_commands_ = 0;  // its ClientState::Usage::commands when it was chosen
 };

@@ -12,7 +12,8 @@
 
 namespace cloakroom {
 
-/// Where a client's last write to a shard is. The next primary can tell whether it has that record.
+/// Identifies the log record of a client's last write to a shard, so that a new primary can check
+/// whether it has that record. Encoding:
 ///
 ///     u64   epoch
 ///     u64   sequence number; 0: not known
@@ -22,16 +23,16 @@ struct LastWrite {
 
   uint64_t epoch = 0;
   uint64_t sequence = 0;
-  WriteLoss loss = WriteLoss::kNone;  // of this write or an earlier one
+  WriteLoss loss = WriteLoss::kNone;  // whether this write or an earlier one was lost
 
   void StoreAt(char* out) const;
-  /// Returns nothing unless `bytes` are those of StoreAt.
+  /// Decodes the output of StoreAt. Returns no value if `bytes` are malformed.
   [[nodiscard]] static std::optional<LastWrite> Of(std::string_view bytes);
   friend bool operator==(const LastWrite&, const LastWrite&) = default;
 };
 
-/// Who the client of a forwarded channel is. The node that opens the channel sends it first, so
-/// that the primary shows and treats the client as if it had connected there.
+/// Describes the client of a forwarded channel. The forwarding node sends it first, so
+/// that the primary can list and treat the client like one of its own.
 ///
 ///     byte    the version: 3 after a kConfirm, 2 for nodes of build 4 and later, else 1
 ///     sized   user
@@ -40,12 +41,12 @@ struct LastWrite {
 ///     byte    1: NO-TOUCH, 2: has written, 4: NO-EVICT
 ///     sized   address
 ///     sized   name
-///     varint  from version 2: the shard, whose primary alone takes the channel
+///     varint  from version 2: the shard; other shards' primaries refuse the channel
 ///             from version 2: a LastWrite
 ///     sized   from version 2: see ClientState::Auth::ceiling
 ///     u64     in version 3: the time of the kConfirm
 ///
-/// A sized text is preceded by its length as a varint.
+/// A sized string is preceded by its length as a varint.
 struct ClientGreeting {
   /// A longer name is sent by CLIENT SETNAME, because greetings are limited to 4 KiB.
   static constexpr size_t kNameBytesMax = 1024;
@@ -54,7 +55,7 @@ struct ClientGreeting {
   int protocol = 2;
   bool no_touch = false;
   bool no_evict = false;
-  bool has_written = false;  // to a primary before this one: see WAIT
+  bool has_written = false;  // to an earlier primary; WAIT must cover those writes
   std::string address;
   std::string name;
   std::string user = "default";
@@ -66,16 +67,15 @@ struct ClientGreeting {
   friend bool operator==(const ClientGreeting&, const ClientGreeting&) = default;
 };
 
-/// Replaces kFarewell if the primary has lost its role by surprise. It may have executed requests
-/// whose replies will not come.
+/// Sent instead of kFarewell if the primary has lost its role unexpectedly. It may have executed
+/// requests that it will never answer.
 inline constexpr char kRepliesLost = '\x05';
 
-/// After a greeting of version 2, this byte and a LastWrite come before each reply but those to
-/// reads.
+/// From greeting version 2, this byte and a LastWrite precede every reply except to a read.
 inline constexpr char kWriteMark = '\x06';
 
 [[nodiscard]] std::string EncodeGreeting(const ClientGreeting& greeting);
-/// Returns nothing if `bytes` are malformed.
+/// Returns no value if `bytes` are malformed.
 [[nodiscard]] std::optional<ClientGreeting> DecodeGreeting(std::string_view bytes);
 
 }  // namespace cloakroom

@@ -10,12 +10,11 @@
 
 namespace cloakroom {
 
-/// Counts the memory of all connections for maxmemory-clients, and finds the largest of them.
-/// Connections are in buckets by the power of two of their size. So an update is O(1), and Largest
-/// does not look at small ones.
+/// Tracks the memory of all connections for maxmemory-clients. Connections are bucketed by size in
+/// powers of two, so an update is O(1) and Largest skips the small ones.
 class ClientMemory {
  public:
-  /// The objects of a connection, without its buffers.
+  /// The fixed cost of a connection, without its buffers.
   static constexpr size_t kConnectionBytes = 1024;
 
   ClientMemory(BufferBudget& budget, const Settings& settings)
@@ -38,13 +37,11 @@ class ClientMemory {
     if (bytes != connection.memory.bytes || evictable == client.options.no_evict) [[unlikely]]
       Recount(connection, bytes);
   }
-  /// Removes a connection that ends.
   void Forget(Connection& connection);
 
-  /// The memory of all connections.
   [[nodiscard]] size_t bytes() const { return bytes_; }
-  /// With maxmemory-clients auto, buffers do not count towards maxmemory. So a slow client causes
-  /// neither evictions nor refused writes.
+  /// The memory that counts towards maxmemory. With maxmemory-clients auto none does, so a slow
+  /// client causes neither evictions nor refused writes.
   [[nodiscard]] size_t counted_bytes() const { return settings_.clients_memory_auto ? 0 : bytes_; }
   [[nodiscard]] size_t uncounted_bytes() const {
     return settings_.clients_memory_auto ? budget_.used() : 0;
@@ -56,8 +53,8 @@ class ClientMemory {
 
   /// One of the largest connections that may be evicted, or nullptr if there is none.
   [[nodiscard]] Connection* Largest() const;
-  /// The connections above `bytes` that may be evicted, roughly the largest first. Below 32 KiB,
-  /// this visits all connections.
+  /// The evictable connections larger than `bytes`, roughly in descending order. If `bytes` is
+  /// below 32 KiB, this scans all connections.
   [[nodiscard]] std::vector<Connection*> Above(size_t bytes) const;
 
  private:

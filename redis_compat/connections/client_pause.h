@@ -10,14 +10,13 @@
 
 namespace cloakroom {
 
-/// Tells which commands wait: those that CLIENT PAUSE names, and writes during a failover.
+/// Tracks which commands are paused, by CLIENT PAUSE or, for writes, by a failover.
 class ClientPause {
  public:
-  /// `ended` is called when CLIENT PAUSE ends. It resumes the waiting clients.
+  /// `ended` is called when CLIENT PAUSE ends. It must resume the waiting clients.
   ClientPause(Scheduler& scheduler, std::function<void()> ended);
 
-  /// CLIENT PAUSE until `until_ms`. It never shortens or weakens the pause that is under way.
-  /// Times are those of Shard::steady().
+  /// Implements CLIENT PAUSE. Never shortens or weakens an active pause. Times are Shard::steady().
   void Begin(PauseMode mode, TimeMs until_ms, TimeMs now_ms);
   /// CLIENT UNPAUSE.
   void End();
@@ -30,7 +29,7 @@ class ClientPause {
 
  private:
   const std::function<void()> ended_;
-  PauseMode mode_ = PauseMode::kOff;  // of CLIENT PAUSE
+  PauseMode mode_ = PauseMode::kOff;  // set by CLIENT PAUSE
   TimeMs until_ms_ = 0;
   bool holds_writes_ = false;
   std::unique_ptr<Timer> timer_;

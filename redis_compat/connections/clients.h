@@ -28,11 +28,11 @@
 
 namespace cloakroom {
 
-/// Owns the connections of all clients. Accepts up to maxclients of them, and closes those that are
-/// idle for too long. The turn serves them.
+/// Owns all client connections, accepts up to maxclients of them, and closes idle ones. Turn
+/// executes their requests.
 ///
-/// A few connections are accepted above maxclients, because the peer may be a replica. The turn
-/// closes such a connection if its first request is not that of a replica.
+/// A few connections are accepted above maxclients, because the peer may be a replica. Such a
+/// connection is closed unless its first request comes from a replica.
 class Clients final : public ClientControl {
  public:
   /// `replication` is nullptr if the server has none.
@@ -42,22 +42,21 @@ class Clients final : public ClientControl {
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
 
-  /// Makes a client of a new connection, or refuses it. It counts from now on, also while its
-  /// TLS handshake is under way.
-  ///   cluster_aware  see ClientState
+  /// Accepts or refuses a new connection. It counts for maxclients even during its TLS handshake.
+  ///   cluster_aware  see ClientState::Origin
   void Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware);
-  /// Makes a client of a channel that another node has opened for it. It is never refused.
+  /// Creates the client for a channel from a forwarding node. It is never refused.
   ClientState& AcceptForwarded(StreamPtr stream, const ClientGreeting& greeting);
-  /// Takes another node of the cluster, which will say REPLICATE. It is never refused.
+  /// Accepts another node of the cluster, which will send REPLICATE. It is never refused.
   void AcceptNode(StreamPtr stream);
-  /// Called when this node is not the primary any more, or stops. The other nodes learn which
-  /// requests were executed.
+  /// Closes all forwarded clients, when this node stops or is no longer the primary. The forwarding
+  /// nodes learn which requests were executed.
   void EndForwarded();
-  /// Destroys a connection that has ended. The turn calls this.
+  /// Destroys a closed connection. Called by Turn.
   void Destroy(Connection& connection);
-  /// Checks some of the clients, so that each is checked about once a second. Closes those that
-  /// exceed an output limit or a timeout, or do not take their last replies. Also closes
-  /// connections above maxclients that have not become replicas in time. Called ten times a second.
+  /// Called ten times a second to check a tenth of the clients. Closes those that exceed an output
+  /// limit or a timeout, or do not read their last replies. Also closes connections above
+  /// maxclients that have not become replicas in time.
   void Housekeep();
 
   /// Fails the next EXEC of each client that watches keys.
@@ -78,13 +77,13 @@ class Clients final : public ClientControl {
   void StartMonitor(ClientState& client) override;
   void FeedMonitors(std::string_view line) override { monitors_.Feed(line); }
 
-  /// The number of connections, with those above maxclients.
+  /// The number of connections, including those above maxclients.
   [[nodiscard]] size_t size() const { return connections_.size(); }
-  /// The number of clients that are connected to other nodes. They do not count for maxclients.
+  /// The number of clients forwarded by other nodes. They do not count for maxclients.
   [[nodiscard]] size_t forwarded() const { return forwarded_; }
   /// The number of connections above maxclients.
   [[nodiscard]] size_t over_limit() const { return over_limit_.size(); }
-  /// How many bytes of replies are not sent yet, and of requests that the primary has not answered.
+  /// The total size of unsent replies and unanswered forwarded requests.
   [[nodiscard]] size_t UnsentBytes() const;
   /// How many clients have a command that is blocked or postponed. O(clients).
   [[nodiscard]] size_t CountWaiting() const;

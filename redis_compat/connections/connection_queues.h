@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-/// The queues in which connections wait for the turn, each in order. A connection stands in the one
-/// that Connection::queue names, and in none if that is kIdle. The queues do not own it.
+/// The FIFO queues from which Turn schedules connections. A connection is in the queue that
+/// Connection::queue names, or in none if that is kIdle. The queues do not own it.
 class ConnectionQueues {
  public:
   using Queue = Connection::Queue;
@@ -25,18 +25,17 @@ class ConnectionQueues {
 
   /// Moves a connection to the back of `queue`, or to its front.
   void MoveTo(Connection& connection, Queue queue, bool front = false);
-  /// Has a connection wait in `queue` without reading, unless its command is a blocking one. Its
-  /// parsed requests return to its input.
+  /// Moves a connection to `queue` and rewinds its parser. Stops reading unless the command blocks.
   void Suspend(Connection& connection, Queue queue);
-  /// Lets a suspended connection read again. Its requests count as new input.
+  /// Resumes reading from a suspended connection. Its requests count as new input.
   void Resume(Connection& connection);
 
-  /// Closes a connection at the end of this turn or the next. If its slow script is under way,
-  /// closes it when the script ends. Unsent output is lost.
+  /// Closes a connection at the end of this iteration or the next, or when its slow script ends.
+  /// Unsent output is lost.
   void Close(Connection& connection);
   /// Whether Close was called for the client of the slow script that has just ended.
   [[nodiscard]] bool TakeDeferredClose() { return std::exchange(close_is_deferred_, false); }
-  /// Takes out the connection that was closed first, for its destruction. nullptr: there is none.
+  /// Removes the oldest closed connection, for destruction. Returns nullptr if there is none.
   [[nodiscard]] Connection* PopClosed();
 
  private:

@@ -10,18 +10,18 @@
 
 namespace cloakroom {
 
-/// Tells the turn where a request is executed, on a node of a cluster. Forwarding implements it.
+/// Decides which node of a cluster executes a request. Implemented by Forwarding.
 class Forwarder {
  public:
   enum class Verdict : uint8_t {
-    kHere,       // the request is to be executed here
-    kWait,       // it must wait for replies of the primary: see ReplyWriter::Answered
-    kForwarded,  // the primary gets it
-    kPaused,     // it must wait for the end of CLIENT PAUSE, or until a slot has moved
-    kElsewhere,  // another node must get it: the client's own node will see to that
+    kHere,       // execute the request locally
+    kWait,       // wait for earlier forwarded replies: see ReplyWriter::Answered
+    kForwarded,  // the request was forwarded
+    kPaused,     // wait for the end of CLIENT PAUSE, or for a route: see await::Slot
+    kElsewhere,  // close the channel, so that the forwarding node routes the request again
   };
-  /// Whether a request is surely to be executed here: it has one key, which this node serves, and
-  /// no reply must come before its own. Otherwise Take decides.
+  /// The fast path: true if the request has a single key that this node serves, and no forwarded
+  /// reply must precede its own. Otherwise Take decides.
   [[nodiscard]] bool IsPlainlyHere(const Connection& connection, const CommandSpec& spec,
                                    const KeyRef& first_key) const {
     const Routing& routing = spec.routing;
@@ -34,21 +34,21 @@ class Forwarder {
            !client.route.queues_for_primary && connection.route == nullptr && owned_[slot] &&
            !(*held_)[slot];
   }
-  /// Decides about the next request of a client.
-  ///   command  nullptr: unknown, or the request is malformed
-  ///   bytes    the whole request
+  /// Routes a client's next request, and forwards it if necessary.
+  ///   command    nullptr if the request is unknown or malformed
   ///   first_key  see Dispatcher::Prepared
+  ///   bytes      the whole encoded request
   [[nodiscard]] virtual Verdict Take(Connection& connection, const Command* command, Args words,
                                      const KeyRef& first_key, std::string_view bytes) = 0;
-  /// Tells the primary that has a client's blocking command to end the wait.
+  /// Asks the primary to end the wait of the client's forwarded blocking command.
   virtual void Unblock(Connection& connection) = 0;
 
  protected:
   ~Forwarder() = default;
 
-  // What IsPlainlyHere goes by.
-  const SlotSet* held_ = nullptr;  // see ClusterControl::held_slots; nullptr if this is no primary
-  bool misroutes_ = false;         // whether the dispatcher refuses the last request
+  // The inputs of IsPlainlyHere, maintained by the subclass.
+  const SlotSet* held_ = nullptr;  // see ClusterControl::held_slots; nullptr on a non-primary
+  bool misroutes_ = false;         // whether a routing error is pending in the dispatcher
   SlotSet owned_;                  // the slots of this node's shard; valid if held_ is set
 };
 

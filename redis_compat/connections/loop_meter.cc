@@ -29,9 +29,9 @@ void LoopMeter::Begin(int64_t now_us) {
   if (since_mark_us_ >= kMarkUs) Mark();
 }
 
-// A turn cannot use more processor time than it lasts. So only a turn that lasts longer than the
-// present maximum needs a reading. The turns since the mark are assumed to have used the processor
-// all the time. They are short, so the error is small.
+// An iteration cannot use more CPU time than it lasts, so only one that lasts longer than the
+// current maximum needs a reading. The iterations since the mark are assumed to have used the CPU
+// throughout. They are short, so the error is small.
 void LoopMeter::NoteCpu(int64_t span_us) {
   if (span_us <= metrics_.turn_max_cpu_us) {
     since_mark_us_ += span_us;
@@ -48,7 +48,7 @@ void LoopMeter::TurnEnded(uint32_t commands, bool goes_on) {
   const int64_t now_us = clock_.MonotonicUs();
   const int64_t span_us = now_us - since_us_;
   ++metrics_.turns;
-  size_t bound = 0;  // nearly always the first: a turn is short
+  size_t bound = 0;  // nearly always the first: iterations are short
   while (bound < LoopMetrics::kTurnBoundsUs.size() && span_us > LoopMetrics::kTurnBoundsUs[bound])
     ++bound;
   ++metrics_.turns_by_bound[bound];

@@ -9,49 +9,44 @@
 
 namespace cloakroom {
 
-/// Measures the turns of the event loop, and their upkeep. A turn lasts from the first event after
-/// a wait until the loop may wait again. So it includes reading, executing, writing and upkeep. If
-/// the loop continues without a wait, the poll between two turns counts as well.
+/// Measures event-loop iterations and their background work (upkeep). An iteration lasts from the
+/// first event after a wait until the loop may wait again, so it includes reading, executing,
+/// writing and upkeep. If the loop does not wait, the poll between two iterations counts too.
 ///
-/// It also measures how much processor time a turn has used, to some 50 us, because the kernel may
-/// give the core to other threads. This costs two readings of the monotonic clock a turn, and none
-/// a command. Reading the thread's processor time is a system call. It happens when a turn lasts
-/// longer than the most processor time of any turn, and at the beginning of a turn once in kMarkUs
-/// of work.
+/// It also measures CPU time to about 50 us, because the thread may be preempted. The cost is two
+/// monotonic clock reads per iteration and none per command. Reading the thread's CPU time is a
+/// system call, so it is done only after an iteration that lasted longer than the CPU time maximum
+/// so far, and at the start of an iteration once per kMarkUs of work.
 class LoopMeter {
  public:
-  /// How much work may lie between the last reading of the thread's processor time and a turn.
+  /// The maximum work between the last reading of CPU time and the start of an iteration.
   static constexpr int64_t kMarkUs = 250;
 
-  /// `events` gets the slices of upkeep that took long. nullptr: nobody does.
+  /// `events` receives the slow slices of upkeep. It may be nullptr.
   explicit LoopMeter(Clock& clock, LatencyEvents* events = nullptr)
       : clock_(clock), events_(events) {}
 
-  /// Begins a turn if the loop has waited. Called for each event.
+  /// Starts an iteration unless one is in progress. Called for each event.
   void Wake() {
     if (since_us_ < 0) Begin(clock_.MonotonicUs());
   }
-  /// When the current turn began, by the monotonic clock. A turn must be under way.
+  /// The monotonic start time of the current iteration, which must be in progress.
   [[nodiscard]] int64_t since_us() const { return since_us_; }
 
-  /// Counts a slice of upkeep in the current turn.
   void AddUpkeep(int64_t began_us, int64_t ended_us) { AddSlice("upkeep", ended_us - began_us); }
 
-  /// Counts a slice of upkeep that swept the keyspace.
-  ///   cut  whether the slice has ended with more to sweep
+  /// Counts a slice of upkeep that swept the keyspace. `cut` means that it left work undone.
   void AddSweep(int64_t began_us, int64_t ended_us, bool cut);
 
-  /// Ends the turn.
-  ///   commands  how many requests it has executed
-  ///   goes_on   whether the next turn begins without a wait
+  /// Ends an iteration that executed `commands`. If `goes_on`, the next one starts without a wait.
   void TurnEnded(uint32_t commands, bool goes_on);
 
   [[nodiscard]] const LoopMetrics& metrics() const { return metrics_; }
-  /// Clears the metrics. Of the current turn, only the processor time from now on counts.
+  /// Clears the metrics. CPU time that the current iteration has already used is not counted.
   void Reset();
 
  private:
-  static constexpr int64_t kWaitUs = 5;  // processor time for going to sleep and waking up
+  static constexpr int64_t kWaitUs = 5;  // CPU time for going to sleep and waking up
 
   void AddSlice(std::string_view event, int64_t span_us);
   void Begin(int64_t now_us);
@@ -60,11 +55,11 @@ class LoopMeter {
 
   Clock& clock_;
   LatencyEvents* const events_;
-  int64_t since_us_ = -1;  // -1: the loop waits
-  int64_t waits_us_ = 0;   // when the last turn ended
-  int64_t upkeep_us_ = 0;  // upkeep in the current turn
-  // The mark is the last reading of the thread's processor time. since_mark_us_ is about how much
-  // the thread has used between the mark and the current turn. At first there is no mark.
+  int64_t since_us_ = -1;  // -1: the loop is waiting
+  int64_t waits_us_ = 0;   // when the last iteration ended
+  int64_t upkeep_us_ = 0;  // upkeep in the current iteration
+  // The mark is the last reading of the thread's CPU time. since_mark_us_ estimates the CPU time
+  // used between the mark and the current iteration. Its initial value forces a reading.
   int64_t marked_cpu_us_ = 0;
   int64_t since_mark_us_ = kMarkUs;
   LoopMetrics metrics_;

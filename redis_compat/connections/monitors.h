@@ -8,8 +8,7 @@
 
 namespace cloakroom {
 
-/// The clients that have called MONITOR. Each gets a line for every command that the server
-/// executes.
+/// The clients that have called MONITOR. Each receives one line per executed command.
 class Monitors {
  public:
   explicit Monitors(Turn& turn) : turn_(turn) {}
@@ -18,7 +17,7 @@ class Monitors {
   void Add(Connection& connection);
   /// Forgets a connection that is about to be destroyed.
   void Remove(Connection& connection) { std::erase(monitors_, &connection); }
-  /// Sends `line`, with its + and CRLF, to all. Clients that have called RESET get nothing more.
+  /// Sends `line`, which includes its + and CRLF, to all monitors that have not called RESET.
   void Feed(std::string_view line);
 
  private:

@@ -16,19 +16,18 @@
 
 namespace cloakroom {
 
-/// The connections to the primary and to replicas, in the shape of clients: CLIENT LIST shows them,
-/// and CLIENT KILL ends them.
+/// Presents the replication links as clients, for CLIENT LIST and CLIENT KILL.
 class PeerNodes {
  public:
-  /// `replication` is nullptr if the server has none. `take_id` numbers a connection.
+  /// `replication` is nullptr if the server has none. `take_id` allocates a client id.
   PeerNodes(Clock& clock, const Shard& shard, Replication* replication,
             std::function<uint64_t()> take_id)
       : clock_(clock), shard_(shard), replication_(replication), take_id_(std::move(take_id)) {}
 
   void ForEach(FunctionRef<void(ClientState&)> visit);
-  /// Ends the connections that match `filter`, and returns how many.
+  /// Closes the connections that match `filter`, and returns how many.
   size_t Kill(const ClientFilter& filter);
-  /// Remembers the user of a client that has become a replica.
+  /// Records the account of a client that has become a replica.
   void NoteUser(const ClientState& replica);
 
  private:
@@ -38,8 +37,8 @@ class PeerNodes {
   const Shard& shard_;
   Replication* const replication_;
   const std::function<uint64_t()> take_id_;
-  std::map<uint64_t, std::string> users_;  // of replicas, by the id of their client
-  uint64_t primary_id_ = 0;  // of the connection to the primary; 0: it has no number yet
+  std::map<uint64_t, std::string> users_;  // the replicas' accounts, by client id
+  uint64_t primary_id_ = 0;  // client id of the link to the primary; 0: not assigned yet
 };
 
 }  // namespace cloakroom

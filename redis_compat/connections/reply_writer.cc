@@ -19,8 +19,8 @@ ReplyWriter::ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& schedu
       client_memory_(client_memory),
       counters_(counters) {}
 
-// Like the reply to a read, a message depends on the newest change before it. So a client that
-// hears of a change finds it, even after a crash.
+// Like the reply to a read, a message depends on the newest change before it. So a client that is
+// notified of a change can read it, even after a crash.
 void ReplyWriter::Push(Connection& connection, std::string_view message) {
   if (connection.queue == Queue::kClosed || connection.queue == Queue::kClosing) return;
   const AckLevel level = shard_.durability().promised();
@@ -247,7 +247,7 @@ void ReplyWriter::EndTurn() {
     if (connection.queue == Queue::kClosed) continue;
     Flush(connection);
     const bool waits = connection.leased && !answers_;
-    if (connection.output.held() || waits) NeedsFlush(connection);  // the next turn checks it again
+    if (connection.output.held() || waits) NeedsFlush(connection);  // retried in the next iteration
   }
   flushing_.erase(flushing_.begin(), flushing_.begin() + static_cast<std::ptrdiff_t>(count));
   in_turn_ = false;
@@ -267,7 +267,7 @@ void ReplyWriter::Flush(Connection& connection) {
   if (pending_bytes == 0) connection.leased = false;
   unsent_bytes_ += pending_bytes - connection.counted_output;
   connection.counted_output = pending_bytes;
-  // Requests that are left from an earlier turn are in memory of the connection's own.
+  // Requests left from an earlier iteration are in the connection's private memory.
   if (!connection.touched && connection.input().own_bytes() > 0) connection.LeaveArena();
   client_memory_.Count(connection);
   if (connection.queue == Queue::kClosing && pending_bytes == 0 &&

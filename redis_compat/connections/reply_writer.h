@@ -19,16 +19,16 @@
 
 namespace cloakroom {
 
-/// Writes the output of connections, each once in a turn, and keeps it within the limits. Whoever
-/// appends to the output of a connection tells the writer, which knows all that have any to flush.
+/// Flushes each connection's output once per iteration, and enforces the output limits. Code that
+/// appends to a connection's output must call NeedsFlush.
 class ReplyWriter {
  public:
-  /// Output below this size is not checked against limits. The kernel takes as much at once.
+  /// Output up to this size is not checked against limits: the kernel accepts it in one write.
   static constexpr size_t kOutputUnchecked = size_t{16} << 10;
-  /// A connection is flushed in the middle of a turn when its output reaches this size.
+  /// A connection stops executing requests until it is flushed once its output reaches this size.
   static constexpr size_t kOutputEnough = size_t{1} << 20;
-  /// A connection is not served while its unsent output is above kOutputMax, or above its
-  /// client-output-buffer-limit if that is larger. When all unsent output together exceeds
+  /// A connection stalls while its unsent output exceeds kOutputMax, or its
+  /// client-output-buffer-limit if that is larger. While the total of all connections exceeds
   /// kOutputTotalMax, the limit for each is kOutputEnough.
   static constexpr size_t kOutputMax = size_t{64} << 20;
   static constexpr size_t kOutputTotalMax = size_t{256} << 20;
@@ -36,10 +36,10 @@ class ReplyWriter {
   ReplyWriter(const Shard& shard, LoopMeter& meter, Scheduler& scheduler, const Settings& settings,
               ConnectionQueues& queues, ClientMemory& client_memory, ConnectionCounters& counters);
 
-  /// The memory for the output of connections: see OutputBuffer::Writer.
+  /// Reusable output memory: see OutputBuffer::Writer.
   [[nodiscard]] StringPool& pool() { return pool_; }
   [[nodiscard]] const StringPool& pool() const { return pool_; }
-  /// Has a connection flushed at the end of the turn.
+  /// Schedules a flush for the end of the iteration.
   void NeedsFlush(Connection& connection) {
     if (connection.flushing) return;
     connection.flushing = true;
@@ -48,57 +48,58 @@ class ReplyWriter {
   /// Sends a message to a client, and closes the client if its output exceeds the limit. The client
   /// must not be the one whose command is running.
   void Push(Connection& connection, std::string_view message);
-  /// Whether a message was pushed after the last flush, so that the next turn should begin at once.
+  /// Whether a message was pushed after the last flush, so that another iteration is needed.
   [[nodiscard]] bool pushed_late() const { return pushed_late_; }
   /// Closes a connection when its output has been sent.
   void CloseAfterReply(Connection& connection);
-  /// Answers a connection that may not stay with `error`, and closes it.
+  /// Sends `error` and closes the connection, counting it as refused.
   void RefuseConnection(Connection& connection, std::string_view error);
 
   // Output limits.
 
-  /// Closes a connection whose unsent output is over the limit. Returns whether it was.
+  /// Closes the connection and returns true if its unsent output is over the limit.
   ///   is_pushed  the output has just grown without a request
   bool CheckOutputLimit(Connection& connection, bool is_pushed = false);
-  /// Whether a message of `bytes` for a subscriber or monitor fits the budget. If not, closes it.
+  /// Whether a message for a subscriber or monitor fits the budget. If not, closes the client.
   [[nodiscard]] bool AdmitMessage(Connection& connection, size_t bytes);
-  /// The unsent output at which a client is slowed down. It shrinks as the budget fills, so that
-  /// slow readers together take about half of it.
+  /// The unsent output at which a client is throttled. It shrinks as the budget fills, so that slow
+  /// readers together take about half of it.
   [[nodiscard]] size_t OutputShare() const;
-  /// Whether the budget lets a connection execute nothing more until its output shrinks.
+  /// Whether the budget requires the connection to stall until its output shrinks.
   [[nodiscard]] bool IsThrottled(const Connection& connection) const;
   /// Whether a stalled connection is still read. A client that writes its whole pipeline before it
   /// reads would otherwise deadlock.
   [[nodiscard]] bool MayReadAhead(const Connection& connection) const;
-  /// Whether a connection that cannot be read ahead may exceed its share of the output instead.
+  /// For a connection that cannot read ahead: tries to claim the budget's pipeline burst, which
+  /// lets it exceed OutputShare.
   [[nodiscard]] bool TakeBurst(const Connection& connection) const;
-  /// How long one reply can be, so that its client is not sure to be disconnected for it.
+  /// The reply size above which the client would certainly be disconnected.
   [[nodiscard]] size_t ReplyBytesMax(const Connection& connection) const {
     const bool is_free = LimitOf(connection).hard_bytes == 0 && settings_.clients_memory_max == 0;
     return is_free ? kAnyReplyBytes : LimitedReplyBytes(connection);
   }
-  /// Disconnects a client whose reply has stopped at `reply_bytes`, beyond ReplyBytesMax.
+  /// Disconnects a client whose reply has exceeded ReplyBytesMax, and was cut at `reply_bytes`.
   void CloseForReply(Connection& connection, size_t reply_bytes);
 
   // In a cluster.
 
-  /// `may_answer` tells whether this node still is the primary. It is called after the commands of
-  /// a turn, before their replies leave. While it says no, they stay here.
+  /// `may_answer` returns whether this node still holds the primary's lease. It is called between
+  /// execution and flush. While it returns false, replies that require the lease are held.
   void SetMayAnswer(std::function<bool()> may_answer) { may_answer_ = std::move(may_answer); }
-  /// Whether this node is the primary of a cluster, and may still answer as such.
+  /// Whether this node is a primary in a cluster and holds its lease.
   [[nodiscard]] bool HoldsLease() const { return may_answer_ && may_answer_(); }
-  /// This node does not execute commands for the primary any more. Closes the clients that wait for
-  /// replies to such commands, unless it may still answer them.
+  /// Called when this node is no longer the primary. Unless its lease still holds, closes the
+  /// clients with unsent replies that require the lease.
   void CloseUnanswered();
   /// Closes the connections whose output waits for the log.
   void CloseHeld();
-  /// Called after replies of the primary were appended to the output of a connection.
-  ///   continues  whether its next request needs to wait no longer
+  /// Called after forwarded replies were appended to the connection's output.
+  ///   continues  whether its next request may proceed
   void Answered(Connection& connection, bool continues);
-  /// Ends a client that another node forwards. Tells that node that nothing more is executed.
+  /// Closes a forwarded client, and tells the forwarding node that no more requests are executed.
   void EndForwarded(Connection& connection);
 
-  // For the turn.
+  // Called by Turn.
 
   void BeginTurn() {
     in_turn_ = true;
@@ -106,15 +107,15 @@ class ReplyWriter {
   }
   /// Flushes connections without a backlog. Called before the backlogs are executed.
   void FlushIdle();
-  /// Flushes all connections. Those whose output is held are flushed again in the next turn.
+  /// Flushes all connections. Those with held output are retried in the next iteration.
   void EndTurn();
-  /// Has EndTurn call `hook` before it sends any reply.
+  /// EndTurn calls `hook` before it sends any reply.
   void SetBeforeSending(std::function<void()> hook) { before_sending_ = std::move(hook); }
-  /// Called when the stream of a connection has sent all that it was given.
+  /// Called when the connection's stream has written all its pending output.
   void Drained(Connection& connection);
   /// Forgets a connection that is about to be destroyed.
   void Forget(Connection& connection);
-  /// The connections whose flush is due. All that have held output are among them.
+  /// The connections that await a flush, including all with held output.
   [[nodiscard]] const std::vector<Connection*>& flushing() const { return flushing_; }
 
  private:
@@ -140,8 +141,8 @@ class ReplyWriter {
   ClientMemory& client_memory_;
   ConnectionCounters& counters_;
   std::function<void()> before_sending_;
-  std::function<bool()> may_answer_;  // empty: always
-  bool answers_ = true;               // what it has said last
+  std::function<bool()> may_answer_;  // empty: replies need no lease
+  bool answers_ = true;               // the last result of may_answer_
   bool in_turn_ = false;
   bool pushed_late_ = false;
   size_t unsent_bytes_ = 0;  // the sum of Connection::counted_output

@@ -12,7 +12,7 @@ namespace cloakroom {
 class ServerTls;
 class SideLoop;
 
-/// The machine, as the server and its parts get it.
+/// The interfaces through which the server accesses the machine.
 struct ServerEnv {
   Clock& clock;
   Random& random;
@@ -20,7 +20,7 @@ struct ServerEnv {
   Network& network;
   Process& process;
   Disk* disk = nullptr;           // nullptr: the server keeps nothing on disk
-  ServerTls* tls = nullptr;       // nullptr: the server cannot speak TLS
+  ServerTls* tls = nullptr;       // nullptr: the server does not support TLS
   SideLoop* side_loop = nullptr;  // nullptr: the server cannot be in a cluster
 };
 

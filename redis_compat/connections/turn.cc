@@ -19,9 +19,9 @@ namespace {
 constexpr uint64_t kWordBytesMax = UINT32_MAX;
 // After a larger request, the client's memory is counted at once.
 constexpr size_t kLargeRequest = size_t{64} << 10;
-// A larger buffer of words is freed before the next group.
+// A larger argument buffer is freed before the next group.
 constexpr size_t kWordsKept = size_t{64} << 10;
-// Units of work for ending entries that are due, before a turn's commands read.
+// The work budget for expiring entries before an iteration executes commands.
 constexpr size_t kDueBudget = 256;
 
 // A browser that was tricked into sending a form to this server begins with one of these words.
@@ -115,7 +115,7 @@ bool Turn::Run() {
   DestroyClosed();
   ReportMemory();
   arena_.Reset(client_memory_.budget().HardRoom() / 4);
-  // While the log is congested, no turn is needed: the log asks for one when it has caught up.
+  // A congested log requests the next iteration itself, once it has caught up.
   return !stopped_ && !WaitsForLog(dispatcher_.shard()) &&
          (!queues_.Empty(Queue::kFresh) || !queues_.Empty(Queue::kBacklog) ||
           waiters_.AnyAwaitsMemory() || blocked_.any_ready());
@@ -433,8 +433,8 @@ void Turn::NoteLease(const Item& item) {
   if (NeedsPrimary(spec) || (spec.flags & kRunsQueue) != 0) item.connection->leased = true;
 }
 
-/// Leaves room for a kWriteMark before the reply to `command`, and returns where. npos: the command
-/// only reads.
+/// Reserves space for a kWriteMark before the reply to `command`, and returns its offset. Returns
+/// npos if the command only reads.
 size_t Turn::BeginMark(const Command* command, std::string& out) {
   if (command != nullptr && (command->spec->flags & kReadonly) != 0) return std::string::npos;
   out.append(1 + LastWrite::kBytes, kWriteMark);

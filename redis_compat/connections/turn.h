@@ -23,63 +23,61 @@
 
 namespace cloakroom {
 
-/// Executes the requests of all connections. Between two turns, connections only receive. A turn
-/// takes their requests in groups: it parses and hashes a group, prefetches the entries and
-/// executes the group. At the end of the turn its ReplyWriter writes each connection once.
+/// Runs the event-loop iteration that executes the requests of all connections. Between iterations,
+/// connections only receive. Requests are handled in groups: parse and hash the group, prefetch its
+/// entries, then execute it. Finally the ReplyWriter flushes each connection once.
 ///
-/// A deep pipeline does not hold up other clients:
-/// - New input goes first, for at most kQuantum requests of a connection. The rest is its backlog.
-/// - Backlogs are executed in rounds of one group. One pick in four is from a backlog, so that they
-///   do not starve.
-/// - Other clients get their replies before the backlogs begin.
-/// - While several connections are served, each has a limited share of the turn's time. So a client
-///   that sends one request waits for about one share of a backlog.
+/// Scheduling keeps a deep pipeline from delaying other clients:
+/// - New input has priority, up to kQuantum requests per connection. The rest is its backlog.
+/// - Backlogs run round-robin, one group at a time. They get every fourth pick, so none starves.
+/// - Clients without a backlog get their replies before the backlogs run.
+/// - While several connections are active, each gets a limited time slice per iteration. A single
+///   request therefore waits for about one backlog slice.
 class Turn final : public ConnectionEvents {
  public:
   static constexpr uint32_t kGroup = 32;          // requests whose cache misses overlap
-  static constexpr uint32_t kQuantum = 128;       // requests of one connection's new input
-  static constexpr uint32_t kRequestsMax = 1024;  // after so many a turn executes no backlog
-  static constexpr int64_t kTurnMaxUs = 300;      // after so long a turn executes nothing more
-  static constexpr int64_t kFreshUs = 200;        // a connection's share for new input
-  static constexpr int64_t kBacklogUs = 50;       // a connection's share for its backlog
-  static constexpr int64_t kAloneUs = 1'000'000;  // a client that is alone for so long has no share
-  /// A connection that receives this much at once does not go first.
+  static constexpr uint32_t kQuantum = 128;       // new requests per connection that have priority
+  static constexpr uint32_t kRequestsMax = 1024;  // requests per iteration before backlogs stop
+  static constexpr int64_t kTurnMaxUs = 300;      // execution time per iteration
+  static constexpr int64_t kFreshUs = 200;        // time slice for a connection's new input
+  static constexpr int64_t kBacklogUs = 50;       // time slice for a connection's backlog
+  static constexpr int64_t kAloneUs = 1'000'000;  // slices end once a client is alone this long
+  /// A read of at least this size goes straight to the backlog.
   static constexpr size_t kDeepBytes = size_t{32} << 10;
 
-  /// Each turn reads `settings`. `destroy` destroys a connection that has ended.
+  /// `settings` is reread in each iteration. `destroy` is called for each closed connection.
   Turn(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler, const ServerControl& control,
        const Settings& settings, std::function<void(Connection&)> destroy);
 
-  /// Runs one turn. Returns whether the next one should begin at once.
+  /// Runs one iteration. Returns whether the next one should start without waiting for events.
   bool Run();
-  /// Runs a turn while a slow script is under way: continues the script for a moment, and answers
-  /// other clients with BUSY.
+  /// Replaces Run during a slow script: resumes the script briefly and replies BUSY to others.
   void RunBusy();
   /// How many requests the last Run executed.
   [[nodiscard]] uint32_t executed() const { return executed_; }
 
-  /// Takes over the stream of a client that has become a replica. `received` is the input after the
-  /// last command that was executed. Called during a turn.
+  /// Takes over the stream of a client that has become a replica. `received` is its unexecuted
+  /// input. Called during an iteration.
   using Adopt =
       std::function<void(StreamPtr stream, std::string_view received, uint64_t client_id)>;
   void OnReplica(Adopt adopt) { adopt_ = std::move(adopt); }
 
-  /// Has `forwarder` decide where each request is executed. nullptr: all are executed here.
+  /// `forwarder` decides where each request is executed. With nullptr, all are executed locally.
   void SetForwarder(Forwarder* forwarder) { forwarder_ = forwarder; }
   [[nodiscard]] bool forwards() const { return forwarder_ != nullptr; }
-  /// Whether this node is the primary of a cluster. Then replies that only the primary may send are
-  /// marked, and the function of ReplyWriter::SetMayAnswer decides about them.
+  /// While this node is a primary in a cluster, replies that require its lease are marked, and sent
+  /// only if the callback of ReplyWriter::SetMayAnswer allows it.
   void SetIsPrimary(bool is_primary) { is_primary_ = is_primary; }
 
-  /// Whether the next turn executes nothing, and only receives.
+  /// While set, iterations receive input but execute nothing.
   void SetPauses(bool pauses) { pauses_ = pauses; }
-  /// From now on turns execute nothing. They only write replies.
+  /// Stops executing requests for good. Pending replies are still written.
   void StopExecuting() {
     stopped_ = true;
     acks_.Stop();
   }
 
-  /// See ClientControl::Unblock. Called during a turn.
+  /// See ClientControl::Unblock. Called during an iteration.
   bool Unblock(Connection& connection, bool with_error);
 
   [[nodiscard]] ConnectionQueues& queues() { return queues_; }
@@ -93,8 +91,8 @@ class Turn final : public ConnectionEvents {
     return arena_.bytes() + replies_.pool().bytes();
   }
   [[nodiscard]] ClientMemory& client_memory() { return client_memory_; }
-  /// Sets how much memory the process has allocated outside the tables, clients included. Until the
-  /// next call the turn adds what clients allocate since then.
+  /// Sets the process's memory use outside the hash tables, including clients. Later changes in
+  /// client memory are added automatically.
   void SetOutsideBytes(size_t bytes);
   [[nodiscard]] const ConnectionCounters& counters() const { return counters_; }
 
@@ -110,7 +108,7 @@ class Turn final : public ConnectionEvents {
  private:
   using Queue = Connection::Queue;
 
-  /// A request of the group. A malformed or discarded one is answered with an error.
+  /// A request in the current group. A malformed or discarded one gets an error reply.
   struct Item {
     Connection* connection;
     size_t first_word;
@@ -151,7 +149,7 @@ class Turn final : public ConnectionEvents {
   std::function<void(Connection&)> destroy_;
   Adopt adopt_;
   bool is_primary_ = false;         // see SetIsPrimary
-  Forwarder* forwarder_ = nullptr;  // nullptr: this node executes all requests itself
+  Forwarder* forwarder_ = nullptr;  // see SetForwarder
 
   ClientMemory client_memory_;
   size_t outside_bytes_ = 0;  // allocated by neither tables nor clients
@@ -163,9 +161,9 @@ class Turn final : public ConnectionEvents {
   Waiters waiters_;
   BlockedClients blocked_;
   ReadArena arena_;
-  std::vector<Connection*> touched_;  // have input in the arena
+  std::vector<Connection*> touched_;  // connections with input in the arena
 
-  // The group
+  // The current group.
   std::vector<Item> items_;
   RequestWords words_;
   struct Visit {
@@ -179,11 +177,11 @@ class Turn final : public ConnectionEvents {
   bool pauses_ = false;  // see SetPauses
   uint32_t executed_ = 0;
   uint32_t picks_ = 0;
-  bool late_ = false;            // the turn has lasted kTurnMaxUs, and executes nothing more
-  uint64_t turn_ = 0;            // number of the current turn
+  bool late_ = false;            // kTurnMaxUs has passed, so execution stops
+  uint64_t turn_ = 0;            // number of the current iteration
   uint64_t last_id_ = 0;         // the client that was served last
-  int64_t shared_until_us_ = 0;  // until then each connection is limited to its share
-  bool shared_ = false;          // whether shares hold in this turn
+  int64_t shared_until_us_ = 0;  // time slices apply until then
+  bool shared_ = false;          // whether time slices apply in this iteration
 };
 
 }  // namespace cloakroom

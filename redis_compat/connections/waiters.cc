@@ -24,7 +24,7 @@ void Waiters::Suspend(Connection& connection) {
   const Wait& wait = connection.client.wait;
   DCHECK(wait.suspended() && !places_.contains(&connection));
   queues_.Suspend(connection, Queue::kSuspended);
-  // A deadline that has passed must not wake a paused command in every turn.
+  // A deadline that has passed must not wake a paused command in every iteration.
   const bool has_deadline = wait.until_ms > shard_.steady();
   places_[&connection] = {
       by_reason_.emplace(KeyOf(wait.reason), &connection),
@@ -43,7 +43,7 @@ void Waiters::Wake(Connection& connection) {
   Forget(connection);
   if (connection.queue != Queue::kSuspended) return;  // it is being closed
   queues_.Resume(connection);
-  // Such a command is retried in every turn, so it must neither go first nor cause the next turn.
+  // Such a command is retried in every iteration, so it must neither go first nor request another.
   if (connection.client.wait.room() != nullptr) return queues_.MoveTo(connection, Queue::kBacklog);
   scheduler_.RequestTurn();
 }

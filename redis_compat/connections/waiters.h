@@ -19,18 +19,19 @@ class Waiters {
  public:
   Waiters(Scheduler& scheduler, const Shard& shard, ConnectionQueues& queues);
 
-  /// Suspends a connection until what ClientState::wait names.
+  /// Suspends a connection with the reason and deadline in its ClientState::wait.
   void Suspend(Connection& connection);
   void Wake(const WaitReason& reason);
   void Wake(Connection& connection);
-  /// For a change of role or topology, after which any request may take another route.
+  /// Called after a role or topology change, which may change the route of any request.
   void WakeAll();
   /// Removes a connection from the indexes, if it is in them.
   void Forget(Connection& connection);
 
   /// A connection whose deadline has passed, or nullptr. The caller must wake it.
   [[nodiscard]] Connection* FirstTimedOut();
-  /// Whether a client needs further turns for eviction. The log requests its turns itself.
+  /// Whether a client waits for eviction, which needs more iterations. Waits for log space do not
+  /// count, because the log schedules its own iterations.
   [[nodiscard]] bool AnyAwaitsMemory() const;
 
  private:

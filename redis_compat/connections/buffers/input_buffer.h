@@ -8,8 +8,8 @@
 
 namespace cloakroom {
 
-/// The input of a connection that is not consumed. It stays in the arena into which it was read.
-/// Input that outlives the turn moves to memory of its own, which is exactly as large.
+/// A connection's unconsumed input. It normally stays in the ReadArena into which it was read.
+/// Input that outlives the iteration moves to a private allocation of exactly its size.
 class InputBuffer {
  public:
   InputBuffer() = default;
@@ -21,11 +21,11 @@ class InputBuffer {
   [[nodiscard]] size_t size() const { return end_ - begin_; }
   /// How much memory the buffer has allocated.
   [[nodiscard]] size_t own_bytes() const { return capacity_; }
-  /// The part of own_bytes() that outlives the turn. Consumed bytes are freed at its end.
+  /// The part of own_bytes() that outlives the iteration, which excludes consumed bytes.
   [[nodiscard]] size_t kept_bytes() const { return capacity_ - (capacity_ > 0 ? begin_ : 0); }
 
-  /// Space for the next read. It lies after the unread bytes, or after a copy of them in the arena.
-  /// Empty if the arena is full.
+  /// Returns space for the next read, directly after the unread bytes or after a copy of them in
+  /// the arena. Returns an empty span if the arena is full or forbids allocation.
   ///   needed  the length of the first request if it is known, or 0
   [[nodiscard]] std::span<char> Space(ReadArena& arena, size_t needed);
   /// Adds the first `size_bytes` of the last Space to the input.
@@ -34,8 +34,7 @@ class InputBuffer {
   /// Removes bytes from the front. They stay readable until LeaveArena.
   void Consume(size_t size_bytes) { begin_ += size_bytes; }
 
-  /// Moves the rest out of the arena, or frees the buffer if it is empty. Called at the end of a
-  /// turn.
+  /// Moves unread bytes out of the arena, or frees an empty buffer. Called as an iteration ends.
   void LeaveArena();
   /// Allocates now what the next Space would allocate.
   void MakeRoom(size_t needed);

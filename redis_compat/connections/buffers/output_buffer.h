@@ -17,21 +17,20 @@
 
 namespace cloakroom {
 
-/// What the allocator takes for a buffer. It has four size classes for each doubling.
+/// Rounds `bytes` up to the allocator's size class. There are four classes per power of two.
 [[nodiscard]] inline size_t AllocationSize(size_t bytes) {
   if (bytes < 8) return bytes;
   const size_t step = std::bit_floor(bytes) / 4;
   return (bytes + step - 1) & ~(step - 1);
 }
 
-/// Empty strings with memory, for reuse. An idle connection has none. A busy one takes the string
-/// that was used last.
+/// A LIFO pool of empty strings with allocated capacity, so idle connections need no buffer.
 class StringPool {
  public:
   [[nodiscard]] std::string Take();
   void Give(std::string text);
-  /// Frees an eighth of the strings that were not taken since the last call, so that memory from a
-  /// burst is given back. Called some ten times a second.
+  /// Frees an eighth of the strings unused since the last call, to release memory after a burst.
+  /// Called about ten times a second.
   void DropUnused();
   /// O(strings).
   [[nodiscard]] size_t bytes() const {
@@ -49,14 +48,14 @@ class StringPool {
   size_t unused_ = 0;              // how many at the front were not taken since DropUnused
 };
 
-/// The replies of a connection that are not sent, in order. A reply that depends on a record is
-/// held until the record has reached its level. Everything after it is held, too.
+/// A connection's unsent replies, in order. A reply that depends on a log record is held until the
+/// record reaches its durability level. All later output is held with it.
 class OutputBuffer {
  public:
-  /// Whether a record has reached a level.
+  /// Whether a log record has reached a durability level.
   using Reached = FunctionRef<bool(AckLevel level, uint64_t sequence)>;
 
-  /// The end of the buffer, for new replies. The reference is valid until Flush.
+  /// The string to append replies to. The reference is valid until Flush.
   [[nodiscard]] std::string& Writer(StringPool& pool) {
     if (text_.capacity() <= kNoMemory) TakeMemory(pool);
     return text_;
@@ -70,7 +69,7 @@ class OutputBuffer {
     holds_.push_back({offset, level, sequence});
   }
 
-  /// The memory that AppendShared takes in this buffer.
+  /// The memory charged to this buffer for each AppendShared.
   static constexpr size_t kSharedPieceBytes = 4096;
   /// Appends a message without copying it. Earlier offsets become invalid.
   ///   precondition  !awaits_replicas()
@@ -79,22 +78,20 @@ class OutputBuffer {
   /// Holds a reply, and the output after it, until CheckAcks releases it.
   void HoldForReplicas(ReplicaHold hold);
   [[nodiscard]] bool awaits_replicas() const { return replica_holds_ != nullptr; }
-  /// Asks for a verdict on replies that wait for replicas. Returns whether a reply still waits.
+  /// See ReplicaHolds::CheckAcks. Requires awaits_replicas().
   bool CheckAcks(ReplicaHolds::Verdict verdict) { return replica_holds_->CheckAcks(verdict); }
   /// See ReplicaHolds::TakeUndelivered.
   void TakeUndelivered(std::vector<ReplicaHold>& into) {
     if (awaits_replicas()) replica_holds_->TakeUndelivered(into);
   }
 
-  /// Gives the stream the output that is not held, as far as it takes it. Returns how much that
-  /// was.
+  /// Passes output that is not held to the stream, unless that is busy. Returns the bytes passed.
   size_t Flush(Stream& stream, StringPool& pool, Reached reached);
 
-  /// Drops all output.
   void Clear();
 
   [[nodiscard]] size_t size() const { return text_.size(); }
-  /// Output that has left Writer() and waits for the stream.
+  /// The size of the chunks queued for a slow stream, which size() does not include.
   [[nodiscard]] size_t queued_bytes() const { return backlog_ == nullptr ? 0 : backlog_->bytes; }
   /// All memory of the output, including the buffer that the stream is writing.
   [[nodiscard]] size_t allocated_bytes() const {
@@ -102,7 +99,6 @@ class OutputBuffer {
            (backlog_ == nullptr ? 0 : backlog_->allocated + backlog_->writing);
   }
   [[nodiscard]] bool empty() const { return text_.empty(); }
-  /// Whether any output is held.
   [[nodiscard]] bool held() const {
     return !holds_.empty() || awaits_replicas() || (backlog_ != nullptr && backlog_->holds > 0);
   }
@@ -137,18 +133,18 @@ class OutputBuffer {
   };
   void Enqueue(Chunk chunk);
 
-  // The backlog of a slow reader is kept in chunks. One string would be copied as it grows, and
-  // freed only when all of it is sent.
+  // A slow reader's output is queued in chunks. A single string would be copied as it grows, and
+  // freed only after all of it was sent.
   struct Backlog {
     std::list<Chunk> chunks;
     size_t holds = 0;
     size_t bytes = 0;
     size_t allocated = 0;
-    size_t writing = 0;  // allocated for the chunk that the stream has
+    size_t writing = 0;  // memory of the chunk that the stream is writing
   };
   [[nodiscard]] Backlog& EnsureBacklog();
 
-  std::unique_ptr<Backlog> backlog_;  // nullptr: the stream has taken everything
+  std::unique_ptr<Backlog> backlog_;  // nullptr: the stream has written everything
   std::string text_;
   std::vector<Hold> holds_;
   std::unique_ptr<ReplicaHolds> replica_holds_;  // nullptr: no reply waits for replicas
@@ -162,7 +158,7 @@ class OutputWatch {
   [[nodiscard]] bool Exceeded(const OutputLimit& limit, size_t pending_bytes, TimeMs now);
 
  private:
-  TimeMs soft_since_ms_ = 0;  // when the soft limit was exceeded; 0: it is not
+  TimeMs soft_since_ms_ = 0;  // when the soft limit was first exceeded; 0: not exceeded
 };
 
 }  // namespace cloakroom

@@ -9,18 +9,18 @@
 
 namespace cloakroom {
 
-/// Memory for all reads of a turn, one after the other. So most connections need no buffer of their
-/// own, and a turn reads memory in order. Everything in it is dropped when the turn ends.
+/// A bump allocator for all socket reads of one iteration, reset when the iteration ends. Most
+/// connections thus need no input buffer of their own, and input is accessed sequentially.
 class ReadArena {
  public:
-  /// The most that one turn reads. The other connections are read in the next turn.
+  /// The input limit per iteration. Remaining connections are read in the next one.
   static constexpr size_t kBytesMax = size_t{16} << 20;
   /// The size of one read.
   static constexpr size_t kSpaceMax = size_t{64} << 10;
   static constexpr size_t kSpaceMin = size_t{16} << 10;
 
-  /// Space for a read, of `bytes_min` to kSpaceMax bytes. Its memory is valid until Reset. Until
-  /// Take, the next call returns the same space. Empty if the turn has read kBytesMax.
+  /// Returns `bytes_min` to kSpaceMax bytes for a read, valid until Reset. Repeated calls return
+  /// the same space until Take. Empty once kBytesMax or the allowance of Reset is used up.
   [[nodiscard]] std::span<char> Space(size_t bytes_min = kSpaceMin);
 
   /// Marks the first `size_bytes` of the last Space as used.
@@ -34,11 +34,11 @@ class ReadArena {
 
   [[nodiscard]] size_t bytes() const { return blocks_.size() * kBlockBytes; }
 
-  /// Drops all contents, and frees memory beyond what a usual turn needs.
-  ///   allowance_bytes  about how much the reads before the next turn may allocate
+  /// Drops all contents, and frees the memory that a typical iteration does not need.
+  ///   allowance_bytes  about how much the reads before the next iteration may allocate
   void Reset(size_t allowance_bytes = SIZE_MAX);
 
-  /// Whether a read may allocate memory, here or in an InputBuffer. If not, it waits for a turn.
+  /// Whether a read may allocate, here or in an InputBuffer. If not, it waits for the next Reset.
   [[nodiscard]] bool MayAllocate() const { return allowance_bytes_ > 0; }
   void NoteAllocation(size_t bytes) { allowance_bytes_ -= std::min(allowance_bytes_, bytes); }
 

@@ -14,8 +14,8 @@
 
 namespace cloakroom {
 
-/// A reply that waits until enough replicas have applied a record, or other shards its change. If
-/// they do not in time, an error replaces it.
+/// A reply that is held until enough replicas have applied its record, or until other shards have
+/// received its change. On timeout an error replaces it.
 struct ReplicaHold {
   size_t from = 0;  // begin and end of the reply in the output
   size_t to = 0;
@@ -28,31 +28,29 @@ struct ReplicaHold {
   // Set when the wait has failed.
   std::string error;
   uint64_t undo_record = 0;  // the record that undoes the login of `undelivered`; 0: none
-  DeliveryPtr delivery{};    // nullptr: it waits for replicas
+  DeliveryPtr delivery{};    // the wait for other shards; nullptr: it waits for replicas
 };
 
-/// The replies of one connection that wait for replicas, in order. It knows where they are in the
-/// text of the OutputBuffer.
+/// One connection's ReplicaHolds in reply order, with their offsets in its OutputBuffer.
 class ReplicaHolds {
  public:
-  /// Decides about a reply. nullopt: it must wait. An empty string: it may leave. Any other string
-  /// is an error that replaces it.
+  /// Returns no value to keep holding a reply, "" to release it, or an error to replace it.
   using Verdict = FunctionRef<std::optional<std::string>(ReplicaHold& hold)>;
 
   void Add(ReplicaHold hold) { waiting_.push_back(std::move(hold)); }
-  /// Asks for verdicts in order, until a reply must wait. Returns whether there is one.
+  /// Calls `verdict` on each reply in order until one must wait. Returns whether any still waits.
   bool CheckAcks(Verdict verdict);
-  /// How much of the output may leave, as far as replicas are concerned.
+  /// The length of the output before the first reply that still waits.
   [[nodiscard]] size_t Releasable(size_t output_bytes) const {
     return waiting_.empty() ? output_bytes : waiting_.front().from;
   }
-  /// Replaces replies by errors in the first `ready` bytes of `text`, which are about to leave.
-  /// Returns the new length of that part. O(text) if there are errors.
+  /// Replaces the failed replies in the first `ready` bytes of `text` with their errors. Returns
+  /// the new length of that prefix. O(text) if there are errors.
   [[nodiscard]] size_t PutErrors(std::string& text, size_t ready);
-  /// Adjusts all positions, because the first `bytes` of the output have left.
+  /// Adjusts all offsets after the first `bytes` of the output were sent.
   void Left(size_t bytes);
-  /// Moves the replies with a new token to `into`, because the client has gone. What is to be done
-  /// about the tokens does not depend on the client.
+  /// After a disconnect, moves the replies that carry a new token to `into`. Their logins may still
+  /// have to be undone.
   void TakeUndelivered(std::vector<ReplicaHold>& into);
 
   [[nodiscard]] bool empty() const { return waiting_.empty() && failed_.empty(); }
@@ -64,7 +62,7 @@ class ReplicaHolds {
     size_t to;
     std::string error;
   };
-  std::vector<Failed> failed_;  // these stand before all that wait
+  std::vector<Failed> failed_;  // these precede all waiting replies
   std::vector<ReplicaHold> waiting_;
 };
 

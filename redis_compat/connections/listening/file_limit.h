@@ -9,12 +9,12 @@
 
 namespace cloakroom {
 
-/// Open files that clients cannot use up. They are for the log, images and backups, listeners,
-/// links to other nodes and the loop. Redis reserves as many.
+/// File descriptors reserved for the log, snapshots, backups, listeners, links to other nodes and
+/// the event loop. Redis reserves the same number.
 inline constexpr size_t kOwnFiles = 32;
-/// The part of kOwnFiles for replicas that connect when there are maxclients clients.
+/// The part of kOwnFiles for replicas that connect when maxclients is reached.
 inline constexpr size_t kOverLimitFiles = 8;
-/// Open files for each replica: its connection, and a segment of the log.
+/// File descriptors per replica: its connection and one log segment.
 inline constexpr size_t kReplicaFiles = 2;
 
 /// How many peers can connect to admin-port.
@@ -26,8 +26,8 @@ struct FileRoom {
   size_t wanted = 0;     // how many files maxclients clients would need
 };
 
-/// Raises the system's limit of open files to what `settings` needs, or as far as possible. A
-/// replica counts as kReplicaFiles clients. If there is an admin-port, it has files of its own.
+/// Raises the open file limit to what `settings` needs, or as far as possible. A replica counts as
+/// kReplicaFiles clients. An admin-port gets additional descriptors.
 ///   errors  kUnavailable  the limit is too low for a single client
 [[nodiscard]] Result<FileRoom> MakeFileRoom(Process& process, const Settings& settings);
 

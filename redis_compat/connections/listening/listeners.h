@@ -13,20 +13,18 @@
 
 namespace cloakroom {
 
-/// The sockets at which a server accepts clients.
+/// The server's listening sockets for clients.
 class Listeners {
  public:
-  /// Gets each new connection, with what its port speaks. See ClientState for `cluster_aware`.
+  /// Receives each new connection with its port's TLS mode. See ClientState for `cluster_aware`.
   using Accepted = std::function<void(StreamPtr stream, TlsMode tls_mode, bool cluster_aware)>;
   Listeners(Network& network, Accepted accepted)
       : network_(network), accepted_(std::move(accepted)) {}
 
-  /// Listens at port, tls-port and `cluster_client_port` on each address of `bind`, and at
-  /// unixsocket. A port that is 0 is left out.
-  ///   errors  an address cannot be listened on, or there is none
+  /// Listens on unixsocket, and on port, tls-port and `cluster_client_port` at each `bind` address.
+  /// Ports set to 0 are skipped. Fails if an address cannot be bound, or none is configured.
   [[nodiscard]] Result<void> Open(const Settings& settings, uint16_t cluster_client_port);
-  /// Listens at the tls-port of `settings`. The result is for ReplaceTls.
-  ///   errors  an address cannot be listened on
+  /// Opens listeners on tls-port, to be passed to ReplaceTls. Fails if an address cannot be bound.
   [[nodiscard]] Result<std::vector<ListenerPtr>> OpenTls(const Settings& settings);
   void ReplaceTls(std::vector<ListenerPtr> listeners) { of_tls_port_ = std::move(listeners); }
   void Close();
@@ -44,7 +42,7 @@ class Listeners {
   std::vector<ListenerPtr> others_;
 };
 
-/// Warns if other machines can connect. For a server whose default user needs no password.
+/// Logs a warning if other machines can connect. Call it if the default account has no password.
 void WarnWithoutPassword(const Settings& settings);
 
 }  // namespace cloakroom

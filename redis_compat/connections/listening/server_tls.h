@@ -22,64 +22,63 @@
 
 namespace cloakroom {
 
-/// What the clients of a port speak.
+/// Whether a port accepts plaintext, TLS or both.
 enum class TlsMode : uint8_t {
   kClear,
   kTls,
-  kAsOthers,  // TLS if there is a tls-port; in the clear unless there is nothing but a tls-port
+  kAsOthers,  // TLS if there is a tls-port; also plaintext unless that is the only port
 };
 
-/// The certificates of a server, and which of its connections speak TLS with them. A connection
-/// keeps the certificates with which it has begun. This object must outlive all connections.
+/// Holds the server's certificates and decides which connections use TLS. A connection keeps the
+/// certificates that it started with. This object must outlive all connections.
 class ServerTls {
  public:
-  /// Options with the certificates that they name. A server without TLS has none.
+  /// The TLS options and the certificates loaded from them, if any.
   struct Loaded {
     TlsSettings settings;
     bool only_tls = false;                 // see HasOnlyTls
     bool replicates = false;               // see ReplicatesWithTls
-    bool copies_out = false;               // to an address with TLS
-    std::optional<TlsContext> accepting;   // there is one if there is a tls-port
-    std::optional<TlsContext> connecting;  // there is one if anything needs TLS
-    std::string digest;                    // of the files
-    // The first expiry of each: server, client, chain and ca.
+    bool copies_out = false;               // copy-out uses a TLS address
+    std::optional<TlsContext> accepting;   // set if there is a tls-port
+    std::optional<TlsContext> connecting;  // set if any feature needs TLS
+    std::string digest;                    // see TlsFiles::Digest
+    // The earliest expiry for each of "server", "client", "chain" and "ca".
     std::map<std::string_view, CertificateExpiry> expiries;
   };
 
   ServerTls(Clock& clock, Scheduler& scheduler, Network& network);
 
-  /// Loads and uses the certificates with which a server starts. One that has expired is logged,
-  /// because the other ports may still be of use.
+  /// Loads and activates the certificates at startup. An expired one is only logged, because the
+  /// other ports may still be usable.
   ///   errors  kInvalid  the message names the option, the file and the cause
   [[nodiscard]] Result<void> Start(const Settings& settings);
-  /// Loads the certificates that are to replace the present ones. Changes nothing.
-  ///   errors  kInvalid  as for Start; also for a certificate that is not valid at present
+  /// Loads replacement certificates without activating them.
+  ///   errors  kInvalid  as for Start; also for a certificate that is not currently valid
   [[nodiscard]] Result<Loaded> Load(const Settings& settings) const;
   /// New connections use `loaded` from now on.
   void Use(Loaded loaded);
 
-  /// Returns the stream of a client that was accepted at a port. Without TLS that is `stream`
-  /// itself, and `secured` is not called. Otherwise it is called from the loop after the handshake,
-  /// before the first request arrives. A failed handshake is logged, and breaks the stream.
+  /// Wraps an accepted stream in TLS if its port requires that. The event loop then calls `secured`
+  /// after the handshake and before the first request. A failed handshake is logged and breaks the
+  /// stream. Without TLS, returns `stream` itself and never calls `secured`.
   [[nodiscard]] StreamPtr Accept(StreamPtr stream, TlsMode tls_mode,
                                  std::function<void(const TlsPeer& peer)> secured);
-  /// Whether a client of such a port may speak TLS.
+  /// Whether a port with `tls_mode` currently accepts TLS.
   [[nodiscard]] bool MaySpeakTls(TlsMode tls_mode) const {
     return tls_mode != TlsMode::kClear && loaded_.accepting.has_value();
   }
 
-  /// The network for admin-port, which speaks as TlsMode::kAsOthers says.
+  /// The network for admin-port, which uses TlsMode::kAsOthers.
   [[nodiscard]] Network& for_admin() { return admin_; }
   /// The network for connections to a primary.
   [[nodiscard]] Network& to_primary() { return primary_; }
-  /// The network for copying out with TLS. Loads the certificates if nothing has needed them yet.
-  ///   errors  those of Load
+  /// The network for a copy-out over TLS. Loads the certificates if necessary, failing like Load.
   [[nodiscard]] Result<Network*> ForCopyOut();
 
-  /// Visits what INFO shows of the certificates.
+  /// Calls `visit` for each INFO field about the certificates.
   void ForEachFact(FunctionRef<void(std::string_view name, std::string value)> visit) const;
-  /// Adds the warnings about certificates.
-  ///   host  which the cluster announces to clients; empty: there is no cluster
+  /// Appends the warnings about certificates.
+  ///   host  the address that the cluster announces to clients; empty without a cluster
   void Warn(const std::string& host, std::vector<ServerWarning>& warnings) const;
   /// Forgets the certificates that clients have presented.
   void ForgetPeers() { peers_.clear(); }
@@ -99,10 +98,10 @@ class ServerTls {
   TlsNetwork primary_;
   TlsNetwork copy_out_;
   Loaded loaded_;
-  std::map<std::string, CertificateExpiry> peers_;  // the last chain of each client, by its names
+  std::map<std::string, CertificateExpiry> peers_;  // expiry of each client's last chain, by name
   std::unique_ptr<Timer> reload_timer_;
-  std::string reload_error_;                  // the last one, which is not logged again
-  std::optional<int64_t> failure_logged_us_;  // when a failed handshake was last logged aloud
+  std::string reload_error_;                  // the last reload error; not logged twice
+  std::optional<int64_t> failure_logged_us_;  // when a failed handshake last caused a warning
 };
 
 }  // namespace cloakroom

@@ -10,8 +10,7 @@
 
 namespace cloakroom {
 
-/// The files that the tls-* options name, as they were at one moment. The keys are wiped at its
-/// end.
+/// The contents of the files that the tls-* options name. The destructor wipes the private keys.
 class TlsFiles {
  public:
   /// `settings` must outlive this object.
@@ -24,10 +23,9 @@ class TlsFiles {
   ///   errors  kInvalid  the message names the option, the file and the cause
   [[nodiscard]] Result<void> Read();
 
-  /// Differs if the contents of a file differ.
+  /// A digest that changes whenever the contents of a file do.
   [[nodiscard]] std::string Digest() const;
-  /// The settings of the connections that the server accepts, and of those that it makes.
-  ///   errors  those of TlsContext
+  /// Create the contexts for incoming and outgoing connections. Errors come from TlsContext.
   [[nodiscard]] Result<TlsContext> ForAccepting() const { return TlsContext::OfServer(server_); }
   [[nodiscard]] Result<TlsContext> ForConnecting() const;
 
@@ -36,7 +34,7 @@ class TlsFiles {
   CertificateOptions server_;
   TlsInput client_certificate_;
   TlsInput client_key_;
-  std::string folder_digest_;  // of the authorities in tls-ca-cert-dir
+  std::string folder_digest_;  // digest of the CA files in tls-ca-cert-dir
 };
 
 }  // namespace cloakroom
