@@ -23,12 +23,12 @@ class PrimaryChannel;
 /// How long a request waits for a primary.
 inline constexpr TimeMs kPrimaryWaitMs = 5000;
 
-/// What all channels of a node share. ClientRoutes owns it.
+/// State and callbacks shared by all channels of a node. Owned by ClientRoutes.
 struct ChannelContext {
   struct Counters {
     uint64_t forwarded = 0;  // requests
     uint64_t uncertain = 0;  // requests that may or may not have been executed
-    uint64_t refused = 0;    // requests that have waited for a primary in vain
+    uint64_t refused = 0;    // requests that timed out waiting for a primary
   };
 
   Clock& clock;
@@ -38,17 +38,17 @@ struct ChannelContext {
   Primaries& primaries;
   Tracking& tracking;
 
-  /// Has the channel opened when there is a primary.
+  /// Schedules the channel to be opened once its shard has a primary.
   std::function<void(PrimaryChannel& channel)> await_primary;
-  /// The client's channel to the primary of `shard`, which is made if there is none.
+  /// The client's channel to the primary of `shard`, which is created if necessary.
   std::function<PrimaryChannel&(Connection& connection, ShardId shard)> channel_to;
-  /// Called when all replies of a Gathering have come. Returns the client's reply, or no value if
-  /// shards are asked again.
+  /// Called when a Gathering is complete. Returns the client's reply, or no value if another round
+  /// was sent to the shards.
   std::function<std::optional<std::string>(Connection& connection, const Gathering& last)> conclude;
 
-  std::vector<PrimaryChannel*> flushing{};  // have something to send at the end of the turn
-  std::vector<PrimaryChannel*> held_up{};   // do not read, because their clients do not
-  // Clients that gather a large read, the oldest first. If memory is short, only that one goes on.
+  std::vector<PrimaryChannel*> flushing{};  // have data to send at the end of the iteration
+  std::vector<PrimaryChannel*> held_up{};   // not reading until their clients catch up
+  // Clients gathering a large read, oldest first. If memory is short, only the oldest continues.
   std::vector<Connection*> large_reads{};
   bool lacks_broadcasts = false;  // a client with BCAST may have no channel to some shard
   Counters counters{};

@@ -8,8 +8,9 @@
 
 namespace cloakroom {
 
-/// Has the primary track for the client of one stream. CLIENT TRACKING travels ahead of the
-/// stream's requests and is none of them, so no reply of another shard waits for it.
+/// Enables client-side cache tracking at the primary for one stream, and relays its invalidations.
+/// CLIENT TRACKING is sent ahead of the stream's requests and outside the ReplyOrder, so it never
+/// delays another shard's replies.
 class ChannelTracking {
  public:
   /// Precedes a read that is tracked under OPTIN or OPTOUT. It has no reply.
@@ -22,16 +23,16 @@ class ChannelTracking {
   /// Whether the request that the client is forwarding needs kCaching.
   [[nodiscard]] static bool NeedsCaching(const ClientState& client);
 
-  /// Queues CLIENT TRACKING if the client's mode has changed. Returns whether it has.
+  /// Queues CLIENT TRACKING if the client's mode has changed. Returns whether it did.
   bool Update();
   [[nodiscard]] std::string& unsent() { return unsent_; }
-  /// Whether the next reply on the stream is that to CLIENT TRACKING.
+  /// Whether the next reply on the stream answers CLIENT TRACKING.
   [[nodiscard]] bool awaits_reply() const { return unanswered_ > 0; }
 
-  /// Takes a piece of a push, or of the awaited reply. Returns false if the primary refuses.
+  /// Consumes a piece of a push or of the awaited reply. Returns false if the reply is an error.
   ///   in_order  see Invalidations::Relay
   [[nodiscard]] bool Receive(std::string_view piece, bool is_end, bool in_order);
-  /// Called when the stream has ended, and with it what the primary has tracked.
+  /// Called when the stream has ended, so that the primary no longer tracks the client's keys.
   void Lose();
 
  private:
@@ -41,7 +42,7 @@ class ChannelTracking {
   ClientState& client_;
   const ShardId shard_;
   const bool is_loopback_;
-  std::string told_;  // the last ModeCommand
+  std::string told_;  // the last ModeCommand queued
   std::string unsent_;
   std::string received_;
   uint32_t unanswered_ = 0;

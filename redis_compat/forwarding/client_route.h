@@ -12,7 +12,7 @@
 
 namespace cloakroom {
 
-/// The channels of one client to the primaries of the shards.
+/// One client's channels, at most one per shard.
 class ClientRoute {
  public:
   ClientRoute(ChannelContext& context, Connection& connection)
@@ -20,7 +20,7 @@ class ClientRoute {
   ClientRoute(const ClientRoute&) = delete;
   ClientRoute& operator=(const ClientRoute&) = delete;
 
-  /// The channel to the primary of `shard`, which is made if there is none.
+  /// The channel to the primary of `shard`, which is created if necessary.
   [[nodiscard]] PrimaryChannel& To(ShardId shard);
   /// The channel to the primary of `shard`, or nullptr.
   [[nodiscard]] PrimaryChannel* Find(ShardId shard) const;
@@ -36,21 +36,21 @@ class ClientRoute {
   [[nodiscard]] bool MayOverlap(const Footprint& footprint) const;
   /// Called before a request is added to a channel.
   void NoteRequest(const Footprint& footprint);
-  /// Notes whether a replica could have answered a request itself.
+  /// Records whether this replica could have answered a request locally.
   void NoteLocality(bool is_local);
-  /// Whether that held for about 8 in 9 recent requests. If not, local reads that wait for earlier
-  /// replies would cost a pipeline a round trip every few requests.
+  /// Whether about 8 in 9 recent requests could be answered locally. If not, local reads would cost
+  /// a pipeline a round trip every few requests, because they wait for earlier replies.
   [[nodiscard]] bool is_mostly_local() const { return forwarded_score_ < kScoreLimit; }
-  /// Notes that the client writes, to whichever shard.
+  /// Records that the client has sent a write to any shard.
   void NoteWrite() { has_written_ = true; }
-  /// Called before WAIT. Has those who will answer it know what the client has lost. If it has
-  /// written since the last WAIT, it is not told again.
-  ///   is_here  this node is the primary of its shard
-  ///   returns  false: the replies to earlier requests must come first
+  /// Called before WAIT, to pass the client's lost writes to the nodes that will answer it. A loss
+  /// that was already reported is cleared if the client has written since.
+  ///   is_here  whether this node is the primary of its shard
+  ///   returns  false if WAIT must first wait for the replies to earlier requests
   [[nodiscard]] bool BeforeWait(bool is_here);
-  /// Gives the client another database, of which the primaries are told with its next requests.
+  /// Changes the client's database. The primaries learn of it with the next requests.
   void Select(uint32_t db) { connection_.client.db = db; }
-  /// The connection will have another route, or none.
+  /// Unlinks this route from its connection, before the route is destroyed.
   void Detach() { connection_.route = nullptr; }
 
  private:

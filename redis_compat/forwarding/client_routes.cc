@@ -86,7 +86,7 @@ void ClientRoutes::ForEachChannelTo(ShardId shard, FunctionRef<void(PrimaryChann
     if (PrimaryChannel* const channel = route->Find(shard)) visit(*channel);
 }
 
-/// Notes which clients may have lost their last write to a shard that has just gone.
+/// Marks the clients that may have lost their last write to a shard that was just removed.
 void ClientRoutes::CheckWritesToGone(ShardId shard) {
   control_.clients.ForEach([&](ClientState& client) {
     const bool has_written = client.reply.written != 0 || client.reply.loss != WriteLoss::kNone;

@@ -12,14 +12,14 @@ namespace cloakroom {
 
 /// Owns the routes of all clients, and reconnects their channels when primaries change.
 ///
-/// While there is no primary, requests wait. When there is one again, it gets those that were
-/// surely not executed, and those that only read. The others are answered with UNCERTAIN.
+/// Requests wait while their shard has no primary. The new primary receives those that are safe to
+/// repeat or were certainly not executed. The others fail with UNCERTAIN.
 class ClientRoutes final : private TrackingRoutes {
  public:
-  static constexpr TimeMs kRetryMs = 100;     // between two attempts to open channels
-  static constexpr TimeMs kRetrySoonMs = 2;   // the same while the next primary is taking over
-  static constexpr TimeMs kTakeOverMs = 500;  // how long that may last
-  static constexpr TimeMs kFarewellMs = 200;  // for the last replies of the primary before
+  static constexpr TimeMs kRetryMs = 100;     // between attempts to open channels
+  static constexpr TimeMs kRetrySoonMs = 2;   // the retry interval during a takeover
+  static constexpr TimeMs kTakeOverMs = 500;  // how long a takeover may last
+  static constexpr TimeMs kFarewellMs = 200;  // the wait for a former primary's last replies
 
   ClientRoutes(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
                const SlotRouter& router, Primaries& primaries);
@@ -27,7 +27,7 @@ class ClientRoutes final : private TrackingRoutes {
   /// The connection's route, which is created if it has none.
   [[nodiscard]] ClientRoute& Of(Connection& connection);
   void Leave(Connection& connection);
-  /// Ends the routes without requests in flight. Returns whether no route is left.
+  /// Destroys the routes without requests in flight. Returns whether no route is left.
   [[nodiscard]] bool EndIdle();
   [[nodiscard]] bool empty() const { return routes_.empty(); }
   [[nodiscard]] Gatherer& gatherer() { return gatherer_; }
@@ -35,7 +35,7 @@ class ClientRoutes final : private TrackingRoutes {
 
   void OnPrimaryChanged(ShardId shard, bool is_here);
   void OnTopologyChanged(const Topology& topology, bool slots_moved);
-  /// Sends what the turn has forwarded.
+  /// Sends the requests that were forwarded in this iteration.
   void Flush();
   /// Opens the channels that wait for a primary, and gives up on those that have timed out.
   void Retry();
@@ -62,10 +62,10 @@ class ClientRoutes final : private TrackingRoutes {
   Gatherer gatherer_;
   ChannelContext context_;
   std::unordered_map<uint64_t, std::unique_ptr<ClientRoute>> routes_;  // by the client's id
-  std::vector<PrimaryChannel*> waiting_;  // wait for a primary, or for the owner of a slot
+  std::vector<PrimaryChannel*> waiting_;  // waiting for a primary or a slot's owner
   std::set<ShardId> late_shards_;         // whose former primaries may still send replies
   bool holds_paused_ = false;             // see WakePausedSoon
-  bool retry_due_ = false;                // whether retry_timer_ runs
+  bool retry_due_ = false;                // whether retry_timer_ is running
   int64_t changed_us_ = 0;                // when a primary or the owner of a slot changed last
   int64_t leave_us_ = 0;                  // when EndIdle is due
 };

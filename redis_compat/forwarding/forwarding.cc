@@ -50,7 +50,7 @@ void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
   routes_.OnPrimaryChanged(shard, is_here);
 }
 
-/// Tells the turn which slots this node serves, and whether it must ask about requests at all.
+/// Updates the inputs of IsPlainlyHere, and installs this forwarder if any request may need it.
 void Forwarding::TellTurn() {
   const ClusterControl* const cluster = control_.cluster;
   held_ = is_here() && cluster != nullptr ? cluster->held_slots() : nullptr;
@@ -147,7 +147,7 @@ Forwarding::Verdict Forwarding::TakeAtReader(Connection& connection, const Comma
 Forwarding::Verdict Forwarding::TakeForPrimary(Connection& connection, const Command& command,
                                                Args words, const KeyRef& first_key,
                                                std::string_view bytes) {
-  // The cluster may have got further shards, of which this node has not heard yet.
+  // The cluster may have new shards that this node does not know yet.
   const SlotRouter::Route to = router_.Find(*command.spec, words, first_key);
   const bool asks_all = to.kind == Kind::kAll && router_.moves() != 0 &&
                         (command.spec->flags & (kWrite | kReadonly)) != 0;
@@ -178,9 +178,9 @@ bool Forwarding::LacksRight(const ClientState& client, const Command* command, A
          control_.users.RightsRefusal(client, *command, words, CheckedAt::kTrial);
 }
 
-/// Whether a cluster-aware client has sent something that its library cannot know where to send:
-/// messages and commands for all sessions, which concern all shards; a new visitor's session, which
-/// any shard with slots can make; and rows whose slot no word tells.
+/// Whether a cluster-aware client has sent a command that its library cannot route: messages and
+/// commands for all sessions, which concern all shards; a new anonymous session, which any shard
+/// with slots can create; and rows whose slot does not follow from any argument.
 bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args words) const {
   if (command == nullptr || client.multi.is_open) return false;
   const CommandSpec& spec = *command->spec;
@@ -245,10 +245,10 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
   if (!connection.client.options.reads_here &&
       (!settings_.replica_reads || settings_.apply_delay_s > 0))
     return false;
-  // A replica may not have heard yet that a namespace is scattered.
+  // A replica may not know yet that a namespace is scattered.
   if ((spec.routing.asks_other_shard || spec.routing.may_scatter()) && router_.has_many())
     return false;
-  // Only the primary knows who has written, and its broadcasts may be ahead of this copy.
+  // Only the primary knows who has written, and its broadcasts may be ahead of this replica.
   const TrackingMode* const tracking = connection.client.tracking;
   if (tracking != nullptr && (tracking->bcast || tracking->noloop)) return false;
   if (!AllowsStaleRead(spec, words, dispatcher_.registry(), *control_.cluster)) return false;
@@ -435,7 +435,7 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   if (to.ObstacleFor(!client.origin.is_forwarded) != Obstacle::kNone)
     return Misroute(std::string(kCrossSlot));
   if (to.kind != Kind::kSplit) return TakeBoundSlots(client, {&to.slot, 1});
-  // A node sends such a command whole only if it has not heard of the second shard yet.
+  // A node sends such a command whole only if it does not know the second shard yet.
   if (router_.HasAllSlots(router_.own()) && !AnyHeld()) return Verdict::kHere;
   return Misroute("TRYAGAIN A shard was just added to the cluster: the command was not executed");
 }

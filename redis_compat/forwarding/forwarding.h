@@ -20,53 +20,50 @@
 
 namespace cloakroom {
 
-/// Lets clients of any node of a cluster send any command. What only a primary can answer is
-/// forwarded to the shard that owns the keys, over one channel for each client and shard. What
-/// concerns this node or the connection is executed here, after the replies to the requests before
-/// it. If a command asks several shards, it waits for earlier replies, too.
+/// Lets a client send any command to any node of a cluster. A command that needs a primary is
+/// forwarded to the shard that owns its keys, over one channel per client and shard. A command
+/// about this node or the connection is executed locally. Local and multi-shard commands first wait
+/// for the replies to all earlier requests.
 ///
-/// MULTI is executed here, and so the queue is here, too. EXEC sends the whole transaction, or each
-/// shard its part. The primary watches keys for the client. If the channel is lost, the next EXEC
-/// answers a null.
+/// MULTI queues its commands locally. EXEC forwards the whole transaction, or one part to each
+/// shard. WATCH is forwarded, and if its channel is lost, the next EXEC replies with a null.
 class Forwarding final : public Forwarder {
  public:
   using Open = Primaries::Open;
 
   static constexpr TimeMs kAwareWaitMs = 2000;  // a cluster-aware client's wait for a primary
 
-  /// At first, another node is taken for the primary.
+  /// Initially this node does not consider itself the primary.
   Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
              const Settings& settings, Open open, Primaries::Accept accept, Primaries::Keeps keeps);
   Forwarding(const Forwarding&) = delete;
   Forwarding& operator=(const Forwarding&) = delete;
 
-  // For those who know the cluster. Not to be called during a turn.
+  // Cluster events and state. Not to be called during an iteration.
 
-  /// Called when another node has become the primary of `shard`, or when there is none any more.
-  ///   is_here  whether this node is the primary
+  /// Called when `shard` has a new primary or none. `is_here` is true if it is this node.
   void PrimaryChanged(ShardId shard, bool is_here);
   [[nodiscard]] ShardId led_shard() const { return primaries_.led_shard(); }
-  /// Called when the topology is another one.
   void TopologyChanged();
-  /// Called when a channel can be opened again, as after a link was lost.
+  /// Called when a channel can be opened again, such as after a link has reconnected.
   void LinkIsUp() { routes_.Retry(); }
-  /// Whether this node is the primary that a channel is meant for. If so, notes in the greeting
-  /// whether the client's last write is lost.
+  /// Whether this node is the primary that an incoming channel is meant for. If so, records in
+  /// `greeting` whether the client's last write was lost.
   [[nodiscard]] bool Admit(ClientGreeting& greeting) const;
   [[nodiscard]] bool is_here() const { return primaries_.is_here(); }
   [[nodiscard]] const SlotRouter& router() const { return router_; }
   [[nodiscard]] const ChannelContext::Counters& counters() { return routes_.counters(); }
 
-  // For the turn and the server.
+  // Called by Turn and the server.
 
   [[nodiscard]] Verdict Take(Connection& connection, const Command* command, Args words,
                              const KeyRef& first_key, std::string_view bytes) override;
   void Unblock(Connection& connection) override;
-  /// Called before each turn.
+  /// Called before each iteration.
   void BeginTurn() { primaries_.loopback().Deliver(); }
-  /// Sends what the turn has forwarded. Returns whether the next turn should begin at once.
+  /// Sends the requests forwarded in this iteration. Returns whether another is needed at once.
   [[nodiscard]] bool EndTurn();
-  /// Ends the channel of a connection that is about to be destroyed.
+  /// Closes the channels of a connection that is about to be destroyed.
   void Leave(Connection& connection) { routes_.Leave(connection); }
 
  private:
@@ -89,7 +86,8 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] FootprintContext footprint_context() const;
   [[nodiscard]] TransactionPlan PlanOf(const Connection& connection) const;
   [[nodiscard]] Verdict TakeBoundSlots(ClientState& client, std::span<const uint32_t> slots);
-  /// Whether this node has begun the command's job. It ends here, whoever owns the slot meanwhile.
+  /// Whether the command has started a cross-shard job here. It must then finish on this node, even
+  /// if its slot moves.
   [[nodiscard]] static bool HasBegun(const ClientState& client, const Command& command) {
     return client.wait.has_call() && !command.spec->routing.lost_job_error.empty();
   }
@@ -117,7 +115,7 @@ class Forwarding final : public Forwarder {
   SlotRouter router_;
   Primaries primaries_;
   ClientRoutes routes_;
-  int64_t blind_us_ = 0;  // since when requests wait for the topology
+  int64_t blind_us_ = 0;  // when requests began to wait for the first topology
 };
 
 }  // namespace cloakroom

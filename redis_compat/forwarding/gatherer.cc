@@ -99,7 +99,7 @@ void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args words,
   }
 }
 
-/// Whether any node of a shard was heard a moment ago.
+/// Whether there was recent contact with any node of a shard.
 bool Gatherer::IsThere(ShardId shard) {
   constexpr TimeMs kSilentMsMax = 2000;
   const ClusterControl& cluster = *control_.cluster;
@@ -206,7 +206,7 @@ std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gat
 
 /// Whether a shard has no primary, or one that has missed its last messages.
 bool Gatherer::SeemsDead(ShardId shard) const {
-  constexpr TimeMs kSilentMsMax = 1250;  // an idle primary is heard once a second
+  constexpr TimeMs kSilentMsMax = 1250;  // an idle primary sends a message every second
   const ClusterControl& cluster = *control_.cluster;
   const TopologyShard* const found = cluster.topology()->FindShard(shard);
   if (found == nullptr || found->primary == kNoNode) return true;

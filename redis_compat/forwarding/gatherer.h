@@ -11,13 +11,12 @@
 
 namespace cloakroom {
 
-/// At a primary: whether the forwarding node has sent this command to all shards. That node marks
-/// such a command by sending CLUSTER OWNERS just before it.
+/// Called at a primary: whether the forwarding node has sent this command to all shards, which it
+/// signals by sending CLUSTER OWNERS just before it.
 [[nodiscard]] bool IsPartOfFanOut(ClientState& client, const Command& command);
 
-/// Sends a command or a transaction to several shards. A Gathering on the client's route takes
-/// their replies.
-///   silent  the client gets no reply: see CLIENT REPLY
+/// Sends a command or a transaction to several shards. A Gathering on the client's route collects
+/// the replies. In all functions, `silent` means that CLIENT REPLY has muted the client.
 class Gatherer {
  public:
   Gatherer(Clock& clock, Random& random, const Registry& registry, const ServerControl& control,
@@ -31,7 +30,7 @@ class Gatherer {
 
   /// Splits a command by its keys or sends it to all shards, as its Routing says.
   void Ask(ClientRoute& route, const Command& command, Args words, bool silent);
-  /// Takes the client's queue, and sends each shard its part.
+  /// Takes the client's MULTI queue, and sends each shard its part.
   void AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
                    const FootprintContext& context, bool silent);
   /// See ChannelContext::conclude.

@@ -16,21 +16,21 @@ namespace cloakroom {
 class Gathering {
  public:
   ///   routing  must outlive this object
-  ///   draw     a random number, for commands that reply at random
-  ///   silent   the client gets no reply
+  ///   draw     a random number, for commands whose reply is picked at random
+  ///   silent   the client is muted, and gets no reply
   Gathering(const Routing& routing, uint64_t draw, bool silent)
       : routing_(routing), draw_(draw), silent_(silent) {}
   [[nodiscard]] bool silent() const { return silent_; }
-  /// Makes this the attempt after `last`.
+  /// Makes this a retry of `last`, carrying over its deadline, attempt count and sum.
   void Continue(const Gathering& last);
 
   /// The client's command, if it reads or writes data in all shards. Only then is it repeated.
   std::vector<std::string> words{};
   int64_t began_us = 0;
-  int64_t until_us = 0;         // when the repeats stop
+  int64_t until_us = 0;         // the deadline for retries
   bool allows_partial = false;  // see Routing::allows_partial
 
-  // Each function adds a reply that is due, and returns its number for Append and End.
+  // Each function registers an expected reply, and returns its part number for Append and End.
 
   /// A reply to the command, or to the CommandPart with `keys`.
   size_t Expect(uint32_t shard, std::vector<size_t> keys = {});
@@ -45,14 +45,14 @@ class Gathering {
     received_bytes_ += piece.size();
   }
   void End(size_t /*part*/) { ++ended_; }
-  /// Gives a part its whole reply.
+  /// Completes a part with `reply`.
   void Settle(size_t part, std::string_view reply) {
     Append(part, reply);
     End(part);
   }
   /// Ends a part without a reply: its shard was removed, or its transaction must be divided again.
   void Drop(size_t part);
-  /// Discards what has arrived of a part that is sent again.
+  /// Discards the partial reply of a part that is sent again.
   void Forget(size_t part);
   /// Discards all replies, including those still to come. Reply must not be called afterwards.
   void Abandon();
@@ -74,10 +74,10 @@ class Gathering {
   [[nodiscard]] bool agrees() const;
   /// Whether another attempt may give a better reply.
   [[nodiscard]] bool needs_another() const;
-  /// Whether all shards have succeeded, but missed a session if it changed shards within
-  /// `round_us`.
+  /// Whether all shards have succeeded, but may have missed a session that changed shards during
+  /// the round, which took `round_us`.
   [[nodiscard]] bool OverlapsTransit(int64_t round_us) const;
-  /// The client's reply.
+  /// The merged reply for the client.
   [[nodiscard]] std::string Reply() const;
 
  private:

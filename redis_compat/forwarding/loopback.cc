@@ -68,7 +68,7 @@ class Loopback::End final : public Stream {
       std::copy_n(arrived_.data(), size_bytes, space.data());
       arrived_.erase(0, size_bytes);
       if (arrived_.empty() && arrived_.capacity() > kWindowBytes / 4) arrived_.shrink_to_fit();
-      if (!other_->unwritten_.empty()) loopback_.Wake(pair_);  // now there is room for it
+      if (!other_->unwritten_.empty()) loopback_.Wake(pair_);  // now there is space for it
       events_->Received(size_bytes);
     }
   }

@@ -10,10 +10,10 @@
 
 namespace cloakroom {
 
-/// Streams within this process. What is written to one end can be read from the other.
+/// In-process streams, over which a node forwards requests to itself.
 class Loopback {
  public:
-  /// How much may wait to be read. A channel to another node has the same window.
+  /// The maximum of unread bytes. A channel to another node has the same window.
   static constexpr size_t kWindowBytes = size_t{64} << 10;
 
   explicit Loopback(Scheduler& scheduler);
@@ -21,13 +21,12 @@ class Loopback {
   Loopback(const Loopback&) = delete;
   Loopback& operator=(const Loopback&) = delete;
 
-  /// Makes a stream, and returns its two ends. They must not outlive the Loopback.
+  /// Creates a stream and returns its two ends. They must not outlive the Loopback.
   [[nodiscard]] std::pair<StreamPtr, StreamPtr> MakeStream();
 
-  /// Hands over what was written, and calls the events that are due. Streams that rest cost
-  /// nothing. Called before each turn.
+  /// Delivers written bytes and fires pending events, before each iteration. Skips idle streams.
   void Deliver();
-  /// Whether Deliver has something to do. Outside a turn, a turn was requested for it.
+  /// Whether Deliver has work. Outside an iteration, one has then already been requested.
   [[nodiscard]] bool due() const { return !due_.empty(); }
 
  private:

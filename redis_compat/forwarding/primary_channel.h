@@ -21,8 +21,8 @@
 
 namespace cloakroom {
 
-/// A client's channel to the primary of a shard. The client's requests leave as they came, and the
-/// replies are appended to its output. The stream is opened when there is something to send.
+/// One client's channel to the primary of one shard. Requests are forwarded unchanged, and replies
+/// are appended to the client's output. The stream is opened on first use.
 class PrimaryChannel final : public StreamEvents {
  public:
   PrimaryChannel(ChannelContext& context, Connection& connection, ReplyOrder& order, ShardId shard)
@@ -34,7 +34,7 @@ class PrimaryChannel final : public StreamEvents {
 
   [[nodiscard]] ShardId shard() const { return shard_; }
 
-  // For Take of Forwarding.
+  // Called by Forwarding::Take.
 
   /// Whether all requests are answered.
   [[nodiscard]] bool idle() const { return requests_.empty(); }
@@ -47,50 +47,49 @@ class PrimaryChannel final : public StreamEvents {
   /// Whether the primary watches keys for the client.
   [[nodiscard]] bool watches() const { return watches_; }
 
-  /// Forwards a request.
   void Forward(std::string_view bytes, const ForwardedRequests::Request& request);
-  /// Forwards a command with kBlocking. If it has waited here, it keeps its deadline.
+  /// Forwards a kBlocking command. If it has already waited locally, it keeps its deadline.
   void ForwardBlocking(const CommandSpec& spec, Args words, ForwardedRequests::Request request);
-  /// Has the primary end the wait of the blocking command, if this channel has it.
+  /// Asks the primary to end the wait of this channel's blocking command, if there is one.
   void Unblock();
-  /// Forwards the client's queue as one transaction.
+  /// Forwards the client's MULTI queue as one transaction.
   void ForwardQueue(ForwardedRequests::Request request);
-  /// Notes WATCH and UNWATCH, which are being forwarded.
+  /// Records a WATCH or UNWATCH that is being forwarded.
   void NoteWatch(const CommandSpec& spec);
-  /// Called before a request is executed here. All before it are answered.
+  /// Called before a request is executed locally, once all earlier ones are answered.
   void BeforeHere(const Command* command);
 
-  // For ClientRoutes.
+  // Called by ClientRoutes.
 
-  /// Sends what is to be sent, and opens the stream if necessary.
+  /// Sends the unsent requests, opening the stream if necessary.
   void Flush();
-  /// Opens the stream after the wait for a primary. Returns whether there is a primary.
+  /// Retries a channel that waits for a primary. Returns false if it must keep waiting.
   [[nodiscard]] bool Reopen();
   /// How long the requests have waited for a primary.
   [[nodiscard]] int64_t WaitedUs() const;
   /// Answers all requests with an error, because there is no primary.
   void GiveUp();
-  /// Reads again if the client has taken enough. Returns whether it does.
+  /// Resumes reading if the client has consumed enough output. Returns whether it did.
   [[nodiscard]] bool ReadOn();
-  /// Called when another node has become the primary. The present one may still send replies.
+  /// Called when the shard's primary changes. The former primary may still send replies.
   void PrimaryChanged();
-  /// Gives up the last replies of a node that is not the primary any more.
+  /// Stops waiting for the last replies of a former primary.
   void EndLate() {
     if (late_) Lose(false);
   }
   [[nodiscard]] LastWrite& last_write() { return last_write_; }
-  /// See ClientRoute::BeforeWait.
+  /// Clears a write loss that WAIT has already reported: see ClientRoute::BeforeWait.
   void ForgetToldLoss();
-  /// Has this shard's primary tell the client of a loss in another shard. Precondition: idle()
+  /// Makes this shard's primary report a write loss from another shard. Requires idle().
   void AddLoss(WriteLoss loss);
-  /// Notes in the client what it has written and lost, because this node answers its WAIT.
+  /// Moves the channel's write and loss state to the ClientState, so that WAIT can run locally.
   void HandBackWrites();
-  /// Tells the primary the client's tracking mode, if that has changed.
+  /// Sends the client's tracking mode to the primary if it has changed.
   void SyncTracking();
   /// Opens the stream for BCAST even without a request. Returns whether the primary broadcasts.
   [[nodiscard]] bool Listen();
   [[nodiscard]] bool is_torn() const { return is_torn_; }
-  /// Ends an idle channel. Returns false if it is in use.
+  /// Prepares an idle channel for destruction. Returns false if it is in use.
   [[nodiscard]] bool EndIfIdle();
 
   // StreamEvents
@@ -103,7 +102,7 @@ class PrimaryChannel final : public StreamEvents {
  private:
   using Fate = ForwardedRequests::Fate;
 
-  // Further requests of the client wait while so many are not answered.
+  // The client's further requests wait while this many requests or bytes are unanswered.
   static constexpr size_t kRequestsMax = 1024;
   static constexpr size_t kBytesMax = size_t{1} << 20;
   static constexpr size_t kPieceBytes = size_t{256} << 10;  // copied at once for a slow stream
@@ -141,26 +140,26 @@ class PrimaryChannel final : public StreamEvents {
   std::unique_ptr<ChannelTracking> tracking_;  // nullptr: the stream has never tracked
   ForwardedRequests requests_;
   ReplyScanner scanner_;
-  std::string partial_;  // the beginning of a reply that the client gets as a whole
-  std::string mark_;     // the beginning of a kWriteMark or kConfirm
+  std::string partial_;  // an incomplete reply that must be delivered in one piece
+  std::string mark_;     // an incomplete kWriteMark or kConfirm
   LastWrite last_write_;
-  uint32_t hidden_ = 0;  // replies to the first request that the client does not get
-  ClientGreeting told_;  // what the primary knows of the client
+  uint32_t hidden_ = 0;  // hidden replies received so far for the oldest request
+  ClientGreeting told_;  // the client state last sent to the primary
   std::shared_ptr<const AclUser> told_rights_;
   uint64_t changes_ = 0;   // Primaries::changes() when the stream was opened
-  int64_t opened_us_ = 0;  // when that was
+  int64_t opened_us_ = 0;  // when the stream was opened
   uint64_t moves_ = 0;     // SlotRouter::moves() when requests were rerouted last
   int64_t waits_since_us_ = 0;
   TimeMs confirmed_at_ = 0;   // the time in the last kConfirm
-  bool differs_ = false;      // whether the client may have changed since the primary was told
+  bool differs_ = false;      // whether the client state may differ from told_
   bool watches_ = false;      // whether the primary watches keys for the client
   bool has_written_ = false;  // whether any request could have written
-  bool is_torn_ = false;      // whether the client has got a part of a reply
+  bool is_torn_ = false;      // whether the client's output ends in an incomplete reply
   bool is_served_ = false;    // whether the primary may have served the blocking command
-  bool late_ = false;         // another node is the primary, but replies may still come
+  bool late_ = false;         // the primary has changed, but replies may still arrive
   bool flushing_ = false;     // Flush is due
   bool waiting_ = false;      // waits for a primary
-  bool held_up_ = false;      // does not read, because the client does not
+  bool held_up_ = false;      // not reading until the client catches up
 };
 
 }  // namespace cloakroom

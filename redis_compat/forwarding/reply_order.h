@@ -17,8 +17,8 @@
 
 namespace cloakroom {
 
-/// The order of the replies that come through the channels of one client. The client gets its
-/// replies in the order of its requests, whichever shard is faster.
+/// Delivers the replies from one client's channels in request order. While several channels are in
+/// use, each request has a sequence number (a ticket), and early replies are buffered.
 class ReplyOrder {
  public:
   ReplyOrder(ChannelContext& context, Connection& connection)
@@ -27,61 +27,58 @@ class ReplyOrder {
   /// Whether all requests are answered.
   [[nodiscard]] bool idle() const;
   [[nodiscard]] size_t unanswered() const;
-  /// Has the client continue when at most `requests` are not answered.
+  /// Resumes the client once at most `requests` are unanswered.
   void ContinueAt(size_t requests) { continue_at_ = requests; }
-  /// Whether the next request may leave now. If not, the client continues when all are answered.
-  ///   alone  no other request of the client may be under way together with it
+  /// Whether the next request may be sent now. If not, the client resumes when all are answered.
+  ///   alone  no other request of the client may be in flight together with it
   [[nodiscard]] bool Admit(bool alone);
 
   // Invalidations.
 
   /// See TrackingRoutes::HoldsPushes. While a push is held, no further request is admitted.
-  ///   is_torn  the client has got a part of a reply
+  ///   is_torn  the client's output ends in an incomplete reply
   [[nodiscard]] bool HoldsPushes(bool is_torn);
   /// Whether replies reach the client exactly as they arrive on `channel`.
   [[nodiscard]] bool FollowsOnly(const ForwardedRequests& channel) const;
 
-  // Several replies for one request.
+  // Multi-shard requests.
 
-  /// The next requests with parts belong to `gathering`.
+  /// Replies to subsequent requests with a Request::part go to `gathering`.
   void Gather(std::unique_ptr<Gathering> gathering) {
     DCHECK(gathering_ == nullptr);
     gathering_ = std::move(gathering);
   }
   [[nodiscard]] Gathering* gathering() const { return gathering_.get(); }
-  /// Keeps the command of the next gathering. It only reads, so if its reply does not fit, it can
-  /// be repeated or refused.
+  /// Saves the next gathering's read-only command, to retry it if its replies do not fit in memory.
   void KeepRead(const Command& command, Args words) { read_.Add(command, words); }
-  /// For a client of ChannelContext::large_reads: drops its replies if memory is short, calls `ask`
-  /// when its turn has come and the reply fits, or refuses the read if it has waited too long.
+  /// For a client in ChannelContext::large_reads. Drops its replies if memory is short, calls `ask`
+  /// once it is the oldest and the reply fits, or refuses the read if it has waited too long.
   void RepeatRead(FunctionRef<void(const Command& command, Args words, bool silent)> ask);
-  /// The next gatherings are the rounds of `split`. nullptr: they are not.
+  /// Makes subsequent gatherings the rounds of `split`, until it is reset with nullptr.
   void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }
   [[nodiscard]] SplitTransaction* split() const { return split_.get(); }
 
-  // For the channels.
+  // Called by the channels.
 
-  /// Adds the requests of a new channel, which stays as long as this is used.
+  /// Registers a new channel's requests, which must stay valid while this object is in use.
   void AddChannel(ForwardedRequests& channel) { channels_.push_back(&channel); }
-  /// The place of the reply to a request that is being added to `channel`. 0: replies come in order
-  /// by themselves, because one channel is in use.
+  /// Returns the ticket for a new request on `channel`, or 0 if its reply needs no reordering.
   [[nodiscard]] uint32_t TakeTicket(const ForwardedRequests& channel);
-  /// Gives the requests of `channel` tickets, because some of them go to other channels.
+  /// Assigns tickets to the requests of `channel`, before some are moved to other channels.
   void GiveTickets(ForwardedRequests& channel);
-  /// Drops what has come of the reply to a request that will be answered anew.
+  /// Discards the partial reply to a request that will be answered again.
   void Restart(const ForwardedRequests::Request& request);
-  /// Keeps a piece of a reply until its turn. False: its turn has come, and the client gets it.
+  /// Buffers a piece of an early reply. Returns false if the caller can output it directly.
   [[nodiscard]] bool KeepEarly(uint32_t ticket, std::string_view piece);
-  /// Takes the kept beginning of a long reply whose turn has come, so that its rest can be
-  /// streamed.
+  /// Takes the buffered start of a long reply that is now first, so that the rest can be streamed.
   [[nodiscard]] std::string TakeDue(uint32_t ticket);
-  /// The whole reply has come.
+  /// Marks a reply as complete, and outputs all replies that are now in order.
   void EndTicket(uint32_t ticket);
-  /// The size of the replies that wait for another channel. The channel that they wait for must
-  /// keep reading.
+  /// The size of the early replies, or 0 unless they wait for a channel other than `channel`. The
+  /// awaited channel must keep reading.
   [[nodiscard]] size_t EarlyBytesFor(const ForwardedRequests& channel) const;
   /// Called after replies were added to the client's output, or requests removed.
-  ///   partial_bytes  what the calling channel holds of an incomplete reply
+  ///   partial_bytes  the size of an incomplete reply buffered in the calling channel
   void Report(size_t partial_bytes = 0);
 
  private:

@@ -16,14 +16,13 @@
 
 namespace cloakroom {
 
-/// Knows the owner of each slot, and where a command belongs.
+/// Maps slots and commands to shards, using a copy of the topology.
 class SlotRouter {
  public:
-  /// Learns the newest topology. `self` is this node.
-  ///   returns  whether slots have other owners than before
+  /// Adopts a new topology, in which this node is `self`. Returns whether any slot changed owner.
   bool Learn(const Topology& newest, NodeId self);
 
-  /// Whether there are several shards. If not, all commands belong to the one.
+  /// Whether there are several shards. If not, all commands go to the only shard.
   [[nodiscard]] bool has_many() const { return shards_.size() > 1; }
   [[nodiscard]] const std::vector<ShardId>& shards() const { return shards_; }
   [[nodiscard]] bool Has(ShardId shard) const {
@@ -34,13 +33,13 @@ class SlotRouter {
   [[nodiscard]] bool HasAllSlots(ShardId shard) const {
     return with_slots_.size() == 1 && HasSlots(shard);
   }
-  /// The shard of which this node has a copy; kNoShard: none.
+  /// The shard that this node belongs to, or kNoShard.
   [[nodiscard]] ShardId own() const { return own_; }
   [[nodiscard]] const SlotSet& own_slots() const { return own_slots_; }
-  /// The own shard. If there is none, the first.
+  /// The local shard: own(), or the first shard if this node belongs to none.
   [[nodiscard]] ShardId home() const { return own_ != kNoShard ? own_ : shards_.front(); }
-  /// Where commands go that concern no key: home(), unless that shard has no slots. Such a command
-  /// may make a session.
+  /// The shard for commands without keys: home(), unless that has no slots. Such a command may
+  /// create a session, which needs a slot.
   [[nodiscard]] ShardId keyless() const { return keyless_; }
   /// kNoShard: the slot has no owner.
   [[nodiscard]] ShardId OwnerOf(uint32_t slot) const {
@@ -48,14 +47,14 @@ class SlotRouter {
   }
   /// See OwnersNumber.
   [[nodiscard]] uint64_t owners_number() const { return owners_number_; }
-  /// How often slots have got other owners. 0: no topology is known.
+  /// How often slot ownership has changed. 0: no topology is known.
   [[nodiscard]] uint64_t moves() const { return moves_; }
   /// See SplitsTransactions.
   [[nodiscard]] bool splits() const { return splits_; }
   [[nodiscard]] const TopologySettings& settings() const { return topology_.settings; }
 
   using Route = KeyPlace;
-  /// As PlaceOf, but it knows which namespaces have sessions in all shards.
+  /// Like PlaceOf, but returns kAll if the command's namespace is scattered over all shards.
   [[nodiscard]] Route Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const;
 
  private:

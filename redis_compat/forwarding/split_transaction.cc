@@ -84,7 +84,7 @@ bool SplitTransaction::HasMoved(size_t part) const {
 std::vector<SplitTransaction::Part> SplitTransaction::NextRound(
     FunctionRef<bool(ShardId)> seems_dead) {
   const bool has_effect = any_executed_ || any_uncertain_;
-  // This node has heard of the second shard only now.
+  // This node has only now learned of the second shard.
   if (!has_effect && failure_.empty() && router_.has_many() && !router_.splits())
     failure_ = Discarded(QueueSlots().ErrorOf(Obstacle::kTransaction));
   if (pending_.empty() || (!failure_.empty() && !has_effect)) return {};
@@ -176,7 +176,7 @@ void SplitTransaction::DeferBlocked() {
                   [this](size_t at) { return (SpecOf(pending_[at]).flags & kPubsub) != 0; });
 }
 
-/// Writes a part, and notes where the reply to each of its pieces will be.
+/// Encodes a part, and records where the reply to each of its pieces will be.
 SplitTransaction::Part SplitTransaction::Encode(Sent& sent) {
   Part part{.shard = sent.shard, .bytes = "MULTI\r\n"};
   uint32_t db = first_db_;
@@ -217,7 +217,7 @@ void SplitTransaction::Take(const Sent& sent, std::string_view reply) {
   if (elements.size() != sent.commands || reply.starts_with('-')) {
     if (!reply.starts_with('-'))
       reply = "-UNCERTAIN A primary sent an unexpected reply to the transaction\r\n";
-    // The client must hear of a part that may have been executed, rather than of one that was not.
+    // UNCERTAIN takes precedence over the error of a part that was not executed.
     const bool is_uncertain = reply.starts_with("-UNCERTAIN");
     if (failure_.empty() || (is_uncertain && !any_uncertain_)) {
       // The client was told QUEUED, so it has not seen why the shard has refused a command.

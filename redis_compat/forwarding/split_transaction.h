@@ -16,42 +16,42 @@
 
 namespace cloakroom {
 
-/// A transaction with keys of several slots. Each shard executes its part as a transaction, and
-/// this makes the reply of EXEC of theirs. It sends nothing itself.
+/// Splits a transaction with keys in several slots into one transaction per shard, and builds the
+/// reply to EXEC from their replies. The caller does the sending.
 ///
-/// The parts go out in rounds. Mostly there is one, and it costs O(the queue). There are more if
-/// - a shard seems to be dead: its part goes first, so that nothing is executed if it stays so;
-/// - a session command can observe one of another part: the parts go in the order of the two. If
-///   all parts wait for each other, the one with the first logout or login goes first;
-/// - a part publishes: it goes last, so that whoever gets the message finds all writes;
-/// - a slot has moved before its part was executed: that part is divided anew.
+/// Parts are sent in rounds. Usually there is one, which costs O(queue length). There are more if:
+/// - A shard seems to be down. Its part goes first, so that nothing is executed if it stays down.
+/// - A session command can observe one in another part. The parts then follow the command order. If
+///   all parts depend on each other, the one with the first logout or login goes first.
+/// - A part publishes. It goes last, so that a subscriber sees all writes.
+/// - A slot has moved before its part was executed. That part is split again.
 ///
-/// Commands without a key go with the last one that has keys.
+/// Commands without keys join the part of the last command that has keys.
 class SplitTransaction {
  public:
-  /// What one shard gets in a round.
+  /// The transaction for one shard in one round.
   struct Part {
     ShardId shard = kNoShard;
-    std::string bytes{};    // from MULTI to EXEC. It leaves the database as it has found it
-    uint32_t commands = 0;  // between the two
+    std::string bytes{};    // from MULTI to EXEC; restores the selected database
+    uint32_t commands = 0;  // the number between MULTI and EXEC
     bool repeatable = true;
   };
 
-  /// `db` is the client's database. Precondition: QueueSlots finds a slot, and no misfit.
+  /// `db` is the client's database. Precondition: QueueSlots finds a slot, and no misfit().
   SplitTransaction(MultiQueue queue, uint32_t db, uint32_t databases, const SlotRouter& router,
                    const FootprintContext& context);
 
-  /// The parts to send now, by the present owners of the slots. Empty: the transaction has ended.
+  /// The parts to send now, grouped by the current slot owners. Empty once the transaction is done.
   [[nodiscard]] std::vector<Part> NextRound(FunctionRef<bool(ShardId)> seems_dead);
-  /// Whether a part of this round has a slot that belongs to another shard by now.
+  /// Whether a part of this round has a slot that has since moved to another shard.
   [[nodiscard]] bool HasMoved(size_t part) const;
-  /// Takes the replies to the parts of this round, each from that of MULTI to that of EXEC. A part
-  /// that was dropped was not executed.
+  /// Consumes this round's replies. Each part has all replies from MULTI to EXEC, or was dropped
+  /// and not executed.
   void EndRound(const Gathering& replies);
 
-  // When it has ended.
+  // These require that the transaction is done.
 
-  /// The reply of EXEC. If a shard has failed, that is its error, or PARTIAL if another has not.
+  /// The reply to EXEC. If a part has failed: its error, or PARTIAL if another part was executed.
   [[nodiscard]] std::string Reply() const;
   /// The client's database from now on.
   [[nodiscard]] uint32_t db() const { return failure_.empty() ? last_db_ : first_db_; }
@@ -59,24 +59,24 @@ class SplitTransaction {
  private:
   /// A queued command.
   struct Step {
-    uint32_t db = 0;  // in which it runs, or that it selects
+    uint32_t db = 0;  // the database that it runs in, or selects
     bool selects = false;
     Footprint footprint{};
     std::string reply{};
     std::unique_ptr<Gathering> pieces{};  // nullptr: it is not divided
   };
-  /// A command, or what one slot gets of it.
+  /// A command, or its part for one slot.
   struct Piece {
     size_t step = 0;
     std::vector<std::string_view> words{};
     std::vector<uint32_t> slots{};  // empty: it has no key
-    size_t number = 0;              // in Step::pieces
-    uint32_t element = 0;           // its place in the reply to its part
+    size_t number = 0;              // its part number in Step::pieces
+    uint32_t element = 0;           // its index in its part's reply to EXEC
     bool is_answered = false;
   };
   struct Sent {
     ShardId shard = kNoShard;
-    std::vector<size_t> pieces{};  // places in pending_
+    std::vector<size_t> pieces{};  // indexes into pending_
     bool publishes = false;
     bool is_blocked = false;  // it can observe an earlier command of another part
     uint32_t commands = 0;
@@ -97,7 +97,7 @@ class SplitTransaction {
   const SlotRouter& router_;
   const uint32_t first_db_;
   uint32_t last_db_;
-  std::string_view select_;  // what the client calls SELECT
+  std::string_view select_;  // the client's name for SELECT, which may be renamed
   std::vector<Step> steps_;
   std::vector<Piece> pending_;  // not answered, in the order of the queue
   std::vector<Sent> round_;
@@ -106,7 +106,7 @@ class SplitTransaction {
   ShardId failed_shard_ = kNoShard;
   bool any_executed_ = false;
   bool any_uncertain_ = false;
-  bool has_probed_ = false;  // the shards that seemed dead were asked
+  bool has_probed_ = false;  // the shards that seemed down were probed
 };
 
 }  // namespace cloakroom

@@ -40,8 +40,8 @@ TransactionPlan::Decision TransactionPlan::Decide(ShardId watching, bool is_here
   const bool watches = watching != kNoShard || !client_.multi.watched.empty();
   if (!needs_primary_ && !watches) return {Way::kHere};
   if (is_mixed_) return {Way::kMixed};
-  // A single shard takes everything. Yet the cluster may have got another, of which this node has
-  // not heard. So a transaction that could be split is sent in a way that allows for that.
+  // A single shard accepts any transaction, but the cluster may have a second one that this node
+  // does not know yet. So a transaction that could be split is always sent as a split one.
   const bool has_many = router_.has_many();
   const Obstacle obstacle =
       slots_.ObstacleFor({.watches = watches, .splits = !has_many || router_.splits()});

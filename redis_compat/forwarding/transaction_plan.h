@@ -12,18 +12,18 @@
 
 namespace cloakroom {
 
-/// The database that a command selects. No value: it is another command, or will fail.
+/// The database that a command selects. No value if it is not a SELECT, or will fail.
 [[nodiscard]] std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args words,
                                                  uint32_t databases);
 
-/// What EXEC would execute for a client, and who can do that. O(the queue).
+/// Analyzes a client's MULTI queue to decide where EXEC runs. O(queue length).
 class TransactionPlan {
  public:
   enum class Way : uint8_t {
-    kHere,       // it needs no primary
-    kMixed,      // it needs one, and has commands that must be executed here
-    kRefused,    // several shards do not take it
-    kUnwatched,  // what was watched may have moved away, so EXEC answers a null
+    kHere,       // the transaction needs no primary
+    kMixed,      // it needs a primary, but also has commands that must run locally
+    kRefused,    // it is not allowed in a cluster with several shards
+    kUnwatched,  // the watched keys may have moved, so EXEC replies with a null
     kWhole,      // one shard executes it
     kSplit,      // each shard executes its part: see SplitTransaction
   };
@@ -33,26 +33,26 @@ class TransactionPlan {
     std::string error{};       // for kRefused
   };
 
-  /// `reads_here` tells whether this node may answer a command although it is no primary.
+  /// `reads_here` returns whether this node may answer a command as a replica.
   TransactionPlan(const ClientState& client, const SlotRouter& router,
                   const FootprintContext& context, uint32_t databases,
                   FunctionRef<bool(const CommandSpec&, Args)> reads_here);
 
-  /// Decides for a client of `port`.
+  /// Decides for a client whose requests this node may forward.
   ///   watching  the shard whose primary watches keys through a channel; kNoShard: none
   ///   is_here   whether this node is the primary of its shard
   [[nodiscard]] Decision Decide(ShardId watching, bool is_here) const;
-  /// Why this node does not execute the transaction of a client that cannot go elsewhere, even if
-  /// it has the slots. Empty: it does.
+  /// For a forwarded or cluster-aware client, whose transaction cannot be forwarded: the error that
+  /// refuses it even if this node owns its slots. Empty if there is none.
   [[nodiscard]] std::string BoundError() const;
 
   [[nodiscard]] const std::vector<uint32_t>& slots() const { return slots_.slots(); }
-  /// That of all keys; -1: there is no key, or they have several.
+  /// The slot of all keys, or -1 if there are no keys or several slots.
   [[nodiscard]] int32_t slot() const {
     return slots().size() == 1 ? static_cast<int32_t>(slots().front()) : -1;
   }
   [[nodiscard]] bool repeatable() const { return repeatable_; }
-  /// The database that it selects last; -1: none.
+  /// The last database that the transaction selects, or -1.
   [[nodiscard]] int32_t db() const { return db_; }
   [[nodiscard]] Footprint footprint() const {
     return {.conflicts = uses_sessions_ ? uint16_t{Footprint::kSessions} : uint16_t{0}};
