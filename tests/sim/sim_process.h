@@ -33,7 +33,7 @@ class SimProcess {
         random_(random),
         oracle_(oracle),
         dispatcher_(Registered(), shard, server_.control, machine.clock, random) {
-    client_.authenticated = true;
+    client_.auth.logged_in = true;
     persistence.SetEvents({.changed = [this] { machine_.loop.RequestTurn(); },
                            .job_done = [] {},
                            .failed = [this](const Error& error) { failure = error.message; }});
