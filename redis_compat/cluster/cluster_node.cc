@@ -346,7 +346,7 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
   if (topology() != nullptr) event_relay_.OnMessage(message, *topology());
   scripts_.OnMessage(message);
   if (message.kind == NodeMessageKind::kForecast) events_.forecast(message.from, message.payload);
-  if (message.kind == NodeMessageKind::kSnapshot) events_.snapshot(message.from, message.payload);
+  if (message.kind == NodeMessageKind::kBackup) events_.backup(message.from, message.payload);
   if (message.kind == NodeMessageKind::kDiskHealth)
     disks_->OnMessage(message.from, message.payload);
   if (message.kind == NodeMessageKind::kWarnings)

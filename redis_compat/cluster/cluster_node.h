@@ -91,8 +91,8 @@ class ClusterNode final : public ClusterControl {
     std::function<void(NodeId from, std::string_view payload)> forecast;
     /// See ClusterMember::Events::change.
     std::function<bool(Topology& next)> change;
-    /// Called with each kSnapshot message.
-    std::function<void(NodeId from, std::string_view payload)> snapshot;
+    /// Called with each kBackup message.
+    std::function<void(NodeId from, std::string_view payload)> backup;
     /// The disk has failed, or this node cannot join. The process must stop.
     std::function<void(const Error& error)> failed;
   };

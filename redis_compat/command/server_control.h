@@ -25,7 +25,7 @@
 namespace cloakroom {
 
 class ClusterControl;
-class SnapshotControl;
+class BackupControl;
 
 /// Event-loop metrics since startup or CONFIG RESETSTAT. An iteration is all work between two
 /// network polls: reading, executing, writing and background work ("upkeep").
@@ -230,7 +230,7 @@ class PersistenceControl {
   /// Begins a digest of the whole state. The digest is the text of the job's outcome.
   [[nodiscard]] virtual JobId BeginDigest() = 0;
   /// Consistent backups of all shards. nullptr: not available.
-  [[nodiscard]] virtual SnapshotControl* snapshots() { return nullptr; }
+  [[nodiscard]] virtual BackupControl* backups() { return nullptr; }
 };
 
 /// The role of the server as a primary or a replica.

@@ -28,9 +28,9 @@ Saves::Saves(const ServerEnv& env, const Settings& settings, std::string directo
       digest_(shard, persistence, [this] { EndDigests(); }),
       dump_saves_(env, settings, shard, persistence, jobs, waiters_),
       dump_transfers_(env, settings, shard, persistence, turn),
-      snapshots_({env, settings, shard, persistence, jobs, waiters_, [this](std::string_view name) {
-                    return PrepareBackup(*env_.disk, settings_, directory_, name);
-                  }}) {}
+      backups_({env, settings, shard, persistence, jobs, waiters_, [this](std::string_view name) {
+                  return PrepareBackup(*env_.disk, settings_, directory_, name);
+                }}) {}
 
 bool Saves::Step(UpkeepSlices& slices, bool served) {
   bool more = false;
@@ -39,7 +39,7 @@ bool Saves::Step(UpkeepSlices& slices, bool served) {
   if (!dump_saves_.idle() && slices.Run(served, [this] { return dump_saves_.Step(); })) more = true;
   if (!dump_transfers_.idle() && slices.Run(served, [this] { return dump_transfers_.Step(); }))
     more = true;
-  SnapshotSource& source = snapshots_.source();
+  BackupSource& source = backups_.source();
   if (!source.idle() && slices.Run(served, [&source] { return source.Step(); })) more = true;
   return more;
 }
@@ -53,7 +53,7 @@ PersistenceStatus Saves::status() const {
     status.last_save_ms = started_ms_;
     status.changes_since_save = shard_.changes();
   }
-  if (snapshots_.source().is_saving()) status.saving_backup = true;
+  if (backups_.source().is_saving()) status.saving_backup = true;
   return status;
 }
 

@@ -13,7 +13,7 @@
 #include "redis_compat/config/settings.h"
 #include "redis_compat/connections/server_env.h"
 #include "redis_compat/connections/waiters.h"
-#include "redis_compat/jobs/backup/snapshots.h"
+#include "redis_compat/jobs/backup/backups.h"
 #include "redis_compat/jobs/backup_rotation.h"
 #include "redis_compat/jobs/dump_saves.h"
 #include "redis_compat/jobs/dump_transfers.h"
@@ -40,14 +40,14 @@ class Saves final : public PersistenceControl {
   /// Called before a connection is destroyed.
   void Forget(const Connection& connection) {
     dump_transfers_.Remove(connection);
-    snapshots_.Forget(connection.client.id);
+    backups_.Forget(connection.client.id);
   }
   /// Runs a slice of each digest and dump file in progress. Returns whether more work is ready.
   ///   served  whether this iteration has served requests
   [[nodiscard]] bool Step(UpkeepSlices& slices, bool served);
   /// The memory of the dump files and cluster backups that are being written.
   [[nodiscard]] size_t BufferBytes() const {
-    return dump_saves_.BufferBytes() + dump_transfers_.BufferBytes() + snapshots_.BufferBytes();
+    return dump_saves_.BufferBytes() + dump_transfers_.BufferBytes() + backups_.BufferBytes();
   }
 
   // PersistenceControl
@@ -59,7 +59,7 @@ class Saves final : public PersistenceControl {
   [[nodiscard]] Result<JobId> BeginBackup(std::string_view name, uint32_t keep) override;
   [[nodiscard]] JobId NoteBackup(ClusterControl* cluster) override;
   [[nodiscard]] JobId BeginDigest() override;
-  [[nodiscard]] Snapshots* snapshots() override { return &snapshots_; }
+  [[nodiscard]] Backups* backups() override { return &backups_; }
 
  private:
   /// A snapshot or backup that a client has requested from Persistence.
@@ -87,7 +87,7 @@ class Saves final : public PersistenceControl {
   std::map<uint64_t, JobId> digests_;  // the jobs that wait for a digest, by its number
   DumpSaves dump_saves_;
   DumpTransfers dump_transfers_;
-  Snapshots snapshots_;
+  Backups backups_;
 };
 
 }  // namespace cloakroom

@@ -234,10 +234,10 @@ void ServerImpl::WireCluster() {
   });
   dispatcher_.executor().key_events().set_remote(&cluster_->remote_listeners());
   turn_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
-  saves_.snapshots()->JoinCluster(
+  saves_.backups()->JoinCluster(
       *cluster_, [this] { return dispatcher_.rows().claims().LogOpenClaims(); },
       [this](NodeId to, std::string_view payload) {
-        cluster_->Post(to, NodeMessageKind::kSnapshot, payload);
+        cluster_->Post(to, NodeMessageKind::kBackup, payload);
       });
   cluster_->Attach(
       jobs_, dispatcher_.rpc(), dispatcher_.rows(),
@@ -290,7 +290,7 @@ void ServerImpl::WireCluster() {
              const bool copies = role_.copy_out().Change(next, cluster_->self());
              return dispatcher_.executor().forecast().Change(next, env_.clock.WallMs()) || copies;
            },
-       .snapshot = std::bind_front(&Snapshots::OnMessage, saves_.snapshots()),
+       .backup = std::bind_front(&Backups::OnMessage, saves_.backups()),
        .failed = [this](const Error& error) { GiveUp(error); }});
 }
 
@@ -398,7 +398,7 @@ bool ServerImpl::RunTurn() {
     return RunBusyTurn();
   has_closed_listeners_ = false;
   const bool awaits_lease = cluster_ != nullptr && !cluster_->BeginTurn();
-  const bool pauses = !saves_.snapshots()->BeginTurn() || awaits_lease;
+  const bool pauses = !saves_.backups()->BeginTurn() || awaits_lease;
   turn_.SetPauses(pauses);
   if (forwarding_ != nullptr) forwarding_->BeginTurn();
   // A primary that hands over has answered for a moment longer than it has executed.

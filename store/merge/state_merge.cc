@@ -25,7 +25,7 @@ constexpr uint64_t kMergeSeed = 1;  // no client chooses keys in this state
 constexpr TimeMs kSameEndMs = 10'000;
 
 /// Whether all parts are snapshots of one consistent cluster backup, which share a history.
-bool IsOneSnapshot(const MergePlan& plan) {
+bool IsOneBackup(const MergePlan& plan) {
   const HistoryId& history = plan.parts.front().source->end.history;
   return std::memcmp(history.data(), "SNAPSHOT", 8) == 0 &&
          std::ranges::all_of(plan.parts, [&history](const MergePart& part) {
@@ -43,14 +43,14 @@ class MergedState {
                                  [](const MergePart& part) { return part.source->wall_ms(); })
                     .source->end),
         shard_(std::ranges::min(plan.parts, {}, &MergePart::shard).shard),
-        is_snapshot_(IsOneSnapshot(plan)) {
+        is_backup_(IsOneBackup(plan)) {
     header_.epoch = FirstEpochOf(shard_);
   }
 
   [[nodiscard]] Result<void> Copy(const MergePart& part, Keyspace& from) {
     const MergeSource& source = *part.source;
     const TimeMs shift = source.end.ahead_ms - header_.ahead_ms;
-    const SlotAge age{source.end.time_ms + shift, is_snapshot_ || IsCurrent(part)};
+    const SlotAge age{source.end.time_ms + shift, is_backup_ || IsCurrent(part)};
     for (uint32_t slot = 0; slot < kSlotCount; ++slot)
       if (part.slots[slot] && from.sessions().SlotSize(slot) > 0) ages_[slot] = age;
     if (plan_.newest == nullptr) NoteEnded(from.sessions(), source.end.time_ms, shift);
@@ -75,7 +75,7 @@ class MergedState {
       batch_.SetOrigin(document->bytes);
       Commit(batch_);
     }
-    if (!is_snapshot_) header_.history = {};  // the result must not pass for part of one
+    if (!is_backup_) header_.history = {};  // the result must not pass for part of one
     TRY(const ImageInfo info, SaveImageNow(disk, keys_, header_, into));
     return MergedImage{info, TableCheckWarning(origin)};
   }
@@ -90,7 +90,7 @@ class MergedState {
   [[nodiscard]] bool IsOfOneTime() const {
     if (!plan_.missing.empty() || (plan_.newest != nullptr && IsAnyIdSkipDue(*plan_.newest)))
       return false;
-    if (is_snapshot_ || plan_.parts.size() == 1) return true;
+    if (is_backup_ || plan_.parts.size() == 1) return true;
     // Copies of running nodes' directories look current, even if they were made seconds apart.
     return std::ranges::all_of(plan_.parts,
                                [this](const MergePart& part) { return IsCurrent(part); }) &&
@@ -189,7 +189,7 @@ class MergedState {
   Keyspace keys_;
   ImageHeader header_;
   const ShardId shard_;
-  const bool is_snapshot_;
+  const bool is_backup_;
   WriteBatch batch_;
   std::vector<SlotAge> ages_ = std::vector<SlotAge>(kSlotCount);
   std::vector<std::pair<SessionKey, TimeMs>> ended_;  // and until when their tokens are refused

@@ -142,7 +142,7 @@ MAY_INCLUDE = {
     "redis_compat/jobs/backup": [*STATE, "redis_compat/connections", "redis_compat/command",
                                  "redis_compat/config", "store/cluster/topology/features.h",
                                  "store/snapshot", "store/persistence", "store/rdb/byte_pieces.h",
-                                 "redis_compat/modules/snapshot_control.h", "store/shard",
+                                 "redis_compat/modules/backup_control.h", "store/shard",
                                  "store/env"],
     "redis_compat/server": ["redis_compat/acl", "redis_compat/connections", "redis_compat/cluster",
                             "redis_compat/tracking", "redis_compat/command", "redis_compat/config",

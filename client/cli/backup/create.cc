@@ -16,7 +16,7 @@
 namespace cloakroom::backups {
 namespace {
 
-constexpr std::chrono::seconds kSnapshotReplyTimeout{40};  // a live server answers sooner
+constexpr std::chrono::seconds kBackupReplyTimeout{40};  // a live server answers sooner
 constexpr uint64_t kPipelinedReads = 8;
 
 /// Turns the signals that end a process into a broken connection, so that destructors run.
@@ -64,7 +64,7 @@ tl::unexpected<Error> UnexpectedReply(const redisReply* reply) {
 }
 
 /// Returns the manifest without sizes and checksums.
-Result<Manifest> BeginSnapshot(Link& link, ShowProgress show) {
+Result<Manifest> RequestBackup(Link& link, ShowProgress show) {
   ReplyPtr reply;
   for (int attempt = 0; attempt < kBusyAttempts; ++attempt) {
     TRY(reply, link.Call(std::vector<std::string>{"SNAPSHOT", "BEGIN"}));
@@ -138,7 +138,7 @@ Result<Backup> FetchBackup(Link& link, const std::string& directory, TimeMs show
   TRY_VOID(folder.Create(directory));
   TRY(DiskFilePtr manifest_file,
       disk.OpenNow(fmt::format("{}/{}", folder.path(), kManifestName), Disk::Mode::kCreate));
-  TRY(const Manifest begun, BeginSnapshot(link, show));
+  TRY(const Manifest begun, RequestBackup(link, show));
   Backup backup{folder.path(), begun.created_ms, begun};
   TRY_VOID(FetchImages(link, disk, backup, show_each_ms, show));
   for (Manifest::File& file : backup.manifest->files) {
@@ -160,7 +160,7 @@ Result<Backup> CreateBackup(Endpoint endpoint, const std::string& directory, Tim
                             ShowProgress show) {
   umask(077);
   std::signal(SIGXFSZ, SIG_IGN);
-  endpoint.timeout = kSnapshotReplyTimeout;
+  endpoint.timeout = kBackupReplyTimeout;
   TRY(Link link, Link::Open(endpoint));
   const InterruptGuard guard(link);
   Result<Backup> backup = FetchBackup(link, directory, show_each_ms, show);

@@ -6,18 +6,17 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/await_job.h"
+#include "redis_compat/modules/backup_control.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/server.h"
-#include "redis_compat/modules/snapshot_control.h"
 
 namespace cloakroom {
 namespace {
 
-Result<SnapshotControl*> SnapshotsOf(CommandContext& ctx) {
-  SnapshotControl* const snapshots = ctx.server.persistence.snapshots();
-  if (snapshots == nullptr)
-    return Fail(Code::kUnavailable, "this server does not support SNAPSHOT");
-  return snapshots;
+Result<BackupControl*> BackupsOf(CommandContext& ctx) {
+  BackupControl* const backups = ctx.server.persistence.backups();
+  if (backups == nullptr) return Fail(Code::kUnavailable, "this server does not support SNAPSHOT");
+  return backups;
 }
 
 /// Records the time of a complete backup. A failure does not fail that.
@@ -41,9 +40,9 @@ void AddAccountSettings(ServerControl& server, std::map<std::string, std::string
 
 /// SNAPSHOT BEGIN -> id, unix milliseconds, cluster id, settings, and each shard's id and counts.
 Result<void> SnapshotBegin(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY(SnapshotControl* const snapshots, SnapshotsOf(ctx));
-  TRY_VOID(AwaitJob(ctx, [&] { return snapshots->Begin(ctx.client.id, std::nullopt); }));
-  SnapshotInfo info = snapshots->InfoOf(ctx.client.id);
+  TRY(BackupControl* const backups, BackupsOf(ctx));
+  TRY_VOID(AwaitJob(ctx, [&] { return backups->Begin(ctx.client.id, std::nullopt); }));
+  BackupInfo info = backups->InfoOf(ctx.client.id);
   if (info.cluster == kNoCluster) AddAccountSettings(ctx.server, info.settings);
   reply.Array(5);
   reply.Bulk(fmt::format("{:016x}", info.id));
@@ -52,7 +51,7 @@ Result<void> SnapshotBegin(CommandContext& ctx, Args /*args*/, Reply& reply) {
   reply.Map(info.settings.size());
   for (const auto& [name, value] : info.settings) reply.Pair(name, value);
   reply.Array(info.images.size());
-  for (const SnapshotInfo::Image& image : info.images) {
+  for (const BackupInfo::Image& image : info.images) {
     reply.Array(1 + image.counts.size());
     reply.Integer(image.shard);
     for (const uint64_t count : image.counts) reply.Integer(static_cast<int64_t>(count));
@@ -63,11 +62,10 @@ Result<void> SnapshotBegin(CommandContext& ctx, Args /*args*/, Reply& reply) {
 /// SNAPSHOT READ number -> a snapshot's index, a percentage, and that snapshot's next bytes, or
 /// null at the end. The number makes it safe to rerun the handler if its reply lacks memory.
 Result<void> SnapshotRead(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(SnapshotControl* const snapshots, SnapshotsOf(ctx));
+  TRY(BackupControl* const backups, BackupsOf(ctx));
   TRY(const int64_t number, args.Integer(2, "the chunk number is not an integer"));
   if (number < 0) return Fail(Code::kOutOfRange, "chunks are numbered from 0");
-  TRY(const SnapshotChunk* const chunk,
-      snapshots->Read(ctx.client.id, static_cast<uint64_t>(number)));
+  TRY(const BackupChunk* const chunk, backups->Read(ctx.client.id, static_cast<uint64_t>(number)));
   if (chunk == nullptr) return ctx.Suspend(await::RemoteCall{ctx.client.id});
   if (chunk->bytes.empty()) return reply.NullArray();
   reply.Array(3);
@@ -114,13 +112,13 @@ Result<void> FinishBackup(CommandContext& ctx, Reply& reply) {
 Result<void> BackupCluster(CommandContext& ctx, std::string_view name, Reply& reply) {
   if (ctx.server.cluster == nullptr)
     return Fail(Code::kUnavailable, "This instance has cluster support disabled");
-  TRY(SnapshotControl* const snapshots, SnapshotsOf(ctx));
+  TRY(BackupControl* const backups, BackupsOf(ctx));
   if (ctx.client.wait.Progress<Wait::Job>().count == 0) {
-    TRY_VOID(AwaitJob(ctx, [&] { return snapshots->Begin(ctx.client.id, std::string(name)); }));
+    TRY_VOID(AwaitJob(ctx, [&] { return backups->Begin(ctx.client.id, std::string(name)); }));
   }
   TRY_VOID(RecordBackup(ctx));
   std::string text;
-  for (const SnapshotInfo::Image& image : snapshots->InfoOf(ctx.client.id).images)
+  for (const BackupInfo::Image& image : backups->InfoOf(ctx.client.id).images)
     text += fmt::format("shard {}: {} in the backup-dir of {}\n", image.shard, name, image.address);
   return reply.Verbatim(text);
 }

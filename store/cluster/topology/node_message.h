@@ -66,8 +66,8 @@ enum class NodeMessageKind : uint8_t {
   kDiskHealth = 36,
   // What a second shard would refuse: see redis_compat/dispatch/shard_forecast.h.
   kForecast = 40,
-  // Consistent backups: see redis_compat/jobs/backup/snapshot_message.h.
-  kSnapshot = 41,
+  // Consistent backups: see redis_compat/jobs/backup/backup_message.h.
+  kBackup = 41,
   // Read leases: see store/cluster/failover/PROTOCOL.md.
   kReadLease = 44,
   kReadGranted = 45,

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "redis_compat/jobs/backup/snapshots.h"
+#include "redis_compat/jobs/backup/backups.h"
 #include "store/cluster/topology/topology_document.h"
 #include "store/snapshot/image_stream.h"
 #include "tests/sim/cluster/pressure.h"
@@ -94,9 +94,7 @@ std::optional<BackupImages> FetchBackup(World& world, RespClient& client) {
 }
 
 bool IsPausedForBackup(Host& host) {
-  return static_cast<Snapshots*>(host.server().control().persistence.snapshots())
-      ->source()
-      .is_paused();
+  return static_cast<Backups*>(host.server().control().persistence.backups())->source().is_paused();
 }
 
 void RaceBackup(Episode& episode) {

@@ -6,13 +6,13 @@
 #include "redis_compat/config/settings.h"
 #include "redis_compat/connections/server_env.h"
 #include "redis_compat/connections/waiters.h"
-#include "redis_compat/jobs/backup/snapshot_message.h"
+#include "redis_compat/jobs/backup/backup_message.h"
 #include "store/persistence/persistence.h"
 
 namespace cloakroom {
 
 /// The parts of a server that cluster backups use.
-struct SnapshotContext {
+struct BackupContext {
   ServerEnv env;
   const Settings& settings;
   Shard& shard;
@@ -23,7 +23,7 @@ struct SnapshotContext {
   std::function<Result<std::string>(std::string_view name)> prepare_file;
   const ClusterControl* cluster = nullptr;  // nullptr: a standalone server
   std::function<bool()> log_claims{};       // in a cluster: UniqueClaims::LogOpenClaims
-  SendSnapshotMessage send{};
+  SendBackupMessage send{};
 
   [[nodiscard]] int64_t NowUs() const { return env.clock.MonotonicUs(); }
   [[nodiscard]] const Topology* topology() const {

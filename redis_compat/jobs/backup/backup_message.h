@@ -6,17 +6,17 @@
 #include <string>
 #include <string_view>
 
-#include "redis_compat/modules/snapshot_control.h"
+#include "redis_compat/modules/backup_control.h"
 
 namespace cloakroom {
 
 /// How long coordinator and source wait without contact, before and after the capture. The first
 /// timeout is short because a retry is cheap and saves are waiting.
 inline constexpr int64_t kCutSilenceUs = 600'000;
-inline constexpr int64_t kSnapshotSilenceUs = 10'000'000;
+inline constexpr int64_t kBackupTimeoutUs = 10'000'000;
 
 /// A request of a coordinator, or the reply of a source. README.md describes the protocol.
-struct SnapshotMessage {
+struct BackupMessage {
   enum class Verb : uint8_t { kPrepare, kPrepareFile, kPause, kCapture, kPoll, kRead, kRelease };
   enum class Status : uint8_t {
     kRequest,
@@ -35,14 +35,14 @@ struct SnapshotMessage {
   uint64_t version = 0;   // of the topology
   uint64_t position = 0;  // kPause, kCapture: the shard's last change; kRead: an offset
   uint64_t amount = 0;    // kRead: the most bytes to send; in the reply, the percentage sent
-  SnapshotCounts counts{};
+  BackupCounts counts{};
   std::string text{};  // a file name, a chunk, or a reason
 };
 
 /// Sends a message, possibly to this node. It may be lost, duplicated or late.
-using SendSnapshotMessage = std::function<void(NodeId to, SnapshotMessage message)>;
+using SendBackupMessage = std::function<void(NodeId to, BackupMessage message)>;
 
-[[nodiscard]] std::string EncodeSnapshotMessage(const SnapshotMessage& message);
-[[nodiscard]] std::optional<SnapshotMessage> DecodeSnapshotMessage(std::string_view bytes);
+[[nodiscard]] std::string EncodeBackupMessage(const BackupMessage& message);
+[[nodiscard]] std::optional<BackupMessage> DecodeBackupMessage(std::string_view bytes);
 
 }  // namespace cloakroom

@@ -13,14 +13,14 @@
 namespace cloakroom {
 
 /// A shard's numbers of keys, sessions, users and friend lists.
-using SnapshotCounts = std::array<uint64_t, 4>;
+using BackupCounts = std::array<uint64_t, 4>;
 
 /// A consistent backup of a cluster or a standalone server: one snapshot per shard.
-struct SnapshotInfo {
+struct BackupInfo {
   struct Image {
     ShardId shard = 0;
     std::string address{};  // of the primary
-    SnapshotCounts counts{};
+    BackupCounts counts{};
   };
   uint64_t id = 0;
   TimeMs wall_ms = 0;
@@ -30,26 +30,26 @@ struct SnapshotInfo {
 };
 
 /// The next bytes of one shard's snapshot.
-struct SnapshotChunk {
-  size_t image = 0;      // an index into SnapshotInfo::images
+struct BackupChunk {
+  size_t image = 0;      // an index into BackupInfo::images
   uint64_t percent = 0;  // progress of the whole backup
   std::string bytes{};   // empty: all snapshots are complete
 };
 
 /// Runs backups for clients. Each client has at most one, which ends with its connection.
-class SnapshotControl {
+class BackupControl {
  public:
-  virtual ~SnapshotControl() = default;
+  virtual ~BackupControl() = default;
 
   /// Starts a backup, replacing the client's previous one. With a `file` name, each primary saves
   /// its snapshot in its backup-dir, and the job ends when all are durable. Otherwise the job ends
   /// when the snapshots can be read. It fails with TRYAGAIN while other backups block it.
   [[nodiscard]] virtual Result<JobId> Begin(uint64_t client, std::optional<std::string> file) = 0;
   ///   precondition  the job of Begin has succeeded
-  [[nodiscard]] virtual const SnapshotInfo& InfoOf(uint64_t client) const = 0;
+  [[nodiscard]] virtual const BackupInfo& InfoOf(uint64_t client) const = 0;
   /// Returns chunk `number` (from 0), which must be the previous chunk again or the next one.
   /// Returns nullptr if it has not arrived yet: the caller then suspends with await::RemoteCall.
-  [[nodiscard]] virtual Result<const SnapshotChunk*> Read(uint64_t client, uint64_t number) = 0;
+  [[nodiscard]] virtual Result<const BackupChunk*> Read(uint64_t client, uint64_t number) = 0;
 };
 
 }  // namespace cloakroom

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "redis_compat/jobs/backup/snapshot_context.h"
+#include "redis_compat/jobs/backup/backup_context.h"
 #include "redis_compat/jobs/backup/spill_queue.h"
 #include "store/shard/shard.h"
 #include "store/snapshot/image_saver.h"
@@ -15,17 +15,17 @@ namespace cloakroom {
 
 /// One shard's snapshot within a backup, written to a file or a reader. The constructor reserves
 /// the shard's only capture, so that Capture need not wait.
-class SnapshotImage {
+class BackupSnapshot {
  public:
   /// `path` is empty if the caller reads the snapshot from `unread()`.
   ///   precondition  no other capture is running
-  SnapshotImage(const SnapshotContext& context, std::string path);
-  ~SnapshotImage() { EndCapture(); }
-  SnapshotImage(const SnapshotImage&) = delete;
-  SnapshotImage& operator=(const SnapshotImage&) = delete;
+  BackupSnapshot(const BackupContext& context, std::string path);
+  ~BackupSnapshot() { EndCapture(); }
+  BackupSnapshot(const BackupSnapshot&) = delete;
+  BackupSnapshot& operator=(const BackupSnapshot&) = delete;
 
   /// Captures the current state, between two records. Does not block.
-  void Capture(uint64_t snapshot_id);
+  void Capture(uint64_t backup_id);
   /// Scans a little, unless enough output is buffered. Returns whether more work is ready.
   bool Step();
 
@@ -42,7 +42,7 @@ class SnapshotImage {
   void End(Result<void> outcome);
   void EndCapture();
 
-  const SnapshotContext& context_;
+  const BackupContext& context_;
   const ServerEnv& env_ = context_.env;
   Shard& shard_ = context_.shard;
   const PersistenceOptions& options_ = context_.settings.persistence;

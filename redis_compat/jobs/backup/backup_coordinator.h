@@ -5,32 +5,31 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/jobs/backup/snapshot_context.h"
+#include "redis_compat/jobs/backup/backup_context.h"
 
 namespace cloakroom {
 
 /// Leads all primaries through one client's backup, and relays their snapshots.
-class SnapshotCoordinator {
+class BackupCoordinator {
  public:
-  /// See SnapshotControl::Begin.
-  SnapshotCoordinator(const SnapshotContext& context, uint64_t client,
-                      std::optional<std::string> file);
+  /// See BackupControl::Begin.
+  BackupCoordinator(const BackupContext& context, uint64_t client, std::optional<std::string> file);
 
-  void OnReply(NodeId from, const SnapshotMessage& reply);
+  void OnReply(NodeId from, const BackupMessage& reply);
   /// Starts attempts, retries requests and checks timeouts. Called at least ten times a second.
   void Tick();
-  /// See SnapshotControl::Read.
-  [[nodiscard]] Result<const SnapshotChunk*> Read(uint64_t number);
+  /// See BackupControl::Read.
+  [[nodiscard]] Result<const BackupChunk*> Read(uint64_t number);
   /// Fails the backup, unless it has ended.
   void Abort(std::string_view reason);
 
   [[nodiscard]] JobId job() const { return job_; }
-  [[nodiscard]] const SnapshotInfo& info() const { return info_; }
+  [[nodiscard]] const BackupInfo& info() const { return info_; }
   [[nodiscard]] size_t MemoryBytes() const;
 
  private:
-  using Verb = SnapshotMessage::Verb;
-  using Status = SnapshotMessage::Status;
+  using Verb = BackupMessage::Verb;
+  using Status = BackupMessage::Status;
   enum class Phase : uint8_t { kBackoff, kPrepare, kPause, kCapture, kDeliver, kEnded };
   /// The primary that takes the snapshot with the same index in info_.
   struct Source {
@@ -38,7 +37,7 @@ class SnapshotCoordinator {
     bool is_done = false;  // it has completed the current phase
     int64_t asked_us = 0;
     int64_t heard_us = 0;
-    uint64_t position = 0;  // see SnapshotMessage
+    uint64_t position = 0;  // see BackupMessage
     uint64_t percent = 0;
     std::string chunk{};  // not yet read by the client
   };
@@ -48,7 +47,7 @@ class SnapshotCoordinator {
   void Enter(Phase phase);
   [[nodiscard]] Verb VerbFor(const Source& source) const;
   void Ask(Source& source);
-  void OnDelivery(Source& source, const SnapshotMessage& reply);
+  void OnDelivery(Source& source, const BackupMessage& reply);
   void Retry();
   void ReleaseSources();
   void End(Result<void> outcome);
@@ -57,7 +56,7 @@ class SnapshotCoordinator {
   [[nodiscard]] int64_t ReadDeadlineUs() const;
   [[nodiscard]] std::string Blame(const Source& source, std::string_view reason) const;
 
-  const SnapshotContext& context_;
+  const BackupContext& context_;
   const uint64_t client_;
   const std::optional<std::string> file_;
   JobId job_;  // kNoJob: it has ended
@@ -67,9 +66,9 @@ class SnapshotCoordinator {
   std::string obstacle_ = "the topology keeps changing";  // the last reason to wait or to retry
   bool is_busy_ = false;                                  // the obstacle is another snapshot
   uint64_t version_ = 0;                                  // of the attempt's topology
-  SnapshotInfo info_;
+  BackupInfo info_;
   std::vector<Source> sources_;
-  SnapshotChunk chunk_;  // the last chunk that the client has read
+  BackupChunk chunk_;  // the last chunk that the client has read
   uint64_t chunks_read_ = 0;
   Result<void> outcome_;
 };

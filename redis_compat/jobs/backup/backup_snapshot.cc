@@ -1,4 +1,4 @@
-#include "redis_compat/jobs/backup/snapshot_image.h"
+#include "redis_compat/jobs/backup/backup_snapshot.h"
 
 #include <algorithm>
 #include <utility>
@@ -10,11 +10,11 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kSnapshotUnits = 64;       // of one Step
-constexpr size_t kSnapshotMemoryShare = 8;  // old values may use this fraction of the used memory
+constexpr size_t kBackupUnits = 64;       // of one Step
+constexpr size_t kBackupMemoryShare = 8;  // old values may use this fraction of the used memory
 
 /// Empty if the server is configured to keep its data off the disk.
-std::string SpillPathOf(const SnapshotContext& context) {
+std::string SpillPathOf(const BackupContext& context) {
   const PersistenceOptions& options = context.settings.persistence;
   return context.persistence != nullptr && options.keeps() ? options.directory + "/backup.spill"
                                                            : "";
@@ -22,17 +22,17 @@ std::string SpillPathOf(const SnapshotContext& context) {
 
 }  // namespace
 
-SnapshotImage::SnapshotImage(const SnapshotContext& context, std::string path)
+BackupSnapshot::BackupSnapshot(const BackupContext& context, std::string path)
     : context_(context), path_(std::move(path)), unread_(env_, SpillPathOf(context)) {
   DCHECK(!shard_.has_interruptible_capture());
   shard_.SetInterruptibleCapture(
       [this] { End(Fail(Code::kUnavailable, "it is stopping, or replacing its data")); });
 }
 
-void SnapshotImage::Capture(uint64_t snapshot_id) {
+void BackupSnapshot::Capture(uint64_t backup_id) {
   DCHECK(holds_capture_ && saver_ == nullptr && scan_ == nullptr);
   HistoryId history{'S', 'N', 'A', 'P', 'S', 'H', 'O', 'T'};
-  StoreInt(history.data() + 8, snapshot_id);
+  StoreInt(history.data() + 8, backup_id);
   const RecordHeader newest = shard_.newest();
   const ImageHeader header{history,
                            newest.sequence,
@@ -40,8 +40,8 @@ void SnapshotImage::Capture(uint64_t snapshot_id) {
                            newest.time_ms,
                            shard_.clock().offsets().At(newest.time_ms),
                            shard_.clock().clock_skew_ms()};
-  waiting_bytes_max_ = std::max<size_t>(options_.image_waiting_bytes,
-                                        shard_.Measure().Used() / kSnapshotMemoryShare);
+  waiting_bytes_max_ =
+      std::max<size_t>(options_.image_waiting_bytes, shard_.Measure().Used() / kBackupMemoryShare);
   if (path_.empty()) {
     scan_ =
         std::make_unique<ImageScan>(shard_.keys(), header, ImageScan::Options{options_.zstd_level});
@@ -53,7 +53,7 @@ void SnapshotImage::Capture(uint64_t snapshot_id) {
       [this](const Result<ImageInfo>& saved) { OnSaved(saved); });
 }
 
-void SnapshotImage::OnSaved(const Result<ImageInfo>& saved) {
+void BackupSnapshot::OnSaved(const Result<ImageInfo>& saved) {
   if (!saved) return End(tl::unexpected(saved.error()));
   EndCapture();
   // The backup directory may be new.
@@ -63,7 +63,7 @@ void SnapshotImage::OnSaved(const Result<ImageInfo>& saved) {
                            });
 }
 
-bool SnapshotImage::Step() {
+bool BackupSnapshot::Step() {
   if (!unread_.status()) End(unread_.status());
   if (!holds_capture_) return false;
   const size_t waiting = saver_ != nullptr
@@ -76,24 +76,24 @@ bool SnapshotImage::Step() {
              waiting, waiting_bytes_max_));
     return false;
   }
-  if (saver_ != nullptr) return saver_->Step(kSnapshotUnits);
+  if (saver_ != nullptr) return saver_->Step(kBackupUnits);
   const bool has_room = unread_.size() < SpillQueue::kReadAheadBytes;
-  const bool is_scanned = has_room && scan_->Step(kSnapshotUnits);
+  const bool is_scanned = has_room && scan_->Step(kBackupUnits);
   unread_.Push(scan_->Take());
   if (is_scanned) End({});
   return has_room && !is_scanned;
 }
 
-uint64_t SnapshotImage::percent() const {
+uint64_t BackupSnapshot::percent() const {
   return scan_ == nullptr ? 100 : scan_->entries() * 100 / (scan_->entries_expected() + 1);
 }
 
-size_t SnapshotImage::MemoryBytes() const {
+size_t BackupSnapshot::MemoryBytes() const {
   if (saver_ != nullptr) return saver_->MemoryBytes();
   return unread_.memory_bytes() + (scan_ == nullptr ? 0 : scan_->memory_bytes());
 }
 
-void SnapshotImage::End(Result<void> outcome) {
+void BackupSnapshot::End(Result<void> outcome) {
   EndCapture();
   if (!outcome) unread_.Clear();
   outcome_ = std::move(outcome);
@@ -101,7 +101,7 @@ void SnapshotImage::End(Result<void> outcome) {
   env_.scheduler.RequestTurn();
 }
 
-void SnapshotImage::EndCapture() {
+void BackupSnapshot::EndCapture() {
   saver_.reset();
   scan_.reset();
   if (std::exchange(holds_capture_, false)) shard_.SetInterruptibleCapture(nullptr);

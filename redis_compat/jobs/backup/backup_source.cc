@@ -1,4 +1,4 @@
-#include "redis_compat/jobs/backup/snapshot_source.h"
+#include "redis_compat/jobs/backup/backup_source.h"
 
 #include <algorithm>
 #include <utility>
@@ -11,26 +11,26 @@
 namespace cloakroom {
 namespace {
 
-SnapshotCounts CountOwnEntries(const Keyspace& keys, TimeMs now) {
+BackupCounts CountOwnEntries(const Keyspace& keys, TimeMs now) {
   uint64_t plain = 0;
   keys.ForEachDatabase([&](uint32_t db) { plain += keys.OwnSize(db); });
   return {plain, keys.sessions().OwnCountsOf(nullptr, now).live, keys.OwnSize(kUsersDb),
           keys.OwnSize(kFriendsDb)};
 }
 
-SnapshotMessage SourceReply(SnapshotMessage::Status status, std::string text = {}) {
+BackupMessage SourceReply(BackupMessage::Status status, std::string text = {}) {
   return {.status = status, .text = std::move(text)};
 }
 
 }  // namespace
 
-SnapshotSource::SnapshotSource(const SnapshotContext& context)
+BackupSource::BackupSource(const BackupContext& context)
     : context_(context), pause_timer_(context.env.scheduler.MakeTimer([this] { Release(); })) {}
 
-void SnapshotSource::OnRequest(NodeId from, const SnapshotMessage& request) {
+void BackupSource::OnRequest(NodeId from, const BackupMessage& request) {
   // No reply reaches a node that was removed.
   if (context_.topology() != nullptr && context_.topology()->Find(from) == nullptr) return;
-  std::optional<SnapshotMessage> reply = Answer(request);
+  std::optional<BackupMessage> reply = Answer(request);
   if (request.id == id_) {
     coordinator_ = from;
     heard_us_ = context_.NowUs();
@@ -41,7 +41,7 @@ void SnapshotSource::OnRequest(NodeId from, const SnapshotMessage& request) {
   context_.send(from, *std::move(reply));
 }
 
-std::optional<SnapshotMessage> SnapshotSource::Answer(const SnapshotMessage& request) {
+std::optional<BackupMessage> BackupSource::Answer(const BackupMessage& request) {
   const bool is_current = !idle() && request.id == id_;
   if (request.verb == Verb::kRelease) {
     if (is_current) Release();
@@ -67,7 +67,7 @@ std::optional<SnapshotMessage> SnapshotSource::Answer(const SnapshotMessage& req
 
 /// Only the holder of the lease has every acknowledged write. Only primaries with the same topology
 /// agree on the owner of each slot.
-std::optional<SnapshotMessage> SnapshotSource::Refusal(const SnapshotMessage& request) const {
+std::optional<BackupMessage> BackupSource::Refusal(const BackupMessage& request) const {
   const Status status = request.verb < Verb::kPause ? Status::kWait : Status::kLost;
   if (context_.cluster != nullptr && !context_.cluster->serves())
     return SourceReply(status, "it does not hold the lease");
@@ -81,7 +81,7 @@ std::optional<SnapshotMessage> SnapshotSource::Refusal(const SnapshotMessage& re
   return std::nullopt;
 }
 
-SnapshotMessage SnapshotSource::Prepare(const SnapshotMessage& request) {
+BackupMessage BackupSource::Prepare(const BackupMessage& request) {
   if (!idle()) return SourceReply(Status::kTaken, "another backup is running");
   if (auto refusal = Refusal(request)) return *std::move(refusal);
   const Persistence* const persistence = context_.persistence;
@@ -100,7 +100,7 @@ SnapshotMessage SnapshotSource::Prepare(const SnapshotMessage& request) {
   return SourceReply(Status::kOk);
 }
 
-SnapshotMessage SnapshotSource::Pause(const SnapshotMessage& request) {
+BackupMessage BackupSource::Pause(const BackupMessage& request) {
   if (state_ == State::kPrepared) {
     if (auto refusal = Refusal(request)) return *std::move(refusal);
     if (context_.cluster != nullptr && !context_.log_claims())
@@ -111,9 +111,9 @@ SnapshotMessage SnapshotSource::Pause(const SnapshotMessage& request) {
   return {.status = Status::kOk, .position = context_.shard.last_change()};
 }
 
-SnapshotMessage SnapshotSource::Capture(const SnapshotMessage& request) {
+BackupMessage BackupSource::Capture(const BackupMessage& request) {
   if (state_ < State::kCaptured) {
-    std::optional<SnapshotMessage> refusal = Refusal(request);
+    std::optional<BackupMessage> refusal = Refusal(request);
     // Timers may write during a pause, for example to end a session whose token was not delivered.
     if (!refusal && (!is_paused() || context_.shard.last_change() != request.position) &&
         !InjectBug(Bug::kBackupSkipsPause))
@@ -133,7 +133,7 @@ SnapshotMessage SnapshotSource::Capture(const SnapshotMessage& request) {
   return {.status = Status::kOk, .counts = counts_};
 }
 
-std::optional<SnapshotMessage> SnapshotSource::Read(const SnapshotMessage& request) {
+std::optional<BackupMessage> BackupSource::Read(const BackupMessage& request) {
   if (request.position == chunk_.position && !chunk_.text.empty()) return chunk_;
   if (request.position != chunk_.position + chunk_.text.size()) return std::nullopt;
   if (wanted_bytes_ > 0) return SourceReply(Status::kWait);
@@ -141,7 +141,7 @@ std::optional<SnapshotMessage> SnapshotSource::Read(const SnapshotMessage& reque
   return std::nullopt;
 }
 
-bool SnapshotSource::Step() {
+bool BackupSource::Step() {
   if (state_ != State::kDelivering) return false;
   const bool more = image_->Step();
   const auto& outcome = image_->outcome();
@@ -161,12 +161,12 @@ bool SnapshotSource::Step() {
   return !is_last;
 }
 
-void SnapshotSource::Expire() {
-  const int64_t limit_us = state_ == State::kDelivering ? kSnapshotSilenceUs : kCutSilenceUs;
+void BackupSource::Expire() {
+  const int64_t limit_us = state_ == State::kDelivering ? kBackupTimeoutUs : kCutSilenceUs;
   if (!idle() && context_.NowUs() - heard_us_ > limit_us) Release();
 }
 
-void SnapshotSource::Release() {
+void BackupSource::Release() {
   if (writes_file() && state_ >= State::kCaptured && image_->outcome())
     context_.persistence->NoteBackupFile(image_->path(), image_->outcome()->has_value());
   pause_timer_->Stop();

@@ -1,10 +1,10 @@
-#include "redis_compat/jobs/backup/snapshot_message.h"
+#include "redis_compat/jobs/backup/backup_message.h"
 
 #include "store/base/coding.h"
 
 namespace cloakroom {
 
-std::string EncodeSnapshotMessage(const SnapshotMessage& message) {
+std::string EncodeBackupMessage(const BackupMessage& message) {
   std::string bytes{static_cast<char>(message.verb), static_cast<char>(message.status)};
   for (const uint64_t number : {message.id, message.version, message.position, message.amount})
     AppendVarint(bytes, number);
@@ -13,17 +13,17 @@ std::string EncodeSnapshotMessage(const SnapshotMessage& message) {
   return bytes;
 }
 
-std::optional<SnapshotMessage> DecodeSnapshotMessage(std::string_view bytes) {
+std::optional<BackupMessage> DecodeBackupMessage(std::string_view bytes) {
   ByteReader reader(bytes);
-  SnapshotMessage message;
-  message.verb = static_cast<SnapshotMessage::Verb>(reader.Int<uint8_t>());
-  message.status = static_cast<SnapshotMessage::Status>(reader.Int<uint8_t>());
+  BackupMessage message;
+  message.verb = static_cast<BackupMessage::Verb>(reader.Int<uint8_t>());
+  message.status = static_cast<BackupMessage::Status>(reader.Int<uint8_t>());
   for (uint64_t* const number : {&message.id, &message.version, &message.position, &message.amount})
     *number = reader.Varint();
   for (uint64_t& count : message.counts) count = reader.Varint();
   message.text = reader.Sized();
-  if (!reader.ok() || message.verb > SnapshotMessage::Verb::kRelease ||
-      message.status > SnapshotMessage::Status::kFailed)
+  if (!reader.ok() || message.verb > BackupMessage::Verb::kRelease ||
+      message.status > BackupMessage::Status::kFailed)
     return std::nullopt;
   return message;
 }

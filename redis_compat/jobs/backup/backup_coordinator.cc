@@ -1,4 +1,4 @@
-#include "redis_compat/jobs/backup/snapshot_coordinator.h"
+#include "redis_compat/jobs/backup/backup_coordinator.h"
 
 #include <algorithm>
 #include <utility>
@@ -18,15 +18,15 @@ constexpr size_t kAllChunksBytes = 4 << 20;
 
 }  // namespace
 
-SnapshotCoordinator::SnapshotCoordinator(const SnapshotContext& context, uint64_t client,
-                                         std::optional<std::string> file)
+BackupCoordinator::BackupCoordinator(const BackupContext& context, uint64_t client,
+                                     std::optional<std::string> file)
     : context_(context),
       client_(client),
       file_(std::move(file)),
       job_(context.jobs.Begin()),
       deadline_us_(context.NowUs() + kCutTimeoutUs) {}
 
-void SnapshotCoordinator::Tick() {
+void BackupCoordinator::Tick() {
   if (phase_ == Phase::kEnded) return;
   const int64_t now_us = context_.NowUs();
   const bool delivers = phase_ == Phase::kDeliver;
@@ -40,7 +40,7 @@ void SnapshotCoordinator::Tick() {
     return IsOverdue() ? Retry() : BeginAttempt();
   for (Source& source : sources_) {
     if (delivers && source.is_done) continue;
-    if (now_us - source.heard_us > (delivers ? kSnapshotSilenceUs : kCutSilenceUs)) {
+    if (now_us - source.heard_us > (delivers ? kBackupTimeoutUs : kCutSilenceUs)) {
       obstacle_ = Blame(source, source.node == kNoNode ? "it has no primary" : "no answer");
       is_busy_ = false;
       return delivers ? Abort(obstacle_) : Retry();
@@ -49,7 +49,7 @@ void SnapshotCoordinator::Tick() {
   }
 }
 
-void SnapshotCoordinator::BeginAttempt() {
+void BackupCoordinator::BeginAttempt() {
   ReleaseSources();
   info_ = {.id = context_.env.random.Draw() | 1};
   if (phase_ == Phase::kBackoff) attempt_us_ = context_.NowUs();
@@ -64,7 +64,7 @@ void SnapshotCoordinator::BeginAttempt() {
   Enter(Phase::kPrepare);
 }
 
-void SnapshotCoordinator::ChooseSources(const Topology& topology) {
+void BackupCoordinator::ChooseSources(const Topology& topology) {
   info_.cluster = topology.cluster;
   info_.settings = topology.settings;
   std::map<ShardId, NodeId> primaries;
@@ -84,7 +84,7 @@ void SnapshotCoordinator::ChooseSources(const Topology& topology) {
   }
 }
 
-void SnapshotCoordinator::Enter(Phase phase) {
+void BackupCoordinator::Enter(Phase phase) {
   phase_ = phase;
   if (phase == Phase::kCapture) info_.wall_ms = context_.env.clock.WallMs();
   for (Source& source : sources_) {
@@ -97,14 +97,14 @@ void SnapshotCoordinator::Enter(Phase phase) {
   if (!file_) context_.jobs.End(std::exchange(job_, kNoJob), Result<void>());
 }
 
-SnapshotMessage::Verb SnapshotCoordinator::VerbFor(const Source& source) const {
+BackupMessage::Verb BackupCoordinator::VerbFor(const Source& source) const {
   if (phase_ == Phase::kPrepare) return file_ ? Verb::kPrepareFile : Verb::kPrepare;
   if (phase_ == Phase::kPause) return Verb::kPause;
   if (phase_ == Phase::kCapture) return Verb::kCapture;
   return file_ || !source.chunk.empty() ? Verb::kPoll : Verb::kRead;
 }
 
-void SnapshotCoordinator::Ask(Source& source) {
+void BackupCoordinator::Ask(Source& source) {
   source.asked_us = context_.NowUs();
   context_.send(source.node, {.id = info_.id,
                               .verb = VerbFor(source),
@@ -114,7 +114,7 @@ void SnapshotCoordinator::Ask(Source& source) {
                               .text = file_.value_or("")});
 }
 
-void SnapshotCoordinator::OnReply(NodeId from, const SnapshotMessage& reply) {
+void BackupCoordinator::OnReply(NodeId from, const BackupMessage& reply) {
   const auto source = std::ranges::find(sources_, from, &Source::node);
   if (reply.id != info_.id || source == sources_.end() || reply.verb != VerbFor(*source)) return;
   source->heard_us = context_.NowUs();
@@ -136,7 +136,7 @@ void SnapshotCoordinator::OnReply(NodeId from, const SnapshotMessage& reply) {
   if (AllDone()) Enter(static_cast<Phase>(static_cast<int>(phase_) + 1));
 }
 
-void SnapshotCoordinator::OnDelivery(Source& source, const SnapshotMessage& reply) {
+void BackupCoordinator::OnDelivery(Source& source, const BackupMessage& reply) {
   if (source.is_done || reply.status == Status::kWait) return;
   if (reply.status > Status::kWait) return Abort(Blame(source, reply.text));
   if (reply.position != source.position) return;
@@ -150,7 +150,7 @@ void SnapshotCoordinator::OnDelivery(Source& source, const SnapshotMessage& repl
 }
 
 // Reads the sources round-robin, because each keeps old values until its snapshot is read.
-Result<const SnapshotChunk*> SnapshotCoordinator::Read(uint64_t number) {
+Result<const BackupChunk*> BackupCoordinator::Read(uint64_t number) {
   TRY_VOID(Result<void>(outcome_));
   if (phase_ == Phase::kEnded || number + 1 == chunks_read_) return &chunk_;
   if (number != chunks_read_ || phase_ != Phase::kDeliver)
@@ -176,26 +176,26 @@ Result<const SnapshotChunk*> SnapshotCoordinator::Read(uint64_t number) {
 }
 
 // Releases all sources, so that two coordinators cannot deadlock.
-void SnapshotCoordinator::Retry() {
+void BackupCoordinator::Retry() {
   ReleaseSources();
   phase_ = Phase::kBackoff;
   attempt_us_ = context_.NowUs() + kCutBackoffUs +
                 static_cast<int64_t>(context_.env.random.Draw() % kCutBackoffUs);
 }
 
-void SnapshotCoordinator::ReleaseSources() {
+void BackupCoordinator::ReleaseSources() {
   for (const Source& source : std::exchange(sources_, {}))
     context_.send(source.node, {.id = info_.id, .verb = Verb::kRelease});
 }
 
-void SnapshotCoordinator::Abort(std::string_view reason) {
+void BackupCoordinator::Abort(std::string_view reason) {
   if (phase_ == Phase::kEnded) return;
   const bool has_files = file_ && phase_ == Phase::kDeliver;
   End(Fail(Code::kUnavailable, "The backup failed: {}{}", reason,
            has_files ? ". Files of this name on other primaries are not a complete backup" : ""));
 }
 
-void SnapshotCoordinator::End(Result<void> outcome) {
+void BackupCoordinator::End(Result<void> outcome) {
   if (outcome)
     Log(LogLevel::kNotice, "Backup {:016x} of {} shards was {}", info_.id, sources_.size(),
         file_ ? "saved as " + *file_ : "sent to its client");
@@ -209,27 +209,25 @@ void SnapshotCoordinator::End(Result<void> outcome) {
   context_.waiters.Wake(await::RemoteCall{client_});
 }
 
-bool SnapshotCoordinator::AllDone() const {
-  return std::ranges::all_of(sources_, &Source::is_done);
-}
+bool BackupCoordinator::AllDone() const { return std::ranges::all_of(sources_, &Source::is_done); }
 
 /// Whether the prepared sources have waited for the others for so long that they need a break.
-bool SnapshotCoordinator::IsOverdue() const {
+bool BackupCoordinator::IsOverdue() const {
   return phase_ == Phase::kPrepare && context_.NowUs() - attempt_us_ > kCutSilenceUs;
 }
 
-int64_t SnapshotCoordinator::ReadDeadlineUs() const {
+int64_t BackupCoordinator::ReadDeadlineUs() const {
   return context_.NowUs() + int64_t{context_.settings.replication_timeout_s} * 1'000'000;
 }
 
-std::string SnapshotCoordinator::Blame(const Source& source, std::string_view reason) const {
+std::string BackupCoordinator::Blame(const Source& source, std::string_view reason) const {
   if (context_.cluster == nullptr) return std::string(reason);
-  const SnapshotInfo::Image& image = info_.images[static_cast<size_t>(&source - sources_.data())];
+  const BackupInfo::Image& image = info_.images[static_cast<size_t>(&source - sources_.data())];
   return fmt::format("shard {}{}{}: {}", image.shard, image.address.empty() ? "" : " at ",
                      image.address, reason);
 }
 
-size_t SnapshotCoordinator::MemoryBytes() const {
+size_t BackupCoordinator::MemoryBytes() const {
   size_t bytes = chunk_.bytes.size();
   for (const Source& source : sources_) bytes += source.chunk.size();
   return bytes;

@@ -5,23 +5,23 @@
 #include <optional>
 #include <string>
 
-#include "redis_compat/jobs/backup/snapshot_context.h"
-#include "redis_compat/jobs/backup/snapshot_image.h"
+#include "redis_compat/jobs/backup/backup_context.h"
+#include "redis_compat/jobs/backup/backup_snapshot.h"
 
 namespace cloakroom {
 
 /// A primary's side of a backup: pauses, captures its shard and delivers the snapshot, for one
 /// coordinator at a time.
-class SnapshotSource {
+class BackupSource {
  public:
   /// The timeout of a pause. The rest of the promised 100 ms allows for a late timer and for the
   /// commands that have queued up.
   static constexpr TimeMs kPauseMaxMs = 85;
 
-  explicit SnapshotSource(const SnapshotContext& context);
+  explicit BackupSource(const BackupContext& context);
 
   /// Called between two records.
-  void OnRequest(NodeId from, const SnapshotMessage& request);
+  void OnRequest(NodeId from, const BackupMessage& request);
   /// Drops the backup if its coordinator is unreachable.
   void Expire();
   /// Continues the snapshot. Returns whether more work is ready.
@@ -34,28 +34,28 @@ class SnapshotSource {
   [[nodiscard]] size_t MemoryBytes() const { return idle() ? 0 : image_->MemoryBytes(); }
 
  private:
-  using Verb = SnapshotMessage::Verb;
-  using Status = SnapshotMessage::Status;
+  using Verb = BackupMessage::Verb;
+  using Status = BackupMessage::Status;
   enum class State : uint8_t { kIdle, kPrepared, kPaused, kCaptured, kDelivering };
 
-  [[nodiscard]] std::optional<SnapshotMessage> Answer(const SnapshotMessage& request);
-  [[nodiscard]] std::optional<SnapshotMessage> Refusal(const SnapshotMessage& request) const;
-  [[nodiscard]] SnapshotMessage Prepare(const SnapshotMessage& request);
-  [[nodiscard]] SnapshotMessage Pause(const SnapshotMessage& request);
-  [[nodiscard]] SnapshotMessage Capture(const SnapshotMessage& request);
-  [[nodiscard]] std::optional<SnapshotMessage> Read(const SnapshotMessage& request);
+  [[nodiscard]] std::optional<BackupMessage> Answer(const BackupMessage& request);
+  [[nodiscard]] std::optional<BackupMessage> Refusal(const BackupMessage& request) const;
+  [[nodiscard]] BackupMessage Prepare(const BackupMessage& request);
+  [[nodiscard]] BackupMessage Pause(const BackupMessage& request);
+  [[nodiscard]] BackupMessage Capture(const BackupMessage& request);
+  [[nodiscard]] std::optional<BackupMessage> Read(const BackupMessage& request);
   void Release();
 
-  const SnapshotContext& context_;
+  const BackupContext& context_;
   const std::unique_ptr<Timer> pause_timer_;
   State state_ = State::kIdle;
   uint64_t id_ = 0;  // of the current attempt, or the last one
   NodeId coordinator_ = kNoNode;
   int64_t heard_us_ = 0;
-  std::optional<SnapshotImage> image_;  // unless idle
-  SnapshotCounts counts_{};
+  std::optional<BackupSnapshot> image_;  // unless idle
+  BackupCounts counts_{};
   size_t wanted_bytes_ = 0;  // requested by a read that has no reply yet
-  SnapshotMessage chunk_;    // the last reply to a read, in case it is lost
+  BackupMessage chunk_;      // the last reply to a read, in case it is lost
 };
 
 }  // namespace cloakroom

@@ -7,18 +7,18 @@
 #include <utility>
 #include <vector>
 
-#include "redis_compat/jobs/backup/snapshot_coordinator.h"
-#include "redis_compat/jobs/backup/snapshot_source.h"
+#include "redis_compat/jobs/backup/backup_coordinator.h"
+#include "redis_compat/jobs/backup/backup_source.h"
 #include "store/base/inject_bug.h"
 
 namespace cloakroom {
 
 /// Routes backup messages to this node's source, and to the coordinators of its clients.
-class Snapshots final : public SnapshotControl {
+class Backups final : public BackupControl {
  public:
   using Post = std::function<void(NodeId to, std::string_view payload)>;
 
-  explicit Snapshots(SnapshotContext context);
+  explicit Backups(BackupContext context);
 
   void JoinCluster(const ClusterControl& cluster, std::function<bool()> log_claims, Post post);
   /// Queues a message from another node for the next iteration.
@@ -31,26 +31,26 @@ class Snapshots final : public SnapshotControl {
   }
   /// Ends a client's backup, if it has one.
   void Forget(uint64_t client);
-  [[nodiscard]] SnapshotSource& source() { return source_; }
-  [[nodiscard]] const SnapshotSource& source() const { return source_; }
+  [[nodiscard]] BackupSource& source() { return source_; }
+  [[nodiscard]] const BackupSource& source() const { return source_; }
   [[nodiscard]] size_t BufferBytes() const;
 
-  // SnapshotControl
+  // BackupControl
   [[nodiscard]] Result<JobId> Begin(uint64_t client, std::optional<std::string> file) override;
-  [[nodiscard]] const SnapshotInfo& InfoOf(uint64_t client) const override {
+  [[nodiscard]] const BackupInfo& InfoOf(uint64_t client) const override {
     return coordinators_.at(client).info();
   }
-  [[nodiscard]] Result<const SnapshotChunk*> Read(uint64_t client, uint64_t number) override;
+  [[nodiscard]] Result<const BackupChunk*> Read(uint64_t client, uint64_t number) override;
 
  private:
-  void Enqueue(NodeId from, SnapshotMessage message);
+  void Enqueue(NodeId from, BackupMessage message);
   void Dispatch();
 
-  SnapshotContext context_;
+  BackupContext context_;
   Post post_;
-  std::vector<std::pair<NodeId, SnapshotMessage>> inbox_;
-  SnapshotSource source_{context_};
-  std::map<uint64_t, SnapshotCoordinator> coordinators_;  // by client
+  std::vector<std::pair<NodeId, BackupMessage>> inbox_;
+  BackupSource source_{context_};
+  std::map<uint64_t, BackupCoordinator> coordinators_;  // by client
 };
 
 }  // namespace cloakroom
