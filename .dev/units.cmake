@@ -43,7 +43,7 @@ function(cloakroom_precompiled name)
   set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
   target_link_libraries(${name} PRIVATE cloakroom_dependencies)
   set(own base/log.h cluster/topology/topology.h env/disk.h env/network.h env/random.h
-      env/scheduler.h keyspace/keyspace_load.h shard/shard.h snapshot/image_encoder.h
+      env/scheduler.h keyspace/keyspace_load.h shard/shard.h snapshot/snapshot_encoder.h
       wal/wal_recovery.h)
   list(TRANSFORM own PREPEND ${PROJECT_SOURCE_DIR}/store/)
   target_precompile_headers(${name} PRIVATE

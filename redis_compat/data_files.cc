@@ -12,7 +12,7 @@
 #include "store/rdb/dump_scan.h"
 #include "store/sessions/session_space.h"
 #include "store/shard/store_clock.h"
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 #include "store/wal/wal_recovery.h"
 
 namespace cloakroom {

@@ -17,8 +17,8 @@
 #include "store/base/log.h"
 #include "store/cluster/topology/vote_file.h"
 #include "store/rdb/dump_file.h"
-#include "store/snapshot/image_files.h"
 #include "store/snapshot/recovery.h"
+#include "store/snapshot/snapshot_files.h"
 
 namespace cloakroom {
 namespace {
@@ -104,8 +104,8 @@ Result<void> ChooseLeftFiles(Disk& disk, const std::string& dump, bool has_dump,
 /// diverged state in such a directory.
 Result<std::string> FindBackup(Disk& disk, const std::string& path) {
   if (path.empty() || !disk.ListNow(path)) return path;
-  TRY(const ImageList found, ListImages(disk, path));
-  if (!found.images.empty()) return found.images.front().path;
+  TRY(const SnapshotList found, ListSnapshots(disk, path));
+  if (!found.snapshots.empty()) return found.snapshots.front().path;
   return Fail(Code::kInvalid, "--restore: there is no snapshot in the directory {}", path);
 }
 
@@ -118,12 +118,12 @@ Result<void> ReadDumpAsItIs(Disk& disk, const std::string& directory, FirstState
   if (!head || !head->is_dump) return {};  // whoever loads the file says what is wrong with it
   first.backup.clear();
   first.dump = path;
-  if (!head->has_image) return {};
+  if (!head->has_snapshot) return {};
   Log(LogLevel::kNotice, "Restoring {}, an RDB file with sessions", path);
   first.dump.clear();
   first.backup = directory + "/image-of-dump.tmp";
   first.backup_is_copy = true;
-  return ExtractImage(disk, path, first.backup);
+  return ExtractSnapshot(disk, path, first.backup);
 }
 
 Result<FirstState> ChooseFiles(Disk& disk, const Settings& settings, const DataRequest& request) {

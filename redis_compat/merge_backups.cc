@@ -101,9 +101,9 @@ Result<void> BeginWithMerged(Disk& disk, const Settings& settings,
         "Nothing was recovered, because data is missing. Add a directory or a backup of each shard "
         "that is named above, or continue without them with --recover-partly yes");
   const std::string merged = settings.persistence.directory + "/image-of-shards.tmp";
-  TRY(const MergedImage image,
+  TRY(const MergedSnapshot snapshot,
       MergeStates(disk, plan, settings.databases, merged, settings.persistence.id_margin));
-  if (!image.warning.empty()) LogLine(LogLevel::kWarning, image.warning);
+  if (!snapshot.warning.empty()) LogLine(LogLevel::kWarning, snapshot.warning);
   first.skips_ids = true;
   first.backup = merged;
   first.backup_is_copy = true;
@@ -123,7 +123,7 @@ Result<void> MergeBackups(Disk& disk, const Settings& settings,
   const MergeReport report = ReportOf(plan, sources);
   for (const auto* const lines : {&report.facts, &report.warnings, &report.missing})
     for (const std::string& line : *lines) fmt::print("{}\n", line);
-  TRY(const MergedImage info,
+  TRY(const MergedSnapshot info,
       MergeStates(disk, plan, settings.databases, into, settings.persistence.id_margin));
   if (!info.warning.empty()) fmt::print("{}\n", info.warning);
   fmt::print("{}: {} entries of {} backups, {} bytes\n", into, info.entries, plan.parts.size(),

@@ -9,8 +9,8 @@
 #include "store/base/check.h"
 #include "store/op/write_batch.h"
 #include "store/operations/sessions/session.h"
-#include "store/snapshot/image_loader.h"
-#include "store/snapshot/image_writer.h"
+#include "store/snapshot/snapshot_loader.h"
+#include "store/snapshot/snapshot_writer.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_disk.h"
@@ -58,7 +58,7 @@ std::unique_ptr<Keyspace> MakeSessions(int64_t count) {
   return keys;
 }
 
-ImageHeader HeaderOf(int64_t count) {
+SnapshotHeader HeaderOf(int64_t count) {
   return {.sequence = static_cast<uint64_t>(count), .epoch = 1, .time_ms = kNow + count / 100};
 }
 
@@ -74,8 +74,8 @@ void BM_ImageScan(benchmark::State& state) {
   const std::unique_ptr<Keyspace> keys = MakeSessions(state.range(0));
   uint64_t bytes = 0;
   for (auto _ : state) {
-    ImageScan scan(*keys, HeaderOf(state.range(0)),
-                   {.zstd_level = static_cast<int>(state.range(1))});
+    SnapshotScan scan(*keys, HeaderOf(state.range(0)),
+                      {.zstd_level = static_cast<int>(state.range(1))});
     bytes = 0;
     for (bool more = true; more;) {
       more = !scan.Step(256);
@@ -94,14 +94,14 @@ void BM_ImageLoad(benchmark::State& state) {
   uint64_t bytes = 0;
   {
     const std::unique_ptr<Keyspace> keys = MakeSessions(state.range(0));
-    const auto saved = SaveImageNow(disk, *keys, HeaderOf(state.range(0)), kPath,
-                                    static_cast<int>(state.range(1)));
+    const auto saved = SaveSnapshotNow(disk, *keys, HeaderOf(state.range(0)), kPath,
+                                       static_cast<int>(state.range(1)));
     CHECK(saved);
     bytes = saved->bytes;
   }
   for (auto _ : state) {
     auto keys = std::make_unique<Keyspace>(16, 2);
-    Result<ImageLoader> loader = ImageLoader::Open(disk, kPath);
+    Result<SnapshotLoader> loader = SnapshotLoader::Open(disk, kPath);
     CHECK(loader);
     while (true) {
       const Result<bool> more = loader->Step(*keys, 1 << 20);

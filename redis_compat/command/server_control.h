@@ -129,7 +129,7 @@ enum class PauseMode : uint8_t { kOff, kWrite, kAll };
 enum class ShutdownSave : uint8_t { kAsConfigured, kYes, kNo };
 
 /// What a save writes: a snapshot, or also the dump file that dbfilename names.
-enum class SaveOf : uint8_t { kImage, kImageAndDump };
+enum class SaveOf : uint8_t { kSnapshot, kSnapshotAndDump };
 
 /// Reads and changes the server's options.
 class OptionControl {

@@ -115,8 +115,8 @@ void LogGrowth(Settings& settings, const OptionValue& value) {
 void IdMargin(Settings& settings, const OptionValue& value) {
   settings.persistence.id_margin = value.number;
 }
-void ImagesKept(Settings& settings, const OptionValue& value) {
-  settings.persistence.images_kept = static_cast<uint32_t>(value.number);
+void SnapshotsKept(Settings& settings, const OptionValue& value) {
+  settings.persistence.snapshots_kept = static_cast<uint32_t>(value.number);
 }
 void Compression(Settings& settings, const OptionValue& value) {
   settings.persistence.zstd_level = value.number != 0 ? kZstdLevel : 0;
@@ -228,7 +228,7 @@ constexpr Option kOptions[] = {
     {"hz", "", kInteger, kNoEffect, "10", 0, kIntMax, "", Number<&Settings::hz>},
     {"id-margin", "", kInteger, 0, "1000000", 0, int64_t{1} << 52, "", IdMargin},
     {"ignore-warnings", "", kText, kNoEffect, ""},
-    {"image-keep", "", kInteger, 0, "2", 1, 1000, "", ImagesKept},
+    {"image-keep", "", kInteger, 0, "2", 1, 1000, "", SnapshotsKept},
     {"import-other-types", "", kChoice, 0, "refuse", 0, 0, "refuse skip",
      Number<&Settings::import_skips_other_types>},
     {"io-threads", "", kInteger, kImmutable | kOnlyDefault, "1", 1, 256},

@@ -158,7 +158,7 @@ void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
              "Unix time of the newest good snapshot, or of the start if there is none since.",
              SecondsOfMs(status.last_save_ms));
   text.Gauge("image_in_progress", "Whether a snapshot is being saved.", status.saving ? 1 : 0);
-  text.Gauge("image_size_bytes", "Size of the newest snapshot.", status.image_bytes);
+  text.Gauge("image_size_bytes", "Size of the newest snapshot.", status.snapshot_bytes);
   text.Gauge("changes_since_image", "Changes since the newest snapshot.",
              status.changes_since_save);
   text.Gauge("last_backup_ok", "0 if the last backup has failed.", status.last_backup_good ? 1 : 0);

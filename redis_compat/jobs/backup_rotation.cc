@@ -8,7 +8,7 @@
 
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
-#include "store/snapshot/image_format.h"
+#include "store/snapshot/snapshot_format.h"
 
 namespace cloakroom {
 namespace {
@@ -27,15 +27,15 @@ struct BackupSummary {
 /// Reads only the header and the trailer of a backup.
 Result<BackupSummary> Summarize(Disk& disk, const std::string& path) {
   TRY(const DiskFilePtr file, disk.OpenNow(path, Disk::Mode::kRead));
-  std::string bytes(kImageHeaderBytes, '\0');
+  std::string bytes(kSnapshotHeaderBytes, '\0');
   TRY_VOID(file->ReadNow(0, bytes));
-  TRY(const ImageHeader header, DecodeImageHeader(bytes));
-  const uint32_t salt = ImageSalt(bytes);
-  bytes.resize(kImageBlockBytes + ImageEnd::kBytes);
+  TRY(const SnapshotHeader header, DecodeSnapshotHeader(bytes));
+  const uint32_t salt = SnapshotSalt(bytes);
+  bytes.resize(kSnapshotBlockBytes + SnapshotEnd::kBytes);
   TRY(const uint64_t size, file->SizeNow());
   TRY_VOID(file->ReadNow(size - bytes.size(), bytes));
   if (!BlockChecksumMatches(bytes, salt)) return Fail(Code::kDamaged, "{} is truncated", path);
-  return BackupSummary{header.sequence, DecodeEnd(bytes.substr(kImageBlockBytes)).entries};
+  return BackupSummary{header.sequence, DecodeEnd(bytes.substr(kSnapshotBlockBytes)).entries};
 }
 
 /// Whether the server seems to have lost its data between two backups: it is empty, or its log has

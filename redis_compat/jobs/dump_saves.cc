@@ -24,7 +24,7 @@ DumpSaves::DumpSaves(const ServerEnv& env, const Settings& settings, Shard& shar
       persistence_(persistence),
       jobs_(jobs),
       waiters_(waiters) {
-  NoteImages();
+  RecordSnapshots();
 }
 
 std::string DumpSaves::Path() const {
@@ -49,11 +49,11 @@ Result<JobId> DumpSaves::Begin() {
   const PersistenceStatus status = persistence_->status();
   if (stage_ != Stage::kNone || status.saving_backup) return Fail(Code::kSaving, "");
   TRY_VOID(CheckName());
-  NoteImages();
+  RecordSnapshots();
   if (status.saving)
     stage_ = Stage::kWaiting;  // that snapshot lacks the newest changes
   else
-    TRY_VOID(BeginImage());
+    TRY_VOID(BeginSnapshot());
   began_us_ = env_.clock.MonotonicUs();
   job_ = jobs_.Begin();
   return job_;
@@ -66,18 +66,19 @@ Result<bool> DumpSaves::Schedule() {
   return begun.has_value();
 }
 
-Result<void> DumpSaves::BeginImage() {
-  TRY(image_job_, persistence_->BeginImage());
-  stage_ = Stage::kImage;
+Result<void> DumpSaves::BeginSnapshot() {
+  TRY(snapshot_job_, persistence_->BeginSnapshot());
+  stage_ = Stage::kSnapshot;
   return {};
 }
 
-void DumpSaves::NoteImages() {
+void DumpSaves::RecordSnapshots() {
   if (persistence_ == nullptr) return;
-  const TimeMs image_ms = persistence_->status().last_save_ms;
-  if (std::exchange(image_ms_, image_ms) == image_ms || stage_ != Stage::kNone || dump_failed_)
+  const TimeMs snapshot_ms = persistence_->status().last_save_ms;
+  if (std::exchange(snapshot_ms_, snapshot_ms) == snapshot_ms || stage_ != Stage::kNone ||
+      dump_failed_)
     return;
-  saved_ms_ = image_ms;
+  saved_ms_ = snapshot_ms;
   took_ms_ = -1;
 }
 
@@ -92,18 +93,18 @@ bool DumpSaves::Renews() const {
 }
 
 void DumpSaves::JobEnded() {
-  if (stage_ == Stage::kImage) {
-    const std::optional<Result<void>> image = persistence_->JobResult(image_job_);
-    if (image && *image && !settings_.dump_file.empty() && env_.disk != nullptr)
+  if (stage_ == Stage::kSnapshot) {
+    const std::optional<Result<void>> snapshot = persistence_->JobResult(snapshot_job_);
+    if (snapshot && *snapshot && !settings_.dump_file.empty() && env_.disk != nullptr)
       BeginDump();
-    else if (image)
-      End(*image);
-  } else if (stage_ == Stage::kNone && persistence_->status().last_save_ms != image_ms_ &&
+    else if (snapshot)
+      End(*snapshot);
+  } else if (stage_ == Stage::kNone && persistence_->status().last_save_ms != snapshot_ms_ &&
              Renews()) {
     began_us_ = env_.clock.MonotonicUs();
     BeginDump();
   }
-  NoteImages();
+  RecordSnapshots();
 }
 
 void DumpSaves::BeginDump() {
@@ -117,7 +118,7 @@ void DumpSaves::BeginDump() {
 bool DumpSaves::Step() {
   if (stage_ == Stage::kDump) return StepDump();
   if (stage_ == Stage::kWaiting) {
-    const Result<void> begun = BeginImage();
+    const Result<void> begun = BeginSnapshot();
     if (!begun && begun.error().code != Code::kSaving) End(begun);
   } else if (stage_ == Stage::kNone && std::exchange(scheduled_, false)) {
     if (const Result<bool> begun = Schedule(); !begun)
@@ -153,7 +154,7 @@ void DumpSaves::End(const Result<void>& result) {
       Log(LogLevel::kWarning, "The RDB file {} could not be saved: {}", Path(),
           result.error().message);
   }
-  NoteImages();
+  RecordSnapshots();
   if (result) saved_ms_ = env_.clock.WallMs();
   if (job_ != kNoJob) jobs_.End(std::exchange(job_, kNoJob), result);
   stage_ = Stage::kNone;
@@ -164,8 +165,8 @@ void DumpSaves::End(const Result<void>& result) {
 }
 
 void DumpSaves::Describe(PersistenceStatus& status) const {
-  const bool follows_images = stage_ == Stage::kNone && !dump_failed_;
-  if (!follows_images || status.last_save_ms == image_ms_) status.last_save_ms = saved_ms_;
+  const bool follows_snapshots = stage_ == Stage::kNone && !dump_failed_;
+  if (!follows_snapshots || status.last_save_ms == snapshot_ms_) status.last_save_ms = saved_ms_;
   if (took_ms_ >= 0) status.last_took_ms = took_ms_;
   if (dump_failed_) status.last_save_good = false;
   if (scheduled_) status.save_scheduled = true;

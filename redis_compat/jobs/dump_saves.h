@@ -35,7 +35,7 @@ class DumpSaves {
   /// Starts a save, after any running snapshot has finished.
   ///   errors   kSaving  a save or a backup is running
   ///            kInvalid dbfilename names a file that must not be replaced
-  ///            those of Persistence::BeginImage
+  ///            those of Persistence::BeginSnapshot
   [[nodiscard]] Result<JobId> Begin();
   /// Starts a save now (returns true), or after the running save or backup.
   [[nodiscard]] Result<bool> Schedule();
@@ -43,7 +43,7 @@ class DumpSaves {
   /// Called when any job of Persistence has ended.
   void JobEnded();
   /// Called when Persistence may have saved a snapshot outside a job.
-  void NoteImages();
+  void RecordSnapshots();
   /// Whether no save is running or scheduled.
   [[nodiscard]] bool idle() const { return stage_ == Stage::kNone && !scheduled_; }
   /// Starts a waiting save, or writes a slice of the dump file. Returns whether more work is ready.
@@ -54,12 +54,12 @@ class DumpSaves {
   [[nodiscard]] size_t BufferBytes() const { return dump_ == nullptr ? 0 : dump_->MemoryBytes(); }
 
  private:
-  enum class Stage : uint8_t { kNone, kWaiting, kImage, kDump };
+  enum class Stage : uint8_t { kNone, kWaiting, kSnapshot, kDump };
 
   [[nodiscard]] std::string Path() const;
   [[nodiscard]] Result<void> CheckName() const;
   [[nodiscard]] bool Renews() const;
-  [[nodiscard]] Result<void> BeginImage();
+  [[nodiscard]] Result<void> BeginSnapshot();
   void BeginDump();
   bool StepDump();
   void End(const Result<void>& result);
@@ -72,15 +72,15 @@ class DumpSaves {
   Waiters& waiters_;
 
   Stage stage_ = Stage::kNone;
-  JobId job_ = kNoJob;      // kNoJob if the save only refreshes the dump file
-  uint64_t image_job_ = 0;  // in kImage
-  bool scheduled_ = false;  // another save follows
+  JobId job_ = kNoJob;         // kNoJob if the save only refreshes the dump file
+  uint64_t snapshot_job_ = 0;  // in kSnapshot
+  bool scheduled_ = false;     // another save follows
   int64_t began_us_ = 0;
   std::unique_ptr<DumpSaver> saver_;  // in kDump
   std::unique_ptr<DumpJob> dump_;     // in kDump
 
   bool dump_failed_ = false;  // the file is older than the newest snapshot
-  TimeMs image_ms_ = 0;       // when the newest snapshot was saved
+  TimeMs snapshot_ms_ = 0;    // when the newest snapshot was saved
   TimeMs saved_ms_ = 0;       // the value of LASTSAVE
   TimeMs took_ms_ = -1;       // of the newest save; -1: none, or a snapshot has followed it
 };

@@ -65,14 +65,14 @@ bool Saves::IsSaving() const {
 
 Result<JobId> Saves::BeginSave(SaveOf what) {
   if (persistence_ == nullptr) return Fail(Code::kUnavailable, "there is no disk");
-  if (what == SaveOf::kImageAndDump) return dump_saves_.Begin();
-  TRY(const uint64_t image, persistence_->BeginImage());
-  return BeginJobFor(image, /*rotates=*/false);
+  if (what == SaveOf::kSnapshotAndDump) return dump_saves_.Begin();
+  TRY(const uint64_t snapshot, persistence_->BeginSnapshot());
+  return BeginJobFor(snapshot, /*rotates=*/false);
 }
 
 Result<bool> Saves::ScheduleSave(SaveOf what) {
   if (persistence_ == nullptr) return Fail(Code::kUnavailable, "there is no disk");
-  return what == SaveOf::kImage ? persistence_->ScheduleImage() : dump_saves_.Schedule();
+  return what == SaveOf::kSnapshot ? persistence_->ScheduleSnapshot() : dump_saves_.Schedule();
 }
 
 void Saves::SendDump(ClientState& client) {
@@ -85,16 +85,16 @@ Result<JobId> Saves::BeginBackup(std::string_view name, uint32_t keep) {
     return Fail(Code::kUnavailable, "there is no disk");
   if (keep == 0) {
     TRY(const std::string path, PrepareBackup(*env_.disk, settings_, directory_, name));
-    TRY(const uint64_t image, persistence_->BeginBackup(path));
-    return BeginJobFor(image, /*rotates=*/false);
+    TRY(const uint64_t snapshot, persistence_->BeginBackup(path));
+    return BeginJobFor(snapshot, /*rotates=*/false);
   }
   if (rotating_) return Fail(Code::kSaving, "");
   const size_t file = name.rfind('/') + 1;  // 0 if `name` has no slash
   TRY(DatedName pattern, DatedName::Parse(name.substr(file)));
   const std::string dated = std::string(name.substr(0, file)) + pattern.At(env_.clock.WallMs());
   TRY(std::string path, PrepareBackup(*env_.disk, settings_, directory_, dated));
-  TRY(const uint64_t image, persistence_->BeginBackup(path));
-  const JobId job = BeginJobFor(image, /*rotates=*/true);
+  TRY(const uint64_t snapshot, persistence_->BeginBackup(path));
+  const JobId job = BeginJobFor(snapshot, /*rotates=*/true);
   rotating_ = true;
   rotation_ = std::make_unique<BackupRotation>(
       *env_.disk, BackupRotation::Plan{std::move(path), std::move(pattern), keep},
@@ -116,15 +116,15 @@ JobId Saves::NoteBackup(ClusterControl* cluster) {
   return cluster->requests().Set(kLastBackupSetting, std::to_string(now_ms)).value_or(local);
 }
 
-JobId Saves::BeginJobFor(uint64_t image, bool rotates) {
-  CHECK(!image_);
-  image_ = Image{.number = image, .job = jobs_.Begin(), .rotates = rotates};
-  return image_->job;
+JobId Saves::BeginJobFor(uint64_t snapshot, bool rotates) {
+  CHECK(!snapshot_);
+  snapshot_ = Snapshot{.number = snapshot, .job = jobs_.Begin(), .rotates = rotates};
+  return snapshot_->job;
 }
 
-void Saves::OnImageEnded() {
-  if (const auto result = image_ ? persistence_->JobResult(image_->number) : std::nullopt) {
-    const Image ended = *std::exchange(image_, std::nullopt);
+void Saves::OnSnapshotEnded() {
+  if (const auto result = snapshot_ ? persistence_->JobResult(snapshot_->number) : std::nullopt) {
+    const Snapshot ended = *std::exchange(snapshot_, std::nullopt);
     if (ended.rotates)
       rotation_->OnBackupEnded(*result);
     else

@@ -34,9 +34,9 @@ class Saves final : public PersistenceControl {
         Persistence* persistence, Turn& turn, JobTable& jobs);
 
   /// Called when the state is loaded.
-  void OnLoaded() { dump_saves_.NoteImages(); }
+  void OnLoaded() { dump_saves_.RecordSnapshots(); }
   /// Called when Persistence has finished any snapshot or backup.
-  void OnImageEnded();
+  void OnSnapshotEnded();
   /// Called before a connection is destroyed.
   void Forget(const Connection& connection) {
     dump_transfers_.Remove(connection);
@@ -63,12 +63,12 @@ class Saves final : public PersistenceControl {
 
  private:
   /// A snapshot or backup that a client has requested from Persistence.
-  struct Image {
+  struct Snapshot {
     uint64_t number = 0;  // assigned by Persistence
     JobId job = kNoJob;
     bool rotates = false;  // the job continues with `rotation_`
   };
-  JobId BeginJobFor(uint64_t image, bool rotates);
+  JobId BeginJobFor(uint64_t snapshot, bool rotates);
   void EndDigests();
 
   ServerEnv env_;
@@ -80,7 +80,7 @@ class Saves final : public PersistenceControl {
   Waiters& waiters_;
   const TimeMs started_ms_;
 
-  std::optional<Image> image_;                // Persistence takes one at a time
+  std::optional<Snapshot> snapshot_;          // Persistence takes one at a time
   std::unique_ptr<BackupRotation> rotation_;  // of the newest backup with KEEP
   bool rotating_ = false;                     // that backup's job is still running
   DigestJob digest_;

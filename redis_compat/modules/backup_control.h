@@ -17,7 +17,7 @@ using BackupCounts = std::array<uint64_t, 4>;
 
 /// A consistent backup of a cluster or a standalone server: one snapshot per shard.
 struct BackupInfo {
-  struct Image {
+  struct Snapshot {
     ShardId shard = 0;
     std::string address{};  // of the primary
     BackupCounts counts{};
@@ -26,12 +26,12 @@ struct BackupInfo {
   TimeMs wall_ms = 0;
   ClusterId cluster = kNoCluster;
   std::map<std::string, std::string> settings{};  // the topology's settings
-  std::vector<Image> images{};                    // ascending by shard
+  std::vector<Snapshot> snapshots{};              // ascending by shard
 };
 
 /// The next bytes of one shard's snapshot.
 struct BackupChunk {
-  size_t image = 0;      // an index into BackupInfo::images
+  size_t snapshot = 0;   // an index into BackupInfo::images
   uint64_t percent = 0;  // progress of the whole backup
   std::string bytes{};   // empty: all snapshots are complete
 };

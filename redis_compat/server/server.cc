@@ -89,7 +89,7 @@ class ServerImpl final : public Server {
   void ApplyOptions();
   bool LoadSlice();
   [[nodiscard]] Result<void> BeginServing();
-  void OnImageEnded();
+  void OnSnapshotEnded();
   void GiveUp(const Error& error);
   bool RunTurn();
   bool RunBusyTurn();
@@ -217,7 +217,7 @@ ServerImpl::~ServerImpl() {
 
 void ServerImpl::WirePersistence() {
   persistence_->SetEvents({.changed = [this] { env_.scheduler.RequestTurn(); },
-                           .job_done = [this] { OnImageEnded(); },
+                           .job_done = [this] { OnSnapshotEnded(); },
                            .failed = [this](const Error& error) { GiveUp(error); }});
   persistence_->SetCommandImport([this](const FirstState& first) {
     return std::make_unique<AofLoader>(
@@ -376,8 +376,8 @@ bool ServerImpl::LoadSlice() {
 }
 
 /// Called when a snapshot or a backup has ended.
-void ServerImpl::OnImageEnded() {
-  saves_.OnImageEnded();
+void ServerImpl::OnSnapshotEnded() {
+  saves_.OnSnapshotEnded();
   turn_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
   sweeper_.SweepSoon();                               // some entries were kept for the snapshot
   login_key_.EnsureKey();

@@ -13,7 +13,7 @@ ReplicationStatus::Link LinkOf(const ReplicaLink& link) {
   using Link = ReplicationStatus::Link;
   if (link.session() == nullptr) return link.connecting() ? Link::kConnecting : Link::kConnect;
   switch (link.session()->state()) {
-    case ReplicaSession::State::kImage:
+    case ReplicaSession::State::kSnapshot:
       return Link::kSync;
     case ReplicaSession::State::kRecords:
       return Link::kConnected;
@@ -101,7 +101,7 @@ Replication::Options ServerReplication::ReplicationOptions() const {
   options.backlog_bytes_max = now.backlog_bytes_max;
   options.timeout_ms = TimeMs{now.replication_timeout_s} * 1000;
   options.apply_delay_ms = TimeMs{now.apply_delay_s} * 1000;
-  options.image_bytes_max =
+  options.snapshot_bytes_max =
       now.output_limit_replica.hard_bytes == 0 ? SIZE_MAX : now.output_limit_replica.hard_bytes;
   return options;
 }
@@ -244,7 +244,7 @@ ReplicationStatus ServerReplication::status() const {
   status.down_s = link->online() ? -1 : (now_us - link->down_since_us()) / 1'000'000;
   status.error = link->last_error();
   if (link->session() != nullptr) {
-    status.sync_bytes = link->session()->image_bytes();
+    status.sync_bytes = link->session()->snapshot_bytes();
     status.primary_newest = link->session()->primary_newest();
   }
   return status;

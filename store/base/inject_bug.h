@@ -14,9 +14,9 @@ enum class Bug : uint8_t {
   kReplaysTailTwice,        // recovery replays records that were already applied
   kAcceptsTornRecord,       // a record's checksum is not verified
   kCountsUnsyncedAsSynced,  // an appended record counts as synced
-  kMissesPreImage,          // a snapshot misses an entry that changes before it is reached
+  kMissesOldValue,          // a snapshot misses an entry that changes before it is reached
   kLosesTombstones,         // a snapshot omits tombstones of ended sessions not yet freed
-  kKeepsMarkOutOfImage,     // a snapshot omits the users' revocation times
+  kKeepsMarkOutOfSnapshot,  // a snapshot omits the users' revocation times
   kFollowsWallClock,        // store time jumps when the wall clock is set ahead
   kMissesExpiringFields,    // a snapshot misses hash fields that expire before it reaches them
   // Replication.
@@ -33,8 +33,8 @@ enum class Bug : uint8_t {
   kForgetsLineage,           // a lineage is not written to disk
   kIgnoresSyncMark,          // startup loads the remains of an unfinished full resync
   kSkipsDivergedRecords,     // diverged records are discarded without being saved
-  kSkipsDivergedImage,       // a diverged state without a log is discarded without being saved
-  kSavesImageDuringSync,     // a snapshot is saved in the middle of a full resync
+  kSkipsDivergedSnapshot,    // a diverged state without a log is discarded without being saved
+  kSavesSnapshotDuringSync,  // a snapshot is saved in the middle of a full resync
   kCountsVoidDisk,           // files that the next start would delete count as durable
   kKeepsFeedsOverSync,       // a node's own replicas stay connected across its full resync
   kCountsReplicaTwice,       // a replica's older connection counts as a second replica

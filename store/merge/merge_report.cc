@@ -70,7 +70,7 @@ void ReportDumps(const MergePlan& plan, MergeReport& report) {
     report.facts.emplace_back(
         "Where a backup and a dump file have the same key, the backup counts");
   // Of the files of `redis-cli --cluster backup`, those with sessions are backups. They fill gaps.
-  const auto may_fill = [](const MergePart& part) { return !part.source->image.empty(); };
+  const auto may_fill = [](const MergePart& part) { return !part.source->snapshot.empty(); };
   if (const SlotSet gap = UnlikelyGap(used);
       gap.any() && std::ranges::none_of(plan.parts, may_fill))
     report.warnings.push_back(fmt::format(

@@ -10,7 +10,7 @@
 #include "store/persistence/read_state.h"
 #include "store/persistence/state_directory.h"
 #include "store/rdb/dump_file.h"
-#include "store/snapshot/image_loader.h"
+#include "store/snapshot/snapshot_loader.h"
 #include "store/wal/wal_segment.h"
 
 namespace cloakroom {
@@ -66,8 +66,8 @@ Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSour
   return {};
 }
 
-const std::string& ImagePathOf(const MergeSource& source) {
-  return source.image.empty() ? source.path : source.image;
+const std::string& SnapshotPathOf(const MergeSource& source) {
+  return source.snapshot.empty() ? source.path : source.snapshot;
 }
 
 Result<void> Examine(Disk& disk, const SourceSettings& settings, MergeSource& source) {
@@ -76,12 +76,12 @@ Result<void> Examine(Disk& disk, const SourceSettings& settings, MergeSource& so
     TRY_VOID(ExamineDirectory(disk, settings.log_name, source, keys));
   } else {
     TRY(const DumpHead head, ReadDumpHead(disk, source.path));
-    if (head.is_dump && !head.has_image) return ExamineDump(disk, settings, source);
-    if (head.has_image) {
-      source.image = settings.spare_path;
-      TRY_VOID(ExtractImage(disk, source.path, source.image));
+    if (head.is_dump && !head.has_snapshot) return ExamineDump(disk, settings, source);
+    if (head.has_snapshot) {
+      source.snapshot = settings.spare_path;
+      TRY_VOID(ExtractSnapshot(disk, source.path, source.snapshot));
     }
-    TRY(ImageLoader loader, ImageLoader::Open(disk, ImagePathOf(source)));
+    TRY(SnapshotLoader loader, SnapshotLoader::Open(disk, SnapshotPathOf(source)));
     TRY_VOID(loader.Step(keys, 1));  // the origin is in the first block
     source.end = loader.header();
   }
@@ -115,7 +115,7 @@ Result<void> LoadSource(Disk& disk, const MergeSource& source, Keyspace& keys) {
     return {};
   }
   if (source.dump != nullptr) return LoadDump(disk, source, keys);
-  TRY(ImageLoader loader, ImageLoader::Open(disk, ImagePathOf(source)));
+  TRY(SnapshotLoader loader, SnapshotLoader::Open(disk, SnapshotPathOf(source)));
   for (bool more = true; more;) {
     TRY(more, loader.Step(keys, size_t{1} << 20));
   }

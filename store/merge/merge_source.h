@@ -10,8 +10,8 @@
 #include "store/cluster/topology/topology_document.h"
 #include "store/env/disk.h"
 #include "store/keyspace/keyspace.h"
-#include "store/snapshot/image_format.h"
 #include "store/snapshot/recover_until.h"
+#include "store/snapshot/snapshot_format.h"
 
 namespace cloakroom {
 
@@ -31,13 +31,13 @@ struct MergeSource {
   bool is_directory = false;
   std::string log_directory{};           // empty: there is no log
   bool has_state = true;                 // false: a witness, a spare, or a node in a full sync
-  ImageHeader end{};                     // the position of the state's last record
+  SnapshotHeader end{};                  // the position of the state's last record
   TopologyDocumentPtr origin = nullptr;  // see Keyspace::origin
   TopologyDocumentPtr vote = nullptr;    // the newest topology that the directory's node knew
   NodeId node = kNoNode;
   std::shared_ptr<const DumpFacts> dump = nullptr;  // nullptr: not a Redis dump file
-  std::string image{};   // the path of the snapshot extracted from a dump file, if any
-  RecoverUntil until{};  // how far the log of a directory is read
+  std::string snapshot{};  // the path of the snapshot extracted from a dump file, if any
+  RecoverUntil until{};    // how far the log of a directory is read
 
   /// The wall clock at the end of the state.
   [[nodiscard]] TimeMs wall_ms() const { return end.time_ms + end.ahead_ms; }
@@ -58,7 +58,7 @@ struct SourceSettings {
                                                 const SourceSettings& settings);
 
 /// Loads the state of `source` into the empty `keys`.
-///   errors  those of ImageLoader, DumpLoader and ReadState
+///   errors  those of SnapshotLoader, DumpLoader and ReadState
 [[nodiscard]] Result<void> LoadSource(Disk& disk, const MergeSource& source, Keyspace& keys);
 
 }  // namespace cloakroom

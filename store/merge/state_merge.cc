@@ -13,7 +13,7 @@
 #include "store/merge/merged_sessions.h"
 #include "store/op/op_reader.h"
 #include "store/rows/id_survey.h"
-#include "store/snapshot/image_writer.h"
+#include "store/snapshot/snapshot_writer.h"
 
 namespace cloakroom {
 namespace {
@@ -58,7 +58,8 @@ class MergedState {
     return CopyEntries(part, from, shift);
   }
 
-  [[nodiscard]] Result<MergedImage> Save(Disk& disk, const std::string& into, int64_t id_margin) {
+  [[nodiscard]] Result<MergedSnapshot> Save(Disk& disk, const std::string& into,
+                                            int64_t id_margin) {
     for (const auto& [key, until] : ended_) {
       const SessionSpace::Found found = keys_.sessions().Find(key, header_.time_ms);
       if (found.entry == nullptr || found.key != key) continue;
@@ -76,8 +77,8 @@ class MergedState {
       Commit(batch_);
     }
     if (!is_backup_) header_.history = {};  // the result must not pass for part of one
-    TRY(const ImageInfo info, SaveImageNow(disk, keys_, header_, into));
-    return MergedImage{info, TableCheckWarning(origin)};
+    TRY(const SnapshotInfo info, SaveSnapshotNow(disk, keys_, header_, into));
+    return MergedSnapshot{info, TableCheckWarning(origin)};
   }
 
  private:
@@ -187,7 +188,7 @@ class MergedState {
 
   const MergePlan& plan_;
   Keyspace keys_;
-  ImageHeader header_;
+  SnapshotHeader header_;
   const ShardId shard_;
   const bool is_backup_;
   WriteBatch batch_;
@@ -197,8 +198,8 @@ class MergedState {
 
 }  // namespace
 
-Result<MergedImage> MergeStates(Disk& disk, const MergePlan& plan, uint32_t databases,
-                                const std::string& into, int64_t id_margin) {
+Result<MergedSnapshot> MergeStates(Disk& disk, const MergePlan& plan, uint32_t databases,
+                                   const std::string& into, int64_t id_margin) {
   MergedState merged(plan, databases);
   for (const MergePart& part : plan.parts) {
     Keyspace from(databases, kMergeSeed);

@@ -6,11 +6,11 @@
 #include "store/base/result.h"
 #include "store/env/disk.h"
 #include "store/merge/merge_plan.h"
-#include "store/snapshot/image_loader.h"
+#include "store/snapshot/snapshot_loader.h"
 
 namespace cloakroom {
 
-struct MergedImage : ImageInfo {
+struct MergedSnapshot : SnapshotInfo {
   std::string warning{};  // see TableCheckWarning
 };
 
@@ -18,8 +18,9 @@ struct MergedImage : ImageInfo {
 /// the newest topology, changed so that one shard owns all copied slots. Blocks, and needs memory
 /// for the result plus one source.
 ///   id_margin  for the IdFloor that the origin gets if parts are missing or of different times
-///   errors  those of LoadSource and SaveImageNow
-[[nodiscard]] Result<MergedImage> MergeStates(Disk& disk, const MergePlan& plan, uint32_t databases,
-                                              const std::string& into, int64_t id_margin = 0);
+///   errors  those of LoadSource and SaveSnapshotNow
+[[nodiscard]] Result<MergedSnapshot> MergeStates(Disk& disk, const MergePlan& plan,
+                                                 uint32_t databases, const std::string& into,
+                                                 int64_t id_margin = 0);
 
 }  // namespace cloakroom

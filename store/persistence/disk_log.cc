@@ -8,7 +8,7 @@
 
 #include "store/base/log.h"
 #include "store/env/disk_path.h"
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 
 namespace cloakroom {
 namespace {
@@ -37,13 +37,14 @@ AckLevel DiskLog::Promised() const {
 Result<void> DiskLog::SettleLooseLogs() {
   const std::string& directory = directory_.path();
   TRY(const std::vector<std::string> files, disk_.ListNow(directory));
-  TRY(const ImageList images, ListImages(disk_, directory));
-  const uint64_t imaged = images.images.empty() ? 0 : images.images.front().sequence;
+  TRY(const SnapshotList snapshots, ListSnapshots(disk_, directory));
+  const uint64_t in_snapshot =
+      snapshots.snapshots.empty() ? 0 : snapshots.snapshots.front().sequence;
   for (const std::string& name : files) {
     const std::optional<uint64_t> first = ParseLooseLogMark(name);
     if (!first) continue;
     // A snapshot of the record before may be an older one, of another history.
-    const bool joined = imaged >= *first;
+    const bool joined = in_snapshot >= *first;
     TRY_VOID(joined ? directory_.RemoveSegments(0, *first)
                     : directory_.RemoveSegments(*first, UINT64_MAX));
     TRY_VOID(directory_.RemoveMarker(name));
@@ -66,7 +67,7 @@ Result<void> DiskLog::Start(const WalEnd& end, uint64_t unsaved_bytes) {
   TRY_VOID(log->StartNow(end, shard_.newest().sequence));
   log_ = std::move(log);
   const uint64_t bytes = log_->writer().bytes();
-  bytes_at_image_ = bytes - std::min(bytes, unsaved_bytes);
+  bytes_at_snapshot_ = bytes - std::min(bytes, unsaved_bytes);
   shard_.SetJournal(log_.get(), Promised());
   return {};
 }
@@ -171,8 +172,8 @@ bool DiskLog::Has(uint64_t sequence) const {
   return !log_ || log_->Reached(AckLevel::kDisk) >= sequence;
 }
 
-void DiskLog::NoteImage() {
-  if (log_) bytes_at_image_ = log_->writer().bytes();
+void DiskLog::RecordSnapshot() {
+  if (log_) bytes_at_snapshot_ = log_->writer().bytes();
 }
 
 void DiskLog::EndSegment() {
@@ -185,14 +186,14 @@ uint64_t DiskLog::KeptFrom() const {
 
 uint64_t DiskLog::GrownBytes() const {
   if (!log_) return 0;
-  return log_->writer().bytes() - std::min(log_->writer().bytes(), bytes_at_image_);
+  return log_->writer().bytes() - std::min(log_->writer().bytes(), bytes_at_snapshot_);
 }
 
-bool DiskLog::IsLong(uint64_t image_bytes) const {
+bool DiskLog::IsLong(uint64_t snapshot_bytes) const {
   if (!log_ || options_.log_growth_percent == 0) return false;
   const uint64_t grown = GrownBytes();
   return grown >= options_.log_bytes_min &&
-         grown >= image_bytes / 100 * options_.log_growth_percent;
+         grown >= snapshot_bytes / 100 * options_.log_growth_percent;
 }
 
 /// Removes the files of the older log one at a time, and the marker last. The log counts once the

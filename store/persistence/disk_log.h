@@ -71,11 +71,12 @@ class DiskLog {
   /// Whether the log is synced up to record `sequence`. True if there is no log.
   [[nodiscard]] bool Has(uint64_t sequence) const;
   /// Resets GrownBytes. Call when a snapshot has been saved.
-  void NoteImage();
+  void RecordSnapshot();
   /// How many bytes the log has grown since the last snapshot.
   [[nodiscard]] uint64_t GrownBytes() const;
-  /// Whether the log has grown enough to trigger a snapshot. `image_bytes` is the last one's size.
-  [[nodiscard]] bool IsLong(uint64_t image_bytes) const;
+  /// Whether the log has grown enough to trigger a snapshot. `snapshot_bytes` is the last one's
+  /// size.
+  [[nodiscard]] bool IsLong(uint64_t snapshot_bytes) const;
   /// Whether the log is loose and a snapshot at record `sequence` reaches it.
   [[nodiscard]] bool CanJoin(uint64_t sequence) const {
     return is_loose() && sequence + 1 >= loose_from_;
@@ -111,9 +112,9 @@ class DiskLog {
   std::unique_ptr<GroupCommit> ending_log_;           // being flushed and closed
   bool has_ended_ = false;                            // ending_log_ has stopped
   std::function<void(Result<void> result)> stopped_;  // waits for ending_log_
-  uint64_t loose_from_ = 0;      // the first record of a loose log; 0: not loose
-  int64_t not_before_us_ = 0;    // earliest retry after the log failed to start
-  uint64_t bytes_at_image_ = 0;  // the length of the log when the last snapshot was saved
+  uint64_t loose_from_ = 0;         // the first record of a loose log; 0: not loose
+  int64_t not_before_us_ = 0;       // earliest retry after the log failed to start
+  uint64_t bytes_at_snapshot_ = 0;  // the length of the log when the last snapshot was saved
 };
 
 }  // namespace cloakroom

@@ -17,12 +17,12 @@ void DumpJob::Begin() {
   const PersistenceOptions kept =
       persistence_ == nullptr ? PersistenceOptions() : persistence_->options();
   const RecordHeader newest = shard_.newest();
-  const ImageHeader header{HistoryId{},
-                           newest.sequence,
-                           newest.epoch,
-                           newest.time_ms,
-                           shard_.clock().offsets().At(newest.time_ms),
-                           shard_.clock().clock_skew_ms()};
+  const SnapshotHeader header{HistoryId{},
+                              newest.sequence,
+                              newest.epoch,
+                              newest.time_ms,
+                              shard_.clock().offsets().At(newest.time_ms),
+                              shard_.clock().clock_skew_ms()};
   scan_ = std::make_unique<DumpScan>(shard_.keys(), header,
                                      DumpScan::Options{.redis_version = options_.redis_version,
                                                        .wall_ms = shard_.wall(),
@@ -31,7 +31,7 @@ void DumpJob::Begin() {
                                                        .dialect = options_.dialect});
   // A changed value may wait twice: as a key, and in the snapshot.
   waiting_bytes_max_ =
-      std::max<size_t>(2 * kept.image_waiting_bytes, shard_.Measure().Used() / kDumpShare);
+      std::max<size_t>(2 * kept.snapshot_waiting_bytes, shard_.Measure().Used() / kDumpShare);
   captures_ = true;
   shard_.SetInterruptibleCapture([this] {
     scan_.reset();

@@ -18,19 +18,20 @@ Persistence::Persistence(Clock& clock, Random& random, Scheduler& scheduler, Dis
       options_(std::move(options)),
       disk_watch_(clock, disk, shard.durability(), options_.directory),
       directory_(clock, random, disk, shard, options_),
-      images_(
+      snapshots_(
           disk, options_, [this](uint64_t oldest) { log_.DropBefore(oldest + 1); },
           [this] { return log_.KeptFrom(); }),
       log_(clock, scheduler, disk, shard, directory_, options_,
            {.changed = [this] { events_.changed(); },
             .failed = [this](const Error& error) { events_.failed(error); }}),
       rules_(clock, shard, options_),
-      jobs_(
-          clock, disk, shard, directory_, log_, images_, options_,
-          {.changed = [this] { events_.changed(); },
-           .image_ended = [this](const ImageAttempt& attempt,
-                                 const Result<ImageInfo>& result) { ImageEnded(attempt, result); },
-           .job_done = [this] { events_.job_done(); }}) {}
+      jobs_(clock, disk, shard, directory_, log_, snapshots_, options_,
+            {.changed = [this] { events_.changed(); },
+             .snapshot_ended =
+                 [this](const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result) {
+                   SnapshotEnded(attempt, result);
+                 },
+             .job_done = [this] { events_.job_done(); }}) {}
 
 void Persistence::SetOptions(const Options& options) {
   const RecoverUntil until = options_.until;
@@ -40,7 +41,7 @@ void Persistence::SetOptions(const Options& options) {
   options_.first = std::move(first);
   log_.ApplyOptions();
   rules_.ApplyToWrites();
-  if (!loading()) images_.Trim();
+  if (!loading()) snapshots_.Trim();
 }
 
 // The start
@@ -65,9 +66,9 @@ Result<bool> Persistence::Load() {
   } else {
     TRY(const bool more, loading_->Step());
     if (more) return true;
-    TRY_VOID(images_.Find());
-    rules_.NoteFound(images_.newest_bytes());
-    if (loading_->loaded().needs_image) {
+    TRY_VOID(snapshots_.Find());
+    rules_.NoteFound(snapshots_.newest_bytes());
+    if (loading_->loaded().needs_snapshot) {
       TRY_VOID(jobs_.BeginFirst());
       return true;
     }
@@ -103,7 +104,7 @@ Result<void> Persistence::EndLoading() {
   Recovered& recovered = state.recovered;
   // A server without a log has returned by now and keeps its new history, because replicas must not
   // continue from records that are not on disk.
-  if (recovered.history && !state.needs_image) directory_.set_history(*recovered.history);
+  if (recovered.history && !state.needs_snapshot) directory_.set_history(*recovered.history);
   if (recovered.log_is_short) {
     Log(LogLevel::kNotice,
         "The log ends before the snapshot, which was taken with the log disabled: starting a new "
@@ -112,7 +113,7 @@ Result<void> Persistence::EndLoading() {
     recovered.log.segments.clear();
   }
   // The first snapshot also has what the log held.
-  return log_.Start(recovered.log, state.needs_image ? 0 : recovered.log_bytes);
+  return log_.Start(recovered.log, state.needs_snapshot ? 0 : recovered.log_bytes);
 }
 
 // A full resync
@@ -126,7 +127,7 @@ Result<void> Persistence::BeginReplacing() {
 }
 
 Result<void> Persistence::EndReplacing() {
-  images_.Forget();
+  snapshots_.Forget();
   TRY_VOID(directory_.Replace());
   if (!directory_.replacing()) return {};
   if (options_.log) {
@@ -135,17 +136,17 @@ Result<void> Persistence::EndReplacing() {
     TRY_VOID(log_.Start(end));
   }
   TRY_VOID(directory_.SaveClock());
-  static_cast<void>(ScheduleImage());
+  static_cast<void>(ScheduleSnapshot());
   return {};
 }
 
 // The return to an earlier record
 
 bool Persistence::CanRewind(uint64_t sequence) const {
-  if (!log_counts() || directory_.replacing() || loading() || images_.busy()) return false;
+  if (!log_counts() || directory_.replacing() || loading() || snapshots_.busy()) return false;
   const uint64_t first = log_.get()->writer().first();
-  const std::optional<uint64_t> image = images_.NewestUpTo(sequence);
-  return first <= image.value_or(0) + 1 && first <= sequence + 1;
+  const std::optional<uint64_t> snapshot = snapshots_.NewestUpTo(sequence);
+  return first <= snapshot.value_or(0) + 1 && first <= sequence + 1;
 }
 
 Result<bool> Persistence::Rewind(uint64_t sequence) {
@@ -163,7 +164,7 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
   log_.Drop();
   TRY_VOID(ended);
   // A snapshot that is too new must go first. A start would prefer it to an older one with the log.
-  TRY_VOID(images_.RemoveAfter(sequence));
+  TRY_VOID(snapshots_.RemoveAfter(sequence));
   TRY(const std::string cut, TruncateWalAt(disk_, directory_.log_path(), sequence + 1));
   Log(LogLevel::kNotice, "{}", cut);
   shard_.InterruptCapture();
@@ -179,7 +180,7 @@ Result<bool> Persistence::Rewind(uint64_t sequence) {
 // While the shard serves
 
 bool Persistence::Step() {
-  if (!disk_watch_.stalls() && log_.Switch()) static_cast<void>(ScheduleImage());
+  if (!disk_watch_.stalls() && log_.Switch()) static_cast<void>(ScheduleSnapshot());
   directory_.SaveClockIfChanged();
   return jobs_.Step();
 }
@@ -190,30 +191,32 @@ void Persistence::Housekeep() {
   log_.FollowMemoryLimit();
   if (!jobs_.Housekeep()) return;
   // A segment can be dropped only once its successor is durable, and log-keep has passed.
-  if (images_.has_enough() && log_.get() != nullptr && !rewinding_) images_.Trim();
+  if (snapshots_.has_enough() && log_.get() != nullptr && !rewinding_) snapshots_.Trim();
   const bool is_needed =
-      directory_.replacing() || log_.is_loose() || log_.IsLong(rules_.image_bytes());
+      directory_.replacing() || log_.is_loose() || log_.IsLong(rules_.snapshot_bytes());
   if (!rules_.IsDue(is_needed)) return;
-  if (const auto begun = BeginImage(); begun)
+  if (const auto begun = BeginSnapshot(); begun)
     Log(LogLevel::kNotice, "{} changes and {} MB of log since the last snapshot: saving",
         rules_.ChangesSince(), log_.GrownBytes() >> 20);
 }
 
-void Persistence::ImageEnded(const ImageAttempt& attempt, const Result<ImageInfo>& result) {
+void Persistence::SnapshotEnded(const SnapshotAttempt& attempt,
+                                const Result<SnapshotInfo>& result) {
   rules_.NoteEnd(attempt, result);
   if (!result) return;
-  log_.NoteImage();
-  images_.Add({attempt.path, result->sequence, result->bytes});
+  log_.RecordSnapshot();
+  snapshots_.Add({attempt.path, result->sequence, result->bytes});
   if (directory_.replacing() && directory_.EndReplacing()) {
     shard_.durability().set_disk_incomplete(log_.is_loose());
     events_.changed();
   }
   // Otherwise deleted data would stay in the log until its segment is full. With too few snapshots,
   // the log is the fallback for a damaged one.
-  if (images_.has_enough()) log_.EndSegment();
+  if (snapshots_.has_enough()) log_.EndSegment();
   // While the loose log is joined to the snapshots, none may be removed.
-  if (log_.CanJoin(result->sequence) && images_.Hold()) log_.Join([this] { images_.Release(); });
-  images_.Trim();
+  if (log_.CanJoin(result->sequence) && snapshots_.Hold())
+    log_.Join([this] { snapshots_.Release(); });
+  snapshots_.Trim();
 }
 
 PersistenceStatus Persistence::status() const {

@@ -16,16 +16,16 @@
 #include "store/env/scheduler.h"
 #include "store/persistence/disk_log.h"
 #include "store/persistence/disk_watch.h"
-#include "store/persistence/image_jobs.h"
-#include "store/persistence/image_rules.h"
-#include "store/persistence/kept_images.h"
+#include "store/persistence/kept_snapshots.h"
 #include "store/persistence/last_backup.h"
 #include "store/persistence/persistence_options.h"
 #include "store/persistence/persistence_status.h"
+#include "store/persistence/snapshot_jobs.h"
+#include "store/persistence/snapshot_rules.h"
 #include "store/persistence/state_directory.h"
 #include "store/persistence/state_loading.h"
 #include "store/shard/shard.h"
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 #include "store/wal/group_commit.h"
 
 namespace cloakroom {
@@ -36,9 +36,9 @@ namespace cloakroom {
 ///     StateLoading     loads the state at startup
 ///     DiskLog          starts and stops the write-ahead log
 ///     DiskWatch        detects a hung or full disk
-///     ImageJobs        runs snapshots and backups
-///     ImageRules       decides when a snapshot is due
-///     KeptImages       removes old snapshots
+///     SnapshotJobs     runs snapshots and backups
+///     SnapshotRules    decides when a snapshot is due
+///     KeptSnapshots    removes old snapshots
 ///     LastBackup       stores the time of the last backup
 ///     StateDirectory   tracks which state the data directory holds
 class Persistence {
@@ -121,9 +121,9 @@ class Persistence {
   /// Checks the disk, and begins a snapshot if one is due. Called about ten times a second.
   void Housekeep();
 
-  // Requested snapshots and backups. See ImageJobs.
-  [[nodiscard]] Result<uint64_t> BeginImage() { return jobs_.BeginImage(); }
-  [[nodiscard]] Result<bool> ScheduleImage() { return jobs_.ScheduleImage(); }
+  // Requested snapshots and backups. See SnapshotJobs.
+  [[nodiscard]] Result<uint64_t> BeginSnapshot() { return jobs_.BeginSnapshot(); }
+  [[nodiscard]] Result<bool> ScheduleSnapshot() { return jobs_.ScheduleSnapshot(); }
   [[nodiscard]] Result<uint64_t> BeginBackup(std::string path) {
     return jobs_.BeginBackup(std::move(path));
   }
@@ -137,7 +137,7 @@ class Persistence {
   [[nodiscard]] bool captures() const { return jobs_.captures(); }
   /// Whether `name` is reserved for snapshots, and so must not be used for a backup.
   [[nodiscard]] static bool IsOwnName(std::string_view name) {
-    return ParseImageName(name).has_value() || name.ends_with(kUnfinishedSuffix);
+    return ParseSnapshotName(name).has_value() || name.ends_with(kUnfinishedSuffix);
   }
 
   /// nullptr if there is no log on disk.
@@ -161,7 +161,7 @@ class Persistence {
 
  private:
   [[nodiscard]] Result<void> EndLoading();
-  void ImageEnded(const ImageAttempt& attempt, const Result<ImageInfo>& result);
+  void SnapshotEnded(const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result);
 
   Clock& clock_;
   Disk& disk_;
@@ -172,10 +172,10 @@ class Persistence {
 
   DiskWatch disk_watch_;
   StateDirectory directory_;
-  KeptImages images_;
+  KeptSnapshots snapshots_;
   DiskLog log_;
-  ImageRules rules_;
-  ImageJobs jobs_;
+  SnapshotRules rules_;
+  SnapshotJobs jobs_;
   LastBackup last_backup_{clock_, disk_, options_};
 
   std::unique_ptr<StateLoading> loading_;

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "store/base/time.h"
-#include "store/snapshot/image_format.h"
 #include "store/snapshot/recover_until.h"
+#include "store/snapshot/snapshot_format.h"
 #include "store/wal/group_commit.h"
 
 namespace cloakroom {
@@ -47,7 +47,7 @@ struct PersistenceOptions {
 
   int64_t id_margin = 0;  // how many ids each sequence skips in a recovery
 
-  uint32_t images_kept = 2;
+  uint32_t snapshots_kept = 2;
   int zstd_level = kZstdLevel;  // 0: snapshots are not compressed
   std::vector<SaveRule> save_rules;
   /// A snapshot is also due when the log has grown since the last one by both `log_bytes_min` and
@@ -55,8 +55,8 @@ struct PersistenceOptions {
   uint64_t log_bytes_min = uint64_t{64} << 20;
   uint32_t log_growth_percent = 100;
   /// A snapshot is aborted when its buffered output exceeds both this and an eighth of the
-  /// memory in use. See ImageSaver::WaitingBytes.
-  uint64_t image_waiting_bytes = uint64_t{64} << 20;
+  /// memory in use. See SnapshotSaver::WaitingBytes.
+  uint64_t snapshot_waiting_bytes = uint64_t{64} << 20;
   /// Whether writes are refused after a snapshot has failed, until one succeeds. This applies only
   /// if there are save rules.
   bool stop_writes_on_failure = true;

@@ -22,7 +22,7 @@ struct LoadingStatus {
 };
 
 /// The snapshot or backup that is being taken, and the last one of each kind.
-struct ImageJobStatus {
+struct SnapshotJobStatus {
   bool saving = false;
   bool saving_backup = false;
   bool save_scheduled = false;  // a snapshot follows the one that is being taken
@@ -38,7 +38,7 @@ struct ImageJobStatus {
 };
 
 /// Statistics on the snapshots saved in the data directory.
-struct SavedImageStatus {
+struct SavedSnapshotStatus {
   TimeMs last_save_ms = 0;          // last successful save, or process start
   uint64_t last_save_sequence = 0;  // record of this process's last good snapshot
   TimeMs last_took_ms = -1;         // duration of the last snapshot; -1: none
@@ -46,7 +46,7 @@ struct SavedImageStatus {
   uint64_t failed_in_a_row = 0;  // consecutive failed snapshots
   uint64_t saves = 0;
   uint64_t changes_since_save = 0;
-  uint64_t image_bytes = 0;  // size of the newest snapshot
+  uint64_t snapshot_bytes = 0;  // size of the newest snapshot
 };
 
 struct LogStatus {
@@ -87,8 +87,8 @@ struct DiskStatus {
 
 /// What INFO persistence shows.
 struct PersistenceStatus : LoadingStatus,
-                           ImageJobStatus,
-                           SavedImageStatus,
+                           SnapshotJobStatus,
+                           SavedSnapshotStatus,
                            LogStatus,
                            DiskStatus {};
 

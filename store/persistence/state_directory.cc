@@ -4,7 +4,7 @@
 
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 #include "store/wal/wal_format.h"
 
 namespace cloakroom {
@@ -98,14 +98,14 @@ bool StateDirectory::EndReplacing() {
 }
 
 Result<void> StateDirectory::RemoveAll() {
-  // Unfinished snapshots are removed first, so that an ImageSaver can no longer rename one.
-  TRY(const ImageList before, ListImages(disk_, path()));
+  // Unfinished snapshots are removed first, so that a SnapshotSaver can no longer rename one.
+  TRY(const SnapshotList before, ListSnapshots(disk_, path()));
   for (const std::string& unfinished : before.unfinished) TRY_VOID(disk_.RemoveNow(unfinished));
   TRY(const std::vector<std::string> files, disk_.ListNow(path()));
   for (const std::string& name : files)
     if (ParseLooseLogMark(name)) TRY_VOID(disk_.RemoveNow(path() + "/" + name));
-  TRY(const ImageList images, ListImages(disk_, path()));
-  for (const ImageFile& image : images.images) TRY_VOID(disk_.RemoveNow(image.path));
+  TRY(const SnapshotList snapshots, ListSnapshots(disk_, path()));
+  for (const SnapshotFile& snapshot : snapshots.snapshots) TRY_VOID(disk_.RemoveNow(snapshot.path));
   TRY_VOID(RemoveSegments(0, UINT64_MAX));
   TRY_VOID(disk_.SyncDirectoryNow(path()));
   foreign_ = false;

@@ -12,7 +12,7 @@
 #include "store/rows/id_survey.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 
 namespace cloakroom {
 namespace {
@@ -145,7 +145,7 @@ Result<void> StateLoading::EndKept() {
     Log(LogLevel::kNotice, "Rolled back to record {} of {} ms", recovered.newest.sequence,
         recovered.newest.time_ms + kept_clock_.offsets.At(recovered.newest.time_ms));
   // The server that a backup was taken from may have continued. So this state begins a new history.
-  loaded_.needs_image = loaded_.new_history || is_backup;
+  loaded_.needs_snapshot = loaded_.new_history || is_backup;
   loaded_.is_given = loaded_.new_history || (is_backup && !options_.first.found);
   const FirstState& first = options_.first;
   is_old_state_ = recovered.went_back || (is_backup && (first.is_past || first.ends_sessions));
@@ -167,7 +167,7 @@ void StateLoading::EndImport(const StateImport::Progress& imported) {
   status_.loaded_expired = imported.expired_keys;
   Log(LogLevel::kNotice, "Imported {} keys in {:.3f} s; {} had expired", imported.keys,
       SecondsSoFar(), imported.expired_keys);
-  loaded_.needs_image = options_.log;  // from which the log continues
+  loaded_.needs_snapshot = options_.log;  // from which the log continues
   loaded_.is_given = !options_.first.found;
 }
 

@@ -43,10 +43,10 @@ class StateLoading {
   [[nodiscard]] Result<void> ResumeTime();
 
   struct Loaded {
-    Recovered recovered;       // `history` has no value for an imported state
-    bool new_history = false;  // the marker of MarkNewHistory is set
-    bool needs_image = false;  // a snapshot must be durable before the log continues
-    bool is_given = false;     // the operator chose this state over the newest one
+    Recovered recovered;          // `history` has no value for an imported state
+    bool new_history = false;     // the marker of MarkNewHistory is set
+    bool needs_snapshot = false;  // a snapshot must be durable before the log continues
+    bool is_given = false;        // the operator chose this state over the newest one
   };
   [[nodiscard]] const Loaded& loaded() const { return loaded_; }
   [[nodiscard]] const LoadingStatus& status() const { return status_; }

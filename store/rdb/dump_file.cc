@@ -10,7 +10,7 @@
 #include "store/env/disk_path.h"
 #include "store/rdb/dump_scan.h"
 #include "store/rdb/rdb_reader.h"
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 
 namespace cloakroom {
 namespace {
@@ -42,11 +42,11 @@ class AuxSink final : public RdbSink {
   const Visit visit_;
 };
 
-Result<void> CopyImage(DiskFile& dump, DiskFile& image) {
+Result<void> CopySnapshot(DiskFile& dump, DiskFile& snapshot) {
   uint64_t written = 0;
   AuxSink sink([&](std::string_view name, std::string_view value) -> Result<void> {
-    if (name != kDumpImageField) return {};
-    return image.WriteNow(std::exchange(written, written + value.size()), value);
+    if (name != kDumpSnapshotField) return {};
+    return snapshot.WriteNow(std::exchange(written, written + value.size()), value);
   });
   RdbReader reader(sink);
   std::string piece(kDumpReadBytes, '\0');
@@ -68,7 +68,7 @@ Result<DumpHead> ReadDumpHead(Disk& disk, const std::string& path) {
     int64_t seconds = 0;
     if (name == "ctime" && ParseInteger(value, seconds) && seconds > 0) head.saved_s = seconds;
     if (name == kDumpMakerField) head.is_own = true;
-    if (name == kDumpImageField) head.has_image = true;
+    if (name == kDumpSnapshotField) head.has_snapshot = true;
     return {};
   });
   RdbReader reader(sink);
@@ -78,10 +78,10 @@ Result<DumpHead> ReadDumpHead(Disk& disk, const std::string& path) {
   return head;
 }
 
-Result<void> ExtractImage(Disk& disk, const std::string& path, const std::string& to) {
+Result<void> ExtractSnapshot(Disk& disk, const std::string& path, const std::string& to) {
   TRY(const DiskFilePtr dump, disk.OpenNow(path, Disk::Mode::kRead));
-  TRY(const DiskFilePtr image, disk.OpenNow(to, Disk::Mode::kCreate));
-  const Result<void> copied = CopyImage(*dump, *image);
+  TRY(const DiskFilePtr snapshot, disk.OpenNow(to, Disk::Mode::kCreate));
+  const Result<void> copied = CopySnapshot(*dump, *snapshot);
   if (copied) return {};
   static_cast<void>(disk.RemoveNow(to));
   return Fail(copied.error().code, "{}: {}", path, copied.error().message);

@@ -13,10 +13,10 @@ namespace cloakroom {
 
 /// The metadata before the first key of an RDB file.
 struct DumpHead {
-  bool is_dump = false;    // starts like a Redis server or Valkey RDB file
-  int64_t saved_s = 0;     // unix seconds; 0: unknown
-  bool is_own = false;     // written by DumpScan
-  bool has_image = false;  // embeds a snapshot; see DumpScan
+  bool is_dump = false;       // starts like a Redis server or Valkey RDB file
+  int64_t saved_s = 0;        // unix seconds; 0: unknown
+  bool is_own = false;        // written by DumpScan
+  bool has_snapshot = false;  // embeds a snapshot; see DumpScan
 };
 
 /// Reads the start of the file at `path`, which need not be an RDB file. Blocks.
@@ -24,7 +24,8 @@ struct DumpHead {
 
 /// Extracts the snapshot embedded in the RDB file at `path` to a new file `to`. Blocks.
 ///   errors  kInvalid  the RDB file is damaged; also disk errors. No file is left at `to`
-[[nodiscard]] Result<void> ExtractImage(Disk& disk, const std::string& path, const std::string& to);
+[[nodiscard]] Result<void> ExtractSnapshot(Disk& disk, const std::string& path,
+                                           const std::string& to);
 
 /// Writes an RDB file without blocking, under a temporary name until it is complete and durable. It
 /// then replaces this server's previous dump. Any other file at that path is renamed first.

@@ -63,11 +63,12 @@ bool IsLikeSessionName(std::string_view key) {
 
 }  // namespace
 
-DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& options)
+DumpScan::DumpScan(Keyspace& keys, const SnapshotHeader& header, const Options& options)
     : keys_(keys),
       options_(options),
       time_(header.time_ms),
-      image_(std::make_unique<ImageEncoder>(header, keys, /*origin=*/"", options.zstd_level)) {
+      snapshot_(
+          std::make_unique<SnapshotEncoder>(header, keys, /*origin=*/"", options.zstd_level)) {
   std::string& head = out_.Tail();
   head = fmt::format("REDIS{:04}", kRdbVersionWritten);
   if (keys.AnyFieldHasDeadline(time_)) {
@@ -87,8 +88,8 @@ DumpScan::DumpScan(Keyspace& keys, const ImageHeader& header, const Options& opt
     sink = filter_.get();
   }
   capture_ = std::make_unique<KeyspaceCapture>(keys, header.time_ms, *sink);
-  if ((!has_sessions_ && !keys.HasRows()) || options.is_export) image_.reset();
-  AddImage();  // its header stands before the first key
+  if ((!has_sessions_ && !keys.HasRows()) || options.is_export) snapshot_.reset();
+  AddSnapshot();  // its header stands before the first key
 }
 
 void DumpScan::Step(size_t units) {
@@ -96,14 +97,14 @@ void DumpScan::Step(size_t units) {
   stepping_ = true;
   const bool done = capture_->Step(units);
   stepping_ = false;
-  if (done && image_ != nullptr) image_->Finish();
-  AddImage();
+  if (done && snapshot_ != nullptr) snapshot_->Finish();
+  AddSnapshot();
   if (!done) return;
   // Invariant: each value has as many parts as its head says. Why: a reader would take what follows
   // for the next key.
   CHECK(large_.empty());
   capture_.reset();
-  image_.reset();
+  snapshot_.reset();
   AppendOpcode(out_.Tail(), RdbOpcode::kEof);
 }
 
@@ -128,40 +129,40 @@ Result<void> DumpScan::WriteAll(FunctionRef<Result<void>(std::string_view piece)
 
 size_t DumpScan::MemoryBytes() const {
   return out_.size() + held_.size() + part_.capacity() + large_bytes_ +
-         session_names_.memory_bytes() + (image_ == nullptr ? 0 : image_->memory_bytes()) +
+         session_names_.memory_bytes() + (snapshot_ == nullptr ? 0 : snapshot_->memory_bytes()) +
          (capture_ == nullptr ? 0 : capture_->memory_bytes());
 }
 
 size_t DumpScan::WaitingBytes() const {
   const size_t waiting = pending_bytes() + held_.size() + large_bytes_ +
-                         (image_ == nullptr ? 0 : image_->pending_bytes()) +
+                         (snapshot_ == nullptr ? 0 : snapshot_->pending_bytes()) +
                          (capture_ == nullptr ? 0 : capture_->memory_bytes());
   // A value is there once as a key, and once in the snapshot.
   return waiting - std::min(waiting, 2 * largest_);
 }
 
-void DumpScan::AddImage() {
-  if (image_ != nullptr && image_->pending_bytes() > 0)
-    AppendAux(Whole().Tail(), kDumpImageField, image_->Take());
+void DumpScan::AddSnapshot() {
+  if (snapshot_ != nullptr && snapshot_->pending_bytes() > 0)
+    AppendAux(Whole().Tail(), kDumpSnapshotField, snapshot_->Take());
 }
 
 // Sessions
 
 void DumpScan::OnSerial(uint64_t serial) {
-  image_->OnSerial(serial);
+  snapshot_->OnSerial(serial);
   if (serial != 0) has_sessions_ = true;
 }
 
 // A namespace stays where it is until the capture ends, even after FLUSHALL.
 void DumpScan::OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) {
-  image_->OnNamespace(id, name, policy);
+  snapshot_->OnNamespace(id, name, policy);
   namespaces_[id] = keys_.sessions().FindNamespace(name);
   if (name != kDefaultNamespace || policy == nullptr || *policy != NewDefaultPolicy())
     has_sessions_ = true;
 }
 
 void DumpScan::OnSession(const CapturedSession& session) {
-  if (image_ != nullptr) image_->OnSession(session);
+  if (snapshot_ != nullptr) snapshot_->OnSession(session);
   const std::string key = RdbSessionKey(SessionKey::FromBytes(session.view.key));
   const Position position = keys_.Ref(key).position;
   // Step hands sessions out after all keys, so no key can ask for their names any more.
@@ -185,19 +186,19 @@ void DumpScan::OnSession(const CapturedSession& session) {
 }
 
 void DumpScan::OnTombstone(const SessionKey& key, TimeMs until) {
-  if (image_ != nullptr) image_->OnTombstone(key, until);
+  if (snapshot_ != nullptr) snapshot_->OnTombstone(key, until);
 }
 
 void DumpScan::OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) {
-  if (image_ != nullptr) image_->OnSpentToken(key, until, spent);
+  if (snapshot_ != nullptr) snapshot_->OnSpentToken(key, until, spent);
 }
 
 void DumpScan::OnEnded(std::string_view record) {
-  if (image_ != nullptr) image_->OnEnded(record);
+  if (snapshot_ != nullptr) snapshot_->OnEnded(record);
 }
 
 void DumpScan::OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) {
-  if (image_ != nullptr) image_->OnUserRevoked(ns, user, at, until);
+  if (snapshot_ != nullptr) snapshot_->OnUserRevoked(ns, user, at, until);
 }
 
 /// Whether a session's hash already has this name. Redis rejects a file with duplicate keys. The
@@ -225,7 +226,7 @@ std::string& DumpScan::BeginWhole(uint32_t db, uint8_t type, TimeMs deadline) {
 }
 
 void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
-  if (image_ != nullptr) image_->OnEntry(db, entry);
+  if (snapshot_ != nullptr) snapshot_->OnEntry(db, entry);
   if (IsRowDb(db) || IsTaken(db, entry.key())) return;
   largest_ = std::max<size_t>(largest_, entry.value_size());
   const uint8_t type = RdbTypeOf(entry, time_, options_.dialect);
@@ -235,7 +236,7 @@ void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
 }
 
 void DumpScan::OnLarge(const LargeEntry& entry) {
-  if (image_ != nullptr) image_->OnLarge(entry);
+  if (snapshot_ != nullptr) snapshot_->OnLarge(entry);
   if (IsRowDb(entry.db) || IsTaken(entry.db, entry.key)) return;
   Large& large = large_[entry.number];
   large.left = entry.size;
@@ -257,12 +258,12 @@ void DumpScan::OnLarge(const LargeEntry& entry) {
 }
 
 void DumpScan::OnBytes(uint64_t number, std::string_view bytes) {
-  if (image_ != nullptr) image_->OnBytes(number, bytes);
+  if (snapshot_ != nullptr) snapshot_->OnBytes(number, bytes);
   AddPart(number, bytes.size(), bytes);
 }
 
 void DumpScan::OnElement(uint64_t number, ValueType type, const Element& element) {
-  if (image_ != nullptr) image_->OnElement(number, type, element);
+  if (snapshot_ != nullptr) snapshot_->OnElement(number, type, element);
   const auto large = large_.find(number);
   if (large == large_.end()) return;  // only the snapshot has it
   part_.clear();

@@ -17,22 +17,22 @@
 #include "store/rdb/redis_form.h"
 #include "store/rdb/slot_filter.h"
 #include "store/sessions/namespaces.h"
-#include "store/snapshot/image_encoder.h"
-#include "store/snapshot/image_format.h"
+#include "store/snapshot/snapshot_encoder.h"
+#include "store/snapshot/snapshot_format.h"
 #include "store/table/position_set.h"
 
 namespace cloakroom {
 
 // Auxiliary fields of an RDB file. Redis ignores unknown ones.
 inline constexpr std::string_view kDumpMakerField = "cloakroom-ver";
-inline constexpr std::string_view kDumpImageField = "cloakroom-image";
+inline constexpr std::string_view kDumpSnapshotField = "cloakroom-image";
 
 /// Produces an RDB file of the keyspace as it was at construction, while the keyspace keeps
-/// changing, like ImageScan. Does no I/O. In a cluster, only the shard's own slots are included.
+/// changing, like SnapshotScan. Does no I/O. In a cluster, only the shard's own slots are included.
 ///
 /// Sessions are exported as hashes (see rdb_session.h), from which they cannot be restored. So
 /// if the state has ever had sessions or policies, the file also embeds a full snapshot, in
-/// kDumpImageField fields between the keys.
+/// kDumpSnapshotField fields between the keys.
 class DumpScan final : private CaptureSink {
  public:
   struct Options {
@@ -46,8 +46,8 @@ class DumpScan final : private CaptureSink {
     bool is_export = false;
   };
 
-  /// Same preconditions as ImageScan.
-  DumpScan(Keyspace& keys, const ImageHeader& header, const Options& options);
+  /// Same preconditions as SnapshotScan.
+  DumpScan(Keyspace& keys, const SnapshotHeader& header, const Options& options);
 
   /// Scans about `units` entries, elements or KiB of large strings.
   void Step(size_t units);
@@ -95,7 +95,7 @@ class DumpScan final : private CaptureSink {
   /// Appends what precedes the name of a key.
   void AppendHead(std::string& out, uint8_t type, TimeMs deadline) const;
   void AddPart(uint64_t number, uint64_t units, std::string_view part);
-  void AddImage();
+  void AddSnapshot();
   [[nodiscard]] bool IsTaken(uint32_t db, std::string_view key);
 
   const Keyspace& keys_;
@@ -105,7 +105,7 @@ class DumpScan final : private CaptureSink {
   /// so if any field in the keyspace has a deadline, all large hashes use the type that allows
   /// them.
   std::optional<RdbDialect> timed_;
-  std::unique_ptr<ImageEncoder> image_;  // nullptr: the file needs no snapshot
+  std::unique_ptr<SnapshotEncoder> snapshot_;  // nullptr: the file needs no snapshot
   bool has_sessions_ = false;
   std::unordered_map<uint32_t, const Namespace*> namespaces_;
   PositionSet session_names_;  // database 0 keys that may clash with a session's name

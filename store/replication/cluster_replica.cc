@@ -23,7 +23,7 @@ Result<void> ClusterReplica::Begin(ClusterMember& member) {
                     ? Rollback::kDone
                     : Rollback::kMissed;
   replication_.KeepBacklog();
-  replication_.feeds().AwaitDiskForImages();
+  replication_.feeds().AwaitDiskForSnapshots();
   LeaveRole();
   return {};
 }

@@ -10,8 +10,8 @@
 #include "store/base/inject_bug.h"
 #include "store/env/disk_path.h"
 #include "store/replication/protocol/lineage.h"
-#include "store/snapshot/image_files.h"
-#include "store/snapshot/image_reader.h"
+#include "store/snapshot/snapshot_files.h"
+#include "store/snapshot/snapshot_reader.h"
 #include "store/wal/wal_reader.h"
 
 namespace cloakroom {
@@ -121,36 +121,36 @@ DivergedStates::State DivergedStates::StateNow() const {
 }
 
 /// Whether `directory` has a snapshot of the present state.
-bool DivergedStates::HasImage(const std::string& directory) const {
-  const Result<ImageReader> image =
-      ImageReader::Open(*disk_, directory + "/" + ImageName(shard_.newest().sequence));
-  if (!image) return false;
-  const ImageHeader& header = image->header();
+bool DivergedStates::HasSnapshot(const std::string& directory) const {
+  const Result<SnapshotReader> snapshot =
+      SnapshotReader::Open(*disk_, directory + "/" + SnapshotName(shard_.newest().sequence));
+  if (!snapshot) return false;
+  const SnapshotHeader& header = snapshot->header();
   return StateNow() == State{header.history, header.sequence, header.epoch, header.time_ms};
 }
 
 /// The directory with a snapshot of the current state, possibly from an earlier process.
-std::optional<std::string> DivergedStates::FindImage() const {
+std::optional<std::string> DivergedStates::FindSnapshot() const {
   const std::string plain = DefaultDirectory(1, shard_.newest().sequence);
   std::string directory = plain;
   for (int number = 2; HasFiles(disk_->ListNow(directory)); ++number) {
-    if (HasImage(directory) && disk_->SyncDirectoryNow(directory)) return directory;
+    if (HasSnapshot(directory) && disk_->SyncDirectoryNow(directory)) return directory;
     directory = fmt::format("{}-{}", plain, number);
   }
   return std::nullopt;
 }
 
 Result<bool> DivergedStates::KeepState() {
-  if (InjectBug(Bug::kSkipsDivergedImage)) return true;
+  if (InjectBug(Bug::kSkipsDivergedSnapshot)) return true;
   if (disk_ == nullptr || persistence_ == nullptr)
     return Fail(Code::kUnavailable, "there is no disk");
   if (busy()) return false;
   const State now = StateNow();
-  if (now == same_ && HasFiles(disk_->ListNow(image_directory_))) {
-    kept_ = image_directory_;
+  if (now == same_ && HasFiles(disk_->ListNow(snapshot_directory_))) {
+    kept_ = snapshot_directory_;
     return true;
   }
-  if (std::optional<std::string> found = FindImage()) {
+  if (std::optional<std::string> found = FindSnapshot()) {
     kept_ = *std::move(found);
     return true;
   }
@@ -168,42 +168,42 @@ bool DivergedStates::Step() {
     const std::string* const content = digest_.Find(asked_);
     if (content == nullptr) return more;
     content_ = *content;
-    if (content_ == image_content_ && HasFiles(disk_->ListNow(image_directory_))) {
+    if (content_ == snapshot_content_ && HasFiles(disk_->ListNow(snapshot_directory_))) {
       same_ = wanted_;
       stage_ = Stage::kNone;
       return false;
     }
     job_.reset();
-    stage_ = Stage::kImage;
+    stage_ = Stage::kSnapshot;
   }
-  if (stage_ != Stage::kImage) return false;
+  if (stage_ != Stage::kSnapshot) return false;
   if (!job_) {
-    BeginImage();
+    BeginSnapshot();
   } else if (const auto ended = persistence_->JobResult(*job_)) {
-    EndImage(*ended);
+    EndSnapshot(*ended);
   }
   return false;
 }
 
-void DivergedStates::BeginImage() {
+void DivergedStates::BeginSnapshot() {
   const PersistenceStatus status = persistence_->status();
   if (status.saving || status.saving_backup) return;  // wait for the running snapshot
   const uint64_t last = shard_.newest().sequence;
   directory_ = FreeDirectory(1, last);
   if (const Result<void> made = MakeDirectoryDurably(*disk_, directory_); !made)
-    return EndImage(made);
-  const Result<uint64_t> begun = persistence_->BeginBackup(directory_ + "/" + ImageName(last));
+    return EndSnapshot(made);
+  const Result<uint64_t> begun = persistence_->BeginBackup(directory_ + "/" + SnapshotName(last));
   if (begun) job_ = *begun;
 }
 
-void DivergedStates::EndImage(const Result<void>& result) {
+void DivergedStates::EndSnapshot(const Result<void>& result) {
   stage_ = Stage::kNone;
   if (!result) {
     failure_ = result.error();
     return;
   }
-  image_content_ = content_;
-  image_directory_ = directory_;
+  snapshot_content_ = content_;
+  snapshot_directory_ = directory_;
 }
 
 }  // namespace cloakroom

@@ -53,17 +53,17 @@ class DivergedStates {
   void set_kept(std::string directory) { kept_ = std::move(directory); }
 
  private:
-  enum class Stage : uint8_t { kNone, kDigest, kImage };
+  enum class Stage : uint8_t { kNone, kDigest, kSnapshot };
   /// Identifies a state as a snapshot's header does: history, record, its epoch and time.
   using State = std::tuple<HistoryId, uint64_t, uint64_t, TimeMs>;
 
   [[nodiscard]] State StateNow() const;
   [[nodiscard]] std::string DefaultDirectory(uint64_t first, uint64_t last) const;
-  [[nodiscard]] bool HasImage(const std::string& directory) const;
-  [[nodiscard]] std::optional<std::string> FindImage() const;
+  [[nodiscard]] bool HasSnapshot(const std::string& directory) const;
+  [[nodiscard]] std::optional<std::string> FindSnapshot() const;
   [[nodiscard]] Result<std::string> ReadRecords(uint64_t first, uint64_t last) const;
-  void BeginImage();
-  void EndImage(const Result<void>& result);
+  void BeginSnapshot();
+  void EndSnapshot(const Result<void>& result);
 
   Disk* disk_;
   Shard& shard_;
@@ -80,8 +80,8 @@ class DivergedStates {
   std::optional<uint64_t> job_;  // no value: another snapshot must end first
   std::optional<Error> failure_;
 
-  std::string image_content_;  // the digest of the last snapshot
-  std::string image_directory_;
+  std::string snapshot_content_;  // the digest of the last snapshot
+  std::string snapshot_directory_;
   State same_;  // a later state with the same contents as the last snapshot
 };
 

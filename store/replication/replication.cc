@@ -41,7 +41,7 @@ Replication::~Replication() = default;
 void Replication::SetOptions(const Options& options) {
   options_ = options;
   if (delay_.SetDelay(options.apply_delay_ms) && link_ != nullptr) link_->Retry();
-  feeds_.set_options({options.timeout_ms, options.heartbeat_ms, options.image_bytes_max});
+  feeds_.set_options({options.timeout_ms, options.heartbeat_ms, options.snapshot_bytes_max});
   for (ReplicaLink* const link : {link_.get(), director_->successor_link()})
     if (link != nullptr) link->set_options(LinkOptions());
   if (keeps_backlog_) KeepBacklog();
@@ -265,7 +265,7 @@ Result<Keyspace*> Replication::BeginFullSync(const Welcome& welcome) {
   return &shard_.keys();
 }
 
-Result<void> Replication::EndFullSync(const Welcome& welcome, const ImageHeader& header,
+Result<void> Replication::EndFullSync(const Welcome& welcome, const SnapshotHeader& header,
                                       uint64_t entries) {
   // Replicas that have connected meanwhile were told the old lineage.
   if (!InjectBug(Bug::kKeepsFeedsOverSync)) feeds_.DropAll("a full sync has ended");

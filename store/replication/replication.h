@@ -41,7 +41,7 @@ class Replication final : public ReplicaTarget {
     TimeMs heartbeat_ms = 100;   // heartbeat interval of an idle primary
     /// Memory for records that replicas may need again. Unused until the first replica connects.
     uint64_t backlog_bytes_max = 1 << 20;
-    size_t image_bytes_max = size_t{256} << 20;  // memory limit for a replica's snapshot
+    size_t snapshot_bytes_max = size_t{256} << 20;  // memory limit for a replica's snapshot
     /// How old a record must be before a replica applies it. Without a disk it is applied at once.
     TimeMs apply_delay_ms = 0;
     TimeMs take_over_ms = 3000;  // connection timeout for a takeover request
@@ -167,11 +167,11 @@ class Replication final : public ReplicaTarget {
   [[nodiscard]] RecordHeader newest() const override { return delay_.newest(); }
   [[nodiscard]] Result<void> Continue(const Welcome& welcome) override;
   [[nodiscard]] Result<Keyspace*> BeginFullSync(const Welcome& welcome) override;
-  [[nodiscard]] Result<void> EndFullSync(const Welcome& welcome, const ImageHeader& header,
+  [[nodiscard]] Result<void> EndFullSync(const Welcome& welcome, const SnapshotHeader& header,
                                          uint64_t entries) override;
   [[nodiscard]] Result<void> Apply(const RecordHeader& header, std::string_view ops) override;
   void Published(const Publish& publish) override;
-  void OnPrimaryImage(TimeMs time) override { shard_.clock().OnPrimaryImage(time); }
+  void OnPrimarySnapshot(TimeMs time) override { shard_.clock().OnPrimarySnapshot(time); }
   void OnPrimaryTime(TimeMs now, const WallOffsets& offsets) override {
     shard_.clock().OnPrimaryTime(now, offsets);
   }

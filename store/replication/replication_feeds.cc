@@ -16,7 +16,7 @@ namespace {
 constexpr size_t kSendBytes = size_t{128} << 10;  // of one write to a replica
 // The time per iteration spent on a replica's snapshot, during which clients wait. The replica
 // needs longer than this to load the output, so a longer slice would not help.
-constexpr int64_t kImageSliceUs = 100;
+constexpr int64_t kSnapshotSliceUs = 100;
 // A replica sends something at least once a second. After a longer silence than this it may be
 // gone, along with the records that it had not synced.
 constexpr int64_t kFeedPresentUs = 3'000'000;
@@ -174,9 +174,9 @@ void ReplicationFeeds::HoldRecords() {
   uint64_t first = OpLog::kHoldNone;
   if (!shard_.durability().has_journal() || shard_.replica_acks().commit_index())
     for (const auto& feed : feeds_)
-      if (feed->feed.state() >= PrimaryFeed::State::kImage)
+      if (feed->feed.state() >= PrimaryFeed::State::kSnapshot)
         first = std::min(first, std::max(feed->feed.sent(), Written()) + 1);
-  shard_.log().HoldFrom(first, options_.image_bytes_max);
+  shard_.log().HoldFrom(first, options_.snapshot_bytes_max);
 }
 
 /// Whether this node follows the replica itself. Both would seem to be healthy, but no node would
@@ -192,7 +192,7 @@ bool ReplicationFeeds::StepFeed(Feed& feed, int64_t until_us) {
     feed.Deny("the servers replicate from each other: one of the two must be the primary");
     return false;
   }
-  const int64_t image_until_us = std::min(until_us, clock_.MonotonicUs() + kImageSliceUs);
+  const int64_t snapshot_until_us = std::min(until_us, clock_.MonotonicUs() + kSnapshotSliceUs);
   while (feed.lost.empty() && feed.stream->Unwritten() == 0) {
     const Result<void> filled = feed.feed.Fill(feed.out, kSendBytes);
     if (!filled) {
@@ -214,15 +214,15 @@ bool ReplicationFeeds::StepFeed(Feed& feed, int64_t until_us) {
                : fmt::format("continues after record {}", feed.feed.hello().last));
     }
     // A step of a snapshot may end within a block. Then there is nothing to send yet.
-    const bool in_image = feed.feed.state() == PrimaryFeed::State::kImage;
-    if (feed.out.empty() && !in_image) return false;
+    const bool in_snapshot = feed.feed.state() == PrimaryFeed::State::kSnapshot;
+    if (feed.out.empty() && !in_snapshot) return false;
     if (!feed.out.empty()) {
       feed.sent_us = clock_.MonotonicUs();
       feed.sending_bytes = feed.out.capacity();
       if (!feed.stream->Send(feed.out)) return false;  // the kernel takes no more now
     }
     if (!feed.feed.HasMore()) return false;
-    if (clock_.MonotonicUs() >= (in_image ? image_until_us : until_us)) return true;
+    if (clock_.MonotonicUs() >= (in_snapshot ? snapshot_until_us : until_us)) return true;
   }
   return false;
 }
@@ -247,7 +247,7 @@ void ReplicationFeeds::DropOlderConnections(const Feed& feed) {
 /// Allows other captures of the keyspace once no replica needs a snapshot any more.
 void ReplicationFeeds::NoteCapture() {
   const bool captures = std::any_of(feeds_.begin(), feeds_.end(), [](const auto& feed) {
-    return feed->feed.state() == PrimaryFeed::State::kImage;
+    return feed->feed.state() == PrimaryFeed::State::kSnapshot;
   });
   if (!captures) EndCapture();
 }
@@ -256,11 +256,11 @@ void ReplicationFeeds::EndCapture() {
   if (std::exchange(captures_, false)) shard_.SetInterruptibleCapture(nullptr);
 }
 
-void ReplicationFeeds::GiveUpImages() {
+void ReplicationFeeds::GiveUpSnapshots() {
   captures_ = false;
   for (const auto& feed : feeds_) {
-    if (feed->feed.state() != PrimaryFeed::State::kImage) continue;
-    feed->feed.GiveUpImage();
+    if (feed->feed.state() != PrimaryFeed::State::kSnapshot) continue;
+    feed->feed.GiveUpSnapshot();
     feed->Lose("its snapshot was cancelled for another one");
   }
 }
@@ -278,7 +278,7 @@ bool ReplicationFeeds::IsOnDisk() {
   return true;
 }
 
-std::unique_ptr<ImageScan> ReplicationFeeds::BeginImage() {
+std::unique_ptr<SnapshotScan> ReplicationFeeds::BeginSnapshot() {
   if (shard_.loading() || shard_.has_interruptible_capture()) return nullptr;
   if (persistence_ != nullptr && persistence_->captures()) return nullptr;
   if (awaits_disk_ && !IsOnDisk()) return nullptr;
@@ -287,11 +287,11 @@ std::unique_ptr<ImageScan> ReplicationFeeds::BeginImage() {
   // that of the newest record. If this node is a replica itself, its own clock may be ahead of its
   // primary's.
   const TimeMs time = InjectBug(Bug::kLeavesOutDeadByOwnClock) ? shard_.now() : newest.time_ms;
-  const ImageHeader header{HistoryId{}, newest.sequence, newest.epoch, time, offsets().At(time)};
+  const SnapshotHeader header{HistoryId{}, newest.sequence, newest.epoch, time, offsets().At(time)};
   // The snapshot is not compressed. The replica is near, and compressing costs more than sending.
   auto scan =
-      std::make_unique<ImageScan>(shard_.keys(), header, ImageScan::Options{.zstd_level = 0});
-  shard_.SetInterruptibleCapture([this] { GiveUpImages(); });
+      std::make_unique<SnapshotScan>(shard_.keys(), header, SnapshotScan::Options{.zstd_level = 0});
+  shard_.SetInterruptibleCapture([this] { GiveUpSnapshots(); });
   captures_ = true;
   return scan;
 }
@@ -318,7 +318,7 @@ void ReplicationFeeds::Housekeep() {
   for (const auto& feed : feeds_) {
     if ((now_us - feed->heard_us) / 1000 > options_.timeout_ms)
       feed->Lose("nothing was received from it for repl-timeout");
-    if (feed->feed.ImageBytes() > options_.image_bytes_max)
+    if (feed->feed.SnapshotBytes() > options_.snapshot_bytes_max)
       feed->Lose("it reads its snapshot too slowly (client-output-buffer-limit replica)");
     if (feed->feed.state() == PrimaryFeed::State::kGreeting) continue;
     if (persistence_ != nullptr) persistence_->last_backup().Merge(feed->feed.ack().last_backup_ms);
@@ -403,7 +403,7 @@ void ReplicationFeeds::ForEach(FunctionRef<void(const Replica& replica)> visit) 
 size_t ReplicationFeeds::BufferBytes() const {
   size_t bytes = shard_.log().held_bytes();
   for (const auto& feed : feeds_) {
-    bytes += feed->feed.ImageBytes() + feed->out.capacity();
+    bytes += feed->feed.SnapshotBytes() + feed->out.capacity();
     if (feed->stream->Unwritten() > 0) bytes += feed->sending_bytes;
   }
   return bytes;

@@ -27,7 +27,7 @@ class ReplicationFeeds final : public FeedSource {
   struct Options {
     TimeMs timeout_ms = 60'000;
     TimeMs heartbeat_ms = 100;
-    size_t image_bytes_max = size_t{256} << 20;
+    size_t snapshot_bytes_max = size_t{256} << 20;
   };
   struct Events {
     std::function<void()> wake;          // Step has work
@@ -77,7 +77,7 @@ class ReplicationFeeds final : public FeedSource {
   void Housekeep();
   /// From now on, syncs the log before sending a snapshot. The replica discards its own state for
   /// the snapshot, and that state may be the only other copy of the newest records.
-  void AwaitDiskForImages() { awaits_disk_ = true; }
+  void AwaitDiskForSnapshots() { awaits_disk_ = true; }
   void DropAll(std::string_view reason);
   /// Disconnects the replicas that have completed the handshake.
   void DropGreeted(std::string_view reason);
@@ -89,7 +89,7 @@ class ReplicationFeeds final : public FeedSource {
 
   [[nodiscard]] size_t size() const { return feeds_.size(); }
   /// Memory used by outgoing snapshots and by records beyond the backlog. It is short-lived, so
-  /// maxmemory does not count it. Limited to `image_bytes_max` per replica.
+  /// maxmemory does not count it. Limited to `snapshot_bytes_max` per replica.
   [[nodiscard]] size_t BufferBytes() const;
   void ForEach(FunctionRef<void(const Replica& replica)> visit) const;
   /// How many replicas have applied record `sequence`, or synced it if `on_disk`. Excludes replicas
@@ -109,7 +109,7 @@ class ReplicationFeeds final : public FeedSource {
   [[nodiscard]] TimeMs last_backup_ms() const override {
     return persistence_ == nullptr ? 0 : persistence_->last_backup().time_ms();
   }
-  [[nodiscard]] std::unique_ptr<ImageScan> BeginImage() override;
+  [[nodiscard]] std::unique_ptr<SnapshotScan> BeginSnapshot() override;
   [[nodiscard]] bool IsOnDisk();
   [[nodiscard]] std::unique_ptr<WalTail> OpenTail(uint64_t next) override;
   [[nodiscard]] uint64_t Written() const override;
@@ -124,7 +124,7 @@ class ReplicationFeeds final : public FeedSource {
   void NoteCapture();
   void EndCapture();
   void HoldRecords();
-  void GiveUpImages();
+  void GiveUpSnapshots();
   void NoteAcks();
   [[nodiscard]] Result<void> NoteRequest(const Hello& asker);
 
@@ -141,7 +141,7 @@ class ReplicationFeeds final : public FeedSource {
   std::vector<uint64_t> applied_;  // scratch space for NoteAcks
   Counters counters_;
   bool captures_ = false;                    // a snapshot for a replica is being taken
-  bool awaits_disk_ = false;                 // see AwaitDiskForImages
+  bool awaits_disk_ = false;                 // see AwaitDiskForSnapshots
   std::optional<uint64_t> awaited_on_disk_;  // the record for which a snapshot waits
   std::string asker_;                        // the sender of the last takeover request
   int64_t asked_us_ = 0;                     // TakeOver::asked_us of that request

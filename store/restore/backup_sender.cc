@@ -10,13 +10,13 @@
 #include "store/op/session_place_op.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
-#include "store/snapshot/image_loader.h"
+#include "store/snapshot/snapshot_loader.h"
 
 namespace cloakroom {
 namespace {
 
 /// Tombstones, revocations and the history stay.
-void DropLiveSessions(const ImagePiece& piece) {
+void DropLiveSessions(const SnapshotPiece& piece) {
   WriteBatch batch;
   for (const SessionKey& key : piece.Tokens())
     if (piece.keys.sessions().Find(key, piece.header.time_ms).entry != nullptr)
@@ -28,8 +28,8 @@ void DropLiveSessions(const ImagePiece& piece) {
 
 Result<void> BackupSender::Open(uint32_t databases) {
   databases_ = databases;
-  for (const std::string& path : options_.images) {
-    TRY_VOID(ImageLoader::Open(disk_, path));  // ExamineSource also accepts other formats
+  for (const std::string& path : options_.snapshots) {
+    TRY_VOID(SnapshotLoader::Open(disk_, path));  // ExamineSource also accepts other formats
     TRY(sources_.emplace_back(), ExamineSource(disk_, path, {.databases = databases}));
   }
   TRY(plan_, PlanMerge(sources_, WithoutTopology::kLaterSource));
@@ -48,7 +48,7 @@ Result<void> BackupSender::Open(uint32_t databases) {
 std::string BackupSender::Name() const {
   std::string headers;
   for (const MergePart& part : plan_.parts) {
-    const ImageHeader& header = part.source->end;
+    const SnapshotHeader& header = part.source->end;
     headers.append(header.history.begin(), header.history.end());
     AppendFormat(headers, "{} {} {}", header.epoch, header.sequence, header.time_ms);
   }
@@ -73,7 +73,7 @@ std::map<std::string, std::string> BackupSender::Settings() const {
 Result<void> BackupSender::Pass(std::string_view stage, Visit visit) {
   double files_done = 0;
   for (const MergePart& part : plan_.parts) {
-    const auto visit_piece = [&](const ImagePiece& piece) -> Result<void> {
+    const auto visit_piece = [&](const SnapshotPiece& piece) -> Result<void> {
       logins_.Observe(piece, part.slots);
       TRY_VOID(visit(piece, part.slots));
       options_.progress(stage,
@@ -88,7 +88,7 @@ Result<void> BackupSender::Pass(std::string_view stage, Visit visit) {
 }
 
 Result<void> BackupSender::Check() {
-  return Pass("checking", [this](const ImagePiece& piece, const SlotSet&) -> Result<void> {
+  return Pass("checking", [this](const SnapshotPiece& piece, const SlotSet&) -> Result<void> {
     if (HasRestoreMark(piece.keys))
       return Fail(Code::kInvalid, "the snapshot was taken during a restore, so it is incomplete");
     while (ids_.Step(piece.keys, piece.header.time_ms)) {
@@ -99,7 +99,7 @@ Result<void> BackupSender::Check() {
 
 Result<void> BackupSender::Send(TargetShards& target) {
   bool lacks_policies = true;
-  TRY_VOID(Pass("restoring", [&](const ImagePiece& piece, const SlotSet& slots) {
+  TRY_VOID(Pass("restoring", [&](const SnapshotPiece& piece, const SlotSet& slots) {
     logins_.Resolve(piece);
     if (!options_.with_sessions) DropLiveSessions(piece);
     // The policies of a shard without key slots may be outdated.
@@ -109,7 +109,7 @@ Result<void> BackupSender::Send(TargetShards& target) {
   return SendSequences(target);
 }
 
-Result<void> BackupSender::SendPiece(const ImagePiece& piece, const SlotSet& slots,
+Result<void> BackupSender::SendPiece(const SnapshotPiece& piece, const SlotSet& slots,
                                      bool with_policies, TargetShards& target) const {
   const TimeMs ahead_ms = piece.header.ahead_ms;
   for (TargetShard& shard : target.all()) {
@@ -132,7 +132,7 @@ Result<void> BackupSender::SendPiece(const ImagePiece& piece, const SlotSet& slo
 
 Result<void> BackupSender::SendSequences(TargetShards& target) const {
   Keyspace keys(databases_, /*hash_seed=*/1);
-  const ImagePiece piece{keys, plan_.parts[0].source->end};
+  const SnapshotPiece piece{keys, plan_.parts[0].source->end};
   WriteBatch batch;
   for (const auto& [name, last] : ids_.Skipped(options_.id_margin))
     TRY_VOID(TakeIds(keys, name, 0, last, batch));

@@ -17,7 +17,7 @@
 namespace cloakroom {
 
 struct RestoreOptions {
-  std::vector<std::string> images;  // snapshots of one instant that cover all slots
+  std::vector<std::string> snapshots;  // snapshots of one instant that cover all slots
   /// Accounts and settings in the topology's format. They override those in the snapshots.
   std::map<std::string, std::string> settings{};
   bool with_sessions = true;
@@ -39,7 +39,7 @@ class BackupSender {
 
   /// Reads the headers.
   ///   databases  the number of databases in the target
-  ///   errors     kInvalid  the snapshots are not one complete backup; and those of ImageLoader
+  ///   errors     kInvalid  the snapshots are not one complete backup; and those of SnapshotLoader
   [[nodiscard]] Result<void> Open(uint32_t databases);
   /// The first pass, which verifies every byte. It fails as Open does.
   [[nodiscard]] Result<void> Check();
@@ -52,10 +52,10 @@ class BackupSender {
   [[nodiscard]] std::map<std::string, std::string> Settings() const;
 
  private:
-  using Visit = FunctionRef<Result<void>(const ImagePiece& piece, const SlotSet& slots)>;
+  using Visit = FunctionRef<Result<void>(const SnapshotPiece& piece, const SlotSet& slots)>;
 
   [[nodiscard]] Result<void> Pass(std::string_view stage, Visit visit);
-  [[nodiscard]] Result<void> SendPiece(const ImagePiece& piece, const SlotSet& slots,
+  [[nodiscard]] Result<void> SendPiece(const SnapshotPiece& piece, const SlotSet& slots,
                                        bool with_policies, TargetShards& target) const;
   [[nodiscard]] Result<void> SendSequences(TargetShards& target) const;
 

@@ -4,7 +4,7 @@
 
 namespace cloakroom {
 
-void ParkedLogins::Observe(const ImagePiece& piece, const SlotSet& slots) {
+void ParkedLogins::Observe(const SnapshotPiece& piece, const SlotSet& slots) {
   const SessionSpace& sessions = piece.keys.sessions();
   const TimeMs time = piece.header.time_ms;
   for (const SessionKey& key : piece.Tokens()) {
@@ -18,7 +18,7 @@ void ParkedLogins::Observe(const ImagePiece& piece, const SlotSet& slots) {
       login.has_arrived = true;
 }
 
-void ParkedLogins::Resolve(const ImagePiece& piece) const {
+void ParkedLogins::Resolve(const SnapshotPiece& piece) const {
   const SessionSpace& sessions = piece.keys.sessions();
   const TimeMs time = piece.header.time_ms;
   WriteBatch batch;

@@ -3,7 +3,7 @@
 #include <map>
 
 #include "store/base/slot_set.h"
-#include "store/restore/image_pieces.h"
+#include "store/restore/snapshot_pieces.h"
 
 namespace cloakroom {
 
@@ -15,9 +15,9 @@ class ParkedLogins {
   /// Called for each piece, in two passes with the same order. An arrival is therefore always seen
   /// between the two visits of its parked session.
   ///   slots  the slots to restore from this piece
-  void Observe(const ImagePiece& piece, const SlotSet& slots);
+  void Observe(const SnapshotPiece& piece, const SlotSet& slots);
   /// Removes or revives the parked sessions of a piece. Called in the second pass.
-  void Resolve(const ImagePiece& piece) const;
+  void Resolve(const SnapshotPiece& piece) const;
 
  private:
   struct Login {

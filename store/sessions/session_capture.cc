@@ -86,7 +86,7 @@ void SessionCapture::TakeEntry(const Entry& entry) {
 
 void SessionCapture::TakeUser(const Entry& entry) {
   const UserIndex::RevokedUser revocation = UserIndex::ReadRevoked(entry);
-  if (revocation.revoked_at != 0 && entry.LiveAt(time_) && !InjectBug(Bug::kKeepsMarkOutOfImage))
+  if (revocation.revoked_at != 0 && entry.LiveAt(time_) && !InjectBug(Bug::kKeepsMarkOutOfSnapshot))
     sink_.OnUserRevoked(revocation.ns, revocation.user, revocation.revoked_at,
                         revocation.revoked_until);
 }

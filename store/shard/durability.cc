@@ -26,15 +26,15 @@ void Durability::NeedDisk(uint64_t sequence, SyncFor waiter) {
 }
 
 bool Durability::CanAccept(uint64_t bytes) const {
-  return !images_fail_ && (journal_ == nullptr || journal_->CanAccept(bytes));
+  return !snapshots_fail_ && (journal_ == nullptr || journal_->CanAccept(bytes));
 }
 
 bool Durability::Refuses() const {
-  return images_fail_ || (journal_ != nullptr && !journal_->refusal().empty());
+  return snapshots_fail_ || (journal_ != nullptr && !journal_->refusal().empty());
 }
 
 Error Durability::refusal() const {
-  if (images_fail_ || journal_ == nullptr) return {Code::kImagesFail, ""};
+  if (snapshots_fail_ || journal_ == nullptr) return {Code::kImagesFail, ""};
   return {Code::kRefused, journal_->refusal()};
 }
 

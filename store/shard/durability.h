@@ -45,7 +45,7 @@ class Durability {
   /// could not load it.
   void set_disk_incomplete(bool incomplete) { disk_incomplete_ = incomplete; }
   /// While set, all writes are refused because required snapshots are failing.
-  void set_images_fail(bool fail) { images_fail_ = fail; }
+  void set_snapshots_fail(bool fail) { snapshots_fail_ = fail; }
 
   // For Shard.
 
@@ -58,7 +58,7 @@ class Durability {
  private:
   GroupCommit* journal_ = nullptr;
   AckLevel promised_ = AckLevel::kMemory;
-  bool images_fail_ = false;
+  bool snapshots_fail_ = false;
   bool disk_incomplete_ = false;
 };
 

@@ -187,7 +187,7 @@ void Shard::Replay(const RecordHeader& header, std::string_view ops) {
 void Shard::Continue(const RecordHeader& newest) {
   CHECK(!open_ && newest.epoch >= epoch_);
   epoch_ = newest.epoch;
-  has_image_ = true;
+  has_snapshot_ = true;
   log_.Continue(newest);
   last_change_ = newest.sequence;
 }
@@ -224,7 +224,7 @@ void Shard::BeginState() {
 
 void Shard::Restart(const RecordHeader& newest) {
   CHECK(!open_ && !durability_.has_journal());
-  has_image_ = true;
+  has_snapshot_ = true;
   epoch_ = newest.epoch;
   log_.Restart(newest);
   released_ = 0;

@@ -99,7 +99,7 @@ class Shard {
   ///   precondition  there is no record
   void BeginState();
   /// Whether the shard has never had a record or loaded a snapshot.
-  [[nodiscard]] bool blank() const { return log_.last() == 0 && !has_image_; }
+  [[nodiscard]] bool blank() const { return log_.last() == 0 && !has_snapshot_; }
   /// Starts `epoch` by logging an empty record. `epoch` must exceed the current one.
   void BeginEpoch(uint64_t epoch);
   /// While the state is loading it is incomplete, so no client may read or change it.
@@ -223,7 +223,7 @@ class Shard {
   bool open_ = false;
   std::string open_ops_;  // applied, but not logged yet
 
-  bool has_image_ = false;  // a snapshot was loaded at some point
+  bool has_snapshot_ = false;  // a snapshot was loaded at some point
   bool loading_ = false;
   bool following_ = false;
   bool time_held_ = false;

@@ -108,7 +108,7 @@ void StoreClock::ForgetOffsets() {
 }
 
 void StoreClock::OnPrimaryTime(TimeMs now, const WallOffsets& offsets) {
-  OnPrimaryImage(now);
+  OnPrimarySnapshot(now);
   const WallOffsets known = offsets_;
   // An older build sends no offsets, because its time is the wall clock.
   if (!offsets.empty())
@@ -118,7 +118,7 @@ void StoreClock::OnPrimaryTime(TimeMs now, const WallOffsets& offsets) {
   if (offsets_ != known) ++version_;
 }
 
-void StoreClock::OnPrimaryImage(TimeMs now) {
+void StoreClock::OnPrimarySnapshot(TimeMs now) {
   const int64_t boot_us = clock_.BootUs();
   const int64_t boot_offset_us = now * 1000 - boot_us;
   const bool first = std::exchange(fresh_, false);

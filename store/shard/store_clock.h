@@ -29,10 +29,10 @@ class StoreClock {
     WallOffsets offsets;         // of the wall clock that clients see (the primary's)
 
     /// Falls back to a snapshot's offsets if none were saved.
-    void Complete(const WallOffsets& of_image, TimeMs clock_skew_ms) {
+    void Complete(const WallOffsets& of_snapshot, TimeMs clock_skew_ms) {
       if (!offsets.empty()) return;
-      ahead_ms = of_image.newest() + clock_skew_ms;
-      offsets = of_image;
+      ahead_ms = of_snapshot.newest() + clock_skew_ms;
+      offsets = of_snapshot;
     }
   };
 
@@ -75,7 +75,7 @@ class StoreClock {
   /// Handles a heartbeat with the primary's store time and wall-clock offsets.
   void OnPrimaryTime(TimeMs now, const WallOffsets& offsets);
   /// Handles a snapshot header, which shows that the primary's time is at least `now`.
-  void OnPrimaryImage(TimeMs now);
+  void OnPrimarySnapshot(TimeMs now);
   /// Handles a record, which shows that the primary's time is at least `time`.
   void OnPrimaryRecord(TimeMs time);
   /// Lets this node's own clocks drive store time, as a primary. Also needed after Resume, which

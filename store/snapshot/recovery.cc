@@ -53,28 +53,28 @@ bool Recovery::Keeps(const RecordHeader& header) const {
 }
 
 Result<void> Recovery::Open() {
-  TRY(ImageList found, ListImages(*disk_, options_.directory));
+  TRY(SnapshotList found, ListSnapshots(*disk_, options_.directory));
   if (options_.read_only) found.unfinished.clear();
   for (const std::string& path : found.unfinished) {
     Log(LogLevel::kNotice, "Removing {}, a snapshot that was never finished", path);
     TRY_VOID(disk_->RemoveNow(path));
   }
-  images_ = std::move(found.images);
-  if (!options_.backup.empty()) images_ = {{.path = options_.backup}};
-  return OpenImage();
+  snapshots_ = std::move(found.snapshots);
+  if (!options_.backup.empty()) snapshots_ = {{.path = options_.backup}};
+  return OpenSnapshot();
 }
 
 /// Opens the newest loadable snapshot. If there is none, the log must begin with record 1.
-Result<void> Recovery::OpenImage() {
-  while (!images_.empty()) {
-    const ImageFile file = images_.front();
-    images_.erase(images_.begin());
-    Result<ImageLoader> loader = ImageLoader::Open(*disk_, file.path, options_.now);
+Result<void> Recovery::OpenSnapshot() {
+  while (!snapshots_.empty()) {
+    const SnapshotFile file = snapshots_.front();
+    snapshots_.erase(snapshots_.begin());
+    Result<SnapshotLoader> loader = SnapshotLoader::Open(*disk_, file.path, options_.now);
     if (!loader) {
-      TRY_VOID(SkipImage(file, loader.error()));
+      TRY_VOID(SkipSnapshot(file, loader.error()));
       continue;
     }
-    const ImageHeader& header = loader->header();
+    const SnapshotHeader& header = loader->header();
     if (options_.offsets.empty()) {
       SetOffsets(WallOffsets(header.ahead_ms));
       clock_skew_ms_ = header.clock_skew_ms;
@@ -83,16 +83,16 @@ Result<void> Recovery::OpenImage() {
       later_.push_back(file);
       continue;
     }
-    image_file_ = file;
-    image_size_bytes_ =
+    snapshot_file_ = file;
+    snapshot_size_bytes_ =
         loader->size_bytes() + LogBytesAfter(*disk_, options_.log_directory, header.sequence);
-    image_.emplace(*std::move(loader));
+    snapshot_.emplace(*std::move(loader));
     return {};
   }
   return OpenLog();
 }
 
-Result<void> Recovery::SkipImage(const ImageFile& file, const Error& error) {
+Result<void> Recovery::SkipSnapshot(const SnapshotFile& file, const Error& error) {
   if ((error.code != Code::kDamaged && error.code != Code::kIo) || !options_.backup.empty())
     return tl::unexpected(error);
   Log(LogLevel::kWarning, "{}: falling back to the previous snapshot", error.message);
@@ -105,36 +105,36 @@ Result<void> Recovery::SkipImage(const ImageFile& file, const Error& error) {
 }
 
 Result<bool> Recovery::Step(uint64_t bytes, const Target& target) {
-  return image_ ? StepImage(bytes, target) : StepLog(bytes, target);
+  return snapshot_ ? StepSnapshot(bytes, target) : StepLog(bytes, target);
 }
 
-Result<bool> Recovery::StepImage(uint64_t bytes, const Target& target) {
-  Result<bool> more = image_->Step(target.keys, bytes);
+Result<bool> Recovery::StepSnapshot(uint64_t bytes, const Target& target) {
+  Result<bool> more = snapshot_->Step(target.keys, bytes);
   if (!more) {
-    TRY_VOID(SkipImage(image_file_, more.error()));
-    image_.reset();
-    image_size_bytes_ = 0;
+    TRY_VOID(SkipSnapshot(snapshot_file_, more.error()));
+    snapshot_.reset();
+    snapshot_size_bytes_ = 0;
     target.keys.Reset();
-    TRY_VOID(OpenImage());
+    TRY_VOID(OpenSnapshot());
     return true;
   }
-  image_read_bytes_ = image_->read_bytes();
+  snapshot_read_bytes_ = snapshot_->read_bytes();
   if (*more) return true;
-  const ImageHeader& header = image_->header();
-  image_history_ = header.history;
+  const SnapshotHeader& header = snapshot_->header();
+  snapshot_history_ = header.history;
   result_.newest = {header.sequence, header.epoch, header.time_ms};
-  image_size_bytes_ = image_->size_bytes();
-  result_.entries = image_->entries();
-  result_.expired = image_->expired();
+  snapshot_size_bytes_ = snapshot_->size_bytes();
+  result_.entries = snapshot_->entries();
+  result_.expired = snapshot_->expired();
   target.loaded(result_.newest);
-  image_.reset();
+  snapshot_.reset();
   TRY_VOID(OpenLog());
   return true;
 }
 
 Result<void> Recovery::OpenLog() {
   const uint64_t from = result_.newest.sequence + 1;
-  const bool is_before_images = from == 1 && !later_.empty();
+  const bool is_before_snapshots = from == 1 && !later_.empty();
   const auto too_early = [this] {
     return Fail(Code::kOutOfRange,
                 "the recovery target is older than all retained data: the oldest snapshot is {}. "
@@ -144,7 +144,7 @@ Result<void> Recovery::OpenLog() {
   Result<WalRecovery> log = WalRecovery::Open(*disk_, options_.log_directory, from);
   if (!log) {
     if (damage_) return Fail(log.error().code, "{}; and {}", damage_->message, log.error().message);
-    if (is_before_images && log.error().code != Code::kIo) return too_early();
+    if (is_before_snapshots && log.error().code != Code::kIo) return too_early();
     return tl::unexpected(log.error());
   }
   const auto& segments = log->reader().segments();
@@ -152,7 +152,7 @@ Result<void> Recovery::OpenLog() {
                                [](const WalSegment& segment) { return !segment.empty; });
   // Without a snapshot and without the log's beginning, nothing says what was there before.
   if (from == 1 && !any && damage_) return tl::unexpected(*damage_);
-  if (is_before_images && !any) return too_early();
+  if (is_before_snapshots && !any) return too_early();
   log_.emplace(*std::move(log));
   return {};
 }
@@ -193,7 +193,7 @@ Result<bool> Recovery::StepLog(uint64_t bytes, const Target& target) {
 Result<void> Recovery::CheckEnd() {
   const RecoverUntil& until = options_.until;
   const RecordHeader& newest = result_.newest;
-  for (const ImageFile& file : unread_) {
+  for (const SnapshotFile& file : unread_) {
     if (file.sequence <= newest.sequence) continue;
     if (!result_.went_back && (!until.sequence || file.sequence <= *until.sequence))
       return Fail(Code::kIo, "{}; without it there is nothing after record {}. Nothing was changed",
@@ -221,43 +221,43 @@ Result<void> Recovery::CheckEnd() {
 Result<void> Recovery::CheckHistory() const {
   const WalReader& reader = log_->reader();
   const WalSegment& segment = reader.segments()[reader.location().segment];
-  if (!image_history_ || segment.header.history == *image_history_) return {};
+  if (!snapshot_history_ || segment.header.history == *snapshot_history_) return {};
   return Fail(Code::kDamaged,
               "{} does not belong to {}: it has a different history. Nothing was changed; move the "
               "foreign file away",
-              segment.path, image_file_.path);
+              segment.path, snapshot_file_.path);
 }
 
 Result<Recovered> Recovery::Finish() {
   CHECK(!options_.read_only);
   TRY(result_.log, log_->Finish());
   const bool replayed = result_.records > 0;
-  result_.history = replayed || !image_history_ ? result_.log.history : image_history_;
+  result_.history = replayed || !snapshot_history_ ? result_.log.history : snapshot_history_;
   // Records of the log from before the snapshot do not count.
   if (result_.log.newest.sequence < result_.newest.sequence) {
     result_.log_is_short =
         !result_.log.segments.empty() && result_.log.reaches < result_.newest.sequence;
     result_.log.newest = result_.newest;
   }
-  TRY_VOID(SetImagesAside());
+  TRY_VOID(SetSnapshotsAside());
   return result_;
 }
 
 /// Renames snapshots after the recovery point, so that the next startup does not load them. Also
 /// renames damaged ones, which must not count as retained: the log is kept back to the oldest
 /// retained snapshot.
-Result<void> Recovery::SetImagesAside() {
+Result<void> Recovery::SetSnapshotsAside() {
   if (later_.empty() && damaged_.empty()) return {};
   for (const std::string& path : damaged_) {
     Log(LogLevel::kWarning, "{} is damaged: renamed to {}.damaged", path, path);
-    const uint64_t last = ParseImageName(path.substr(path.rfind('/') + 1)).value_or(0);
+    const uint64_t last = ParseSnapshotName(path.substr(path.rfind('/') + 1)).value_or(0);
     if (last > result_.newest.sequence && !result_.went_back)
       Log(LogLevel::kWarning,
           "Only that snapshot had records {} to {}: they are LOST, because no log contains them",
           result_.newest.sequence + 1, last);
     TRY_VOID(disk_->RenameNow(path, path + ".damaged"));
   }
-  for (const ImageFile& file : later_) {
+  for (const SnapshotFile& file : later_) {
     result_.went_back = true;
     Log(LogLevel::kNotice, "{} is newer than the recovery target: renamed to {}.undone", file.path,
         file.path);
@@ -267,17 +267,17 @@ Result<void> Recovery::SetImagesAside() {
 }
 
 uint64_t Recovery::read_bytes() const {
-  return image_read_bytes_ + (log_ ? log_->read_bytes() : 0);
+  return snapshot_read_bytes_ + (log_ ? log_->read_bytes() : 0);
 }
 
 uint64_t Recovery::size_bytes() const {
-  return std::max(image_size_bytes_ + (log_ ? log_->size_bytes() : 0), read_bytes());
+  return std::max(snapshot_size_bytes_ + (log_ ? log_->size_bytes() : 0), read_bytes());
 }
 
 Result<bool> HasNoState(Disk& disk, const std::string& directory,
                         const std::string& log_directory) {
-  TRY(const ImageList found, ListImages(disk, directory));
-  if (!found.images.empty()) return false;
+  TRY(const SnapshotList found, ListSnapshots(disk, directory));
+  if (!found.snapshots.empty()) return false;
   TRY(const std::vector<WalSegment> segments, ListWalSegments(disk, log_directory));
   return std::all_of(segments.begin(), segments.end(),
                      [](const WalSegment& segment) { return segment.empty; });

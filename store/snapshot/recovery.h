@@ -11,9 +11,9 @@
 #include "store/env/disk.h"
 #include "store/keyspace/keyspace.h"
 #include "store/op/wall_offsets.h"
-#include "store/snapshot/image_files.h"
-#include "store/snapshot/image_loader.h"
 #include "store/snapshot/recover_until.h"
+#include "store/snapshot/snapshot_files.h"
+#include "store/snapshot/snapshot_loader.h"
 #include "store/wal/wal_recovery.h"
 
 namespace cloakroom {
@@ -68,7 +68,7 @@ class Recovery {
   [[nodiscard]] Result<void> Open();
 
   /// Loads about `bytes` more of the snapshot or log. Returns false when done; then call Finish.
-  ///   errors  see Open, WalRecovery and ImageLoader
+  ///   errors  see Open, WalRecovery and SnapshotLoader
   [[nodiscard]] Result<bool> Step(uint64_t bytes, const Target& target);
 
   /// Whether Finish will discard records or snapshots after `until`.
@@ -92,34 +92,34 @@ class Recovery {
 
  private:
   void SetOffsets(WallOffsets offsets);
-  [[nodiscard]] Result<void> OpenImage();
+  [[nodiscard]] Result<void> OpenSnapshot();
   [[nodiscard]] Result<void> OpenLog();
-  [[nodiscard]] Result<bool> StepImage(uint64_t bytes, const Target& target);
+  [[nodiscard]] Result<bool> StepSnapshot(uint64_t bytes, const Target& target);
   [[nodiscard]] Result<bool> StepLog(uint64_t bytes, const Target& target);
   [[nodiscard]] Result<void> CheckHistory() const;
   [[nodiscard]] bool Keeps(const RecordHeader& header) const;
   [[nodiscard]] TimeMs WallOf(const RecordHeader& header) const {
     return header.time_ms + options_.offsets.At(header.time_ms);
   }
-  [[nodiscard]] Result<void> SkipImage(const ImageFile& file, const Error& error);
+  [[nodiscard]] Result<void> SkipSnapshot(const SnapshotFile& file, const Error& error);
   [[nodiscard]] Result<void> CheckEnd();
-  [[nodiscard]] Result<void> SetImagesAside();
+  [[nodiscard]] Result<void> SetSnapshotsAside();
 
   Disk* disk_;
   Options options_;
   TimeMs clock_skew_ms_ = 0;
-  TimeMs last_ms_ = kDeadlineMax;     // no record with a later time is kept
-  std::vector<ImageFile> images_;     // candidates for loading, newest first
-  std::vector<ImageFile> later_;      // snapshots after `until`
-  std::vector<std::string> damaged_;  // paths of damaged snapshots
-  std::vector<ImageFile> unread_;     // snapshots that could not be read
-  std::optional<ImageLoader> image_;
-  ImageFile image_file_;
-  uint64_t image_read_bytes_ = 0;
-  uint64_t image_size_bytes_ = 0;
+  TimeMs last_ms_ = kDeadlineMax;        // no record with a later time is kept
+  std::vector<SnapshotFile> snapshots_;  // candidates for loading, newest first
+  std::vector<SnapshotFile> later_;      // snapshots after `until`
+  std::vector<std::string> damaged_;     // paths of damaged snapshots
+  std::vector<SnapshotFile> unread_;     // snapshots that could not be read
+  std::optional<SnapshotLoader> snapshot_;
+  SnapshotFile snapshot_file_;
+  uint64_t snapshot_read_bytes_ = 0;
+  uint64_t snapshot_size_bytes_ = 0;
   std::optional<WalRecovery> log_;
   std::optional<Error> damage_;  // the error of the newest snapshot that was skipped
-  std::optional<HistoryId> image_history_;
+  std::optional<HistoryId> snapshot_history_;
   Recovered result_;
 };
 

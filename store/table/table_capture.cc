@@ -39,7 +39,7 @@ void TableCapture::BeforeChange(const Position& position) {
   if (!done_ && !WasHandedOut(position) && touched_.Insert(position)) {
     const Table::Impl& t = *table_.impl_;
     t.index.Search(position, [&](const Entry* entry) {
-      if (t.Locate(*entry) == position && !InjectBug(Bug::kMissesPreImage)) sink_.Take(*entry);
+      if (t.Locate(*entry) == position && !InjectBug(Bug::kMissesOldValue)) sink_.Take(*entry);
       return false;
     });
   }

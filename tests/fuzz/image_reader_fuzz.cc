@@ -5,8 +5,8 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/crc32c.h"
-#include "store/snapshot/image_loader.h"
-#include "store/snapshot/image_writer.h"
+#include "store/snapshot/snapshot_loader.h"
+#include "store/snapshot/snapshot_writer.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/sim_disk.h"
 
@@ -18,26 +18,27 @@ namespace {
 constexpr char kPath[] = "/images/one";
 
 void Mend(std::string& image, unsigned flags) {
-  if (image.size() < kImageHeaderBytes) return;
-  const std::string_view summed = std::string_view(image).substr(0, kImageHeaderBytes - 4);
+  if (image.size() < kSnapshotHeaderBytes) return;
+  const std::string_view summed = std::string_view(image).substr(0, kSnapshotHeaderBytes - 4);
   if ((flags & 1) != 0) StoreInt(image.data() + summed.size(), Crc32c(summed));
   if ((flags & 2) == 0) return;
   uint64_t raw_bytes = 0;
-  for (size_t at = kImageHeaderBytes; at + kImageBlockBytes <= image.size();) {
-    const ImageBlock block = DecodeBlock(std::string_view(image).substr(at));
-    const size_t size = kImageBlockBytes + size_t{block.size_bytes};
+  for (size_t at = kSnapshotHeaderBytes; at + kSnapshotBlockBytes <= image.size();) {
+    const SnapshotBlock block = DecodeBlock(std::string_view(image).substr(at));
+    const size_t size = kSnapshotBlockBytes + size_t{block.size_bytes};
     if (size > image.size() - at) return;
-    if ((flags & 4) != 0 && block.form == BlockForm::kEnd && block.size_bytes == ImageEnd::kBytes)
-      StoreInt(image.data() + at + kImageBlockBytes + 8, raw_bytes);
+    if ((flags & 4) != 0 && block.form == BlockForm::kEnd &&
+        block.size_bytes == SnapshotEnd::kBytes)
+      StoreInt(image.data() + at + kSnapshotBlockBytes + 8, raw_bytes);
     raw_bytes += block.raw_bytes;
     const std::string_view whole = std::string_view(image).substr(at, size);
-    StoreInt(image.data() + at, Crc32c(whole.substr(4), ImageSalt(image)));
+    StoreInt(image.data() + at, Crc32c(whole.substr(4), SnapshotSalt(image)));
     at += size;
   }
 }
 
-Result<ImageHeader> Load(Disk& disk, Keyspace& keys) {
-  TRY(ImageLoader loader, ImageLoader::Open(disk, kPath));
+Result<SnapshotHeader> Load(Disk& disk, Keyspace& keys) {
+  TRY(SnapshotLoader loader, SnapshotLoader::Open(disk, kPath));
   while (true) {
     TRY(const bool more, loader.Step(keys, 1000));
     if (!more) return loader.header();
@@ -58,9 +59,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   SimDisk disk(clock, 1);
   CHECK(disk.MakeDirectoryNow("/images").has_value());
   CHECK((*disk.OpenNow(kPath, Disk::Mode::kCreate))->WriteNow(0, image).has_value());
-  const Result<ImageInfo> checked = CheckImage(disk, kPath);
+  const Result<SnapshotInfo> checked = CheckSnapshot(disk, kPath);
   Keyspace keys(16, 7);
-  const Result<ImageHeader> header = Load(disk, keys);
+  const Result<SnapshotHeader> header = Load(disk, keys);
   if (!header) return 0;
   CHECK(checked.has_value());
   const TimeMs now = header->time_ms;
@@ -69,7 +70,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   size_t lines = 0;
   keys.sessions().Describe(now, [&](std::string_view /*line*/) { ++lines; });
 
-  CHECK(SaveImageNow(disk, keys, *header, kPath).has_value());
+  CHECK(SaveSnapshotNow(disk, keys, *header, kPath).has_value());
   Keyspace again(16, 8);
   CHECK(Load(disk, again).has_value());
   CHECK(DumpKeyspace(again, now) == dump);

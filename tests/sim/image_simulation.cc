@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "store/snapshot/image_loader.h"
-#include "store/snapshot/image_scan.h"
+#include "store/snapshot/snapshot_loader.h"
+#include "store/snapshot/snapshot_scan.h"
 #include "tests/sim/session_player.h"
 #include "tests/support/keyspace_dump.h"
 #include "tests/support/keyspace_player.h"
@@ -108,8 +108,8 @@ class ImageSimulation {
     image_.clear();
     header_ = {.sequence = log().records.size(), .epoch = 1, .time_ms = log().now};
     then_ = StateOf(log().keys, log().now);
-    const ImageScan::Options options{.zstd_level = dice_.Below(2) == 0 ? 0 : 1};
-    scan_ = std::make_unique<ImageScan>(log().keys, header_, options);
+    const SnapshotScan::Options options{.zstd_level = dice_.Below(2) == 0 ? 0 : 1};
+    scan_ = std::make_unique<SnapshotScan>(log().keys, header_, options);
   }
   bool Step() {
     const bool done = scan_->Step(1 + dice_.Below(dice_.Below(3) == 0 ? 200 : 8));
@@ -123,11 +123,11 @@ class ImageSimulation {
     if (!disk.MakeDirectoryNow("/images")) return "no directory";
     const auto file = disk.OpenNow(kPath, Disk::Mode::kCreate);
     if (!file || !(*file)->WriteNow(0, image_)) return "no file";
-    const Result<ImageInfo> checked = CheckImage(disk, kPath);
+    const Result<SnapshotInfo> checked = CheckSnapshot(disk, kPath);
     if (!checked) return checked.error().message;
 
     Keyspace loaded(KeyspacePlayer::kDatabases, dice_.Draw());
-    Result<ImageLoader> loader = ImageLoader::Open(disk, kPath);
+    Result<SnapshotLoader> loader = SnapshotLoader::Open(disk, kPath);
     if (!loader) return loader.error().message;
     while (true) {
       const Result<bool> more = loader->Step(loaded, 1 + dice_.Below(10'000));
@@ -149,8 +149,8 @@ class ImageSimulation {
   SeededRandom dice_;
   KeyspacePlayer player_;
   SessionPlayer sessions_;
-  std::unique_ptr<ImageScan> scan_;
-  ImageHeader header_;
+  std::unique_ptr<SnapshotScan> scan_;
+  SnapshotHeader header_;
   State then_;
   std::string image_;
 };

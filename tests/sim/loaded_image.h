@@ -4,14 +4,14 @@
 #include <string>
 
 #include "store/base/result.h"
-#include "store/snapshot/image_loader.h"
+#include "store/snapshot/snapshot_loader.h"
 
 namespace cloakroom {
 
 /// Loads the image at `path` into the empty `keys`, in slices of `bytes`. Returns its header.
-inline Result<ImageHeader> LoadImage(Disk& disk, const std::string& path, uint64_t bytes,
-                                     Keyspace& keys) {
-  TRY(ImageLoader loader, ImageLoader::Open(disk, path));
+inline Result<SnapshotHeader> LoadImage(Disk& disk, const std::string& path, uint64_t bytes,
+                                        Keyspace& keys) {
+  TRY(SnapshotLoader loader, SnapshotLoader::Open(disk, path));
   for (bool more = true; more;) {
     TRY(more, loader.Step(keys, bytes));
   }

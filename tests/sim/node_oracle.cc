@@ -125,7 +125,7 @@ std::string NodeOracle::CheckState(const Keyspace& keys, uint64_t sequence, Time
 
 std::string NodeOracle::CheckImage(Disk& disk, const std::string& path) {
   Keyspace keys(databases_, kReferenceSeed + 1);
-  const Result<ImageHeader> header = LoadImage(disk, path, kLoadBytes, keys);
+  const Result<SnapshotHeader> header = LoadImage(disk, path, kLoadBytes, keys);
   if (!header) return header.error().message;
   if (header->sequence > last()) return fmt::format("{} is of record {}", path, header->sequence);
   const std::string problem = CheckState(keys, header->sequence, header->time_ms);

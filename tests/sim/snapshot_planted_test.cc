@@ -18,7 +18,7 @@ TEST_P(ImagePlantedTest, IsFound) {
 
 INSTANTIATE_TEST_SUITE_P(
     Each, ImagePlantedTest,
-    testing::Values(std::pair(Bug::kMissesPreImage, "MissesPreImage"),
+    testing::Values(std::pair(Bug::kMissesOldValue, "MissesPreImage"),
                     std::pair(Bug::kMissesExpiringFields, "MissesExpiringFields")),
     [](const auto& param_info) { return std::string(param_info.param.second); });
 

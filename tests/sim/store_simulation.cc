@@ -30,7 +30,7 @@ void StoreSimulator::DrawOptions() {
   options_.sync = static_cast<SyncPolicy>(random_.Below(3));
   options_.log_segment_bytes = 2000 + random_.Below(20'000);
   options_.log_reserve_bytes = 500 + random_.Below(4000);
-  options_.images_kept = static_cast<uint32_t>(1 + random_.Below(3));
+  options_.snapshots_kept = static_cast<uint32_t>(1 + random_.Below(3));
   options_.zstd_level = Chance(30) ? 1 : 0;
   options_.log_growth_percent = Chance(50) ? 100 : 0;
   options_.log_bytes_min = 2000 + random_.Below(20'000);
@@ -187,7 +187,7 @@ void StoreSimulator::CheckRefusal() {
 }
 
 void StoreSimulator::BeginImage() {
-  if (const Result<uint64_t> begun = process_->persistence.BeginImage()) {
+  if (const Result<uint64_t> begun = process_->persistence.BeginSnapshot()) {
     job_ = *begun;
     Trace("an image begins");
   }

@@ -185,7 +185,7 @@ void StoreSimulator::Rot() {
   const size_t used = bytes.find_last_not_of('\0') + 1;  // npos + 1: none
   if (used == 0) return;
   flip.bit = random_.Below((flip.image ? bytes.size() : used) * 8);
-  flip.fatal = !flip.image || !HasSpare(files) || options_.images_kept < 2 || switched_;
+  flip.fatal = !flip.image || !HasSpare(files) || options_.snapshots_kept < 2 || switched_;
   machine_.disk.FlipBit(flip.path, flip.bit);
   ++(flip.image ? result_.counts.rotten_images : result_.counts.rotten_logs);
   Trace("bit {} of {} rots", flip.bit, flip.path);

@@ -75,7 +75,7 @@ class PersistentShard {
   }
   /// Saves an image. Returns the result of the job, or nullopt if it has not ended.
   std::optional<Result<void>> Save() {
-    const Result<uint64_t> job = persistence->BeginImage();
+    const Result<uint64_t> job = persistence->BeginSnapshot();
     if (!job) return tl::unexpected(job.error());
     Pass(200);
     return persistence->JobResult(*job);

@@ -138,7 +138,7 @@ MAY_INCLUDE = {
                           "redis_compat/migrate/copy_out", "store/keyspace/idle_compressor.h",
                           "store/persistence", "store/rdb", "store/replication", "store/shard",
                           "redis_compat/jobs/backup", "store/cluster/topology",
-                          "store/snapshot/image_format.h", "store/env"],
+                          "store/snapshot/snapshot_format.h", "store/env"],
     "redis_compat/jobs/backup": [*STATE, "redis_compat/connections", "redis_compat/command",
                                  "redis_compat/config", "store/cluster/topology/features.h",
                                  "store/snapshot", "store/persistence", "store/rdb/byte_pieces.h",

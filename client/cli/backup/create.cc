@@ -8,7 +8,7 @@
 #include <span>
 
 #include "client/cli/backup/staging_folder.h"
-#include "store/snapshot/image_reader.h"
+#include "store/snapshot/snapshot_reader.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_disk.h"
 #include "store/uv/uv_loop.h"
@@ -91,8 +91,8 @@ Result<Manifest> RequestBackup(Link& link, ShowProgress show) {
 }
 
 /// Writes and syncs the snapshots of `backup`, and records their sizes.
-Result<void> FetchImages(Link& link, Disk& disk, Backup& backup, TimeMs show_each_ms,
-                         ShowProgress show) {
+Result<void> FetchSnapshots(Link& link, Disk& disk, Backup& backup, TimeMs show_each_ms,
+                            ShowProgress show) {
   Manifest& manifest = *backup.manifest;
   std::vector<DiskFilePtr> files(manifest.files.size());
   for (size_t i = 0; i < files.size(); ++i) {
@@ -121,8 +121,8 @@ Result<void> FetchImages(Link& link, Disk& disk, Backup& backup, TimeMs show_eac
 }
 
 /// Reads a snapshot back and verifies the checksums that the server computed.
-Result<uint64_t> CheckImage(Disk& disk, const std::string& path) {
-  TRY(ImageReader reader, ImageReader::Open(disk, path));
+Result<uint64_t> CheckSnapshot(Disk& disk, const std::string& path) {
+  TRY(SnapshotReader reader, SnapshotReader::Open(disk, path));
   for (;;) {
     TRY_VOID(InterruptGuard::Check());
     TRY(const auto block, reader.Next());
@@ -140,9 +140,9 @@ Result<Backup> FetchBackup(Link& link, const std::string& directory, TimeMs show
       disk.OpenNow(fmt::format("{}/{}", folder.path(), kManifestName), Disk::Mode::kCreate));
   TRY(const Manifest begun, RequestBackup(link, show));
   Backup backup{folder.path(), begun.created_ms, begun};
-  TRY_VOID(FetchImages(link, disk, backup, show_each_ms, show));
+  TRY_VOID(FetchSnapshots(link, disk, backup, show_each_ms, show));
   for (Manifest::File& file : backup.manifest->files) {
-    TRY(file.record, CheckImage(disk, backup.PathOf(file)));
+    TRY(file.record, CheckSnapshot(disk, backup.PathOf(file)));
     TRY(file.sha256, HashFile(backup.PathOf(file)));
   }
   const std::string text = EncodeManifest(*backup.manifest);

@@ -138,7 +138,7 @@ class TargetConnection {
 
 Result<RestoreOptions> RestoreOptionsOf(const RestoreArguments& arguments) {
   if (arguments.paths.empty()) return Fail(Code::kInvalid, "PATH is required");
-  RestoreOptions options{.images = arguments.paths,
+  RestoreOptions options{.snapshots = arguments.paths,
                          .with_sessions = !arguments.no_sessions,
                          .id_margin = arguments.id_margin.value_or(kIdMarginDefault)};
   std::error_code ignored;
@@ -148,8 +148,8 @@ Result<RestoreOptions> RestoreOptionsOf(const RestoreArguments& arguments) {
   fmt::print(stderr, "verifying {}\n", backup.path);
   if (const Result<void> intact = VerifyBackup(backup); !intact)
     return Fail(Code::kDamaged, "{} is damaged: {}", backup.path, intact.error().message);
-  options.images.clear();
-  for (const auto& file : backup.manifest->files) options.images.push_back(backup.PathOf(file));
+  options.snapshots.clear();
+  for (const auto& file : backup.manifest->files) options.snapshots.push_back(backup.PathOf(file));
   options.settings = backup.manifest->settings;
   return options;
 }

@@ -55,7 +55,7 @@ void BackupCoordinator::BeginAttempt() {
   if (phase_ == Phase::kBackoff) attempt_us_ = context_.NowUs();
   version_ = context_.version();
   if (context_.cluster == nullptr) {
-    info_.images.resize(1);
+    info_.snapshots.resize(1);
     sources_.resize(1);
   } else if (const Topology* const topology = context_.topology()) {
     if (topology->Find(context_.cluster->self()) != nullptr) ChooseSources(*topology);
@@ -78,7 +78,7 @@ void BackupCoordinator::ChooseSources(const Topology& topology) {
   }
   for (const auto& [shard, primary] : primaries) {
     const TopologyNode* const node = topology.Find(primary);
-    info_.images.push_back(
+    info_.snapshots.push_back(
         {shard, node == nullptr ? "" : fmt::format("{}:{}", node->host, node->port)});
     sources_.push_back({.node = primary});
   }
@@ -132,7 +132,7 @@ void BackupCoordinator::OnReply(NodeId from, const BackupMessage& reply) {
   }
   if (std::exchange(source->is_done, true)) return;
   source->position = reply.position;
-  info_.images[static_cast<size_t>(source - sources_.begin())].counts = reply.counts;
+  info_.snapshots[static_cast<size_t>(source - sources_.begin())].counts = reply.counts;
   if (AllDone()) Enter(static_cast<Phase>(static_cast<int>(phase_) + 1));
 }
 
@@ -158,7 +158,7 @@ Result<const BackupChunk*> BackupCoordinator::Read(uint64_t number) {
   uint64_t percent = 0;
   for (const Source& source : sources_) percent += source.percent;
   for (size_t step = 1; step <= sources_.size(); ++step) {
-    const size_t index = (chunk_.image + step) % sources_.size();
+    const size_t index = (chunk_.snapshot + step) % sources_.size();
     Source& source = sources_[index];
     if (source.chunk.empty()) continue;
     chunk_ = {index, percent / sources_.size(), std::exchange(source.chunk, {})};
@@ -222,9 +222,10 @@ int64_t BackupCoordinator::ReadDeadlineUs() const {
 
 std::string BackupCoordinator::Blame(const Source& source, std::string_view reason) const {
   if (context_.cluster == nullptr) return std::string(reason);
-  const BackupInfo::Image& image = info_.images[static_cast<size_t>(&source - sources_.data())];
-  return fmt::format("shard {}{}{}: {}", image.shard, image.address.empty() ? "" : " at ",
-                     image.address, reason);
+  const BackupInfo::Snapshot& snapshot =
+      info_.snapshots[static_cast<size_t>(&source - sources_.data())];
+  return fmt::format("shard {}{}{}: {}", snapshot.shard, snapshot.address.empty() ? "" : " at ",
+                     snapshot.address, reason);
 }
 
 size_t BackupCoordinator::MemoryBytes() const {

@@ -34,26 +34,26 @@ void BackupSnapshot::Capture(uint64_t backup_id) {
   HistoryId history{'S', 'N', 'A', 'P', 'S', 'H', 'O', 'T'};
   StoreInt(history.data() + 8, backup_id);
   const RecordHeader newest = shard_.newest();
-  const ImageHeader header{history,
-                           newest.sequence,
-                           newest.epoch,
-                           newest.time_ms,
-                           shard_.clock().offsets().At(newest.time_ms),
-                           shard_.clock().clock_skew_ms()};
-  waiting_bytes_max_ =
-      std::max<size_t>(options_.image_waiting_bytes, shard_.Measure().Used() / kBackupMemoryShare);
+  const SnapshotHeader header{history,
+                              newest.sequence,
+                              newest.epoch,
+                              newest.time_ms,
+                              shard_.clock().offsets().At(newest.time_ms),
+                              shard_.clock().clock_skew_ms()};
+  waiting_bytes_max_ = std::max<size_t>(options_.snapshot_waiting_bytes,
+                                        shard_.Measure().Used() / kBackupMemoryShare);
   if (path_.empty()) {
-    scan_ =
-        std::make_unique<ImageScan>(shard_.keys(), header, ImageScan::Options{options_.zstd_level});
+    scan_ = std::make_unique<SnapshotScan>(shard_.keys(), header,
+                                           SnapshotScan::Options{options_.zstd_level});
     return;
   }
-  saver_ = std::make_unique<ImageSaver>(
+  saver_ = std::make_unique<SnapshotSaver>(
       *env_.disk, shard_.keys(), header,
-      ImageSaver::Options{path_, options_.zstd_level, [this] { env_.scheduler.RequestTurn(); }},
-      [this](const Result<ImageInfo>& saved) { OnSaved(saved); });
+      SnapshotSaver::Options{path_, options_.zstd_level, [this] { env_.scheduler.RequestTurn(); }},
+      [this](const Result<SnapshotInfo>& saved) { OnSaved(saved); });
 }
 
-void BackupSnapshot::OnSaved(const Result<ImageInfo>& saved) {
+void BackupSnapshot::OnSaved(const Result<SnapshotInfo>& saved) {
   if (!saved) return End(tl::unexpected(saved.error()));
   EndCapture();
   // The backup directory may be new.

@@ -9,7 +9,7 @@
 #include "redis_compat/jobs/backup/backup_context.h"
 #include "redis_compat/jobs/backup/spill_queue.h"
 #include "store/shard/shard.h"
-#include "store/snapshot/image_saver.h"
+#include "store/snapshot/snapshot_saver.h"
 
 namespace cloakroom {
 
@@ -38,7 +38,7 @@ class BackupSnapshot {
   [[nodiscard]] size_t MemoryBytes() const;
 
  private:
-  void OnSaved(const Result<ImageInfo>& saved);
+  void OnSaved(const Result<SnapshotInfo>& saved);
   void End(Result<void> outcome);
   void EndCapture();
 
@@ -49,8 +49,8 @@ class BackupSnapshot {
   const std::string path_;
   bool holds_capture_ = true;
   size_t waiting_bytes_max_ = 0;
-  std::unique_ptr<ImageSaver> saver_;  // with a path
-  std::unique_ptr<ImageScan> scan_;    // without a path
+  std::unique_ptr<SnapshotSaver> saver_;  // with a path
+  std::unique_ptr<SnapshotScan> scan_;    // without a path
   SpillQueue unread_;
   std::optional<Result<void>> outcome_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -52,7 +52,7 @@ std::optional<BackupMessage> BackupSource::Answer(const BackupMessage& request) 
     return SourceReply(Status::kLost, request.verb == Verb::kCapture
                                           ? fmt::format("its pause of {} ms expired", kPauseMaxMs)
                                           : "it has restarted, or lost contact with this node");
-  const auto& outcome = image_->outcome();
+  const auto& outcome = snapshot_->outcome();
   if (outcome && !*outcome)
     return SourceReply(state_ < State::kCaptured ? Status::kLost : Status::kFailed,
                        outcome->error().message);
@@ -94,7 +94,7 @@ BackupMessage BackupSource::Prepare(const BackupMessage& request) {
     path = context_.prepare_file(request.text);
     if (!path) return SourceReply(Status::kFailed, path.error().message);
   }
-  image_.emplace(context_, *std::move(path));
+  snapshot_.emplace(context_, *std::move(path));
   id_ = request.id;
   state_ = State::kPrepared;
   return SourceReply(Status::kOk);
@@ -122,14 +122,14 @@ BackupMessage BackupSource::Capture(const BackupMessage& request) {
       Release();
       return *std::move(refusal);
     }
-    image_->Capture(id_);
+    snapshot_->Capture(id_);
     counts_ = CountOwnEntries(context_.shard.keys(), context_.shard.now());
     state_ = State::kCaptured;
     pause_timer_->Stop();
   }
   // No file is completed before all are open. So primaries that share a backup-dir fail, instead
   // of replacing each other's file.
-  if (image_->is_opening()) return SourceReply(Status::kWait, "its backup-dir does not respond");
+  if (snapshot_->is_opening()) return SourceReply(Status::kWait, "its backup-dir does not respond");
   return {.status = Status::kOk, .counts = counts_};
 }
 
@@ -143,9 +143,9 @@ std::optional<BackupMessage> BackupSource::Read(const BackupMessage& request) {
 
 bool BackupSource::Step() {
   if (state_ != State::kDelivering) return false;
-  const bool more = image_->Step();
-  const auto& outcome = image_->outcome();
-  SpillQueue& unread = image_->unread();
+  const bool more = snapshot_->Step();
+  const auto& outcome = snapshot_->outcome();
+  SpillQueue& unread = snapshot_->unread();
   if (wanted_bytes_ == 0 || (outcome ? !*outcome : unread.size() < wanted_bytes_) ||
       !unread.IsReady(wanted_bytes_))
     return more;
@@ -155,7 +155,7 @@ bool BackupSource::Step() {
             .verb = Verb::kRead,
             .status = is_last ? Status::kComplete : Status::kOk,
             .position = sent,
-            .amount = is_last ? 100 : image_->percent() * sent / (sent + unread.size()),
+            .amount = is_last ? 100 : snapshot_->percent() * sent / (sent + unread.size()),
             .text = unread.Take(std::exchange(wanted_bytes_, 0))};
   context_.send(coordinator_, chunk_);
   return !is_last;
@@ -167,11 +167,11 @@ void BackupSource::Expire() {
 }
 
 void BackupSource::Release() {
-  if (writes_file() && state_ >= State::kCaptured && image_->outcome())
-    context_.persistence->NoteBackupFile(image_->path(), image_->outcome()->has_value());
+  if (writes_file() && state_ >= State::kCaptured && snapshot_->outcome())
+    context_.persistence->NoteBackupFile(snapshot_->path(), snapshot_->outcome()->has_value());
   pause_timer_->Stop();
   state_ = State::kIdle;
-  image_.reset();
+  snapshot_.reset();
   wanted_bytes_ = 0;
   chunk_ = {};
   chunk_.text.shrink_to_fit();

@@ -29,9 +29,9 @@ class BackupSource {
 
   [[nodiscard]] bool idle() const { return state_ == State::kIdle; }
   [[nodiscard]] bool is_paused() const { return state_ == State::kPaused; }
-  [[nodiscard]] bool is_saving() const { return !idle() && !image_->outcome(); }
-  [[nodiscard]] bool writes_file() const { return !idle() && !image_->path().empty(); }
-  [[nodiscard]] size_t MemoryBytes() const { return idle() ? 0 : image_->MemoryBytes(); }
+  [[nodiscard]] bool is_saving() const { return !idle() && !snapshot_->outcome(); }
+  [[nodiscard]] bool writes_file() const { return !idle() && !snapshot_->path().empty(); }
+  [[nodiscard]] size_t MemoryBytes() const { return idle() ? 0 : snapshot_->MemoryBytes(); }
 
  private:
   using Verb = BackupMessage::Verb;
@@ -52,7 +52,7 @@ class BackupSource {
   uint64_t id_ = 0;  // of the current attempt, or the last one
   NodeId coordinator_ = kNoNode;
   int64_t heard_us_ = 0;
-  std::optional<BackupSnapshot> image_;  // unless idle
+  std::optional<BackupSnapshot> snapshot_;  // unless idle
   BackupCounts counts_{};
   size_t wanted_bytes_ = 0;  // requested by a read that has no reply yet
   BackupMessage chunk_;      // the last reply to a read, in case it is lost

@@ -36,7 +36,7 @@ void WriteLoading(const PersistenceStatus& status, InfoText& info) {
              static_cast<int64_t>(static_cast<double>(left) / per_ms / 1000));
 }
 
-void WriteImages(const PersistenceStatus& status, InfoText& info) {
+void WriteSnapshots(const PersistenceStatus& status, InfoText& info) {
   const bool saving = status.saving || status.saving_backup;
   // There is no fork. These fields are about the buffers of a snapshot.
   info.Field("current_cow_peak", status.save_memory_peak_bytes);
@@ -56,7 +56,7 @@ void WriteImages(const PersistenceStatus& status, InfoText& info) {
   info.Field("rdb_last_cow_size", status.last_memory_bytes);
   info.Field("rdb_last_load_keys_expired", status.loaded_expired);
   info.Field("rdb_last_load_keys_loaded", status.loaded_entries);
-  info.Field("image_bytes", status.image_bytes);
+  info.Field("image_bytes", status.snapshot_bytes);
   info.Field("backup_in_progress", status.saving_backup ? 1 : 0);
   info.Field("last_backup_status", Outcome(status.last_backup_good));
   info.Field("last_backup", status.last_backup);
@@ -77,7 +77,7 @@ void WriteLog(const PersistenceStatus& status, InfoText& info) {
   info.Field("module_fork_last_cow_size", 0);
   if (!status.log) return;
   info.Field("aof_current_size", status.log_bytes);
-  info.Field("aof_base_size", status.image_bytes);
+  info.Field("aof_base_size", status.snapshot_bytes);
   info.Field("aof_pending_rewrite", 0);
   info.Field("aof_buffer_length", status.log_pending_bytes);
   info.Field("aof_pending_bio_fsync", status.log_syncing ? 1 : 0);
@@ -94,7 +94,7 @@ void InfoPersistence(CommandContext& ctx, const Facts& /*facts*/, InfoText& info
   info.Section("Persistence");
   info.Field("loading", status.loading ? 1 : 0);
   info.Field("async_loading", 0);
-  WriteImages(status, info);
+  WriteSnapshots(status, info);
   info.Field("last_backup_time", LastBackupMs(status, ctx.server.cluster) / 1000);
   WriteLog(status, info);
   info.Field("disk_status", DiskStateName(status.disk_state));

@@ -13,7 +13,7 @@ namespace {
 /// SAVE -> OK when a snapshot and the dump file are durable. Other clients are served meanwhile.
 Result<void> Save(CommandContext& ctx, Args /*args*/, Reply& reply) {
   TRY_VOID(
-      AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kImageAndDump); }));
+      AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kSnapshotAndDump); }));
   return reply.Ok();
 }
 
@@ -55,17 +55,17 @@ Result<void> BgSave(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 2 || (args.size() == 2 && !args.Is(1, "SCHEDULE")))
     return Fail(Code::kInvalid, "syntax error");
   if (args.size() == 1) {
-    TRY_VOID(ctx.server.persistence.BeginSave(SaveOf::kImageAndDump));
+    TRY_VOID(ctx.server.persistence.BeginSave(SaveOf::kSnapshotAndDump));
     return reply.Simple("Background saving started");
   }
-  TRY(const bool now, ctx.server.persistence.ScheduleSave(SaveOf::kImageAndDump));
+  TRY(const bool now, ctx.server.persistence.ScheduleSave(SaveOf::kSnapshotAndDump));
   return reply.Simple(now ? "Background saving started" : "Background saving scheduled");
 }
 
 /// BGREWRITEAOF -> a line, at once. Starts a snapshot, after which the log can be truncated. A
 /// snapshot in progress does not count, because it may lack the newest records.
 Result<void> BgRewriteAof(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  TRY(const bool now, ctx.server.persistence.ScheduleSave(SaveOf::kImage));
+  TRY(const bool now, ctx.server.persistence.ScheduleSave(SaveOf::kSnapshot));
   return reply.Simple(now ? "Background append only file rewriting started"
                           : "Background append only file rewriting scheduled");
 }

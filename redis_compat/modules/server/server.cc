@@ -39,7 +39,7 @@ Result<void> SaveBehindLog(CommandContext& ctx, bool force) {
   if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob && (status.saving || status.saving_backup))
     return ctx.Suspend(await::Event::kSaveEnded);  // that snapshot lacks the newest changes
   const auto saved =
-      AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kImage); });
+      AwaitJob(ctx, [&ctx] { return ctx.server.persistence.BeginSave(SaveOf::kSnapshot); });
   if (saved || force || IsSuspended(saved)) return IgnoreFailure(saved);
   return Fail(Code::kUnavailable, "Errors trying to SHUTDOWN. Check logs.");
 }

@@ -50,11 +50,11 @@ Result<void> SnapshotBegin(CommandContext& ctx, Args /*args*/, Reply& reply) {
   reply.Bulk(info.cluster == kNoCluster ? "" : fmt::format("{:016x}", info.cluster));
   reply.Map(info.settings.size());
   for (const auto& [name, value] : info.settings) reply.Pair(name, value);
-  reply.Array(info.images.size());
-  for (const BackupInfo::Image& image : info.images) {
-    reply.Array(1 + image.counts.size());
-    reply.Integer(image.shard);
-    for (const uint64_t count : image.counts) reply.Integer(static_cast<int64_t>(count));
+  reply.Array(info.snapshots.size());
+  for (const BackupInfo::Snapshot& snapshot : info.snapshots) {
+    reply.Array(1 + snapshot.counts.size());
+    reply.Integer(snapshot.shard);
+    for (const uint64_t count : snapshot.counts) reply.Integer(static_cast<int64_t>(count));
   }
   return {};
 }
@@ -69,7 +69,7 @@ Result<void> SnapshotRead(CommandContext& ctx, Args args, Reply& reply) {
   if (chunk == nullptr) return ctx.Suspend(await::RemoteCall{ctx.client.id});
   if (chunk->bytes.empty()) return reply.NullArray();
   reply.Array(3);
-  reply.Integer(static_cast<int64_t>(chunk->image));
+  reply.Integer(static_cast<int64_t>(chunk->snapshot));
   reply.Integer(static_cast<int64_t>(chunk->percent));
   return reply.Bulk(chunk->bytes);
 }
@@ -118,8 +118,9 @@ Result<void> BackupCluster(CommandContext& ctx, std::string_view name, Reply& re
   }
   TRY_VOID(RecordBackup(ctx));
   std::string text;
-  for (const BackupInfo::Image& image : backups->InfoOf(ctx.client.id).images)
-    text += fmt::format("shard {}: {} in the backup-dir of {}\n", image.shard, name, image.address);
+  for (const BackupInfo::Snapshot& snapshot : backups->InfoOf(ctx.client.id).snapshots)
+    text += fmt::format("shard {}: {} in the backup-dir of {}\n", snapshot.shard, name,
+                        snapshot.address);
   return reply.Verbatim(text);
 }
 

@@ -29,7 +29,7 @@ enum class MessageKind : uint8_t {
   // From the primary.
   kContinue = 16,  // the primary continues after the replica's newest record
   kFullSync = 17,  // a snapshot follows, then records
-  kImage = 18,     // the next bytes of the snapshot
+  kSnapshot = 18,  // the next bytes of the snapshot
   kRecord = 19,
   kHeartbeat = 20,
   kPublish = 21,

@@ -8,7 +8,7 @@ namespace cloakroom {
 namespace {
 
 constexpr uint64_t kReplicaMessageBytesMax = uint64_t{64} << 10;  // of a message from a replica
-constexpr size_t kImageUnits = 64;                                // of one step of a snapshot
+constexpr size_t kSnapshotUnits = 64;                             // of one step of a snapshot
 
 }  // namespace
 
@@ -74,24 +74,24 @@ Result<void> PrimaryFeed::Fill(std::string& out, size_t bytes_max) {
   out.append(std::exchange(greeting_, {}));
   if (welcomes) AppendHeartbeat(out);
   if (state_ == State::kWaiting) {
-    scan_ = source_.BeginImage();
+    scan_ = source_.BeginSnapshot();
     if (scan_ == nullptr) return {};
     const uint64_t last = source_.log().last();
     AppendWelcome(out, MessageKind::kFullSync,
                   {kProtocolVersion, node_, source_.lineage(), last, last});
     AppendHeartbeat(out);
     next_ = last + 1;
-    state_ = State::kImage;
+    state_ = State::kSnapshot;
   }
-  if (state_ == State::kImage) FillImage(out, bytes_max);
+  if (state_ == State::kSnapshot) FillSnapshot(out, bytes_max);
   return state_ == State::kRecords ? FillRecords(out, bytes_max) : Result<void>();
 }
 
-void PrimaryFeed::FillImage(std::string& out, size_t bytes_max) {
+void PrimaryFeed::FillSnapshot(std::string& out, size_t bytes_max) {
   if (scan_ == nullptr || out.size() >= bytes_max) return;
-  const bool all = scan_->Step(kImageUnits);
+  const bool all = scan_->Step(kSnapshotUnits);
   if (const std::string bytes = scan_->Take(); !bytes.empty())
-    AppendMessage(out, MessageKind::kImage, bytes);
+    AppendMessage(out, MessageKind::kSnapshot, bytes);
   if (!all) return;
   scan_.reset();
   state_ = State::kRecords;

@@ -12,7 +12,7 @@
 #include "store/op/wall_offsets.h"
 #include "store/replication/protocol/lineage.h"
 #include "store/replication/protocol/messages.h"
-#include "store/snapshot/image_scan.h"
+#include "store/snapshot/snapshot_scan.h"
 #include "store/wal/wal_tail.h"
 
 namespace cloakroom {
@@ -33,7 +33,7 @@ class FeedSource {
   [[nodiscard]] virtual TimeMs last_backup_ms() const { return 0; }
   /// Starts a snapshot as of record log().last(). Returns nullptr while another snapshot is
   /// running; try again later.
-  [[nodiscard]] virtual std::unique_ptr<ImageScan> BeginImage() = 0;
+  [[nodiscard]] virtual std::unique_ptr<SnapshotScan> BeginSnapshot() = 0;
   /// Opens the log on disk at record `next`. nullptr if there is no log or it starts later.
   [[nodiscard]] virtual std::unique_ptr<WalTail> OpenTail(uint64_t next) = 0;
   /// The newest record written to the log on disk.
@@ -47,10 +47,10 @@ class FeedSource {
 /// except for the old values copied during a snapshot.
 ///
 ///     kGreeting --Hello--> kRecords                        the replica can continue
-///                     \--> kWaiting -> kImage -> kRecords  the replica needs a snapshot first
+///                     \--> kWaiting -> kSnapshot -> kRecords  the replica needs a snapshot first
 class PrimaryFeed {
  public:
-  enum class State : uint8_t { kGreeting, kWaiting, kImage, kRecords };
+  enum class State : uint8_t { kGreeting, kWaiting, kSnapshot, kRecords };
 
   /// `node` is the id of this primary.
   PrimaryFeed(FeedSource& source, std::string node);
@@ -94,13 +94,15 @@ class PrimaryFeed {
   /// The newest record that Fill has appended.
   [[nodiscard]] uint64_t sent() const { return next_ - 1; }
   /// Memory used by the outgoing snapshot, including copied old values.
-  [[nodiscard]] size_t ImageBytes() const { return scan_ == nullptr ? 0 : scan_->memory_bytes(); }
+  [[nodiscard]] size_t SnapshotBytes() const {
+    return scan_ == nullptr ? 0 : scan_->memory_bytes();
+  }
   /// Aborts the snapshot. The owner must close the connection.
-  void GiveUpImage() { scan_.reset(); }
+  void GiveUpSnapshot() { scan_.reset(); }
 
  private:
   [[nodiscard]] Result<void> Greet();
-  void FillImage(std::string& out, size_t bytes_max);
+  void FillSnapshot(std::string& out, size_t bytes_max);
   [[nodiscard]] Result<void> FillRecords(std::string& out, size_t bytes_max);
   [[nodiscard]] Result<void> ReadDisk();
 
@@ -113,7 +115,7 @@ class PrimaryFeed {
   bool full_sync_ = false;
   std::string greeting_;      // the welcome, until Fill takes it
   TimeMs offsets_sent_ = -1;  // the newest WallOffset::since that was sent
-  std::unique_ptr<ImageScan> scan_;
+  std::unique_ptr<SnapshotScan> scan_;
   uint64_t next_ = 1;  // the next record to append
 
   std::unique_ptr<WalTail> tail_;

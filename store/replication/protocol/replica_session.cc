@@ -91,8 +91,8 @@ Result<void> ReplicaSession::Take(const Message& message) {
     case MessageKind::kContinue:
     case MessageKind::kFullSync:
       return TakeWelcome(message);
-    case MessageKind::kImage:
-      return TakeImage(message.payload);
+    case MessageKind::kSnapshot:
+      return TakeSnapshot(message.payload);
     case MessageKind::kRecord:
       return TakeRecord(message.payload);
     case MessageKind::kHeartbeat: {
@@ -100,7 +100,7 @@ Result<void> ReplicaSession::Take(const Message& message) {
       primary_newest_ = std::max(primary_newest_, heartbeat.newest);
       behind_ms_ = heartbeat.behind_ms;
       target_.OnLastBackup(heartbeat.last_backup_ms);
-      if (state_ >= State::kImage) target_.OnPrimaryTime(heartbeat.now_ms, heartbeat.offsets);
+      if (state_ >= State::kSnapshot) target_.OnPrimaryTime(heartbeat.now_ms, heartbeat.offsets);
       return {};
     }
     case MessageKind::kPublish: {
@@ -139,23 +139,23 @@ Result<void> ReplicaSession::TakeWelcome(const Message& message) {
     return target_.Continue(welcome_);
   }
   TRY(Keyspace* const keys, target_.BeginFullSync(welcome_));
-  image_ = std::make_unique<ImageStream>(*keys);
-  state_ = State::kImage;
+  snapshot_ = std::make_unique<SnapshotStream>(*keys);
+  state_ = State::kSnapshot;
   return {};
 }
 
-Result<void> ReplicaSession::TakeImage(std::string_view bytes) {
-  if (state_ != State::kImage) return Fail(Code::kDamaged, "a snapshot that was not announced");
-  const bool had_header = image_->header().has_value();
-  TRY(const bool all, image_->Feed(bytes));
-  if (!had_header && image_->header()) target_.OnPrimaryImage(image_->header()->time_ms);
+Result<void> ReplicaSession::TakeSnapshot(std::string_view bytes) {
+  if (state_ != State::kSnapshot) return Fail(Code::kDamaged, "a snapshot that was not announced");
+  const bool had_header = snapshot_->header().has_value();
+  TRY(const bool all, snapshot_->Feed(bytes));
+  if (!had_header && snapshot_->header()) target_.OnPrimarySnapshot(snapshot_->header()->time_ms);
   if (!all) return {};
-  if (image_->header()->sequence != welcome_.last)
+  if (snapshot_->header()->sequence != welcome_.last)
     return Fail(Code::kDamaged, "the snapshot is of record {}, {} was announced",
-                image_->header()->sequence, welcome_.last);
+                snapshot_->header()->sequence, welcome_.last);
   state_ = State::kRecords;
-  const std::unique_ptr<ImageStream> image = std::move(image_);
-  return target_.EndFullSync(welcome_, *image->header(), image->entries());
+  const std::unique_ptr<SnapshotStream> snapshot = std::move(snapshot_);
+  return target_.EndFullSync(welcome_, *snapshot->header(), snapshot->entries());
 }
 
 /// Invariant: records follow each other with no gap and no repeat, and neither their epoch nor

@@ -10,7 +10,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/op/op.h"
 #include "store/replication/protocol/messages.h"
-#include "store/snapshot/image_stream.h"
+#include "store/snapshot/snapshot_stream.h"
 
 namespace cloakroom {
 
@@ -31,7 +31,8 @@ class ReplicaTarget {
   /// Drops the whole state. Returns an empty keyspace, into which the snapshot is loaded.
   [[nodiscard]] virtual Result<Keyspace*> BeginFullSync(const Welcome& welcome) = 0;
   /// Called after the snapshot was loaded.
-  [[nodiscard]] virtual Result<void> EndFullSync(const Welcome& welcome, const ImageHeader& header,
+  [[nodiscard]] virtual Result<void> EndFullSync(const Welcome& welcome,
+                                                 const SnapshotHeader& header,
                                                  uint64_t entries) = 0;
   /// Applies the next record.
   ///   errors  the record cannot be applied here, and the connection is closed
@@ -42,7 +43,7 @@ class ReplicaTarget {
   /// The primary reports the unix time of the last backup; 0: none.
   virtual void OnLastBackup(TimeMs /*time_ms*/) {}
   /// The first bytes of a snapshot have arrived. The primary's time is at least `time`.
-  virtual void OnPrimaryImage(TimeMs time) = 0;
+  virtual void OnPrimarySnapshot(TimeMs time) = 0;
 };
 
 /// The replica's side of one connection to its primary, as a state machine without I/O. Each
@@ -57,7 +58,7 @@ class ReplicaSession {
     kAuth,     // waits for the answer to AUTH
     kCommand,  // waits for the answer to REPLICATE
     kWelcome,  // waits for the primary's Welcome
-    kImage,
+    kSnapshot,
     kRecords,
   };
 
@@ -82,13 +83,15 @@ class ReplicaSession {
   /// The newest record that the primary has reported.
   [[nodiscard]] uint64_t primary_newest() const { return primary_newest_; }
   [[nodiscard]] const Welcome& welcome() const { return welcome_; }
-  [[nodiscard]] uint64_t image_bytes() const { return image_ == nullptr ? 0 : image_->bytes(); }
+  [[nodiscard]] uint64_t snapshot_bytes() const {
+    return snapshot_ == nullptr ? 0 : snapshot_->bytes();
+  }
 
  private:
   [[nodiscard]] Result<bool> ReadLine(std::string& out);
   [[nodiscard]] Result<void> Take(const Message& message);
   [[nodiscard]] Result<void> TakeWelcome(const Message& message);
-  [[nodiscard]] Result<void> TakeImage(std::string_view bytes);
+  [[nodiscard]] Result<void> TakeSnapshot(std::string_view bytes);
   [[nodiscard]] Result<void> TakeRecord(std::string_view payload);
 
   ReplicaTarget& target_;
@@ -96,7 +99,7 @@ class ReplicaSession {
   std::string lines_;  // RESP input received before the binary messages
   MessageReader reader_;
   Welcome welcome_;
-  std::unique_ptr<ImageStream> image_;
+  std::unique_ptr<SnapshotStream> snapshot_;
   uint64_t primary_newest_ = 0;
   TimeMs behind_ms_ = 0;
   bool is_redis_ = false;

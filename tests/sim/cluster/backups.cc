@@ -5,7 +5,7 @@
 
 #include "redis_compat/jobs/backup/backups.h"
 #include "store/cluster/topology/topology_document.h"
-#include "store/snapshot/image_stream.h"
+#include "store/snapshot/snapshot_stream.h"
 #include "tests/sim/cluster/pressure.h"
 
 namespace cloakroom {
@@ -22,25 +22,26 @@ RespValue AskForBackup(World& world, RespClient& client, const Words& words) {
 }
 
 /// Has the primaries save a backup, as `cloakroom-cli cluster backup` does, and collects the files.
-std::optional<BackupImages> SaveBackup(World& world, RespClient& client, const std::string& name) {
+std::optional<BackupSnapshots> SaveBackup(World& world, RespClient& client,
+                                          const std::string& name) {
   const RespValue reply = AskForBackup(world, client, {"BACKUP", name, "CLUSTER"});
   if (!reply.ok()) return std::nullopt;
-  BackupImages images;
+  BackupSnapshots snapshots;
   for (Host* const host : world.Hosts([](Host& each) { return each.runs(); })) {
     const Result<DiskFilePtr> file = host->disk.OpenNow("/backups/" + name, Disk::Mode::kRead);
     if (!file) continue;
     std::string bytes((*file)->SizeNow().value_or(0), '\0');
     if (!(*file)->ReadNow(0, bytes)) continue;
     Keyspace keys(3, 1);
-    ImageStream stream(keys);
+    SnapshotStream stream(keys);
     if (stream.Feed(bytes).value_or(false))
-      images[ShardOfEpoch(stream.header()->epoch)] = bytes;
+      snapshots[ShardOfEpoch(stream.header()->epoch)] = bytes;
     else
       world.Problem("{} on host {} does not load", name, host->number);
   }
-  if (std::ssize(images) != std::ranges::count(reply.text, '\n')) return std::nullopt;
+  if (std::ssize(snapshots) != std::ranges::count(reply.text, '\n')) return std::nullopt;
   world.Count("backups saved by all shards");
-  return images;
+  return snapshots;
 }
 
 /// Waits for a moment in which slots are about to change their owner.
@@ -55,12 +56,12 @@ void AwaitHeldSlots(World& world) {
 }
 
 /// Which of `names` are in the backup, as a string of 0 and 1.
-std::string KeysInBackup(Episode& episode, const BackupImages& images, const Words& names) {
+std::string KeysInBackup(Episode& episode, const BackupSnapshots& snapshots, const Words& names) {
   std::string found(names.size(), '0');
   SlotSet covered;
-  for (const auto& [shard, bytes] : images) {
+  for (const auto& [shard, bytes] : snapshots) {
     Keyspace keys(3, 1);
-    ImageStream stream(keys);
+    SnapshotStream stream(keys);
     episode.Expect(stream.Feed(bytes).value_or(false), "image {} does not load", shard);
     if (!episode.world.good()) break;
     const Result<TopologyDocumentPtr> origin = DecodeTopology(std::string(keys.origin()));
@@ -78,19 +79,19 @@ std::string KeysInBackup(Episode& episode, const BackupImages& images, const Wor
 
 }  // namespace
 
-std::optional<BackupImages> FetchBackup(World& world, RespClient& client) {
+std::optional<BackupSnapshots> FetchBackup(World& world, RespClient& client) {
   const RespValue begun = AskForBackup(world, client, {"SNAPSHOT", "BEGIN"});
   if (!begun.ok()) return std::nullopt;
-  BackupImages images;
+  BackupSnapshots snapshots;
   for (int number = 0;; ++number) {
     const RespValue chunk = client.Ask({"SNAPSHOT", "READ", std::to_string(number)});
     if (!chunk.ok()) return std::nullopt;
     if (chunk.is_null()) break;
-    const RespValue& image = begun.At(4).At(static_cast<size_t>(chunk.At(0).number()));
-    images[static_cast<ShardId>(image.At(0).number())] += chunk.At(2).text;
+    const RespValue& snapshot = begun.At(4).At(static_cast<size_t>(chunk.At(0).number()));
+    snapshots[static_cast<ShardId>(snapshot.At(0).number())] += chunk.At(2).text;
   }
   world.Count("backups fetched");
-  return images;
+  return snapshots;
 }
 
 bool IsPausedForBackup(Host& host) {
@@ -104,7 +105,7 @@ void RaceBackup(Episode& episode) {
   size_t confirmed = 0;
   size_t required = 0;
   bool is_over = false;
-  std::optional<BackupImages> images;
+  std::optional<BackupSnapshots> snapshots;
   const auto write = [&](RespClient& /*client*/) {
     while (!is_over && confirmed < names.size() &&
            episode.Prepare({{"SET", names[confirmed], "1"}}))
@@ -118,13 +119,13 @@ void RaceBackup(Episode& episode) {
     else if (Host* const host = world.PrimaryOf(names[0]); host != nullptr && world.storms())
       world.Spawn([&all = world, host] { SlowLinks(all, *host, 100); });
     required = confirmed;
-    images = world.Chance(25) ? SaveBackup(world, client, episode.user + ".img")
-                              : FetchBackup(world, client);
+    snapshots = world.Chance(25) ? SaveBackup(world, client, episode.user + ".img")
+                                 : FetchBackup(world, client);
     is_over = true;
   };
   episode.Race({names[0], names[1]}, {write, back_up});
-  if (!images) return;
-  const std::string found = KeysInBackup(episode, *images, names);
+  if (!snapshots) return;
+  const std::string found = KeysInBackup(episode, *snapshots, names);
   episode.Expect(found.find('0') >= required, "a backup lacks one of {} confirmed writes: {}",
                  required, found);
   episode.Expect(found.find("01") == found.npos, "a backup is not of one instant: {}", found);

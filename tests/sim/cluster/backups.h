@@ -9,10 +9,10 @@
 namespace cloakroom {
 
 /// The images of one backup, by shard.
-using BackupImages = std::map<ShardId, std::string>;
+using BackupSnapshots = std::map<ShardId, std::string>;
 
 /// Fetches a backup as `cloakroom-cli backup create` does. It may fail unless the weather is calm.
-[[nodiscard]] std::optional<BackupImages> FetchBackup(World& world, RespClient& client);
+[[nodiscard]] std::optional<BackupSnapshots> FetchBackup(World& world, RespClient& client);
 
 [[nodiscard]] bool IsPausedForBackup(Host& host);
 

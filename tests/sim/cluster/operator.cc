@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "redis_compat/command/cluster/cluster_names.h"
-#include "store/snapshot/image_loader.h"
+#include "store/snapshot/snapshot_loader.h"
 #include "tests/sim/cluster/resp_client.h"
 
 namespace cloakroom {
@@ -120,7 +120,7 @@ class Operator {
     const std::string name = fmt::format("at-{}.img", world_.now_ms());
     if (!Try("backup", {"BACKUP", name}) || client_.node() != host.address || !host.runs()) return;
     Keyspace keys(3, 1);
-    Result<ImageLoader> loader = ImageLoader::Open(host.disk, "/backups/" + name);
+    Result<SnapshotLoader> loader = SnapshotLoader::Open(host.disk, "/backups/" + name);
     Result<bool> more = loader ? Result<bool>(true) : tl::unexpected(loader.error());
     while (more && *more) more = loader->Step(keys, size_t{1} << 20);
     if (!more) world_.Problem("a backup does not load: {}", more.error().message);

@@ -94,11 +94,11 @@ class RestoreSimulator {
     if (world.Chance(50)) MoveSlotsAway(world, *world.Members().front());
     world.SleepUpTo(100);
     world.Spawn([this, &world] { WatchForCut(world); });
-    for (const auto& [shard, bytes] : FetchBackup(world, client).value_or(BackupImages())) {
-      const std::string& path = options_.images.emplace_back(fmt::format("/{}.img", shard));
+    for (const auto& [shard, bytes] : FetchBackup(world, client).value_or(BackupSnapshots())) {
+      const std::string& path = options_.snapshots.emplace_back(fmt::format("/{}.img", shard));
       CHECK(disk_.OpenNow(path, Disk::Mode::kCreate).value()->WriteNow(0, bytes).has_value());
     }
-    if (options_.images.empty()) world.Problem("no backup");
+    if (options_.snapshots.empty()) world.Problem("no backup");
     world.closes = true;
   }
 

@@ -123,7 +123,7 @@ std::string ClusterOracle::CheckState(const Keyspace& keys, At at, TimeMs now) {
 
 std::string ClusterOracle::CheckImage(Disk& disk, const std::string& path, At at, TimeMs now) {
   Keyspace keys(databases_, kClusterReferenceSeed + 1);
-  const Result<ImageHeader> header = LoadImage(disk, path, kImageLoadBytes, keys);
+  const Result<SnapshotHeader> header = LoadImage(disk, path, kImageLoadBytes, keys);
   if (!header) return header.error().message;
   // The clock of the image's node may be behind the time of the image. More keys would be live
   // then.

@@ -2,7 +2,7 @@
 
 #include "store/keyspace/keyspace_digest.h"
 #include "store/operations/sessions/token.h"
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 #include "store/wal/wal_reader.h"
 #include "tests/sim/replication/replication_simulator.h"
 
@@ -120,7 +120,7 @@ void ReplicationSimulator::LookAtSync(Node& node) {
   const Replication& replication = node.process->replication;
   const ReplicaSession* const session =
       replication.link() == nullptr ? nullptr : replication.link()->session();
-  const bool up = session != nullptr && session->state() == ReplicaSession::State::kImage;
+  const bool up = session != nullptr && session->state() == ReplicaSession::State::kSnapshot;
   if (node.sync_goes_on && !up && replication.syncing()) ++result_.counts.broken_syncs;
   node.sync_goes_on = up;
   const bool began = replication.syncing() && !node.syncing;
@@ -181,8 +181,9 @@ bool ReplicationSimulator::HasKeptRecords(Node& node, At lost, uint64_t first) {
 /// contents.
 bool ReplicationSimulator::HasKeptState(Node& node, At lost, TimeMs time) {
   const std::string& directory = node.process->replication.diverged().kept();
-  const Result<ImageList> found = ListImages(node.disk, directory);
-  return found && std::any_of(found->images.begin(), found->images.end(), [&](const auto& image) {
+  const Result<SnapshotList> found = ListSnapshots(node.disk, directory);
+  return found &&
+         std::any_of(found->snapshots.begin(), found->snapshots.end(), [&](const auto& image) {
            return oracle_.CheckImage(node.disk, image.path, lost, time).empty();
          });
 }

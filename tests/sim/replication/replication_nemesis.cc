@@ -184,7 +184,7 @@ void ReplicationSimulator::ActAsPeople() {
 
 void ReplicationSimulator::TakeImage(Node& node) {
   if (node.process == nullptr || node.machine.stopped || node.process->shard.loading()) return;
-  if (node.process->persistence.BeginImage()) ++result_.counts.images;
+  if (node.process->persistence.BeginSnapshot()) ++result_.counts.images;
 }
 
 void ReplicationSimulator::Promote(Node& node) {

@@ -50,7 +50,7 @@ void ReplicationSimulator::Draw() {
   disk.sync = static_cast<SyncPolicy>(random_.Below(3));
   disk.log_segment_bytes = 2000 + random_.Below(20'000);
   disk.log_reserve_bytes = 500 + random_.Below(4000);
-  disk.images_kept = static_cast<uint32_t>(1 + random_.Below(2));
+  disk.snapshots_kept = static_cast<uint32_t>(1 + random_.Below(2));
   disk.zstd_level = 0;
   disk.log_growth_percent = Chance(50) ? 100 : 0;
   disk.log_bytes_min = 5000 + random_.Below(50'000);

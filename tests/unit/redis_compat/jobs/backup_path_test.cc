@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 #include "tests/support/sim_disk.h"
 
 namespace cloakroom {
@@ -54,7 +54,7 @@ TEST_F(BackupPathTest, NothingElseCanBeReached) {
   EXPECT_THAT(Prepare(std::string_view("x\0y", 3)), HasSubstr("control character"));
   EXPECT_THAT(Prepare("x\r\nrole:master"), HasSubstr("control character"));
   EXPECT_THAT(Prepare(std::string(201, 'a')), HasSubstr("1 to 200"));
-  EXPECT_THAT(Prepare(ImageName(7)), HasSubstr("name is reserved"));
+  EXPECT_THAT(Prepare(SnapshotName(7)), HasSubstr("name is reserved"));
   EXPECT_THAT(Prepare("a.img.tmp"), HasSubstr("name is reserved"));
   settings.backup_dir = "";
   EXPECT_THAT(Prepare("a"), HasSubstr("backup-dir is not set"));

@@ -159,13 +159,13 @@ TEST_F(FollowerLinkTest, StopsWhenItIsTold) {
 // While the disk accepts nothing, the primary has to wait. The connection stays.
 TEST_F(FollowerLinkTest, WaitsForTheDisk) {
   const SimPeerPtr peer = Accept();
-  h->shard.durability().set_images_fail(true);
+  h->shard.durability().set_snapshots_fail(true);
   network->Pass(100);
   peer->Send(Words({"SET", "k", "v"}));
   network->Pass(120'000);
   EXPECT_FALSE(peer->closed);
   EXPECT_EQ(Value("k"), "none");
-  h->shard.durability().set_images_fail(false);
+  h->shard.durability().set_snapshots_fail(false);
   network->Pass(2000);
   EXPECT_EQ(Value("k"), "string v");
 }

@@ -9,7 +9,7 @@
 
 #include "store/operations/sessions/far_login.h"
 #include "store/operations/sessions/user.h"
-#include "store/snapshot/image_writer.h"
+#include "store/snapshot/snapshot_writer.h"
 #include "tests/support/manual_clock.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_disk.h"
@@ -37,8 +37,8 @@ class StateMergeTest : public testing::Test {
     if (with_origin) batch.SetOrigin(DocumentOf(TwoShards(1, kBorder))->bytes);
     Commit(keys);
     const std::string path = "/d/" + std::to_string(sources.size());
-    const ImageHeader header{.sequence = sequence, .epoch = FirstEpochOf(shard), .time_ms = now};
-    ASSERT_TRUE(SaveImageNow(disk, keys, header, path).has_value());
+    const SnapshotHeader header{.sequence = sequence, .epoch = FirstEpochOf(shard), .time_ms = now};
+    ASSERT_TRUE(SaveSnapshotNow(disk, keys, header, path).has_value());
     sources.push_back(*ExamineSource(disk, path, {}));
   }
   void Merge(Currency currency = Currency::kBackup) {

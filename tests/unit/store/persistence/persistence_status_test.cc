@@ -18,7 +18,7 @@ TEST_F(PersistenceStatusTest, AnImageIsOfTheTimeWhenItIsSafe) {
   node.Put("a");
   const TimeMs began_ms = node.machine.clock.WallMs();
   const int64_t rules_from_us = node.machine.clock.MonotonicUs();
-  ASSERT_TRUE(node.persistence->BeginImage());
+  ASSERT_TRUE(node.persistence->BeginSnapshot());
   node.machine.clock.Advance(2000);
   EXPECT_LT(node.persistence->status().last_save_ms, began_ms + 1);
   while (node.persistence->status().saves == 0) node.Pass(10);

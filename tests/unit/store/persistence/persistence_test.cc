@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 #include "tests/support/persistent_shard.h"
 
 namespace cloakroom {
@@ -55,7 +55,7 @@ TEST_F(PersistenceTest, WhileLoadingNothingIsSaved) {
   node.Begin();
   ASSERT_TRUE(node.persistence->Open());
   EXPECT_TRUE(node.shard->loading());
-  EXPECT_EQ(node.persistence->BeginImage().error().code, Code::kLoading);
+  EXPECT_EQ(node.persistence->BeginSnapshot().error().code, Code::kLoading);
   EXPECT_EQ(node.persistence->SaveNow().error().code, Code::kLoading);
   bool more = true;
   while (more) {
@@ -102,7 +102,7 @@ TEST_F(PersistenceTest, ALongLogAsksForAnImage) {
 // The directory keeps `images_kept` images, and the log since the oldest of them. An older image
 // can replace a newer one that is damaged.
 TEST_F(PersistenceTest, KeepsImagesAndTheLogBehindTheOldest) {
-  node.options.images_kept = 2;
+  node.options.snapshots_kept = 2;
   node.options.log_segment_bytes = 500;
   ASSERT_TRUE(node.Start());
   std::vector<uint64_t> saved;
@@ -111,34 +111,34 @@ TEST_F(PersistenceTest, KeepsImagesAndTheLogBehindTheOldest) {
     saved.push_back(node.shard->newest().sequence);
     ASSERT_TRUE(node.Save().value());
   }
-  EXPECT_THAT(node.Files(), ElementsAre(ImageName(saved[2]), ImageName(saved[3])));
+  EXPECT_THAT(node.Files(), ElementsAre(SnapshotName(saved[2]), SnapshotName(saved[3])));
   const uint64_t first = node.persistence->status().log_first;
   EXPECT_LE(first, saved[2] + 1);
   EXPECT_GT(first, saved[1]) << "what only older images needed is gone";
-  node.options.images_kept = 1;
+  node.options.snapshots_kept = 1;
   node.persistence->SetOptions(node.options);
   node.Pass(100);
-  EXPECT_THAT(node.Files(), ElementsAre(ImageName(saved[3])));
+  EXPECT_THAT(node.Files(), ElementsAre(SnapshotName(saved[3])));
 }
 
 // If a damaged image counted as kept, the next image would remove the log that the last good one
 // needs.
 TEST_F(PersistenceTest, ADamagedImageDoesNotCountAsKept) {
-  node.options.images_kept = 2;
+  node.options.snapshots_kept = 2;
   node.options.log_segment_bytes = 500;
   ASSERT_TRUE(node.Start());
   PutMany(50);
   const uint64_t good = node.shard->newest().sequence;
   ASSERT_TRUE(node.Save().value());
   PutMany(50);
-  const std::string damaged = ImageName(node.shard->newest().sequence);
+  const std::string damaged = SnapshotName(node.shard->newest().sequence);
   ASSERT_TRUE(node.Save().value());
   node.End();
   node.machine.disk.FlipBit("/data/" + damaged, 1000);
   ASSERT_TRUE(node.Start());
-  EXPECT_THAT(node.Files(), ElementsAre(ImageName(good), damaged + ".damaged"));
+  EXPECT_THAT(node.Files(), ElementsAre(SnapshotName(good), damaged + ".damaged"));
   PutMany(50);
-  const std::string newest = ImageName(node.shard->newest().sequence);
+  const std::string newest = SnapshotName(node.shard->newest().sequence);
   ASSERT_TRUE(node.Save().value());
   const uint64_t last = node.shard->newest().sequence;
   node.End();
@@ -166,7 +166,7 @@ TEST_F(PersistenceTest, AnImageDoesNotBeginBeforeTheLogIsOnDisk) {
   node.Put("a");
   node.machine.disk.faults.write_fails = 1000;
   node.Put("b");
-  const Result<uint64_t> job = node.persistence->BeginImage();
+  const Result<uint64_t> job = node.persistence->BeginSnapshot();
   ASSERT_TRUE(job);
   node.Pass(5000);
   EXPECT_FALSE(node.persistence->JobResult(*job).has_value());
@@ -184,13 +184,13 @@ TEST_F(PersistenceTest, AnImageDoesNotBeginBeforeTheLogIsOnDisk) {
 TEST_F(PersistenceTest, AnImageThatTheDiskLeavesBehindIsGivenUp) {
   node.options.log = false;
   node.options.save_rules = {{100, 1}};
-  node.options.image_waiting_bytes = size_t{6} << 20;
+  node.options.snapshot_waiting_bytes = size_t{6} << 20;
   node.options.zstd_level = 0;
   ASSERT_TRUE(node.Start());
   const std::string value(10'000, 'x');
   for (int i = 0; i < 1000; ++i) node.Put("key" + std::to_string(i), value);
   const uint64_t counted = node.persistence->BufferBytes();
-  const Result<uint64_t> job = node.persistence->BeginImage();
+  const Result<uint64_t> job = node.persistence->BeginSnapshot();
   ASSERT_TRUE(job);
   node.persistence->Step();
   node.machine.disk.faults = {.slow = 1000, .slow_ms = 1'000'000};
@@ -215,7 +215,7 @@ TEST_F(PersistenceTest, AnImageThatTheDiskLeavesBehindIsGivenUp) {
 // An element goes to the image at once, however large it is: that is no disk left behind.
 TEST_F(PersistenceTest, AnImageMayHaveValuesLargerThanWhatMayWait) {
   node.options.log = false;
-  node.options.image_waiting_bytes = size_t{5} << 20;
+  node.options.snapshot_waiting_bytes = size_t{5} << 20;
   ASSERT_TRUE(node.Start());
   const std::string large(size_t{8} << 20, 'x');
   std::vector<std::string> names;
@@ -229,7 +229,7 @@ TEST_F(PersistenceTest, AnImageMayHaveValuesLargerThanWhatMayWait) {
   batch.HashSet(0, node.shard->keys().Ref("hash"), words);
   node.shard->Commit(batch);
   node.machine.disk.faults = {.slow = 1000, .slow_ms = 500};
-  const Result<uint64_t> job = node.persistence->BeginImage();
+  const Result<uint64_t> job = node.persistence->BeginSnapshot();
   ASSERT_TRUE(job);
   node.Pass(60'000);
   ASSERT_TRUE(node.persistence->JobResult(*job).has_value());
@@ -241,10 +241,10 @@ TEST_F(PersistenceTest, AnImageMayHaveValuesLargerThanWhatMayWait) {
 TEST_F(PersistenceTest, AJobHasOneResult) {
   ASSERT_TRUE(node.Start());
   node.Put("a");
-  const Result<uint64_t> job = node.persistence->BeginImage();
+  const Result<uint64_t> job = node.persistence->BeginSnapshot();
   ASSERT_TRUE(job);
   EXPECT_FALSE(node.persistence->JobResult(*job).has_value()) << "it is under way";
-  EXPECT_EQ(node.persistence->BeginImage().error().code, Code::kSaving);
+  EXPECT_EQ(node.persistence->BeginSnapshot().error().code, Code::kSaving);
   node.Pass(200);
   ASSERT_TRUE(node.persistence->JobResult(*job).has_value());
   EXPECT_TRUE(*node.persistence->JobResult(*job));
@@ -257,17 +257,17 @@ TEST_F(PersistenceTest, AJobHasOneResult) {
 TEST_F(PersistenceTest, AScheduledImageFollowsTheOneUnderWay) {
   ASSERT_TRUE(node.Start());
   node.Put("a");
-  EXPECT_TRUE(node.persistence->ScheduleImage().value());
+  EXPECT_TRUE(node.persistence->ScheduleSnapshot().value());
   EXPECT_FALSE(node.persistence->status().save_scheduled);
-  EXPECT_FALSE(node.persistence->ScheduleImage().value());
-  EXPECT_FALSE(node.persistence->ScheduleImage().value());
+  EXPECT_FALSE(node.persistence->ScheduleSnapshot().value());
+  EXPECT_FALSE(node.persistence->ScheduleSnapshot().value());
   EXPECT_TRUE(node.persistence->status().save_scheduled);
   node.persistence->Step();
   node.Put("b");
   node.Pass(500);
   EXPECT_EQ(node.persistence->status().saves, 2U);
   EXPECT_FALSE(node.persistence->status().save_scheduled);
-  EXPECT_THAT(node.Files(), ElementsAre(ImageName(1), ImageName(2)));
+  EXPECT_THAT(node.Files(), ElementsAre(SnapshotName(1), SnapshotName(2)));
 }
 
 // BGSAVE may be part of a transaction. The image has either all changes of the transaction or none.
@@ -282,7 +282,7 @@ TEST_F(PersistenceTest, AnImageDoesNotCutARecordInTwo) {
   shard.BeginTurn();
   shard.OpenRecord();
   append(0);
-  ASSERT_TRUE(node.persistence->BeginImage());
+  ASSERT_TRUE(node.persistence->BeginSnapshot());
   append(5);
   shard.CloseRecord();
   shard.EndTurn();
@@ -410,11 +410,11 @@ TEST_F(PersistenceTest, SaveNowTakesThePlaceOfAnother) {
   ASSERT_TRUE(node.Start());
   node.Put("a");
   node.machine.Settle();
-  ASSERT_TRUE(node.persistence->BeginImage());
+  ASSERT_TRUE(node.persistence->BeginSnapshot());
   node.persistence->Step();
   ASSERT_TRUE(node.persistence->SaveNow());
   node.machine.Settle();
-  EXPECT_THAT(node.Files(), testing::ElementsAre(ImageName(1)));
+  EXPECT_THAT(node.Files(), testing::ElementsAre(SnapshotName(1)));
 }
 
 // SaveNow takes the place of a save under way, and its image is loaded by the next start.
@@ -422,7 +422,7 @@ TEST_F(PersistenceTest, SaveNowNeedsNoLoop) {
   node.options.log = false;
   ASSERT_TRUE(node.Start());
   PutMany(10);
-  const Result<uint64_t> job = node.persistence->BeginImage();
+  const Result<uint64_t> job = node.persistence->BeginSnapshot();
   ASSERT_TRUE(job);
   ASSERT_TRUE(node.persistence->SaveNow());
   EXPECT_FALSE(node.persistence->JobResult(*job).value());

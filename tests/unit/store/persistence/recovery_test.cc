@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "store/base/log.h"
-#include "store/snapshot/image_files.h"
-#include "store/snapshot/image_loader.h"
+#include "store/snapshot/snapshot_files.h"
+#include "store/snapshot/snapshot_loader.h"
 #include "tests/support/persistent_shard.h"
 
 namespace cloakroom {
@@ -24,7 +24,7 @@ using testing::Not;
 class RecoveryTest : public testing::Test {
  protected:
   RecoveryTest() {
-    node.options.images_kept = 3;
+    node.options.snapshots_kept = 3;
     node.options.log_segment_bytes = 500;
   }
   /// Puts "<name>0" and so on, and takes an image behind them.
@@ -66,23 +66,23 @@ TEST_F(RecoveryTest, FallsBackToTheImageBefore) {
   PutAndSave("a");
   const uint64_t newest = PutAndSave("b");
   node.Put("c");
-  Flip("/data/" + ImageName(newest), 900);
+  Flip("/data/" + SnapshotName(newest), 900);
   ASSERT_TRUE(node.Start());
   EXPECT_TRUE(node.Has("a19"));
   EXPECT_TRUE(node.Has("b19"));
   EXPECT_TRUE(node.Has("c"));
-  EXPECT_THAT(node.Files(), Contains(ImageName(newest) + ".damaged"));
+  EXPECT_THAT(node.Files(), Contains(SnapshotName(newest) + ".damaged"));
 }
 
 // Without a valid image, and with a log that begins too late, the start fails. The message names
 // both problems, and the disk is unchanged.
 TEST_F(RecoveryTest, FailsWithoutAnyWholeState) {
-  node.options.images_kept = 1;
+  node.options.snapshots_kept = 1;
   ASSERT_TRUE(node.Start());
   PutAndSave("a");
   const uint64_t newest = PutAndSave("b");
   node.Put("c");
-  const std::string path = "/data/" + ImageName(newest);
+  const std::string path = "/data/" + SnapshotName(newest);
   Flip(path, 900);
   const std::vector<std::string> files = node.Files();
   const Result<void> started = node.Start();
@@ -122,8 +122,8 @@ TEST_F(RecoveryTest, GoesBackToARecord) {
   EXPECT_EQ(node.shard->newest().sequence, until);
   EXPECT_TRUE(node.Has("kept"));
   EXPECT_FALSE(node.Has("dropped"));
-  EXPECT_THAT(node.Files(), Contains(ImageName(later) + ".undone"));
-  EXPECT_THAT(node.Files(), Contains(ImageName(until))) << "of the new history";
+  EXPECT_THAT(node.Files(), Contains(SnapshotName(later) + ".undone"));
+  EXPECT_THAT(node.Files(), Contains(SnapshotName(until))) << "of the new history";
   EXPECT_EQ(node.Put("new"), until + 1);
   node.options.until = {};
   ASSERT_TRUE(node.Start());
@@ -141,8 +141,8 @@ TEST_F(RecoveryTest, GoesOnInANewHistoryIfThatWasMarked) {
   PutAndSave("a");
   node.Put("behind");
   const auto history = [this] {
-    const std::string newest = ListImages(node.machine.disk, "/data")->images.front().path;
-    return ImageLoader::Open(node.machine.disk, newest)->header().history;
+    const std::string newest = ListSnapshots(node.machine.disk, "/data")->snapshots.front().path;
+    return SnapshotLoader::Open(node.machine.disk, newest)->header().history;
   };
   const HistoryId before = history();
   node.End();
@@ -171,7 +171,7 @@ TEST_F(RecoveryTest, GoesBackToATime) {
 
 // Without an image from before that point, the start fails and changes nothing.
 TEST_F(RecoveryTest, DoesNotGoBackBeyondWhatIsKept) {
-  node.options.images_kept = 1;
+  node.options.snapshots_kept = 1;
   ASSERT_TRUE(node.Start());
   PutAndSave("a");
   PutAndSave("b");
@@ -193,7 +193,7 @@ TEST_F(RecoveryTest, PassesOverAnImageThatCannotBeRead) {
   const uint64_t newest = PutAndSave("b");
   node.Put("c");
   node.End();
-  node.machine.disk.unreadable = {"/data/" + ImageName(newest)};
+  node.machine.disk.unreadable = {"/data/" + SnapshotName(newest)};
   const std::vector<std::string> files = node.Files();
   ASSERT_TRUE(node.Start());
   EXPECT_TRUE(node.Has("a19"));
@@ -210,12 +210,12 @@ TEST_F(RecoveryTest, StopsAtAnUnreadImageThatTheLogDoesNotReach) {
   PutAndSave("a");
   const uint64_t newest = PutAndSave("b");
   node.End();
-  node.machine.disk.unreadable = {"/data/" + ImageName(newest)};
+  node.machine.disk.unreadable = {"/data/" + SnapshotName(newest)};
   const std::vector<std::string> files = node.Files();
   const Result<void> started = node.Start();
   ASSERT_FALSE(started);
   EXPECT_EQ(started.error().code, Code::kIo);
-  EXPECT_THAT(started.error().message, HasSubstr(ImageName(newest)));
+  EXPECT_THAT(started.error().message, HasSubstr(SnapshotName(newest)));
   EXPECT_EQ(node.Files(), files);
   node.machine.disk.unreadable.clear();
   ASSERT_TRUE(node.Start());
@@ -228,11 +228,11 @@ TEST_F(RecoveryTest, GoesBackBehindAnUnreadImage) {
   const uint64_t until = PutAndSave("a");
   const uint64_t later = PutAndSave("b");
   node.End();
-  node.machine.disk.unreadable = {"/data/" + ImageName(later)};
+  node.machine.disk.unreadable = {"/data/" + SnapshotName(later)};
   node.options.until.sequence = until;
   ASSERT_TRUE(node.Start());
   EXPECT_EQ(node.shard->newest().sequence, until);
-  EXPECT_THAT(node.Files(), Contains(ImageName(later) + ".undone"));
+  EXPECT_THAT(node.Files(), Contains(SnapshotName(later) + ".undone"));
 }
 
 // A record that was never there may be a time that was mistaken for one: to go on with all there is
@@ -266,8 +266,8 @@ TEST_F(RecoveryTest, ReadOnlyChangesNothing) {
   PutAndSave("b");
   node.End();
   SimDisk& disk = node.machine.disk;
-  ASSERT_TRUE(
-      disk.OpenNow("/data/" + ImageName(1) + std::string(kUnfinishedSuffix), Disk::Mode::kCreate));
+  ASSERT_TRUE(disk.OpenNow("/data/" + SnapshotName(1) + std::string(kUnfinishedSuffix),
+                           Disk::Mode::kCreate));
   const std::vector<std::string> files = node.Files();
   const std::vector<std::string> segments = node.Segments();
   disk.power_left = 0;  // a change would fail
@@ -319,10 +319,10 @@ TEST_F(RecoveryTest, RefusesALogOfAnotherHistory) {
 TEST_F(RecoveryTest, RemovesWhatAnImageLeft) {
   ASSERT_TRUE(node.Start());
   node.Put("a");
-  ASSERT_TRUE(node.persistence->BeginImage());
+  ASSERT_TRUE(node.persistence->BeginSnapshot());
   node.machine.Settle();
   node.End();
-  ASSERT_TRUE(node.machine.disk.OpenNow("/data/" + ImageName(1) + std::string(kUnfinishedSuffix),
+  ASSERT_TRUE(node.machine.disk.OpenNow("/data/" + SnapshotName(1) + std::string(kUnfinishedSuffix),
                                         Disk::Mode::kCreate));
   ASSERT_TRUE(node.Start());
   EXPECT_THAT(node.Files(), ElementsAre());

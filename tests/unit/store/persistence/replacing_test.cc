@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 #include "store/wal/wal_format.h"
 #include "tests/support/persistent_shard.h"
 
@@ -97,7 +97,7 @@ TEST_F(ReplacingTest, AServerWithoutALogLeavesTheDirectoryAsItIsUntilASave) {
   ASSERT_TRUE(node.Has("a"));
   const std::vector<std::string> files = node.Files();
   const std::vector<std::string> segments = node.Segments();
-  ASSERT_THAT(files, Contains(ImageName(2)));
+  ASSERT_THAT(files, Contains(SnapshotName(2)));
   Begin();
   EXPECT_EQ(node.Files(), files);
   End();
@@ -106,7 +106,7 @@ TEST_F(ReplacingTest, AServerWithoutALogLeavesTheDirectoryAsItIsUntilASave) {
   EXPECT_EQ(node.Segments(), segments);
   node.Put("b");
   ASSERT_TRUE(node.persistence->SaveNow());
-  EXPECT_THAT(node.Files(), Contains(ImageName(1)));
+  EXPECT_THAT(node.Files(), Contains(SnapshotName(1)));
   EXPECT_THAT(node.Files(), Not(Contains("replaced")));
   ASSERT_TRUE(node.Start());
   EXPECT_TRUE(node.Has("b"));
@@ -144,28 +144,28 @@ TEST_F(ReplacingTest, NothingIsReplacedWhileAnotherServerUsesTheDirectory) {
 TEST_F(ReplacingTest, AnImageThatWasUnderWayDoesNotComeBack) {
   node.Put("a");
   node.machine.disk.faults = {.slow = 1000, .slow_ms = 100};
-  ASSERT_TRUE(node.persistence->BeginImage());
-  const std::string unfinished = ImageName(1) + std::string(kUnfinishedSuffix);
+  ASSERT_TRUE(node.persistence->BeginSnapshot());
+  const std::string unfinished = SnapshotName(1) + std::string(kUnfinishedSuffix);
   for (int i = 0; i < 200 && node.Files() != std::vector<std::string>{unfinished}; ++i)
     node.Pass(10);
   Begin();
   End();
   EXPECT_THAT(node.Files(), Not(Contains(unfinished)));
   node.Pass(3000);
-  EXPECT_THAT(node.Files(), Contains(ImageName(0)));
-  EXPECT_THAT(node.Files(), Not(Contains(ImageName(1))));
+  EXPECT_THAT(node.Files(), Contains(SnapshotName(0)));
+  EXPECT_THAT(node.Files(), Not(Contains(SnapshotName(1))));
 }
 
 // The new log may begin with the number of a segment that the old one was about to drop.
 TEST_F(ReplacingTest, ASegmentThatWasGoingTakesNoneOfTheNewLogAlong) {
   node.options.log_segment_bytes = 1000;
-  node.options.images_kept = 1;
+  node.options.snapshots_kept = 1;
   ASSERT_TRUE(node.Start());
   for (int i = 0; i < 20; ++i) node.Put("key" + std::to_string(i), std::string(200, 'x'));
   ASSERT_GT(node.Segments().size(), 2U);
   const std::string first = node.Segments().front();
   ASSERT_EQ(first, WalSegmentName(1));
-  ASSERT_TRUE(node.persistence->BeginImage());
+  ASSERT_TRUE(node.persistence->BeginSnapshot());
   node.machine.disk.faults = {.slow = 1000, .slow_ms = 500};
   const auto drops = [this] {
     const auto* const log = node.persistence->log();

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "store/base/check.h"
-#include "store/snapshot/image_files.h"
+#include "store/snapshot/snapshot_files.h"
 #include "tests/support/sim_disk.h"
 
 namespace cloakroom {

@@ -22,7 +22,7 @@ class RdbSessionTest : public SessionTest {
     uint64_t sequence = 0;
     for (const auto& [time, ops] : shard.log) keys.Apply({++sequence, 1, time}, ops);
     const RdbReading reading = ReadRdb(ExportRdb(keys, shard.now).bytes);
-    EXPECT_FALSE(reading.record.aux.contains(std::string(kDumpImageField)));
+    EXPECT_FALSE(reading.record.aux.contains(std::string(kDumpSnapshotField)));
     EXPECT_EQ(reading.error, "");
     std::vector<std::string> words;
     std::string word;

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "store/op/session_op.h"
-#include "store/snapshot/image_files.h"
-#include "store/snapshot/image_loader.h"
+#include "store/snapshot/snapshot_files.h"
+#include "store/snapshot/snapshot_loader.h"
 #include "store/wal/wal_reader.h"
 #include "tests/support/persistent_shard.h"
 
@@ -43,7 +43,7 @@ class DivergedStatesTest : public testing::Test {
   }
   /// How many entries the image has.
   uint64_t Entries(const std::string& path) {
-    const Result<ImageInfo> info = CheckImage(node.machine.disk, path);
+    const Result<SnapshotInfo> info = CheckSnapshot(node.machine.disk, path);
     EXPECT_TRUE(info.has_value()) << path;
     return info ? info->entries : 0;
   }
@@ -62,7 +62,7 @@ TEST_F(DivergedStatesTest, TheImageIsSafeOnceSuccessIsReported) {
   ASSERT_TRUE(KeepState().value_or(false));
   EXPECT_EQ(states->kept(), "/data/diverged-1-2");
   node.machine.disk.Crash();
-  EXPECT_EQ(Entries("/data/diverged-1-2/" + ImageName(2)), 2U);
+  EXPECT_EQ(Entries("/data/diverged-1-2/" + SnapshotName(2)), 2U);
 }
 
 TEST_F(DivergedStatesTest, AServerPromotedMeanwhileCanTakeImages) {
@@ -82,7 +82,7 @@ TEST_F(DivergedStatesTest, AnUnchangedStateIsKeptOnceForAllProcesses) {
   Start();
   EXPECT_TRUE(states->KeepState().value_or(false));
   EXPECT_EQ(states->kept(), "/data/diverged-1-1");
-  EXPECT_EQ(*node.machine.disk.ListNow("/data/diverged-1-1"), std::vector{ImageName(1)});
+  EXPECT_EQ(*node.machine.disk.ListNow("/data/diverged-1-1"), std::vector{SnapshotName(1)});
   node.Put("b");
   ASSERT_TRUE(KeepState().value_or(false));
   EXPECT_EQ(states->kept(), "/data/diverged-1-2");
@@ -111,7 +111,7 @@ TEST_F(DivergedStatesTest, AnotherStateGetsADirectoryOfItsOwn) {
   node.Put("c");
   ASSERT_TRUE(KeepState().value_or(false));
   EXPECT_EQ(states->kept(), "/data/diverged-1-1-2");
-  EXPECT_EQ(Entries("/data/diverged-1-1/" + ImageName(1)), 1U);
+  EXPECT_EQ(Entries("/data/diverged-1-1/" + SnapshotName(1)), 1U);
 }
 
 TEST_F(DivergedStatesTest, AFullDiskIsAnErrorUntilThereIsSpace) {
@@ -135,7 +135,7 @@ TEST_F(DivergedStatesTest, AServerWithoutPersistenceUsesAUniqueName) {
   node.Put("a");
   ASSERT_TRUE(KeepState().value_or(false));
   EXPECT_EQ(states->kept().size(), std::string("/data/diverged-1-1-01234567").size());
-  EXPECT_EQ(Entries(states->kept() + "/" + ImageName(1)), 1U);
+  EXPECT_EQ(Entries(states->kept() + "/" + SnapshotName(1)), 1U);
   EXPECT_TRUE(node.Files().empty());
 }
 

@@ -64,7 +64,7 @@ TEST_F(ReplicaLinkTest, NoTwoConnectionsBeginWithinASecond) {
 // What it cannot take now, as with a full disk, it will hardly take a moment later.
 TEST_F(ReplicaLinkTest, WaitsLongerEachTimeThatItGivesAConnectionUp) {
   std::string bytes = "+OK\r\n";
-  AppendMessage(bytes, MessageKind::kImage, "which no welcome has announced");
+  AppendMessage(bytes, MessageKind::kSnapshot, "which no welcome has announced");
   const auto give_up = [&](TimeMs after_ms) {
     const SimPeerPtr primary = network.LetConnect();
     network.Pass(after_ms);

@@ -129,13 +129,13 @@ TEST_F(PersistenceFamilyTest, LoadingRefusesWhatNeedsTheState) {
 // A change is refused before it is made if it could not be kept on disk. Reads go on.
 TEST_F(PersistenceFamilyTest, RefusedWritesChangeNothing) {
   ASSERT_EQ(h.Run("SET", "a", "1"), "+OK\r\n");
-  h.shard.durability().set_images_fail(true);
+  h.shard.durability().set_snapshots_fail(true);
   EXPECT_THAT(h.Run("SET", "a", "2"), StartsWith("-MISCONF Redis is configured to save RDB"));
   EXPECT_EQ(h.Run("GET", "a"), "$1\r\n1\r\n");
   EXPECT_EQ(h.Run("MULTI"), "+OK\r\n");
   EXPECT_THAT(h.Run("DEL", "a"), StartsWith("-MISCONF Redis is configured to save RDB"));
   EXPECT_EQ(h.Run("EXEC").substr(0, 10), "-EXECABORT");
-  h.shard.durability().set_images_fail(false);
+  h.shard.durability().set_snapshots_fail(false);
   EXPECT_EQ(h.Run("SET", "a", "2"), "+OK\r\n");
 }
 

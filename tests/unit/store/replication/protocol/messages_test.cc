@@ -33,7 +33,7 @@ std::string OneOfEach() {
                  .lineage = Lineage::Of(SomeHistory(), 3),
                  .last = 12,
                  .newest = 15});
-  AppendMessage(out, MessageKind::kImage, std::string(1000, 'i'));
+  AppendMessage(out, MessageKind::kSnapshot, std::string(1000, 'i'));
   AppendRecord(out, {.sequence = 13, .epoch = 3, .time_ms = 1'700'000'000'000}, "ops");
   AppendHeartbeat(
       out, {.newest = 13, .now_ms = 1'700'000'000'123, .behind_ms = 5, .offsets = WallOffsets(-7)});
@@ -58,7 +58,7 @@ TEST(MessagesTest, AreFoundWhereverTheBytesAreCut) {
     }
     EXPECT_THAT(kinds,
                 testing::ElementsAre(MessageKind::kHello, MessageKind::kAck, MessageKind::kContinue,
-                                     MessageKind::kImage, MessageKind::kRecord,
+                                     MessageKind::kSnapshot, MessageKind::kRecord,
                                      MessageKind::kHeartbeat, MessageKind::kPublish));
     EXPECT_EQ(reader.buffered_bytes(), 0U);
   }

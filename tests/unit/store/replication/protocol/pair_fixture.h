@@ -56,10 +56,10 @@ class TestPrimary final : public FeedSource {
   [[nodiscard]] TimeMs now() const override { return player.log.now; }
   [[nodiscard]] TimeMs behind_ms() const override { return 0; }
   [[nodiscard]] const WallOffsets& offsets() const override { return wall_offsets; }
-  [[nodiscard]] std::unique_ptr<ImageScan> BeginImage() override {
+  [[nodiscard]] std::unique_ptr<SnapshotScan> BeginSnapshot() override {
     if (image_taken) return nullptr;
-    const ImageHeader header{NamedHistory('f'), log_.last(), 1, player.log.now};
-    return std::make_unique<ImageScan>(player.log.keys, header, ImageScan::Options{});
+    const SnapshotHeader header{NamedHistory('f'), log_.last(), 1, player.log.now};
+    return std::make_unique<SnapshotScan>(player.log.keys, header, SnapshotScan::Options{});
   }
   [[nodiscard]] std::unique_ptr<WalTail> OpenTail(uint64_t next) override {
     if (disk == nullptr || !disk->log->writer().Find(next)) return nullptr;
@@ -111,7 +111,7 @@ class TestReplica final : public ReplicaTarget {
     keys = std::make_unique<Keyspace>(KeyspacePlayer::kDatabases, 98);
     return keys.get();
   }
-  [[nodiscard]] Result<void> EndFullSync(const Welcome& welcome, const ImageHeader& image,
+  [[nodiscard]] Result<void> EndFullSync(const Welcome& welcome, const SnapshotHeader& image,
                                          uint64_t entries) override {
     empty = false;
     header = {image.sequence, image.epoch, image.time_ms};
@@ -130,7 +130,7 @@ class TestReplica final : public ReplicaTarget {
              std::to_string(header.sequence) + " ";
   }
 
-  void OnPrimaryImage(TimeMs /*time*/) override {}
+  void OnPrimarySnapshot(TimeMs /*time*/) override {}
   void OnPrimaryTime(TimeMs now, const WallOffsets& offsets) override {
     time = now;
     wall_offsets.Merge(offsets);

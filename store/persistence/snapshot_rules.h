@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "store/base/result.h"
+#include "store/env/clock.h"
+#include "store/persistence/persistence_options.h"
+#include "store/persistence/persistence_status.h"
+#include "store/shard/shard.h"
+#include "store/snapshot/snapshot_loader.h"
+
+namespace cloakroom {
+
+/// One attempt to save a snapshot in the data directory.
+struct SnapshotAttempt {
+  std::string path;      // empty: requested, but no file was started
+  uint64_t changes = 0;  // Shard::changes when it began
+  int64_t began_us = 0;
+  bool given_up = false;  // aborted by the server, not by a disk error
+};
+
+/// Tracks the outcome of the last snapshot. Decides when the next one is due, and whether the shard
+/// must refuse writes because snapshots are failing.
+class SnapshotRules {
+ public:
+  SnapshotRules(Clock& clock, Shard& shard, const PersistenceOptions& options);
+
+  /// Records and logs the outcome of a snapshot.
+  void NoteEnd(const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result);
+  /// Records the size of the newest snapshot found at startup.
+  void NoteFound(uint64_t snapshot_bytes) { status_.snapshot_bytes = snapshot_bytes; }
+  /// Updates whether the shard refuses writes. Call when the options change.
+  void ApplyToWrites();
+
+  /// Whether a snapshot should start now. Always false for a few seconds after a failure.
+  /// `is_needed` requests one even if no save rule applies.
+  [[nodiscard]] bool IsDue(bool is_needed) const;
+  /// How many changes were made since the last snapshot began.
+  [[nodiscard]] uint64_t ChangesSince() const { return shard_.changes() - changes_; }
+  /// The size of the newest snapshot.
+  [[nodiscard]] uint64_t snapshot_bytes() const { return status_.snapshot_bytes; }
+
+  [[nodiscard]] SavedSnapshotStatus status() const;
+  /// For CONFIG RESETSTAT.
+  void ResetCounters();
+
+ private:
+  [[nodiscard]] bool RefusesWrites() const;
+
+  Clock& clock_;
+  Shard& shard_;
+  const PersistenceOptions& options_;
+  SavedSnapshotStatus status_;  // without changes_since_save
+  uint64_t changes_ = 0;        // Shard::changes when the last good snapshot began
+  int64_t saved_us_ = 0;        // start of the last good snapshot, or of the process
+  int64_t not_before_us_ = 0;   // earliest retry after a failure
+  bool gave_up_ = false;        // the last snapshot was aborted while writes were accepted
+};
+
+}  // namespace cloakroom
