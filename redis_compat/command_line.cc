@@ -72,43 +72,42 @@ Result<void> TakePaths(const std::vector<std::string>& arguments, size_t& at,
 Result<void> TakeDataRequest(std::vector<std::string>& arguments, DataRequest& request) {
   std::vector<std::string> rest;
   for (size_t i = 0; i < arguments.size(); ++i) {
-    const std::string& word = arguments[i];
-    if (word == "--check-log") {
+    const std::string& arg = arguments[i];
+    if (arg == "--check-log") {
       request.check_log = true;
       continue;
     }
-    const bool known = word == "--restore" || word == "--restore-revoked" ||
-                       word == "--import-rdb" || word == "--import-aof" || word == "--export-rdb" ||
-                       word == "--recover-until" || word == "--truncate-log-at" ||
-                       word == "--merge-backup" || word == "--into" || word == "--recover-from" ||
-                       word == "--recover-partly";
+    const bool known = arg == "--restore" || arg == "--restore-revoked" || arg == "--import-rdb" ||
+                       arg == "--import-aof" || arg == "--export-rdb" || arg == "--recover-until" ||
+                       arg == "--truncate-log-at" || arg == "--merge-backup" || arg == "--into" ||
+                       arg == "--recover-from" || arg == "--recover-partly";
     if (!known) {
-      rest.push_back(word);
+      rest.push_back(arg);
       continue;
     }
     if (++i == arguments.size() || arguments[i].empty())  // such as "$FILE" that is not set
-      return Fail(Code::kInvalid, "{} needs a value", word);
+      return Fail(Code::kInvalid, "{} needs a value", arg);
     const std::string& value = arguments[i];
-    if (word == "--restore") request.restore = AbsolutePath(value);
-    if (word == "--restore-revoked" || word == "--recover-partly") {
+    if (arg == "--restore") request.restore = AbsolutePath(value);
+    if (arg == "--restore-revoked" || arg == "--recover-partly") {
       const bool yes = EqualsIgnoreCase(value, "yes");
       if (!yes && !EqualsIgnoreCase(value, "no"))
-        return Fail(Code::kInvalid, "{} '{}', must be yes or no", word, value);
-      (word == "--restore-revoked" ? request.restore_revoked : request.recover_partly) = yes;
+        return Fail(Code::kInvalid, "{} '{}', must be yes or no", arg, value);
+      (arg == "--restore-revoked" ? request.restore_revoked : request.recover_partly) = yes;
     }
-    if (word == "--merge-backup") TRY_VOID(TakePaths(arguments, i, request.merge_backups));
-    if (word == "--recover-from") TRY_VOID(TakePaths(arguments, i, request.recover_from));
-    if (word == "--into") request.merge_into = AbsoluteNewPath(value);
-    if (word == "--import-rdb") request.import_rdb = AbsolutePath(value);
-    if (word == "--import-aof") request.import_aof = AbsolutePath(value);
-    if (word == "--export-rdb") request.export_rdb = AbsoluteNewPath(value);
-    if (word == "--recover-until") {
+    if (arg == "--merge-backup") TRY_VOID(TakePaths(arguments, i, request.merge_backups));
+    if (arg == "--recover-from") TRY_VOID(TakePaths(arguments, i, request.recover_from));
+    if (arg == "--into") request.merge_into = AbsoluteNewPath(value);
+    if (arg == "--import-rdb") request.import_rdb = AbsolutePath(value);
+    if (arg == "--import-aof") request.import_aof = AbsolutePath(value);
+    if (arg == "--export-rdb") request.export_rdb = AbsoluteNewPath(value);
+    if (arg == "--recover-until") {
       Result<RecoverUntil> until = ParseRecoverUntil(value);
       if (!until) return Fail(Code::kInvalid, "--recover-until {}", until.error().message);
       request.until = *until;
     }
     int64_t number = 0;
-    if (word != "--truncate-log-at") continue;
+    if (arg != "--truncate-log-at") continue;
     if (!ParseInteger(value, number) || number <= 0)
       return Fail(Code::kInvalid, "--truncate-log-at '{}' is not a sequence number", value);
     request.truncate_log_at = static_cast<uint64_t>(number);

@@ -49,7 +49,7 @@ std::unique_ptr<Keyspace> MakeSessions(int64_t count) {
     SessionRequest request;
     request.ns = "shop";
     request.user = user;
-    request.fields = WordSpan(words);
+    request.fields = StringSpan(words);
     const TimeMs now = kNow + i / 100;
     CHECK(CreateSession(keys->sessions(), request, now, random, batch));
     keys->Apply({static_cast<uint64_t>(i) + 1, 1, now}, batch.bytes(), batch.positions());

@@ -26,7 +26,7 @@ std::string Repeated(const std::string& text, int64_t times) {
 void ParseAll(benchmark::State& state, const std::string& input, int64_t requests) {
   RequestParser parser;
   const RequestLimits limits;
-  RequestWords words;
+  RequestArgs words;
   for (auto _ : state) {
     std::string_view rest = input;
     words.Clear();

@@ -92,13 +92,13 @@ class TimedShard {
 
   /// Runs a command. Only after AllowRetries may it take several turns.
   void Run(std::string_view line) {
-    std::vector<std::string_view> words;
-    for (size_t at = 0; at < line.size(); at += words.back().size() + 1)
-      words.push_back(line.substr(at, line.find(' ', at) - at));
+    std::vector<std::string_view> args;
+    for (size_t at = 0; at < line.size(); at += args.back().size() + 1)
+      args.push_back(line.substr(at, line.find(' ', at) - at));
     for (std::string reply; reply.empty();) {
       const double began_ms = CpuMs();
-      reply = h_.RunAs(h_.client(), words);
-      Note(words[0], began_ms);
+      reply = h_.RunAs(h_.client(), args);
+      Note(args[0], began_ms);
       if (reply.empty()) h_.clock.Advance(1);
       if (reply.empty() && !may_retry_) error_ = fmt::format("{} waits ({})", line, step_);
       if (reply.starts_with("-ERR")) error_ = fmt::format("{:.80}: {}", line, reply);

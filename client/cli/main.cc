@@ -128,45 +128,45 @@ void ApplyUrl(const CLI::App& app, const std::string& text, Endpoint& endpoint, 
   tls.on = tls.on || url->tls;
 }
 
-bool QueriesCluster(const std::vector<std::string>& words) {
-  return words.size() > 1 && words[0] == "cluster" &&
-         (words[1] == "status" || words[1] == "locate" || words[1] == "plan");
+bool QueriesCluster(const std::vector<std::string>& args) {
+  return args.size() > 1 && args[0] == "cluster" &&
+         (args[1] == "status" || args[1] == "locate" || args[1] == "plan");
 }
 
 /// The commands of the tool that also work at the prompt and from standard input.
-std::optional<int> RunOwnCommand(Conversation& server, const std::vector<std::string>& words,
+std::optional<int> RunOwnCommand(Conversation& server, const std::vector<std::string>& args,
                                  bool as_json) {
   if (server.in_transaction()) return std::nullopt;
-  if (words.front() == "sessions") return RunSessionsCommand(server, words, as_json);
-  if (words.front() == "users") return RunUsersCommand(server, words, as_json);
-  if (!QueriesCluster(words)) return std::nullopt;
-  std::vector<std::string> all = words;
+  if (args.front() == "sessions") return RunSessionsCommand(server, args, as_json);
+  if (args.front() == "users") return RunUsersCommand(server, args, as_json);
+  if (!QueriesCluster(args)) return std::nullopt;
+  std::vector<std::string> all = args;
   if (as_json) all.emplace_back("--json");
   return RunClusterCommand(server.endpoint(), all);
 }
 
-int RunWords(const ShellOptions& options, const std::vector<std::string>& words) {
-  if (words.empty() || QueriesCluster(words)) return RunShell(options, words);
-  const std::string& name = words.front();
+int RunArgs(const ShellOptions& options, const std::vector<std::string>& args) {
+  if (args.empty() || QueriesCluster(args)) return RunShell(options, args);
+  const std::string& name = args.front();
   if (name.starts_with('-')) return Misused("unknown option " + name);
   if (name == "doctor")
-    return RunDoctorCommand(options.endpoint, words, options.form == ReplyForm::kJson);
+    return RunDoctorCommand(options.endpoint, args, options.form == ReplyForm::kJson);
   int (*part)(const Endpoint&, const std::vector<std::string>&) = nullptr;
-  if (words.size() == 1 && (name == "ready" || name == "alive"))
+  if (args.size() == 1 && (name == "ready" || name == "alive"))
     part = [](const Endpoint& at, const auto& all) { return RunReadyCommand(at, all.front()); };
-  if (ManagesCluster(words))
+  if (ManagesCluster(args))
     part = [](const Endpoint& at, const auto& all) { return RunClusterCommand(at, all); };
-  if (ManagesBackups(words)) part = RunBackupCommand;
+  if (ManagesBackups(args)) part = RunBackupCommand;
   if (name == "console") part = RunConsoleCommand;
   if (name == "copy-in") part = RunCopyInCommand;
   if (name == "copy-out") part = RunCopyCommand;
   if (name == "table") part = RunTableCommand;
-  if (part == nullptr) return RunShell(options, words);
+  if (part == nullptr) return RunShell(options, args);
   if (options.form == ReplyForm::kJson)
     return Misused(
         "--json is for commands of the server, doctor, sessions, users and cluster status, "
         "locate and plan");
-  return part(options.endpoint, words);
+  return part(options.endpoint, args);
 }
 
 int RunCommand(int argc, char** argv) {
@@ -221,12 +221,12 @@ int RunCommand(int argc, char** argv) {
     return app.exit(error) == 0 ? 0 : kWrongUsage;
   }
   endpoint.tls = tls.Chosen();
-  const std::vector<std::string> words = app.remaining();
+  const std::vector<std::string> args = app.remaining();
   HidePasswords({argv + 1, argv + argc}, endpoint.password);
   using enum ReplyForm;
   const ReplyForm form = as_json ? kJson : raw ? kRaw : is_terminal ? kTerminal : kQuoted;
   const bool wants_resp3 = as_resp3 || (!as_resp2 && (form == kJson || form == kTerminal));
-  return RunWords({endpoint, form, wants_resp3, RunOwnCommand}, words);
+  return RunArgs({endpoint, form, wants_resp3, RunOwnCommand}, args);
 }
 
 }  // namespace

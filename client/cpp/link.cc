@@ -139,17 +139,17 @@ Result<Link> Link::Adopt(redisContext* context, const Endpoint& endpoint,
 }
 
 Result<void> Link::LogIn() {
-  const auto call = [this](const std::vector<std::string>& words) -> Result<void> {
-    TRY(const ReplyPtr reply, Exchange(words));
+  const auto call = [this](const std::vector<std::string>& args) -> Result<void> {
+    TRY(const ReplyPtr reply, Exchange(args));
     if (reply->type != REDIS_REPLY_ERROR) return {};
     return Fail(Code::kVerbatim, "{}", std::string_view(reply->str, reply->len));
   };
   const Endpoint& endpoint = *endpoint_;
   if (!endpoint.password.empty() || !endpoint.user.empty()) {
-    std::vector<std::string> words = {"AUTH"};
-    if (!endpoint.user.empty()) words.push_back(endpoint.user);
-    words.push_back(endpoint.password);
-    if (const auto done = call(words); !done)
+    std::vector<std::string> args = {"AUTH"};
+    if (!endpoint.user.empty()) args.push_back(endpoint.user);
+    args.push_back(endpoint.password);
+    if (const auto done = call(args); !done)
       return Fail(done.error().code, "{}: {}", endpoint.Address(), done.error().message);
   }
   if (endpoint.database == 0) return {};
@@ -237,7 +237,7 @@ Result<ReplyPtr> Link::Exchange(std::span<const std::string> words) {
 Result<void> Link::Send(std::span<const std::string> words) {
   if (!words.empty()) TrackTransaction(words[0]);
   std::string request = fmt::format("*{}\r\n", words.size());
-  for (const std::string& word : words) request += fmt::format("${}\r\n{}\r\n", word.size(), word);
+  for (const std::string& arg : words) request += fmt::format("${}\r\n{}\r\n", arg.size(), arg);
   return Write(request);
 }
 

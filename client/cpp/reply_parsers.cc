@@ -14,11 +14,11 @@ std::string_view StringOf(const redisReply& reply) {
 }
 
 Error ReadError(const redisReply& reply) {
-  struct Word {
-    std::string_view word;
+  struct ErrorPrefix {
+    std::string_view prefix;
     Code code;
   };
-  constexpr Word kWords[] = {
+  constexpr ErrorPrefix kPrefixes[] = {
       {"NOSESSION", Code::kNoSession},
       {"VERCONFLICT", Code::kVersionConflict},
       {"SESSLIMIT", Code::kSessionLimit},
@@ -29,10 +29,10 @@ Error ReadError(const redisReply& reply) {
       {"OOM", Code::kNoMemory},
   };
   const std::string_view line = StringOf(reply);
-  const std::string_view word = line.substr(0, line.find(' '));
-  const auto* const known = std::ranges::find(kWords, word, &Word::word);
-  if (known == std::end(kWords)) return {Code::kVerbatim, std::string(line)};
-  std::string_view message = line.substr(std::min(word.size() + 1, line.size()));
+  const std::string_view prefix = line.substr(0, line.find(' '));
+  const auto* const known = std::ranges::find(kPrefixes, prefix, &ErrorPrefix::prefix);
+  if (known == std::end(kPrefixes)) return {Code::kVerbatim, std::string(line)};
+  std::string_view message = line.substr(std::min(prefix.size() + 1, line.size()));
   // For this error, keep only the limit, so that programs can parse it. Drop the explanation.
   if (known->code == Code::kTooBig) message = message.substr(0, message.find(' '));
   return {known->code, std::string(message)};
@@ -79,8 +79,8 @@ Result<void> ReadNamedValues(const redisReply& reply, NamedValues& out) {
   });
 }
 
-Result<ReplyPtr> CallForValue(Link& link, std::span<const std::string> words) {
-  TRY(ReplyPtr reply, link.Call(words));
+Result<ReplyPtr> CallForValue(Link& link, std::span<const std::string> args) {
+  TRY(ReplyPtr reply, link.Call(args));
   if (reply->type == REDIS_REPLY_ERROR) return tl::unexpected<Error>(ReadError(*reply));
   return reply;
 }

@@ -23,15 +23,15 @@ using NameAndValue = FunctionRef<Result<void>(std::string_view, const redisReply
 [[nodiscard]] Result<void> EachPair(const redisReply& reply, NameAndValue visit);
 
 /// Like Link::Call, but converts an error reply to an Error.
-[[nodiscard]] Result<ReplyPtr> CallForValue(Link& link, std::span<const std::string> words);
+[[nodiscard]] Result<ReplyPtr> CallForValue(Link& link, std::span<const std::string> args);
 
 template <typename T>
 using Parser = Result<void> (*)(const redisReply& reply, T& out);
 
 /// Sends a command, and parses its reply.
 template <typename T>
-Result<T> CallFor(Link& link, std::span<const std::string> words, Parser<T> parse) {
-  TRY(const ReplyPtr reply, CallForValue(link, words));
+Result<T> CallFor(Link& link, std::span<const std::string> args, Parser<T> parse) {
+  TRY(const ReplyPtr reply, CallForValue(link, args));
   T out{};
   TRY_VOID(parse(*reply, out));
   return out;

@@ -4,7 +4,7 @@
 #include <array>
 
 #include "client/cpp/reply_parsers.h"
-#include "client/cpp/request_words.h"
+#include "client/cpp/request_args.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
@@ -13,8 +13,8 @@ namespace {
 
 constexpr std::array<std::string_view, 4> kRelationNames = {"none", "friends", "sent", "received"};
 
-Result<void> CallForOk(Link& link, const Words& words) {
-  TRY_VOID(CallFor<std::string>(link, words, ReadText));
+Result<void> CallForOk(Link& link, const ArgList& args) {
+  TRY_VOID(CallFor<std::string>(link, args, ReadText));
   return {};
 }
 
@@ -72,31 +72,31 @@ Result<void> ReadFriendCounts(const redisReply& reply, FriendCounts& out) {
 // Ids
 
 Result<int64_t> IdClient::Next(std::string_view sequence, std::optional<int64_t> above) {
-  Words words = WordsOf("ID.NEXT", sequence);
-  AppendNumber(words, "ABOVE", above);
-  return CallFor(*link_, words, ReadNumber);
+  ArgList args = ArgsOf("ID.NEXT", sequence);
+  AppendNumber(args, "ABOVE", above);
+  return CallFor(*link_, args, ReadNumber);
 }
 
 Result<IdRange> IdClient::Block(std::string_view sequence, uint32_t count) {
-  return CallFor(*link_, WordsOf("ID.BLOCK", sequence, count), ReadIdRange);
+  return CallFor(*link_, ArgsOf("ID.BLOCK", sequence, count), ReadIdRange);
 }
 
-Result<std::string> IdClient::Uuid() { return CallFor(*link_, WordsOf("ID.UUID"), ReadText); }
+Result<std::string> IdClient::Uuid() { return CallFor(*link_, ArgsOf("ID.UUID"), ReadText); }
 
 Result<std::vector<std::string>> IdClient::Uuids(uint32_t count) {
-  return CallFor(*link_, WordsOf("ID.UUID", "COUNT", count), ReadArray<std::string, ReadText>);
+  return CallFor(*link_, ArgsOf("ID.UUID", "COUNT", count), ReadArray<std::string, ReadText>);
 }
 
 // Users
 
 std::optional<UserRefusal> UserRefusal::Of(const Error& error, const NamedValues& written) {
-  constexpr std::string_view kTakenWord = "TAKEN ";
+  constexpr std::string_view kTakenPrefix = "TAKEN ";
   if (error.code != Code::kVerbatim) return std::nullopt;
   std::string_view line = error.message;
   if (line.starts_with("EXISTS ")) return UserRefusal{.kind = Kind::kExists};
   if (line.starts_with("NOUSER ")) return UserRefusal{.kind = Kind::kNoUser};
-  if (!line.starts_with(kTakenWord)) return std::nullopt;
-  line.remove_prefix(kTakenWord.size());
+  if (!line.starts_with(kTakenPrefix)) return std::nullopt;
+  line.remove_prefix(kTakenPrefix.size());
   size_t end = line.find(' ');
   if (end == line.npos) return std::nullopt;
   // Both the field and the holder may contain spaces.
@@ -108,37 +108,37 @@ std::optional<UserRefusal> UserRefusal::Of(const Error& error, const NamedValues
 
 Result<void> UserClient::Create(std::string_view ns, std::string_view id,
                                 const NamedValues& fields) {
-  Words words = WordsOf("USER.CREATE", ns, id);
-  AppendPairs(words, "FIELDS", fields);
-  return CallForOk(*link_, words);
+  ArgList args = ArgsOf("USER.CREATE", ns, id);
+  AppendPairs(args, "FIELDS", fields);
+  return CallForOk(*link_, args);
 }
 
 Result<std::optional<UserView>> UserClient::Get(std::string_view ns, std::string_view id,
                                                 const std::vector<std::string>& names) {
-  Words words = WordsOf("USER.GET", ns, id);
-  AppendList(words, "FIELDS", names);
-  return CallFor(*link_, words, ReadNullable<UserView, ReadUser>);
+  ArgList args = ArgsOf("USER.GET", ns, id);
+  AppendList(args, "FIELDS", names);
+  return CallFor(*link_, args, ReadNullable<UserView, ReadUser>);
 }
 
 Result<std::optional<UserView>> UserClient::Find(std::string_view ns, std::string_view field,
                                                  std::string_view value,
                                                  const std::vector<std::string>& names) {
-  Words words = WordsOf("USER.FIND", ns, field, value);
-  AppendList(words, "FIELDS", names);
-  return CallFor(*link_, words, ReadNullable<UserView, ReadUser>);
+  ArgList args = ArgsOf("USER.FIND", ns, field, value);
+  AppendList(args, "FIELDS", names);
+  return CallFor(*link_, args, ReadNullable<UserView, ReadUser>);
 }
 
 Result<uint64_t> UserClient::Set(std::string_view ns, std::string_view id,
                                  const UserSetOptions& options) {
-  Words words = WordsOf("USER.SET", ns, id);
-  AppendNumber(words, "IFVER", options.if_version);
-  AppendList(words, "DEL", options.remove);
-  AppendPairs(words, "FIELDS", options.fields);
-  return CallFor(*link_, words, ReadVersion);
+  ArgList args = ArgsOf("USER.SET", ns, id);
+  AppendNumber(args, "IFVER", options.if_version);
+  AppendList(args, "DEL", options.remove);
+  AppendPairs(args, "FIELDS", options.fields);
+  return CallFor(*link_, args, ReadVersion);
 }
 
 Result<bool> UserClient::Delete(std::string_view ns, std::string_view id) {
-  TRY(const int64_t rows, CallFor(*link_, WordsOf("USER.DELETE", ns, id), ReadNumber));
+  TRY(const int64_t rows, CallFor(*link_, ArgsOf("USER.DELETE", ns, id), ReadNumber));
   return rows > 0;
 }
 
@@ -150,18 +150,18 @@ Result<UserPage> UserClient::Scan(std::string_view ns, const PageOptions& page,
 Result<UserPage> UserClient::Search(std::string_view ns, const NamedValues& patterns,
                                     const PageOptions& page,
                                     const std::vector<std::string>& names) {
-  Words words = WordsOf("USER.SCAN", ns, "CURSOR", page.cursor, "COUNT", page.count);
-  for (const auto& [field, pattern] : patterns) Append(words, "MATCH", field, pattern);
-  AppendList(words, "FIELDS", names);
-  return CallFor(*link_, words, ReadUserPage);
+  ArgList args = ArgsOf("USER.SCAN", ns, "CURSOR", page.cursor, "COUNT", page.count);
+  for (const auto& [field, pattern] : patterns) Append(args, "MATCH", field, pattern);
+  AppendList(args, "FIELDS", names);
+  return CallFor(*link_, args, ReadUserPage);
 }
 
 Result<int64_t> UserClient::Count(std::string_view ns) {
-  return CallFor(*link_, WordsOf("USER.COUNT", ns), ReadNumber);
+  return CallFor(*link_, ArgsOf("USER.COUNT", ns), ReadNumber);
 }
 
 Result<void> UserClient::Repair(std::string_view ns, std::string_view id) {
-  return CallForOk(*link_, WordsOf("USER.REPAIR", ns, id));
+  return CallForOk(*link_, ArgsOf("USER.REPAIR", ns, id));
 }
 
 // Friendships
@@ -169,27 +169,27 @@ Result<void> UserClient::Repair(std::string_view ns, std::string_view id) {
 Result<std::optional<Relation>> FriendClient::Add(std::string_view ns, std::string_view user,
                                                   std::string_view other,
                                                   const FriendAddOptions& options) {
-  Words words = WordsOf("FRIEND.ADD", ns, user, other);
-  if (options.ask) Append(words, "ASK");
-  if (options.only_new) Append(words, "NX");
-  AppendNumber(words, "SINCE", options.since);
-  return CallFor(*link_, words, ReadNullable<Relation, ReadRelation>);
+  ArgList args = ArgsOf("FRIEND.ADD", ns, user, other);
+  if (options.ask) Append(args, "ASK");
+  if (options.only_new) Append(args, "NX");
+  AppendNumber(args, "SINCE", options.since);
+  return CallFor(*link_, args, ReadNullable<Relation, ReadRelation>);
 }
 
 Result<Relation> FriendClient::Remove(std::string_view ns, std::string_view user,
                                       std::string_view other) {
   const Parser<std::optional<Relation>> parse = ReadNullable<Relation, ReadRelation>;
   TRY(const std::optional<Relation> ended,
-      CallFor(*link_, WordsOf("FRIEND.REMOVE", ns, user, other), parse));
+      CallFor(*link_, ArgsOf("FRIEND.REMOVE", ns, user, other), parse));
   return ended.value_or(Relation::kNone);
 }
 
 Result<std::vector<Relation>> FriendClient::Check(std::string_view ns, std::string_view user,
                                                   std::span<const std::string> others) {
   if (others.empty()) return std::vector<Relation>();
-  Words words = WordsOf("FRIEND.CHECK", ns, user);
-  words.insert(words.end(), others.begin(), others.end());
-  return CallFor(*link_, words, ReadArray<Relation, ReadRelation>);
+  ArgList args = ArgsOf("FRIEND.CHECK", ns, user);
+  args.insert(args.end(), others.begin(), others.end());
+  return CallFor(*link_, args, ReadArray<Relation, ReadRelation>);
 }
 
 Result<FriendListPage> FriendClient::List(std::string_view ns, std::string_view user,
@@ -197,26 +197,26 @@ Result<FriendListPage> FriendClient::List(std::string_view ns, std::string_view 
   const std::string_view state = kRelationNames[static_cast<size_t>(relation)];
   return CallFor(
       *link_,
-      WordsOf("FRIEND.LIST", ns, user, "STATE", state, "CURSOR", page.cursor, "COUNT", page.count),
+      ArgsOf("FRIEND.LIST", ns, user, "STATE", state, "CURSOR", page.cursor, "COUNT", page.count),
       ReadFriendList);
 }
 
 Result<FriendCounts> FriendClient::Count(std::string_view ns, std::string_view user) {
-  return CallFor(*link_, WordsOf("FRIEND.COUNT", ns, user), ReadFriendCounts);
+  return CallFor(*link_, ArgsOf("FRIEND.COUNT", ns, user), ReadFriendCounts);
 }
 
 Result<int64_t> FriendClient::Clear(std::string_view ns, std::string_view user) {
-  return CallFor(*link_, WordsOf("FRIEND.CLEAR", ns, user), ReadNumber);
+  return CallFor(*link_, ArgsOf("FRIEND.CLEAR", ns, user), ReadNumber);
 }
 
 Result<FriendScanPage> FriendClient::Scan(std::string_view ns, const PageOptions& page) {
-  return CallFor(*link_, WordsOf("FRIEND.SCAN", ns, "CURSOR", page.cursor, "COUNT", page.count),
+  return CallFor(*link_, ArgsOf("FRIEND.SCAN", ns, "CURSOR", page.cursor, "COUNT", page.count),
                  ReadFriendScan);
 }
 
 Result<void> FriendClient::Repair(std::string_view ns, std::string_view user,
                                   std::string_view other) {
-  return CallForOk(*link_, WordsOf("FRIEND.REPAIR", ns, user, other));
+  return CallForOk(*link_, ArgsOf("FRIEND.REPAIR", ns, user, other));
 }
 
 }  // namespace client_library

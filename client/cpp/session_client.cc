@@ -3,46 +3,46 @@
 #include <fmt/format.h>
 
 #include "client/cpp/reply_parsers.h"
-#include "client/cpp/request_words.h"
+#include "client/cpp/request_args.h"
 #include "store/base/result.h"
 
 namespace cloakroom {
 inline namespace client_library {
 namespace {
 
-void AppendSeconds(Words& words, const char* option, const std::optional<Seconds>& span) {
-  if (span) Append(words, option, span->count());
+void AppendSeconds(ArgList& args, const char* option, const std::optional<Seconds>& span) {
+  if (span) Append(args, option, span->count());
 }
 
 template <typename Text>
-void AppendNamespace(Words& words, const std::optional<Text>& ns) {
-  if (ns) Append(words, "NS", *ns);
+void AppendNamespace(ArgList& args, const std::optional<Text>& ns) {
+  if (ns) Append(args, "NS", *ns);
 }
 
-void AppendMax(Words& words, const std::optional<uint32_t>& max, OnLimit on_limit) {
-  if (max) Append(words, "MAX", *max, on_limit == OnLimit::kEvict ? "EVICT" : "REJECT");
+void AppendMax(ArgList& args, const std::optional<uint32_t>& max, OnLimit on_limit) {
+  if (max) Append(args, "MAX", *max, on_limit == OnLimit::kEvict ? "EVICT" : "REJECT");
 }
 
-Words GetWords(std::string_view token, const GetOptions& options) {
-  Words words = WordsOf("SESSION.GET", token);
-  if (options.fields && options.fields->empty()) Append(words, "NODATA");
-  if (options.fields) AppendList(words, "FIELDS", *options.fields);
-  if (!options.touch) Append(words, "NOTOUCH");
-  AppendNumber(words, "IFNEWER", options.if_newer);
-  AppendSeconds(words, "MAXAUTHAGE", options.auth_age_max);
-  AppendNamespace(words, options.ns);
-  return words;
+ArgList GetArgs(std::string_view token, const GetOptions& options) {
+  ArgList args = ArgsOf("SESSION.GET", token);
+  if (options.fields && options.fields->empty()) Append(args, "NODATA");
+  if (options.fields) AppendList(args, "FIELDS", *options.fields);
+  if (!options.touch) Append(args, "NOTOUCH");
+  AppendNumber(args, "IFNEWER", options.if_newer);
+  AppendSeconds(args, "MAXAUTHAGE", options.auth_age_max);
+  AppendNamespace(args, options.ns);
+  return args;
 }
 
 /// Appends the options that SET and ROTATE share.
 template <typename Options>
-void AppendChanges(Words& words, const Options& options) {
-  AppendNumber(words, "IFVER", options.if_version);
-  AppendSeconds(words, "IDLE", options.idle);
-  AppendSeconds(words, "ABS", options.abs);
-  AppendList(words, "DEL", options.remove);
-  AppendPairs(words, "META", options.meta);
-  AppendPairs(words, "FIELDS", options.fields);
+void AppendChanges(ArgList& args, const Options& options) {
+  AppendNumber(args, "IFVER", options.if_version);
+  AppendSeconds(args, "IDLE", options.idle);
+  AppendSeconds(args, "ABS", options.abs);
+  AppendList(args, "DEL", options.remove);
+  AppendPairs(args, "META", options.meta);
+  AppendPairs(args, "FIELDS", options.fields);
 }
 
 /// Reads a value that live and ended sessions have in common, or that all live ones have.
@@ -126,116 +126,116 @@ Result<SessionClient> SessionClient::Connect(const Endpoint& endpoint) {
 
 Result<MintedSession> SessionClient::Create(std::string_view ns, std::string_view user,
                                             const CreateOptions& options) {
-  Words words = WordsOf("SESSION.CREATE", ns, user);
-  AppendSeconds(words, "IDLE", options.idle);
-  AppendSeconds(words, "ABS", options.abs);
-  AppendNumber(words, "AUTHAT", options.auth_at);
-  AppendMax(words, options.max, options.on_limit);
-  AppendPairs(words, "META", options.meta);
-  AppendPairs(words, "FIELDS", options.fields);
-  return CallFor(link_, words, ReadMinted);
+  ArgList args = ArgsOf("SESSION.CREATE", ns, user);
+  AppendSeconds(args, "IDLE", options.idle);
+  AppendSeconds(args, "ABS", options.abs);
+  AppendNumber(args, "AUTHAT", options.auth_at);
+  AppendMax(args, options.max, options.on_limit);
+  AppendPairs(args, "META", options.meta);
+  AppendPairs(args, "FIELDS", options.fields);
+  return CallFor(link_, args, ReadMinted);
 }
 
 Result<MintedSession> SessionClient::CreateAnonymous(std::string_view ns,
                                                      const CreateOptions& options) {
-  Words words = WordsOf("SESSION.ANON", ns);
-  AppendSeconds(words, "IDLE", options.idle);
-  AppendSeconds(words, "ABS", options.abs);
-  AppendPairs(words, "META", options.meta);
-  AppendPairs(words, "FIELDS", options.fields);
-  return CallFor(link_, words, ReadMinted);
+  ArgList args = ArgsOf("SESSION.ANON", ns);
+  AppendSeconds(args, "IDLE", options.idle);
+  AppendSeconds(args, "ABS", options.abs);
+  AppendPairs(args, "META", options.meta);
+  AppendPairs(args, "FIELDS", options.fields);
+  return CallFor(link_, args, ReadMinted);
 }
 
 Result<std::optional<SessionView>> SessionClient::Get(std::string_view token,
                                                       const GetOptions& options) {
-  return CallFor(link_, GetWords(token, options), ReadNullable<SessionView, ReadView>);
+  return CallFor(link_, GetArgs(token, options), ReadNullable<SessionView, ReadView>);
 }
 
 Result<std::optional<BriefSession>> SessionClient::GetBrief(std::string_view token,
                                                             const GetOptions& options) {
-  Words words = GetWords(token, options);
-  Append(words, "BRIEF");
-  return CallFor(link_, words, ReadNullable<BriefSession, ReadBrief>);
+  ArgList args = GetArgs(token, options);
+  Append(args, "BRIEF");
+  return CallFor(link_, args, ReadNullable<BriefSession, ReadBrief>);
 }
 
 Result<uint64_t> SessionClient::Set(std::string_view token, const SetOptions& options) {
-  Words words = WordsOf("SESSION.SET", token);
-  AppendNumber(words, "SINCE", options.since);
-  AppendList(words, "UNCHANGED", options.unchanged);
-  AppendChanges(words, options);
-  if (options.logout) Append(words, "LOGOUT");
-  AppendNamespace(words, options.ns);
-  return CallFor(link_, words, ReadVersion);
+  ArgList args = ArgsOf("SESSION.SET", token);
+  AppendNumber(args, "SINCE", options.since);
+  AppendList(args, "UNCHANGED", options.unchanged);
+  AppendChanges(args, options);
+  if (options.logout) Append(args, "LOGOUT");
+  AppendNamespace(args, options.ns);
+  return CallFor(link_, args, ReadVersion);
 }
 
 Result<int64_t> SessionClient::Increment(std::string_view token, std::string_view field,
                                          int64_t increment, std::optional<std::string_view> ns) {
-  Words words = WordsOf("SESSION.INCR", token, field, increment);
-  AppendNamespace(words, ns);
-  return CallFor(link_, words, ReadNumber);
+  ArgList args = ArgsOf("SESSION.INCR", token, field, increment);
+  AppendNamespace(args, ns);
+  return CallFor(link_, args, ReadNumber);
 }
 
 Result<int64_t> SessionClient::Touch(std::string_view token, std::optional<Seconds> idle,
                                      std::optional<std::string_view> ns) {
-  Words words = WordsOf("SESSION.TOUCH", token);
-  AppendSeconds(words, "IDLE", idle);
-  AppendNamespace(words, ns);
-  return CallFor(link_, words, ReadNumber);
+  ArgList args = ArgsOf("SESSION.TOUCH", token);
+  AppendSeconds(args, "IDLE", idle);
+  AppendNamespace(args, ns);
+  return CallFor(link_, args, ReadNumber);
 }
 
 Result<MintedSession> SessionClient::Rotate(std::string_view token, const RotateOptions& options) {
-  Words words = WordsOf("SESSION.ROTATE", token);
-  if (options.to) Append(words, "TO", *options.to);
-  if (options.user) Append(words, "USER", *options.user);
-  if (options.reauthenticated) Append(words, "REAUTH");
-  AppendNumber(words, "AUTHAT", options.auth_at);
-  if (options.grace) Append(words, "GRACE", options.grace->count());
-  AppendMax(words, options.max, options.on_limit);
-  AppendChanges(words, options);
-  AppendNamespace(words, options.ns);
-  return CallFor(link_, words, ReadMinted);
+  ArgList args = ArgsOf("SESSION.ROTATE", token);
+  if (options.to) Append(args, "TO", *options.to);
+  if (options.user) Append(args, "USER", *options.user);
+  if (options.reauthenticated) Append(args, "REAUTH");
+  AppendNumber(args, "AUTHAT", options.auth_at);
+  if (options.grace) Append(args, "GRACE", options.grace->count());
+  AppendMax(args, options.max, options.on_limit);
+  AppendChanges(args, options);
+  AppendNamespace(args, options.ns);
+  return CallFor(link_, args, ReadMinted);
 }
 
 Result<int64_t> SessionClient::Destroy(std::span<const std::string> tokens,
                                        std::optional<std::string_view> ns) {
   if (tokens.empty()) return 0;
-  Words words = WordsOf("SESSION.DESTROY");
-  words.insert(words.end(), tokens.begin(), tokens.end());
-  AppendNamespace(words, ns);
-  return CallFor(link_, words, ReadNumber);
+  ArgList args = ArgsOf("SESSION.DESTROY");
+  args.insert(args.end(), tokens.begin(), tokens.end());
+  AppendNamespace(args, ns);
+  return CallFor(link_, args, ReadNumber);
 }
 
 Result<SessionPage> SessionClient::List(std::string_view ns, std::string_view user,
                                         std::string_view current, std::string_view cursor,
                                         uint32_t count) {
-  Words words = WordsOf("SESSION.LIST", ns, user, "CURSOR", cursor, "COUNT", count);
-  if (!current.empty()) Append(words, "CURRENT", current);
-  return CallFor(link_, words, ReadPage);
+  ArgList args = ArgsOf("SESSION.LIST", ns, user, "CURSOR", cursor, "COUNT", count);
+  if (!current.empty()) Append(args, "CURRENT", current);
+  return CallFor(link_, args, ReadPage);
 }
 
 Result<int64_t> SessionClient::RevokeAll(std::string_view ns, std::string_view user,
                                          std::string_view except) {
-  Words words = WordsOf("SESSION.REVOKE", ns, user, "ALL");
-  if (!except.empty()) Append(words, "EXCEPT", except);
-  return CallFor(link_, words, ReadNumber);
+  ArgList args = ArgsOf("SESSION.REVOKE", ns, user, "ALL");
+  if (!except.empty()) Append(args, "EXCEPT", except);
+  return CallFor(link_, args, ReadNumber);
 }
 
 Result<int64_t> SessionClient::Revoke(std::string_view ns, std::string_view user,
                                       std::span<const std::string> handles) {
-  Words words = WordsOf("SESSION.REVOKE", ns, user);
-  AppendList(words, "HANDLE", handles);
-  return CallFor(link_, words, ReadNumber);
+  ArgList args = ArgsOf("SESSION.REVOKE", ns, user);
+  AppendList(args, "HANDLE", handles);
+  return CallFor(link_, args, ReadNumber);
 }
 
 Result<std::optional<EndedSession>> SessionClient::Why(std::string_view token,
                                                        std::optional<std::string_view> ns) {
-  Words words = WordsOf("SESSION.WHY", token);
-  AppendNamespace(words, ns);
-  return CallFor(link_, words, ReadNullable<EndedSession, ReadEnded>);
+  ArgList args = ArgsOf("SESSION.WHY", token);
+  AppendNamespace(args, ns);
+  return CallFor(link_, args, ReadNullable<EndedSession, ReadEnded>);
 }
 
 Result<std::vector<EndedSession>> SessionClient::Ended(std::string_view ns, std::string_view user) {
-  return CallFor(link_, WordsOf("SESSION.ENDED", ns, user), ReadArray<EndedSession, ReadEnded>);
+  return CallFor(link_, ArgsOf("SESSION.ENDED", ns, user), ReadArray<EndedSession, ReadEnded>);
 }
 
 }  // namespace client_library

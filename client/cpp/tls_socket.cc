@@ -21,8 +21,8 @@ std::string TakeError() {
   if (ERR_SYSTEM_ERROR(first)) return std::strerror(ERR_GET_REASON(first));
   if (ERR_GET_LIB(first) == ERR_LIB_SSL && ERR_GET_REASON(first) == SSL_R_WRONG_VERSION_NUMBER)
     return "the server does not speak TLS at this port";
-  const char* const words = ERR_reason_error_string(first);
-  return words != nullptr ? words : "unknown error";
+  const char* const reason = ERR_reason_error_string(first);
+  return reason != nullptr ? reason : "unknown error";
 }
 
 tl::unexpected<Error> Unusable(std::string_view what, const std::string& path) {
@@ -124,8 +124,8 @@ Result<std::unique_ptr<TlsSocket>> TlsSocket::Open(int fd, const std::string& ho
 tl::unexpected<Error> TlsSocket::Failed(int result) const {
   const int system = errno;
   const int kind = SSL_get_error(connection_.get(), result);
-  const std::string words = TakeError();
-  if (kind == SSL_ERROR_SSL) return Fail(Code::kUnavailable, "{}", words);
+  const std::string reason = TakeError();
+  if (kind == SSL_ERROR_SSL) return Fail(Code::kUnavailable, "{}", reason);
   if (kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE)
     return Fail(Code::kUnavailable, "the server has not answered in time");
   return Fail(Code::kUnavailable, "{}",

@@ -17,25 +17,25 @@ namespace {
 constexpr size_t kNamedLinesMax = 20;
 
 /// Removes the leading argument, and the whitespace after it, from `text`.
-std::string_view TakeFirstWord(std::string_view& text) {
-  const std::string_view word = text.substr(0, text.find(' '));
-  text.remove_prefix(std::min(text.find_first_not_of(' ', word.size()), text.size()));
-  return word;
+std::string_view TakeFirstField(std::string_view& text) {
+  const std::string_view field = text.substr(0, text.find(' '));
+  text.remove_prefix(std::min(text.find_first_not_of(' ', field.size()), text.size()));
+  return field;
 }
 
 Result<void> ReadUserLine(std::string line, const RuleContext& context, AclUsers& users) {
   std::replace(line.begin(), line.end(), '\t', ' ');
   std::string_view rest = line;
-  if (TakeFirstWord(rest) != "user" || rest.empty())
+  if (TakeFirstField(rest) != "user" || rest.empty())
     return Fail(Code::kInvalid, "should start with user keyword followed by the username");
-  const std::string_view name = TakeFirstWord(rest);
+  const std::string_view name = TakeFirstField(rest);
   TRY_VOID(CheckUserName(name));
   if (users.contains(name)) return Fail(Code::kInvalid, "Duplicate user '{}' found", name);
   std::string refused;
   Result<AclUser> user = UserOfRules(rest, context, refused);
   if (!user)
     return Fail(Code::kInvalid, "{}",
-                DescribeRefusal(user.error(), refused, rest, StrayWords::kNamed));
+                DescribeRefusal(user.error(), refused, rest, UnknownRules::kNamed));
   users.emplace(name, std::make_shared<const AclUser>(*std::move(user)));
   return {};
 }
@@ -52,11 +52,11 @@ Result<void> ReadCheckedLine(std::string_view line, const RuleContext& context, 
   if (!ReadUserLine(std::string(Trimmed(mended)), context, trial) &&
       ReadUserLine(std::string(line), context, users))
     return {};
-  std::string_view word = line.substr(0, first->at);
-  word.remove_prefix(word.find_last_of(" \t") + 1);
-  const std::string before = word.empty()                      ? "a space"
-                             : word.find_first_of("><#!") == 0 ? "a password"
-                                                               : fmt::format("'{}'", word);
+  std::string_view field = line.substr(0, first->at);
+  field.remove_prefix(field.find_last_of(" \t") + 1);
+  const std::string before = field.empty()                      ? "a space"
+                             : field.find_first_of("><#!") == 0 ? "a password"
+                                                                : fmt::format("'{}'", field);
   return Fail(Code::kInvalid, "There is {} in column {}, after {}. Replace it with a space",
               first->name, first->at + 1, first->at == 0 ? "nothing" : before);
 }

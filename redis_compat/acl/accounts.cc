@@ -14,12 +14,12 @@ namespace cloakroom {
 namespace {
 
 /// The error messages of Redis 7.0, indexed by DenialReason.
-struct RefusalWords {
+struct RefusalText {
   std::string_view at_once;
   std::string_view in_exec;
   std::string_view in_script;
 };
-constexpr RefusalWords kRefusalWords[] = {
+constexpr RefusalText kRefusalTexts[] = {
     {"", "no permission to execute the command or subcommand",
      "can't run this command or subcommand"},
     {"access one of the keys used as arguments", "no permission to touch the specified keys",
@@ -32,19 +32,19 @@ constexpr RefusalWords kRefusalWords[] = {
 };
 
 Error RefusalOf(const Denial& denial, const Command& command, CheckedAt at) {
-  const RefusalWords& words = kRefusalWords[static_cast<size_t>(denial.reason)];
+  const RefusalText& text = kRefusalTexts[static_cast<size_t>(denial.reason)];
   if (at == CheckedAt::kScript)
-    return {Code::kInvalid, fmt::format("The user executing the script {}", words.in_script)};
+    return {Code::kInvalid, fmt::format("The user executing the script {}", text.in_script)};
   if (at == CheckedAt::kExec)
     return {Code::kVerbatim,
             fmt::format("NOPERM ACLs rules changed between the moment the transaction was "
                         "accumulated and the EXEC call. This command is no longer allowed for the "
                         "following reason: {}",
-                        words.in_exec)};
-  std::string what(words.at_once);
+                        text.in_exec)};
+  std::string what(text.at_once);
   if (denial.reason == DenialReason::kCommand)
     what = fmt::format("run the '{}' command", command.full_name);
-  if (denial.reason == DenialReason::kNamespace && denial.word == 0)
+  if (denial.reason == DenialReason::kNamespace && denial.arg_index == 0)
     what = "access the namespaces that the command needs";
   return {Code::kVerbatim, "NOPERM this user has no permissions to " + what};
 }
@@ -63,7 +63,7 @@ bool HasForbiddenSubscription(const ClientState& client, const PubSub& pubsub) {
 
 std::string_view DeniedObject(const Denial& denial, const Command& command, Args args) {
   if (denial.reason == DenialReason::kCommand) return command.full_name;
-  return denial.word == 0 ? "*" : args[denial.word];
+  return denial.arg_index == 0 ? "*" : args[denial.arg_index];
 }
 
 Accounts::Accounts(ServerControl& server, const Registry& registry, std::function<TimeMs()> steady)

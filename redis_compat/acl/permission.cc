@@ -12,8 +12,8 @@ namespace {
 /// The rights that a key needs, by the flags of its KeySpec.
 uint8_t UseOfFlags(std::string_view flags) {
   const bool writes =
-      HasWord(flags, "insert") || HasWord(flags, "update") || HasWord(flags, "delete");
-  return (HasWord(flags, "access") ? kReadsKey : 0) | (writes ? kWritesKey : 0);
+      HasName(flags, "insert") || HasName(flags, "update") || HasName(flags, "delete");
+  return (HasName(flags, "access") ? kReadsKey : 0) | (writes ? kWritesKey : 0);
 }
 
 /// Whether a selector of `user` `allows` something, and one of its ceiling does.
@@ -81,7 +81,7 @@ const Permissions::Facts& Permissions::FactsOf(const Command& command) {
     facts.subject = Subject::kNothing;
   } else {
     facts.subject = Subject::kKeys;
-    if (keys.size() == 1 && !HasWord(keys[0].flags, "variable_flags"))
+    if (keys.size() == 1 && !HasName(keys[0].flags, "variable_flags"))
       facts.use = UseOfFlags(keys[0].flags);
   }
   return facts;
@@ -97,18 +97,19 @@ std::optional<Denial> Permissions::Check(const Selector& selector, const Command
       if (selector.has_all_keys()) break;
       keys_.clear();
       static_cast<void>(FindKeys(*command.spec, args, keys_));  // the handler checks arguments
-      for (const size_t word : keys_) {
-        if (selector.AllowsKey(args[word], kReadsKey | kWritesKey)) continue;
-        const uint8_t use = facts.use ? *facts.use : UseOfFlags(KeyUseOf(command, args, word));
-        if (!selector.AllowsKey(args[word], use)) return Denial{DenialReason::kKey, word};
+      for (const size_t arg_index : keys_) {
+        if (selector.AllowsKey(args[arg_index], kReadsKey | kWritesKey)) continue;
+        const uint8_t use = facts.use ? *facts.use : UseOfFlags(KeyUseOf(command, args, arg_index));
+        if (!selector.AllowsKey(args[arg_index], use)) return Denial{DenialReason::kKey, arg_index};
       }
       break;
     case Subject::kChannel:
     case Subject::kChannels:
     case Subject::kPatterns:
-      for (size_t word = 1; word < (facts.subject == Subject::kChannel ? 2 : args.size()); ++word)
-        if (!selector.AllowsChannel(args[word], facts.subject == Subject::kPatterns))
-          return Denial{DenialReason::kChannel, word};
+      for (size_t arg_index = 1; arg_index < (facts.subject == Subject::kChannel ? 2 : args.size());
+           ++arg_index)
+        if (!selector.AllowsChannel(args[arg_index], facts.subject == Subject::kPatterns))
+          return Denial{DenialReason::kChannel, arg_index};
       break;
     case Subject::kNamespace:
       if (args.size() == 1 ? selector.has_all_namespaces() : selector.AllowsNamespace(args[1]))
@@ -133,7 +134,7 @@ std::optional<Denial> Permissions::Check(const AclUser& user, const Command& com
     if (!denial && facts.subject == Subject::kAllAccounts && HasPartOfData(user)) return Denial{};
     if (!denial)
       return user.ceiling == nullptr ? std::nullopt : Check(*user.ceiling, command, args);
-    if (std::tie(denial->reason, denial->word) > std::tie(nearest.reason, nearest.word))
+    if (std::tie(denial->reason, denial->arg_index) > std::tie(nearest.reason, nearest.arg_index))
       nearest = *denial;
   }
   return nearest;

@@ -18,7 +18,7 @@ enum class DenialReason : uint8_t { kCommand, kKey, kChannel, kNamespace, kAuth 
 struct Denial {
   DenialReason reason = DenialReason::kCommand;
   /// The index of the denied argument. 0: the command itself, or namespaces in general.
-  size_t word = 0;
+  size_t arg_index = 0;
 };
 
 /// Checks whether an account may run a command. Caches, for each command, which arguments are

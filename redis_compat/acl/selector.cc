@@ -62,7 +62,7 @@ std::string Selector::Patterns::Rules(std::string_view prefix) const {
   return rules;
 }
 
-bool IsOneWord(std::string_view text) {
+bool IsOneArg(std::string_view text) {
   return std::none_of(text.begin(), text.end(), [](char c) {
     return c == '\0' || std::isspace(static_cast<unsigned char>(c)) != 0;
   });
@@ -76,8 +76,8 @@ Selector Selector::All() {
 }
 
 Result<void> Selector::Apply(std::string_view rule, const Registry& registry) {
-  const auto is = [rule](std::string_view word) { return EqualsIgnoreCase(rule, word); };
-  if (rule.empty() || !IsOneWord(rule)) return RuleSyntaxError();
+  const auto is = [rule](std::string_view arg) { return EqualsIgnoreCase(rule, arg); };
+  if (rule.empty() || !IsOneArg(rule)) return RuleSyntaxError();
   if (is("allkeys") || is("~*") || is("resetkeys")) {
     all_keys_ = !is("resetkeys");
     keys_ = {};
@@ -150,14 +150,14 @@ Result<void> Selector::AddNamespaces(std::string_view glob) {
 void Selector::ResetCommands(bool allow) {
   commands_ = allow ? std::bitset<kCommandsMax>().set() : std::bitset<kCommandsMax>();
   from_all_commands_ = allow;
-  first_words_.clear();
+  first_args_.clear();
   command_rules_.clear();
 }
 
 /// Allows or forbids a command with all its subcommands.
 void Selector::Set(const Command& command, bool allow) {
   commands_[command.id] = allow;
-  std::erase_if(first_words_, [&](const auto& each) { return each.first == command.id; });
+  std::erase_if(first_args_, [&](const auto& each) { return each.first == command.id; });
   for (const auto& sub : command.subcommands) commands_[sub->id] = allow;
 }
 
@@ -174,7 +174,7 @@ void Selector::NoteRule(const std::string& name, bool allow) {
 
 Result<void> Selector::ChangeCategory(std::string_view name, bool allow, const Registry& registry) {
   const std::string category = InLowerCase(name);
-  if (!HasWord(kCategoryNames, category) && !HasWord(kForeignCategories, category))
+  if (!HasName(kCategoryNames, category) && !HasName(kForeignCategories, category))
     return UnknownName();
   for (const auto& command : registry.commands()) {
     if (IsInCategory(*command, category)) Set(*command, allow);
@@ -189,29 +189,29 @@ Result<void> Selector::ChangeCategory(std::string_view name, bool allow, const R
 Result<void> Selector::ChangeCommand(std::string_view name, bool allow, const Registry& registry) {
   const std::string lower = InLowerCase(name);
   const size_t bar = std::min(lower.find('|'), lower.size());
-  const std::string_view words[] = {
+  const std::string_view names[] = {
       std::string_view(lower).substr(0, bar),
       std::string_view(lower).substr(std::min(bar + 1, lower.size()))};
-  const Command* const command = registry.FindOriginal(words[0]);
-  if (command == nullptr ? !HasWord(kCommandsOfRedis, words[0]) : command->spec->name != words[0])
+  const Command* const command = registry.FindOriginal(names[0]);
+  if (command == nullptr ? !HasName(kCommandsOfRedis, names[0]) : command->spec->name != names[0])
     return UnknownName();
-  if (bar < lower.size() && words[1].empty()) return RuleSyntaxError();
-  if (const size_t next = words[1].find('|'); next != std::string_view::npos) {
-    const std::string_view both[] = {words[0], words[1].substr(0, next)};
+  if (bar < lower.size() && names[1].empty()) return RuleSyntaxError();
+  if (const size_t next = names[1].find('|'); next != std::string_view::npos) {
+    const std::string_view both[] = {names[0], names[1].substr(0, next)};
     const Command* const sub = registry.ResolveOriginal(Args(both));
     if (!allow || sub == nullptr || sub->parent == nullptr) return UnknownName();
     return Fail(Code::kInvalid, "Allowing first-arg of a subcommand is not supported");
   }
-  if (command != nullptr && words[1].empty()) {
+  if (command != nullptr && names[1].empty()) {
     Set(*command, allow);
   } else if (command != nullptr && command->subcommands.empty()) {
     if (!allow) return UnknownName();
-    const std::pair first_word(command->id, std::string(words[1]));
-    if (std::count(first_words_.begin(), first_words_.end(), first_word) == 0)
-      first_words_.push_back(first_word);
+    const std::pair first_arg(command->id, std::string(names[1]));
+    if (std::count(first_args_.begin(), first_args_.end(), first_arg) == 0)
+      first_args_.push_back(first_arg);
   } else if (command != nullptr) {
-    const Command* const sub = registry.ResolveOriginal(Args(words));
-    if (sub == nullptr && !HasWord(kSubcommandsOfRedis, lower)) return UnknownName();
+    const Command* const sub = registry.ResolveOriginal(Args(names));
+    if (sub == nullptr && !HasName(kSubcommandsOfRedis, lower)) return UnknownName();
     if (sub != nullptr) Set(*sub, allow);
   }
   // The account of a Redis's replicas serves ours too.
@@ -221,10 +221,10 @@ Result<void> Selector::ChangeCommand(std::string_view name, bool allow, const Re
   return {};
 }
 
-bool Selector::AllowsCommand(const Command& command, std::string_view first_word) const {
+bool Selector::AllowsCommand(const Command& command, std::string_view first_arg) const {
   return commands_[command.id] || (command.spec->flags & kNoAuthNeeded) != 0 ||
-         std::any_of(first_words_.begin(), first_words_.end(), [&](const auto& each) {
-           return each.first == command.id && EqualsIgnoreCase(each.second, first_word);
+         std::any_of(first_args_.begin(), first_args_.end(), [&](const auto& each) {
+           return each.first == command.id && EqualsIgnoreCase(each.second, first_arg);
          });
 }
 

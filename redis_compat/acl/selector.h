@@ -30,8 +30,8 @@ class Selector {
   [[nodiscard]] Result<void> Apply(std::string_view rule, const Registry& registry);
   void AllowAllChannels();
 
-  /// `first_word` is the first argument after the command name, or empty.
-  [[nodiscard]] bool AllowsCommand(const Command& command, std::string_view first_word) const;
+  /// `first_arg` is the first argument after the command name, or empty.
+  [[nodiscard]] bool AllowsCommand(const Command& command, std::string_view first_arg) const;
   /// `use` is a mask of kReadsKey and kWritesKey. With 0, any matching pattern suffices.
   [[nodiscard]] bool AllowsKey(std::string_view key, uint8_t use) const;
   /// Whether one of the patterns grants read access to every key.
@@ -92,9 +92,9 @@ class Selector {
   void Set(const Command& command, bool allow);
   void NoteRule(const std::string& name, bool allow);
 
-  std::bitset<kCommandsMax> commands_;                         // indexed by Command::id
-  std::vector<std::pair<uint32_t, std::string>> first_words_;  // allowed despite a denied command
-  bool from_all_commands_ = false;                             // the rules start from +@all
+  std::bitset<kCommandsMax> commands_;                        // indexed by Command::id
+  std::vector<std::pair<uint32_t, std::string>> first_args_;  // allowed despite a denied command
+  bool from_all_commands_ = false;                            // the rules start from +@all
   std::vector<std::string> command_rules_;
   bool all_keys_ = false;
   Patterns keys_;
@@ -104,6 +104,6 @@ class Selector {
 };
 
 /// Whether `text` is valid as a name or pattern: it contains no whitespace or NUL.
-[[nodiscard]] bool IsOneWord(std::string_view text);
+[[nodiscard]] bool IsOneArg(std::string_view text);
 
 }  // namespace cloakroom

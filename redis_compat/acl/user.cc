@@ -49,7 +49,7 @@ Result<void> ApplyPasswordRule(std::string_view rule, AclUser& user) {
 Result<void> AddSelector(std::string_view rule, const RuleContext& context, AclUser& user) {
   Selector selector = NewSelector(context);
   Result<void> applied;
-  ForEachWord(rule.substr(1, rule.size() - 2), [&](std::string_view each) {
+  ForEachName(rule.substr(1, rule.size() - 2), [&](std::string_view each) {
     // In a line of rules, such a parenthesis would end the selector.
     if (applied && each.ends_with(')')) applied = Fail(Code::kInvalid, "Syntax error");
     if (applied) applied = selector.Apply(each, context.registry);
@@ -59,7 +59,7 @@ Result<void> AddSelector(std::string_view rule, const RuleContext& context, AclU
 }
 
 Result<void> ApplyRule(std::string_view rule, const RuleContext& context, AclUser& user) {
-  const auto is = [rule](std::string_view word) { return EqualsIgnoreCase(rule, word); };
+  const auto is = [rule](std::string_view arg) { return EqualsIgnoreCase(rule, arg); };
   if (rule.empty()) return {};
   if (std::string_view("><#!").find(rule[0]) != rule.npos) return ApplyPasswordRule(rule, user);
   if (rule[0] == '(') return AddSelector(rule, context, user);
@@ -81,16 +81,16 @@ Result<void> ApplyRule(std::string_view rule, const RuleContext& context, AclUse
   return {};
 }
 
-/// Whether `word` looks like a rule with a slip: a misspelled one, a selector, or a pattern or a
+/// Whether `arg` looks like a rule with a slip: a misspelled one, a selector, or a pattern or a
 /// category without its sign.
-bool ResemblesRule(std::string_view word) {
-  static const std::vector<std::string_view> kWords = {
+bool ResemblesRule(std::string_view arg) {
+  static const std::vector<std::string_view> kKeywords = {
       "nopass",        "resetpass",       "allkeys",       "resetkeys",
       "allchannels",   "resetchannels",   "allcommands",   "nocommands",
       "allnamespaces", "resetnamespaces", "clearselectors"};
   for (const std::string_view start : {"(", "@", "\u2013", "\u2014", "\u2212"})
-    if (word.starts_with(start)) return true;
-  return word == "*" || word.ends_with(":*") || !NearestName(word, kWords).empty();
+    if (arg.starts_with(start)) return true;
+  return arg == "*" || arg.ends_with(":*") || !NearestName(arg, kKeywords).empty();
 }
 
 }  // namespace
@@ -165,27 +165,27 @@ Result<void> ApplyRules(std::span<const std::string_view> rules, const RuleConte
 Result<AclUser> UserOfRules(std::string_view text, const RuleContext& context,
                             std::string& refused) {
   std::vector<std::string_view> rules;
-  ForEachWord(text, [&rules](std::string_view rule) { rules.push_back(rule); });
+  ForEachName(text, [&rules](std::string_view rule) { rules.push_back(rule); });
   AclUser user = NewUser(context);
   TRY_VOID(ApplyRules(rules, context, user, refused));
   return user;
 }
 
 std::string DescribeRefusal(const Error& error, std::string_view refused, std::string_view rules,
-                            StrayWords stray) {
+                            UnknownRules stray) {
   if (refused.empty()) return error.message;
-  std::vector<std::string_view> words;
-  ForEachWord(rules, [&words](std::string_view word) { words.push_back(word); });
-  const auto at = std::ranges::find(words, refused.substr(0, refused.find(' ')));
-  const auto is_secret = [](std::string_view word) { return word.find_first_of("><#!") == 0; };
-  const std::string place = fmt::format("rule {}", at - words.begin() + 1);
+  std::vector<std::string_view> args;
+  ForEachName(rules, [&args](std::string_view arg) { args.push_back(arg); });
+  const auto at = std::ranges::find(args, refused.substr(0, refused.find(' ')));
+  const auto is_secret = [](std::string_view arg) { return arg.find_first_of("><#!") == 0; };
+  const std::string place = fmt::format("rule {}", at - args.begin() + 1);
   if (refused == "#")
     return fmt::format("Error in {}, '#': a comment needs a line of its own", place);
   if (error.message == "Syntax error" && !ResemblesRule(refused)) {
     // It may be the rest of a password with a blank, or a password without its >.
-    if (at != words.begin() && is_secret(at[-1]))
+    if (at != args.begin() && is_secret(at[-1]))
       return fmt::format("Error in {}, the word after the password: {}", place, error.message);
-    if (stray == StrayWords::kHidden) return fmt::format("Error in {}: {}", place, error.message);
+    if (stray == UnknownRules::kHidden) return fmt::format("Error in {}: {}", place, error.message);
   }
   if (is_secret(refused) || refused.find_first_of("><") != refused.npos)
     return fmt::format("Error in {}, a password: {}", place, error.message);
@@ -215,7 +215,7 @@ std::optional<FalseBlank> FindFalseBlank(std::string_view text) {
 }
 
 Result<void> CheckUserName(std::string_view name) {
-  if (!IsOneWord(name))
+  if (!IsOneArg(name))
     return Fail(Code::kInvalid, "Usernames can't contain spaces or null characters");
   if (name.empty() || name.size() > kUserNameBytesMax)
     return Fail(Code::kInvalid, "the account name has {} bytes, must be 1 to {}", name.size(),

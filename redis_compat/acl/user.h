@@ -64,12 +64,12 @@ struct RuleContext {
                                           std::string& refused);
 
 /// Whether an error may quote an argument that resembles no rule and does not follow a password.
-enum class StrayWords : uint8_t { kNamed, kHidden };
+enum class UnknownRules : uint8_t { kNamed, kHidden };
 
 /// Describes the rule `refused` within the space-separated `rules`, for an error about a file.
 /// A rule that may be a password is identified only by its position.
 [[nodiscard]] std::string DescribeRefusal(const Error& error, std::string_view refused,
-                                          std::string_view rules, StrayWords stray);
+                                          std::string_view rules, UnknownRules stray);
 
 /// A character that is invisible or looks like a space, but does not separate arguments.
 struct FalseBlank {

@@ -33,15 +33,15 @@ Result<int64_t> Args::Integer(size_t i) const { return Integer(i, kNotAnInteger)
 
 Result<int64_t> Args::Integer(size_t i, std::string_view message) const {
   int64_t value = 0;
-  if (!ParseInteger(words_[i], value)) return Fail(Code::kInvalid, message);
+  if (!ParseInteger(args_[i], value)) return Fail(Code::kInvalid, message);
   return value;
 }
 
-bool Args::Is(size_t i, std::string_view word) const { return EqualsIgnoreCase(words_[i], word); }
+bool Args::Is(size_t i, std::string_view arg) const { return EqualsIgnoreCase(args_[i], arg); }
 
-bool Args::Has(size_t first, std::string_view word) const {
+bool Args::Has(size_t first, std::string_view arg) const {
   for (size_t i = first; i < size(); ++i)
-    if (Is(i, word)) return true;
+    if (Is(i, arg)) return true;
   return false;
 }
 

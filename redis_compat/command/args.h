@@ -15,12 +15,12 @@ namespace cloakroom {
 class Args {
  public:
   Args() = default;
-  explicit Args(std::span<const std::string_view> words) : words_(words) {}
+  explicit Args(std::span<const std::string_view> args) : args_(args) {}
 
-  [[nodiscard]] size_t size() const { return words_.size(); }
-  [[nodiscard]] std::string_view operator[](size_t i) const { return words_[i]; }
-  [[nodiscard]] std::span<const std::string_view> words() const { return words_; }
-  [[nodiscard]] std::span<const std::string_view> From(size_t i) const { return words_.subspan(i); }
+  [[nodiscard]] size_t size() const { return args_.size(); }
+  [[nodiscard]] std::string_view operator[](size_t i) const { return args_[i]; }
+  [[nodiscard]] std::span<const std::string_view> all() const { return args_; }
+  [[nodiscard]] std::span<const std::string_view> From(size_t i) const { return args_.subspan(i); }
 
   /// Parses argument `i` as a 64-bit integer in Redis's strict form: no spaces, + or leading 0.
   ///   errors  kInvalid  "value is not an integer or out of range"
@@ -28,13 +28,13 @@ class Args {
   /// Like Integer(i), but fails with `message`.
   [[nodiscard]] Result<int64_t> Integer(size_t i, std::string_view message) const;
 
-  /// Whether argument `i` equals `word`, ignoring case. `word` must be in upper case.
-  [[nodiscard]] bool Is(size_t i, std::string_view word) const;
-  /// Whether any argument from index `first` on equals `word`, as Is compares them.
-  [[nodiscard]] bool Has(size_t first, std::string_view word) const;
+  /// Whether argument `i` equals `arg`, ignoring case. `arg` must be in upper case.
+  [[nodiscard]] bool Is(size_t i, std::string_view arg) const;
+  /// Whether any argument from index `first` on equals `arg`, as Is compares them.
+  [[nodiscard]] bool Has(size_t first, std::string_view arg) const;
 
  private:
-  std::span<const std::string_view> words_;
+  std::span<const std::string_view> args_;
 };
 
 /// Compares two strings, ignoring the case of ASCII letters.

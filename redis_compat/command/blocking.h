@@ -16,14 +16,14 @@ namespace cloakroom {
 inline constexpr TimeMs kTimeoutMaxMs = 100'000'000'000'000;
 
 /// The index of the timeout argument of a kBlocking command.
-[[nodiscard]] inline size_t TimeoutWordOf(const CommandSpec& spec, Args args) {
-  return spec.keys.count_word != 0 ? 1 : args.size() - 1;
+[[nodiscard]] inline size_t TimeoutArgOf(const CommandSpec& spec, Args args) {
+  return spec.keys.count_arg != 0 ? 1 : args.size() - 1;
 }
 
 /// Parses a timeout in seconds and returns it in milliseconds. 0 means no timeout.
-[[nodiscard]] inline Result<TimeMs> ParseTimeout(std::string_view word) {
+[[nodiscard]] inline Result<TimeMs> ParseTimeout(std::string_view arg) {
   long double seconds = 0;
-  if (!ParseLongDouble(word, seconds))
+  if (!ParseLongDouble(arg, seconds))
     return Fail(Code::kInvalid, "timeout is not a float or out of range");
   const long double ms = std::ceil(seconds * 1000);
   // Redis reports a timeout that overflows as negative.

@@ -41,9 +41,9 @@ bool Implied(uint64_t flags, std::string_view category) {
 
 }  // namespace
 
-bool HasWord(std::string_view list, std::string_view word) {
+bool HasName(std::string_view list, std::string_view name) {
   bool found = false;
-  ForEachWord(list, [&](std::string_view each) { found = found || each == word; });
+  ForEachName(list, [&](std::string_view each) { found = found || each == name; });
   return found;
 }
 
@@ -59,11 +59,11 @@ std::vector<KeySpec> KeySpecsOf(const Command& command) {
       specs.push_back({.flags = keys.use_of_rest, .begin = keys.first + 1, .unknown = true});
     return specs;
   }
-  if (keys.count_word != 0 && !keys.use_of_rest.empty())
+  if (keys.count_arg != 0 && !keys.use_of_rest.empty())
     return {{.flags = use, .begin = keys.first},
-            {.flags = keys.use_of_rest, .begin = keys.count_word, .counted = true}};
-  if (keys.count_word != 0)
-    return {{.flags = use, .begin = keys.count_word, .counted = true, .step = keys.counted_step}};
+            {.flags = keys.use_of_rest, .begin = keys.count_arg, .counted = true}};
+  if (keys.count_arg != 0)
+    return {{.flags = use, .begin = keys.count_arg, .counted = true, .step = keys.counted_step}};
   if (keys.first <= 0) return {};
   const auto from = [&keys](int begin, std::string_view flags) {
     const int last = keys.last < 0 ? keys.last : keys.last - begin;
@@ -78,11 +78,11 @@ std::vector<KeySpec> KeySpecsOf(const Command& command) {
            .step = keys.step}};
 }
 
-std::string_view KeyUseOf(const Command& command, Args args, size_t word) {
+std::string_view KeyUseOf(const Command& command, Args args, size_t arg_index) {
   if (command.spec->keys.use_in != nullptr) return command.spec->keys.use_in(args);
   std::string_view use;
   for (const KeySpec& spec : KeySpecsOf(command))
-    if (word >= static_cast<size_t>(spec.begin)) use = spec.flags;
+    if (arg_index >= static_cast<size_t>(spec.begin)) use = spec.flags;
   return use;
 }
 
@@ -94,12 +94,12 @@ std::vector<std::string_view> FlagNames(const Command& command) {
 }
 
 bool IsInCategory(const Command& command, std::string_view category) {
-  return Implied(command.spec->flags, category) || HasWord(command.spec->categories, category);
+  return Implied(command.spec->flags, category) || HasName(command.spec->categories, category);
 }
 
 std::vector<std::string_view> CategoriesOf(const Command& command) {
   std::vector<std::string_view> names;
-  ForEachWord(kCategoryNames, [&](std::string_view category) {
+  ForEachName(kCategoryNames, [&](std::string_view category) {
     if (IsInCategory(command, category)) names.push_back(category);
   });
   return names;

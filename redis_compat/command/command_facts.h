@@ -23,8 +23,8 @@ struct KeySpec {
 
 [[nodiscard]] std::vector<KeySpec> KeySpecsOf(const Command& command);
 
-/// The KeySpec flags of the key argument at index `word`.
-[[nodiscard]] std::string_view KeyUseOf(const Command& command, Args args, size_t word);
+/// The KeySpec flags of the key argument at index `arg_index`.
+[[nodiscard]] std::string_view KeyUseOf(const Command& command, Args args, size_t arg_index);
 
 /// Names of the command's flags, in Redis's order.
 [[nodiscard]] std::vector<std::string_view> FlagNames(const Command& command);
@@ -38,16 +38,16 @@ inline constexpr std::string_view kCategoryNames =
 [[nodiscard]] bool IsInCategory(const Command& command, std::string_view category);
 [[nodiscard]] std::vector<std::string_view> CategoriesOf(const Command& command);
 
-/// Whether the space-separated `list` contains `word`.
-[[nodiscard]] bool HasWord(std::string_view list, std::string_view word);
+/// Whether the space-separated `list` contains `name`.
+[[nodiscard]] bool HasName(std::string_view list, std::string_view name);
 
 /// Calls `visit` with each word of `list`.
 template <typename Visit>
-void ForEachWord(std::string_view list, Visit&& visit) {
+void ForEachName(std::string_view list, Visit&& visit) {
   while (!list.empty()) {
-    const std::string_view word = list.substr(0, list.find(' '));
-    if (!word.empty()) visit(word);
-    list.remove_prefix(word.size() == list.size() ? word.size() : word.size() + 1);
+    const std::string_view name = list.substr(0, list.find(' '));
+    if (!name.empty()) visit(name);
+    list.remove_prefix(name.size() == list.size() ? name.size() : name.size() + 1);
   }
 }
 

@@ -12,11 +12,11 @@
 
 namespace cloakroom {
 
-/// Returns `args` with secrets redacted. The result points into `storage` and `words`, unless the
+/// Returns `args` with secrets redacted. The result points into `storage` and `argv`, unless the
 /// command has no secrets, in which case nothing is copied.
 [[nodiscard]] Args WithoutSecrets(const Command& command, Args args,
                                   std::vector<std::string>& storage,
-                                  std::vector<std::string_view>& words);
+                                  std::vector<std::string_view>& argv);
 
 /// A redacted MONITOR line: +1700000000.123000 [0 127.0.0.1:50412] "set" "k" "v" and CRLF.
 [[nodiscard]] std::string MonitorLine(const ClientState& client, uint32_t db,

@@ -25,16 +25,16 @@ bool ShareStem(std::string_view a, std::string_view b) {
 }  // namespace
 
 // Computes the table row by row. The last row is that of the whole name.
-std::vector<size_t> EditDistances(std::string_view word, std::string_view name) {
+std::vector<size_t> EditDistances(std::string_view typed, std::string_view name) {
   std::vector<size_t> before;
-  std::vector<size_t> above(word.size() + 1);
-  for (size_t i = 0; i <= word.size(); ++i) above[i] = i;
+  std::vector<size_t> above(typed.size() + 1);
+  for (size_t i = 0; i <= typed.size(); ++i) above[i] = i;
   for (size_t n = 1; n <= name.size(); ++n) {
     std::vector<size_t> row{n};
-    for (size_t w = 1; w <= word.size(); ++w) {
-      const bool same = Same(name[n - 1], word[w - 1]);
+    for (size_t w = 1; w <= typed.size(); ++w) {
+      const bool same = Same(name[n - 1], typed[w - 1]);
       size_t least = std::min({row[w - 1] + 1, above[w] + 1, above[w - 1] + (same ? 0 : 1)});
-      if (n > 1 && w > 1 && Same(name[n - 1], word[w - 2]) && Same(name[n - 2], word[w - 1]))
+      if (n > 1 && w > 1 && Same(name[n - 1], typed[w - 2]) && Same(name[n - 2], typed[w - 1]))
         least = std::min(least, before[w - 2] + 1);
       row.push_back(least);
     }
@@ -43,8 +43,8 @@ std::vector<size_t> EditDistances(std::string_view word, std::string_view name) 
   return above;
 }
 
-std::string_view NearestName(std::string_view word, const std::vector<std::string_view>& names) {
-  std::string typed(word.substr(0, kTypedBytesMax));
+std::string_view NearestName(std::string_view given, const std::vector<std::string_view>& names) {
+  std::string typed(given.substr(0, kTypedBytesMax));
   std::replace(typed.begin(), typed.end(), '_', '-');
   std::string_view nearest;
   size_t fewest = SIZE_MAX;

@@ -4,7 +4,7 @@ namespace cloakroom {
 namespace {
 
 /// The first word of the error. Empty if the message has its own.
-std::string_view WordOf(Code code) {
+std::string_view PrefixOf(Code code) {
   switch (code) {
     case Code::kInvalid:
     case Code::kOutOfRange:
@@ -93,13 +93,13 @@ std::string_view DefaultMessage(Code code) {
 }
 
 void AppendLine(std::string& out, const Error& error) {
-  const std::string_view word = WordOf(error.code);
+  const std::string_view prefix = PrefixOf(error.code);
   std::string_view message = error.message;
   if (message.empty()) message = DefaultMessage(error.code);
   while (!message.empty() && (message.back() == '\r' || message.back() == '\n'))
     message.remove_suffix(1);
-  out += word;
-  if (!word.empty() && !message.empty()) out += ' ';
+  out += prefix;
+  if (!prefix.empty() && !message.empty()) out += ' ';
   if (error.code == Code::kRefused && !message.empty()) out += "Errors writing to the AOF file: ";
   for (const char c : message) out += c == '\r' || c == '\n' ? ' ' : c;
 }
@@ -118,19 +118,19 @@ std::string ErrorLine(const Error& error) {
   return line;
 }
 
-std::string_view ErrorWord(std::string_view reply) {
+std::string_view ErrorPrefixOf(std::string_view reply) {
   if (reply.empty() || reply[0] != '-') return {};
   reply.remove_prefix(1);
   return reply.substr(0, reply.find_first_of(" \r"));
 }
 
-std::span<const std::string_view> OwnErrorWords() {
-  static constexpr std::string_view kWords[] = {
+std::span<const std::string_view> OwnErrorPrefixes() {
+  static constexpr std::string_view kPrefixes[] = {
       "BUSY",    "BUSYKEY", "ERR",        "EXECABORT",    "EXISTS",      "LOADING",   "MASTERDOWN",
       "MISCONF", "NOAUTH",  "NOPROTO",    "NOREPLICAS",   "NOSCRIPT",    "NOSESSION", "NOTBUSY",
       "NOUSER",  "OOM",     "QUOTA",      "READONLY",     "REVOKED",     "SESSLIMIT", "STALE",
       "TAKEN",   "TOOBIG",  "UNKILLABLE", "USERMISMATCH", "VERCONFLICT", "WRONGPASS", "WRONGTYPE"};
-  return kWords;
+  return kPrefixes;
 }
 
 }  // namespace cloakroom

@@ -17,9 +17,9 @@ void AppendError(std::string& out, const Error& error);
 
 /// The prefix of the error that `reply` starts with, such as "WRONGTYPE", by which INFO errorstats
 /// counts errors. Empty if `reply` is not an error.
-[[nodiscard]] std::string_view ErrorWord(std::string_view reply);
+[[nodiscard]] std::string_view ErrorPrefixOf(std::string_view reply);
 
 /// The error prefixes that the server itself uses, in order. Scripts can send others.
-[[nodiscard]] std::span<const std::string_view> OwnErrorWords();
+[[nodiscard]] std::span<const std::string_view> OwnErrorPrefixes();
 
 }  // namespace cloakroom

@@ -12,7 +12,7 @@
 namespace cloakroom {
 
 /// Estimated log overhead in bytes, per argument and per command.
-inline constexpr uint64_t kLoggedBesidesWord = 32;
+inline constexpr uint64_t kLoggedBesidesArg = 32;
 inline constexpr uint64_t kLoggedBesidesCommand = 128;
 
 /// The commands that a client has sent since MULTI.
@@ -20,24 +20,24 @@ class MultiQueue {
  public:
   struct Queued {
     const Command* command;
-    std::vector<std::string> words;
+    std::vector<std::string> args;
   };
 
   /// Copies the arguments.
   void Add(const Command& command, Args args) {
-    commands_.push_back({&command, {args.words().begin(), args.words().end()}});
+    commands_.push_back({&command, {args.all().begin(), args.all().end()}});
     flags_ |= command.spec->flags;
-    words_ += args.size();
-    for (const std::string_view word : args.words()) word_bytes_ += word.size();
+    arg_count_ += args.size();
+    for (const std::string_view arg : args.all()) arg_bytes_ += arg.size();
   }
 
   /// Calls `visit(const Command&, Args)` for each command, in order.
   template <typename Visit>
   void ForEach(const Visit& visit) const {
-    std::vector<std::string_view> words;
+    std::vector<std::string_view> args;
     for (const Queued& queued : commands_) {
-      words.assign(queued.words.begin(), queued.words.end());
-      visit(*queued.command, Args(words));
+      args.assign(queued.args.begin(), queued.args.end());
+      visit(*queued.command, Args(args));
     }
   }
   [[nodiscard]] const std::vector<Queued>& commands() const { return commands_; }
@@ -45,21 +45,21 @@ class MultiQueue {
   /// Whether any queued command has one of the CommandFlag bits in `flags`.
   [[nodiscard]] bool AnyHas(uint64_t flags) const { return (flags_ & flags) != 0; }
 
-  [[nodiscard]] size_t word_bytes() const { return word_bytes_; }
+  [[nodiscard]] size_t arg_bytes() const { return arg_bytes_; }
   /// The estimated log size of the commands. Not valid if one has kCopiesValues.
   [[nodiscard]] uint64_t log_bytes() const {
-    return size() * kLoggedBesidesCommand + words_ * kLoggedBesidesWord + word_bytes_;
+    return size() * kLoggedBesidesCommand + arg_count_ * kLoggedBesidesArg + arg_bytes_;
   }
   /// The estimated memory use of the queue.
   [[nodiscard]] size_t memory_bytes() const {
-    return size() * sizeof(Queued) + words_ * sizeof(std::string) + word_bytes_;
+    return size() * sizeof(Queued) + arg_count_ * sizeof(std::string) + arg_bytes_;
   }
 
  private:
   std::vector<Queued> commands_;
   uint64_t flags_ = 0;
-  size_t words_ = 0;
-  size_t word_bytes_ = 0;
+  size_t arg_count_ = 0;
+  size_t arg_bytes_ = 0;
 };
 
 }  // namespace cloakroom

@@ -219,8 +219,8 @@ bool IsSentByNodes(std::string_view original) {
 bool FindKeys(const CommandSpec& spec, Args args, std::vector<size_t>& keys) {
   if (spec.find_keys != nullptr) return spec.find_keys(args, keys);
   const KeyRange& range = spec.keys;
-  if (range.count_word != 0) {
-    const auto at = static_cast<size_t>(range.count_word);
+  if (range.count_arg != 0) {
+    const auto at = static_cast<size_t>(range.count_arg);
     if (at >= args.size()) return false;
     // Redis parses the number like atoi here: "1e3" is 1, and so is 2^32 + 1. Commands are
     // stricter.

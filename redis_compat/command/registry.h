@@ -100,7 +100,7 @@ struct KeyRange {
   /// Computes the flags from the arguments, if `use` contains "variable_flags".
   std::string_view (*use_in)(Args args) = nullptr;
   /// The index of the argument that counts the keys after it, `counted_step` apart. 0: none.
-  int count_word = 0;
+  int count_arg = 0;
   int counted_step = 1;
 
   /// Returns a copy of the positions with other key-specification flags.
@@ -147,7 +147,7 @@ struct CommandSpec {
   bool (*find_keys)(Args args, std::vector<size_t>& keys) = nullptr;
   /// Removes passwords and session tokens from a copy of the arguments, for SLOWLOG and MONITOR.
   /// nullptr: the command has no secrets.
-  void (*redact)(std::span<std::string> words) = nullptr;
+  void (*redact)(std::span<std::string> args) = nullptr;
   /// Set if the first key of a kSessionKeys command is a token. Computes its session key, which
   /// the dispatcher does once, before execution, to prefetch the session.
   SessionKey (*token_key)(std::string_view token) = nullptr;
@@ -183,8 +183,9 @@ struct CommandSpec {
 }
 
 /// Whether an argument count, which includes the name, satisfies `arity`.
-[[nodiscard]] inline bool ArityFits(int arity, size_t words) {
-  return arity >= 0 ? words == static_cast<size_t>(arity) : words >= static_cast<size_t>(-arity);
+[[nodiscard]] inline bool ArityFits(int arity, size_t arg_count) {
+  return arity >= 0 ? arg_count == static_cast<size_t>(arity)
+                    : arg_count >= static_cast<size_t>(-arity);
 }
 
 /// Whether, in a cluster, only a primary can execute the command. All other commands concern the

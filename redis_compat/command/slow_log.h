@@ -12,7 +12,7 @@ struct SlowLogEntry {
   int64_t id = 0;
   int64_t unix_seconds = 0;
   int64_t duration_us = 0;
-  std::vector<std::string> words;  // truncated, and without secrets
+  std::vector<std::string> args;  // truncated, and without secrets
   std::string client_address;
   std::string client_name;
 };

@@ -15,26 +15,26 @@ namespace {
 size_t IndexOf(const Option& option) { return static_cast<size_t>(&option - AllOptions().data()); }
 
 std::vector<std::string> SplitAtBlanks(const std::string& text) {
-  std::vector<std::string> words;
+  std::vector<std::string> args;
   size_t from = 0;
   while (from <= text.size()) {
     const size_t to = std::min(text.find(' ', from), text.size());
-    words.push_back(text.substr(from, to - from));
+    args.push_back(text.substr(from, to - from));
     from = to + 1;
   }
-  return words;
+  return args;
 }
 
-bool TakesWords(const Option& option) {
-  return option.kind == OptionKind::kWords || option.kind == OptionKind::kOutputLimits ||
+bool TakesArgs(const Option& option) {
+  return option.kind == OptionKind::kArgs || option.kind == OptionKind::kOutputLimits ||
          option.kind == OptionKind::kSaveRules || option.kind == OptionKind::kKeep ||
          option.kind == OptionKind::kPeer || option.kind == OptionKind::kPeers ||
          option.kind == OptionKind::kPercentiles;
 }
 
 /// Splits the value of an option that was given as one text, as for CONFIG SET.
-std::vector<std::string> WordsOf(const Option& option, const std::string& text) {
-  return TakesWords(option) ? SplitAtBlanks(text) : std::vector{text};
+std::vector<std::string> ArgsOf(const Option& option, const std::string& text) {
+  return TakesArgs(option) ? SplitAtBlanks(text) : std::vector{text};
 }
 
 tl::unexpected<Error> SetFailed(const std::string& name, std::string_view why) {
@@ -47,7 +47,7 @@ tl::unexpected<Error> SetFailed(const std::string& name, std::string_view why) {
 Config::Config() : values_(AllOptions().size()) {
   for (const Option& option : AllOptions()) {
     Result<OptionValue> value = ReadOptionValue(
-        option, WordsOf(option, std::string(option.default_text)), values_[IndexOf(option)]);
+        option, ArgsOf(option, std::string(option.default_text)), values_[IndexOf(option)]);
     CHECK(value.has_value());
     Assign(option, *std::move(value));
   }
@@ -71,14 +71,14 @@ AclUsers Config::FirstUsers() const {
 
 const OptionValue& Config::value(const Option& option) const { return values_[IndexOf(option)]; }
 
-Result<void> Config::Direct(std::span<const std::string> words) {
-  const Option* option = words.empty() ? nullptr : FindOption(words[0]);
-  if (option == nullptr || words.size() < 2)
+Result<void> Config::Direct(std::span<const std::string> args) {
+  const Option* option = args.empty() ? nullptr : FindOption(args[0]);
+  if (option == nullptr || args.size() < 2)
     return Fail(Code::kInvalid, "Bad directive or wrong number of arguments");
-  std::vector<std::string> given(words.begin() + 1, words.end());
+  std::vector<std::string> given(args.begin() + 1, args.end());
   // One argument may hold all values, as in --save "60 1", or --save '""' without a shell.
-  if (given.size() == 1 && TakesWords(*option))
-    if (auto inner = SplitWords(given[0]); inner && !inner->empty()) given = *std::move(inner);
+  if (given.size() == 1 && TakesArgs(*option))
+    if (auto inner = SplitArgs(given[0]); inner && !inner->empty()) given = *std::move(inner);
   // Each `save` line adds rules. The first one replaces the default rules. An empty one removes
   // all.
   if (option->kind == OptionKind::kSaveRules) {
@@ -115,7 +115,7 @@ Result<void> Config::Set(const std::vector<std::pair<std::string, std::string>>&
     if ((options[i]->flags & kFixed) != 0 && value(*options[i]).text != text)
       return SetFailed(settings[i].first, "can't set immutable config");
     Result<OptionValue> value =
-        ReadOptionValue(*options[i], WordsOf(*options[i], text), this->value(*options[i]));
+        ReadOptionValue(*options[i], ArgsOf(*options[i], text), this->value(*options[i]));
     if (!value) return SetFailed(settings[i].first, value.error().message);
     read[i] = *std::move(value);
   }
@@ -133,7 +133,7 @@ void Config::NoteIncluded(const Option& option, bool is_included) {
 void Config::NoteReplicaOf(std::string_view host, uint16_t port) {
   OptionValue value;
   if (!host.empty()) {
-    value.words = {std::string(host)};
+    value.args = {std::string(host)};
     value.number = port;
     value.text = fmt::format("{} {}", host, port);
   }

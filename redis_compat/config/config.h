@@ -27,7 +27,7 @@ class Config {
 
   /// Applies a config file line: an option name and its arguments. Allows immutable options,
   /// because the server has not started yet.
-  [[nodiscard]] Result<void> Direct(std::span<const std::string> words);
+  [[nodiscard]] Result<void> Direct(std::span<const std::string> args);
 
   /// Stores the accounts declared by `user` lines.
   void DirectUsers(AclUsers users) { users_ = std::move(users); }

@@ -4,9 +4,9 @@
 #include <string_view>
 
 #include "redis_compat/command/args.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/config/config_text.h"
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 
 namespace cloakroom {
 namespace {
@@ -22,20 +22,20 @@ Result<std::string> ArgumentsToConfigText(std::span<const std::string> arguments
   std::string text;
   bool value_seen = true;  // the first value of an option may begin with dashes
   for (size_t i = 0; i < arguments.size(); ++i) {
-    const std::string& word = arguments[i];
-    if (!value_seen || !word.starts_with("--")) {
-      if (text.empty()) return Fail(Code::kInvalid, "'{}' appears before any --option", word);
+    const std::string& arg = arguments[i];
+    if (!value_seen || !arg.starts_with("--")) {
+      if (text.empty()) return Fail(Code::kInvalid, "'{}' appears before any --option", arg);
       text += ' ';
-      AppendQuoted(text, word);
+      AppendQuoted(text, arg);
       value_seen = true;
       continue;
     }
     if (!text.empty()) text += '\n';
-    text += std::string_view(word).substr(2);
+    text += std::string_view(arg).substr(2);
     // "--port 7000" may be one argument, with the value.
-    value_seen = word.find(' ') != std::string::npos;
+    value_seen = arg.find(' ') != std::string::npos;
     const bool last = i + 1 == arguments.size();
-    if (EqualsIgnoreCase(word, "--save") && (last || arguments[i + 1].starts_with("--"))) {
+    if (EqualsIgnoreCase(arg, "--save") && (last || arguments[i + 1].starts_with("--"))) {
       text += " \"\"";
       value_seen = true;
     }
@@ -49,18 +49,18 @@ void HideSecretArguments(std::span<char* const> arguments) {
   bool secret = false;
   bool value_seen = false;  // the first value may begin with dashes
   for (char* const argument : arguments) {
-    std::string_view word(argument);
-    if (word.starts_with(kDashes) && !(secret && !value_seen)) {
-      word.remove_prefix(kDashes.size());
-      while (!word.empty()) {  // one argument may be "--requirepass x", or several lines
-        const std::string_view line = Trimmed(NextLine(word));
+    std::string_view arg(argument);
+    if (arg.starts_with(kDashes) && !(secret && !value_seen)) {
+      arg.remove_prefix(kDashes.size());
+      while (!arg.empty()) {  // one argument may be "--requirepass x", or several lines
+        const std::string_view line = Trimmed(NextLine(arg));
         const size_t name_bytes = std::min(line.find_first_of(" \t="), line.size());
         secret = IsSecretOption(line.substr(0, name_bytes));
         value_seen = name_bytes < line.size();
         if (secret) Hide(argument, Trimmed(line.substr(std::min(name_bytes + 1, line.size()))));
       }
     } else if (secret) {
-      Hide(argument, word);
+      Hide(argument, arg);
       value_seen = true;
     }
   }

@@ -35,13 +35,13 @@ void Text(Settings& settings, const OptionValue& value) {
 }
 template <auto Field>
 void Hosts(Settings& settings, const OptionValue& value) {
-  settings.*Field = value.words;
+  settings.*Field = value.args;
   std::erase(settings.*Field, "");  // bind "" listens nowhere
 }
 void Primary(Settings& settings, const OptionValue& value) {
   settings.replica_of.reset();
-  if (!value.words.empty())
-    settings.replica_of = {value.words[0], static_cast<uint16_t>(value.number)};
+  if (!value.args.empty())
+    settings.replica_of = {value.args[0], static_cast<uint16_t>(value.number)};
 }
 /// Stores a text or a number.
 template <typename Type>
@@ -65,8 +65,8 @@ void OfTlsIdentity(Settings& settings, const OptionValue& value) {
 }
 void ClusterJoin(Settings& settings, const OptionValue& value) {
   settings.cluster.join.clear();
-  for (const std::string& word : value.words)
-    if (const std::optional<HostAndPort> member = SplitHostPort(word))
+  for (const std::string& arg : value.args)
+    if (const std::optional<HostAndPort> member = SplitHostPort(arg))
       settings.cluster.join.push_back({std::string(member->host), member->port});
 }
 
@@ -150,7 +150,7 @@ constexpr Option kOptions[] = {
     {"active-expire-effort", "", kInteger, kNoEffect, "1", 1, 10},
     {"activedefrag", "", kBool, kOnlyDefault, "no"},
     {"activerehashing", "", kBool, kNoEffect, "yes"},
-    {"admin-bind", "", kWords, kFixed, "127.0.0.1 -::1", 0, 0, "", Hosts<&Settings::admin_bind>},
+    {"admin-bind", "", kArgs, kFixed, "127.0.0.1 -::1", 0, 0, "", Hosts<&Settings::admin_bind>},
     {"admin-port", "", kInteger, kFixed, "0", 0, 65535, "", Number<&Settings::admin_port>},
     {"admin-unixsocket", "", kText, kFixed, "", 0, 0, "", Text<&Settings::admin_socket>},
     {"always-show-logo", "", kBool, kImmutable | kNoEffect, "no"},
@@ -166,7 +166,7 @@ constexpr Option kOptions[] = {
     {"auto-aof-rewrite-min-size", "", kMemory, 0, "67108864", 0, kInt64Max, "", LogBytesMin},
     {"auto-aof-rewrite-percentage", "", kInteger, 0, "100", 0, kIntMax, "", LogGrowth},
     {"backup-dir", "", kText, kProtected, "backups", 0, 0, "", Text<&Settings::backup_dir>},
-    {"bind", "", kWords, kFixed, "127.0.0.1 -::1", 0, 0, "", Hosts<&Settings::bind>},
+    {"bind", "", kArgs, kFixed, "127.0.0.1 -::1", 0, 0, "", Hosts<&Settings::bind>},
     {"bind-source-addr", "", kText, kOnlyDefault, ""},
     {"busy-reply-threshold", "lua-time-limit", kInteger, 0, "5000", 0, kInt64Max, "",
      Number<&Settings::busy_reply_ms>},
@@ -275,7 +275,7 @@ constexpr Option kOptions[] = {
     {"notify-keyspace-events", "", kEventClasses, 0, "", 0, 0, "",
      Number<&Settings::event_classes>},
     {"oom-score-adj", "", kChoice, kOnlyDefault, "no", 0, 0, "no yes relative absolute"},
-    {"oom-score-adj-values", "", kWords, kNoEffect, "0 200 800"},
+    {"oom-score-adj-values", "", kArgs, kNoEffect, "0 200 800"},
     {"pack-after", "", kInteger, 0, "300", 0, 2'592'000, "", Number<&Settings::pack_after_s>},
     {"pidfile", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::pid_file>},
     {"poll-pause-us", "", kInteger, 0, "20", 0, 1000, "", Number<&Settings::poll_pause_us>},

@@ -21,7 +21,7 @@ enum class OptionKind : uint8_t {
   kMemoryPercent,  // like kMemory, or auto, or a percentage: 5% is stored as -5
   kText,           // one argument, unchanged
   kChoice,         // one of `choices`
-  kWords,          // any number of arguments
+  kArgs,           // any number of arguments
   kPercentiles,    // any number of values from 0 to 100
   kOutputLimits,   // class, hard, soft and seconds for each class
   kSaveRules,      // pairs of seconds and changes
@@ -45,7 +45,7 @@ enum OptionFlag : uint32_t {
 struct OptionValue {
   std::string text;
   int64_t number = 0;               // all other kinds; kChoice: the index; kPeer: the port
-  std::vector<std::string> words;   // kWords, kPercentiles, kPeers; kPeer: the host, or none
+  std::vector<std::string> args;    // kArgs, kPercentiles, kPeers; kPeer: the host, or none
   std::vector<OutputLimit> limits;  // kOutputLimits: normal, replica, pubsub
   std::vector<int64_t> numbers;     // kSaveRules: seconds, changes, ...; kKeep: bytes, milliseconds
 };
@@ -71,9 +71,9 @@ struct Option {
 [[nodiscard]] const Option* FindOption(std::string_view name);
 
 /// Parses the arguments after an option's name. Errors carry Redis's message.
-///   current  the old value; client-output-buffer-limit keeps the classes that `words` omit
+///   current  the old value; client-output-buffer-limit keeps the classes that `args` omit
 [[nodiscard]] Result<OptionValue> ReadOptionValue(const Option& option,
-                                                  std::span<const std::string> words,
+                                                  std::span<const std::string> args,
                                                   const OptionValue& current);
 
 }  // namespace cloakroom

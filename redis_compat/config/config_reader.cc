@@ -7,7 +7,7 @@
 
 #include "redis_compat/command/args.h"
 #include "redis_compat/command/edit_distance.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/config/config_text.h"
 #include "redis_compat/config/foreign_options.h"
 #include "redis_compat/config/renamed_commands.h"
@@ -124,67 +124,67 @@ Result<void> ConfigReader::ReadFile(const ConfigFile& file, int depth) {
 /// Applies a line that is no comment. For an `include`, it fills `included`.
 Result<void> ConfigReader::TakeLine(std::string_view text, int depth,
                                     std::vector<ConfigFile>& included) {
-  const std::optional<std::vector<std::string>> split = SplitWords(text);
+  const std::optional<std::vector<std::string>> split = SplitArgs(text);
   if (!split) return Fail(Code::kInvalid, "Unbalanced quotes in configuration line");
-  const Words words = *split;
-  if (words.empty()) return {};
-  const auto is = [words](std::string_view name) { return EqualsIgnoreCase(words[0], name); };
+  const ArgList args = *split;
+  if (args.empty()) return {};
+  const auto is = [args](std::string_view name) { return EqualsIgnoreCase(args[0], name); };
   if (is("sentinel"))
     return Fail(Code::kUnavailable,
                 "Running as a Sentinel is not supported: this line is for redis-sentinel");
-  if (words.size() < 2 || (words.size() > 2 && words[1] == "="))
+  if (args.size() < 2 || (args.size() > 2 && args[1] == "="))
     return Fail(Code::kInvalid, kBadDirective);
-  if (is("rename-command")) return TakeRename(words);
+  if (is("rename-command")) return TakeRename(args);
   if (is("loadmodule")) {
     loads_module_ = true;
     Note(line_, LogLevel::kWarning,
-         fmt::format("loadmodule {} has no effect: there are no modules", words[1]));
+         fmt::format("loadmodule {} has no effect: there are no modules", args[1]));
     return {};
   }
-  const Option* const option = FindOption(words[0]);
-  if (option == nullptr && !is("user") && !is("include") && WhyForeign(words[0]).empty())
-    return TakeOther(words);
+  const Option* const option = FindOption(args[0]);
+  if (option == nullptr && !is("user") && !is("include") && WhyForeign(args[0]).empty())
+    return TakeOther(args);
   // An option with several values would take the words of a comment for values.
   if (HasCommentBehind(text, 2)) return Fail(Code::kInvalid, kNoComment);
   if (option != nullptr) {
-    TRY_VOID(TakeOption(*option, words));
+    TRY_VOID(TakeOption(*option, args));
     NoteSource(*option, depth);
     return {};
   }
-  if (is("user")) return TakeUser(words, depth);
+  if (is("user")) return TakeUser(args, depth);
   if (!is("include")) {
     Note(line_, LogLevel::kNotice,
-         fmt::format("{} has no effect: {}", words[0], WhyForeign(words[0])));
+         fmt::format("{} has no effect: {}", args[0], WhyForeign(args[0])));
     return {};
   }
-  if (words.size() != 2) return Fail(Code::kInvalid, kWrongCount);
+  if (args.size() != 2) return Fail(Code::kInvalid, kWrongCount);
   if (depth == kIncludeDepthMax)
     return Fail(Code::kInvalid, "includes are nested deeper than {} files", kIncludeDepthMax);
-  TRY(included, read_include_({words[1], config_.settings().dir, line_.path}));
+  TRY(included, read_include_({args[1], config_.settings().dir, line_.path}));
   return {};
 }
 
-Result<void> ConfigReader::TakeOption(const Option& option, Words words) {
+Result<void> ConfigReader::TakeOption(const Option& option, ArgList args) {
   const std::optional<std::string> substitute =
-      words.size() == 2 ? SubstituteValue(option, words[1]) : std::nullopt;
+      args.size() == 2 ? SubstituteValue(option, args[1]) : std::nullopt;
   if (substitute) {
-    TRY_VOID(config_.Direct(std::vector{words[0], *substitute}));
+    TRY_VOID(config_.Direct(std::vector{args[0], *substitute}));
     Note(line_, LogLevel::kWarning,
-         fmt::format("{} '{}' is treated as '{}'", words[0], words[1], *substitute));
+         fmt::format("{} '{}' is treated as '{}'", args[0], args[1], *substitute));
     return {};
   }
-  Result<void> done = config_.Direct(words);
+  Result<void> done = config_.Direct(args);
   if (!done && done.error().code == Code::kUnavailable && (option.flags & kOnlyDefault) != 0) {
     Note(line_, LogLevel::kWarning,
-         fmt::format("{} '{}' has no effect: the server behaves as with '{}'", words[0],
-                     JoinText(words.subspan(1), " "), option.default_text));
+         fmt::format("{} '{}' has no effect: the server behaves as with '{}'", args[0],
+                     JoinText(args.subspan(1), " "), option.default_text));
     return {};
   }
   if (done && (option.flags & kOnlyDefault) != 0)
     Note(line_, LogLevel::kNotice,
-         fmt::format("{} has no effect: it is always '{}' here", words[0], option.default_text));
+         fmt::format("{} has no effect: it is always '{}' here", args[0], option.default_text));
   if (done && (option.flags & kNoEffect) != 0)
-    Note(line_, LogLevel::kNotice, fmt::format("{} has no effect here", words[0]));
+    Note(line_, LogLevel::kNotice, fmt::format("{} has no effect here", args[0]));
   return done;
 }
 
@@ -204,33 +204,33 @@ void ConfigReader::NoteOverride(const Line& line, std::string_view what, const L
        fmt::format("this line overrides {} in {}, line {}", what, included.path, included.number));
 }
 
-Result<void> ConfigReader::TakeUser(Words words, int depth) {
-  TRY_VOID(CheckUserName(words[1]));
+Result<void> ConfigReader::TakeUser(ArgList args, int depth) {
+  TRY_VOID(CheckUserName(args[1]));
   // A line may overrule that of another file. Its rules wait for options that may follow.
-  const auto earlier = user_lines_.find(words[1]);
+  const auto earlier = user_lines_.find(args[1]);
   if (earlier != user_lines_.end() && earlier->second.part == part_)
     return Fail(Code::kInvalid,
                 "Duplicate user found. An account can only be defined once in a file");
   if (earlier != user_lines_.end() && depth == 0 && !line_.path.empty() &&
       earlier->second.line.path != line_.path)
-    NoteOverride(line_, "the account " + words[1], earlier->second.line);
-  user_lines_[words[1]] = {line_, {words.begin() + 2, words.end()}, part_};
+    NoteOverride(line_, "the account " + args[1], earlier->second.line);
+  user_lines_[args[1]] = {line_, {args.begin() + 2, args.end()}, part_};
   return {};
 }
 
-Result<void> ConfigReader::TakeRename(Words words) {
-  if (words.size() != 3)
+Result<void> ConfigReader::TakeRename(ArgList args) {
+  if (args.size() != 3)
     return Fail(Code::kInvalid, "{}: rename-command takes a command, and a new name or \"\"",
                 kWrongCount);
-  TRY(const std::string remark, RenameCommand(words[1], words[2], registry_));
+  TRY(const std::string remark, RenameCommand(args[1], args[2], registry_));
   if (!remark.empty()) Note(line_, LogLevel::kWarning, remark);
   if (!replicate_renamed_ && registry_.IsRenamed("replicate")) replicate_renamed_ = line_;
   return {};
 }
 
 /// Takes the option of a module, and refuses any other line.
-Result<void> ConfigReader::TakeOther(Words words) {
-  const std::string& name = words[0];
+Result<void> ConfigReader::TakeOther(ArgList args) {
+  const std::string& name = args[0];
   const bool is_bundled = IsOfBundledModule(name);
   const bool is_dotted = name.find('.') != name.npos;  // module.option
   // "ts-port" is a misspelled tls-port.
@@ -251,7 +251,7 @@ Result<AclUser> ConfigReader::ReadUser(const std::string& name, const UserLine& 
   if (const Result<void> applied = ApplyRules(rules, context, user, refused); !applied)
     return Fail(
         applied.error().code, "Error in user declaration: {}",
-        DescribeRefusal(applied.error(), refused, JoinText(rules, " "), StrayWords::kHidden));
+        DescribeRefusal(applied.error(), refused, JoinText(rules, " "), UnknownRules::kHidden));
   if (name != kDefaultUser) return user;
   const bool names_channels = std::any_of(rules.begin(), rules.end(), [](std::string_view rule) {
     return rule.starts_with('&') || EqualsIgnoreCase(rule, "allchannels") ||

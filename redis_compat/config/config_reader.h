@@ -63,15 +63,15 @@ class ConfigReader {
     std::string text;                 // the option's value after `line`
     std::optional<Line> overrider{};  // a later line in the main file
   };
-  using Words = std::span<const std::string>;
+  using ArgList = std::span<const std::string>;
 
   [[nodiscard]] Result<void> ReadFile(const ConfigFile& file, int depth);
   [[nodiscard]] Result<void> TakeLine(std::string_view text, int depth,
                                       std::vector<ConfigFile>& included);
-  [[nodiscard]] Result<void> TakeOption(const Option& option, Words words);
-  [[nodiscard]] Result<void> TakeUser(Words words, int depth);
-  [[nodiscard]] Result<void> TakeRename(Words words);
-  [[nodiscard]] Result<void> TakeOther(Words words);
+  [[nodiscard]] Result<void> TakeOption(const Option& option, ArgList args);
+  [[nodiscard]] Result<void> TakeUser(ArgList args, int depth);
+  [[nodiscard]] Result<void> TakeRename(ArgList args);
+  [[nodiscard]] Result<void> TakeOther(ArgList args);
   void NoteSource(const Option& option, int depth);
   void NoteOverride(const Line& line, std::string_view what, const Line& included);
   [[nodiscard]] Result<void> ReadUsers();

@@ -70,7 +70,7 @@ constexpr ForeignGroup kForeignGroups[] = {
 
 struct ForeignValue {
   std::string_view option;
-  std::string_view word;
+  std::string_view arg;
   std::string_view substitute;
 };
 
@@ -109,12 +109,12 @@ bool IsOfBundledModule(std::string_view name) {
   });
 }
 
-std::optional<std::string> SubstituteValue(const Option& option, std::string_view word) {
+std::optional<std::string> SubstituteValue(const Option& option, std::string_view arg) {
   for (const ForeignValue& value : kForeignValues)
-    if (value.option == option.name && EqualsIgnoreCase(value.word, word))
+    if (value.option == option.name && EqualsIgnoreCase(value.arg, arg))
       return std::string(value.substitute);
   if (option.kind != OptionKind::kEventClasses) return std::nullopt;
-  std::string letters(word);
+  std::string letters(arg);
   const auto is_foreign = [](char c) { return kForeignEventClasses.find(c) != std::string::npos; };
   if (std::erase_if(letters, is_foreign) == 0) return std::nullopt;
   return letters;

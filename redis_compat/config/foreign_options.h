@@ -20,9 +20,9 @@ namespace cloakroom {
 /// Whether `name` has the option prefix of a module bundled with Redis 8.
 [[nodiscard]] bool IsOfBundledModule(std::string_view name);
 
-/// Returns the replacement for `word` if it is a foreign value of `option`, for example:
+/// Returns the replacement for `arg` if it is a foreign value of `option`, for example:
 ///   maxmemory-policy "allkeys-lrm" -> "allkeys-lru"
 [[nodiscard]] std::optional<std::string> SubstituteValue(const Option& option,
-                                                         std::string_view word);
+                                                         std::string_view arg);
 
 }  // namespace cloakroom

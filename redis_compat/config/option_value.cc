@@ -35,18 +35,18 @@ Result<OptionValue> InRange(const Option& option, int64_t number, std::string te
   return value;
 }
 
-Result<OptionValue> ReadBool(const std::string& word) {
+Result<OptionValue> ReadBool(const std::string& arg) {
   OptionValue value;
-  value.number = EqualsIgnoreCase(word, "yes") ? 1 : 0;
-  if (value.number == 0 && !EqualsIgnoreCase(word, "no"))
+  value.number = EqualsIgnoreCase(arg, "yes") ? 1 : 0;
+  if (value.number == 0 && !EqualsIgnoreCase(arg, "no"))
     return Fail(Code::kInvalid, "argument must be 'yes' or 'no'");
   value.text = value.number != 0 ? "yes" : "no";
   return value;
 }
 
-Result<OptionValue> ReadInteger(const Option& option, const std::string& word) {
+Result<OptionValue> ReadInteger(const Option& option, const std::string& arg) {
   int64_t number = 0;
-  if (!ParseInteger(word, number)) return Fail(Code::kInvalid, kNotInteger);
+  if (!ParseInteger(arg, number)) return Fail(Code::kInvalid, kNotInteger);
   TRY(OptionValue value, InRange(option, number, std::to_string(number)));
   if (option.name == "hz") {  // as in Redis, its real range is narrower than the documented one
     constexpr int64_t kHzMax = 500;
@@ -56,50 +56,50 @@ Result<OptionValue> ReadInteger(const Option& option, const std::string& word) {
   return value;
 }
 
-Result<OptionValue> ReadOctal(const Option& option, const std::string& word) {
+Result<OptionValue> ReadOctal(const Option& option, const std::string& arg) {
   int64_t number = 0;
-  const char* end = word.data() + word.size();
-  const auto [stop, error] = std::from_chars(word.data(), end, number, 8);
-  if (word.empty() || error != std::errc{} || stop != end) return Fail(Code::kInvalid, kNotInteger);
+  const char* end = arg.data() + arg.size();
+  const auto [stop, error] = std::from_chars(arg.data(), end, number, 8);
+  if (arg.empty() || error != std::errc{} || stop != end) return Fail(Code::kInvalid, kNotInteger);
   return InRange(option, number, fmt::format("{:o}", number));
 }
 
-Result<OptionValue> ReadMemory(const Option& option, const std::string& word) {
+Result<OptionValue> ReadMemory(const Option& option, const std::string& arg) {
   int64_t bytes = 0;
-  if (!ParseMemory(word, bytes)) return Fail(Code::kInvalid, "argument must be a memory value");
+  if (!ParseMemory(arg, bytes)) return Fail(Code::kInvalid, "argument must be a memory value");
   return InRange(option, bytes, std::to_string(bytes));
 }
 
-Result<OptionValue> ReadMemoryPercent(const Option& option, const std::string& word) {
-  if (EqualsIgnoreCase(word, "auto")) {
+Result<OptionValue> ReadMemoryPercent(const Option& option, const std::string& arg) {
+  if (EqualsIgnoreCase(arg, "auto")) {
     OptionValue value;
     value.text = "auto";
     return value;
   }
-  if (word.ends_with('%')) {
+  if (arg.ends_with('%')) {
     int64_t percent = 0;
-    if (!ParseInteger(std::string_view(word).substr(0, word.size() - 1), percent) || percent < 0)
+    if (!ParseInteger(std::string_view(arg).substr(0, arg.size() - 1), percent) || percent < 0)
       return Fail(Code::kInvalid, "argument must be a memory or percent value");
     if (percent > 100)
       return Fail(Code::kInvalid, "percentage argument must be less or equal to 100");
     OptionValue value;
     value.number = -percent;
-    value.text = percent == 0 ? "0" : word;
+    value.text = percent == 0 ? "0" : arg;
     return value;
   }
   int64_t bytes = 0;
-  if (!ParseMemory(word, bytes))
+  if (!ParseMemory(arg, bytes))
     return Fail(Code::kInvalid, "argument must be a memory or percent value");
   return InRange(option, bytes, std::to_string(bytes));
 }
 
-Result<OptionValue> ReadChoice(const Option& option, const std::string& word) {
+Result<OptionValue> ReadChoice(const Option& option, const std::string& arg) {
   std::string listed;
   std::string_view rest = option.choices;
   for (int64_t index = 0; !rest.empty(); ++index) {
     const std::string_view choice = rest.substr(0, rest.find(' '));
     rest.remove_prefix(std::min(rest.size(), choice.size() + 1));
-    if (EqualsIgnoreCase(choice, word)) {
+    if (EqualsIgnoreCase(choice, arg)) {
       OptionValue value;
       value.number = index;
       value.text = choice;
@@ -111,8 +111,8 @@ Result<OptionValue> ReadChoice(const Option& option, const std::string& word) {
   return Fail(Code::kInvalid, "argument(s) must be one of the following: {}", listed);
 }
 
-Result<OptionValue> ReadEventClasses(const std::string& word) {
-  const std::optional<uint32_t> classes = ParseEventClasses(word);
+Result<OptionValue> ReadEventClasses(const std::string& arg) {
+  const std::optional<uint32_t> classes = ParseEventClasses(arg);
   if (!classes)
     return Fail(Code::kInvalid, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
   OptionValue value;
@@ -121,23 +121,23 @@ Result<OptionValue> ReadEventClasses(const std::string& word) {
   return value;
 }
 
-Result<OptionValue> ReadWords(std::span<const std::string> words) {
+Result<OptionValue> ReadArgs(std::span<const std::string> args) {
   OptionValue value;
-  value.words.assign(words.begin(), words.end());
-  for (const std::string& word : words) {
+  value.args.assign(args.begin(), args.end());
+  for (const std::string& arg : args) {
     if (!value.text.empty()) value.text += ' ';
-    value.text += word;
+    value.text += arg;
   }
   return value;
 }
 
 /// As in Redis, each is written with up to six decimals, and without trailing zeros.
-Result<OptionValue> ReadPercentiles(const Option& option, std::span<const std::string> words) {
-  if (words.size() == 1 && words[0].empty()) return OptionValue();
+Result<OptionValue> ReadPercentiles(const Option& option, std::span<const std::string> args) {
+  if (args.size() == 1 && args[0].empty()) return OptionValue();
   std::vector<std::string> names;
-  for (const std::string& word : words) {
+  for (const std::string& arg : args) {
     double percent = 0;
-    if (!ParseDouble(word, percent))
+    if (!ParseDouble(arg, percent))
       return Fail(Code::kInvalid, "Invalid {} parameters", option.name);
     if (percent < 0 || percent > 100)
       return Fail(Code::kInvalid, "{} parameters should sit between [0.0,100.0]", option.name);
@@ -145,7 +145,7 @@ Result<OptionValue> ReadPercentiles(const Option& option, std::span<const std::s
     name.erase(name.find_last_not_of('0') + 1);
     if (name.ends_with('.')) name.pop_back();
   }
-  return ReadWords(names);
+  return ReadArgs(names);
 }
 
 /// The index of a class: 0 normal, 1 replica, 2 pubsub. -1: there is no such class.
@@ -155,22 +155,22 @@ int OutputClass(std::string_view name) {
   return EqualsIgnoreCase(name, "pubsub") ? 2 : -1;
 }
 
-Result<OptionValue> ReadOutputLimits(std::span<const std::string> words,
+Result<OptionValue> ReadOutputLimits(std::span<const std::string> args,
                                      const OptionValue& current) {
-  if (words.size() % 4 != 0)
+  if (args.size() % 4 != 0)
     return Fail(Code::kInvalid, "Wrong number of arguments in buffer limit configuration.");
   OptionValue value;
   value.limits = current.limits;
   value.limits.resize(kOutputClasses);
-  for (size_t i = 0; i < words.size(); i += 4) {
-    const int which = OutputClass(words[i]);
+  for (size_t i = 0; i < args.size(); i += 4) {
+    const int which = OutputClass(args[i]);
     if (which < 0)
       return Fail(Code::kInvalid, "Invalid client class specified in buffer limit configuration.");
     int64_t hard = 0;
     int64_t soft = 0;
     int64_t seconds = 0;
-    if (!ParseMemory(words[i + 1], hard) || !ParseMemory(words[i + 2], soft) ||
-        !ParseInteger(words[i + 3], seconds) || seconds < 0)
+    if (!ParseMemory(args[i + 1], hard) || !ParseMemory(args[i + 2], soft) ||
+        !ParseInteger(args[i + 3], seconds) || seconds < 0)
       return Fail(Code::kInvalid,
                   "Error in hard, soft or soft_seconds setting in buffer limit configuration.");
     value.limits[static_cast<size_t>(which)] = {static_cast<uint64_t>(hard),
@@ -185,14 +185,14 @@ Result<OptionValue> ReadOutputLimits(std::span<const std::string> words,
   return value;
 }
 
-Result<OptionValue> ReadSaveRules(std::span<const std::string> words) {
+Result<OptionValue> ReadSaveRules(std::span<const std::string> args) {
   OptionValue value;
-  for (const std::string& word : words) {
-    for (size_t at = 0; at < word.size();) {  // "900 1" may be one argument
-      const size_t end = std::min(word.find(' ', at), word.size());
+  for (const std::string& arg : args) {
+    for (size_t at = 0; at < arg.size();) {  // "900 1" may be one argument
+      const size_t end = std::min(arg.find(' ', at), arg.size());
       int64_t number = 0;
       const int64_t min = value.numbers.size() % 2 == 0 ? 1 : 0;
-      if (!ParseInteger(std::string_view(word).substr(at, end - at), number) || number < min)
+      if (!ParseInteger(std::string_view(arg).substr(at, end - at), number) || number < min)
         return Fail(Code::kInvalid, "Invalid save parameters");
       value.text += fmt::format("{}{}", value.numbers.empty() ? "" : " ", number);
       value.numbers.push_back(number);
@@ -203,94 +203,94 @@ Result<OptionValue> ReadSaveRules(std::span<const std::string> words) {
   return value;
 }
 
-Result<OptionValue> ReadKeep(std::span<const std::string> words) {
+Result<OptionValue> ReadKeep(std::span<const std::string> args) {
   OptionValue value;
   value.numbers = {0, 0};
   size_t sizes = 0;
   size_t times = 0;
-  for (const std::string& word : words) {
-    if (ParseSpan(word, value.numbers[1])) ++times;
-    if (ParseMemory(word, value.numbers[0])) ++sizes;
-    value.text += fmt::format("{}{}", value.text.empty() ? "" : " ", word);
+  for (const std::string& arg : args) {
+    if (ParseSpan(arg, value.numbers[1])) ++times;
+    if (ParseMemory(arg, value.numbers[0])) ++sizes;
+    value.text += fmt::format("{}{}", value.text.empty() ? "" : " ", arg);
   }
-  if (sizes > 1 || times > 1 || sizes + times < words.size())
+  if (sizes > 1 || times > 1 || sizes + times < args.size())
     return Fail(Code::kInvalid,
                 "argument must be a size (512mb), a time (90s, 30min, 12h, 7d), or both");
   return value;
 }
 
-Result<OptionValue> ReadHost(const std::string& word) {
-  if (const std::string_view fault = HostNameFault(word); !word.empty() && !fault.empty())
+Result<OptionValue> ReadHost(const std::string& arg) {
+  if (const std::string_view fault = HostNameFault(arg); !arg.empty() && !fault.empty())
     return Fail(Code::kInvalid, "invalid host: {}", fault);
   OptionValue value;
-  value.text = word;
+  value.text = arg;
   return value;
 }
 
 /// An empty argument or "no one" means that there is no primary.
-Result<OptionValue> ReadPeer(std::span<const std::string> words) {
+Result<OptionValue> ReadPeer(std::span<const std::string> args) {
   OptionValue value;
-  if (words.size() == 1 && words[0].empty()) return value;
-  if (words.size() != 2) return Fail(Code::kInvalid, "a host and its port are expected");
-  if (EqualsIgnoreCase(words[0], "no") && EqualsIgnoreCase(words[1], "one")) return value;
-  if (words[0].empty() || !ParseInteger(words[1], value.number) || value.number < 1 ||
+  if (args.size() == 1 && args[0].empty()) return value;
+  if (args.size() != 2) return Fail(Code::kInvalid, "a host and its port are expected");
+  if (EqualsIgnoreCase(args[0], "no") && EqualsIgnoreCase(args[1], "one")) return value;
+  if (args[0].empty() || !ParseInteger(args[1], value.number) || value.number < 1 ||
       value.number > 65535)
     return Fail(Code::kInvalid, "a host and its port, 1 to 65535, are expected, not '{} {}'",
-                words[0], words[1]);
-  TRY_VOID(ReadHost(words[0]));
-  value.words = {words[0]};
-  value.text = words[0] + " " + words[1];
+                args[0], args[1]);
+  TRY_VOID(ReadHost(args[0]));
+  value.args = {args[0]};
+  value.text = args[0] + " " + args[1];
   return value;
 }
 
-Result<OptionValue> ReadPeers(std::span<const std::string> words) {
-  if (words.size() == 1 && words[0].empty()) return OptionValue();
-  for (const std::string& word : words)
-    if (!SplitHostPort(word))
+Result<OptionValue> ReadPeers(std::span<const std::string> args) {
+  if (args.size() == 1 && args[0].empty()) return OptionValue();
+  for (const std::string& arg : args)
+    if (!SplitHostPort(arg))
       return Fail(Code::kInvalid,
-                  "'{}' is not a valid host:port, such as 10.0.0.1:16379 or [::1]:16379", word);
-  return ReadWords(words);
+                  "'{}' is not a valid host:port, such as 10.0.0.1:16379 or [::1]:16379", arg);
+  return ReadArgs(args);
 }
 
-Result<OptionValue> ReadRedisUrl(const std::string& word) {
-  if (!word.empty()) TRY_VOID(ParseRedisUrl(word));
+Result<OptionValue> ReadRedisUrl(const std::string& arg) {
+  if (!arg.empty()) TRY_VOID(ParseRedisUrl(arg));
   OptionValue value;
-  value.text = word;
+  value.text = arg;
   return value;
 }
 
-Result<OptionValue> ReadByKind(const Option& option, std::span<const std::string> words,
+Result<OptionValue> ReadByKind(const Option& option, std::span<const std::string> args,
                                const OptionValue& current) {
-  if (option.kind == OptionKind::kWords) return ReadWords(words);
-  if (option.kind == OptionKind::kPercentiles) return ReadPercentiles(option, words);
-  if (option.kind == OptionKind::kOutputLimits) return ReadOutputLimits(words, current);
-  if (option.kind == OptionKind::kSaveRules) return ReadSaveRules(words);
-  if (option.kind == OptionKind::kKeep) return ReadKeep(words);
-  if (option.kind == OptionKind::kPeer) return ReadPeer(words);
-  if (option.kind == OptionKind::kPeers) return ReadPeers(words);
-  if (words.size() != 1) return Fail(Code::kInvalid, "wrong number of arguments");
+  if (option.kind == OptionKind::kArgs) return ReadArgs(args);
+  if (option.kind == OptionKind::kPercentiles) return ReadPercentiles(option, args);
+  if (option.kind == OptionKind::kOutputLimits) return ReadOutputLimits(args, current);
+  if (option.kind == OptionKind::kSaveRules) return ReadSaveRules(args);
+  if (option.kind == OptionKind::kKeep) return ReadKeep(args);
+  if (option.kind == OptionKind::kPeer) return ReadPeer(args);
+  if (option.kind == OptionKind::kPeers) return ReadPeers(args);
+  if (args.size() != 1) return Fail(Code::kInvalid, "wrong number of arguments");
   switch (option.kind) {
     case OptionKind::kBool:
-      return ReadBool(words[0]);
+      return ReadBool(args[0]);
     case OptionKind::kInteger:
-      return ReadInteger(option, words[0]);
+      return ReadInteger(option, args[0]);
     case OptionKind::kOctal:
-      return ReadOctal(option, words[0]);
+      return ReadOctal(option, args[0]);
     case OptionKind::kMemory:
-      return ReadMemory(option, words[0]);
+      return ReadMemory(option, args[0]);
     case OptionKind::kMemoryPercent:
-      return ReadMemoryPercent(option, words[0]);
+      return ReadMemoryPercent(option, args[0]);
     case OptionKind::kChoice:
-      return ReadChoice(option, words[0]);
+      return ReadChoice(option, args[0]);
     case OptionKind::kEventClasses:
-      return ReadEventClasses(words[0]);
+      return ReadEventClasses(args[0]);
     case OptionKind::kHost:
-      return ReadHost(words[0]);
+      return ReadHost(args[0]);
     case OptionKind::kRedisUrl:
-      return ReadRedisUrl(words[0]);
+      return ReadRedisUrl(args[0]);
     default: {
       OptionValue value;
-      value.text = words[0];
+      value.text = args[0];
       return value;
     }
   }
@@ -298,13 +298,13 @@ Result<OptionValue> ReadByKind(const Option& option, std::span<const std::string
 
 }  // namespace
 
-Result<OptionValue> ReadOptionValue(const Option& option, std::span<const std::string> words,
+Result<OptionValue> ReadOptionValue(const Option& option, std::span<const std::string> args,
                                     const OptionValue& current) {
   // An unsupported option is refused, whatever the form of its value.
-  if ((option.flags & kOnlyDefault) != 0 && option.kind == OptionKind::kText && words.size() > 1)
+  if ((option.flags & kOnlyDefault) != 0 && option.kind == OptionKind::kText && args.size() > 1)
     return Fail(Code::kUnavailable, "{} '{}' is not supported yet, only '{}'", option.name,
-                JoinText(words, " "), option.default_text);
-  TRY(OptionValue value, ReadByKind(option, words, current));
+                JoinText(args, " "), option.default_text);
+  TRY(OptionValue value, ReadByKind(option, args, current));
   if ((option.flags & kOnlyDefault) != 0 && value.text != option.default_text)
     return Fail(Code::kUnavailable, "{} '{}' is not supported yet, only '{}'", option.name,
                 value.text, option.default_text);

@@ -27,7 +27,7 @@ const std::string& BlockedClients::NameOf(uint32_t db, ValueType type, std::stri
   return name_ += key;
 }
 
-void BlockedClients::Suspend(Connection& connection, const Command* command, Args words,
+void BlockedClients::Suspend(Connection& connection, const Command* command, Args args,
                              size_t bytes, Queue queue) {
   ClientState& client = connection.client;
   if (client.wait.pop_stage() == Wait::Pop::kNone && command != nullptr &&
@@ -41,7 +41,7 @@ void BlockedClients::Suspend(Connection& connection, const Command* command, Arg
   if (client.wait.pop_stage() != Wait::Pop::kNone && connection.peer_ended)
     return CloseGone(connection);
   if (!on_keys) return;
-  Add(connection, words);
+  Add(connection, args);
   client.wait.pop().request_bytes = bytes;
   // A node sends a request after a blocking command only to end its wait.
   const bool is_recalled = client.origin.is_forwarded && connection.input().size() > bytes;
@@ -73,16 +73,16 @@ void BlockedClients::CloseGone(Connection& connection) {
   replies_.CloseAfterReply(connection);
 }
 
-/// Appends a client to the queues of the keys that its Wait::pop names in `words`, unless it is
+/// Appends a client to the queues of the keys that its Wait::pop names in `args`, unless it is
 /// already in them.
-void BlockedClients::Add(Connection& connection, Args words) {
+void BlockedClients::Add(Connection& connection, Args args) {
   constexpr size_t kBytesPerKey = 64;  // at least: clients of the same key share a list
   if (waiters_.empty()) shard_.keys().AddChangeObserver(*this);
   const auto [at, is_new] = waiters_.try_emplace(&connection);
   if (!is_new) return;
   ClientState& client = connection.client;
   for (const std::string_view key :
-       words.words().subspan(client.wait.pop().first_key, client.wait.pop().keys)) {
+       args.all().subspan(client.wait.pop().first_key, client.wait.pop().keys)) {
     Lines::value_type& line =
         *lines_.try_emplace(NameOf(client.db, client.wait.pop().type, key)).first;
     std::list<Connection*>& clients = line.second.clients;

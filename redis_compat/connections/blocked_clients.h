@@ -33,7 +33,7 @@ class BlockedClients final : private ChangeObserver {
   /// Suspends a connection in `queue`. If its request waits for keys, also adds it to their queues.
   ///   command  nullptr if the request is unknown or malformed
   ///   bytes    the length of the request
-  void Suspend(Connection& connection, const Command* command, Args words, size_t bytes,
+  void Suspend(Connection& connection, const Command* command, Args args, size_t bytes,
                Connection::Queue queue);
   /// Ends a client's wait for keys with a null reply, or with the error UNBLOCKED.
   void Unblock(Connection& connection, bool with_error);
@@ -61,7 +61,7 @@ class BlockedClients final : private ChangeObserver {
   void WillApply(const Op& op) override;
   void SessionEnded(const SessionKey& /*key*/) override {}
 
-  void Add(Connection& connection, Args words);
+  void Add(Connection& connection, Args args);
   [[nodiscard]] const std::string& NameOf(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(uint32_t db, ValueType type, std::string_view key);
   void MarkReady(Lines::value_type& line);

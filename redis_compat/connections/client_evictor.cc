@@ -44,7 +44,7 @@ bool CheckStuck(Connection& connection) {
 
 ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
   constexpr size_t kFinisherBytesMax = size_t{8} << 20;
-  constexpr size_t kBytesPerWord = 128;  // for the parser, the handler and routing
+  constexpr size_t kBytesPerArg = 128;  // for the parser, the handler and routing
   const ClientState& client = connection.client;
   const InputBuffer& input = connection.input();
   const size_t request = RequestBytes(connection);
@@ -57,13 +57,13 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
   if (connection.AwaitsReader()) return Fit::kNow;  // see MayReadAhead
   const size_t missing = request - std::min(request, input.own_bytes());
   // Execution copies a request into a batch, and a queue also into the record and the logs.
-  const size_t copies = 2 * request + 6 * queued + kBytesPerWord * connection.parser().words();
+  const size_t copies = 2 * request + 6 * queued + kBytesPerArg * connection.parser().arg_count();
   // Eviction can free memory for a value of up to maxmemory.
   const bool may_evict = settings_.eviction.policy != EvictionPolicy::kNone;
   const bool may_burst = request <= std::max<size_t>(BufferBudget::kBurstBytes / 2,
                                                      may_evict ? settings_.memory_bytes_max : 0);
   const size_t value_bytes =
-      may_burst ? request + sizeof(std::string_view) * connection.parser().words() : 0;
+      may_burst ? request + sizeof(std::string_view) * connection.parser().arg_count() : 0;
   const size_t peak = missing + copies + held / 2;
   const size_t of_others = budget_.used() - client.usage.buffer_bytes;
   const size_t slack = BufferBudget::SlackFor(of_others);

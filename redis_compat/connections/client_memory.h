@@ -28,7 +28,7 @@ class ClientMemory {
                           client.multi.watched_bytes + client.pubsub.memory_bytes;
     const size_t allocated = others + AllocationSize(connection.input().own_bytes()) +
                              connection.output.allocated_bytes() +
-                             sizeof(std::string_view) * connection.parser().words();
+                             sizeof(std::string_view) * connection.parser().arg_count();
     if (allocated != client.usage.buffer_bytes) [[unlikely]]
       budget_.Charge(connection.client, allocated);
     const size_t bytes =

@@ -19,14 +19,14 @@ Connection::Connection(uint64_t id, StreamPtr stream, ConnectionEvents& events, 
   stream_->SetEvents(this);
 }
 
-RequestParser::Status Connection::ParseNext(const RequestLimits& limits, RequestWords& words,
+RequestParser::Status Connection::ParseNext(const RequestLimits& limits, RequestArgs& args,
                                             size_t& bytes) {
   if (discards_ || has_discarded_) [[unlikely]] {
     bytes = 0;
     return has_discarded_ ? RequestParser::Status::kDiscarded : SkipDiscarded(limits);
   }
   const RequestParser::Step step =
-      parser_.Next(input_.unread().substr(parsed_ahead_), limits, words);
+      parser_.Next(input_.unread().substr(parsed_ahead_), limits, args);
   bytes = step.consumed;
   parsed_ahead_ += step.consumed;
   if (step.status == RequestParser::Status::kNeedMore)
@@ -36,13 +36,13 @@ RequestParser::Status Connection::ParseNext(const RequestLimits& limits, Request
 
 bool Connection::DiscardRequest() {
   if (parsed_ahead_ != 0 || !parser_.Discard()) return false;
-  static_cast<void>(SkipDiscarded({.word_bytes_max = UINT32_MAX}));  // ParseNext repeats an error
+  static_cast<void>(SkipDiscarded({.arg_bytes_max = UINT32_MAX}));  // ParseNext repeats an error
   input_.ShrinkToFit();
   return true;
 }
 
 RequestParser::Status Connection::SkipDiscarded(const RequestLimits& limits) {
-  RequestWords none;
+  RequestArgs none;
   const RequestParser::Step step = parser_.Next(input_.unread(), limits, none);
   input_.Consume(step.consumed);
   has_discarded_ = step.status == RequestParser::Status::kDiscarded;

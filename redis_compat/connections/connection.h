@@ -64,7 +64,7 @@ class Connection final : public StreamEvents {
 
   /// Parses the first request that is not parsed yet. `bytes` receives the input length consumed,
   /// including any empty requests before it, even if the request itself is incomplete.
-  [[nodiscard]] RequestParser::Status ParseNext(const RequestLimits& limits, RequestWords& words,
+  [[nodiscard]] RequestParser::Status ParseNext(const RequestLimits& limits, RequestArgs& args,
                                                 size_t& bytes);
   [[nodiscard]] const std::string& parse_error() const { return parser_.error(); }
   [[nodiscard]] const RequestParser& parser() const { return parser_; }

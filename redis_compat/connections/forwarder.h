@@ -38,7 +38,7 @@ class Forwarder {
   ///   command    nullptr if the request is unknown or malformed
   ///   first_key  see Dispatcher::Prepared
   ///   bytes      the whole encoded request
-  [[nodiscard]] virtual Verdict Take(Connection& connection, const Command* command, Args words,
+  [[nodiscard]] virtual Verdict Take(Connection& connection, const Command* command, Args args,
                                      const KeyRef& first_key, std::string_view bytes) = 0;
   /// Asks the primary to end the wait of the client's forwarded blocking command.
   virtual void Unblock(Connection& connection) = 0;

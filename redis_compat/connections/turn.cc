@@ -16,17 +16,17 @@ namespace cloakroom {
 namespace {
 
 // The sizes of an entry's key and value have 32 bits.
-constexpr uint64_t kWordBytesMax = UINT32_MAX;
+constexpr uint64_t kArgBytesMax = UINT32_MAX;
 // After a larger request, the client's memory is counted at once.
 constexpr size_t kLargeRequest = size_t{64} << 10;
 // A larger argument buffer is freed before the next group.
-constexpr size_t kWordsKept = size_t{64} << 10;
+constexpr size_t kArgsKept = size_t{64} << 10;
 // The work budget for expiring entries before an iteration executes commands.
 constexpr size_t kDueBudget = 256;
 
 // A browser that was tricked into sending a form to this server begins with one of these words.
-bool IsHttp(std::string_view word) {
-  return EqualsIgnoreCase(word, "POST") || EqualsIgnoreCase(word, "HOST:");
+bool IsHttp(std::string_view arg) {
+  return EqualsIgnoreCase(arg, "POST") || EqualsIgnoreCase(arg, "HOST:");
 }
 
 /// Whether the command may take long, and would be sent again if this primary were lost.
@@ -43,8 +43,7 @@ void NameRunningRequest(ClusterControl& cluster, const Command& command, Connect
   const MultiQueue& queue = connection.client.multi.queue;
   if (queue.AnyHas(kWrite | kMayReplicate)) return;  // it is never sent again
   std::string bytes = "MULTI\r\n";
-  queue.ForEach(
-      [&bytes](const Command& /*each*/, Args words) { AppendCommand(bytes, words.words()); });
+  queue.ForEach([&bytes](const Command& /*each*/, Args args) { AppendCommand(bytes, args.all()); });
   cluster.SetRunningRequest(bytes += "EXEC\r\n");
 }
 
@@ -161,7 +160,7 @@ void Turn::AnswerBusy(Connection& connection) {
   }
   items_.clear();
   visits_.clear();
-  words_.Clear();
+  args_.Clear();
   Parse(connection);
   for (const Item& item : items_) {
     if (connection.queue != Queue::kRunning) break;
@@ -170,7 +169,7 @@ void Turn::AnswerBusy(Connection& connection) {
       EndMalformed(connection);
       break;
     }
-    dispatcher_.ExecuteWhileBusy(connection.client, Words(item), item.prepared,
+    dispatcher_.ExecuteWhileBusy(connection.client, ArgsOf(item), item.prepared,
                                  connection.output.Writer(replies_.pool()));
     ++executed_;
     ++connection.taken;
@@ -200,9 +199,9 @@ Connection* Turn::Pick() {
 void Turn::FillGroup() {
   items_.clear();
   visits_.clear();
-  words_.Clear();
-  if (words_.views.capacity() > kWordsKept)
-    std::vector<std::string_view>().swap(words_.views);  // an assignment would keep the memory
+  args_.Clear();
+  if (args_.views.capacity() > kArgsKept)
+    std::vector<std::string_view>().swap(args_.views);  // an assignment would keep the memory
   while (items_.size() < kGroup) {
     Connection* const connection = Pick();
     if (connection == nullptr) return;
@@ -215,13 +214,13 @@ void Turn::Parse(Connection& connection) {
   queues_.MoveTo(connection, Queue::kRunning);
   NoteServed(connection, visit.fresh);
   const RequestLimits limits{
-      .word_bytes_max = static_cast<int64_t>(std::min(settings_.bulk_bytes_max, kWordBytesMax)),
+      .arg_bytes_max = static_cast<int64_t>(std::min(settings_.bulk_bytes_max, kArgBytesMax)),
       .unauthenticated = !connection.client.auth.logged_in && control_.users.PasswordRequired()};
   // If this request is AUTH, the next ones have other limits.
   const size_t items_max = limits.unauthenticated ? items_.size() + 1 : kGroup;
   const size_t items_before = items_.size();
   while (items_.size() < items_max) {
-    Item item{&connection, words_.views.size(), 0, 0, false, {}};
+    Item item{&connection, args_.views.size(), 0, 0, false, {}};
     if (ParseItem(item, limits) == RequestParser::Status::kNeedMore) {
       visit.more = false;
       if (items_.size() > items_before)
@@ -240,11 +239,11 @@ void Turn::Parse(Connection& connection) {
 
 /// Parses the next request of the item's connection, and prepares it.
 inline RequestParser::Status Turn::ParseItem(Item& item, const RequestLimits& limits) {
-  const RequestParser::Status status = item.connection->ParseNext(limits, words_, item.bytes);
+  const RequestParser::Status status = item.connection->ParseNext(limits, args_, item.bytes);
   if (status == RequestParser::Status::kNeedMore) return status;
   item.malformed = status != RequestParser::Status::kRequest;
-  item.words = words_.views.size() - item.first_word;
-  if (!item.malformed) item.prepared = dispatcher_.Prepare(item.connection->client, Words(item));
+  item.arg_count = args_.views.size() - item.first_arg;
+  if (!item.malformed) item.prepared = dispatcher_.Prepare(item.connection->client, ArgsOf(item));
   return status;
 }
 
@@ -271,8 +270,8 @@ void Turn::NoteServed(Connection& connection, bool fresh) {
   connection.spent_us = 0;
 }
 
-Args Turn::Words(const Item& item) const {
-  return Args(std::span(words_.views).subspan(item.first_word, item.words));
+Args Turn::ArgsOf(const Item& item) const {
+  return Args(std::span(args_.views).subspan(item.first_arg, item.arg_count));
 }
 
 void Turn::ExecuteGroup() {
@@ -297,8 +296,8 @@ void Turn::ExecuteGroup() {
 
 void Turn::Execute(const Item& item) {
   Connection& connection = *item.connection;
-  const Args words = Words(item);
-  if (item.prepared.command == nullptr && IsHttp(words[0])) [[unlikely]] {
+  const Args args = ArgsOf(item);
+  if (item.prepared.command == nullptr && IsHttp(args[0])) [[unlikely]] {
     Log(LogLevel::kWarning,
         "Client {} sent HTTP, possibly a cross-protocol attack through a browser. Connection "
         "closed.",
@@ -320,7 +319,7 @@ void Turn::Execute(const Item& item) {
   if (is_watched)
     NameRunningRequest(*control_.cluster, *item.prepared.command, connection, item.bytes);
   const Dispatcher::Outcome outcome =
-      dispatcher_.Execute(connection.client, words, item.prepared, out);
+      dispatcher_.Execute(connection.client, args, item.prepared, out);
   if (is_watched && !outcome.busy) control_.cluster->SetRunningRequest({});
   if (mark != std::string::npos) [[unlikely]]
     EndMark(connection.client, mark, out);
@@ -362,7 +361,7 @@ bool Turn::Forwards(const Item& item) {
   if (command != nullptr && (command->spec->flags & kAllowBusy) != 0 &&
       command->spec->routing.asks_all() && dispatcher_.busy())
     command = nullptr;
-  switch (forwarder_->Take(connection, command, Words(item), item.prepared.first_key,
+  switch (forwarder_->Take(connection, command, ArgsOf(item), item.prepared.first_key,
                            connection.input().unread().substr(0, item.bytes))) {
     case Forwarder::Verdict::kHere:
       return false;
@@ -393,7 +392,7 @@ bool Turn::Forwards(const Item& item) {
 
 void Turn::Suspend(const Item& item, Queue queue) {
   const Command* const command = item.malformed ? nullptr : item.prepared.command;
-  blocked_.Suspend(*item.connection, command, Words(item), item.bytes, queue);
+  blocked_.Suspend(*item.connection, command, ArgsOf(item), item.bytes, queue);
 }
 
 /// Runs the commands of those blocked clients again whose keys have come.
@@ -402,8 +401,8 @@ void Turn::ServeBlocked() {
   blocked_.Serve([this](Connection& connection, std::string_view key) {
     waiters_.Forget(connection);
     queues_.MoveTo(connection, Queue::kRunning);
-    Item item{&connection, words_.views.size(), 0, 0, false, {}};
-    (void)ParseItem(item, {.word_bytes_max = kWordBytesMax, .unauthenticated = false});
+    Item item{&connection, args_.views.size(), 0, 0, false, {}};
+    (void)ParseItem(item, {.arg_bytes_max = kArgBytesMax, .unauthenticated = false});
     connection.client.wait.pop().ready_key = key;
     if (forwarder_ == nullptr || !Forwards(item)) Execute(item);
     if (connection.client.is_blocked()) connection.client.wait.pop().ready_key.reset();
@@ -531,7 +530,7 @@ void Turn::Readable(Connection& connection, size_t new_bytes) {
     connection.touched = true;
     touched_.push_back(&connection);
   }
-  const size_t held_bytes = connection.input().size() + connection.client.multi.queue.word_bytes();
+  const size_t held_bytes = connection.input().size() + connection.client.multi.queue.arg_bytes();
   if (held_bytes > settings_.query_buffer_bytes_max) [[unlikely]] {
     Log(LogLevel::kWarning, "Closing client {} that reached max query buffer length: {} bytes",
         connection.client.origin.address, held_bytes);

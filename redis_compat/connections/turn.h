@@ -111,8 +111,8 @@ class Turn final : public ConnectionEvents {
   /// A request in the current group. A malformed or discarded one gets an error reply.
   struct Item {
     Connection* connection;
-    size_t first_word;
-    size_t words;
+    size_t first_arg;
+    size_t arg_count;
     size_t bytes;  // its length in the connection's input
     bool malformed;
     Dispatcher::Prepared prepared;
@@ -140,7 +140,7 @@ class Turn final : public ConnectionEvents {
   void EmptyArena();
   void ReportMemory();
   void DestroyClosed();
-  [[nodiscard]] Args Words(const Item& item) const;
+  [[nodiscard]] Args ArgsOf(const Item& item) const;
 
   Dispatcher& dispatcher_;
   LoopMeter& meter_;
@@ -165,7 +165,7 @@ class Turn final : public ConnectionEvents {
 
   // The current group.
   std::vector<Item> items_;
-  RequestWords words_;
+  RequestArgs args_;
   struct Visit {
     Connection* connection;
     bool more;   // whether its input may hold further requests

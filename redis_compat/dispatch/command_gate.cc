@@ -15,7 +15,7 @@ namespace cloakroom {
 namespace {
 
 /// Commands that administer the node, its replication or the cluster work during a restore.
-bool WaitsForRestore(const CommandSpec& spec, size_t /*words*/) {
+bool WaitsForRestore(const CommandSpec& spec, size_t /*arg_count*/) {
   return (spec.flags & (kLoading | kRestoresBackup)) == 0 &&
          (NeedsPrimary(spec) || spec.name == "ping");
 }
@@ -105,7 +105,7 @@ Result<void> CommandGate::CheckSequences() const {
 bool CommandGate::TakesWrite(const ClientState& client, Args args, const Command& command) const {
   if (!AnyOf(client, args, command, Writes)) return true;
   uint64_t bytes = client.multi.queue.log_bytes();
-  for (const std::string_view word : args.words()) bytes += word.size() + kLoggedBesidesWord;
+  for (const std::string_view arg : args.all()) bytes += arg.size() + kLoggedBesidesArg;
   return shard_.durability().CanAccept(bytes);
 }
 
@@ -116,7 +116,7 @@ bool CommandGate::MayWrite() const {
 
 bool CommandGate::AnyQueued(const ClientState& client, IsSo is) {
   return std::ranges::any_of(client.multi.queue.commands(), [is](const MultiQueue::Queued& queued) {
-    return is(*queued.command->spec, queued.words.size());
+    return is(*queued.command->spec, queued.args.size());
   });
 }
 

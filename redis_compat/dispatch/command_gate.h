@@ -19,9 +19,9 @@ namespace cloakroom {
 class ShardRows;
 
 /// Whether a call with this many arguments may write.
-[[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t words) {
+[[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t arg_count) {
   if ((spec.flags & kWrite) == 0) return false;
-  return (spec.flags & kShowsAlone) == 0 || words > static_cast<size_t>(-spec.arity);
+  return (spec.flags & kShowsAlone) == 0 || arg_count > static_cast<size_t>(-spec.arity);
 }
 
 /// Decides whether to refuse a command before its handler runs, based on its arguments, the
@@ -51,7 +51,7 @@ class CommandGate {
   /// Whether a read may log a side effect, such as a session's new deadline. Memory is not checked.
   [[nodiscard]] bool MayWrite() const;
 
-  using IsSo = bool (*)(const CommandSpec& spec, size_t words);
+  using IsSo = bool (*)(const CommandSpec& spec, size_t arg_count);
   /// Whether any queued command satisfies the predicate.
   [[nodiscard]] static bool AnyQueued(const ClientState& client, IsSo is);
   /// Whether `command` satisfies the predicate or, for EXEC, whether any queued command does.

@@ -6,12 +6,12 @@ namespace cloakroom {
 
 void CommandMeter::CountError(std::string_view reply) {
   ++counters_.error_replies;
-  const std::string_view word = ErrorWord(reply);
-  const auto it = counters_.errors.find(word);
+  const std::string_view prefix = ErrorPrefixOf(reply);
+  const auto it = counters_.errors.find(prefix);
   if (it != counters_.errors.end())
     ++it->second;
   else
-    counters_.errors.emplace(word, 1);
+    counters_.errors.emplace(prefix, 1);
 }
 
 void CommandMeter::NoteDuration(const Command& command, int64_t duration_us) {

@@ -207,8 +207,8 @@ bool Dispatcher::Postpones(const ClientState& client, Args args, const Command& 
     return false;
   if (mode == PauseMode::kAll) return true;
   if ((command.spec->flags & kRunsScripts) != 0 && ScriptOnlyReads(args)) return false;
-  return CommandGate::AnyOf(client, args, command, [](const CommandSpec& spec, size_t words) {
-    return Writes(spec, words) || (spec.flags & kMayReplicate) != 0;
+  return CommandGate::AnyOf(client, args, command, [](const CommandSpec& spec, size_t arg_count) {
+    return Writes(spec, arg_count) || (spec.flags & kMayReplicate) != 0;
   });
 }
 

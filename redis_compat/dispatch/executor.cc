@@ -7,7 +7,7 @@
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/command_trace.h"
 #include "redis_compat/command/error_reply.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/versions.h"
 #include "redis_compat/dispatch/locked_keys.h"
 #include "redis_compat/dispatch/queue_probe.h"
@@ -27,15 +27,15 @@ namespace {
 
 /// Replaces all arguments but the name and, for a script, the number of its keys. For a script that
 /// may know secrets, and for the commands that it calls.
-Args WithoutArguments(Args args, bool is_script, std::vector<std::string_view>& words) {
+Args WithoutArguments(Args args, bool is_script, std::vector<std::string_view>& argv) {
   constexpr size_t kCountAt = 2;
   constexpr size_t kDigitsMax = 4;
-  words.assign(args.words().begin(), args.words().end());
-  for (size_t i = 1; i < words.size(); ++i) {
-    const bool is_count = is_script && i == kCountAt && words[i].size() <= kDigitsMax;
-    if (!is_count) words[i] = kRedacted;
+  argv.assign(args.all().begin(), args.all().end());
+  for (size_t i = 1; i < argv.size(); ++i) {
+    const bool is_count = is_script && i == kCountAt && argv[i].size() <= kDigitsMax;
+    if (!is_count) argv[i] = kRedacted;
   }
-  return Args(words);
+  return Args(argv);
 }
 
 void RestoreAccessClock(const CommandContext& ctx, std::string_view key) {
@@ -234,20 +234,20 @@ void Executor::Observe(const ClientState& client, uint32_t db, Args args, const 
   const bool is_shown = server_.clients.HasMonitors() && !hidden;
   if (!is_slow && !is_shown) [[likely]]
     return;
-  std::vector<std::string_view> words;
+  std::vector<std::string_view> argv;
   const bool runs_script = (flags & kRunsScripts) != 0;
   const bool by_script = scripts_ != nullptr && scripts_->Is(client);
   if (runs_script || by_script) {
     const bool is_secret =
         scripts_->MayHaveSecrets() || (runs_script && !scripts_->has_succeeded());
-    if (is_secret) args = WithoutArguments(args, runs_script, words);
+    if (is_secret) args = WithoutArguments(args, runs_script, argv);
   }
   if (is_slow)
     server_.slow_log.Add(MakeSlowLogEntry(client, command, args, shard_.wall(), duration_us));
   if (!is_shown) return;
   constexpr size_t kLineGrowth = 12;  // a byte is quoted as up to four, in a buffer that doubles
   size_t bytes = 0;
-  for (const std::string_view word : args.words()) bytes += word.size();
+  for (const std::string_view arg : args.all()) bytes += arg.size();
   std::vector<std::string_view> fewer;
   if (!buffers_.TakeScratch(kLineGrowth * bytes)) args = WithoutArguments(args, false, fewer);
   const std::string line = MonitorLine(client, db, command, args, shard_.wall());

@@ -55,18 +55,18 @@ bool MayCallSessions(std::string_view text, const Registry& registry) {
 
 }  // namespace
 
-bool ScriptMayUseSessions(const CommandSpec& spec, Args words, const Registry& registry,
+bool ScriptMayUseSessions(const CommandSpec& spec, Args args, const Registry& registry,
                           const SharedScripts* scripts) {
-  if ((spec.flags & kRunsScripts) == 0 || words.size() < 2) return false;
-  if (!CallsByHash(spec)) return MayCallSessions(words[1], registry);
-  const std::string* const text = scripts == nullptr ? nullptr : scripts->Find(words[1]);
+  if ((spec.flags & kRunsScripts) == 0 || args.size() < 2) return false;
+  if (!CallsByHash(spec)) return MayCallSessions(args[1], registry);
+  const std::string* const text = scripts == nullptr ? nullptr : scripts->Find(args[1]);
   return text == nullptr || MayCallSessions(*text, registry);
 }
 
-Footprint FootprintOf(const CommandSpec& spec, Args words, const FootprintContext& context) {
-  if (!ArityFits(spec.arity, words.size())) return {};
-  if (spec.footprint != nullptr) return spec.footprint(words, context);
-  if (!ScriptMayUseSessions(spec, words, context.registry, context.scripts)) return {};
+Footprint FootprintOf(const CommandSpec& spec, Args args, const FootprintContext& context) {
+  if (!ArityFits(spec.arity, args.size())) return {};
+  if (spec.footprint != nullptr) return spec.footprint(args, context);
+  if (!ScriptMayUseSessions(spec, args, context.registry, context.scripts)) return {};
   return {.kinds = Footprint::kSessions, .conflicts = Footprint::kSessions};
 }
 

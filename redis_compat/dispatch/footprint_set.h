@@ -11,10 +11,10 @@ namespace cloakroom {
 
 /// Whether the command runs a script that is unknown, calls a session or table command, or
 /// computes a command name. `scripts` may be nullptr.
-[[nodiscard]] bool ScriptMayUseSessions(const CommandSpec& spec, Args words,
+[[nodiscard]] bool ScriptMayUseSessions(const CommandSpec& spec, Args args,
                                         const Registry& registry, const SharedScripts* scripts);
 
-[[nodiscard]] Footprint FootprintOf(const CommandSpec& spec, Args words,
+[[nodiscard]] Footprint FootprintOf(const CommandSpec& spec, Args args,
                                     const FootprintContext& context);
 
 /// The footprints of a client's requests in flight.

@@ -32,8 +32,8 @@ Result<bool> AwaitLockedKeys(LeavingValues& leaving, const ClientState& client,
     if (Result<bool> waits = leaving.Await(client.id, watched.key, false); !waits || *waits)
       return waits;
   for (const MultiQueue::Queued& queued : client.multi.queue.commands()) {
-    const std::vector<std::string_view> words(queued.words.begin(), queued.words.end());
-    if (Result<bool> waits = AwaitKeysOf(leaving, client.id, *queued.command->spec, Args(words));
+    const std::vector<std::string_view> argv(queued.args.begin(), queued.args.end());
+    if (Result<bool> waits = AwaitKeysOf(leaving, client.id, *queued.command->spec, Args(argv));
         !waits || *waits)
       return waits;
   }

@@ -20,8 +20,8 @@ size_t PlanStore(const CommandContext& ctx, Args args, RoomPlan& plan) {
   if ((flags & (kStoresUnion | kStoresSubset)) == 0) return 0;
   std::vector<KeyRef> sets;
   bool changes = false;
-  for (const std::string_view word : args.From(2)) {
-    sets.push_back(ctx.Ref(word));
+  for (const std::string_view arg : args.From(2)) {
+    sets.push_back(ctx.Ref(arg));
     changes = changes || plan.Names(ctx.db(), sets.back());
   }
   // A range or an intersection of sorted sets is mostly a tiny part of a large one. Freeing memory

@@ -22,9 +22,9 @@ size_t FirstKeyAt(const CommandSpec& spec, Args args) {
   constexpr size_t kOfScripts = 3;
   const bool of_script = (spec.flags & kRunsScripts) != 0 && args.size() > kOfScripts;
   if (of_script) return args[kOfScripts - 1] != "0" ? kOfScripts : 0;
-  const bool is_counted = spec.keys.first <= 0 && spec.keys.count_word != 0;
+  const bool is_counted = spec.keys.first <= 0 && spec.keys.count_arg != 0;
   const auto at =
-      static_cast<size_t>(is_counted ? spec.keys.count_word + 1 : std::max(spec.keys.first, 0));
+      static_cast<size_t>(is_counted ? spec.keys.count_arg + 1 : std::max(spec.keys.first, 0));
   return at < args.size() ? at : 0;
 }
 

@@ -64,13 +64,13 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
   known_key_ = first_key.bytes;
   known_position_ = first_key.position;
   size_t bytes = 0;
-  for (const std::string_view word : args.words()) bytes += word.size();
+  for (const std::string_view arg : args.all()) bytes += arg.size();
   ClearBuffer(bytes_, kKeptBytesMax);
   bytes_.reserve(bytes);
-  words_.clear();
-  for (const std::string_view word : args.words()) {
-    words_.emplace_back(bytes_.data() + bytes_.size(), word.size());
-    bytes_ += word;
+  args_.clear();
+  for (const std::string_view arg : args.all()) {
+    args_.emplace_back(bytes_.data() + bytes_.size(), arg.size());
+    bytes_ += arg;
   }
   told_ = false;
   began_us_ = began_us;
@@ -83,7 +83,7 @@ bool ScriptRunner::Begin(ClientState& client, Args args, const Command& command,
   return fiber_.Run(
       [](void* self) {
         auto& runner = *static_cast<ScriptRunner*>(self);
-        runner.call_(*runner.caller_, Args(runner.words_), *runner.command_, KeyRef{},
+        runner.call_(*runner.caller_, Args(runner.args_), *runner.command_, KeyRef{},
                      runner.output_);
       },
       this);
@@ -138,11 +138,11 @@ std::optional<Error> ScriptRunner::Refusal(const ClientState& client, const Scri
   Command any;
   any.spec = &kAnyWrite;
   any.full_name = "eval";
-  constexpr std::string_view kWords[] = {"eval"};
-  if (parts_.shard.durability().Refuses() && !parts_.gate.TakesWrite(client, Args(kWords), any))
+  constexpr std::string_view kArgs[] = {"eval"};
+  if (parts_.shard.durability().Refuses() && !parts_.gate.TakesWrite(client, Args(kArgs), any))
     return parts_.shard.durability().refusal();
   if (parts_.gate.guarded())
-    if (std::optional<Error> refusal = parts_.gate.RoleRefusal(client, Args(kWords), any))
+    if (std::optional<Error> refusal = parts_.gate.RoleRefusal(client, Args(kArgs), any))
       return refusal;
   if (lacks_memory_ && !says.Has(Shebang::kAllowOom)) return Error{Code::kNoMemory, ""};
   if (call.reads_only)
@@ -209,8 +209,8 @@ bool ScriptRunner::AwaitsSlots(const ClientState& client, const ScriptCall& call
 Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& call) {
   if (in_exec_ || call.reads_only || parts_.shard.following()) return {};
   uint64_t bytes = kLoggedBesidesCommand;
-  for (const std::string_view word : call.keys) bytes += word.size() + kLoggedBesidesWord;
-  for (const std::string_view word : call.arguments) bytes += word.size() + kLoggedBesidesWord;
+  for (const std::string_view arg : call.keys) bytes += arg.size() + kLoggedBesidesArg;
+  for (const std::string_view arg : call.arguments) bytes += arg.size() + kLoggedBesidesArg;
   if (parts_.shard.HasLogRoom(bytes) ||
       parts_.shard.durability().MakeLogRoom(bytes) != LogRoom::kLater)
     return {};
@@ -220,7 +220,7 @@ Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& c
 bool ScriptRunner::MayHaveSecrets() {
   if (script_ == nullptr) return true;  // a refused script may contain anything
   if (!names_sessions_) {
-    const auto names = [](std::string_view word) { return NamesSessions(word); };
+    const auto names = [](std::string_view arg) { return NamesSessions(arg); };
     names_sessions_ = names(script_->text) || std::any_of(keys_.begin(), keys_.end(), names) ||
                       std::any_of(arguments_.begin(), arguments_.end(), names);
   }
@@ -247,8 +247,8 @@ uint64_t ScriptRunner::Commit(WriteBatch& batch) {
 
 // The commands of the script
 
-std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
-                                               const Command* command, size_t room_bytes) {
+std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, const Command* command,
+                                               size_t room_bytes) {
   if (command == nullptr) return Error{Code::kInvalid, "Unknown Redis command called from script"};
   if (!ArityFits(command->spec->arity, args.size()))
     return Error{Code::kInvalid, "Wrong number of args calling Redis command from script"};
@@ -263,7 +263,7 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t words_bytes,
   const bool writes = Writes(*command->spec, args.size());
   if (reads_only_ && (writes || (flags & kMayReplicate) != 0))
     return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
-  if (writes && kRecordCopies * words_bytes > room_bytes)  // its record may hold all arguments
+  if (writes && kRecordCopies * args_bytes > room_bytes)  // its record may hold all arguments
     return Error{Code::kOutOfRange, "the changes are larger than script-memory-max"};
   // Once a script has written something, no temporary state may stop it.
   if (!writes_) {
@@ -299,12 +299,12 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
     return Error{Code::kInvalid, "Script attempted to access sessions on a replica"};
   if (crosses_slots_) slot_.reset();
   const bool has_plain_keys = (spec.flags & kSessionKeys) == 0;
-  key_words_.clear();
+  key_args_.clear();
   if (spec.keys.first == 1 && has_plain_keys && !ShardForecast::Concerns(spec)) [[likely]]
-    key_words_.push_back(1);
-  else if (!FindKeys(spec, args, key_words_))
+    key_args_.push_back(1);
+  else if (!FindKeys(spec, args, key_args_))
     return std::nullopt;
-  for (const size_t at : key_words_) {
+  for (const size_t at : key_args_) {
     const bool is_hashed = has_plain_keys && static_cast<int>(at) == spec.keys.first;
     const uint32_t slot = is_hashed ? FirstKey(spec, args).position.slot : SlotOf(args[at]);
     const bool is_open = !has_many || keys.sessions().IsOpen(slot);
@@ -326,9 +326,9 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
   return std::nullopt;
 }
 
-size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, size_t words_bytes,
+size_t ScriptRunner::CallFromScript(std::span<const std::string_view> argv, size_t args_bytes,
                                     int protocol, size_t room_bytes, std::string& out) {
-  const Args args(words);
+  const Args args(argv);
   const Command* const command = parts_.registry.Resolve(args);
   client_.protocol = protocol;
   // An unknown command may be a misspelled one with secrets.
@@ -336,7 +336,7 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> words, siz
       calls_secret_command_ || command == nullptr || command->spec->redact != nullptr;
   // At the first call, the engine knows nothing of the transaction's earlier scripts.
   if (!std::exchange(calls_, true)) room_bytes -= std::min(room_bytes, built_bytes_);
-  if (const std::optional<Error> refusal = CallRefusal(args, words_bytes, command, room_bytes)) {
+  if (const std::optional<Error> refusal = CallRefusal(args, args_bytes, command, room_bytes)) {
     if (command != nullptr) ++command->stats.rejected;
     AppendError(out, *refusal);
     parts_.meter.CountError(out);
@@ -363,8 +363,8 @@ KeyRef ScriptRunner::FirstKey(const CommandSpec& spec, Args args) {
   return {key, known_position_};
 }
 
-std::optional<bool> ScriptRunner::MayCall(std::span<const std::string_view> words) const {
-  const Args args(words);
+std::optional<bool> ScriptRunner::MayCall(std::span<const std::string_view> argv) const {
+  const Args args(argv);
   const Command* const command = parts_.registry.Resolve(args);
   if (command == nullptr) return std::nullopt;
   if (caller_->auth.rights == nullptr) return true;

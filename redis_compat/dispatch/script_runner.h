@@ -105,15 +105,15 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] uint64_t Commit(WriteBatch& batch);
 
   // ScriptHost
-  [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> words, size_t words_bytes,
+  [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> argv, size_t args_bytes,
                                       int protocol, size_t room_bytes, std::string& out) override;
-  [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> words) const override;
+  [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> argv) const override;
   void LogFromScript(int level, std::string_view line) override;
   [[nodiscard]] bool LetOthersRun() override;
 
   [[nodiscard]] int64_t NextPause(int64_t now_us) const;
   [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, const ScriptCall& call);
-  [[nodiscard]] std::optional<Error> CallRefusal(Args args, size_t words_bytes,
+  [[nodiscard]] std::optional<Error> CallRefusal(Args args, size_t args_bytes,
                                                  const Command* command, size_t room_bytes);
   [[nodiscard]] std::optional<Error> SlotRefusal(Args args, const CommandSpec& spec);
   [[nodiscard]] bool AwaitsSlots(const ClientState& client, const ScriptCall& call) const;
@@ -145,7 +145,7 @@ class ScriptRunner final : private ScriptHost {
   std::span<const std::string_view> arguments_;
   std::optional<bool> names_sessions_;  // cached by MayHaveSecrets
   std::string monitored_;
-  std::vector<size_t> key_words_;  // reused buffer
+  std::vector<size_t> key_args_;  // reused buffer
   std::string known_key_;
   Position known_position_;  // the position of known_key_
 
@@ -154,7 +154,7 @@ class ScriptRunner final : private ScriptHost {
   ClientState* caller_ = nullptr;
   const Command* command_ = nullptr;
   std::string bytes_;
-  std::vector<std::string_view> words_;
+  std::vector<std::string_view> args_;
   std::string output_;
   int64_t began_us_ = 0;
   int64_t slow_us_ = 0;   // when busy-reply-threshold is over

@@ -56,7 +56,7 @@ bool ShardForecast::HasManyShards() const {
   return topology() != nullptr && topology()->shards.size() > 1;
 }
 
-void ShardForecast::NoteCommand(const ClientState& client, const Command& command, Args words) {
+void ShardForecast::NoteCommand(const ClientState& client, const Command& command, Args args) {
   const CommandSpec& spec = *command.spec;
   const bool is_script = (spec.flags & kRunsScripts) != 0;
   Obstacle obstacle = is_script ? std::exchange(in_script_, Obstacle::kNone) : Obstacle::kNone;
@@ -64,8 +64,8 @@ void ShardForecast::NoteCommand(const ClientState& client, const Command& comman
   const bool is_free =
       client.multi.in_exec || (spec.routing.split != nullptr && !client.origin.cluster_aware);
   keys_.clear();
-  if (!is_free && FindKeys(spec, words, keys_) && keys_.size() > 1 && !HasManyShards())
-    if (const Obstacle its = PlaceOf(spec, words, {}).ObstacleFor(client.origin.cluster_aware);
+  if (!is_free && FindKeys(spec, args, keys_) && keys_.size() > 1 && !HasManyShards())
+    if (const Obstacle its = PlaceOf(spec, args, {}).ObstacleFor(client.origin.cluster_aware);
         its != Obstacle::kNone)
       obstacle = its;
   constexpr size_t kKeysKept = 1024;
@@ -80,10 +80,10 @@ void ShardForecast::NoteQueue(const ClientState& client, const Command& exec) {
     slots.AddSlot(SlotOf(watched.key));
   bool needs_primary = !client.multi.watched.empty();
   const Command* of_node = nullptr;  // changes the connection, or administers the node
-  client.multi.queue.ForEach([&](const Command& command, Args words) {
+  client.multi.queue.ForEach([&](const Command& command, Args args) {
     if (NeedsPrimary(*command.spec)) {
       needs_primary = true;
-      slots.Add(command, words, PlaceOf(*command.spec, words, {}));
+      slots.Add(command, args, PlaceOf(*command.spec, args, {}));
     } else if ((command.spec->flags & kNoScript) != 0) {
       of_node = &command;
     }

@@ -38,7 +38,7 @@ class ShardForecast {
             (spec.flags & kMovableKeys)) != 0;
   }
   /// Called when a handler has run, before the call is counted in the command's stats.
-  void NoteCommand(const ClientState& client, const Command& command, Args words);
+  void NoteCommand(const ClientState& client, const Command& command, Args args);
   /// Called before `exec` executes the client's queue.
   void NoteQueue(const ClientState& client, const Command& exec);
   /// Records an obstacle that the running script has hit. It is counted when the script ends.

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "redis_compat/command/command_trace.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "store/base/format.h"
 
 namespace cloakroom {
@@ -21,9 +21,9 @@ constexpr std::string_view kNameChars =
 
 /// The part of an argument that an error may quote: at most `bytes_max` bytes, up to the first
 /// NUL. A long argument may be a token whose command was left out.
-std::string_view Quotable(std::string_view word, size_t bytes_max) {
-  if (word.size() >= kTokenBytesMin) return kRedacted;
-  return word.substr(0, std::min(word.find('\0'), bytes_max));
+std::string_view Quotable(std::string_view arg, size_t bytes_max) {
+  if (arg.size() >= kTokenBytesMin) return kRedacted;
+  return arg.substr(0, std::min(arg.find('\0'), bytes_max));
 }
 
 bool TakesSecrets(const CommandSpec& spec) {
@@ -72,13 +72,13 @@ Error UnknownCommand(const Registry& registry, Args args) {
             fmt::format("unknown command '{}', with args beginning with: {}",
                         name.substr(0, kTokenBytesMin - 1), args.size() > 1 ? kRedacted : "")};
   }
-  std::string words;
-  for (size_t i = 1; i < args.size() && words.size() < kQuotedBytesMax; ++i) {
-    const size_t room = kQuotedBytesMax - words.size();
-    AppendFormat(words, "'{}' ", Quotable(args[i], room));
+  std::string text;
+  for (size_t i = 1; i < args.size() && text.size() < kQuotedBytesMax; ++i) {
+    const size_t room = kQuotedBytesMax - text.size();
+    AppendFormat(text, "'{}' ", Quotable(args[i], room));
   }
   return {Code::kInvalid, fmt::format("unknown command '{}', with args beginning with: {}",
-                                      Quotable(args[0], kQuotedBytesMax), words)};
+                                      Quotable(args[0], kQuotedBytesMax), text)};
 }
 
 }  // namespace cloakroom

@@ -17,14 +17,14 @@ std::string ChannelTracking::ModeCommand() const {
   const TrackingMode* const mode = client_.tracking;
   if (mode == nullptr) return "CLIENT TRACKING OFF\r\n";
   const std::string id = std::to_string(client_.id);
-  std::vector<std::string_view> words = {"CLIENT", "TRACKING", "ON"};
-  if (is_loopback_) words.insert(words.end(), {"REDIRECT", id});
-  if (mode->optin || mode->optout) words.emplace_back("OPTIN");
-  if (mode->noloop) words.emplace_back("NOLOOP");
-  if (mode->bcast) words.emplace_back("BCAST");
-  for (const std::string& prefix : mode->prefixes) words.insert(words.end(), {"PREFIX", prefix});
+  std::vector<std::string_view> args = {"CLIENT", "TRACKING", "ON"};
+  if (is_loopback_) args.insert(args.end(), {"REDIRECT", id});
+  if (mode->optin || mode->optout) args.emplace_back("OPTIN");
+  if (mode->noloop) args.emplace_back("NOLOOP");
+  if (mode->bcast) args.emplace_back("BCAST");
+  for (const std::string& prefix : mode->prefixes) args.insert(args.end(), {"PREFIX", prefix});
   std::string command;
-  AppendCommand(command, words);
+  AppendCommand(command, args);
   return command;
 }
 

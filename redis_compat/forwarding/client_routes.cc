@@ -153,8 +153,8 @@ void ClientRoutes::Leave(Connection& connection) {
 void ClientRoutes::RepeatReads() {
   for (Connection* const connection : std::vector(context_.large_reads)) {
     ClientRoute& route = *connection->route;
-    route.order().RepeatRead([&](const Command& command, Args words, bool silent) {
-      gatherer_.Ask(route, command, words, silent);
+    route.order().RepeatRead([&](const Command& command, Args args, bool silent) {
+      gatherer_.Ask(route, command, args, silent);
     });
   }
   RetrySoon();

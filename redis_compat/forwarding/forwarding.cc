@@ -75,7 +75,7 @@ void Forwarding::TopologyChanged() {
   TellTurn();
 }
 
-Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* command, Args words,
+Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* command, Args args,
                                      const KeyRef& first_key, std::string_view bytes) {
   ClientState& client = connection.client;
   if (std::exchange(misroutes_, false)) [[unlikely]]
@@ -84,7 +84,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     return AwaitReplies(connection);
   if (client.reply.polled != 0) [[unlikely]]
     return Verdict::kWait;
-  if (client.auth.rights != nullptr && LacksRight(client, command, words)) [[unlikely]]
+  if (client.auth.rights != nullptr && LacksRight(client, command, args)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
   const bool of_rows = command != nullptr && (command->spec->flags & kOfRows) != 0;
   if (of_rows && (client.multi.is_open || dispatcher_.rows().refusal())) [[unlikely]]
@@ -101,11 +101,11 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
       return AwaitTopology(connection, *command);
   }
   const bool is_bound = client.origin.is_forwarded ||
-                        (client.origin.cluster_aware && !HasNoPlace(client, command, words));
-  if (is_bound) return TakeBound(connection, command, words, first_key);
+                        (client.origin.cluster_aware && !HasNoPlace(client, command, args));
+  if (is_bound) return TakeBound(connection, command, args, first_key);
   if (client.multi.is_open) [[unlikely]] {
     if (command != nullptr && (command->spec->flags & kRunsQueue) != 0)
-      return TakeExec(connection, *command, words);
+      return TakeExec(connection, *command, args);
     return RunHere(connection, command, router_.has_many() || !is_here());
   }
   if (connection.route != nullptr && command != nullptr) {
@@ -113,29 +113,29 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     if (command->spec->routing.awaits_writes && !connection.route->BeforeWait(is_here()))
       return Verdict::kWait;
   }
-  if (!GoesToPrimary(connection, command, words)) return RunHere(connection, command, false);
+  if (!GoesToPrimary(connection, command, args)) return RunHere(connection, command, false);
   if (settings_.replica_reads && !is_here())
-    return TakeAtReader(connection, *command, words, first_key, bytes);
-  return TakeForPrimary(connection, *command, words, first_key, bytes);
+    return TakeAtReader(connection, *command, args, first_key, bytes);
+  return TakeForPrimary(connection, *command, args, first_key, bytes);
 }
 
 /// Answers a session read under the read lease, and routes all other requests as usual. A read that
 /// has to wait for earlier replies is probed again afterwards.
 Forwarding::Verdict Forwarding::TakeAtReader(Connection& connection, const Command& command,
-                                             Args words, const KeyRef& first_key,
+                                             Args args, const KeyRef& first_key,
                                              std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
   ClientRoute* const route = connection.route;
-  ReplicaRead read = ProbeReplicaRead(spec, words, dispatcher_.shard(), *control_.cluster);
+  ReplicaRead read = ProbeReplicaRead(spec, args, dispatcher_.shard(), *control_.cluster);
   if (read == ReplicaRead::kLocal) {
-    if (dispatcher_.busy() || dispatcher_.gate().RoleRefusal(connection.client, words, command))
+    if (dispatcher_.busy() || dispatcher_.gate().RoleRefusal(connection.client, args, command))
       read = ReplicaRead::kNoLease;
     else if (route != nullptr && !route->is_mostly_local() && !route->order().idle())
       read = ReplicaRead::kPipeline;
   }
   const Verdict verdict = read == ReplicaRead::kLocal
                               ? RunHere(connection, &command, false)
-                              : TakeForPrimary(connection, command, words, first_key, bytes);
+                              : TakeForPrimary(connection, command, args, first_key, bytes);
   if (verdict != Verdict::kHere && verdict != Verdict::kForwarded) return verdict;
   if (route != nullptr)
     route->NoteLocality(verdict == Verdict::kHere || read == ReplicaRead::kPipeline);
@@ -145,14 +145,14 @@ Forwarding::Verdict Forwarding::TakeAtReader(Connection& connection, const Comma
 }
 
 Forwarding::Verdict Forwarding::TakeForPrimary(Connection& connection, const Command& command,
-                                               Args words, const KeyRef& first_key,
+                                               Args args, const KeyRef& first_key,
                                                std::string_view bytes) {
   // The cluster may have new shards that this node does not know yet.
-  const SlotRouter::Route to = router_.Find(*command.spec, words, first_key);
+  const SlotRouter::Route to = router_.Find(*command.spec, args, first_key);
   const bool asks_all = to.kind == Kind::kAll && router_.moves() != 0 &&
                         (command.spec->flags & (kWrite | kReadonly)) != 0;
-  if (router_.has_many() || asks_all) return TakeOfMany(connection, command, words, to, bytes);
-  return ForwardTo(connection, router_.home(), command, words, to, bytes);
+  if (router_.has_many() || asks_all) return TakeOfMany(connection, command, args, to, bytes);
+  return ForwardTo(connection, router_.home(), command, args, to, bytes);
 }
 
 /// Has a request wait until this node knows which shards there are. Every few seconds, those that
@@ -172,32 +172,32 @@ Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Comm
 }
 
 /// Whether the dispatcher will refuse a command for lack of a right. It must not leave this node.
-bool Forwarding::LacksRight(const ClientState& client, const Command* command, Args words) const {
+bool Forwarding::LacksRight(const ClientState& client, const Command* command, Args args) const {
   return command != nullptr && !client.origin.is_forwarded &&
-         ArityFits(command->spec->arity, words.size()) &&
-         control_.users.RightsRefusal(client, *command, words, CheckedAt::kTrial);
+         ArityFits(command->spec->arity, args.size()) &&
+         control_.users.RightsRefusal(client, *command, args, CheckedAt::kTrial);
 }
 
 /// Whether a cluster-aware client has sent a command that its library cannot route: messages and
 /// commands for all sessions, which concern all shards; a new anonymous session, which any shard
 /// with slots can create; and rows whose slot does not follow from any argument.
-bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args words) const {
+bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args args) const {
   if (command == nullptr || client.multi.is_open) return false;
   const CommandSpec& spec = *command->spec;
   const Routing& routing = spec.routing;
-  if (routing.IsNeverRedirected(words) || (!is_here() && UsesSessions(spec))) return true;
+  if (routing.IsNeverRedirected(args) || (!is_here() && UsesSessions(spec))) return true;
   if (routing.has_cursor()) return false;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
   if (!routing.asks_all() && !routing.may_scatter() && !is_keyless) return false;
   if ((spec.flags & kPubsub) == 0 && !IsOfNamespaces(spec)) return false;
-  const Kind kind = router_.Find(spec, words, {}).kind;
+  const Kind kind = router_.Find(spec, args, {}).kind;
   if ((spec.flags & kPubsub) != 0) return kind == Kind::kAll && router_.has_many();
   return kind == Kind::kAll || kind == Kind::kHome;
 }
 
 /// Forwards a request to the primary of one shard.
 Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
-                                          const Command& command, Args words, SlotRouter::Route to,
+                                          const Command& command, Args args, SlotRouter::Route to,
                                           std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
@@ -213,7 +213,7 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
       .repeatable = IsRepeatable(spec),
       .slot = HasSlot(to) ? static_cast<int32_t>(to.slot) : -1};
   if (blocks) [[unlikely]]
-    channel.ForwardBlocking(spec, words, request);
+    channel.ForwardBlocking(spec, args, request);
   else
     channel.Forward(bytes, request);
   return Verdict::kForwarded;
@@ -225,12 +225,12 @@ void Forwarding::Unblock(Connection& connection) {
 
 /// Whether only the primary can execute a command outside MULTI.
 bool Forwarding::GoesToPrimary(const Connection& connection, const Command* command,
-                               Args words) const {
+                               Args args) const {
   if (command == nullptr || !NeedsPrimary(*command->spec)) return false;
   if (is_here() && !router_.has_many()) return false;
   const CommandSpec& spec = *command->spec;
   const ClientState& client = connection.client;
-  if (!router_.has_many() && ReadsHere(connection, spec, words)) return false;
+  if (!router_.has_many() && ReadsHere(connection, spec, args)) return false;
   // The watches were lost with a channel. EXEC will answer a null, and then WATCH begins anew.
   if (client.multi.watch_dirty && (spec.flags & (kWatches | kUnwatches)) != 0) return false;
   const bool is_refused = (client.subscribed() && client.protocol == 2) ||
@@ -240,8 +240,7 @@ bool Forwarding::GoesToPrimary(const Connection& connection, const Command* comm
 
 /// Whether the command reads, and may do so here. While the primary watches keys, it also answers
 /// the reads: a key that this node shows may have changed there before it was watched.
-bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec,
-                           Args words) const {
+bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec, Args args) const {
   if (!connection.client.options.reads_here &&
       (!settings_.replica_reads || settings_.apply_delay_s > 0))
     return false;
@@ -251,7 +250,7 @@ bool Forwarding::ReadsHere(const Connection& connection, const CommandSpec& spec
   // Only the primary knows who has written, and its broadcasts may be ahead of this replica.
   const TrackingMode* const tracking = connection.client.tracking;
   if (tracking != nullptr && (tracking->bcast || tracking->noloop)) return false;
-  if (!AllowsStaleRead(spec, words, dispatcher_.registry(), *control_.cluster)) return false;
+  if (!AllowsStaleRead(spec, args, dispatcher_.registry(), *control_.cluster)) return false;
   return connection.route == nullptr || connection.route->watching() == nullptr;
 }
 
@@ -312,7 +311,7 @@ Forwarding::Verdict Forwarding::Refuse(Connection& connection, const Command* co
 }
 
 Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command& command,
-                                           Args words, SlotRouter::Route to,
+                                           Args args, SlotRouter::Route to,
                                            std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
   if (HasBegun(connection.client, command)) return Verdict::kHere;
@@ -332,7 +331,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       if (has_slot) connection.client.route.watched_at_moves = router_.moves();
     }
     if (shard == kNoShard) shard = router_.home();
-    if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec, words))
+    if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec, args))
       return RunHere(connection, &command, false);
     // A request is in flight until its reply only if it takes a channel, even to this node.
     if (is_idle && is_here() && shard == router_.own() && !spec.routing.delivers_later) {
@@ -340,33 +339,33 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       connection.client.route.queues_for_primary = false;
       return Verdict::kHere;
     }
-    Footprint footprint = FootprintOf(spec, words, footprint_context());
+    Footprint footprint = FootprintOf(spec, args, footprint_context());
     if (has_slot && (spec.flags & kOfRows) == 0) footprint.slot = to.slot;
     if (!is_idle &&
-        (!route->MayOverlap(footprint) || MayLackScript(control_.cluster->scripts(), spec, words)))
+        (!route->MayOverlap(footprint) || MayLackScript(control_.cluster->scripts(), spec, args)))
       return AwaitReplies(connection);
     routes_.Of(connection).NoteRequest(footprint);
-    return ForwardTo(connection, shard, command, words, to, bytes);
+    return ForwardTo(connection, shard, command, args, to, bytes);
   }
   if (to.ObstacleFor(false) != Obstacle::kNone)
     return Refuse(connection, &command, std::string(kCrossSlot));
   if (!is_idle) return AwaitReplies(connection);
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
   const bool silent = Count(connection.client, command);
-  if ((spec.flags & kReadonly) != 0) routes_.Of(connection).order().KeepRead(command, words);
-  routes_.gatherer().Ask(routes_.Of(connection), command, words, silent);
+  if ((spec.flags & kReadonly) != 0) routes_.Of(connection).order().KeepRead(command, args);
+  routes_.gatherer().Ask(routes_.Of(connection), command, args, silent);
   return Verdict::kForwarded;
 }
 
 /// Whether a cluster-aware client can soon be told which node is the primary. Most libraries give
 /// up when they are told that there is none.
-bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
+bool Forwarding::AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args args,
                                const KeyRef& first_key) {
   const Topology* const topology = control_.cluster->topology();
   const bool reads_here = client.options.reads_here &&
-                          AllowsStaleRead(spec, words, dispatcher_.registry(), *control_.cluster);
+                          AllowsStaleRead(spec, args, dispatcher_.registry(), *control_.cluster);
   if (topology == nullptr || reads_here || !NeedsPrimary(spec)) return false;
-  const SlotRouter::Route to = router_.Find(spec, words, first_key);
+  const SlotRouter::Route to = router_.Find(spec, args, first_key);
   if (to.kind != Kind::kSlot) return false;
   const TopologyShard* const owner = topology->OwnerOf(to.slot);
   if (owner == nullptr) return false;
@@ -391,13 +390,13 @@ bool Forwarding::QueueNeedsPrimary(const ClientState& client) const {
 
 /// Decides about a request that cannot go elsewhere: its client has connected to the shard's own
 /// node, or another node has sent it here.
-Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command* command,
-                                          Args words, const KeyRef& first_key) {
+Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command* command, Args args,
+                                          const KeyRef& first_key) {
   ClientState& client = connection.client;
   if (const Verdict verdict = RunHere(connection, command, false); verdict != Verdict::kHere)
     return verdict;
   if (client.origin.cluster_aware && command != nullptr &&
-      AwaitsPrimary(client, *command->spec, words, first_key))
+      AwaitsPrimary(client, *command->spec, args, first_key))
     return Verdict::kPaused;
   if (command == nullptr || HasBegun(client, *command)) return Verdict::kHere;
   const CommandSpec& spec = *command->spec;
@@ -413,18 +412,18 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   }
   if (!NeedsPrimary(spec) || (client.multi.is_open && client.origin.is_forwarded))
     return Verdict::kHere;
-  SlotRouter::Route to = router_.Find(spec, words, first_key);
+  SlotRouter::Route to = router_.Find(spec, args, first_key);
   if (spec.routing.may_scatter() && client.origin.takes_write_marks) {
     const bool is_part = IsPartOfFanOut(client, *command);
     // The two nodes may disagree on whether the namespace is scattered. The one that believes so
     // asks all shards.
     if (to.kind == Kind::kAll && !is_part) {
       // This node would confirm the revocation to the other shards.
-      if ((spec.flags & kWrite) != 0 && words.size() > 2 &&
-          AsksToConfirm(client, dispatcher_.shard(), control_.cluster, words[1], words[2],
+      if ((spec.flags & kWrite) != 0 && args.size() > 2 &&
+          AsksToConfirm(client, dispatcher_.shard(), control_.cluster, args[1], args[2],
                         connection.output.Writer(turn_.replies().pool())))
         return Verdict::kElsewhere;
-      return TakeOfMany(connection, *command, words, to, {});
+      return TakeOfMany(connection, *command, args, to, {});
     }
     if (is_part && AllSupport(*control_.cluster->topology(), Feature::kSessionTransits))
       to.kind = Kind::kAll;
@@ -466,11 +465,11 @@ FootprintContext Forwarding::footprint_context() const {
 
 TransactionPlan Forwarding::PlanOf(const Connection& connection) const {
   return {connection.client, router_, footprint_context(), settings_.databases,
-          [&](const CommandSpec& spec, Args words) { return ReadsHere(connection, spec, words); }};
+          [&](const CommandSpec& spec, Args args) { return ReadsHere(connection, spec, args); }};
 }
 
 Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& command,
-                                         Args words) {
+                                         Args args) {
   using Way = TransactionPlan::Way;
   ClientState& client = connection.client;
   const PrimaryChannel* const watching =
@@ -479,7 +478,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   if (watching != nullptr && is_here() && watching->shard() == router_.own())
     client.multi.watch_dirty = true;
   const bool is_local = is_here() && !router_.has_many();
-  if (is_local || words.size() != 1 || client.multi.is_broken || client.multi.watch_dirty)
+  if (is_local || args.size() != 1 || client.multi.is_broken || client.multi.watch_dirty)
     return RunHere(connection, &command, !is_local);
   const TransactionPlan plan = PlanOf(connection);
   const auto [way, shard, error] =

@@ -56,7 +56,7 @@ class Forwarding final : public Forwarder {
 
   // Called by Turn and the server.
 
-  [[nodiscard]] Verdict Take(Connection& connection, const Command* command, Args words,
+  [[nodiscard]] Verdict Take(Connection& connection, const Command* command, Args args,
                              const KeyRef& first_key, std::string_view bytes) override;
   void Unblock(Connection& connection) override;
   /// Called before each iteration.
@@ -69,20 +69,18 @@ class Forwarding final : public Forwarder {
  private:
   void TellTurn();
   [[nodiscard]] Verdict AwaitTopology(Connection& connection, const Command& command);
-  [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command,
-                                Args words) const;
-  [[nodiscard]] bool HasNoPlace(const ClientState& client, const Command* command,
-                                Args words) const;
+  [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command, Args args) const;
+  [[nodiscard]] bool HasNoPlace(const ClientState& client, const Command* command, Args args) const;
   [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command,
-                                   Args words) const;
+                                   Args args) const;
   [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec,
-                               Args words) const;
+                               Args args) const;
   [[nodiscard]] bool QueueNeedsPrimary(const ClientState& client) const;
-  [[nodiscard]] Verdict TakeAtReader(Connection& connection, const Command& command, Args words,
+  [[nodiscard]] Verdict TakeAtReader(Connection& connection, const Command& command, Args args,
                                      const KeyRef& first_key, std::string_view bytes);
-  [[nodiscard]] Verdict TakeForPrimary(Connection& connection, const Command& command, Args words,
+  [[nodiscard]] Verdict TakeForPrimary(Connection& connection, const Command& command, Args args,
                                        const KeyRef& first_key, std::string_view bytes);
-  [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args words);
+  [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args args);
   [[nodiscard]] FootprintContext footprint_context() const;
   [[nodiscard]] TransactionPlan PlanOf(const Connection& connection) const;
   [[nodiscard]] Verdict TakeBoundSlots(ClientState& client, std::span<const uint32_t> slots);
@@ -92,15 +90,15 @@ class Forwarding final : public Forwarder {
     return client.wait.has_call() && !command.spec->routing.lost_job_error.empty();
   }
   [[nodiscard]] Verdict RunHere(Connection& connection, const Command* command, bool for_primary);
-  [[nodiscard]] Verdict TakeOfMany(Connection& connection, const Command& command, Args words,
+  [[nodiscard]] Verdict TakeOfMany(Connection& connection, const Command& command, Args args,
                                    SlotRouter::Route to, std::string_view bytes);
-  [[nodiscard]] Verdict TakeBound(Connection& connection, const Command* command, Args words,
+  [[nodiscard]] Verdict TakeBound(Connection& connection, const Command* command, Args args,
                                   const KeyRef& first_key);
   [[nodiscard]] Verdict ForwardTo(Connection& connection, ShardId shard, const Command& command,
-                                  Args words, SlotRouter::Route to, std::string_view bytes);
+                                  Args args, SlotRouter::Route to, std::string_view bytes);
   [[nodiscard]] Verdict Refuse(Connection& connection, const Command* command, std::string error);
   [[nodiscard]] Verdict Misroute(std::string error);
-  [[nodiscard]] bool AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args words,
+  [[nodiscard]] bool AwaitsPrimary(const ClientState& client, const CommandSpec& spec, Args args,
                                    const KeyRef& first_key);
   [[nodiscard]] bool IsHeld(uint32_t slot) const { return held_ != nullptr && (*held_)[slot]; }
   [[nodiscard]] bool AnyHeld() const { return held_ != nullptr && held_->any(); }

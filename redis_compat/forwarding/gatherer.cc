@@ -24,16 +24,16 @@ constexpr std::string_view kNoOp = "CLUSTER MYID\r\n";
 constexpr std::string_view kShardIsSilent = "-CLUSTERDOWN The shard is unreachable\r\n";
 
 /// The CLUSTER TRANSITS that follows a command to all shards. Empty: none does.
-std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args words,
+std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args args,
                             TimeMs delay_ms) {
   std::string bytes;
   std::vector<size_t> users;
-  (void)FindKeys(spec, words, users);
+  (void)FindKeys(spec, args, users);
   if (spec.routing.on_transit != Routing::OnTransit::kNever &&
       AllSupport(topology, Feature::kSessionTransits))
     AppendCommand(bytes,
-                  {"CLUSTER", "TRANSITS", words.size() > 1 && IsOfNamespaces(spec) ? words[1] : "",
-                   users.size() == 1 ? words[users[0]] : "", std::to_string(delay_ms)});
+                  {"CLUSTER", "TRANSITS", args.size() > 1 && IsOfNamespaces(spec) ? args[1] : "",
+                   users.size() == 1 ? args[users[0]] : "", std::to_string(delay_ms)});
   return bytes;
 }
 
@@ -42,13 +42,13 @@ std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, A
 void ShareScripts(SharedScripts* scripts, const MultiQueue& queue) {
   if (!queue.AnyHas(kRunsScripts)) return;
   bool lacks_any = false;
-  queue.ForEach([&](const Command& command, Args words) {
-    lacks_any = lacks_any || MayLackScript(scripts, *command.spec, words);
+  queue.ForEach([&](const Command& command, Args args) {
+    lacks_any = lacks_any || MayLackScript(scripts, *command.spec, args);
   });
   if (!lacks_any) return;
-  queue.ForEach([scripts](const Command& command, Args words) {
+  queue.ForEach([scripts](const Command& command, Args args) {
     if ((command.spec->flags & kRunsScripts) != 0 && !CallsByHash(*command.spec))
-      scripts->Share(words[1], false);
+      scripts->Share(args[1], false);
   });
 }
 
@@ -61,31 +61,31 @@ bool IsPartOfFanOut(ClientState& client, const Command& command) {
   return client.route.is_gathered;
 }
 
-void Gatherer::Ask(ClientRoute& route, const Command& command, Args words, bool silent) {
+void Gatherer::Ask(ClientRoute& route, const Command& command, Args args, bool silent) {
   const bool is_split = command.spec->routing.split != nullptr &&
-                        router_.Find(*command.spec, words, {}).kind != KeyPlace::Kind::kAll;
-  if (is_split) return AskByKeys(route, command, words, silent);
-  AskAll(route, command, words, silent, 0);
+                        router_.Find(*command.spec, args, {}).kind != KeyPlace::Kind::kAll;
+  if (is_split) return AskByKeys(route, command, args, silent);
+  AskAll(route, command, args, silent, 0);
 }
 
 /// Sends each slot the part of a command that concerns its keys.
-void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent) {
+void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args args, bool silent) {
   DCHECK(route.order().idle());
   const Routing& routing = command.spec->routing;
   route.order().Gather(std::make_unique<Gathering>(routing, 0, silent));
   Gathering& all = *route.order().gathering();
-  all.allows_partial = routing.AllowsPartial(words);
+  all.allows_partial = routing.AllowsPartial(args);
   std::set<ShardId> dead;
   if (all.allows_partial)
     for (const ShardId shard : router_.shards())
       if (!IsThere(shard)) dead.insert(shard);
-  std::vector<CommandPart> parts = routing.split(*command.spec, words);
+  std::vector<CommandPart> parts = routing.split(*command.spec, args);
   const auto is_dead = [&](const auto& part) { return dead.contains(router_.OwnerOf(part.slot)); };
   if (std::ranges::all_of(parts, is_dead)) dead.clear();  // only a reply concludes a gathering
   std::string bytes;
   for (CommandPart& part : parts) {
     bytes.clear();
-    AppendCommand(bytes, part.words);
+    AppendCommand(bytes, part.args);
     const ShardId owner = router_.OwnerOf(part.slot);
     const size_t number = all.Expect(owner, std::move(part.keys));
     if (is_dead(part)) {
@@ -116,28 +116,28 @@ bool Gatherer::IsThere(ShardId shard) {
 
 /// Sends a command to all shards. Before and after it, each reports its view of the slot owners.
 ///   delay_ms  for how long the shards then keep the command's sessions from changing shards
-void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bool silent,
+void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, bool silent,
                       TimeMs delay_ms) {
   const Routing& routing = command.spec->routing;
   auto gathering = std::make_unique<Gathering>(routing, random_.Draw(), silent);
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
-  if (of_data) gathering->words.assign(words.words().begin(), words.words().end());
+  if (of_data) gathering->args.assign(args.all().begin(), args.all().end());
   gathering->began_us = clock_.MonotonicUs();
   gathering->until_us = gathering->began_us + kPrimaryWaitMs * 1000;
   route.order().Gather(std::move(gathering));
   Gathering& all = *route.order().gathering();
-  all.allows_partial = routing.AllowsPartial(words);
+  all.allows_partial = routing.AllowsPartial(args);
   const bool repeatable = IsRepeatable(*command.spec);
   // This node must agree, too: it leaves out the shards that it believes to have no slots.
   if (of_data)
     all.Settle(all.ExpectOwners(), fmt::format("$16\r\n{:016x}\r\n", router_.owners_number()));
   const std::string transits =
-      TransitsRequest(*control_.cluster->topology(), *command.spec, words, delay_ms);
+      TransitsRequest(*control_.cluster->topology(), *command.spec, args, delay_ms);
   std::string bytes;
   for (const ShardId shard : router_.shards()) {
     if (routing.asks_dedicated && !router_.HasSlots(shard) && !SeemsDead(shard)) {
       bytes.clear();
-      AppendCommand(bytes, words.words());
+      AppendCommand(bytes, args.all());
       route.To(shard).Forward(
           bytes, {.repeatable = true, .part = static_cast<uint32_t>(all.ExpectOptional()) + 1});
     }
@@ -159,10 +159,10 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
     if (of_data) ask(kOwners, all.ExpectOwners(), true);
     bytes.clear();
     if (routing.args_for != nullptr) {
-      const std::vector<std::string> its = routing.args_for(shard, words);
+      const std::vector<std::string> its = routing.args_for(shard, args);
       AppendCommand(bytes, std::vector<std::string_view>(its.begin(), its.end()));
     } else {
-      AppendCommand(bytes, words.words());
+      AppendCommand(bytes, args.all());
     }
     // To flush or to revoke twice does no harm.
     ask(bytes, all.Expect(shard), repeatable || of_data);
@@ -179,9 +179,9 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args words, bo
 /// Returns the client's reply, or sends the command again because slots or sessions have moved.
 std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gathering& last) {
   constexpr int kTransitAttempts = 8;  // however long they take
-  if (last.words.empty()) return last.Reply();
-  const std::vector<std::string_view> words(last.words.begin(), last.words.end());
-  const Command* const command = registry_.Resolve(Args(words));
+  if (last.args.empty()) return last.Reply();
+  const std::vector<std::string_view> args(last.args.begin(), last.args.end());
+  const Command* const command = registry_.Resolve(Args(args));
   CHECK(command != nullptr);
   const int64_t now_us = clock_.MonotonicUs();
   const int64_t round_us = now_us - last.began_us;
@@ -199,7 +199,7 @@ std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gat
     // The first round may have been slow only because a shard was paused.
     delay_ms = SessionTransits::DelayAfter(last.attempts() == 1 ? 0 : round_us);
   }
-  AskAll(route, *command, Args(words), last.silent(), delay_ms);
+  AskAll(route, *command, Args(args), last.silent(), delay_ms);
   route.order().gathering()->Continue(last);
   return std::nullopt;
 }

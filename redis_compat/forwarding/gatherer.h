@@ -29,7 +29,7 @@ class Gatherer {
         primaries_(primaries) {}
 
   /// Splits a command by its keys or sends it to all shards, as its Routing says.
-  void Ask(ClientRoute& route, const Command& command, Args words, bool silent);
+  void Ask(ClientRoute& route, const Command& command, Args args, bool silent);
   /// Takes the client's MULTI queue, and sends each shard its part.
   void AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
                    const FootprintContext& context, bool silent);
@@ -37,8 +37,8 @@ class Gatherer {
   [[nodiscard]] std::optional<std::string> Conclude(ClientRoute& route, const Gathering& last);
 
  private:
-  void AskByKeys(ClientRoute& route, const Command& command, Args words, bool silent);
-  void AskAll(ClientRoute& route, const Command& command, Args words, bool silent, TimeMs delay_ms);
+  void AskByKeys(ClientRoute& route, const Command& command, Args args, bool silent);
+  void AskAll(ClientRoute& route, const Command& command, Args args, bool silent, TimeMs delay_ms);
   [[nodiscard]] bool IsThere(ShardId shard);
   [[nodiscard]] bool SeemsDead(ShardId shard) const;
   [[nodiscard]] std::optional<std::string> ReplyOrRepeat(ClientRoute& route, const Gathering& last);

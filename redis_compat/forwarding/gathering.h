@@ -25,7 +25,7 @@ class Gathering {
   void Continue(const Gathering& last);
 
   /// The client's command, if it reads or writes data in all shards. Only then is it repeated.
-  std::vector<std::string> words{};
+  std::vector<std::string> args{};
   int64_t began_us = 0;
   int64_t until_us = 0;         // the deadline for retries
   bool allows_partial = false;  // see Routing::allows_partial

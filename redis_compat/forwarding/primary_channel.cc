@@ -55,24 +55,24 @@ void PrimaryChannel::Append(std::string_view bytes, const ForwardedRequests::Req
   Add(request);
 }
 
-void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args words,
+void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args args,
                                      ForwardedRequests::Request request) {
   ClientState& client = connection_.client;
   DCHECK(order_.idle());
-  const size_t timeout_word = TimeoutWordOf(spec, words);
-  Result<TimeMs> timeout_ms = ParseTimeout(words[timeout_word]);  // the primary refuses a wrong one
+  const size_t timeout_arg = TimeoutArgOf(spec, args);
+  Result<TimeMs> timeout_ms = ParseTimeout(args[timeout_arg]);  // the primary refuses a wrong one
   if (client.wait.until_ms != kNoDeadline)
     timeout_ms = std::max<TimeMs>(client.wait.until_ms - context_.shard.steady(), 1);
   if (connection_.peer_ended && timeout_ms) timeout_ms = 1;  // nothing must wait for it
-  std::string bytes = fmt::format("*{}\r\n", words.size());
-  for (size_t i = 0; i < words.size(); ++i) {
-    if (i != timeout_word || timeout_ms.value_or(0) == 0) {
-      AppendWord(bytes, words[i]);
+  std::string bytes = fmt::format("*{}\r\n", args.size());
+  for (size_t i = 0; i < args.size(); ++i) {
+    if (i != timeout_arg || timeout_ms.value_or(0) == 0) {
+      AppendArg(bytes, args[i]);
       continue;
     }
     const std::string text =
         fmt::format("{:0{}}e-3", *timeout_ms, ForwardedRequests::kTimeoutDigits);
-    AppendWord(bytes, text);
+    AppendArg(bytes, text);
     request.timeout_at = bytes.size() - text.size() - 2;
     request.until_us = context_.clock.MonotonicUs() + *timeout_ms * 1000;
   }
@@ -96,8 +96,7 @@ void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
   const MultiQueue& queue = connection_.client.multi.queue;
   std::string& out = requests_.Writer(context_.turn.replies().pool());
   out.append("MULTI\r\n");
-  queue.ForEach(
-      [&out](const Command& /*command*/, Args words) { AppendCommand(out, words.words()); });
+  queue.ForEach([&out](const Command& /*command*/, Args args) { AppendCommand(out, args.all()); });
   out.append("EXEC\r\n");
   request.hidden = static_cast<uint32_t>(queue.size()) + 1;  // OK, and QUEUED for each command
   request.watched = std::exchange(watches_, false);
@@ -148,8 +147,8 @@ void PrimaryChannel::BeforeHere(const Command* command) {
 }
 
 /// Sends a command whose reply is only for this channel.
-void PrimaryChannel::Tell(std::initializer_list<std::string_view> words) {
-  AppendCommand(requests_.Writer(context_.turn.replies().pool()), words);
+void PrimaryChannel::Tell(std::initializer_list<std::string_view> args) {
+  AppendCommand(requests_.Writer(context_.turn.replies().pool()), args);
   Add({.silent = true, .repeatable = true});
 }
 

@@ -49,7 +49,7 @@ class PrimaryChannel final : public StreamEvents {
 
   void Forward(std::string_view bytes, const ForwardedRequests::Request& request);
   /// Forwards a kBlocking command. If it has already waited locally, it keeps its deadline.
-  void ForwardBlocking(const CommandSpec& spec, Args words, ForwardedRequests::Request request);
+  void ForwardBlocking(const CommandSpec& spec, Args args, ForwardedRequests::Request request);
   /// Asks the primary to end the wait of this channel's blocking command, if there is one.
   void Unblock();
   /// Forwards the client's MULTI queue as one transaction.
@@ -116,7 +116,7 @@ class PrimaryChannel final : public StreamEvents {
   void Wait();
   [[nodiscard]] bool differs() const;
   void TellChanges();
-  void Tell(std::initializer_list<std::string_view> words);
+  void Tell(std::initializer_list<std::string_view> args);
   void Add(ForwardedRequests::Request request);
 
   [[nodiscard]] bool TakeMark(std::string_view& bytes);

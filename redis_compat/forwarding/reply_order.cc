@@ -205,7 +205,7 @@ void ReplyOrder::RepeatRead(FunctionRef<void(const Command&, Args, bool)> ask) {
     return budget.NoteShortage();
   ++repeats_;
   const bool silent = std::exchange(gathering_, nullptr)->silent();
-  read_.ForEach([&](const Command& command, Args words) { ask(command, words, silent); });
+  read_.ForEach([&](const Command& command, Args args) { ask(command, args, silent); });
 }
 
 void ReplyOrder::EndGathering() {

@@ -50,10 +50,10 @@ class ReplyOrder {
   }
   [[nodiscard]] Gathering* gathering() const { return gathering_.get(); }
   /// Saves the next gathering's read-only command, to retry it if its replies do not fit in memory.
-  void KeepRead(const Command& command, Args words) { read_.Add(command, words); }
+  void KeepRead(const Command& command, Args args) { read_.Add(command, args); }
   /// For a client in ChannelContext::large_reads. Drops its replies if memory is short, calls `ask`
   /// once it is the oldest and the reply fits, or refuses the read if it has waited too long.
-  void RepeatRead(FunctionRef<void(const Command& command, Args words, bool silent)> ask);
+  void RepeatRead(FunctionRef<void(const Command& command, Args args, bool silent)> ask);
   /// Makes subsequent gatherings the rounds of `split`, until it is reset with nullptr.
   void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }
   [[nodiscard]] SplitTransaction* split() const { return split_.get(); }

@@ -27,9 +27,9 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
   return true;
 }
 
-KeyPlace SlotRouter::Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const {
-  if (spec.routing.IsScattered(topology_, words)) return {Route::Kind::kAll, 0};
-  return PlaceOf(spec, words, first_key);
+KeyPlace SlotRouter::Find(const CommandSpec& spec, Args args, const KeyRef& first_key) const {
+  if (spec.routing.IsScattered(topology_, args)) return {Route::Kind::kAll, 0};
+  return PlaceOf(spec, args, first_key);
 }
 
 }  // namespace cloakroom

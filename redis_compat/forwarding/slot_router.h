@@ -55,7 +55,7 @@ class SlotRouter {
 
   using Route = KeyPlace;
   /// Like PlaceOf, but returns kAll if the command's namespace is scattered over all shards.
-  [[nodiscard]] Route Find(const CommandSpec& spec, Args words, const KeyRef& first_key) const;
+  [[nodiscard]] Route Find(const CommandSpec& spec, Args args, const KeyRef& first_key) const;
 
  private:
   std::array<SlotMap, 2> owners_;  // of key slots, and of friend slots

@@ -35,13 +35,13 @@ std::string Discarded(std::string_view line) {
 
 /// A queued command cannot move or evict sessions of other shards. It can only end one by an old
 /// id, or scatter a namespace, which matters to lists and caps.
-Footprint QueuedFootprint(const CommandSpec& spec, Args words, const FootprintContext& context) {
-  const Footprint alone = FootprintOf(spec, words, context);
+Footprint QueuedFootprint(const CommandSpec& spec, Args args, const FootprintContext& context) {
+  const Footprint alone = FootprintOf(spec, args, context);
   Footprint queued{.kinds = alone.kinds};
   if (alone.scatters) queued.conflicts = Footprint::kLists;
   if (alone.conflicts == Footprint::kSessions) queued.conflicts = alone.conflicts;
-  for (size_t i = 2; alone.kinds == Footprint::kLogins && i < words.size(); ++i)
-    if (words.Is(i, "MAX")) queued.kinds |= Footprint::kLists;
+  for (size_t i = 2; alone.kinds == Footprint::kLogins && i < args.size(); ++i)
+    if (args.Is(i, "MAX")) queued.kinds |= Footprint::kLists;
   return queued;
 }
 
@@ -50,19 +50,19 @@ Footprint QueuedFootprint(const CommandSpec& spec, Args words, const FootprintCo
 SplitTransaction::SplitTransaction(MultiQueue queue, uint32_t db, uint32_t databases,
                                    const SlotRouter& router, const FootprintContext& context)
     : queue_(std::move(queue)), router_(router), first_db_(db), last_db_(db) {
-  queue_.ForEach([&](const Command& command, Args words) {
+  queue_.ForEach([&](const Command& command, Args args) {
     const CommandSpec& spec = *command.spec;
-    const std::optional<uint32_t> selected = SelectedDb(spec, words, databases);
-    if (selected) select_ = words[0];
+    const std::optional<uint32_t> selected = SelectedDb(spec, args, databases);
+    if (selected) select_ = args[0];
     last_db_ = selected.value_or(last_db_);
     QueueSlots slots;
-    if (NeedsPrimary(spec)) slots.Add(command, words, router.Find(spec, words, {}));
+    if (NeedsPrimary(spec)) slots.Add(command, args, router.Find(spec, args, {}));
     pending_.push_back({.step = steps_.size(),
-                        .words = {words.words().begin(), words.words().end()},
+                        .args = {args.all().begin(), args.all().end()},
                         .slots = slots.slots()});
     steps_.push_back({.db = last_db_,
                       .selects = selected.has_value(),
-                      .footprint = QueuedFootprint(spec, words, context)});
+                      .footprint = QueuedFootprint(spec, args, context)});
   });
 }
 
@@ -122,9 +122,9 @@ void SplitTransaction::Divide() {
     const CommandSpec& spec = SpecOf(piece);
     Step& step = steps_[piece.step];
     step.pieces = std::make_unique<Gathering>(spec.routing, 0, false);
-    for (CommandPart& part : spec.routing.split(spec, Args(piece.words)))
+    for (CommandPart& part : spec.routing.split(spec, Args(piece.args)))
       pieces.push_back({.step = piece.step,
-                        .words = std::move(part.words),
+                        .args = std::move(part.args),
                         .slots = {part.slot},
                         .number = step.pieces->Expect(OwnerOf(part.slot), std::move(part.keys))});
   }
@@ -190,7 +190,7 @@ SplitTransaction::Part SplitTransaction::Encode(Sent& sent) {
     const Step& step = steps_[piece.step];
     if (step.selects) db = step.db;
     select(step.db);
-    AppendCommand(part.bytes, piece.words);
+    AppendCommand(part.bytes, piece.args);
     piece.element = part.commands++;
     if (!IsRepeatable(SpecOf(piece))) part.repeatable = false;
   }

@@ -68,7 +68,7 @@ class SplitTransaction {
   /// A command, or its part for one slot.
   struct Piece {
     size_t step = 0;
-    std::vector<std::string_view> words{};
+    std::vector<std::string_view> args{};
     std::vector<uint32_t> slots{};  // empty: it has no key
     size_t number = 0;              // its part number in Step::pieces
     uint32_t element = 0;           // its index in its part's reply to EXEC

@@ -4,9 +4,9 @@
 
 namespace cloakroom {
 
-std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args words, uint32_t databases) {
+std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args args, uint32_t databases) {
   int64_t db = 0;
-  if ((spec.flags & kSelectsDb) == 0 || !ParseInteger(words[1], db) || db < 0 || db >= databases)
+  if ((spec.flags & kSelectsDb) == 0 || !ParseInteger(args[1], db) || db < 0 || db >= databases)
     return std::nullopt;
   return static_cast<uint32_t>(db);
 }
@@ -16,21 +16,21 @@ TransactionPlan::TransactionPlan(const ClientState& client, const SlotRouter& ro
                                  FunctionRef<bool(const CommandSpec&, Args)> reads_here)
     : client_(client), router_(router) {
   std::set<std::string_view> scattered;  // by earlier commands of the queue
-  client.multi.queue.ForEach([&](const Command& command, Args words) {
+  client.multi.queue.ForEach([&](const Command& command, Args args) {
     const CommandSpec& spec = *command.spec;
     if (NeedsPrimary(spec)) {
-      if (router.has_many() || !reads_here(spec, words)) needs_primary_ = true;
+      if (router.has_many() || !reads_here(spec, args)) needs_primary_ = true;
       if (!IsRepeatable(spec)) repeatable_ = false;
-      KeyPlace place = router.Find(spec, words, {});
-      if (spec.routing.may_scatter() && (scattered.contains("") || scattered.contains(words[1])))
+      KeyPlace place = router.Find(spec, args, {});
+      if (spec.routing.may_scatter() && (scattered.contains("") || scattered.contains(args[1])))
         place.kind = KeyPlace::Kind::kAll;
-      slots_.Add(command, words, place);
-      const Footprint its = FootprintOf(spec, words, context);
+      slots_.Add(command, args, place);
+      const Footprint its = FootprintOf(spec, args, context);
       if (its.scatters) scattered.insert(*its.scatters);
       if (its.kinds != 0) uses_sessions_ = true;
     } else if ((spec.flags & kNoScript) != 0) {
       is_mixed_ = true;  // it changes the connection, or administers the node
-    } else if (const std::optional<uint32_t> db = SelectedDb(spec, words, databases)) {
+    } else if (const std::optional<uint32_t> db = SelectedDb(spec, args, databases)) {
       db_ = static_cast<int32_t>(*db);
     }
   });

@@ -13,7 +13,7 @@
 namespace cloakroom {
 
 /// The database that a command selects. No value if it is not a SELECT, or will fail.
-[[nodiscard]] std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args words,
+[[nodiscard]] std::optional<uint32_t> SelectedDb(const CommandSpec& spec, Args args,
                                                  uint32_t databases);
 
 /// Analyzes a client's MULTI queue to decide where EXEC runs. O(queue length).

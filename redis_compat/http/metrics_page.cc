@@ -33,11 +33,11 @@ void CollectCalled(const Command& command, std::vector<const Command*>& called) 
 void AddErrors(const CommandMeter::Counters& counters, MetricsText& text) {
   text.Begin(kCounter, "errors_total", "Error replies by error code.");
   uint64_t others = counters.error_replies;
-  for (const std::string_view word : OwnErrorWords()) {
-    const auto counted = counters.errors.find(word);
+  for (const std::string_view prefix : OwnErrorPrefixes()) {
+    const auto counted = counters.errors.find(prefix);
     const uint64_t count = counted == counters.errors.end() ? 0 : counted->second;
     others -= std::min(others, count);
-    text.Add(count, {{"error", word}});
+    text.Add(count, {{"error", prefix}});
   }
   text.Add(others, {{"error", "other"}});
 }

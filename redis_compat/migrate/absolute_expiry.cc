@@ -26,15 +26,16 @@ Args AbsoluteExpiry::Rewrite(Args args, TimeMs now) {
   }
 }
 
-/// Copies the arguments, and makes the TTL at index `word` absolute. False: it is not a valid TTL.
-bool AbsoluteExpiry::Replace(Args args, size_t word, int64_t unit_ms, TimeMs now) {
+/// Copies the arguments, and makes the TTL at index `arg_index` absolute. False: it is not a valid
+/// TTL.
+bool AbsoluteExpiry::Replace(Args args, size_t arg_index, int64_t unit_ms, TimeMs now) {
   int64_t span = 0;
-  if (word >= args.size() || !ParseInteger(args[word], span)) return false;
+  if (arg_index >= args.size() || !ParseInteger(args[arg_index], span)) return false;
   if (__builtin_mul_overflow(span, unit_ms, &span)) return false;
   if (__builtin_add_overflow(span, now, &span)) return false;
-  words_.assign(args.words().begin(), args.words().end());
+  args_.assign(args.all().begin(), args.all().end());
   instant_ = std::to_string(span);
-  words_[word] = instant_;
+  args_[arg_index] = instant_;
   return true;
 }
 
@@ -44,8 +45,8 @@ Args AbsoluteExpiry::Options(Args args, size_t from, TimeMs now) {
     const bool seconds = args.Is(i, "EX");
     if (!seconds && !args.Is(i, "PX")) continue;
     if (!Replace(args, i + 1, seconds ? 1000 : 1, now)) return args;
-    words_[i] = "PXAT";
-    return Args(words_);
+    args_[i] = "PXAT";
+    return Args(args_);
   }
   return args;
 }
@@ -53,14 +54,14 @@ Args AbsoluteExpiry::Options(Args args, size_t from, TimeMs now) {
 /// SETEX key span value -> SET key value PXAT instant
 Args AbsoluteExpiry::SetWithTime(Args args, int64_t unit_ms, TimeMs now) {
   if (args.size() != 4 || !Replace(args, 2, unit_ms, now)) return args;
-  words_ = {"SET", args[1], args[3], "PXAT", instant_};
-  return Args(words_);
+  args_ = {"SET", args[1], args[3], "PXAT", instant_};
+  return Args(args_);
 }
 
 Args AbsoluteExpiry::Expire(Args args, int64_t unit_ms, TimeMs now) {
   if (!Replace(args, 2, unit_ms, now)) return args;
-  words_[0] = "PEXPIREAT";
-  return Args(words_);
+  args_[0] = "PEXPIREAT";
+  return Args(args_);
 }
 
 Args AbsoluteExpiry::Restore(Args args, TimeMs now) {
@@ -68,8 +69,8 @@ Args AbsoluteExpiry::Restore(Args args, TimeMs now) {
   for (size_t i = 4; i < args.size(); ++i)
     if (args.Is(i, "ABSTTL")) return args;
   if (!Replace(args, 2, 1, now)) return args;
-  words_.emplace_back("ABSTTL");
-  return Args(words_);
+  args_.emplace_back("ABSTTL");
+  return Args(args_);
 }
 
 }  // namespace cloakroom

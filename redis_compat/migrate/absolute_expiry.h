@@ -22,13 +22,13 @@ class AbsoluteExpiry {
   [[nodiscard]] Args Rewrite(Args args, TimeMs now);
 
  private:
-  bool Replace(Args args, size_t word, int64_t unit_ms, TimeMs now);
+  bool Replace(Args args, size_t arg_index, int64_t unit_ms, TimeMs now);
   [[nodiscard]] Args Options(Args args, size_t from, TimeMs now);
   [[nodiscard]] Args SetWithTime(Args args, int64_t unit_ms, TimeMs now);
   [[nodiscard]] Args Expire(Args args, int64_t unit_ms, TimeMs now);
   [[nodiscard]] Args Restore(Args args, TimeMs now);
 
-  std::vector<std::string_view> words_;
+  std::vector<std::string_view> args_;
   std::string instant_;
 };
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "redis_compat/command/args.h"
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 #include "store/base/number.h"
 
 namespace cloakroom {
@@ -19,10 +19,10 @@ struct Line {
 
 /// Parses pairs of a name and a value. Unknown names, which later versions may add, are ignored.
 Result<Line> ParseLine(std::string_view text) {
-  RequestWords words;
-  if (text.find('\0') != text.npos || !SplitInline(text, words))
+  RequestArgs argv;
+  if (text.find('\0') != text.npos || !SplitInline(text, argv))
     return Fail(Code::kInvalid, "its quotes do not balance, or it has a NUL");
-  const Args args(words.views);
+  const Args args(argv.views);
   if (args.size() % 2 != 0) return Fail(Code::kInvalid, "expected pairs of a name and a value");
   Line line;
   for (size_t i = 0; i < args.size(); i += 2) {

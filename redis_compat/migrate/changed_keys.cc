@@ -119,7 +119,7 @@ Result<void> ChangedKeys::TakeUnknown(const StreamCommand& command) {
     case kUnknown:
       // It may be FLUSHALL under another name.
       any_deleted_ |= args.size() == 1 || args.Is(1, "SYNC") || args.Is(1, "ASYNC");
-      for (const std::string_view word : args.From(1)) Add(command.db, word);
+      for (const std::string_view arg : args.From(1)) Add(command.db, arg);
       break;
   }
   return {};

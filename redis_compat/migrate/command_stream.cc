@@ -17,7 +17,7 @@ enum class StreamKind : uint8_t { kChange, kSelect, kPing, kReplconf, kMulti, kE
 
 /// Most commands are changes, which their length alone shows.
 StreamKind KindOf(std::string_view name) {
-  const auto is = [name](std::string_view word) { return EqualsIgnoreCase(name, word); };
+  const auto is = [name](std::string_view arg) { return EqualsIgnoreCase(name, arg); };
   switch (name.size()) {
     case 4:
       return is("PING") ? StreamKind::kPing : is("EXEC") ? StreamKind::kExec : StreamKind::kChange;
@@ -57,9 +57,9 @@ bool MayBeginArray(std::string_view input) {
 }  // namespace
 
 void CommandQueue::Add(const StreamCommand& command) {
-  for (const std::string_view word : command.args.words()) {
-    bytes_.append(word);
-    sizes_.push_back(word.size());
+  for (const std::string_view arg : command.args.all()) {
+    bytes_.append(arg);
+    sizes_.push_back(arg.size());
   }
   kept_.push_back({command.db, command.args.size()});
 }
@@ -78,10 +78,10 @@ std::span<const StreamCommand> CommandQueue::Commands() {
     views_.push_back(rest.substr(0, size));
     rest.remove_prefix(size);
   }
-  std::span<const std::string_view> words = views_;
+  std::span<const std::string_view> args = views_;
   for (const Kept& kept : kept_) {
-    commands_.push_back({kept.db, Args(words.first(kept.words)), {}});
-    words = words.subspan(kept.words);
+    commands_.push_back({kept.db, Args(args.first(kept.arg_count)), {}});
+    args = args.subspan(kept.arg_count);
   }
   return commands_;
 }
@@ -119,18 +119,18 @@ Result<size_t> CommandStream::Feed(std::string_view input, bool& starved) {
 
 /// Parses a group of commands before executing any, so that their memory is prefetched.
 CommandStream::Rest CommandStream::ParseAhead(std::string_view input) {
-  constexpr RequestLimits kLimits{.word_bytes_max = std::numeric_limits<uint32_t>::max()};
+  constexpr RequestLimits kLimits{.arg_bytes_max = std::numeric_limits<uint32_t>::max()};
   const bool file = source_ == Source::kFile;
-  words_.Clear();
+  args_.Clear();
   parsed_.clear();
   Rest rest;
   for (size_t at = 0; parsed_.size() < kGroup;) {
-    const size_t first = words_.views.size();
+    const size_t first = args_.views.size();
     const size_t notes = file ? CountNotes(input.substr(at)) : 0;
     const std::string_view front = input.substr(at + notes);
     RequestParser::Step step{RequestParser::Status::kNeedMore, 0};
     if (!file || MayBeginArray(front))
-      step = parser_.Next(front, kLimits, words_);
+      step = parser_.Next(front, kLimits, args_);
     else if (front[0] != '#' || front.size() >= kLineBytesMax)
       rest.error = Error{Code::kInvalid, "expected * and a number of words"};
     if (step.status == RequestParser::Status::kError)
@@ -140,13 +140,13 @@ CommandStream::Rest CommandStream::ParseAhead(std::string_view input) {
       rest.starved = true;
       break;
     }
-    parsed_.push_back({first, words_.views.size() - first, notes, step.consumed, {}});
+    parsed_.push_back({first, args_.views.size() - first, notes, step.consumed, {}});
     at += notes + step.consumed;
   }
   // The arguments have their final addresses only after the whole group is parsed.
   for (Parsed& each : parsed_) {
-    words_.views[each.first_word] = target_.OriginalName(words_.views[each.first_word]);
-    each.command = {db_, Args(std::span(words_.views).subspan(each.first_word, each.words)), {}};
+    args_.views[each.first_arg] = target_.OriginalName(args_.views[each.first_arg]);
+    each.command = {db_, Args(std::span(args_.views).subspan(each.first_arg, each.arg_count)), {}};
     target_.Expect(each.command);
   }
   return rest;

@@ -27,7 +27,7 @@ class CommandQueue {
  private:
   struct Kept {
     uint32_t db;
-    size_t words;
+    size_t arg_count;
   };
   std::string bytes_;
   std::vector<size_t> sizes_;  // sizes of all arguments
@@ -76,8 +76,8 @@ class CommandStream {
  private:
   /// A parsed command that is not executed yet.
   struct Parsed {
-    size_t first_word;
-    size_t words;
+    size_t first_arg;
+    size_t arg_count;
     size_t notes;  // length of the comment lines before it
     size_t bytes;  // length of the command in the input
     StreamCommand command;
@@ -101,7 +101,7 @@ class CommandStream {
   const std::function<void()> acknowledge_;
   const Source source_;
   RequestParser parser_;
-  RequestWords words_;
+  RequestArgs args_;
   std::vector<Parsed> parsed_;
   uint64_t taken_ = 0;    // bytes of the stream that were removed from the input
   uint64_t applied_ = 0;  // see applied()

@@ -9,8 +9,8 @@
 namespace cloakroom {
 namespace {
 
-bool IsAny(Args args, size_t i, std::initializer_list<std::string_view> words) {
-  return std::any_of(words.begin(), words.end(), [&](auto word) { return args.Is(i, word); });
+bool IsAny(Args args, size_t i, std::initializer_list<std::string_view> argv) {
+  return std::any_of(argv.begin(), argv.end(), [&](auto arg) { return args.Is(i, arg); });
 }
 
 /// The index after the count at index `i` and the pairs that it counts. Without a valid count, the
@@ -24,12 +24,12 @@ size_t AfterPairs(Args args, size_t i) {
 }
 
 /// An option among the arguments of a command.
-struct WordRun {
+struct ArgRun {
   size_t end;  // the index after its last argument
   bool decided;
 };
 
-WordRun OptionAt(Args args, size_t i) {
+ArgRun OptionAt(Args args, size_t i) {
   if (IsAny(args, i, {"PXAT", "EXAT", "PX", "EX"})) return {i + 2, false};
   if (args.Is(i, "FIELDS")) return {AfterPairs(args, i + 1), false};
   if (IsAny(args, i, {"IFEQ", "IFNE", "IFDEQ", "IFDNE"})) return {i + 2, true};
@@ -51,27 +51,27 @@ Args DecidedConditions::Rewrite(Args args) {
   if (args.Is(0, "MSETEX")) return Options(args, AfterPairs(args, 1));
   const std::string_view name = PlainName(args[0]);
   if (name == args[0]) return args;
-  words_.assign(args.words().begin(), args.words().end());
-  words_[0] = name;
-  return Args(words_);
+  args_.assign(args.all().begin(), args.all().end());
+  args_[0] = name;
+  return Args(args_);
 }
 
 /// Removes the conditions among the options, which begin at index `from`.
 Args DecidedConditions::Options(Args args, size_t from) {
-  const auto words = args.words();
-  size_t copied = 0;  // the arguments before this index are in words_, or removed
-  words_.clear();
+  const auto argv = args.all();
+  size_t copied = 0;  // the arguments before this index are in args_, or removed
+  args_.clear();
   for (size_t i = from; i < args.size();) {
-    const WordRun option = OptionAt(args, i);
+    const ArgRun option = OptionAt(args, i);
     if (option.decided) {
-      for (; copied < i; ++copied) words_.push_back(words[copied]);
+      for (; copied < i; ++copied) args_.push_back(argv[copied]);
       copied = option.end;
     }
     i = option.end;
   }
   if (copied == 0) return args;
-  for (; copied < args.size(); ++copied) words_.push_back(words[copied]);
-  return Args(words_);
+  for (; copied < args.size(); ++copied) args_.push_back(argv[copied]);
+  return Args(args_);
 }
 
 }  // namespace cloakroom

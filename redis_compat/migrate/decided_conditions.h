@@ -30,7 +30,7 @@ class DecidedConditions {
  private:
   [[nodiscard]] Args Options(Args args, size_t from);
 
-  std::vector<std::string_view> words_;
+  std::vector<std::string_view> args_;
 };
 
 }  // namespace cloakroom

@@ -27,9 +27,9 @@ std::optional<ValueType> TypeThatIsRead(const CommandSpec& spec) {
   return std::nullopt;
 }
 
-std::optional<uint32_t> DatabaseOf(std::string_view word) {
+std::optional<uint32_t> DatabaseOf(std::string_view arg) {
   int64_t db = 0;
-  if (!ParseInteger(word, db) || db < 0 || db > std::numeric_limits<uint32_t>::max())
+  if (!ParseInteger(arg, db) || db < 0 || db > std::numeric_limits<uint32_t>::max())
     return std::nullopt;
   return static_cast<uint32_t>(db);
 }
@@ -77,9 +77,9 @@ void LeftOutKeys::Doubt(uint32_t db, std::string_view key) {
 }
 
 /// The deadline for a time in a command. It is not past, because only the primary ends keys.
-TimeMs LeftOutKeys::StoreTime(std::string_view word, int64_t unit_ms, TimeMs ahead_ms) const {
+TimeMs LeftOutKeys::StoreTime(std::string_view arg, int64_t unit_ms, TimeMs ahead_ms) const {
   int64_t time = 0;
-  if (!ParseInteger(word, time) || __builtin_mul_overflow(time, unit_ms, &time)) time = 0;
+  if (!ParseInteger(arg, time) || __builtin_mul_overflow(time, unit_ms, &time)) time = 0;
   return std::clamp(FromWall(time, ahead_ms), shard_.newest().time_ms + 1, kDeadlineMax);
 }
 

@@ -63,7 +63,7 @@ class LeftOutKeys {
   void Remember(uint32_t db, std::string_view key, const Note& note);
   void LeaveOut(uint32_t db, std::string_view key, const Note& note);
   void Doubt(uint32_t db, std::string_view key);
-  [[nodiscard]] TimeMs StoreTime(std::string_view word, int64_t unit_ms, TimeMs ahead_ms) const;
+  [[nodiscard]] TimeMs StoreTime(std::string_view arg, int64_t unit_ms, TimeMs ahead_ms) const;
 
   [[nodiscard]] Verdict Expire(uint32_t db, std::string_view key, TimeMs deadline);
   [[nodiscard]] Verdict Transfer(uint32_t db, Args args, std::string_view name);

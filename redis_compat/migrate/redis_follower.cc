@@ -225,14 +225,14 @@ Result<void> RedisFollower::TakeSyncAnswer(std::string_view line) {
   return Fail(Code::kInvalid, "the primary answers PSYNC with: {}", line);
 }
 
-Result<void> RedisFollower::TakeFullSync(std::string_view words) {
-  const size_t blank = words.find(' ');
+Result<void> RedisFollower::TakeFullSync(std::string_view text) {
+  const size_t blank = text.find(' ');
   int64_t offset = 0;
-  if (blank != kIdBytes || !ParseInteger(words.substr(blank + 1), offset) || offset < 0)
-    return Fail(Code::kInvalid, "the primary answers PSYNC with: FULLRESYNC {}", words);
-  Log(LogLevel::kNotice, "Full sync from the primary: {}, at byte {}", words.substr(0, blank),
+  if (blank != kIdBytes || !ParseInteger(text.substr(blank + 1), offset) || offset < 0)
+    return Fail(Code::kInvalid, "the primary answers PSYNC with: FULLRESYNC {}", text);
+  Log(LogLevel::kNotice, "Full sync from the primary: {}, at byte {}", text.substr(0, blank),
       offset);
-  new_id_ = words.substr(0, blank);
+  new_id_ = text.substr(0, blank);
   new_offset_ = static_cast<uint64_t>(offset);
   state_ = State::kWaiting;
   return {};

@@ -109,7 +109,7 @@ class RedisFollower {
   [[nodiscard]] Result<void> TakeAnswer(std::string_view line);
   [[nodiscard]] Result<void> Handshake();
   [[nodiscard]] Result<void> TakeSyncAnswer(std::string_view line);
-  [[nodiscard]] Result<void> TakeFullSync(std::string_view words);
+  [[nodiscard]] Result<void> TakeFullSync(std::string_view text);
   [[nodiscard]] Result<void> TakePartialSync(std::string_view id);
   [[nodiscard]] Result<void> TakeFrame(std::string_view line);
   [[nodiscard]] Result<size_t> FeedDump(std::string_view input, TimeMs now);

@@ -12,7 +12,7 @@ namespace cloakroom {
 namespace {
 
 constexpr uint32_t kNoOwner = std::numeric_limits<uint32_t>::max();
-constexpr size_t kFirstSlotWord = 8;
+constexpr size_t kFirstSlotField = 8;
 
 std::vector<std::string_view> SplitAt(std::string_view text, char mark) {
   std::vector<std::string_view> parts;
@@ -24,36 +24,36 @@ std::vector<std::string_view> SplitAt(std::string_view text, char mark) {
 }
 
 /// Parses "5" or "5-9". Fields in brackets describe migrating slots, and name no owner.
-Result<void> TakeSlotRange(std::string_view word, uint32_t node, std::vector<uint32_t>& owners) {
-  if (word.starts_with('[')) return {};
-  const std::vector<std::string_view> ends = SplitAt(word, '-');
+Result<void> TakeSlotRange(std::string_view field, uint32_t node, std::vector<uint32_t>& owners) {
+  if (field.starts_with('[')) return {};
+  const std::vector<std::string_view> ends = SplitAt(field, '-');
   int64_t first = 0;
   int64_t last = 0;
   if (ends.size() > 2 || !ParseInteger(ends.front(), first) || !ParseInteger(ends.back(), last) ||
       first > last || last >= kSlotCount)
-    return Fail(Code::kInvalid, "CLUSTER NODES returned the invalid slots '{}'", word);
+    return Fail(Code::kInvalid, "CLUSTER NODES returned the invalid slots '{}'", field);
   std::fill(owners.begin() + first, owners.begin() + last + 1, node);
   return {};
 }
 
 /// Takes "id host:port@link-port[,hostname,...] flags primary ping pong epoch link slot ...".
 Result<void> TakeNodeLine(std::string_view line, std::string_view asked_host, RedisNodes& known) {
-  const std::vector<std::string_view> words = SplitAt(line, ' ');
-  if (words.size() < kFirstSlotWord)
+  const std::vector<std::string_view> fields = SplitAt(line, ' ');
+  if (fields.size() < kFirstSlotField)
     return Fail(Code::kInvalid, "CLUSTER NODES returned the invalid line '{}'",
                 line.substr(0, 100));
-  const std::vector<std::string_view> flags = SplitAt(words[2], ',');
+  const std::vector<std::string_view> flags = SplitAt(fields[2], ',');
   const auto has = [&](std::string_view flag) { return std::ranges::count(flags, flag) > 0; };
   if (has("noaddr") || has("handshake")) return {};
-  const std::vector<std::string_view> names = SplitAt(words[1], ',');
+  const std::vector<std::string_view> names = SplitAt(fields[1], ',');
   RedisNodes::Node node;
-  node.id = words[0];
+  node.id = fields[0];
   TRY(node.address, ParseNodeAddress(names[0].substr(0, names[0].find('@')), asked_host));
   if (names.size() > 1) node.hostname = names[1];
   node.is_primary =
-      words.size() > kFirstSlotWord || (has("master") && !has("fail") && !has("fail?"));
-  for (const std::string_view word : std::span(words).subspan(kFirstSlotWord))
-    TRY_VOID(TakeSlotRange(word, static_cast<uint32_t>(known.nodes.size()), known.owners));
+      fields.size() > kFirstSlotField || (has("master") && !has("fail") && !has("fail?"));
+  for (const std::string_view field : std::span(fields).subspan(kFirstSlotField))
+    TRY_VOID(TakeSlotRange(field, static_cast<uint32_t>(known.nodes.size()), known.owners));
   known.nodes.push_back(std::move(node));
   return {};
 }

@@ -15,7 +15,7 @@ namespace {
 
 // Small, so that committing a record takes a small part of an iteration.
 constexpr size_t kBatchBytes = size_t{64} << 10;
-constexpr std::string_view kMarkWord = "EOF:";
+constexpr std::string_view kMarkPrefix = "EOF:";
 
 /// As in a replica of Redis, expired keys and fields are imported. The primary ends them later.
 RdbImport::Options ImportOptions(MigrationTarget& target) {
@@ -32,9 +32,9 @@ std::optional<DumpFrame> DumpFrame::Parse(std::string_view line) {
   if (!line.starts_with('$')) return std::nullopt;
   line.remove_prefix(1);
   DumpFrame frame;
-  if (line.starts_with(kMarkWord)) {
-    if (line.size() != kMarkWord.size() + kMarkBytes) return std::nullopt;
-    frame.mark = line.substr(kMarkWord.size());
+  if (line.starts_with(kMarkPrefix)) {
+    if (line.size() != kMarkPrefix.size() + kMarkBytes) return std::nullopt;
+    frame.mark = line.substr(kMarkPrefix.size());
     return frame;
   }
   int64_t size = 0;

@@ -30,11 +30,11 @@ inline Result<void> ReplyHelp(Reply& reply, std::string_view family,
 }
 
 /// Redis's error for a subcommand with unknown or too many arguments.
-inline tl::unexpected<Error> SubcommandSyntaxError(std::string_view family, std::string_view word) {
+inline tl::unexpected<Error> SubcommandSyntaxError(std::string_view family, std::string_view arg) {
   constexpr size_t kQuotedBytesMax = 128;
   return Fail(Code::kInvalid,
               "unknown subcommand or wrong number of arguments for '{}'. Try {} HELP.",
-              word.substr(0, kQuotedBytesMax), family);
+              arg.substr(0, kQuotedBytesMax), family);
 }
 
 }  // namespace cloakroom

@@ -13,18 +13,18 @@ void AppendCount(std::string& out, char kind, size_t count) {
 
 }  // namespace
 
-void AppendWord(std::string& out, std::string_view word) {
-  AppendCount(out, '$', word.size());
-  out.append(word).append("\r\n", 2);
+void AppendArg(std::string& out, std::string_view arg) {
+  AppendCount(out, '$', arg.size());
+  out.append(arg).append("\r\n", 2);
 }
 
-void AppendCommand(std::string& out, std::span<const std::string_view> words) {
-  AppendCount(out, '*', words.size());
-  for (const std::string_view word : words) AppendWord(out, word);
+void AppendCommand(std::string& out, std::span<const std::string_view> args) {
+  AppendCount(out, '*', args.size());
+  for (const std::string_view arg : args) AppendArg(out, arg);
 }
 
-void AppendCommand(std::string& out, std::initializer_list<std::string_view> words) {
-  AppendCommand(out, std::span(words.begin(), words.size()));
+void AppendCommand(std::string& out, std::initializer_list<std::string_view> args) {
+  AppendCommand(out, std::span(args.begin(), args.size()));
 }
 
 void AppendAuth(std::string& out, std::string_view user, std::string_view password) {

@@ -9,15 +9,15 @@ namespace cloakroom {
 inline constexpr size_t kLineBytesMax = 64 * 1024;
 
 /// The maximum number of arguments that a request may declare.
-inline constexpr int64_t kWordsMax = 2147483647;
+inline constexpr int64_t kArgsMax = 2147483647;
 
 /// Limits for unauthenticated clients, large enough for AUTH and HELLO.
-inline constexpr int64_t kUnauthenticatedWordsMax = 10;
-inline constexpr int64_t kUnauthenticatedWordBytesMax = 16384;
+inline constexpr int64_t kUnauthenticatedArgsMax = 10;
+inline constexpr int64_t kUnauthenticatedArgBytesMax = 16384;
 
 /// The limits that depend on the client and the options.
 struct RequestLimits {
-  int64_t word_bytes_max = int64_t{512} << 20;  // proto-max-bulk-len
+  int64_t arg_bytes_max = int64_t{512} << 20;  // proto-max-bulk-len
   bool unauthenticated = false;
 };
 

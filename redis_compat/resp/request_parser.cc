@@ -4,7 +4,7 @@
 #include <cstring>
 #include <utility>
 
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 
 namespace cloakroom {
 namespace {
@@ -70,18 +70,18 @@ size_t FindInLine(std::string_view input, size_t from, size_t until, char what) 
 /// The state of an unfinished request. Offsets count from the front of the input, because the input
 /// may move in memory.
 struct RequestParser::Unfinished {
-  struct Word {
+  struct Arg {
     size_t offset;
     size_t size;
   };
-  size_t position = 0;      // offset of the first byte that is not parsed
-  size_t scanned = 0;       // up to here there is no end of a line
-  bool hidden = false;      // the line has a NUL, so its end cannot be found
-  bool counted = false;     // the array's header is parsed
-  bool discards = false;    // see Discard
-  int64_t words_left = 0;   // arguments left to parse, including the current one
-  int64_t word_bytes = -1;  // size of the current argument; -1: its header is not parsed
-  std::vector<Word> words;
+  size_t position = 0;     // offset of the first byte that is not parsed
+  size_t scanned = 0;      // up to here there is no end of a line
+  bool hidden = false;     // the line has a NUL, so its end cannot be found
+  bool counted = false;    // the array's header is parsed
+  bool discards = false;   // see Discard
+  int64_t args_left = 0;   // arguments left to parse, including the current one
+  int64_t arg_bytes = -1;  // size of the current argument; -1: its header is not parsed
+  std::vector<Arg> args;
   std::string error;
 };
 
@@ -92,7 +92,7 @@ void RequestParser::Reset() {
   if (!discards()) unfinished_.reset();
 }
 
-size_t RequestParser::ParsedWords() const { return unfinished_->words.size(); }
+size_t RequestParser::ParsedArgs() const { return unfinished_->args.size(); }
 
 size_t RequestParser::KnownBytes() const { return std::max(unfinished_->position, BytesNeeded()); }
 
@@ -101,7 +101,7 @@ bool RequestParser::discards() const { return unfinished_ != nullptr && unfinish
 bool RequestParser::Discard() {
   if (unfinished_ == nullptr || !unfinished_->counted) return false;
   unfinished_->discards = true;
-  unfinished_->words = std::vector<Unfinished::Word>();
+  unfinished_->args = std::vector<Unfinished::Arg>();
   return true;
 }
 
@@ -109,11 +109,11 @@ bool RequestParser::Discard() {
 RequestParser::Step RequestParser::NeedMore(size_t input_bytes) {
   Unfinished& at = *unfinished_;
   if (!at.discards) return {Status::kNeedMore, 0};
-  const auto of_word =
-      std::clamp<int64_t>(at.word_bytes, 0, static_cast<int64_t>(input_bytes - at.position));
-  at.word_bytes -= of_word;
+  const auto of_arg =
+      std::clamp<int64_t>(at.arg_bytes, 0, static_cast<int64_t>(input_bytes - at.position));
+  at.arg_bytes -= of_arg;
   at.scanned = 0;
-  return {Status::kNeedMore, std::exchange(at.position, 0) + static_cast<size_t>(of_word)};
+  return {Status::kNeedMore, std::exchange(at.position, 0) + static_cast<size_t>(of_arg)};
 }
 
 RequestParser::Unfinished& RequestParser::Suspend() {
@@ -132,26 +132,26 @@ const std::string& RequestParser::error() const {
 }
 
 size_t RequestParser::BytesNeeded() const {
-  if (unfinished_ == nullptr || unfinished_->word_bytes < 0 || discards()) return 0;
-  return unfinished_->position + static_cast<size_t>(unfinished_->word_bytes) + 2;
+  if (unfinished_ == nullptr || unfinished_->arg_bytes < 0 || discards()) return 0;
+  return unfinished_->position + static_cast<size_t>(unfinished_->arg_bytes) + 2;
 }
 
 RequestParser::Step RequestParser::Next(std::string_view input, const RequestLimits& limits,
-                                        RequestWords& words) {
+                                        RequestArgs& args) {
   size_t consumed = 0;  // bytes of empty requests, which are skipped
   while (true) {
     if (consumed == input.size()) return {Status::kNeedMore, consumed};
     const std::string_view rest = input.substr(consumed);
-    const size_t before = words.views.size();
+    const size_t before = args.views.size();
     const Step step =
-        rest[0] == '*' || discards() ? NextArray(rest, limits, words) : NextInline(rest, words);
+        rest[0] == '*' || discards() ? NextArray(rest, limits, args) : NextInline(rest, args);
     consumed += step.consumed;
-    if (step.status != Status::kRequest || words.views.size() > before)
+    if (step.status != Status::kRequest || args.views.size() > before)
       return {step.status, consumed};
   }
 }
 
-RequestParser::Step RequestParser::NextInline(std::string_view input, RequestWords& words) {
+RequestParser::Step RequestParser::NextInline(std::string_view input, RequestArgs& args) {
   const size_t seen = unfinished_ != nullptr ? unfinished_->scanned : 0;
   const bool hidden = unfinished_ != nullptr && unfinished_->hidden;
   const size_t until = input.size() <= kLineBytesMax ? input.size() : kLineBytesMax + 1;
@@ -165,49 +165,49 @@ RequestParser::Step RequestParser::NextInline(std::string_view input, RequestWor
   }
   size_t size = feed;
   if (size > 0 && input[size - 1] == '\r') --size;
-  if (!SplitInline(input.substr(0, size), words)) return Broken("unbalanced quotes in request");
+  if (!SplitInline(input.substr(0, size), args)) return Broken("unbalanced quotes in request");
   unfinished_.reset();
   return {Status::kRequest, feed + 1};
 }
 
 RequestParser::Step RequestParser::NextArray(std::string_view input, const RequestLimits& limits,
-                                             RequestWords& words) {
-  if (unfinished_ != nullptr) return Resume(input, limits, words);
+                                             RequestArgs& args) {
+  if (unfinished_ != nullptr) return Resume(input, limits, args);
 
-  // The fast path appends a whole request in the usual form to `words`. If anything is unusual or
+  // The fast path appends a whole request in the usual form to `args`. If anything is unusual or
   // missing, Resume continues from there.
   const char* const begin = input.data();
   const char* const end = begin + input.size();
   int64_t count = 0;
   const char* p = ReadPlainCount(begin + 1, end, count);
-  if (p == nullptr || (limits.unauthenticated && count > kUnauthenticatedWordsMax))
-    return Resume(input, limits, words);
-  const size_t before = words.views.size();
+  if (p == nullptr || (limits.unauthenticated && count > kUnauthenticatedArgsMax))
+    return Resume(input, limits, args);
+  const size_t before = args.views.size();
   const int64_t bytes_max =
-      limits.unauthenticated ? kUnauthenticatedWordBytesMax : limits.word_bytes_max;
+      limits.unauthenticated ? kUnauthenticatedArgBytesMax : limits.arg_bytes_max;
   int64_t left = count;
   for (; left > 0; --left) {
     int64_t size = 0;
-    const char* word = nullptr;
-    if (p < end && *p == '$') word = ReadPlainCount(p + 1, end, size);
-    if (word == nullptr || size > bytes_max || end - word < size + 2) break;
-    words.views.emplace_back(word, static_cast<size_t>(size));
-    p = word + size + 2;
+    const char* arg = nullptr;
+    if (p < end && *p == '$') arg = ReadPlainCount(p + 1, end, size);
+    if (arg == nullptr || size > bytes_max || end - arg < size + 2) break;
+    args.views.emplace_back(arg, static_cast<size_t>(size));
+    p = arg + size + 2;
   }
   if (left == 0) return {Status::kRequest, static_cast<size_t>(p - begin)};
 
   Unfinished& at = Suspend();
   at.counted = true;
-  at.words_left = left;
+  at.args_left = left;
   at.position = static_cast<size_t>(p - begin);
-  for (size_t i = before; i < words.views.size(); ++i)
-    at.words.push_back({static_cast<size_t>(words.views[i].data() - begin), words.views[i].size()});
-  words.views.resize(before);
-  return Resume(input, limits, words);
+  for (size_t i = before; i < args.views.size(); ++i)
+    at.args.push_back({static_cast<size_t>(args.views[i].data() - begin), args.views[i].size()});
+  args.views.resize(before);
+  return Resume(input, limits, args);
 }
 
 RequestParser::Step RequestParser::Resume(std::string_view input, const RequestLimits& limits,
-                                          RequestWords& words) {
+                                          RequestArgs& args) {
   Unfinished& at = Suspend();
 
   // Finds the end of the line at at.position. Returns 1 if found, 0 if not yet, -1 if the line is
@@ -236,17 +236,17 @@ RequestParser::Step RequestParser::Resume(std::string_view input, const RequestL
     if (found < 0) return Broken("too big mbulk count string");
     if (found == 0) return {Status::kNeedMore, 0};
     int64_t count = 0;
-    if (!ReadStrictCount(input.substr(1, line_end - 1), count) || count > kWordsMax)
+    if (!ReadStrictCount(input.substr(1, line_end - 1), count) || count > kArgsMax)
       return Broken("invalid multibulk length");
-    if (limits.unauthenticated && count > kUnauthenticatedWordsMax)
+    if (limits.unauthenticated && count > kUnauthenticatedArgsMax)
       return Broken("unauthenticated multibulk length");
     at.counted = true;
-    at.words_left = count;
+    at.args_left = count;
     at.position = line_end + 2;
   }
 
-  while (at.words_left > 0) {
-    if (at.word_bytes < 0) {
+  while (at.args_left > 0) {
+    if (at.arg_bytes < 0) {
       const int found = find_line();
       if (found < 0) return Broken("too big bulk count string");
       if (found == 0) return NeedMore(input.size());
@@ -256,24 +256,24 @@ RequestParser::Step RequestParser::Resume(std::string_view input, const RequestL
                       (kind == '\r' || kind == '\n' ? ' ' : kind) + "'");
       int64_t size = 0;
       if (!ReadStrictCount(input.substr(at.position + 1, line_end - at.position - 1), size) ||
-          size < 0 || size > limits.word_bytes_max)
+          size < 0 || size > limits.arg_bytes_max)
         return Broken("invalid bulk length");
-      if (limits.unauthenticated && size > kUnauthenticatedWordBytesMax)
+      if (limits.unauthenticated && size > kUnauthenticatedArgBytesMax)
         return Broken("unauthenticated bulk length");
-      at.word_bytes = size;
+      at.arg_bytes = size;
       at.position = line_end + 2;
     }
-    const auto size = static_cast<size_t>(at.word_bytes);
+    const auto size = static_cast<size_t>(at.arg_bytes);
     if (input.size() - at.position < size + 2) return NeedMore(input.size());
-    if (!at.discards) at.words.push_back({at.position, size});
+    if (!at.discards) at.args.push_back({at.position, size});
     at.position += size + 2;
-    at.word_bytes = -1;
-    --at.words_left;
+    at.arg_bytes = -1;
+    --at.args_left;
   }
 
-  words.views.reserve(words.views.size() + at.words.size());
-  for (const Unfinished::Word& word : at.words)
-    words.views.push_back(input.substr(word.offset, word.size));
+  args.views.reserve(args.views.size() + at.args.size());
+  for (const Unfinished::Arg& arg : at.args)
+    args.views.push_back(input.substr(arg.offset, arg.size));
   const Step step{at.discards ? Status::kDiscarded : Status::kRequest, at.position};
   unfinished_.reset();
   return step;

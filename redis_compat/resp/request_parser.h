@@ -14,7 +14,7 @@ namespace cloakroom {
 
 /// The arguments of one or more requests, in order. They point into the parsed input, except
 /// for quoted inline arguments, which are stored in `decoded`.
-struct RequestWords {
+struct RequestArgs {
   std::vector<std::string_view> views;
   std::list<std::string> decoded;
 
@@ -47,15 +47,15 @@ class RequestParser {
 
   /// Parses the next request at the front of `input`. If the previous call consumed nothing,
   /// `input` must start with the same bytes, although they may have moved in memory.
-  ///   words  receives the request's arguments, which point into `input`
-  ///   cost   O(new bytes), plus O(arguments) when the request is complete
-  [[nodiscard]] Step Next(std::string_view input, const RequestLimits& limits, RequestWords& words);
+  ///   args  receives the request's arguments, which point into `input`
+  ///   cost  O(new bytes), plus O(arguments) when the request is complete
+  [[nodiscard]] Step Next(std::string_view input, const RequestLimits& limits, RequestArgs& args);
 
   /// Returns the minimum input size that the unfinished request needs, or 0 if unknown.
   [[nodiscard]] size_t BytesNeeded() const;
 
   /// The number of arguments parsed so far in the unfinished request.
-  [[nodiscard]] size_t words() const { return unfinished_ == nullptr ? 0 : ParsedWords(); }
+  [[nodiscard]] size_t arg_count() const { return unfinished_ == nullptr ? 0 : ParsedArgs(); }
 
   /// A lower bound on the size of the unfinished request.
   [[nodiscard]] size_t known_bytes() const { return unfinished_ == nullptr ? 0 : KnownBytes(); }
@@ -75,13 +75,13 @@ class RequestParser {
  private:
   struct Unfinished;
 
-  Step NextInline(std::string_view input, RequestWords& words);
-  Step NextArray(std::string_view input, const RequestLimits& limits, RequestWords& words);
-  Step Resume(std::string_view input, const RequestLimits& limits, RequestWords& words);
+  Step NextInline(std::string_view input, RequestArgs& args);
+  Step NextArray(std::string_view input, const RequestLimits& limits, RequestArgs& args);
+  Step Resume(std::string_view input, const RequestLimits& limits, RequestArgs& args);
   Step Broken(std::string message);
   Unfinished& Suspend();
   Step NeedMore(size_t input_bytes);
-  [[nodiscard]] size_t ParsedWords() const;
+  [[nodiscard]] size_t ParsedArgs() const;
   [[nodiscard]] size_t KnownBytes() const;
 
   std::unique_ptr<Unfinished> unfinished_;

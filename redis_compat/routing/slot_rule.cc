@@ -16,26 +16,26 @@ uint32_t SlotOfCursor(std::string_view cursor) {
   return slot < kSlotCount ? static_cast<uint32_t>(slot) : 0;
 }
 
-KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key) {
+KeyPlace PlaceOf(const CommandSpec& spec, Args args, const KeyRef& first_key) {
   const Routing& routing = spec.routing;
   if (routing.asks_all()) return {KeyPlace::Kind::kAll, 0};
   const bool one_key = spec.keys.first != 0 && spec.keys.first == spec.keys.last;
   if (one_key && (spec.flags & kMovableKeys) == 0 && first_key.bytes.data() != nullptr) [[likely]]
     return {KeyPlace::Kind::kSlot, first_key.position.slot};
-  if (const auto slot = routing.locate == nullptr ? std::nullopt : routing.locate(words))
+  if (const auto slot = routing.locate == nullptr ? std::nullopt : routing.locate(args))
     return {KeyPlace::Kind::kSlot, *slot};
   if (const auto at = static_cast<size_t>(spec.keys.first);
-      one_key && (spec.flags & kMovableKeys) == 0 && spec.find_keys == nullptr && at < words.size())
-    return {KeyPlace::Kind::kSlot, SlotOf(words[at])};
+      one_key && (spec.flags & kMovableKeys) == 0 && spec.find_keys == nullptr && at < args.size())
+    return {KeyPlace::Kind::kSlot, SlotOf(args[at])};
   std::vector<size_t> keys;
-  if (!FindKeys(spec, words, keys) || keys.empty()) return {KeyPlace::Kind::kHome, 0};
+  if (!FindKeys(spec, args, keys) || keys.empty()) return {KeyPlace::Kind::kHome, 0};
   // A key that lacks its value: the command will be refused, whoever gets it.
   const auto step = static_cast<size_t>(std::max(spec.keys.step, 1));
-  if (spec.keys.last < 0 && (words.size() - keys.front()) % step != 0)
+  if (spec.keys.last < 0 && (args.size() - keys.front()) % step != 0)
     return {KeyPlace::Kind::kHome, 0};
-  const uint32_t slot = SlotOf(words[keys.front()]);
+  const uint32_t slot = SlotOf(args[keys.front()]);
   const bool in_one =
-      std::all_of(keys.begin(), keys.end(), [&](size_t key) { return SlotOf(words[key]) == slot; });
+      std::all_of(keys.begin(), keys.end(), [&](size_t key) { return SlotOf(args[key]) == slot; });
   if (in_one) return {KeyPlace::Kind::kSlot, slot};
   if (routing.sends_value()) return {KeyPlace::Kind::kSends, slot};
   return {routing.split != nullptr ? KeyPlace::Kind::kSplit : KeyPlace::Kind::kCrossed, slot};
@@ -45,7 +45,7 @@ bool SplitsTransactions(const Topology* topology) {
   return kMultiSplit.IsOn(topology) && AllSupport(*topology, Feature::kClusterSettings);
 }
 
-void QueueSlots::Add(const Command& command, Args words, KeyPlace place) {
+void QueueSlots::Add(const Command& command, Args args, KeyPlace place) {
   using enum KeyPlace::Kind;
   const CommandSpec& spec = *command.spec;
   const bool publishes = (spec.flags & kPubsub) != 0;  // see EventRelay::Publish
@@ -54,8 +54,8 @@ void QueueSlots::Add(const Command& command, Args words, KeyPlace place) {
   if (place.kind == kSlot) return AddSlot(place.slot);
   if (place.kind == kSplit) {
     std::vector<size_t> keys;
-    (void)FindKeys(spec, words, keys);
-    for (const size_t key : keys) AddSlot(SlotOf(words[key]));
+    (void)FindKeys(spec, args, keys);
+    for (const size_t key : keys) AddSlot(SlotOf(args[key]));
   } else if (misfit_ == nullptr) {
     misfit_ = &command;
     misfit_kind_ = place.kind;

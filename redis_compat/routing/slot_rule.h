@@ -57,7 +57,7 @@ struct KeyPlace {
 
 /// Locates a command for which NeedsPrimary holds.
 ///   first_key  the first key with its position if already known, otherwise empty
-[[nodiscard]] KeyPlace PlaceOf(const CommandSpec& spec, Args words, const KeyRef& first_key);
+[[nodiscard]] KeyPlace PlaceOf(const CommandSpec& spec, Args args, const KeyRef& first_key);
 
 /// The slot at which a scan continues. 0 if the cursor is invalid.
 [[nodiscard]] uint32_t SlotOfCursor(std::string_view cursor);
@@ -77,7 +77,7 @@ class QueueSlots {
   };
 
   /// Adds a queued command. `place` is its result from PlaceOf.
-  void Add(const Command& command, Args words, KeyPlace place);
+  void Add(const Command& command, Args args, KeyPlace place);
   void AddSlot(uint32_t slot) {
     if (slots_.empty() || slots_.back() != slot) slots_.push_back(slot);
   }

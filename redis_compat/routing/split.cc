@@ -42,7 +42,7 @@ std::vector<CommandPart> SplitCountedKeys(const CommandSpec& spec, Args args) {
   std::vector<CommandPart> parts;
   parts.reserve(keys.size());
   for (size_t i = 0; i < keys.size(); ++i)
-    parts.emplace_back(PartWithKeys(spec, args, keys, {i})).words[keys.front() - 1] = "1";
+    parts.emplace_back(PartWithKeys(spec, args, keys, {i})).args[keys.front() - 1] = "1";
   return parts;
 }
 

@@ -12,7 +12,7 @@ namespace cloakroom {
 /// The part of a client's command that concerns one slot.
 struct CommandPart {
   uint32_t slot = 0;
-  std::vector<std::string_view> words;
+  std::vector<std::string_view> args;
   std::vector<size_t> keys;  // its keys, as 0-based indexes into the whole command's keys
 };
 

@@ -30,24 +30,24 @@ std::string_view NumberText(char* text, double value) {
   return {text, static_cast<size_t>(std::snprintf(text, kNumberTextMax, "%.17g", value))};
 }
 
-/// Sets `state.words` to the arguments, which stay on the stack. Returns an error text, or nullptr.
-const char* TakeWords(lua_State* lua, ScriptState& state) {
+/// Sets `state.args` to the arguments, which stay on the stack. Returns an error text, or nullptr.
+const char* TakeArgs(lua_State* lua, ScriptState& state) {
   const int count = lua_gettop(lua);
-  state.words.clear();
+  state.args.clear();
   if (count == 0) return "Please specify at least one argument for this redis lib call";
   if (state.numbers.size() < static_cast<size_t>(count) * kNumberTextMax)
     state.numbers.resize(static_cast<size_t>(count) * kNumberTextMax);
   char* number = state.numbers.data();
   for (int i = 1; i <= count; ++i) {
     if (lua_type(lua, i) == LUA_TNUMBER) {
-      state.words.push_back(NumberText(number, lua_tonumber(lua, i)));
+      state.args.push_back(NumberText(number, lua_tonumber(lua, i)));
       number += kNumberTextMax;
       continue;
     }
     size_t size = 0;
     const char* const text = lua_tolstring(lua, i, &size);
     if (text == nullptr) return "Lua redis lib command arguments must be strings or integers";
-    state.words.emplace_back(text, size);
+    state.args.emplace_back(text, size);
   }
   return nullptr;
 }
@@ -57,9 +57,9 @@ int CallCommand(lua_State* lua, bool raises) {
   if (const lua_Hook hook = lua_gethook(lua)) hook(lua, nullptr);
   ScriptState& state = ScriptState::Of(lua);
   ClearBuffer(state.reply, ScriptHost::kKeptBytesMax);
-  const char* wrong = TakeWords(lua, state);
+  const char* wrong = TakeArgs(lua, state);
   size_t bytes = 0;
-  for (const std::string_view word : state.words) bytes += word.size();
+  for (const std::string_view arg : state.args) bytes += arg.size();
   if (wrong == nullptr && !state.MakeRoom(bytes))
     wrong = "the command and the changes before it are larger than script-memory-max";
   if (wrong != nullptr) {
@@ -67,7 +67,7 @@ int CallCommand(lua_State* lua, bool raises) {
     return raises ? lua_error(lua) : 1;
   }
   const size_t built_bytes =
-      state.host->CallFromScript(state.words, bytes, state.protocol, state.room(), state.reply);
+      state.host->CallFromScript(state.args, bytes, state.protocol, state.room(), state.reply);
   lua_settop(lua, 0);
   state.built_bytes = built_bytes + state.reply.size();
   std::string_view reply = state.reply;
@@ -163,8 +163,8 @@ int SetReplication(lua_State* lua) {
 
 int CheckPermission(lua_State* lua) {
   ScriptState& state = ScriptState::Of(lua);
-  if (const char* const wrong = TakeWords(lua, state)) return RaiseError(lua, wrong);
-  const std::optional<bool> may = state.host->MayCall(state.words);
+  if (const char* const wrong = TakeArgs(lua, state)) return RaiseError(lua, wrong);
+  const std::optional<bool> may = state.host->MayCall(state.args);
   if (!may) return RaiseError(lua, "Invalid command passed to redis.acl_check_cmd()");
   lua_pushboolean(lua, *may ? 1 : 0);
   return 1;

@@ -136,11 +136,11 @@ void Interrupt(lua_State* lua, lua_Debug* /*place*/) {
   lua_error(lua);
 }
 
-void PushArray(lua_State* lua, std::span<const std::string_view> words) {
-  lua_createtable(lua, static_cast<int>(words.size()), 0);
+void PushArray(lua_State* lua, std::span<const std::string_view> args) {
+  lua_createtable(lua, static_cast<int>(args.size()), 0);
   int i = 0;
-  for (const std::string_view word : words) {
-    lua_pushlstring(lua, word.data(), word.size());
+  for (const std::string_view arg : args) {
+    lua_pushlstring(lua, arg.data(), arg.size());
     lua_rawseti(lua, -2, ++i);
   }
 }

@@ -15,16 +15,16 @@ class ScriptHost {
   static constexpr size_t kKeptBytesMax = size_t{64} << 10;
 
   /// Executes a command for the running script. Appends the reply to `out`, in RESP 2 or 3.
-  ///   words_bytes  the total size of the arguments
-  ///   room_bytes   a longer reply becomes an error
-  ///   returns      the memory used by all of the script's commands so far: their log record, any
-  ///                data added beyond that, and messages queued until the script ends
-  [[nodiscard]] virtual size_t CallFromScript(std::span<const std::string_view> words,
-                                              size_t words_bytes, int protocol, size_t room_bytes,
+  ///   args_bytes  the total size of the arguments
+  ///   room_bytes  a longer reply becomes an error
+  ///   returns     the memory used by all of the script's commands so far: their log record, any
+  ///               data added beyond that, and messages queued until the script ends
+  [[nodiscard]] virtual size_t CallFromScript(std::span<const std::string_view> args,
+                                              size_t args_bytes, int protocol, size_t room_bytes,
                                               std::string& out) = 0;
   /// Whether the script's client is permitted to run a command. nullopt if the command is unknown.
   [[nodiscard]] virtual std::optional<bool> MayCall(
-      std::span<const std::string_view> words) const = 0;
+      std::span<const std::string_view> args) const = 0;
   /// Writes a printable line to the server's log. `level` is from 0 (debug) to 3 (warning).
   virtual void LogFromScript(int level, std::string_view line) = 0;
   /// Lets the server do other work. Called about every 100 us while a script runs. Returns true

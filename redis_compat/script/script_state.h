@@ -23,7 +23,7 @@ struct ScriptState {
   size_t out_bytes_max = SIZE_MAX;  // see ScriptEngine::Run
 
   // Buffers for the command that the script is calling.
-  std::vector<std::string_view> words;
+  std::vector<std::string_view> args;
   std::string numbers;  // the text of numeric arguments
   std::string reply;
 

@@ -4,7 +4,7 @@
 #include <span>
 #include <utility>
 
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 
 namespace cloakroom {
 namespace {
@@ -39,12 +39,12 @@ Result<Shebang> ReadShebang(std::string_view script) {
   shebang.given = true;
   shebang.bytes = script.find('\n');
   if (shebang.bytes == script.npos) return Fail(Code::kInvalid, "Invalid script shebang");
-  RequestWords words;
-  if (!SplitInline(script.substr(0, shebang.bytes), words))
+  RequestArgs args;
+  if (!SplitInline(script.substr(0, shebang.bytes), args))
     return Fail(Code::kInvalid, "Invalid engine in script shebang");
-  if (words.views[0] != "#!lua")
-    return Fail(Code::kInvalid, "Unexpected engine in script shebang: {}", words.views[0]);
-  for (const std::string_view option : std::span(words.views).subspan(1)) {
+  if (args.views[0] != "#!lua")
+    return Fail(Code::kInvalid, "Unexpected engine in script shebang: {}", args.views[0]);
+  for (const std::string_view option : std::span(args.views).subspan(1)) {
     constexpr std::string_view kOption = "flags=";
     if (!option.starts_with(kOption))
       return Fail(Code::kInvalid, "Unknown lua shebang option: {}", option);

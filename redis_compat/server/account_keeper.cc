@@ -48,11 +48,11 @@ Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingCh
 /// Whether rules name a command or a category of rows. An older node would lock their user out.
 bool NamesRows(std::string_view rules) {
   bool found = false;
-  ForEachWord(rules, [&found](std::string_view rule) {
+  ForEachName(rules, [&found](std::string_view rule) {
     const size_t name = rule.find_first_not_of("(+-@");
     if (name == rule.npos || rule.find_first_of("+-") > name) return;
     rule.remove_prefix(name);
-    found = found || HasWord("id user friend", rule.substr(0, rule.find_first_of(".)")));
+    found = found || HasName("id user friend", rule.substr(0, rule.find_first_of(".)")));
   });
   return found;
 }
@@ -231,7 +231,7 @@ void AccountKeeper::Learn(const Rules& rules) {
     const Result<AclUser> user = UserOfRules(text, {dispatcher_.registry()}, refused);
     if (!user)
       Log(LogLevel::kWarning, "The cluster's account {} has no permissions on this node: {}", name,
-          DescribeRefusal(user.error(), refused, text, StrayWords::kNamed));
+          DescribeRefusal(user.error(), refused, text, UnknownRules::kNamed));
     change = std::make_shared<const AclUser>(user.value_or(AclUser()));
   }
   Apply(changes);

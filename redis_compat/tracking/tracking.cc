@@ -116,9 +116,9 @@ void Tracking::NoteRead(const ClientState& client, const CommandSpec& spec, Args
     table_.Add(key, owner->client->id, [this](uint64_t id) { return Find(id) == nullptr; });
     Shrink();
   };
-  key_words_.clear();
-  static_cast<void>(FindKeys(spec, args, key_words_));
-  for (const size_t word : key_words_) track(args[word]);
+  key_args_.clear();
+  static_cast<void>(FindKeys(spec, args, key_args_));
+  for (const size_t arg_index : key_args_) track(args[arg_index]);
   for (const std::string_view key : declared) track(key);
 }
 

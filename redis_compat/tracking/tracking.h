@@ -95,7 +95,7 @@ class Tracking final : private ChangeObserver, private EventObserver {
   bool is_stale_ = false;    // this is a replica that is cut off from its cluster's primary
   TimeMs check_due_ms_ = 0;  // the next CheckPrimaries, in steady time
   int64_t silent_primaries_ = 0;
-  std::vector<size_t> key_words_;  // reused buffer
+  std::vector<size_t> key_args_;  // reused buffer
 };
 
 }  // namespace cloakroom

@@ -226,14 +226,14 @@ class HashType final : public NamedType {
   void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
            WriteBatch& batch) const override {
     if (elements.empty()) return;
-    std::vector<std::string_view> words;
+    std::vector<std::string_view> strings;
     std::vector<FieldDeadline> deadlines;
-    words.reserve(2 * elements.size());
+    strings.reserve(2 * elements.size());
     for (const Element& field : elements) {
-      words.insert(words.end(), {field.name, field.value});
+      strings.insert(strings.end(), {field.name, field.value});
       if (field.deadline != kNoDeadline) deadlines.push_back({field.name, field.deadline});
     }
-    batch.HashSet(db, key, words);
+    batch.HashSet(db, key, strings);
     if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
     batch.HashSetDeadlines(db, key, deadlines);
   }

@@ -88,10 +88,10 @@ class SortedSetType final : public NamedType {
   void Put(uint32_t db, const KeyRef& key, std::span<const Element> elements, TimeMs key_deadline,
            WriteBatch& batch) const override {
     if (elements.empty()) return;
-    std::vector<std::string_view> words;
-    words.reserve(2 * elements.size());
-    for (const Element& each : elements) words.insert(words.end(), {each.name, each.value});
-    batch.SortedAdd(db, key, words);
+    std::vector<std::string_view> strings;
+    strings.reserve(2 * elements.size());
+    for (const Element& each : elements) strings.insert(strings.end(), {each.name, each.value});
+    batch.SortedAdd(db, key, strings);
     if (key_deadline != kNoDeadline) batch.SetDeadline(db, key, key_deadline);
   }
   void Remove(uint32_t db, const KeyRef& key, std::span<const std::string_view> names,

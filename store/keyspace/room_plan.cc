@@ -60,10 +60,10 @@ bool FitsLogout(const SessionSpace& sessions, const SessionMergeOp& merge) {
 }
 
 size_t RoomForSession(const SessionSpace& sessions, const Op& op, bool follows_logout) {
-  std::vector<std::string_view> words;
+  std::vector<std::string_view> strings;
   const size_t whole = Allocated(op.payload.size() + kSessionBytes);
   if (SessionPutOp put; op.kind == kOpSessionPut) {
-    CHECK(Decode(op, put, words));
+    CHECK(Decode(op, put, strings));
     const Entry* const old = sessions.FindLive(put.key, put.seen);
     const bool only_times =
         old != nullptr && !put.has_meta && !put.has_fields && sessions.View(*old).user == put.user;
@@ -75,7 +75,7 @@ size_t RoomForSession(const SessionSpace& sessions, const Op& op, bool follows_l
   // Ends, marks, slides and deletions of fields free as much as they take.
   if (op.kind != kOpSessionMerge) return 0;
   SessionMergeOp merge;
-  CHECK(Decode(op, merge, words));
+  CHECK(Decode(op, merge, strings));
   if (merge.meta.empty() && merge.fields.empty()) return 0;
   if (follows_logout && FitsLogout(sessions, merge)) return 0;
   return op.payload.size() + kMergeBytes + sessions.SavedBytes(merge.key);

@@ -56,8 +56,8 @@ std::string_view KeyPrefix(std::string_view key) {
   if (end > 0) return key.substr(0, end);
   // An id may contain these marks too, so only the first one counts.
   const size_t mark = key.find_first_of("_-./|");
-  const std::string_view word = key.substr(0, mark);
-  if (mark == key.npos || !std::all_of(word.begin(), word.end(), IsSmallLetter)) return {};
+  const std::string_view prefix = key.substr(0, mark);
+  if (mark == key.npos || !std::all_of(prefix.begin(), prefix.end(), IsSmallLetter)) return {};
   return key.substr(0, mark + 1);
 }
 

@@ -38,7 +38,7 @@ class DumpFactsSink final : public RdbSink {
     if (facts.sample.size() > kSampledKeysMax) facts.sample.erase(std::prev(facts.sample.end()));
     return {};
   }
-  Result<void> Part(std::span<const std::string_view> /*words*/) override { return {}; }
+  Result<void> Part(std::span<const std::string_view> /*strings*/) override { return {}; }
   Result<void> FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
                                  TimeMs /*deadline*/) override {
     return {};

@@ -17,9 +17,9 @@ constexpr uint8_t kHasFields = 4;
 constexpr uint8_t kOrdersFields = 8;  // builds before 9 ignore it
 
 /// The maximum encoded size of a count and the strings.
-size_t RoomOf(WordSpan words) {
-  size_t bytes = kVarintBytesMax * (1 + words.size());
-  for (const std::string_view word : words) bytes += word.size();
+size_t RoomOf(StringSpan strings) {
+  size_t bytes = kVarintBytesMax * (1 + strings.size());
+  for (const std::string_view text : strings) bytes += text.size();
   return bytes;
 }
 
@@ -48,10 +48,10 @@ class Payload {
     Bytes(bytes);
   }
   /// Writes the number of groups of `parts` strings, then the strings.
-  void Words(WordSpan words, size_t parts) {
-    CHECK(words.size() % parts == 0);
-    Number(words.size() / parts);
-    for (const std::string_view word : words) Sized(word);
+  void Strings(StringSpan strings, size_t parts) {
+    CHECK(strings.size() % parts == 0);
+    Number(strings.size() / parts);
+    for (const std::string_view text : strings) Sized(text);
   }
   [[nodiscard]] std::string_view view() const {
     return {begin_, static_cast<size_t>(at_ - begin_)};
@@ -65,14 +65,14 @@ class Payload {
 };
 constexpr size_t kNumbersRoom = 12 * kVarintBytesMax;  // a payload's times, sizes and flags
 
-/// Appends strings to `words` and returns how many. The caller creates spans only after the last
+/// Appends strings to `strings` and returns how many. The caller creates spans only after the last
 /// call, because the vector may reallocate.
-size_t ReadWords(ByteReader& bytes, uint64_t parts, std::vector<std::string_view>& words) {
+size_t ReadStrings(ByteReader& bytes, uint64_t parts, std::vector<std::string_view>& strings) {
   const uint64_t count = bytes.Varint();
   if (count > bytes.left() / parts) bytes.Fail();
   if (!bytes.ok()) return 0;
   for (uint64_t left = count * parts; left > 0 && bytes.ok(); --left)
-    words.push_back(bytes.Sized());
+    strings.push_back(bytes.Sized());
   return static_cast<size_t>(count * parts);
 }
 
@@ -101,14 +101,14 @@ void Add(WriteBatch& batch, const SessionPutOp& op) {
     payload.Time(time);
   payload.Byte((op.by_put ? kByPut : 0) | (op.has_meta ? kHasMeta : 0) |
                (op.has_fields ? kHasFields : 0) | (op.orders_fields ? kOrdersFields : 0));
-  payload.Words(op.meta, 2);
-  payload.Words(op.fields, 2);
+  payload.Strings(op.meta, 2);
+  payload.Strings(op.fields, 2);
   batch.Add(kOpSessionPut, 0, op.key.ref(), payload.view());
 }
 
-bool Decode(const Op& op, SessionPutOp& out, std::vector<std::string_view>& words) {
+bool Decode(const Op& op, SessionPutOp& out, std::vector<std::string_view>& strings) {
   if (!ReadKey(op, out.key)) return false;
-  words.clear();
+  strings.clear();
   ByteReader bytes(op.payload);
   out.ns = bytes.Sized();
   out.user = bytes.Sized();
@@ -125,11 +125,11 @@ bool Decode(const Op& op, SessionPutOp& out, std::vector<std::string_view>& word
   out.has_meta = (flags & kHasMeta) != 0;
   out.has_fields = (flags & kHasFields) != 0;
   out.orders_fields = (flags & kOrdersFields) != 0;
-  const size_t meta = ReadWords(bytes, 2, words);
-  const size_t fields = ReadWords(bytes, 2, words);
+  const size_t meta = ReadStrings(bytes, 2, strings);
+  const size_t fields = ReadStrings(bytes, 2, strings);
   if (!Done(bytes)) return false;
-  out.meta = WordSpan(words).first(meta);
-  out.fields = WordSpan(words).subspan(meta, fields);
+  out.meta = StringSpan(strings).first(meta);
+  out.fields = StringSpan(strings).subspan(meta, fields);
   return true;
 }
 
@@ -150,24 +150,24 @@ bool Decode(const Op& op, SessionSlideOp& out) {
 void Add(WriteBatch& batch, const SessionMergeOp& op) {
   Payload payload(kNumbersRoom + RoomOf(op.deleted) + RoomOf(op.meta) + RoomOf(op.fields));
   payload.Number(op.version);
-  payload.Words(op.deleted, 1);
-  payload.Words(op.meta, 2);
-  payload.Words(op.fields, 2);
+  payload.Strings(op.deleted, 1);
+  payload.Strings(op.meta, 2);
+  payload.Strings(op.fields, 2);
   batch.Add(kOpSessionMerge, 0, op.key.ref(), payload.view());
 }
 
-bool Decode(const Op& op, SessionMergeOp& out, std::vector<std::string_view>& words) {
+bool Decode(const Op& op, SessionMergeOp& out, std::vector<std::string_view>& strings) {
   if (!ReadKey(op, out.key)) return false;
-  words.clear();
+  strings.clear();
   ByteReader bytes(op.payload);
   out.version = ReadU32(bytes);
-  const size_t deleted = ReadWords(bytes, 1, words);
-  const size_t meta = ReadWords(bytes, 2, words);
-  const size_t fields = ReadWords(bytes, 2, words);
+  const size_t deleted = ReadStrings(bytes, 1, strings);
+  const size_t meta = ReadStrings(bytes, 2, strings);
+  const size_t fields = ReadStrings(bytes, 2, strings);
   if (!Done(bytes)) return false;
-  out.deleted = WordSpan(words).first(deleted);
-  out.meta = WordSpan(words).subspan(deleted, meta);
-  out.fields = WordSpan(words).subspan(deleted + meta, fields);
+  out.deleted = StringSpan(strings).first(deleted);
+  out.meta = StringSpan(strings).subspan(deleted, meta);
+  out.fields = StringSpan(strings).subspan(deleted + meta, fields);
   return true;
 }
 

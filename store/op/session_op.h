@@ -33,7 +33,7 @@ inline constexpr auto kOpSessionLogout = static_cast<OpKind>(75);
 inline constexpr std::string_view kEveryUser = "";
 
 /// Alternating names and values.
-using WordSpan = std::span<const std::string_view>;
+using StringSpan = std::span<const std::string_view>;
 
 /// Why a session ended. The numbers are logged: never reuse one. kReused is a special case of
 /// kRevoked. Ops contain kReused and the account `by` only in namespaces that keep a history.
@@ -64,8 +64,8 @@ struct SessionPutOp {
   bool by_put = false;      // the client supplied the token (SESSION.PUT)
   bool has_meta = false;    // false: the session keeps its meta
   bool has_fields = false;  // false: the session keeps its fields
-  WordSpan meta;
-  WordSpan fields;
+  StringSpan meta;
+  StringSpan fields;
   /// Stores the fields in the op's order. Otherwise current and deleted fields keep their place.
   bool orders_fields = false;
 };
@@ -83,9 +83,9 @@ struct SessionSlideOp {
 struct SessionMergeOp {
   SessionKey key;
   uint32_t version = 0;
-  WordSpan deleted;
-  WordSpan meta;
-  WordSpan fields;
+  StringSpan deleted;
+  StringSpan meta;
+  StringSpan fields;
 };
 
 /// Ends a live session. A tombstone rejects its key until `tombstone_until`.
@@ -185,9 +185,10 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy);
 [[nodiscard]] bool ReadPolicy(std::string_view bytes, SessionPolicy& policy);
 
 /// These decode untrusted ops, and return false if the payload is malformed. Views point into the
-/// record. Spans point into `words`, which is overwritten.
-[[nodiscard]] bool Decode(const Op& op, SessionPutOp& out, std::vector<std::string_view>& words);
-[[nodiscard]] bool Decode(const Op& op, SessionMergeOp& out, std::vector<std::string_view>& words);
+/// record. Spans point into `strings`, which is overwritten.
+[[nodiscard]] bool Decode(const Op& op, SessionPutOp& out, std::vector<std::string_view>& strings);
+[[nodiscard]] bool Decode(const Op& op, SessionMergeOp& out,
+                          std::vector<std::string_view>& strings);
 [[nodiscard]] bool Decode(const Op& op, SessionSlideOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionEndOp& out);
 [[nodiscard]] bool Decode(const Op& op, SessionRotateOp& out);

@@ -33,7 +33,7 @@ void AppendSession(std::string& out, const SessionPlaceOp& op) {
   AppendTimes(out, {op.created, op.seen, op.auth_at, op.abs_start, op.idle_ms, op.abs_ms,
                     op.version, op.forgotten, op.by_put ? 1 : 0});
   AppendVarint(out, op.meta.size() / 2);
-  for (const std::string_view word : op.meta) AppendSized(out, word);
+  for (const std::string_view text : op.meta) AppendSized(out, text);
   AppendVarint(out, op.fields.size());
   for (const PlacedField& field : op.fields) {
     AppendSized(out, field.name);

@@ -68,7 +68,7 @@ struct SessionPlaceOp {
   uint32_t forgotten = 0;
   uint32_t logged_out = 0;  // see SessionView
   bool by_put = false;
-  WordSpan meta{};
+  StringSpan meta{};
   std::span<const PlacedField> fields{};
   std::span<PlacedToken> tokens{};  // rotated tokens that resolve to the session
 };

@@ -30,7 +30,7 @@ class AuxSink final : public RdbSink {
     return visit_(name, value);
   }
   Result<void> Begin(const RdbKey& /*key*/) override { return {}; }
-  Result<void> Part(std::span<const std::string_view> /*words*/) override { return {}; }
+  Result<void> Part(std::span<const std::string_view> /*strings*/) override { return {}; }
   Result<void> FieldWithDeadline(std::string_view /*field*/, std::string_view /*value*/,
                                  TimeMs /*deadline*/) override {
     return {};

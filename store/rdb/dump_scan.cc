@@ -22,16 +22,16 @@ namespace {
 // They are mostly random, so trying to compress them costs much and saves little.
 constexpr size_t kPlainBytesMax = 63;
 
-void AppendWord(std::string& out, std::string_view word) {
-  if (word.size() > kPlainBytesMax) return AppendRdbString(out, word);
-  out += static_cast<char>(word.size());
-  out += word;
+void AppendString(std::string& out, std::string_view text) {
+  if (text.size() > kPlainBytesMax) return AppendRdbString(out, text);
+  out += static_cast<char>(text.size());
+  out += text;
 }
 
 void AppendColumn(std::string& out, std::string_view name, std::string_view value) {
   if (std::max(name.size(), value.size()) > kPlainBytesMax) {
-    AppendWord(out, name);
-    return AppendWord(out, value);
+    AppendString(out, name);
+    return AppendString(out, value);
   }
   char bytes[2 * (1 + kPlainBytesMax)];
   char* at = bytes;
@@ -180,7 +180,7 @@ void DumpScan::OnSession(const CapturedSession& session) {
                   ++count;
                 });
   std::string& out = BeginWhole(0, kRdbHash, session.deadline);
-  AppendWord(out, key);
+  AppendString(out, key);
   AppendRdbLength(out, count);
   out += part_;
 }

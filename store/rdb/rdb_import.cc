@@ -61,14 +61,14 @@ Result<void> RdbImport::Begin(const RdbKey& key) {
   return {};
 }
 
-Result<void> RdbImport::Part(std::span<const std::string_view> words) {
+Result<void> RdbImport::Part(std::span<const std::string_view> strings) {
   if (expired_) return {};
   made_ = true;
   if (key_.type == ValueType::kString) {
-    batch_.PutString(key_.db, ref_, words[0], key_.deadline);
+    batch_.PutString(key_.db, ref_, strings[0], key_.deadline);
   } else {
     part_.clear();
-    ForEachElementIn(key_.type, words, [this](const Element& each) { part_.push_back(each); });
+    ForEachElementIn(key_.type, strings, [this](const Element& each) { part_.push_back(each); });
     TypeOf(key_.type).Put(key_.db, ref_, part_, kNoDeadline, batch_);
   }
   return CommitIfLarge();

@@ -58,7 +58,7 @@ class RdbImport final : public RdbSink {
 
   Result<void> Aux(std::string_view name, std::string_view value) override;
   Result<void> Begin(const RdbKey& key) override;
-  Result<void> Part(std::span<const std::string_view> words) override;
+  Result<void> Part(std::span<const std::string_view> strings) override;
   Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                  TimeMs deadline) override;
   Result<void> End() override;

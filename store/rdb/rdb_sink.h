@@ -34,7 +34,7 @@ class RdbSink {
   /// Delivers a whole string as one item, or a collection's next elements: alternating fields and
   /// values, members and scores (see IsScore), or plain elements. The views are valid only during
   /// the call. If a field is repeated, its last value wins.
-  virtual Result<void> Part(std::span<const std::string_view> words) = 0;
+  virtual Result<void> Part(std::span<const std::string_view> strings) = 0;
   /// A hash field with its own deadline (Redis 7.4, Valkey 9), in unix milliseconds.
   virtual Result<void> FieldWithDeadline(std::string_view field, std::string_view value,
                                          TimeMs deadline) = 0;
@@ -46,11 +46,11 @@ class RdbSink {
 };
 
 /// Calls `visit` for each collection element in the argument of RdbSink::Part.
-inline void ForEachElementIn(ValueType type, std::span<const std::string_view> words,
+inline void ForEachElementIn(ValueType type, std::span<const std::string_view> strings,
                              VisitElement visit) {
   const bool has_values = TypeOf(type).has_values();
-  for (size_t i = 0; i < words.size(); i += has_values ? 2 : 1)
-    visit({words[i], has_values ? words[i + 1] : std::string_view()});
+  for (size_t i = 0; i < strings.size(); i += has_values ? 2 : 1)
+    visit({strings[i], has_values ? strings[i + 1] : std::string_view()});
 }
 
 }  // namespace cloakroom

@@ -56,8 +56,8 @@ TimeMs StorableFieldDeadline(int64_t deadline) {
 
 }  // namespace
 
-Result<void> RdbParts::Add(std::string_view word) {
-  Hold(word);
+Result<void> RdbParts::Add(std::string_view text) {
+  Hold(text);
   return FlushFull();
 }
 
@@ -67,24 +67,24 @@ Result<void> RdbParts::Add(std::string_view field, std::string_view value) {
   return FlushFull();
 }
 
-void RdbParts::Hold(std::string_view word) {
-  bytes_.append(word);
+void RdbParts::Hold(std::string_view text) {
+  bytes_.append(text);
   ends_.push_back(bytes_.size());
 }
 
 Result<void> RdbParts::FlushFull() {
-  return ends_.size() < kWordsMax && bytes_.size() < kBytesMax ? Result<void>() : Flush();
+  return ends_.size() < kStringsMax && bytes_.size() < kBytesMax ? Result<void>() : Flush();
 }
 
 Result<void> RdbParts::Flush() {
   if (ends_.empty()) return {};
-  words_.clear();
+  strings_.clear();
   size_t start = 0;
   for (const size_t end : ends_) {
-    words_.push_back(std::string_view(bytes_).substr(start, end - start));
+    strings_.push_back(std::string_view(bytes_).substr(start, end - start));
     start = end;
   }
-  Result<void> done = sink_.Part(words_);
+  Result<void> done = sink_.Part(strings_);
   ends_.clear();
   if (bytes_.capacity() > 2 * kBytesMax) bytes_ = std::string();
   bytes_.clear();

@@ -19,21 +19,21 @@ class RdbParts {
   explicit RdbParts(RdbSink& sink) : sink_(sink) {}
 
   /// Adds one element: a member, or a field and its value.
-  [[nodiscard]] Result<void> Add(std::string_view word);
+  [[nodiscard]] Result<void> Add(std::string_view text);
   [[nodiscard]] Result<void> Add(std::string_view field, std::string_view value);
   [[nodiscard]] Result<void> Flush();
 
  private:
-  static constexpr size_t kWordsMax = 512;
+  static constexpr size_t kStringsMax = 512;
   static constexpr size_t kBytesMax = 64 * 1024;
 
-  void Hold(std::string_view word);
+  void Hold(std::string_view text);
   [[nodiscard]] Result<void> FlushFull();
 
   RdbSink& sink_;
   std::string bytes_;
   std::vector<size_t> ends_;  // end offset of each string in bytes_
-  std::vector<std::string_view> words_;
+  std::vector<std::string_view> strings_;
 };
 
 /// Reads the value of a string or collection, one unit at a time, so that it may arrive in pieces.

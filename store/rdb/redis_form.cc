@@ -28,7 +28,8 @@ void AppendListpack(std::string& out, const Entry& entry, TimeMs now,
 class RedisHash final : public RedisForm {
  public:
   [[nodiscard]] std::string_view put_command() const override { return "HSET"; }
-  void ForEachWord(const Element& field, FunctionRef<void(std::string_view)> visit) const override {
+  void ForEachString(const Element& field,
+                     FunctionRef<void(std::string_view)> visit) const override {
     visit(field.name);
     visit(field.value);
   }
@@ -58,8 +59,8 @@ class RedisHash final : public RedisForm {
 class RedisSet final : public RedisForm {
  public:
   [[nodiscard]] std::string_view put_command() const override { return "SADD"; }
-  void ForEachWord(const Element& member,
-                   FunctionRef<void(std::string_view)> visit) const override {
+  void ForEachString(const Element& member,
+                     FunctionRef<void(std::string_view)> visit) const override {
     visit(member.name);
   }
   [[nodiscard]] std::string_view remove_command() const override { return "SREM"; }
@@ -88,7 +89,8 @@ class RedisSet final : public RedisForm {
 class RedisList final : public RedisForm {
  public:
   [[nodiscard]] std::string_view put_command() const override { return "RPUSH"; }
-  void ForEachWord(const Element& each, FunctionRef<void(std::string_view)> visit) const override {
+  void ForEachString(const Element& each,
+                     FunctionRef<void(std::string_view)> visit) const override {
     visit(each.name);
   }
   [[nodiscard]] std::string_view remove_command() const override { return {}; }
@@ -114,7 +116,8 @@ class RedisList final : public RedisForm {
 class RedisSortedSet final : public RedisForm {
  public:
   [[nodiscard]] std::string_view put_command() const override { return "ZADD"; }
-  void ForEachWord(const Element& each, FunctionRef<void(std::string_view)> visit) const override {
+  void ForEachString(const Element& each,
+                     FunctionRef<void(std::string_view)> visit) const override {
     visit(DoubleText(Scored::ScoreOfValue(each.value)).view());
     visit(each.name);
   }

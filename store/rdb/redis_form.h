@@ -17,10 +17,10 @@ namespace cloakroom {
 /// virtual, so an incomplete implementation does not compile.
 class RedisForm {
  public:
-  /// The command that adds elements. ForEachWord gives each element's arguments, after the key.
+  /// The command that adds elements. ForEachString gives each element's arguments, after the key.
   [[nodiscard]] virtual std::string_view put_command() const = 0;
-  virtual void ForEachWord(const Element& element,
-                           FunctionRef<void(std::string_view word)> visit) const = 0;
+  virtual void ForEachString(const Element& element,
+                             FunctionRef<void(std::string_view text)> visit) const = 0;
   /// The command that removes elements by name. Empty if elements have no names.
   [[nodiscard]] virtual std::string_view remove_command() const = 0;
 

@@ -14,7 +14,7 @@ constexpr TimeMs kRestoreBackoffMaxMs = 200;
 /// For how long a request is retried that fails with `error`.
 TimeMs RetrySpanOf(const Error& error) {
   constexpr std::array kTransient = {"TRYAGAIN", "CLUSTERDOWN", "UNCERTAIN", "LOADING", "BUSY"};
-  const auto says = [&error](std::string_view word) { return error.message.starts_with(word); };
+  const auto says = [&error](std::string_view prefix) { return error.message.starts_with(prefix); };
   if (error.code != Code::kVerbatim || std::ranges::any_of(kTransient, says))
     return kRestoreRetryMs;
   return says("OOM") ? kRestoreOomRetryMs : 0;

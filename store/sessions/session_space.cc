@@ -52,11 +52,11 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
     writer_.Slide(slide);
   } else if (op.kind == kOpSessionPut) {
     SessionPutOp put;
-    CHECK(Decode(op, put, words_));
+    CHECK(Decode(op, put, strings_));
     writer_.Put(header, put);
   } else if (op.kind == kOpSessionMerge) {
     SessionMergeOp merge;
-    CHECK(Decode(op, merge, words_));
+    CHECK(Decode(op, merge, strings_));
     writer_.Merge(merge);
   } else if (op.kind == kOpSessionEnd) {
     SessionEndOp end;

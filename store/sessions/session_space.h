@@ -135,7 +135,7 @@ class SessionSpace final : public SessionTable {
   SessionWriter writer_{*this, users_, quotas_};
   SessionRevoker revoker_{*this, users_, quotas_, writer_};
   std::deque<FlushedSpace> flushed_;
-  std::vector<std::string_view> words_;  // reused buffer for the current op's strings
+  std::vector<std::string_view> strings_;  // reused buffer for the current op's strings
 };
 
 }  // namespace cloakroom

@@ -321,8 +321,8 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
   Namespace& ns = sessions_.namespaces().At(session.ns);
   Report(session, SessionChange::kSet);
   const bool was_compressed = entry->compressed();
-  constexpr size_t kReplacedWordsMax = 64;  // ReplaceFields compares each name with each field
-  if (op.deleted.empty() && op.meta.empty() && op.fields.size() <= kReplacedWordsMax &&
+  constexpr size_t kReplacedStringsMax = 64;  // ReplaceFields compares each name with each field
+  if (op.deleted.empty() && op.meta.empty() && op.fields.size() <= kReplacedStringsMax &&
       !was_compressed && ReplaceFields(*entry, session, *ns.names, op.version, op.fields, value_))
       [[likely]] {
     const CountedSession before = sessions_.Counted(*entry, session);

@@ -29,9 +29,9 @@ BioPtr ReaderOf(const TlsInput& file) {
 
 /// An error about `input`, with the message of OpenSSL's first error.
 tl::unexpected<Error> Unusable(const TlsInput& input, std::string_view what) {
-  const char* const words = ERR_reason_error_string(ERR_peek_error());
+  const char* const reason = ERR_reason_error_string(ERR_peek_error());
   return Fail(Code::kInvalid, "{} {}: {}", input.name, what,
-              words != nullptr ? words : "unknown error");
+              reason != nullptr ? reason : "unknown error");
 }
 
 /// Without a callback, OpenSSL would ask for a password at the terminal.
@@ -115,14 +115,14 @@ Result<void> InstallProtocols(SSL_CTX* settings, const TlsInput& protocols) {
   bool has_12 = !protocols.given();
   bool has_13 = !protocols.given();
   for (std::string_view rest = protocols.text; !rest.empty();) {
-    std::string word(rest.substr(0, rest.find(' ')));
-    rest.remove_prefix(std::min(rest.size(), word.size() + 1));
-    for (char& c : word) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    if (word == "tlsv1.2")
+    std::string text(rest.substr(0, rest.find(' ')));
+    rest.remove_prefix(std::min(rest.size(), text.size() + 1));
+    for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    if (text == "tlsv1.2")
       has_12 = true;
-    else if (word == "tlsv1.3")
+    else if (text == "tlsv1.3")
       has_13 = true;
-    else if (!word.empty() && word != "tlsv1" && word != "tlsv1.1")
+    else if (!text.empty() && text != "tlsv1" && text != "tlsv1.1")
       return Fail(Code::kInvalid, "{} names an unknown version: use TLSv1.2 or TLSv1.3",
                   protocols.name);
   }

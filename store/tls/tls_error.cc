@@ -34,12 +34,12 @@ const char* Explained(int reason) {
   }
 }
 
-std::string InWords(unsigned long error) {
+std::string ErrorText(unsigned long error) {
   const bool of_tls = ERR_GET_LIB(error) == ERR_LIB_SSL;
   if (const char* const explained = of_tls ? Explained(ERR_GET_REASON(error)) : nullptr)
     return explained;
-  const char* const words = ERR_reason_error_string(error);
-  return std::string("TLS failed: ") + (words != nullptr ? words : "unknown error");
+  const char* const reason = ERR_reason_error_string(error);
+  return std::string("TLS failed: ") + (reason != nullptr ? reason : "unknown error");
 }
 
 }  // namespace
@@ -51,7 +51,7 @@ std::string TakeTlsError(const SSL* connection) {
   if (const long verdict = SSL_get_verify_result(connection); verdict != X509_V_OK)
     return std::string("the peer's certificate is refused: ") +
            X509_verify_cert_error_string(verdict);
-  return InWords(first);
+  return ErrorText(first);
 }
 
 // Looking at an empty queue costs less than clearing it.

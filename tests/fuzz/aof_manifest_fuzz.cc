@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "redis_compat/migrate/aof_manifest.h"
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 #include "store/base/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

@@ -9,7 +9,7 @@
 #include "client/cli/shell/history.h"
 #include "client/cli/shell/reply_text.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 #include "store/base/check.h"
 
 namespace cloakroom {
@@ -26,7 +26,7 @@ void ReadAsReply(std::string_view input) {
 void ReadAsLine(std::string_view input) {
   static Registry registry;
   if (registry.commands().empty()) RegisterAllModules(registry);
-  RequestWords typed, recalled;
+  RequestArgs typed, recalled;
   if (!SplitInline(input, typed) || typed.views.empty()) return;
   const std::string kept = HistoryLine(registry, {typed.views.begin(), typed.views.end()}, "");
   CHECK(kept.find('\n') == kept.npos && SplitInline(kept, recalled));

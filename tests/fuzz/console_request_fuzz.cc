@@ -17,9 +17,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   CHECK(console::ClientAddress(request, reach).size() <= 64);
   static_cast<void>(console::IsCrossSite(request));
   static_cast<void>(console::AccountOf(request));
-  for (const console::Words& words : console::CommandsOf(request).value_or(console::Commands())) {
-    CHECK(!words.empty() && (words[0] != "SESSION.POLICY" || words.size() == 2));
-    CHECK(console::AuditLine(words.back(), "", words, nullptr).find('\n') == std::string::npos);
+  for (const console::ArgList& args : console::CommandsOf(request).value_or(console::Commands())) {
+    CHECK(!args.empty() && (args[0] != "SESSION.POLICY" || args.size() == 2));
+    CHECK(console::AuditLine(args.back(), "", args, nullptr).find('\n') == std::string::npos);
   }
   return 0;
 }

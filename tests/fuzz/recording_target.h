@@ -28,7 +28,7 @@ class RecordingTarget final : public MigrationTarget {
   void AbortFullSync(bool retries) override { text += retries ? "abort\n" : "give up\n"; }
   Result<void> Execute(const StreamCommand& command) override {
     text += std::to_string(command.db);
-    for (const std::string_view word : decided_.Rewrite(command.args).words())
+    for (const std::string_view word : decided_.Rewrite(command.args).all())
       text.append(" ").append(word);
     text += WrittenKey(FindUnsupportedCommand(command.args), command.args).value_or("");
     if (const auto slots = EmptiedSlots(command.args)) text += std::to_string(slots->count());

@@ -28,7 +28,7 @@ Parsed ParseInPieces(std::string_view input, size_t piece_bytes, bool unauthenti
   for (size_t at = 0; at < input.size(); at += piece_bytes) {
     buffer.append(input.substr(at, piece_bytes));
     while (!buffer.empty()) {
-      RequestWords words;
+      RequestArgs words;
       const RequestParser::Step step = parser.Next(buffer, limits, words);
       CHECK(step.consumed <= buffer.size());
       for (const std::string_view word : words.views) parsed.words.emplace_back(word);

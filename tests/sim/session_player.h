@@ -92,8 +92,8 @@ class SessionPlayer {
     request.user = user;
     request.idle_ms = Span();
     request.abs_ms = Span();
-    request.meta = WordSpan(meta_views);
-    request.fields = WordSpan(field_views);
+    request.meta = StringSpan(meta_views);
+    request.fields = StringSpan(field_views);
     if (Below(30) == 0) request.cap = SessionCap{static_cast<uint32_t>(Below(60)), OnLimit::kEvict};
     const auto made = CreateSession(space(), request, log_.now, random_, log_.batch);
     if (made) tokens_.push_back(made->token);
@@ -108,7 +108,7 @@ class SessionPlayer {
     request.ns = ns;
     request.user = user;
     request.idle_ms = Span();
-    if (Below(3) > 0) request.fields = WordSpan(field_views);
+    if (Below(3) > 0) request.fields = StringSpan(field_views);
     if (PutSession(space(), token, request, {}, log_.now, random_, log_.batch))
       tokens_.push_back(token);
   }

@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-int main(int count, char** words) {
-  testing::InitGoogleTest(&count, words);
+int main(int count, char** args) {
+  testing::InitGoogleTest(&count, args);
   if (count < 2) return RUN_ALL_TESTS();
-  const std::string folder = std::string("/unit/") + words[1] + "/";
+  const std::string folder = std::string("/unit/") + args[1] + "/";
   const testing::UnitTest& all = *testing::UnitTest::GetInstance();
   std::string filter;
   for (int i = 0; i < all.total_test_suite_count(); ++i) {

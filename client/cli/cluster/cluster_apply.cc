@@ -175,8 +175,8 @@ bool HasNoCluster(const std::vector<Endpoint>& nodes) {
 
 size_t ShardsOf(const WantedCluster& wanted) { return wanted.nodes.size() / (wanted.replicas + 1); }
 
-Result<void> SetNumber(const Endpoint& member, const char* word, size_t number) {
-  TRY_VOID(AskPatiently(member, {"CLUSTER", "SET", word, std::to_string(number)}));
+Result<void> SetNumber(const Endpoint& member, const char* noun, size_t number) {
+  TRY_VOID(AskPatiently(member, {"CLUSTER", "SET", noun, std::to_string(number)}));
   return {};
 }
 

@@ -19,8 +19,8 @@ Result<std::string> TextOf(Result<ReplyPtr> answered) {
   return text;
 }
 
-Result<std::string> AskNode(Link& link, const std::vector<std::string>& words) {
-  return TextOf(link.Call(words));
+Result<std::string> AskNode(Link& link, const std::vector<std::string>& args) {
+  return TextOf(link.Call(args));
 }
 
 Result<ClusterReport> AskReport(Link& link) {

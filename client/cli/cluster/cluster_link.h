@@ -13,7 +13,7 @@ namespace cloakroom {
 /// Returns a reply's text, converting an error reply to an Error.
 [[nodiscard]] Result<std::string> TextOf(Result<ReplyPtr> answered);
 /// Sends a command and returns the text of its reply.
-[[nodiscard]] Result<std::string> AskNode(Link& link, const std::vector<std::string>& words);
+[[nodiscard]] Result<std::string> AskNode(Link& link, const std::vector<std::string>& args);
 /// Fetches and parses the node's CLUSTER STATUS.
 [[nodiscard]] Result<ClusterReport> AskReport(Link& link);
 

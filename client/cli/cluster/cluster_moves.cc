@@ -173,22 +173,22 @@ Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern)
 }
 
 Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules) {
-  const std::pair<std::string_view, const std::string&> words[] = {
+  const std::pair<std::string_view, const std::string&> labels[] = {
       {"role", rules.role},           {"multi", rules.multi},
       {"events", rules.events},       {"failover-timeout", rules.failover_timeout},
       {"placement", rules.placement}, {"replicas", rules.replicas},
       {"shards", rules.shards},       {"nodes", rules.nodes}};
-  if (std::ranges::all_of(words, [](const auto& each) { return each.second.empty(); }))
+  if (std::ranges::all_of(labels, [](const auto& each) { return each.second.empty(); }))
     return Fail(Code::kInvalid,
                 "specify --replicas, --shards, --nodes, --role, --multi, --events, "
                 "--placement or "
                 "--failover-timeout");
   TRY(Link link, Link::Open(endpoint));
   std::string text;
-  for (const auto& [word, value] : words) {
+  for (const auto& [arg, value] : labels) {
     if (value.empty()) continue;
-    TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", std::string(word), value}));
-    if (word != "replicas" && word != "shards") text += fmt::format("{} is {}\n", word, value);
+    TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", std::string(arg), value}));
+    if (arg != "replicas" && arg != "shards") text += fmt::format("{} is {}\n", arg, value);
   }
   if (rules.replicas.empty() && rules.shards.empty()) return text;
   TRY_VOID(AwaitMoves(endpoint));

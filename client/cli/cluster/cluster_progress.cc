@@ -87,14 +87,14 @@ void Progress::Show(const ClusterReport& report) {
   if (has_bar_) fmt::print(stderr, "\r{}\x1b[K", Bar(report, most_slots_, most_bytes_));
 }
 
-Result<std::string> AskPatiently(const Endpoint& endpoint, const std::vector<std::string>& words,
+Result<std::string> AskPatiently(const Endpoint& endpoint, const std::vector<std::string>& args,
                                  int quiet_ms) {
   TRY(Link link, Link::Open(endpoint));
   // What TLS sends after its handshake must not be taken for the beginning of the reply.
   if (endpoint.tls) TRY_VOID(link.Call(std::vector<std::string>{"PING"}));
-  TRY_VOID(link.Send(words));
+  TRY_VOID(link.Send(args));
   Progress progress(
-      fmt::format("the answer of {}:{} to {}", endpoint.host, endpoint.port, fmt::join(words, " ")),
+      fmt::format("the answer of {}:{} to {}", endpoint.host, endpoint.port, fmt::join(args, " ")),
       quiet_ms);
   Result<Link> other = Fail(Code::kUnavailable, "not needed yet");
   for (bool is_first = true; !link.HasReply(std::chrono::milliseconds(Progress::kLookEachMs));) {

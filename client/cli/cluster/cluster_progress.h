@@ -51,7 +51,7 @@ class Progress {
 /// Sends a long-running command to `endpoint`, shows its progress, and returns the reply's text.
 ///   errors  see Link::Open and AskNode
 [[nodiscard]] Result<std::string> AskPatiently(const Endpoint& endpoint,
-                                               const std::vector<std::string>& words,
+                                               const std::vector<std::string>& args,
                                                int quiet_ms = Progress::kQuietMs);
 
 }  // namespace cloakroom

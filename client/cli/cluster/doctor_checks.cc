@@ -31,8 +31,8 @@ bool IsLoopbackOnly(const std::string& addresses) {
   });
 }
 
-Result<std::vector<std::string>> AskStrings(Link& link, const std::vector<std::string>& words) {
-  TRY(ReplyPtr reply, link.Call(words));
+Result<std::vector<std::string>> AskStrings(Link& link, const std::vector<std::string>& args) {
+  TRY(ReplyPtr reply, link.Call(args));
   if (reply->type != REDIS_REPLY_ARRAY) {
     TRY_VOID(TextOf(std::move(reply)));
     return Fail(Code::kUnavailable, "unexpected reply");
@@ -48,14 +48,14 @@ Result<std::string> AllowedCommands(Link& link, const std::string& user,
                                     std::initializer_list<const char*> commands) {
   std::string names;
   for (const char* const command : commands) {
-    std::vector<std::string> words = absl::StrSplit(command, ' ');
-    words.insert(words.begin(), {"ACL", "DRYRUN", user});
-    Result<std::string> verdict = AskNode(link, words);
+    std::vector<std::string> args = absl::StrSplit(command, ' ');
+    args.insert(args.begin(), {"ACL", "DRYRUN", user});
+    Result<std::string> verdict = AskNode(link, args);
     // rename-command has removed it.
     if (!verdict && verdict.error().message.starts_with("ERR Command '")) continue;
     if (!verdict) return verdict;
     if (verdict->find("permissions to run") == std::string::npos)
-      names += (names.empty() ? "" : ", ") + words[3];
+      names += (names.empty() ? "" : ", ") + args[3];
   }
   return names;
 }
@@ -276,10 +276,10 @@ class NodeExam {
     bool has_application = false;
     bool finds_users = false;
     for (const std::string& line : lines) {
-      const std::vector<std::string> words = absl::StrSplit(line, ' ');  // user NAME on RULES
-      if (words.size() < 3 || words[2] != "on") continue;
-      const std::string& user = words[1];
-      if (std::find(words.begin() + 2, words.end(), "nopass") != words.end())
+      const std::vector<std::string> args = absl::StrSplit(line, ' ');  // user NAME on RULES
+      if (args.size() < 3 || args[2] != "on") continue;
+      const std::string& user = args[1];
+      if (std::find(args.begin() + 2, args.end(), "nopass") != args.end())
         Add("password", fmt::format("The account {} needs no password", user),
             user == "default" ? "Set requirepass to a long random password"
                               : fmt::format("Run ACL SETUSER {} >PASSWORD", user));
@@ -287,7 +287,7 @@ class NodeExam {
       TRY(const auto writes, AllowedCommands(link, user,
                                              {"SESSION.CREATE x x", "USER.CREATE x 1 FIELDS 1 x x",
                                               "SET x x", "SETEX x 1 x", "HSET x x x"}));
-      const bool is_scoped = user != "default" && std::ranges::any_of(words, IsScopedRule);
+      const bool is_scoped = user != "default" && std::ranges::any_of(args, IsScopedRule);
       if (writes.empty() || (!admin.empty() && !is_scoped)) continue;
       has_application = true;
       TRY(const auto finds, AllowedCommands(link, user, {"USER.FIND x x x"}));

@@ -81,8 +81,8 @@ std::string PlainHelp(const CLI::App* app, const std::string& name, CLI::AppForm
   std::string arguments;
   for (const CLI::Option* const option : app->get_options()) {
     if (!option->get_positional()) continue;
-    const std::string word = ValueName(*option) + (option->get_expected_max() > 1 ? " ..." : "");
-    usage += option->get_required() ? ' ' + word : fmt::format(" [{}]", word);
+    const std::string label = ValueName(*option) + (option->get_expected_max() > 1 ? " ..." : "");
+    usage += option->get_required() ? ' ' + label : fmt::format(" [{}]", label);
     arguments += HelpEntry(OptionHead(*option), OptionText(*option));
   }
   add_list("Arguments", arguments);
@@ -105,10 +105,10 @@ void UsePlainHelp(CLI::App& app) {
   for (CLI::App* const command : app.get_subcommands({})) UsePlainHelp(*command);
 }
 
-std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>& words) {
+std::optional<int> ParseArguments(CLI::App& app, const std::vector<std::string>& args) {
   UsePlainHelp(app);
   try {
-    app.parse(std::vector<std::string>(words.rbegin(), words.rend() - 1));  // CLI11 takes them so
+    app.parse(std::vector<std::string>(args.rbegin(), args.rend() - 1));  // CLI11 takes them so
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : 2;
   }

@@ -11,9 +11,9 @@ namespace cloakroom {
 /// appear as NUMBER or VALUE, unless the option has choices or a `type_name`.
 void UsePlainHelp(CLI::App& app);
 
-/// Parses `words`, skipping the command name at index 0. Prints any help text or usage error.
+/// Parses `args`, skipping the command name at index 0. Prints any help text or usage error.
 ///   returns  nullopt if the command should run, or else the exit code: 0 after --help, or 2
 [[nodiscard]] std::optional<int> ParseArguments(CLI::App& app,
-                                                const std::vector<std::string>& words);
+                                                const std::vector<std::string>& args);
 
 }  // namespace cloakroom

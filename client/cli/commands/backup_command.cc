@@ -13,7 +13,7 @@
 #include "client/cli/commands/arguments.h"
 #include "client/cli/commands/restore_command.h"
 #include "client/cli/format/text_layout.h"
-#include "client/cli/format/time_words.h"
+#include "client/cli/format/time_text.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom {
@@ -29,7 +29,7 @@ TextRow BackupHeadings() {
 TextRow BackupRow(const backups::Backup& backup, const Result<void>& intact) {
   TextRow row = {
       PrintableText(std::filesystem::path(backup.path).filename().string()),
-      backup.created_ms == 0 ? "-" : DistanceInWords(backup.created_ms, UvClock().WallMs())};
+      backup.created_ms == 0 ? "-" : DescribeDistance(backup.created_ms, UvClock().WallMs())};
   if (const auto& manifest = backup.manifest) {
     row.push_back(std::to_string(manifest->files.size()));
     row.push_back(fmt::format("{:.1f} MB", static_cast<double>(manifest->bytes()) / 1e6));
@@ -84,7 +84,7 @@ Result<void> RunBackupVerify(const std::string& path) {
 
 }  // namespace
 
-int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
+int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& args) {
   std::string path;
   uint32_t keep = 0;
   bool is_quick = false;
@@ -120,7 +120,7 @@ int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& w
       ->check(CLI::Range(int64_t{0}, (int64_t{1} << 53) - 1));
   restore->add_flag("--abort", restoring.abort, "Abort an unfinished restore and delete its data")
       ->excludes(paths);
-  if (const auto code = ParseArguments(app, words)) return *code;
+  if (const auto code = ParseArguments(app, args)) return *code;
   Result<void> done;
   if (create->parsed()) done = RunBackupCreate(endpoint, path, keep);
   if (list->parsed())
@@ -131,10 +131,10 @@ int RunBackupCommand(const Endpoint& endpoint, const std::vector<std::string>& w
   return done ? 0 : 1;
 }
 
-bool ManagesBackups(const std::vector<std::string>& words) {
-  return words.front() == "backup" &&
-         (words.size() == 1 || words[1].starts_with('-') || words[1] == "create" ||
-          words[1] == "list" || words[1] == "verify" || words[1] == "restore");
+bool ManagesBackups(const std::vector<std::string>& args) {
+  return args.front() == "backup" &&
+         (args.size() == 1 || args[1].starts_with('-') || args[1] == "create" ||
+          args[1] == "list" || args[1] == "verify" || args[1] == "restore");
 }
 
 }  // namespace cloakroom

@@ -69,23 +69,23 @@ Result<std::string> Status(const Endpoint& endpoint, bool json) {
 }
 
 /// Sends a command that replies with JSON. Unless `json` is set, `format` makes that readable.
-Result<std::string> Query(const Endpoint& endpoint, const std::vector<std::string>& words,
-                          bool json, std::string (*format)(std::string_view reply)) {
+Result<std::string> Query(const Endpoint& endpoint, const std::vector<std::string>& args, bool json,
+                          std::string (*format)(std::string_view reply)) {
   TRY(Link link, Link::Open(endpoint));
-  TRY(const std::string text, AskNode(link, words));
+  TRY(const std::string text, AskNode(link, args));
   return json ? text + "\n" : format(text);
 }
 
 /// Moves the NAME of `cluster locate` into `name`, and leaves a placeholder for the parser, which
 /// would take a token that begins with a dash for an option.
-std::vector<std::string> TakeLocatedName(std::vector<std::string> words, std::string& name) {
-  if (words.size() < 3 || words[1] != "locate") return words;
-  auto word = std::find_if(words.begin() + 2, words.end(), [](const std::string& each) {
+std::vector<std::string> TakeLocatedName(std::vector<std::string> args, std::string& name) {
+  if (args.size() < 3 || args[1] != "locate") return args;
+  auto arg = std::find_if(args.begin() + 2, args.end(), [](const std::string& each) {
     return each != "--json" && each != "--help";
   });
-  if (word != words.end() && *word == "--") word = words.erase(word);
-  if (word != words.end()) name = std::exchange(*word, "NAME");
-  return words;
+  if (arg != args.end() && *arg == "--") arg = args.erase(arg);
+  if (arg != args.end()) name = std::exchange(*arg, "NAME");
+  return args;
 }
 
 /// Tells the new node where the cluster is.
@@ -313,17 +313,17 @@ int PrintClusterResult(const Result<std::string>& text) {
 
 }  // namespace
 
-bool ManagesCluster(const std::vector<std::string>& words) {
+bool ManagesCluster(const std::vector<std::string>& args) {
   constexpr std::string_view kCommands[] = {"create",   "status",    "add",    "remove", "failover",
                                             "forget",   "recover",   "secret", "local",  "drain",
                                             "reweigh",  "rebalance", "set",    "backup", "abandon",
                                             "dedicate", "apply",     "shrink", "locate", "plan"};
-  return words.front() == "cluster" &&
-         (words.size() == 1 || words[1].starts_with('-') ||
-          std::find(std::begin(kCommands), std::end(kCommands), words[1]) != std::end(kCommands));
+  return args.front() == "cluster" &&
+         (args.size() == 1 || args[1].starts_with('-') ||
+          std::find(std::begin(kCommands), std::end(kCommands), args[1]) != std::end(kCommands));
 }
 
-int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) {
+int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& args) {
   endpoint.timeout = kAnswerTime;
   ClusterArguments arguments;
   CLI::App app(
@@ -390,7 +390,7 @@ int RunClusterCommand(Endpoint endpoint, const std::vector<std::string>& words) 
       app.add_subcommand("secret", "Print a new secret for cluster-secret-file");
   CLI::App* const local = AddLocalCommand(app, arguments.local);
 
-  if (const auto code = ParseArguments(app, TakeLocatedName(words, arguments.name))) return *code;
+  if (const auto code = ParseArguments(app, TakeLocatedName(args, arguments.name))) return *code;
   if (local->parsed()) return RunLocalCluster(arguments.local);
   Result<std::string> text = std::string();
   if (create->parsed()) text = Create(endpoint);

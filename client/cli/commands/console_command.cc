@@ -28,7 +28,7 @@ console::Membership MembershipOf(std::string_view status, const Endpoint& known)
 
 }  // namespace
 
-int RunConsoleCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
+int RunConsoleCommand(const Endpoint& endpoint, const std::vector<std::string>& args) {
   console::Options options;
   CLI::App app("Shows users, applications and the cluster in a browser.",
                "cloakroom-cli [OPTIONS] console");
@@ -47,7 +47,7 @@ int RunConsoleCommand(const Endpoint& endpoint, const std::vector<std::string>& 
                "Allow plain HTTP, because only a TLS proxy can reach the port");
   app.add_option("--allow-host", options.hosts, "A host name that browsers may use for the console")
       ->type_name("NAME");
-  if (const auto code = ParseArguments(app, words)) return *code;
+  if (const auto code = ParseArguments(app, args)) return *code;
   const Result<void> served = console::Serve(
       endpoint, options, [&](std::string_view status) { return MembershipOf(status, endpoint); });
   if (served) return 0;

@@ -8,7 +8,6 @@
 namespace cloakroom {
 
 /// Runs `cloakroom-cli console ...`, and returns the exit code. words[0] is "console".
-[[nodiscard]] int RunConsoleCommand(const Endpoint& endpoint,
-                                    const std::vector<std::string>& words);
+[[nodiscard]] int RunConsoleCommand(const Endpoint& endpoint, const std::vector<std::string>& args);
 
 }  // namespace cloakroom

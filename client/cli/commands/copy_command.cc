@@ -30,8 +30,8 @@ struct CopyArguments {
 };
 
 // Sends a command and prints its reply, or the error. Returns whether the server has accepted it.
-bool CallAndPrint(Conversation& link, const std::vector<std::string>& words) {
-  const Result<bool> accepted = link.Say(words, [](const ReplyTree& reply) {
+bool CallAndPrint(Conversation& link, const std::vector<std::string>& args) {
+  const Result<bool> accepted = link.Say(args, [](const ReplyTree& reply) {
     if (!reply.is_aggregate()) fmt::print(reply.is_error() ? stderr : stdout, "{}\n", reply.text);
     for (size_t i = 0; i + 1 < reply.elements.size(); i += 2)
       fmt::print("{:<9}{}", reply.elements[i].text,
@@ -56,7 +56,7 @@ bool Run(Conversation& link, const CopyArguments& arguments) {
 
 }  // namespace
 
-int RunCopyCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
+int RunCopyCommand(const Endpoint& endpoint, const std::vector<std::string>& args) {
   CopyArguments arguments;
   CLI::App app(kHelp, "cloakroom-cli [OPTIONS] copy-out");
   app.set_help_flag("--help", "Print this help and exit");
@@ -71,7 +71,7 @@ int RunCopyCommand(const Endpoint& endpoint, const std::vector<std::string>& wor
           ->excludes(url)
           ->excludes(status);
   app.add_flag("--now", arguments.now, "Stop immediately")->needs(stop);
-  if (const auto code = ParseArguments(app, words)) return *code;
+  if (const auto code = ParseArguments(app, args)) return *code;
   if (arguments.url.empty() && !arguments.status && !arguments.stop) {
     fmt::print(
         stderr,

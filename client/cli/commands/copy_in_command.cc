@@ -42,7 +42,7 @@ void SayLogLine(LogLevel /*level*/, std::string_view line) {
 }
 
 /// Whether a line with the word finish has arrived on standard input. Does not wait.
-class FinishWord {
+class FinishLine {
  public:
   [[nodiscard]] bool WasTyped() {
     // A job in the background would be stopped if it read from its terminal.
@@ -51,13 +51,13 @@ class FinishWord {
     if (poll(&input, 1, 0) <= 0) return false;
     std::array<char, 256> part{};
     const ssize_t size = read(STDIN_FILENO, part.data(), part.size());
-    typed_.erase(0, typed_.size() - std::min(typed_.size(), kWord.size()));
+    typed_.erase(0, typed_.size() - std::min(typed_.size(), kLine.size()));
     typed_.append(part.data(), static_cast<size_t>(std::max<ssize_t>(size, 0)));
-    return typed_.find(kWord) != std::string::npos;
+    return typed_.find(kLine) != std::string::npos;
   }
 
  private:
-  static constexpr std::string_view kWord = "finish\n";
+  static constexpr std::string_view kLine = "finish\n";
   std::string typed_;
 };
 
@@ -113,8 +113,8 @@ Result<void> CopyIn(copy_in::Options& options, bool finish) {
                            progress.Say(line, stdout);
                            std::fflush(stdout);
                          }};
-  FinishWord word;
-  options.asks_to_finish = [&] { return finish || word.WasTyped(); };
+  FinishLine finish_line;
+  options.asks_to_finish = [&] { return finish || finish_line.WasTyped(); };
   Result<void> done = copy_in::Run(options);
   progress.EraseBar();
   SetLogSink(nullptr);
@@ -124,7 +124,7 @@ Result<void> CopyIn(copy_in::Options& options, bool finish) {
 
 }  // namespace
 
-int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
+int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& args) {
   copy_in::Options options;
   std::string address;
   std::string user;
@@ -158,7 +158,7 @@ int RunCopyInCommand(const Endpoint& endpoint, const std::vector<std::string>& w
       ->needs(cert);
   UsePlainHelp(app);
   try {
-    std::vector<std::string> rest(words.rbegin(), words.rend() - 1);  // CLI11 takes them so
+    std::vector<std::string> rest(args.rbegin(), args.rend() - 1);  // CLI11 takes them so
     app.parse(rest);
   } catch (const CLI::ExtrasError&) {  // its message could show a password
     fmt::print(stderr,

@@ -42,7 +42,7 @@ void PrintDiagnosis(const Diagnosis& diagnosis) {
 
 }  // namespace
 
-int RunDoctorCommand(Endpoint endpoint, const std::vector<std::string>& words, bool as_json) {
+int RunDoctorCommand(Endpoint endpoint, const std::vector<std::string>& args, bool as_json) {
   CLI::App app(
       "Check a server, or all nodes of its cluster, against docs/production.md.\n"
       "Prints each finding with its remedy, and changes nothing.",
@@ -50,7 +50,7 @@ int RunDoctorCommand(Endpoint endpoint, const std::vector<std::string>& words, b
   app.footer("Exits with 1 if there are findings. What it fails to check is a finding too.");
   app.set_help_flag("--help", "Print this help and exit");
   app.add_flag("--json", as_json, "Print one JSON object");
-  if (const auto code = ParseArguments(app, words)) return *code;
+  if (const auto code = ParseArguments(app, args)) return *code;
   endpoint.timeout = Endpoint().timeout;
   const Diagnosis diagnosis = Diagnose(endpoint);
   if (as_json)

@@ -8,7 +8,7 @@
 namespace cloakroom {
 
 /// Runs `doctor`. Returns the exit code: 0, 1 if there are findings, or 2 for a usage error.
-[[nodiscard]] int RunDoctorCommand(Endpoint endpoint, const std::vector<std::string>& words,
+[[nodiscard]] int RunDoctorCommand(Endpoint endpoint, const std::vector<std::string>& args,
                                    bool as_json);
 
 }  // namespace cloakroom

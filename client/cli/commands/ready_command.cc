@@ -28,9 +28,9 @@ Result<std::string> Ask(Endpoint endpoint, std::string_view request) {
 
 }  // namespace
 
-int RunReadyCommand(const Endpoint& endpoint, std::string_view word) {
+int RunReadyCommand(const Endpoint& endpoint, std::string_view label) {
   const std::string request =
-      fmt::format("GET /{} HTTP/1.0\r\n\r\n", word == "alive" ? "healthz" : "readyz");
+      fmt::format("GET /{} HTTP/1.0\r\n\r\n", label == "alive" ? "healthz" : "readyz");
   const Result<std::string> asked = Ask(endpoint, request);
   if (!asked) {
     fmt::print(stderr, "cloakroom-cli: {}\n", asked.error().message);

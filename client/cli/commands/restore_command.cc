@@ -31,8 +31,8 @@ struct AccountRules {
   std::string permissions;
 
   explicit AccountRules(std::string_view rules) {
-    ForEachWord(rules, [this](std::string_view rule) {
-      const bool is_login = rule.starts_with('#') || HasWord("on off nopass", rule);
+    ForEachName(rules, [this](std::string_view rule) {
+      const bool is_login = rule.starts_with('#') || HasName("on off nopass", rule);
       (is_login ? login : permissions).append(rule) += ' ';
     });
   }
@@ -125,7 +125,7 @@ class TargetConnection {
 
   [[nodiscard]] Result<std::string> Exchange(const RestoreLink::Commands& commands) {
     std::string bytes;
-    for (const auto& words : commands) bytes += tables::Request({words.begin(), words.end()});
+    for (const auto& args : commands) bytes += tables::Request({args.begin(), args.end()});
     TRY_VOID(link_->Write(bytes));
     for (size_t i = 1; i < commands.size(); ++i) TRY_VOID(link_->Next());
     return TextOf(link_->Next());

@@ -10,7 +10,7 @@
 
 namespace cloakroom {
 
-int RunSessionsCommand(Conversation& server, const std::vector<std::string>& words, bool json) {
+int RunSessionsCommand(Conversation& server, const std::vector<std::string>& args, bool json) {
   SessionsRequest request;
   request.json = json;
   CLI::App app("Shows and ends the sessions of a user.", "cloakroom-cli [OPTIONS] sessions");
@@ -31,7 +31,7 @@ int RunSessionsCommand(Conversation& server, const std::vector<std::string>& wor
           ->description("End only this session; may be repeated")
           ->type_name("HANDLE")
           ->take_all();
-  if (const auto code = ParseArguments(app, words)) return *code;
+  if (const auto code = ParseArguments(app, args)) return *code;
   if (app.get_subcommands().empty()) {
     fmt::print(stderr,
                "cloakroom-cli sessions: expected list, ended or revoke. See sessions --help\n");

@@ -93,7 +93,7 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
       ->check(CLI::IsMember({"yes", "no"}));
   command
       .add_option_function<std::string>(
-          "--null", [&file](const std::string& word) { file.null_word = word; },
+          "--null", [&file](const std::string& text) { file.null_word = text; },
           "The text that marks a missing value, besides \\N; '': none")
       ->group("File format (detected where possible)");
   add("--default-state", a.default_state, "The state of friendship rows that have none")
@@ -109,15 +109,15 @@ void AddImportOptions(CLI::App& command, TableArguments& a) {
   command.add_flag("--keep-case", file.keeps_case, "Do not convert field names to lower case");
 }
 
-Result<void> ReadMappings(const std::vector<std::string>& words, tables::FileOptions& file) {
-  for (const std::string& word : words) {
-    const size_t at = word.rfind('=');
-    if (at == word.npos || at == 0 || tables::Folded(word.substr(at + 1)).empty())
+Result<void> ReadMappings(const std::vector<std::string>& args, tables::FileOptions& file) {
+  for (const std::string& text : args) {
+    const size_t at = text.rfind('=');
+    if (at == text.npos || at == 0 || tables::Folded(text.substr(at + 1)).empty())
       return Fail(Code::kInvalid, "--map {} must be SOURCE=FIELD, or SOURCE=- to leave it out",
-                  word);
-    const tables::Mapping mapping{word.substr(0, at), word.substr(at + 1)};
+                  text);
+    const tables::Mapping mapping{text.substr(0, at), text.substr(at + 1)};
     if (file.kind == tables::Kind::kFriends && tables::FriendField(mapping.field).empty())
-      return Fail(Code::kInvalid, "--map {}: the field must be a, b, state, since or -", word);
+      return Fail(Code::kInvalid, "--map {}: the field must be a, b, state, since or -", text);
     if (std::ranges::count(file.map, mapping.source, &tables::Mapping::source) > 0)
       return Fail(Code::kInvalid, "--map names the column {} twice", mapping.source);
     file.map.push_back(mapping);
@@ -138,7 +138,7 @@ void NoteUnusedOptions(const CLI::App& command, const TableArguments& a) {
 }
 
 /// Sets the options whose values are given as text.
-Result<void> ReadFileWords(TableArguments& a, tables::Kind kind) {
+Result<void> ReadFileOptions(TableArguments& a, tables::Kind kind) {
   tables::FileOptions& file = a.in.file;
   file.kind = kind;
   file.name = a.in.path.substr(a.in.path.rfind('/') + 1);
@@ -219,7 +219,7 @@ Result<tables::Outcome> RunOnTable(const std::string& command, tables::Kind kind
 
 }  // namespace
 
-int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& words) {
+int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& args) {
   TableArguments a;
   a.target.endpoint = endpoint;
   CLI::App app("Works on all users or friendships of a namespace, on one server or in a cluster.",
@@ -237,9 +237,9 @@ int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& wo
   AddTableCommand(app, "check", "Repair the table and advance its id sequence after data loss", a);
   AddTableCommand(app, "drop", "Delete all rows", a)
       ->add_flag("-y,--yes", a.is_confirmed, "Do not ask for confirmation");
-  if (const auto code = ParseArguments(app, words)) return *code;
+  if (const auto code = ParseArguments(app, args)) return *code;
   const tables::Kind kind = a.kind == "users" ? tables::Kind::kUsers : tables::Kind::kFriends;
-  Result<void> read = ReadFileWords(a, kind);
+  Result<void> read = ReadFileOptions(a, kind);
   if (a.target.ns.empty() || a.target.ns.size() > 255)
     read = Fail(Code::kInvalid, "NS has {} bytes, must have 1 to 255", a.target.ns.size());
   if (!read) {

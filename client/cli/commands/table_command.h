@@ -8,6 +8,6 @@
 namespace cloakroom {
 
 /// Runs `cloakroom-cli table ...`, and returns the exit code. words[0] is "table".
-[[nodiscard]] int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& words);
+[[nodiscard]] int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& args);
 
 }  // namespace cloakroom

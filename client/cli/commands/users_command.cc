@@ -22,7 +22,7 @@ bool ConfirmsErase(const UsersRequest& request) {
 
 }  // namespace
 
-int RunUsersCommand(Conversation& server, const std::vector<std::string>& words, bool json) {
+int RunUsersCommand(Conversation& server, const std::vector<std::string>& args, bool json) {
   UsersRequest request;
   request.json = json;
   bool is_confirmed = isatty(STDIN_FILENO) == 0;
@@ -51,7 +51,7 @@ int RunUsersCommand(Conversation& server, const std::vector<std::string>& words,
   show->add_flag("--reveal", request.reveals, "Also print fields that look like secrets");
   erase->add_option("ID", request.id, "The user's id")->required();
   erase->add_flag("--yes", is_confirmed, "Do not ask for confirmation");
-  if (const auto code = ParseArguments(app, words)) return *code;
+  if (const auto code = ParseArguments(app, args)) return *code;
   if (app.get_subcommands().empty()) {
     fmt::print(stderr, "cloakroom-cli users: expected list, show or erase. See users --help\n");
     return 2;

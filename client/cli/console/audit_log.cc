@@ -16,19 +16,19 @@ std::string InQuotes(std::string_view text) {
 
 /// Each write has a namespace, a user and options. An unknown argument may be a secret, and is
 /// replaced with "?".
-std::string Redacted(const Words& words) {
-  std::string text = words[0];
+std::string Redacted(const ArgList& args) {
+  std::string text = args[0];
   size_t at = 1;
-  while (at < words.size() && at < 3) text += ' ' + InQuotes(words[at++]);
-  while (at < words.size()) {
-    const std::string option = absl::AsciiStrToUpper(words[at++]);
+  while (at < args.size() && at < 3) text += ' ' + InQuotes(args[at++]);
+  while (at < args.size()) {
+    const std::string option = absl::AsciiStrToUpper(args[at++]);
     const bool is_list = option == "FIELDS" || option == "DEL" || option == "HANDLE";
     uint64_t number = 0;
-    if ((is_list || option == "IFVER") && at < words.size() &&
-        absl::SimpleAtoi(words[at++], &number)) {
+    if ((is_list || option == "IFVER") && at < args.size() &&
+        absl::SimpleAtoi(args[at++], &number)) {
       text += fmt::format(" {} {}", option, number);
-      for (; is_list && number > 0 && at < words.size(); --number, at += option == "FIELDS" ? 2 : 1)
-        text += ' ' + InQuotes(words[at]);
+      for (; is_list && number > 0 && at < args.size(); --number, at += option == "FIELDS" ? 2 : 1)
+        text += ' ' + InQuotes(args[at]);
     } else {
       text += option == "ALL" || option == "EXCEPT" ? ' ' + option : " ?";
     }
@@ -45,7 +45,7 @@ std::string Outcome(const redisReply* reply) {
 
 }  // namespace
 
-std::string AuditLine(std::string_view account, std::string_view address, const Words& command,
+std::string AuditLine(std::string_view account, std::string_view address, const ArgList& command,
                       const redisReply* reply) {
   return fmt::format("{} from {}: {} -> {}", InQuotes(account), InQuotes(address),
                      Redacted(command), Outcome(reply));

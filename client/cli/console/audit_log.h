@@ -11,6 +11,6 @@ namespace cloakroom::console {
 /// includes field names, but never values or tokens.
 ///   reply  nullptr if the server did not reply, in which case the write may have been applied
 [[nodiscard]] std::string AuditLine(std::string_view account, std::string_view address,
-                                    const Words& command, const redisReply* reply);
+                                    const ArgList& command, const redisReply* reply);
 
 }  // namespace cloakroom::console

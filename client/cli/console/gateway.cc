@@ -8,7 +8,7 @@
 
 #include "client/cli/console/audit_log.h"
 #include "client/cli/console/pages.h"
-#include "client/cli/format/agent_words.h"
+#include "client/cli/format/agent_text.h"
 
 namespace cloakroom::console {
 namespace {
@@ -56,7 +56,7 @@ std::string JsonOf(std::string_view bytes) {
   return '"' + absl::Base64Escape(std::string(bytes)) + '"';
 }
 
-std::string JsonArray(const Words& elements) { return '[' + absl::StrJoin(elements, ",") + ']'; }
+std::string JsonArray(const ArgList& elements) { return '[' + absl::StrJoin(elements, ",") + ']'; }
 
 /// A map of meta gets the further pair "agent in words".
 std::string JsonOf(const redisReply& reply, bool is_meta = false) {
@@ -64,7 +64,7 @@ std::string JsonOf(const redisReply& reply, bool is_meta = false) {
   if (reply.type == REDIS_REPLY_INTEGER) return std::to_string(reply.integer);
   if (reply.type == REDIS_REPLY_ERROR) return R"({"error":)" + JsonOf(TextIn(reply)) + '}';
   if (reply.type != REDIS_REPLY_ARRAY) return JsonOf(TextIn(reply));
-  Words elements;
+  ArgList elements;
   std::string_view agent;
   for (size_t i = 0; i < reply.elements; ++i) {
     const std::string_view name = i % 2 == 1 ? TextIn(*reply.element[i - 1]) : "";
@@ -72,14 +72,14 @@ std::string JsonOf(const redisReply& reply, bool is_meta = false) {
     elements.push_back(JsonOf(*reply.element[i], name == "meta"));
   }
   if (is_meta)
-    elements.insert(elements.end(), {JsonOf("agent in words"), JsonOf(AgentInWords(agent))});
+    elements.insert(elements.end(), {JsonOf("agent in words"), JsonOf(DescribeAgent(agent))});
   return JsonArray(elements);
 }
 
 std::string JsonOf(const std::vector<Nodes::Answer>& answers) {
-  Words nodes;
+  ArgList nodes;
   for (const Nodes::Answer& answer : answers) {
-    Words replies;
+    ArgList replies;
     for (const ReplyPtr& reply : answer.replies) replies.push_back(JsonOf(*reply));
     nodes.push_back(JsonArray(replies));
   }
@@ -178,11 +178,11 @@ void Gateway::PassOn(const HttpRequest& request, const std::string& ticket,
 void Gateway::Audit(std::string_view account, std::string_view address, const Commands& commands,
                     const Nodes::Answers& answers) const {
   for (size_t i = 0; i < commands.size(); ++i) {
-    const Words& words = commands[i];
+    const ArgList& args = commands[i];
     // Pages test a right with the empty namespace, which the store refuses.
-    if (!IsWrite(words) || words.size() < 2 || words[1].empty()) continue;
+    if (!IsWrite(args) || args.size() < 2 || args[1].empty()) continue;
     env_.audit(
-        AuditLine(account, address, words, answers ? answers->front().replies[i].get() : nullptr));
+        AuditLine(account, address, args, answers ? answers->front().replies[i].get() : nullptr));
   }
 }
 

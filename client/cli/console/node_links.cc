@@ -42,10 +42,10 @@ struct NodeLinks::Exchange {
       TRY(link, Link::Open(node->endpoint_));
     }
     TRY_VOID(LogIn(*link));
-    for (const Words& words : commands) {
-      TRY(ReplyPtr reply, link->Call(words));
+    for (const ArgList& args : commands) {
+      TRY(ReplyPtr reply, link->Call(args));
       for (int hops = 0; hops < kRedirectionsMax && IsMoved(*reply); ++hops) {
-        TRY(reply, Follow(TextIn(*reply), words));
+        TRY(reply, Follow(TextIn(*reply), args));
       }
       replies.push_back(std::move(reply));
     }
@@ -53,7 +53,7 @@ struct NodeLinks::Exchange {
   }
 
   Result<void> LogIn(Link& to) const {
-    TRY(const ReplyPtr login, to.Call(Words{"AUTH", account.user, account.password}));
+    TRY(const ReplyPtr login, to.Call(ArgList{"AUTH", account.user, account.password}));
     if (login->type != REDIS_REPLY_ERROR) return {};
     return Fail(TextIn(*login).starts_with("WRONGPASS") ? Code::kVerbatim : Code::kUnavailable,
                 "{}", TextIn(*login));
@@ -61,7 +61,7 @@ struct NodeLinks::Exchange {
 
   /// Sends a command to the node of "MOVED slot host:port". That is a reply of
   /// cluster-client-port, where the console reaches nodes with TLS.
-  Result<ReplyPtr> Follow(std::string_view moved, const Words& words) {
+  Result<ReplyPtr> Follow(std::string_view moved, const ArgList& args) {
     const std::string address(moved.substr(moved.rfind(' ') + 1));
     if (!owners.contains(address)) {
       const size_t colon = address.rfind(':');
@@ -74,7 +74,7 @@ struct NodeLinks::Exchange {
       TRY_VOID(LogIn(opened));
       owners.emplace(address, std::move(opened));
     }
-    return owners.at(address).Call(words);
+    return owners.at(address).Call(args);
   }
 
   void Finish() {

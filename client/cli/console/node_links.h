@@ -17,8 +17,8 @@ struct Account {
   std::string password;
 };
 
-using Words = std::vector<std::string>;
-using Commands = std::vector<Words>;
+using ArgList = std::vector<std::string>;
+using Commands = std::vector<ArgList>;
 /// One reply per command.
 ///   errors  kVerbatim     the node rejected the account
 ///           kUnavailable  the node did not reply

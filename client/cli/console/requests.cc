@@ -13,24 +13,23 @@ namespace cloakroom::console {
 namespace {
 
 /// Returns an empty list if an argument is not valid base64.
-Words WordsOf(const std::string& text) {
-  Words words;
-  for (const auto word : absl::StrSplit(text, '.'))
-    if (!absl::Base64Unescape(word, &words.emplace_back())) return {};
-  return words;
+ArgList ArgsOf(const std::string& text) {
+  ArgList args;
+  for (const auto part : absl::StrSplit(text, '.'))
+    if (!absl::Base64Unescape(part, &args.emplace_back())) return {};
+  return args;
 }
 
 /// None of these commands shows a token.
-bool IsReadOfPages(const Words& words) {
+bool IsReadOfPages(const ArgList& args) {
   constexpr std::string_view kNames[] = {
       "FRIEND.LIST",        "INFO",         "SESSION.ENDED", "SESSION.LIST",
       "SESSION.NAMESPACES", "SESSION.SCAN", "SESSION.STATS", "USER.COUNT",
       "USER.FIND",          "USER.GET",     "USER.ID",       "USER.SCAN"};
-  if (words[0] == "SESSION.POLICY") return words.size() == 2;
-  if (words[0] == "CLUSTER" && words.size() == 3) return words[1] == "KEYSLOT";
-  if (words[0] == "CLUSTER")
-    return words.size() == 2 && (words[1] == "STATUS" || words[1] == "SHARDS");
-  return std::ranges::count(kNames, words[0]) > 0;
+  if (args[0] == "SESSION.POLICY") return args.size() == 2;
+  if (args[0] == "CLUSTER" && args.size() == 3) return args[1] == "KEYSLOT";
+  if (args[0] == "CLUSTER") return args.size() == 2 && (args[1] == "STATUS" || args[1] == "SHARDS");
+  return std::ranges::count(kNames, args[0]) > 0;
 }
 
 }  // namespace
@@ -75,22 +74,22 @@ std::optional<Account> AccountOf(const HttpRequest& request) {
   constexpr std::string_view kScheme = "Account ";
   const std::string_view field = request.Field("authorization");
   if (!field.starts_with(kScheme)) return std::nullopt;
-  const Words words = WordsOf(std::string(field.substr(kScheme.size())));
-  if (words.size() != 2) return std::nullopt;
-  return Account{words[0], words[1]};
+  const ArgList args = ArgsOf(std::string(field.substr(kScheme.size())));
+  if (args.size() != 2) return std::nullopt;
+  return Account{args[0], args[1]};
 }
 
-bool IsWrite(const Words& words) {
+bool IsWrite(const ArgList& args) {
   constexpr std::string_view kNames[] = {"FRIEND.CLEAR", "SESSION.REVOKE", "USER.DELETE",
                                          "USER.SET"};
-  return std::ranges::count(kNames, words[0]) > 0;
+  return std::ranges::count(kNames, args[0]) > 0;
 }
 
 Result<Commands> CommandsOf(const HttpRequest& request) {
   Commands commands;
   for (const auto text : absl::StrSplit(request.body.empty() ? request.query : request.body, ',')) {
-    const Words& words = commands.emplace_back(WordsOf(std::string(text)));
-    if (words.empty() || !(IsWrite(words) ? request.path == "/api/any" : IsReadOfPages(words)))
+    const ArgList& args = commands.emplace_back(ArgsOf(std::string(text)));
+    if (args.empty() || !(IsWrite(args) ? request.path == "/api/any" : IsReadOfPages(args)))
       return Fail(Code::kInvalid, "Command {} is not allowed through the console.",
                   commands.size());
   }

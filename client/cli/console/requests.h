@@ -33,8 +33,8 @@ struct Reach {
 
 /// Parses "Authorization: Account NAME.PASSWORD", where both parts are in base64.
 [[nodiscard]] std::optional<Account> AccountOf(const HttpRequest& request);
-/// Whether `words` is one of the write commands that the pages use.
-[[nodiscard]] bool IsWrite(const Words& words);
+/// Whether `args` is one of the write commands that the pages use.
+[[nodiscard]] bool IsWrite(const ArgList& args);
 /// Parses the comma-separated commands in the body, or in the query if the body is empty.
 ///   errors  kInvalid  a command is malformed, not on the allowlist, or a write to all nodes
 [[nodiscard]] Result<Commands> CommandsOf(const HttpRequest& request);

@@ -8,7 +8,7 @@
 #include <sstream>
 
 #include "client/cli/console/gateway.h"
-#include "client/cli/format/time_words.h"
+#include "client/cli/format/time_text.h"
 #include "redis_compat/http/http_server.h"
 #include "store/base/text/host_name.h"
 #include "store/tls/tls_network.h"
@@ -93,7 +93,7 @@ Result<void> Serve(const Endpoint& endpoint, const Options& options, ReadStatus 
   const Account own{endpoint.user.empty() ? "default" : endpoint.user, endpoint.password};
   const auto audit = [&clock](std::string_view line) {
     static_cast<void>(
-        std::fputs(fmt::format("{} {}\n", DateInWords(clock.WallMs()), line).c_str(), stderr));
+        std::fputs(fmt::format("{} {}\n", DescribeDate(clock.WallMs()), line).c_str(), stderr));
   };
   Gateway gateway({clock, loop, random, nodes, audit}, reach, own);
   HttpServer server({clock, loop, network, kRequestLimits}, kConnectionsMax,

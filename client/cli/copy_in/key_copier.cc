@@ -55,17 +55,17 @@ Result<bool> KeyCopier::IsSupported(uint32_t db, std::string_view key, std::stri
 Result<void> KeyCopier::Restore(uint32_t db, std::string_view key, const Source::Value& value) {
   Peer& peer = target_.peer();
   const std::string expiry = std::to_string(value.expiry_ms);
-  Words words = {"RESTORE", key, expiry, value.payload, "REPLACE"};
-  if (source_.absolute()) words.emplace_back("ABSTTL");
+  ArgList args = {"RESTORE", key, expiry, value.payload, "REPLACE"};
+  if (source_.absolute()) args.emplace_back("ABSTTL");
   peer.Select(db);
-  peer.Add(words);
+  peer.Add(args);
   return peer.queued_bytes() < kQueuedBytesMax ? Result<void>() : peer.Flush();
 }
 
 Result<bool> KeyCopier::Copy(uint32_t db, std::span<const std::string> keys) {
   TRY(const std::vector<Holding> holdings, Claim(db, keys));
-  Words restored;
-  Words gone;
+  ArgList restored;
+  ArgList gone;
   std::vector<std::string> taken;
   size_t bytes = 0;
   bool any_deleted = false;
@@ -106,7 +106,7 @@ Result<void> KeyCopier::TakeOver(uint32_t db, const std::vector<std::string>& ke
 }
 
 Result<void> KeyCopier::DeleteGone(uint32_t db, std::span<const std::string> keys) {
-  Words gone;
+  ArgList gone;
   const auto take = [&](size_t i, const Source::Value& value) -> Result<void> {
     if (value.exists) return {};
     gone.push_back(keys[i]);
@@ -118,7 +118,7 @@ Result<void> KeyCopier::DeleteGone(uint32_t db, std::span<const std::string> key
 }
 
 /// Reads the replies to RESTORE, and deletes keys. A key leaves the ledger only when it is gone.
-Result<void> KeyCopier::Settle(uint32_t db, const Words& restored, const Words& gone) {
+Result<void> KeyCopier::Settle(uint32_t db, const ArgList& restored, const ArgList& gone) {
   Peer& peer = target_.peer();
   peer.Select(db);
   for (const std::string_view key : gone) peer.AddQuiet({"UNLINK", key});

@@ -47,7 +47,7 @@ class KeyCopier {
   [[nodiscard]] Result<bool> IsSupported(uint32_t db, std::string_view key,
                                          std::string_view payload);
   [[nodiscard]] Result<void> Restore(uint32_t db, std::string_view key, const Source::Value& value);
-  [[nodiscard]] Result<void> Settle(uint32_t db, const Words& restored, const Words& gone);
+  [[nodiscard]] Result<void> Settle(uint32_t db, const ArgList& restored, const ArgList& gone);
   [[nodiscard]] Result<void> TakeOver(uint32_t db, const std::vector<std::string>& keys);
 
   Source& source_;

@@ -29,9 +29,9 @@ Result<void> Ledger::Open(std::span<const std::string> ids) {
     if (!has_db && !TextIn(*selected).starts_with("ERR")) return target_.Refusal(*selected);
     db_ = has_db ? kLedgerDb : 0;
     target_.Select(db_);
-    Words words = {"HMGET", kIndexKey};
-    words.insert(words.end(), ids.begin(), ids.end());
-    TRY(const ReplyPtr names, target_.Call(words));
+    ArgList args = {"HMGET", kIndexKey};
+    args.insert(args.end(), ids.begin(), ids.end());
+    TRY(const ReplyPtr names, target_.Call(args));
     name_ = fmt::format("{:016x}", HashBytes(ids.front(), 0));
     for (const redisReply* const name : PartsOf(*names))
       if (name->type == REDIS_REPLY_STRING) name_ = TextIn(*name);
@@ -50,9 +50,9 @@ Result<void> Ledger::Open(std::span<const std::string> ids) {
 
 void Ledger::Queue(std::string_view command, uint32_t db, std::string_view key, bool quiet) {
   const std::string entry = fmt::format("{}:{}", db, key);
-  const Words words = {command, sets_[SlotOf(key)], entry};
+  const ArgList args = {command, sets_[SlotOf(key)], entry};
   target_.Select(db_);
-  quiet ? target_.AddQuiet(words) : target_.Add(words);
+  quiet ? target_.AddQuiet(args) : target_.Add(args);
 }
 
 void Ledger::AskFor(uint32_t db, std::string_view key) { Queue("SISMEMBER", db, key, false); }

@@ -24,14 +24,14 @@ uint64_t LeadingNumber(std::string_view text) {
 
 }  // namespace
 
-void Peer::Add(const Words& words) {
-  AppendCommand(queued_, words);
+void Peer::Add(const ArgList& args) {
+  AppendCommand(queued_, args);
   owed_.push_back(false);
   ++unsent_;
 }
 
-void Peer::AddQuiet(const Words& words) {
-  Add(words);
+void Peer::AddQuiet(const ArgList& args) {
+  Add(args);
   owed_.back() = true;
 }
 
@@ -77,13 +77,13 @@ Result<ReplyPtr> Peer::Take() {
   return reply;
 }
 
-Result<ReplyPtr> Peer::Call(const Words& words) {
-  Add(words);
+Result<ReplyPtr> Peer::Call(const ArgList& args) {
+  Add(args);
   return Take();
 }
 
-Result<std::string> Peer::Text(const Words& words) {
-  TRY(const ReplyPtr reply, Call(words));
+Result<std::string> Peer::Text(const ArgList& args) {
+  TRY(const ReplyPtr reply, Call(args));
   return std::string(TextIn(*reply));
 }
 

@@ -14,9 +14,9 @@
 
 namespace cloakroom::copy_in {
 
+using tables::ArgList;
 using tables::PartsOf;
 using tables::TextIn;
-using tables::Words;
 
 /// A pipelined connection to one server, opened on demand. Throughout this folder, kUnavailable
 /// marks a transient error, and any other error aborts the copy.
@@ -25,9 +25,9 @@ class Peer {
   explicit Peer(Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
 
   /// Queues a command. Read its reply with Next or Take.
-  void Add(const Words& words);
+  void Add(const ArgList& args);
   /// Queues a command whose reply is discarded unless it is an error.
-  void AddQuiet(const Words& words);
+  void AddQuiet(const ArgList& args);
   void Select(uint32_t db);
   [[nodiscard]] Result<void> Flush();
   [[nodiscard]] size_t queued_bytes() const { return queued_.size(); }
@@ -36,8 +36,8 @@ class Peer {
   [[nodiscard]] Result<ReplyPtr> Next();
   /// Like Next, but converts an error reply to an Error.
   [[nodiscard]] Result<ReplyPtr> Take();
-  [[nodiscard]] Result<ReplyPtr> Call(const Words& words);
-  [[nodiscard]] Result<std::string> Text(const Words& words);
+  [[nodiscard]] Result<ReplyPtr> Call(const ArgList& args);
+  [[nodiscard]] Result<std::string> Text(const ArgList& args);
   /// Reads all outstanding replies. Fails if any of them is an error.
   [[nodiscard]] Result<void> Drain();
   /// Waits for the replies to sent commands, then disconnects. Drops unsent commands.

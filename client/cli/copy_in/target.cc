@@ -81,7 +81,7 @@ bool Target::Close() {
 
 Result<void> Target::Verify() {
   TRY_VOID(peer_.Drain());
-  TRY(const std::string epochs, peer_.Text(view_ ? Words{"CLUSTER", "EPOCHS"} : Words{"PING"}));
+  TRY(const std::string epochs, peer_.Text(view_ ? ArgList{"CLUSTER", "EPOCHS"} : ArgList{"PING"}));
   if (!view_ || std::exchange(epochs_, epochs) == epochs) return {};
   lost_ = true;
   return Fail(Code::kUnavailable, "a shard of the target has failed over, and may have lost keys");

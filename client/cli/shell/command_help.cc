@@ -75,11 +75,11 @@ void CommandHelp::Add(const Command& command) {
 }
 
 const CommandHelp::Pages::value_type* CommandHelp::Find(
-    const std::vector<std::string>& words) const {
-  if (words.empty()) return nullptr;
-  auto page = pages_.find(words[0]);
+    const std::vector<std::string>& args) const {
+  if (args.empty()) return nullptr;
+  auto page = pages_.find(args[0]);
   if (page != pages_.end() && page->second.has_subcommands)
-    page = words.size() > 1 ? pages_.find(words[0] + ' ' + words[1]) : pages_.end();
+    page = args.size() > 1 ? pages_.find(args[0] + ' ' + args[1]) : pages_.end();
   return page == pages_.end() ? nullptr : &*page;
 }
 
@@ -128,26 +128,26 @@ std::vector<std::string> CommandHelp::Completions(const std::string& line) const
   const size_t last = line.rfind(' ') + 1;
   const std::string typed = line.substr(last);
   std::vector<std::string> before = SplitAt(PageName(line.substr(0, last)), " ");
-  std::set<std::string> words;
-  if (before.empty()) words = {"clear", "exit", "help", "sessions", "users"};
-  if (before.size() == 1 && before[0] == "SESSIONS") words = {"ended", "list", "revoke"};
+  std::set<std::string> args;
+  if (before.empty()) args = {"clear", "exit", "help", "sessions", "users"};
+  if (before.size() == 1 && before[0] == "SESSIONS") args = {"ended", "list", "revoke"};
   const bool asks_help = !before.empty() && before[0] == "HELP";
   if (asks_help) before.erase(before.begin());
   const std::string parent = before.empty() ? "" : absl::StrJoin(before, " ") + ' ';
   for (const auto& [name, page] : pages_) {
     if (name.starts_with(parent) && name.find(' ', parent.size()) == name.npos)
-      words.insert(name.substr(parent.size()));
-    if (asks_help && before.empty()) words.insert('@' + page.group);
+      args.insert(name.substr(parent.size()));
+    if (asks_help && before.empty()) args.insert('@' + page.group);
   }
   // An empty argument could be any value, so options are not offered for it.
   if (const auto* const found = Find(before); found != nullptr && !typed.empty())
-    for (const std::string& word : SplitAt(found->second.syntax, " []<>()|."))
-      if (word == PageName(word)) words.insert(word);
+    for (const std::string& part : SplitAt(found->second.syntax, " []<>()|."))
+      if (part == PageName(part)) args.insert(part);
 
   const bool is_lower = typed != absl::AsciiStrToUpper(typed);
   std::vector<std::string> fitting;
-  for (const std::string& word : words) {
-    const std::string shown = is_lower ? absl::AsciiStrToLower(word) : word;
+  for (const std::string& part : args) {
+    const std::string shown = is_lower ? absl::AsciiStrToLower(part) : part;
     if (shown.starts_with(is_lower ? absl::AsciiStrToLower(typed) : typed))
       fitting.push_back(shown);
   }

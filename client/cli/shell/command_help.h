@@ -40,8 +40,8 @@ class CommandHelp {
 
   void Add(const ReplyTree& docs);
   void Add(const Command& command);
-  /// Returns the page for the command or subcommand that starts `words`, or nullptr.
-  [[nodiscard]] const Pages::value_type* Find(const std::vector<std::string>& words) const;
+  /// Returns the page for the command or subcommand that starts `args`, or nullptr.
+  [[nodiscard]] const Pages::value_type* Find(const std::vector<std::string>& args) const;
   [[nodiscard]] std::string Overview() const;
 
   Pages pages_;

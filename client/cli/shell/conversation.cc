@@ -8,13 +8,13 @@
 #include <cstdlib>
 
 #include "redis_compat/command/args.h"
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 #include "redis_compat/resp/reply_scanner.h"
 
 namespace cloakroom {
 namespace {
 
-Endpoint LoggedIn(Endpoint endpoint, const Conversation::Words& auth) {
+Endpoint LoggedIn(Endpoint endpoint, const Conversation::ArgList& auth) {
   endpoint.user = auth.size() > 2 ? auth[1] : "";
   endpoint.password = auth.back();
   return endpoint;
@@ -22,12 +22,12 @@ Endpoint LoggedIn(Endpoint endpoint, const Conversation::Words& auth) {
 
 }  // namespace
 
-bool IsEndless(const Conversation::Words& words) {
-  const std::string name = absl::AsciiStrToLower(words[0]);
+bool IsEndless(const Conversation::ArgList& args) {
+  const std::string name = absl::AsciiStrToLower(args[0]);
   return name == "subscribe" || name == "psubscribe" || name == "ssubscribe" || name == "monitor";
 }
 
-Result<void> Conversation::Connect(const Words& next) {
+Result<void> Conversation::Connect(const ArgList& next) {
   if (open_) return {};
   const bool logs_in = next.size() > 1 && EqualsIgnoreCase(next[0], "auth");
   TRY(Link link, Link::Open(logs_in ? LoggedIn(endpoint_, next) : endpoint_));
@@ -35,20 +35,20 @@ Result<void> Conversation::Connect(const Words& next) {
   return {};
 }
 
-Result<bool> Conversation::Say(const Words& words, FunctionRef<bool(ReplyTree)> show) {
+Result<bool> Conversation::Say(const ArgList& args, FunctionRef<bool(ReplyTree)> show) {
   TRY_VOID(Connect());
-  Result<bool> accepted = Exchange(words, show);
+  Result<bool> accepted = Exchange(args, show);
   if (!accepted) open_.reset();
   return accepted;
 }
 
-Result<ReplyTree> Conversation::Ask(const Words& words) {
+Result<ReplyTree> Conversation::Ask(const ArgList& args) {
   ReplyTree last;
   const auto keep = [&last](ReplyTree reply) {
     last = std::move(reply);
     return true;
   };
-  TRY(const bool accepted, Say(words, keep));
+  TRY(const bool accepted, Say(args, keep));
   if (!accepted) return Fail(Code::kVerbatim, "{}", last.text);
   return last;
 }
@@ -59,17 +59,17 @@ void Conversation::ForgetIfClosed() {
   if (poll(&file, 1, 0) > 0) open_.reset();
 }
 
-Result<bool> Conversation::Exchange(const Words& words, FunctionRef<bool(ReplyTree)> show) {
+Result<bool> Conversation::Exchange(const ArgList& args, FunctionRef<bool(ReplyTree)> show) {
   if (open_->owes_hello) TRY_VOID(Greet());
-  TRY_VOID(open_->link.Send(words));
-  const bool is_endless = !in_transaction() && IsEndless(words);
+  TRY_VOID(open_->link.Send(args));
+  const bool is_endless = !in_transaction() && IsEndless(args);
   // UNSUBSCRIBE is answered once for each channel, and in RESP3 by pushes.
   const bool unsubscribes =
-      !in_transaction() && absl::AsciiStrToLower(words[0]).ends_with("unsubscribe");
-  for (size_t left = unsubscribes ? std::max<size_t>(words.size() - 1, 1) : 1; left > 0;) {
+      !in_transaction() && absl::AsciiStrToLower(args[0]).ends_with("unsubscribe");
+  for (size_t left = unsubscribes ? std::max<size_t>(args.size() - 1, 1) : 1; left > 0;) {
     TRY(ReplyTree reply, Receive());
     if (!is_endless && (unsubscribes || reply.kind != ReplyKind::kPush)) {
-      Follow(words, reply);
+      Follow(args, reply);
       --left;
     }
     const bool is_refused = reply.is_error();
@@ -79,7 +79,7 @@ Result<bool> Conversation::Exchange(const Words& words, FunctionRef<bool(ReplyTr
 }
 
 Result<void> Conversation::Greet() {
-  TRY_VOID(open_->link.Send(Words{"HELLO", "3"}));
+  TRY_VOID(open_->link.Send(ArgList{"HELLO", "3"}));
   TRY(const ReplyTree reply, Receive());
   // A server that takes no client says why in place of its first reply, and closes.
   if (reply.text.starts_with("DENIED") || reply.text.starts_with("ERR max number"))
@@ -112,13 +112,13 @@ Result<ReplyTree> Conversation::Receive() {
   }
 }
 
-void Conversation::Follow(const Words& words, const ReplyTree& reply) {
-  const std::string name = absl::AsciiStrToLower(words[0]);
+void Conversation::Follow(const ArgList& args, const ReplyTree& reply) {
+  const std::string name = absl::AsciiStrToLower(args[0]);
   if (reply.is_error() && name != "exec") return;
   if (in_transaction() && reply.text == "QUEUED") {
-    open_->queued->push_back(words);
+    open_->queued->push_back(args);
   } else if (in_transaction() && (name == "exec" || name == "discard")) {
-    const std::vector<Words> queued = *std::exchange(open_->queued, std::nullopt);
+    const std::vector<ArgList> queued = *std::exchange(open_->queued, std::nullopt);
     open_->watches = false;
     for (size_t i = 0; i < std::min(queued.size(), reply.elements.size()); ++i)
       Follow(queued[i], reply.elements[i]);
@@ -127,15 +127,15 @@ void Conversation::Follow(const Words& words, const ReplyTree& reply) {
   } else if (name == "watch" || name == "unwatch") {
     open_->watches = name == "watch";
   } else if (name == "select") {
-    endpoint_.database = std::atoi(words.back().c_str());
+    endpoint_.database = std::atoi(args.back().c_str());
   } else if (name == "auth") {
-    endpoint_ = LoggedIn(endpoint_, words);
-  } else if (name == "hello" && words.size() > 1) {
-    wants_resp3_ = words[1] == "3";
+    endpoint_ = LoggedIn(endpoint_, args);
+  } else if (name == "hello" && args.size() > 1) {
+    wants_resp3_ = args[1] == "3";
     open_->owes_hello = false;
-    for (size_t i = 2; i + 2 < words.size(); i += 2)
-      if (EqualsIgnoreCase(words[i], "auth"))
-        return Follow({"auth", words[i + 1], words[i + 2]}, reply);
+    for (size_t i = 2; i + 2 < args.size(); i += 2)
+      if (EqualsIgnoreCase(args[i], "auth"))
+        return Follow({"auth", args[i + 1], args[i + 2]}, reply);
   } else if (name == "reset") {
     endpoint_.user.clear();
     endpoint_.password.clear();

@@ -15,7 +15,7 @@ namespace cloakroom {
 /// protocol, and restores that state on reconnect.
 class Conversation {
  public:
-  using Words = std::vector<std::string>;
+  using ArgList = std::vector<std::string>;
 
   /// With `wants_resp3`, switches to RESP3 as soon as the server allows it.
   Conversation(Endpoint endpoint, bool wants_resp3)
@@ -23,18 +23,18 @@ class Conversation {
 
   /// Connects if not already connected. If the `next` command is AUTH, logs in with its
   /// credentials, because the old password may no longer be valid. For errors, see Link::Open.
-  [[nodiscard]] Result<void> Connect(const Words& next = {});
+  [[nodiscard]] Result<void> Connect(const ArgList& next = {});
 
   /// Connects, sends a command, and passes everything up to its last reply to `show`. After
   /// SUBSCRIBE or MONITOR, continues until `show` returns false or the connection closes.
   ///   returns  whether the server accepted the command and `show` always returned true
   ///   errors   see Connect
   ///            kUnavailable  the connection was lost; the command may have been executed
-  [[nodiscard]] Result<bool> Say(const Words& words, FunctionRef<bool(ReplyTree)> show);
+  [[nodiscard]] Result<bool> Say(const ArgList& args, FunctionRef<bool(ReplyTree)> show);
 
   /// Sends a command that has exactly one reply, and returns that reply.
   ///   errors  see Say; kVerbatim for an error reply
-  [[nodiscard]] Result<ReplyTree> Ask(const Words& words);
+  [[nodiscard]] Result<ReplyTree> Ask(const ArgList& args);
 
   /// Drops the connection if the server has closed it, so that the next command reconnects.
   /// Does nothing after MULTI or WATCH, because the next command must then fail.
@@ -53,14 +53,14 @@ class Conversation {
     std::string unread{};
     bool owes_hello = false;
     bool watches = false;
-    std::optional<std::vector<Words>> queued{};  // the commands sent since MULTI
+    std::optional<std::vector<ArgList>> queued{};  // the commands sent since MULTI
   };
 
-  [[nodiscard]] Result<bool> Exchange(const Words& words, FunctionRef<bool(ReplyTree)> show);
+  [[nodiscard]] Result<bool> Exchange(const ArgList& args, FunctionRef<bool(ReplyTree)> show);
   [[nodiscard]] Result<void> Greet();
   [[nodiscard]] Result<ReplyTree> Receive();
   /// Records a command's effect on the connection state.
-  void Follow(const Words& words, const ReplyTree& reply);
+  void Follow(const ArgList& args, const ReplyTree& reply);
 
   Endpoint endpoint_;
   bool wants_resp3_;
@@ -68,6 +68,6 @@ class Conversation {
 };
 
 /// Whether the command produces an endless stream of replies.
-[[nodiscard]] bool IsEndless(const Conversation::Words& words);
+[[nodiscard]] bool IsEndless(const Conversation::ArgList& args);
 
 }  // namespace cloakroom

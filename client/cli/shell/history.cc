@@ -12,14 +12,14 @@
 
 #include "client/cli/format/text_layout.h"
 #include "client/cli/shell/reply_text.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 
 namespace cloakroom {
 namespace {
 
-/// Whether a part of `word` is as long as a token, and no name such as "notify-keyspace-events".
-bool HasToken(const std::string& word) {
-  const std::vector<std::string> parts = absl::StrSplit(word, absl::ByAnyChar(" :@\"'(){}[]"));
+/// Whether a part of `arg` is as long as a token, and no name such as "notify-keyspace-events".
+bool HasToken(const std::string& arg) {
+  const std::vector<std::string> parts = absl::StrSplit(arg, absl::ByAnyChar(" :@\"'(){}[]"));
   return std::ranges::any_of(parts, [](const std::string& part) {
     const bool is_name = part.find_first_not_of("abcdefghijklmnopqrstuvwxyz-*") == part.npos &&
                          std::ranges::count(part, '-') >= 2;
@@ -27,61 +27,60 @@ bool HasToken(const std::string& word) {
   });
 }
 
-bool SpeaksOfSecret(const std::string& word) {
+bool SpeaksOfSecret(const std::string& arg) {
   constexpr std::string_view kMarks[] = {"pass", "pw", "secret", "token", "apikey", "api_key"};
-  const std::string lower = absl::AsciiStrToLower(word);
+  const std::string lower = absl::AsciiStrToLower(arg);
   return lower.ends_with("auth") || lower.find("auth ") != lower.npos ||
          std::ranges::any_of(kMarks, [&](auto mark) { return lower.find(mark) != lower.npos; });
 }
 
 /// Whether an argument may be a secret, regardless of its position.
-bool LooksSecret(const std::string& word) {
-  const bool has_login =
-      word.find("://") != word.npos || word.find('@', word.find(':')) != word.npos;
-  const bool has_value = word.find_first_of("= \"'") != word.npos;
-  const bool is_acl_password = word.starts_with('>') || word.starts_with('<');
-  return HasToken(word) || has_login || is_acl_password || (has_value && SpeaksOfSecret(word));
+bool LooksSecret(const std::string& arg) {
+  const bool has_login = arg.find("://") != arg.npos || arg.find('@', arg.find(':')) != arg.npos;
+  const bool has_value = arg.find_first_of("= \"'") != arg.npos;
+  const bool is_acl_password = arg.starts_with('>') || arg.starts_with('<');
+  return HasToken(arg) || has_login || is_acl_password || (has_value && SpeaksOfSecret(arg));
 }
 
-void RedactByRow(const Command& command, size_t names, std::vector<std::string>& words) {
+void RedactByRow(const Command& command, size_t names, std::vector<std::string>& args) {
   const CommandSpec& row = *command.spec;
-  size_t shown = words.size();
+  size_t shown = args.size();
   if ((row.flags & kRunsScripts) != 0) shown = 3;  // only the script knows what its arguments are
-  if (row.redact != nullptr && !ArityFits(row.arity, words.size()))
+  if (row.redact != nullptr && !ArityFits(row.arity, args.size()))
     shown = names;
   else if (row.redact != nullptr)
-    row.redact(words);
-  for (size_t i = shown; i < words.size(); ++i) words[i] = kRedacted;
+    row.redact(args);
+  for (size_t i = shown; i < args.size(); ++i) args[i] = kRedacted;
 }
 
-std::string AsTyped(const std::string& word) {
-  if (!word.empty() && word.find_first_of(" \t\"'") == word.npos && PrintableText(word) == word)
-    return word;
-  std::string quoted = ReplyText({ReplyKind::kString, word}, ReplyForm::kTerminal);
+std::string AsTyped(const std::string& arg) {
+  if (!arg.empty() && arg.find_first_of(" \t\"'") == arg.npos && PrintableText(arg) == arg)
+    return arg;
+  std::string quoted = ReplyText({ReplyKind::kString, arg}, ReplyForm::kTerminal);
   quoted.pop_back();
   return quoted;
 }
 
 }  // namespace
 
-std::string HistoryLine(const Registry& registry, std::vector<std::string> words,
+std::string HistoryLine(const Registry& registry, std::vector<std::string> args,
                         std::string_view password) {
-  const std::vector<std::string> typed = words;
+  const std::vector<std::string> typed = args;
   const std::vector<std::string_view> views(typed.begin(), typed.end());
   const Command* const command = registry.Resolve(Args(views));
   const size_t names = command != nullptr && command->parent != nullptr ? 2 : 1;
   if (command != nullptr)
-    RedactByRow(*command, names, words);
-  else if (!EqualsIgnoreCase(words[0], "help") && words[0] != "sessions" && words[0] != "users")
+    RedactByRow(*command, names, args);
+  else if (!EqualsIgnoreCase(args[0], "help") && args[0] != "sessions" && args[0] != "users")
     return "";
   bool follows_mark = false;  // as in HSET user:1 password hunter2
-  for (size_t i = names; i < words.size(); ++i) {
+  for (size_t i = names; i < args.size(); ++i) {
     if (follows_mark || LooksSecret(typed[i]) || (!password.empty() && typed[i] == password))
-      words[i] = kRedacted;
+      args[i] = kRedacted;
     follows_mark = follows_mark || SpeaksOfSecret(typed[i]);
-    words[i] = AsTyped(words[i]);
+    args[i] = AsTyped(args[i]);
   }
-  return absl::StrJoin(words, " ");
+  return absl::StrJoin(args, " ");
 }
 
 HistoryFile::HistoryFile() {

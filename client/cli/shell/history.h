@@ -14,7 +14,7 @@ inline constexpr size_t kHistoryLinesMax = 1000;
 /// Returns the history line for a command, with kRedacted in place of each possible secret.
 /// Returns an empty line for an unknown command, where even the name may be a password.
 /// `password` is the connection's password, if any.
-[[nodiscard]] std::string HistoryLine(const Registry& registry, std::vector<std::string> words,
+[[nodiscard]] std::string HistoryLine(const Registry& registry, std::vector<std::string> args,
                                       std::string_view password);
 
 /// The history file: $CLOAKROOM_HISTORY, or ~/.cloakroom_history. Several shells can append to

@@ -84,11 +84,11 @@ unsigned char LineEditor::Complete(EditLine* editor, wint_t /*key*/) {
   const std::string line(info->buffer, info->cursor);
   const size_t typed = line.size() - (line.rfind(' ') + 1);
   const CommandHelp& help = Of(editor).help_();
-  const std::vector<std::string> words = help.Completions(line);
-  if (!words.empty()) {
-    std::string common(words.front().begin(),
-                       std::ranges::mismatch(words.front(), words.back()).in1);
-    if (words.size() == 1) common += ' ';
+  const std::vector<std::string> completions = help.Completions(line);
+  if (!completions.empty()) {
+    std::string common(completions.front().begin(),
+                       std::ranges::mismatch(completions.front(), completions.back()).in1);
+    if (completions.size() == 1) common += ' ';
     if (common.size() > typed) {
       el_deletestr(editor, static_cast<int>(typed));
       el_insertstr(editor, common.c_str());
@@ -96,7 +96,7 @@ unsigned char LineEditor::Complete(EditLine* editor, wint_t /*key*/) {
     }
   }
   const std::string hint =
-      words.empty() ? help.SyntaxOf(line) : WrappedText(absl::StrJoin(words, " "), 0);
+      completions.empty() ? help.SyntaxOf(line) : WrappedText(absl::StrJoin(completions, " "), 0);
   if (hint.empty()) return CC_ERROR;
   // Redisplaying erases as many rows above the cursor as the line has wrapped.
   int columns = 0;

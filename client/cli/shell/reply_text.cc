@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 #include <string_view>
 
-#include "client/cli/format/time_words.h"
-#include "redis_compat/resp/inline_words.h"
+#include "client/cli/format/time_text.h"
+#include "redis_compat/resp/inline_args.h"
 #include "store/base/number.h"
 #include "store/base/text/utf8.h"
 
@@ -165,8 +165,8 @@ struct QuotedWriter {
     out += " => ";
     if (TakesLines(value)) out.append("\n").append(indent, ' ');
     if (!is_terminal || !IsUnixTime(name, value)) return Append(value, indent);
-    out += fmt::format("{}, {} ({})", DateInWords(value.Number()),
-                       DistanceInWords(value.Number(), now), value.text);
+    out += fmt::format("{}, {} ({})", DescribeDate(value.Number()),
+                       DescribeDistance(value.Number(), now), value.text);
   }
 };
 

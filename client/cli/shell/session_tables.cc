@@ -6,9 +6,9 @@
 #include <functional>
 #include <set>
 
-#include "client/cli/format/agent_words.h"
+#include "client/cli/format/agent_text.h"
 #include "client/cli/format/text_layout.h"
-#include "client/cli/format/time_words.h"
+#include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
 #include "store/uv/uv_clock.h"
 
@@ -41,7 +41,7 @@ std::string SessionsAsJson(ReplyTree sessions) {
 }
 
 std::string Distance(const ReplyTree& time) {
-  return DistanceInWords(time.Number(), UvClock().WallMs());
+  return DescribeDistance(time.Number(), UvClock().WallMs());
 }
 
 /// A table with the columns that all sessions have, and those of `more`. Empty without sessions.
@@ -51,8 +51,8 @@ std::string DeviceTable(const ReplyTree& sessions, const TextRow& more_heads,
   std::vector<TextRow> rows = {{"handle", "device", "address", "began", "last use"}};
   std::ranges::copy(more_heads, std::back_inserter(rows.back()));
   for (const ReplyTree& each : sessions.elements) {
-    rows.push_back({CellOf(each["handle"].text), CellOf(AgentInWords(each["meta"]["agent"].text)),
-                    CellOf(each["meta"]["ip"].text), DateInWords(each["created"].Number()),
+    rows.push_back({CellOf(each["handle"].text), CellOf(DescribeAgent(each["meta"]["agent"].text)),
+                    CellOf(each["meta"]["ip"].text), DescribeDate(each["created"].Number()),
                     Distance(each["seen"])});
     std::ranges::copy(more(each), std::back_inserter(rows.back()));
   }
@@ -96,16 +96,16 @@ Result<std::string> RevokeAndShowSessions(Conversation& server, const SessionsRe
   Result<ReplyTree> listed = AllSessions(server, request);
   if (!listed && listed.error().code != Code::kVerbatim) return tl::unexpected(listed.error());
   ReplyTree sessions = std::move(listed).value_or(ReplyTree());
-  Conversation::Words words = {"SESSION.REVOKE", request.ns, request.user, "ALL"};
+  Conversation::ArgList args = {"SESSION.REVOKE", request.ns, request.user, "ALL"};
   if (!request.handles.empty()) {
-    words.back() = "HANDLE";
-    words.push_back(std::to_string(request.handles.size()));
-    words.insert(words.end(), request.handles.begin(), request.handles.end());
+    args.back() = "HANDLE";
+    args.push_back(std::to_string(request.handles.size()));
+    args.insert(args.end(), request.handles.begin(), request.handles.end());
     std::erase_if(sessions.elements, [&](const ReplyTree& each) {
       return std::ranges::count(request.handles, each["handle"].text) == 0;
     });
   }
-  TRY(const ReplyTree reply, server.Ask(words));
+  TRY(const ReplyTree reply, server.Ask(args));
   const int64_t count = reply.Number();
   if (count == 0 && !request.handles.empty())
     return Fail(Code::kNotFound, "no session {} has such a handle", Whose(request));

@@ -14,15 +14,15 @@
 #include "client/cli/shell/command_help.h"
 #include "client/cli/shell/history.h"
 #include "client/cli/shell/line_editor.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom {
 namespace {
 
-using Words = Conversation::Words;
+using ArgList = Conversation::ArgList;
 constexpr int kFailed = 1, kWrongUsage = 2;
 constexpr std::chrono::seconds kDocsTimeout(5);
 
@@ -45,26 +45,26 @@ int Complain(std::string_view message, int code = kFailed) {
   return code;
 }
 
-Result<Words> WordsOf(std::string_view line) {
+Result<ArgList> ArgsOf(std::string_view line) {
   if (line.ends_with('\n')) line.remove_suffix(1);
   if (line.find('\0') != line.npos)
     return Fail(Code::kInvalid, R"(a NUL byte must be written "\x00"; is the text in UTF-16?)");
   if (const size_t first = line.find_first_not_of(" \t"); first != line.npos && line[first] == '#')
-    return Words();
-  RequestWords words;
-  if (!SplitInline(line, words))
+    return ArgList();
+  RequestArgs args;
+  if (!SplitInline(line, args))
     return Fail(Code::kInvalid, "a quote is not closed, or no space follows it");
-  return Words(words.views.begin(), words.views.end());
+  return ArgList(args.views.begin(), args.views.end());
 }
 
-bool Leaves(const Words& words) {
-  return EqualsIgnoreCase(words[0], "quit") || EqualsIgnoreCase(words[0], "exit");
+bool Leaves(const ArgList& args) {
+  return EqualsIgnoreCase(args[0], "quit") || EqualsIgnoreCase(args[0], "exit");
 }
 
-bool TurnsRepliesOff(const Words& words) {
-  return words.size() == 3 && EqualsIgnoreCase(words[0], "client") &&
-         EqualsIgnoreCase(words[1], "reply") &&
-         (EqualsIgnoreCase(words[2], "off") || EqualsIgnoreCase(words[2], "skip"));
+bool TurnsRepliesOff(const ArgList& args) {
+  return args.size() == 3 && EqualsIgnoreCase(args[0], "client") &&
+         EqualsIgnoreCase(args[1], "reply") &&
+         (EqualsIgnoreCase(args[2], "off") || EqualsIgnoreCase(args[2], "skip"));
 }
 
 class Shell {
@@ -76,21 +76,21 @@ class Shell {
 
   /// Runs one command, and returns its exit code.
   ///   errors  there is no connection, or it was lost
-  Result<int> Run(const Words& words) {
-    if (EqualsIgnoreCase(words[0], "help")) {
-      const auto text = Help().About(absl::StrJoin(words.begin() + 1, words.end(), " "));
+  Result<int> Run(const ArgList& args) {
+    if (EqualsIgnoreCase(args[0], "help")) {
+      const auto text = Help().About(absl::StrJoin(args.begin() + 1, args.end(), " "));
       return !text ? Complain(text.error().message) : Print(*text) ? 0 : kFailed;
     }
-    if (const auto code = options_.run_own(server_, words, options_.form == ReplyForm::kJson))
+    if (const auto code = options_.run_own(server_, args, options_.form == ReplyForm::kJson))
       return *code;
-    if (TurnsRepliesOff(words)) return Complain("CLIENT REPLY: this tool waits for each reply");
+    if (TurnsRepliesOff(args)) return Complain("CLIENT REPLY: this tool waits for each reply");
     bool owes_hint =
-        options_.form == ReplyForm::kTerminal && IsEndless(words) && !server_.in_transaction();
+        options_.form == ReplyForm::kTerminal && IsEndless(args) && !server_.in_transaction();
     const auto show = [&](const ReplyTree& reply) {
       if (std::exchange(owes_hint, false) && !reply.is_error()) Print("Listening until Ctrl-C.\n");
       return Print(ReplyText(reply, options_.form, UvClock().WallMs()));
     };
-    TRY(const bool accepted, server_.Say(words, show));
+    TRY(const bool accepted, server_.Say(args, show));
     return accepted ? 0 : kFailed;
   }
 
@@ -102,11 +102,11 @@ class Shell {
     std::string line;
     for (size_t number = 1; std::ferror(stdout) == 0 && std::getline(std::cin, line); ++number) {
       if (number == 1 && line.starts_with(kByteOrderMark)) line.erase(0, kByteOrderMark.size());
-      const Result<Words> words = WordsOf(line);
-      if (words && words->empty()) continue;
+      const Result<ArgList> args = ArgsOf(line);
+      if (args && args->empty()) continue;
       worst = worst.value_or(0);
-      if (words && Leaves(*words)) break;
-      const Result<int> code = words ? Run(*words) : tl::unexpected(words.error());
+      if (args && Leaves(*args)) break;
+      const Result<int> code = args ? Run(*args) : tl::unexpected(args.error());
       if (!code) return Fail(code.error().code, "line {}: {}", number, code.error().message);
       worst = std::max(*worst, *code);
     }
@@ -124,34 +124,34 @@ class Shell {
     for (const std::string& line : file.Load()) editor.Remember(line);
     Print("Type help to see the commands. Tab completes them, and Ctrl-D exits.\n");
     while (const std::optional<std::string> line = editor.Read(PromptText())) {
-      const Result<Words> words = WordsOf(*line);
-      if (!words) Complain(words.error().message);
-      if (!words || words->empty()) continue;
-      if (Leaves(*words)) break;
-      const std::string kept = HistoryLine(registry_, *words, server_.endpoint().password);
+      const Result<ArgList> args = ArgsOf(*line);
+      if (!args) Complain(args.error().message);
+      if (!args || args->empty()) continue;
+      if (Leaves(*args)) break;
+      const std::string kept = HistoryLine(registry_, *args, server_.endpoint().password);
       if (!kept.empty() && !line->starts_with(' ') && editor.Remember(kept)) file.Append(kept);
-      if (EqualsIgnoreCase(words->front(), "clear"))
+      if (EqualsIgnoreCase(args->front(), "clear"))
         editor.ClearScreen();
-      else if (std::ranges::count(*words, kRedacted) > 0)
+      else if (std::ranges::count(*args, kRedacted) > 0)
         Complain(fmt::format(
             "{} is a placeholder for a word that was not saved in the history: type it again",
             kRedacted));
       else
-        RunTyped(*words);
+        RunTyped(*args);
     }
     return 0;
   }
 
  private:
   /// Run for the prompt, which outlives connections and Ctrl-C.
-  void RunTyped(const Words& words) {
+  void RunTyped(const ArgList& args) {
     server_.ForgetIfClosed();
     const bool was_in_transaction = server_.in_transaction();
     was_interrupted = 0;
     const Result<void> connected =
-        EqualsIgnoreCase(words[0], "help") ? Result<void>() : server_.Connect(words);
+        EqualsIgnoreCase(args[0], "help") ? Result<void>() : server_.Connect(args);
     awaited_socket = server_.socket();
-    const Result<int> code = connected ? Run(words) : tl::unexpected(connected.error());
+    const Result<int> code = connected ? Run(args) : tl::unexpected(connected.error());
     awaited_socket = -1;
     // What the terminal has not taken when Ctrl-C comes is no lasting failure.
     std::clearerr(stdout);
@@ -172,7 +172,7 @@ class Shell {
   /// Asks once for each login, on a connection of its own: this one may be in a transaction.
   const CommandHelp& Help() {
     Endpoint endpoint = server_.endpoint();
-    const Words login = {endpoint.user, endpoint.password};
+    const ArgList login = {endpoint.user, endpoint.password};
     if (std::exchange(help_login_, login) == login) return *help_;
     endpoint.timeout = kDocsTimeout;
     const auto docs = Conversation(endpoint, false).Ask({"COMMAND", "DOCS"});
@@ -183,17 +183,17 @@ class Shell {
   Conversation server_;
   Registry registry_;
   std::optional<CommandHelp> help_;
-  Words help_login_;
+  ArgList help_login_;
 };
 
 }  // namespace
 
-int RunShell(const ShellOptions& options, const std::vector<std::string>& words) {
+int RunShell(const ShellOptions& options, const std::vector<std::string>& args) {
   Shell shell(options);
   const bool has_person = isatty(STDIN_FILENO) != 0 && isatty(STDOUT_FILENO) != 0;
-  const Result<int> code = !words.empty() ? shell.Run(words)
-                           : has_person   ? shell.RunPrompt()
-                                          : shell.RunInput();
+  const Result<int> code = !args.empty() ? shell.Run(args)
+                           : has_person  ? shell.RunPrompt()
+                                         : shell.RunInput();
   return code ? *code : Complain(code.error().message);
 }
 

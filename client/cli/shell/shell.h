@@ -14,13 +14,13 @@ struct ShellOptions {
   ReplyForm form = ReplyForm::kRaw;
   bool wants_resp3 = false;
   /// Runs a built-in command and returns its exit code, or nullopt for a server command.
-  std::optional<int> (*run_own)(Conversation& server, const std::vector<std::string>& words,
+  std::optional<int> (*run_own)(Conversation& server, const std::vector<std::string>& args,
                                 bool json) = nullptr;
 };
 
-/// Runs the command in `words` and prints its replies. If `words` is empty, reads commands from
+/// Runs the command in `args` and prints its replies. If `args` is empty, reads commands from
 /// an interactive prompt, or from standard input when not on a terminal.
 ///   returns  the exit code: 0, 1 if a non-interactive command failed, 2 if no command was given
-[[nodiscard]] int RunShell(const ShellOptions& options, const std::vector<std::string>& words);
+[[nodiscard]] int RunShell(const ShellOptions& options, const std::vector<std::string>& args);
 
 }  // namespace cloakroom

@@ -7,7 +7,7 @@
 #include <utility>
 #include "client/cli/format/text_layout.h"
 #include "client/cli/shell/reply_text.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 
 namespace cloakroom {
 namespace {
@@ -20,10 +20,10 @@ std::string UserAsJson(ReplyTree user) {
 }
 
 /// The first USER.SCAN of a listing. Its last argument is the cursor.
-Conversation::Words FirstUserScan(const UsersRequest& request) {
-  Conversation::Words words = {"USER.SCAN", request.ns, "COUNT",
-                               "1000",      "FIELDS",   std::to_string(request.fields.size())};
-  words.insert(words.end(), request.fields.begin(), request.fields.end());
+Conversation::ArgList FirstUserScan(const UsersRequest& request) {
+  Conversation::ArgList args = {"USER.SCAN", request.ns, "COUNT",
+                                "1000",      "FIELDS",   std::to_string(request.fields.size())};
+  args.insert(args.end(), request.fields.begin(), request.fields.end());
   if (!request.search.empty()) {
     std::string pattern = "*";
     for (const char c : request.search) {
@@ -31,11 +31,11 @@ Conversation::Words FirstUserScan(const UsersRequest& request) {
       pattern += c;
     }
     for (const std::string& field : request.fields)
-      words.insert(words.end(), {"MATCH", field, pattern + '*'});
-    words.emplace_back("NOCASE");
+      args.insert(args.end(), {"MATCH", field, pattern + '*'});
+    args.emplace_back("NOCASE");
   }
-  words.insert(words.end(), {"CURSOR", "0"});
-  return words;
+  args.insert(args.end(), {"CURSOR", "0"});
+  return args;
 }
 
 TextRow UserCells(const ReplyTree& user, const UsersRequest& request) {
@@ -59,17 +59,17 @@ bool IsSecretField(const std::string& name, std::string_view value) {
 Result<std::string> ListUserRows(Conversation& server, const UsersRequest& request) {
   // A scan may repeat a user. Shorter ids come first, so that numbers ascend.
   std::map<std::pair<size_t, std::string>, TextRow> users;
-  Conversation::Words words = FirstUserScan(request);
+  Conversation::ArgList args = FirstUserScan(request);
   do {
-    TRY(const ReplyTree page, server.Ask(words));
+    TRY(const ReplyTree page, server.Ask(args));
     if (page.elements.size() != 2) return Fail(Code::kVerbatim, "USER.SCAN did not return a list");
-    words.back() = page.elements[0].text;
+    args.back() = page.elements[0].text;
     for (const ReplyTree& user : page.elements[1].elements) {
       if (users.size() == request.limit) break;
       const std::string& id = user["id"].text;
       users[{id.size(), id}] = request.json ? TextRow{UserAsJson(user)} : UserCells(user, request);
     }
-  } while (words.back() != "0" && users.size() < request.limit);
+  } while (args.back() != "0" && users.size() < request.limit);
   if (request.json) {
     std::string json;
     for (const auto& [id, cells] : users) json.append(json.empty() ? "" : ",").append(cells[0]);

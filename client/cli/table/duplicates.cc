@@ -66,7 +66,7 @@ Result<std::string> Duplicates::Compare() {
       if (is_refused_[item.row]) continue;
       if (holder == nullptr) holder = &item;
       if (item.hash != holder->hash)
-        Refuse(item.row, {holder->line, std::string(WordsOf(item.key).front())});
+        Refuse(item.row, {holder->line, std::string(ArgsOf(item.key).front())});
     }
     return {};
   }));

@@ -17,12 +17,12 @@ constexpr size_t kBatchesInFlight = 4;  // on each connection
 constexpr TimeMs kPauseMs = 100;
 
 bool PassesByItself(const redisReply& reply) {
-  constexpr std::array<std::string_view, 8> kWords = {"TRYAGAIN",   "UNCERTAIN", "CLUSTERDOWN",
-                                                      "PARTIAL",    "LOADING",   "BUSY",
-                                                      "MASTERDOWN", "NOREPLICAS"};
+  constexpr std::array<std::string_view, 8> kPrefixes = {"TRYAGAIN",   "UNCERTAIN", "CLUSTERDOWN",
+                                                         "PARTIAL",    "LOADING",   "BUSY",
+                                                         "MASTERDOWN", "NOREPLICAS"};
   if (reply.type != REDIS_REPLY_ERROR) return false;
   const std::string_view text = TextIn(reply);
-  return std::ranges::find(kWords, text.substr(0, text.find(' '))) != kWords.end();
+  return std::ranges::find(kPrefixes, text.substr(0, text.find(' '))) != kPrefixes.end();
 }
 
 size_t BytesOf(const Job& job) { return job.request.size() + job.text.size() + job.memo.size(); }

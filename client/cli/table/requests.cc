@@ -5,16 +5,16 @@
 
 namespace cloakroom::tables {
 
-std::string Request(const Words& words) {
+std::string Request(const ArgList& args) {
   size_t size = 8;
-  for (const std::string_view word : words) size += word.size() + 8;
+  for (const std::string_view arg : args) size += arg.size() + 8;
   std::string request;
   request.reserve(size);
-  AppendCommand(request, words);
+  AppendCommand(request, args);
   return request;
 }
 
-Words WordsOf(std::string_view request) { return ScalarsOf(request); }
+ArgList ArgsOf(std::string_view request) { return ScalarsOf(request); }
 
 std::string_view TextIn(const redisReply& reply) {
   return reply.str == nullptr ? "" : std::string_view(reply.str, reply.len);

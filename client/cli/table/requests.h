@@ -10,12 +10,12 @@
 
 namespace cloakroom::tables {
 
-using Words = std::vector<std::string_view>;
+using ArgList = std::vector<std::string_view>;
 
 /// Encodes a command in RESP.
-[[nodiscard]] std::string Request(const Words& words);
+[[nodiscard]] std::string Request(const ArgList& args);
 /// Decodes the output of Request. The returned arguments point into `request`.
-[[nodiscard]] Words WordsOf(std::string_view request);
+[[nodiscard]] ArgList ArgsOf(std::string_view request);
 /// Returns the text of a string, status or error reply. Empty for other replies.
 [[nodiscard]] std::string_view TextIn(const redisReply& reply);
 /// Returns the elements of an array reply. Empty for other replies.

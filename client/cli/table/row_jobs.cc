@@ -14,15 +14,15 @@ using What = Verdict::What;
 enum ImportStep : int { kCreating, kReading, kUpdating, kAdding, kChecking };
 
 // USER.CREATE ns id FIELDS n name value ...
-constexpr size_t kIdWord = 2;
-constexpr size_t kFirstNameWord = 5;
+constexpr size_t kIdArg = 2;
+constexpr size_t kFirstNameArg = 5;
 // FRIEND.ADD ns a b NX [ASK] [SINCE ms]
-constexpr size_t kAskWord = 5;
+constexpr size_t kAskArg = 5;
 
 /// Begins anew, because somebody has deleted the user meanwhile.
 Verdict CreateAgain(Job& job) {
   const std::string memo = std::move(job.memo);
-  const Words kept = WordsOf(memo);
+  const ArgList kept = ArgsOf(memo);
   job.memo = kept[0];
   job.request = kept[1];
   job.step = kCreating;
@@ -36,24 +36,24 @@ Job RowJobs::Begin(const Row& row) {
   std::string number;
   if (kind_ == Kind::kUsers) {
     number = std::to_string(row.fields.size());
-    words_ = {"USER.CREATE", ns_, row.id, "FIELDS", number};
+    args_ = {"USER.CREATE", ns_, row.id, "FIELDS", number};
     for (const auto& [name, value] : row.fields) {
-      words_.push_back(name);
-      words_.push_back(value);
+      args_.push_back(name);
+      args_.push_back(value);
     }
     if (updates_) job.memo = Request(row.absent);
   } else {
     // Without NX, the two rows of one request would accept each other.
-    words_ = {"FRIEND.ADD", ns_, row.id, row.other, "NX"};
-    if (row.state == State::kReceived) std::swap(words_[kIdWord], words_[kIdWord + 1]);
-    if (row.state != State::kFriends) words_.emplace_back("ASK");
+    args_ = {"FRIEND.ADD", ns_, row.id, row.other, "NX"};
+    if (row.state == State::kReceived) std::swap(args_[kIdArg], args_[kIdArg + 1]);
+    if (row.state != State::kFriends) args_.emplace_back("ASK");
     if (row.since) {
       number = std::to_string(*row.since);
-      words_.emplace_back("SINCE");
-      words_.emplace_back(number);
+      args_.emplace_back("SINCE");
+      args_.emplace_back(number);
     }
   }
-  job.request = Request(words_);
+  job.request = Request(args_);
   return job;
 }
 
@@ -67,11 +67,11 @@ Result<Verdict> RowJobs::Continue(Job& job, const redisReply& reply) const {
     return CompareUser(job, reply);
   }
   if (job.step == kAdding && reply.type != REDIS_REPLY_NIL) return Verdict{What::kWritten};
-  const Words words = WordsOf(job.request);
+  const ArgList args = ArgsOf(job.request);
   if (job.step == kAdding) {
-    const bool asks = words.size() > kAskWord && words[kAskWord] == "ASK";
+    const bool asks = args.size() > kAskArg && args[kAskArg] == "ASK";
     job.memo = NameOf(asks ? State::kSent : State::kFriends);
-    job.request = Request({"FRIEND.CHECK", ns_, words[kIdWord], words[kIdWord + 1]});
+    job.request = Request({"FRIEND.CHECK", ns_, args[kIdArg], args[kIdArg + 1]});
     job.step = kChecking;
     return Verdict();
   }
@@ -81,15 +81,15 @@ Result<Verdict> RowJobs::Continue(Job& job, const redisReply& reply) const {
   const size_t column = layout_.columns.state;
   return Refuse(job,
                 layout_.is_json || column == Columns::kNone ? "" : layout_.columns.names[column],
-                fmt::format("the state of {} to {} is {} already, not {}", Quoted(words[kIdWord]),
-                            Quoted(words[kIdWord + 1]), state, job.memo));
+                fmt::format("the state of {} to {} is {} already, not {}", Quoted(args[kIdArg]),
+                            Quoted(args[kIdArg + 1]), state, job.memo));
 }
 
 Result<Verdict> RowJobs::TakeError(Job& job, const redisReply& reply) const {
   const std::string_view text = TextIn(reply);
   if (text.starts_with("EXISTS") && job.step == kCreating) {
     job.memo = Request({job.memo, job.request});
-    job.request = Request({"USER.GET", ns_, WordsOf(job.request)[kIdWord]});
+    job.request = Request({"USER.GET", ns_, ArgsOf(job.request)[kIdArg]});
     job.step = kReading;
     return Verdict();
   }
@@ -110,30 +110,30 @@ Verdict RowJobs::CompareUser(Job& job, const redisReply& reply) const {
   const auto fields = PartsOf(*reply.element[5]);
   for (size_t i = 0; i + 1 < fields.size(); i += 2)
     stored.emplace(TextIn(*fields[i]), TextIn(*fields[i + 1]));
-  const Words kept = WordsOf(job.memo);
-  const Words created = WordsOf(kept[1]);
-  Words changed;
-  for (size_t i = kFirstNameWord; i + 1 < created.size(); i += 2)
+  const ArgList kept = ArgsOf(job.memo);
+  const ArgList created = ArgsOf(kept[1]);
+  ArgList changed;
+  for (size_t i = kFirstNameArg; i + 1 < created.size(); i += 2)
     if (const auto old = stored.find(created[i]);
         old == stored.end() || old->second != created[i + 1])
       changed.insert(changed.end(), {created[i], created[i + 1]});
   if (!updates_) {
-    if (changed.empty() && 2 * stored.size() == created.size() - kFirstNameWord)
+    if (changed.empty() && 2 * stored.size() == created.size() - kFirstNameArg)
       return {What::kWasThere};
     return Refuse(job, "id",
                   fmt::format("EXISTS user {} has other fields, from the table or an earlier line",
-                              Quoted(created[kIdWord])));
+                              Quoted(created[kIdArg])));
   }
-  Words deleted = WordsOf(kept[0]);
+  ArgList deleted = ArgsOf(kept[0]);
   std::erase_if(deleted, [&](std::string_view name) { return !stored.contains(name); });
   if (changed.empty() && deleted.empty()) return {What::kWasThere};
   const std::string deleted_count = std::to_string(deleted.size());
   const std::string changed_count = std::to_string(changed.size() / 2);
-  Words words = {"USER.SET", ns_, created[kIdWord], "DEL", deleted_count};
-  words.insert(words.end(), deleted.begin(), deleted.end());
-  words.insert(words.end(), {"FIELDS", changed_count});
-  words.insert(words.end(), changed.begin(), changed.end());
-  job.request = Request(words);
+  ArgList args = {"USER.SET", ns_, created[kIdArg], "DEL", deleted_count};
+  args.insert(args.end(), deleted.begin(), deleted.end());
+  args.insert(args.end(), {"FIELDS", changed_count});
+  args.insert(args.end(), changed.begin(), changed.end());
+  job.request = Request(args);
   job.step = kUpdating;
   return {};
 }

@@ -37,7 +37,7 @@ class RowJobs {
   const std::string ns_;
   const bool updates_;
   const Layout& layout_;
-  Words words_;
+  ArgList args_;
 };
 
 }  // namespace cloakroom::tables

@@ -10,9 +10,9 @@ namespace {
 using TakeItem = FunctionRef<Result<void>(const Job& job, const redisReply& item)>;
 
 /// The request for the first page. Its last argument is the cursor.
-Job FirstPage(Words words, int step = 0) {
-  words.insert(words.end(), {"COUNT", "1000", "CURSOR", "0"});
-  return {Request(words), step};
+Job FirstPage(ArgList args, int step = 0) {
+  args.insert(args.end(), {"COUNT", "1000", "CURSOR", "0"});
+  return {Request(args), step};
 }
 
 /// A pipeline whose jobs ask for page after page. It borrows `take`.
@@ -23,16 +23,16 @@ Pipeline PageReader(const Target& target, const TakeItem& take) {
               TRY_VOID(take(job, *item));
             const std::string_view cursor = TextIn(*reply.element[0]);
             if (cursor == "0") return Pipeline::Then::kDone;
-            Words words = WordsOf(job.request);
-            words.back() = cursor;
-            job.request = Request(words);
+            ArgList args = ArgsOf(job.request);
+            args.back() = cursor;
+            job.request = Request(args);
             return Pipeline::Then::kSendAgain;
           }};
 }
 
-Result<void> ReadAllPages(const Target& target, const Words& words, const TakeItem& take) {
+Result<void> ReadAllPages(const Target& target, const ArgList& args, const TakeItem& take) {
   Pipeline pages = PageReader(target, take);
-  TRY_VOID(pages.Add("", FirstPage(words)));
+  TRY_VOID(pages.Add("", FirstPage(args)));
   return pages.Finish();
 }
 
@@ -41,10 +41,10 @@ Result<void> ReadAllPages(const Target& target, const Words& words, const TakeIt
 Result<void> ScanUsers(
     const Target& target, bool with_fields,
     FunctionRef<Result<void>(std::string_view id, std::span<const Field> fields)> take) {
-  Words words = {"USER.SCAN", target.ns};
-  if (!with_fields) words.insert(words.end(), {"FIELDS", "0"});
+  ArgList args = {"USER.SCAN", target.ns};
+  if (!with_fields) args.insert(args.end(), {"FIELDS", "0"});
   std::vector<Field> fields;
-  return ReadAllPages(target, words, [&](const Job&, const redisReply& user) -> Result<void> {
+  return ReadAllPages(target, args, [&](const Job&, const redisReply& user) -> Result<void> {
     if (user.elements < 6) return ServerRefuses(user);
     const auto flat = PartsOf(*user.element[5]);
     fields.clear();

@@ -11,8 +11,8 @@ namespace cloakroom {
 
 /// A client-visible switch of CLUSTER SET. It is stored in the topology, and is off by default.
 struct ClusterSwitch {
-  std::string_view word;  // of CLUSTER SET
-  std::string_view name;  // in the topology
+  std::string_view keyword;  // of CLUSTER SET
+  std::string_view name;     // in the topology
   std::string_view on;
   std::string_view off;
 

@@ -41,9 +41,9 @@ class SharedScripts {
 /// Whether the command calls a script by a hash that this node does not know. An earlier request
 /// of the client may still be carrying its source to another shard. `scripts` may be nullptr.
 [[nodiscard]] inline bool MayLackScript(const SharedScripts* scripts, const CommandSpec& spec,
-                                        Args words) {
-  return CallsByHash(spec) && words.size() > 1 && scripts != nullptr && scripts->has_peers() &&
-         scripts->Find(words[1]) == nullptr;
+                                        Args args) {
+  return CallsByHash(spec) && args.size() > 1 && scripts != nullptr && scripts->has_peers() &&
+         scripts->Find(args[1]) == nullptr;
 }
 
 }  // namespace cloakroom

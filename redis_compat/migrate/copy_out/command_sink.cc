@@ -18,8 +18,8 @@ CommandSink::CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, Ti
   if (!to_cluster_) AppendCommand(text_, {"MULTI"});
 }
 
-void CommandSink::Add(std::initializer_list<std::string_view> words) {
-  AppendCommand(text_, words);
+void CommandSink::Add(std::initializer_list<std::string_view> args) {
+  AppendCommand(text_, args);
   ++commands_;
 }
 
@@ -31,20 +31,20 @@ void CommandSink::Select(uint32_t db) {
 
 void CommandSink::BeginMany(std::string_view command, std::string_view key) {
   many_.clear();
-  many_words_ = 0;
-  AddWord(command);
-  AddWord(key);
+  many_args_ = 0;
+  AddArg(command);
+  AddArg(key);
 }
 
-void CommandSink::AddWord(std::string_view word) {
-  AppendWord(many_, word);
-  ++many_words_;
+void CommandSink::AddArg(std::string_view arg) {
+  AppendArg(many_, arg);
+  ++many_args_;
 }
 
 /// Ends the command, or drops it if it has no arguments after the key.
 void CommandSink::EndMany() {
-  if (many_words_ <= 2) return;
-  AppendFormat(text_, "*{}\r\n", many_words_);
+  if (many_args_ <= 2) return;
+  AppendFormat(text_, "*{}\r\n", many_args_);
   text_ += many_;
   ++commands_;
 }
@@ -98,7 +98,7 @@ void CommandSink::BeginElements(uint32_t db, const Entry& entry) {
 
 size_t CommandSink::AddElement(const Element& element) {
   const RedisForm& form = RedisFormOf(collection_->type());
-  form.ForEachWord(element, [this](std::string_view word) { AddWord(word); });
+  form.ForEachString(element, [this](std::string_view arg) { AddArg(arg); });
   if (element.deadline != kNoDeadline) timed_.Add({element.name, {}, element.deadline});
   return many_.size();
 }
@@ -125,7 +125,7 @@ void CommandSink::SpliceList(uint32_t db, std::string_view key, size_t index, si
   Select(db);
   if (removed == 0) {
     BeginMany("LPUSH", key);
-    for (size_t i = elements.size(); i-- > 0;) AddWord(elements[i]);
+    for (size_t i = elements.size(); i-- > 0;) AddArg(elements[i]);
     return EndMany();
   }
   const std::string gap = fmt::format("{}:gap:{}", kCopyMarker, now_);
@@ -159,8 +159,8 @@ void CommandSink::PutSessionPart(const StatePart& part) {
   BeginMany("HSET", key);
   ForEachColumn(found.view, keys_.sessions().NamespaceOf(found.view), ahead_ms_,
                 [this](std::string_view name, std::string_view value) {
-                  AddWord(name);
-                  AddWord(value);
+                  AddArg(name);
+                  AddArg(value);
                 });
   EndMany();
   Expire(key, found.view.deadline());

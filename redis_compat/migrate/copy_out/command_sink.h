@@ -63,10 +63,10 @@ class CommandSink final : public CopySink {
   [[nodiscard]] std::vector<Guard> TakeGuards() { return std::move(guards_); }
 
  private:
-  void Add(std::initializer_list<std::string_view> words);
+  void Add(std::initializer_list<std::string_view> args);
   void Select(uint32_t db);
   void BeginMany(std::string_view command, std::string_view key);
-  void AddWord(std::string_view word);
+  void AddArg(std::string_view arg);
   void EndMany();
   void Expire(std::string_view key, TimeMs deadline);
 
@@ -80,7 +80,7 @@ class CommandSink final : public CopySink {
   int64_t db_ = -1;  // the selected database, by its local number; -1: unknown
   // A variadic command, buffered until its argument count is known.
   std::string many_;
-  size_t many_words_ = 0;
+  size_t many_args_ = 0;
   const Entry* collection_ = nullptr;  // between BeginElements and EndElements
   ElementBuffer timed_;                // its fields whose TTLs are not sent yet
   std::vector<Guard> guards_;

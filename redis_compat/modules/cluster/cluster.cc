@@ -8,7 +8,7 @@
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
@@ -49,9 +49,9 @@ Result<std::vector<const Command*>> ListingCommandsOf(const CommandContext& ctx)
   const ClientState& client = ctx.client;
   if (client.auth.rights == nullptr) return allowed;
   Accounts& accounts = ctx.server.users.accounts();
-  for (const auto& words : kListAll) {
-    const Command* const command = ctx.executor.registry().ResolveOriginal(Args(words));
-    if (command != nullptr && !accounts.Check(*client.auth.rights, *command, Args(words)))
+  for (const auto& args : kListAll) {
+    const Command* const command = ctx.executor.registry().ResolveOriginal(Args(args));
+    if (command != nullptr && !accounts.Check(*client.auth.rights, *command, Args(args)))
       allowed.push_back(command);
   }
   if (!allowed.empty()) return allowed;
@@ -158,8 +158,8 @@ constexpr CommandSpec Row(std::string_view name, int arity, uint64_t flags, std:
 
 /// Keeps the arguments of a subcommand out of logs, since they may be session tokens.
 constexpr CommandSpec WithSecretArguments(CommandSpec row) {
-  row.redact = [](std::span<std::string> words) {
-    for (size_t i = 2; i < words.size(); ++i) words[i] = kRedacted;
+  row.redact = [](std::span<std::string> args) {
+    for (size_t i = 2; i < args.size(); ++i) args[i] = kRedacted;
   };
   return row;
 }

@@ -22,7 +22,7 @@ namespace cloakroom {
 namespace {
 
 struct ClusterSetting {
-  std::string_view word;
+  std::string_view keyword;
   std::string_view name;  // in the topology
   int64_t max;            // of a number; 0: yes or no
 };
@@ -60,7 +60,7 @@ Result<JobId> Switch(ClusterControl& cluster, const ClusterSwitch& rule, Args ar
     return Fail(Code::kInvalid, "Invalid value {}, must be {} or {}", args[3], rule.on, rule.off);
   if (is_on)
     TRY_VOID(CheckSupport(cluster.topology(), Feature::kClusterSettings,
-                          fmt::format("CLUSTER SET {} needs", rule.word)));
+                          fmt::format("CLUSTER SET {} needs", rule.keyword)));
   return cluster.requests().SetEverywhere(rule.name, is_on ? rule.on : rule.off);
 }
 
@@ -121,14 +121,14 @@ Result<void> ClusterDedicate(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
   return RunClusterJob(ctx, reply, [&ctx, args]() -> Result<JobId> {
     for (const ClusterSetting& setting : kClusterSettings) {
-      if (!args.Is(2, setting.word)) continue;
+      if (!args.Is(2, setting.keyword)) continue;
       int64_t number = 0;
       const bool is_number = ParseInteger(args[3], number) && number >= 0 && number <= setting.max;
       if (setting.max > 0 && !is_number)
         return Fail(Code::kInvalid, "Invalid value {}, must be 0 to {}", args[3], setting.max);
       if (setting.max == 0 && !args.Is(3, "YES") && !args.Is(3, "NO"))
         return Fail(Code::kInvalid, "Invalid value {}, must be yes or no", args[3]);
-      if (setting.word == "NODES")
+      if (setting.keyword == "NODES")
         TRY_VOID(CheckSupport(ctx.server.cluster->topology(), Feature::kWarnings,
                               "CLUSTER SET NODES needs"));
       const std::string value = setting.max > 0    ? std::to_string(number)
@@ -140,7 +140,7 @@ Result<void> ClusterSet(CommandContext& ctx, Args args, Reply& reply) {
     if (args.Is(2, "CHECKED")) return SetChecked(*ctx.server.cluster, args[3]);
     if (args.Is(2, "FAILOVER-TIMEOUT")) return SetFailoverTimeout(*ctx.server.cluster, args[3]);
     for (const ClusterSwitch& rule : {kRoleMaster, kMultiSplit, kEventsOwn})
-      if (args.Is(2, rule.word)) return Switch(*ctx.server.cluster, rule, args);
+      if (args.Is(2, rule.keyword)) return Switch(*ctx.server.cluster, rule, args);
     return Fail(
         Code::kInvalid,
         "Unknown setting {}, must be REPLICAS, SHARDS, NODES, MOVES, ROLE, MULTI, EVENTS, CHECKED, "

@@ -21,10 +21,10 @@ std::string_view BitsOf(const Entry* entry) {
   return entry == nullptr ? std::string_view() : entry->value();
 }
 
-/// The offset of a bit, which `word` gives in units of `unit_bits`.
-Result<uint64_t> ParseOffset(const CommandContext& ctx, std::string_view word, int unit_bits = 1) {
+/// The offset of a bit, which `arg` gives in units of `unit_bits`.
+Result<uint64_t> ParseOffset(const CommandContext& ctx, std::string_view arg, int unit_bits = 1) {
   int64_t offset = 0;
-  if (ParseInteger(word, offset) && !__builtin_mul_overflow(offset, unit_bits, &offset) &&
+  if (ParseInteger(arg, offset) && !__builtin_mul_overflow(offset, unit_bits, &offset) &&
       offset >= 0) {
     const uint64_t size = static_cast<uint64_t>(offset) / 8 + 1;
     if (size <= LengthMax(ctx, size)) return static_cast<uint64_t>(offset);
@@ -260,7 +260,7 @@ std::string_view KeyUseOfBitField(Args args) {
 
 constexpr KeyRange kKeyOfBitField{1, 1, 1, "RW access update variable_flags", "", KeyUseOfBitField};
 constexpr uint64_t kWritesBits = kWrite | kDenyOom;
-constexpr KeyRange kFromSecondWord{2, -1, 1};
+constexpr KeyRange kFromSecondArg{2, -1, 1};
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kBitmaps[] = {
@@ -273,7 +273,7 @@ constexpr CommandSpec kBitmaps[] = {
      BitFieldCommand},
     {"bitfield_ro", -2, kReadonly | kFast, kFirstKey, "bitmap", "bitmap", "6.0.0",
      "Reads integers inside a string", "key [<GET encoding offset> ...]", BitFieldCommand},
-    {"bitop", -4, kWritesBits | kCopiesValues, kFromSecondWord.As("OW update", "RO access"),
+    {"bitop", -4, kWritesBits | kCopiesValues, kFromSecondArg.As("OW update", "RO access"),
      "bitmap", "bitmap", "2.6.0", "Combines the bits of strings, and stores the result",
      "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destination key [key ...]", BitOp},
     {"bitpos", -3, kReadonly, kFirstKey, "bitmap", "bitmap", "2.8.7",

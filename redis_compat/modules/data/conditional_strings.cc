@@ -7,7 +7,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/modules/data/key_words.h"
+#include "redis_compat/modules/data/key_args.h"
 #include "redis_compat/modules/data/set_options.h"
 #include "store/base/number.h"
 #include "store/operations/data/distinct.h"
@@ -24,7 +24,7 @@ Result<Args> WithoutOptions(Args args) {
     return Fail(Code::kInvalid, "invalid numkeys value");
   const size_t size = 2 + 2 * static_cast<size_t>(pairs);
   if (size > args.size()) return Fail(Code::kInvalid, "wrong number of key-value pairs");
-  return Args(args.words().first(size));
+  return Args(args.all().first(size));
 }
 
 bool FindMSetExKeys(Args args, std::vector<size_t>& keys) {
@@ -50,7 +50,7 @@ Result<void> MSetEx(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SetOptions options, ParseSetOptions(args, pairs.size(), SetOptionsOf::kMSetEx));
   TimeMs deadline = kNoDeadline;
   if (options.unit != ExpiryUnit::kNone) {
-    TRY(deadline, ParseDeadline(ctx, args, options.expiry_word, options.unit));
+    TRY(deadline, ParseDeadline(ctx, args, options.expiry_arg, options.unit));
   }
   if (!MaySetAll(ctx, pairs, options)) return reply.Integer(0);
   const bool past = deadline != kNoDeadline && deadline <= ctx.now;
@@ -120,7 +120,7 @@ constexpr CommandSpec kConditionalStrings[] = {
      .arity = -4,
      .flags = kWrite | kDenyOom | kMovableKeys,
      .keys =
-         {.first = 2, .last = 2, .step = 1, .use = "OW update", .count_word = 1, .counted_step = 2},
+         {.first = 2, .last = 2, .step = 1, .use = "OW update", .count_arg = 1, .counted_step = 2},
      .categories = "string",
      .group = "string",
      .since = "8.4.0",

@@ -4,10 +4,11 @@
 
 namespace cloakroom {
 
-Result<int64_t> ParseInt32(Args args, size_t word, std::string_view message) {
+Result<int64_t> ParseInt32(Args args, size_t arg_index, std::string_view message) {
   constexpr int64_t kMin = std::numeric_limits<int32_t>::min();
   constexpr int64_t kMax = std::numeric_limits<int32_t>::max();
-  Result<int64_t> parsed = message.empty() ? args.Integer(word) : args.Integer(word, message);
+  Result<int64_t> parsed =
+      message.empty() ? args.Integer(arg_index) : args.Integer(arg_index, message);
   if (!parsed || (*parsed >= kMin && *parsed <= kMax)) return parsed;
   if (!message.empty()) return Fail(Code::kOutOfRange, message);
   return Fail(Code::kOutOfRange, "value is out of range, value must between {} and {}", kMin, kMax);
@@ -18,8 +19,8 @@ Result<void> CheckDatabase(const CommandContext& ctx, int64_t index) {
   return Fail(Code::kOutOfRange, "DB index is out of range");
 }
 
-Result<uint32_t> ParseDatabase(const CommandContext& ctx, Args args, size_t word) {
-  TRY(const int64_t index, ParseInt32(args, word));
+Result<uint32_t> ParseDatabase(const CommandContext& ctx, Args args, size_t arg_index) {
+  TRY(const int64_t index, ParseInt32(args, arg_index));
   TRY_VOID(CheckDatabase(ctx, index));
   return static_cast<uint32_t>(index);
 }

@@ -71,12 +71,12 @@ class RestoredValue final : public RdbSink {
     type_ = key.type;
     return {};
   }
-  Result<void> Part(std::span<const std::string_view> words) override {
-    for (const std::string_view word : words) TRY_VOID(scratch_.Add(word.size()));
+  Result<void> Part(std::span<const std::string_view> args) override {
+    for (const std::string_view arg : args) TRY_VOID(scratch_.Add(arg.size()));
     if (type_ == ValueType::kString)
-      string_ = words[0];
+      string_ = args[0];
     else
-      ForEachElementIn(type_, words, [this](const Element& each) { elements_.Add(each); });
+      ForEachElementIn(type_, args, [this](const Element& each) { elements_.Add(each); });
     return {};
   }
   Result<void> FieldWithDeadline(std::string_view field, std::string_view value,

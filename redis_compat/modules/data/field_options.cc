@@ -11,21 +11,21 @@ namespace {
 
 constexpr std::string_view kCountIsNotPositive = "Number of fields must be a positive integer";
 
-tl::unexpected<Error> WrongNumberOfWords(const CommandContext& ctx) {
+tl::unexpected<Error> WrongNumberOfArgs(const CommandContext& ctx) {
   return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", ctx.command.full_name);
 }
 
-ExpiryUnit UnitOfOption(Args args, size_t word) {
-  if (args.Is(word, "EX")) return ExpiryUnit::kSeconds;
-  if (args.Is(word, "PX")) return ExpiryUnit::kMillis;
-  if (args.Is(word, "EXAT")) return ExpiryUnit::kUnixSeconds;
-  return args.Is(word, "PXAT") ? ExpiryUnit::kUnixMillis : ExpiryUnit::kNone;
+ExpiryUnit UnitOfOption(Args args, size_t arg_index) {
+  if (args.Is(arg_index, "EX")) return ExpiryUnit::kSeconds;
+  if (args.Is(arg_index, "PX")) return ExpiryUnit::kMillis;
+  if (args.Is(arg_index, "EXAT")) return ExpiryUnit::kUnixSeconds;
+  return args.Is(arg_index, "PXAT") ? ExpiryUnit::kUnixMillis : ExpiryUnit::kNone;
 }
 
-/// The deadline that args[word] gives. Unlike for SET, the number may be 0.
-Result<TimeMs> ParseFieldDeadline(const CommandContext& ctx, Args args, size_t word,
+/// The deadline that args[arg_index] gives. Unlike for SET, the number may be 0.
+Result<TimeMs> ParseFieldDeadline(const CommandContext& ctx, Args args, size_t arg_index,
                                   ExpiryUnit unit) {
-  TRY(int64_t time, args.Integer(word));
+  TRY(int64_t time, args.Integer(arg_index));
   if (time < 0) return Fail(Code::kOutOfRange, "invalid expire time, must be >= 0");
   const bool seconds = unit == ExpiryUnit::kSeconds || unit == ExpiryUnit::kUnixSeconds;
   const bool relative = unit == ExpiryUnit::kSeconds || unit == ExpiryUnit::kMillis;
@@ -65,25 +65,25 @@ Result<FieldOptions> ParseInEitherOrder(Args args, size_t stride,
       static_cast<uint64_t>(count) > (args.size() - at - 2) / stride)
     return as_given;
   const size_t size = static_cast<size_t>(count) * stride;
-  std::vector<std::string_view> words(args.words().begin(), args.words().end());
-  const auto first = words.begin() + static_cast<std::ptrdiff_t>(at);
-  std::rotate(first, first + static_cast<std::ptrdiff_t>(2 + size), words.end());
-  Result<FieldOptions> rotated = parse(Args(words));
+  std::vector<std::string_view> argv(args.all().begin(), args.all().end());
+  const auto first = argv.begin() + static_cast<std::ptrdiff_t>(at);
+  std::rotate(first, first + static_cast<std::ptrdiff_t>(2 + size), argv.end());
+  Result<FieldOptions> rotated = parse(Args(argv));
   if (!rotated || rotated->fields.size() != size) return as_given;
   rotated->fields = args.From(at + 2).first(size);
   return rotated;
 }
 
-/// Adds args[word] to `rule`. False: it is no condition, or contradicts `rule`.
-bool AddCondition(Args args, size_t word, DeadlineRule& rule) {
+/// Adds args[arg_index] to `rule`. False: it is no condition, or contradicts `rule`.
+bool AddCondition(Args args, size_t arg_index, DeadlineRule& rule) {
   DeadlineRule with = rule;
-  if (args.Is(word, "NX"))
+  if (args.Is(arg_index, "NX"))
     with.only_without = true;
-  else if (args.Is(word, "XX"))
+  else if (args.Is(arg_index, "XX"))
     with.only_with = true;
-  else if (args.Is(word, "GT"))
+  else if (args.Is(arg_index, "GT"))
     with.only_later = true;
-  else if (args.Is(word, "LT"))
+  else if (args.Is(arg_index, "LT"))
     with.only_earlier = true;
   else
     return false;
@@ -103,7 +103,7 @@ Result<FieldOptions> ParseHGetExInOrder(const CommandContext& ctx, Args args) {
     options.persist = true;
     ++at;
   }
-  if (at + 1 >= args.size()) return WrongNumberOfWords(ctx);
+  if (at + 1 >= args.size()) return WrongNumberOfArgs(ctx);
   TRY(options.fields, ParseFieldsAt(args, at, kCountIsNotPositive));
   return options;
 }
@@ -140,16 +140,16 @@ Result<FieldOptions> ParseHSetExInOrder(const CommandContext& ctx, Args args) {
   FieldOptions options;
   size_t at = 2;
   while (at < args.size() && !args.Is(at, "FIELDS")) {
-    TRY(const size_t words, ParseHSetExOption(ctx, args, at, options));
-    at += words;
+    TRY(const size_t arg_count, ParseHSetExOption(ctx, args, at, options));
+    at += arg_count;
   }
   if (at == args.size()) return Fail(Code::kInvalid, "missing FIELDS argument");
-  if (at + 3 >= args.size()) return WrongNumberOfWords(ctx);
+  if (at + 3 >= args.size()) return WrongNumberOfArgs(ctx);
   constexpr std::string_view kBadCount = "invalid number of fields";
   TRY(const int64_t count, args.Integer(at + 1, kBadCount));
   if (count < 1 || count > INT32_MAX) return Fail(Code::kInvalid, "{}", kBadCount);
   options.fields = args.From(at + 2);
-  if (options.fields.size() != 2 * static_cast<size_t>(count)) return WrongNumberOfWords(ctx);
+  if (options.fields.size() != 2 * static_cast<size_t>(count)) return WrongNumberOfArgs(ctx);
   return options;
 }
 
@@ -160,22 +160,22 @@ Result<std::span<const std::string_view>> ParseFields(Args args) {
 }
 
 Result<FieldOptions> ParseHExpire(const CommandContext& ctx, Args args, ExpiryUnit unit) {
-  return ParseInEitherOrder(args, 1, [&](Args words) -> Result<FieldOptions> {
+  return ParseInEitherOrder(args, 1, [&](Args argv) -> Result<FieldOptions> {
     FieldOptions options;
-    TRY(options.deadline, ParseFieldDeadline(ctx, words, 2, unit));
+    TRY(options.deadline, ParseFieldDeadline(ctx, argv, 2, unit));
     size_t at = 3;
-    while (at < words.size() && AddCondition(words, at, options.rule)) ++at;
-    TRY(options.fields, ParseFieldsAt(words, at, "Parameter `numFields` should be greater than 0"));
+    while (at < argv.size() && AddCondition(argv, at, options.rule)) ++at;
+    TRY(options.fields, ParseFieldsAt(argv, at, "Parameter `numFields` should be greater than 0"));
     return options;
   });
 }
 
 Result<FieldOptions> ParseHGetEx(const CommandContext& ctx, Args args) {
-  return ParseInEitherOrder(args, 1, [&](Args words) { return ParseHGetExInOrder(ctx, words); });
+  return ParseInEitherOrder(args, 1, [&](Args argv) { return ParseHGetExInOrder(ctx, argv); });
 }
 
 Result<FieldOptions> ParseHSetEx(const CommandContext& ctx, Args args) {
-  return ParseInEitherOrder(args, 2, [&](Args words) { return ParseHSetExInOrder(ctx, words); });
+  return ParseInEitherOrder(args, 2, [&](Args argv) { return ParseHSetExInOrder(ctx, argv); });
 }
 
 }  // namespace cloakroom

@@ -148,8 +148,8 @@ Result<void> HIncrBy(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
   TRY(const int64_t sum,
-      InRedisWords(IncrementField({ctx.db(), key, entry}, args[2], by, ctx.now, ctx.batch),
-                   kFieldIntegerErrors));
+      WithRedisError(IncrementField({ctx.db(), key, entry}, args[2], by, ctx.now, ctx.batch),
+                     kFieldIntegerErrors));
   ctx.NotifyNew(key, entry);
   TRY_VOID(reply.Integer(sum));
   ctx.Notify(EventClass::kHash, "hincrby", key.bytes);
@@ -164,8 +164,8 @@ Result<void> HIncrByFloat(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kHash));
   TRY(const std::string sum,
-      InRedisWords(IncrementFieldFloat({ctx.db(), key, entry}, args[2], by, ctx.now, ctx.batch),
-                   kFieldFloatErrors));
+      WithRedisError(IncrementFieldFloat({ctx.db(), key, entry}, args[2], by, ctx.now, ctx.batch),
+                     kFieldFloatErrors));
   ctx.NotifyNew(key, entry);
   TRY_VOID(reply.Bulk(sum));
   ctx.Notify(EventClass::kHash, "hincrbyfloat", key.bytes);

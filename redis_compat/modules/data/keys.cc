@@ -5,7 +5,7 @@
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/data/database_index.h"
-#include "redis_compat/modules/data/key_words.h"
+#include "redis_compat/modules/data/key_args.h"
 #include "redis_compat/modules/data/listed_keys.h"
 #include "redis_compat/modules/data/scan_options.h"
 #include "redis_compat/modules/data/send_value.h"

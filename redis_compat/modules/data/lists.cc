@@ -15,9 +15,9 @@ Result<End> ParseEnd(Args args, size_t i) {
   return Fail(Code::kInvalid, "syntax error");
 }
 
-/// The index of an element that `word` counts from the front, or if negative from the back.
-std::optional<size_t> IndexIn(const ItemView& list, int64_t word) {
-  const size_t index = static_cast<size_t>(word) + (word < 0 ? list.size() : 0);
+/// The index of an element that `arg` counts from the front, or if negative from the back.
+std::optional<size_t> IndexIn(const ItemView& list, int64_t arg) {
+  const size_t index = static_cast<size_t>(arg) + (arg < 0 ? list.size() : 0);
   return index < list.size() ? std::optional(index) : std::nullopt;
 }
 
@@ -129,9 +129,9 @@ Result<void> LLen(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> LIndex(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Entry* entry, ctx.FindForRead(ctx.Ref(args[1]), ValueType::kList));
   if (entry == nullptr) return reply.Null();
-  TRY(const int64_t word, args.Integer(2));
+  TRY(const int64_t arg, args.Integer(2));
   const ItemView list(entry);
-  const std::optional<size_t> index = IndexIn(list, word);
+  const std::optional<size_t> index = IndexIn(list, arg);
   return index ? reply.Bulk(list.At(*index)) : reply.Null();
 }
 
@@ -191,8 +191,8 @@ Result<void> LSet(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kList));
   if (entry == nullptr) return Fail(Code::kInvalid, "no such key");
-  TRY(const int64_t word, args.Integer(2));
-  const std::optional<size_t> index = IndexIn(ItemView(entry), word);
+  TRY(const int64_t arg, args.Integer(2));
+  const std::optional<size_t> index = IndexIn(ItemView(entry), arg);
   if (!index) return Fail(Code::kOutOfRange, "index out of range");
   ctx.batch.ListSplice(ctx.db(), key, *index, 1, args.From(3));
   reply.Ok();

@@ -9,12 +9,12 @@ Result<PopSource> FindPopSource(CommandContext& ctx, Args args, const PopKeys& k
   ClientState& client = ctx.client;
   TimeMs timeout_ms = 0;
   if ((spec.flags & kBlocking) != 0) {
-    TRY(timeout_ms, ParseTimeout(args[TimeoutWordOf(spec, args)]));
+    TRY(timeout_ms, ParseTimeout(args[TimeoutArgOf(spec, args)]));
   }
   const bool is_blocked = client.wait.pop_stage() == Wait::Pop::kOnKeys;
-  for (const std::string_view word : args.words().subspan(keys.first, keys.count)) {
-    if (is_blocked && client.wait.pop().ready_key.value_or(word) != word) continue;
-    const KeyRef key = ctx.Ref(word);
+  for (const std::string_view arg : args.all().subspan(keys.first, keys.count)) {
+    if (is_blocked && client.wait.pop().ready_key.value_or(arg) != arg) continue;
+    const KeyRef key = ctx.Ref(arg);
     const Entry* const entry = ctx.FindForWrite(key);
     // A key of another type does not end a wait.
     if (entry == nullptr || (is_blocked && entry->type() != keys.type)) continue;
@@ -47,7 +47,7 @@ Result<MultiPop> ParseMultiPop(const CommandContext& ctx, Args args, ValueType t
     if (number == 0) return Fail(Code::kOutOfRange, "{}", error);
     return number;
   };
-  const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_word);
+  const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_arg);
   TRY(const size_t keys, positive(count_at, "numkeys should be greater than 0"));
   const size_t end_at = count_at + keys + 1;
   if (end_at >= args.size() || !(args.Is(end_at, front) || args.Is(end_at, back)))

@@ -16,8 +16,8 @@ namespace cloakroom {
 inline constexpr uint64_t kWaitsForKeys = kBlocking | kNoScript;
 inline constexpr KeyRange kPoppedKey = kFirstKey.As("RW access delete");
 inline constexpr KeyRange kAwaitedKeys{1, -2, 1, "RW access delete"};
-[[nodiscard]] constexpr KeyRange PoppedKeysAfter(int count_word) {
-  return {.use = "RW access delete", .count_word = count_word};
+[[nodiscard]] constexpr KeyRange PoppedKeysAfter(int count_arg) {
+  return {.use = "RW access delete", .count_arg = count_arg};
 }
 
 /// The keys of a pop command: `count` arguments, starting at index `first`.

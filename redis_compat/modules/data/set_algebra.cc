@@ -142,7 +142,7 @@ Result<void> SInterCard(CommandContext& ctx, Args args, Reply& reply) {
     TRY(limit, args.Integer(i + 1, kNegative));
     if (limit < 0) return Fail(Code::kOutOfRange, kNegative);
   }
-  TRY(const std::vector<const Entry*> sets, ReadSets(ctx, args.words().subspan(2, count)));
+  TRY(const std::vector<const Entry*> sets, ReadSets(ctx, args.all().subspan(2, count)));
   return reply.Integer(static_cast<int64_t>(CountIntersection(sets, static_cast<size_t>(limit))));
 }
 

@@ -12,11 +12,11 @@ namespace {
 
 constexpr size_t kDigestBytes = 16;
 
-struct ExpiryWord {
+struct ExpiryOption {
   std::string_view name;
   ExpiryUnit unit;
 };
-constexpr ExpiryWord kExpiryWords[] = {
+constexpr ExpiryOption kExpiryOptions[] = {
     {"EX", ExpiryUnit::kSeconds},
     {"PX", ExpiryUnit::kMillis},
     {"EXAT", ExpiryUnit::kUnixSeconds},
@@ -27,11 +27,11 @@ constexpr ExpiryWord kExpiryWords[] = {
 /// repeated, the last one counts. A second expiry option of another kind is refused.
 bool TakeExpiry(Args args, size_t i, SetOptions& options) {
   if (options.keep_deadline || options.persist || i + 1 >= args.size()) return false;
-  for (const ExpiryWord& word : kExpiryWords) {
-    if (!args.Is(i, word.name)) continue;
-    if (options.unit != ExpiryUnit::kNone && options.unit != word.unit) return false;
-    options.unit = word.unit;
-    options.expiry_word = i + 1;
+  for (const ExpiryOption& expiry : kExpiryOptions) {
+    if (!args.Is(i, expiry.name)) continue;
+    if (options.unit != ExpiryUnit::kNone && options.unit != expiry.unit) return false;
+    options.unit = expiry.unit;
+    options.expiry_arg = i + 1;
     return true;
   }
   return false;
@@ -70,10 +70,10 @@ std::optional<ValueCondition> ValueCondition::Parse(Args args, size_t i) {
 }
 
 Result<bool> ValueCondition::HoldsFor(std::string_view value) const {
-  if (!by_digest) return (value == word) == equal;
-  if (word.size() != kDigestBytes)
+  if (!by_digest) return (value == operand) == equal;
+  if (operand.size() != kDigestBytes)
     return Fail(Code::kInvalid, "must be exactly {} hexadecimal characters", kDigestBytes);
-  return EqualsIgnoreCase(ValueDigest(value), word) == equal;
+  return EqualsIgnoreCase(ValueDigest(value), operand) == equal;
 }
 
 std::string ValueDigest(std::string_view value) {
@@ -92,8 +92,9 @@ Result<SetOptions> ParseSetOptions(Args args, size_t from, SetOptionsOf command)
   return options;
 }
 
-Result<TimeMs> ParseDeadline(const CommandContext& ctx, Args args, size_t word, ExpiryUnit unit) {
-  TRY(int64_t time, args.Integer(word));
+Result<TimeMs> ParseDeadline(const CommandContext& ctx, Args args, size_t arg_index,
+                             ExpiryUnit unit) {
+  TRY(int64_t time, args.Integer(arg_index));
   if (time <= 0) return InvalidExpireTime(ctx);
   if (unit == ExpiryUnit::kSeconds || unit == ExpiryUnit::kUnixSeconds) {
     if (__builtin_mul_overflow(time, 1000, &time)) return InvalidExpireTime(ctx);

@@ -20,11 +20,11 @@ enum class ExpiryUnit : uint8_t { kNone, kSeconds, kMillis, kUnixSeconds, kUnixM
 struct ValueCondition {
   bool equal = true;       // IFEQ, IFDEQ
   bool by_digest = false;  // IFDEQ, IFDNE
-  std::string_view word;
+  std::string_view operand;
 
   /// Parses the condition named by args[i], if it is one. Precondition: an argument follows.
   [[nodiscard]] static std::optional<ValueCondition> Parse(Args args, size_t i);
-  ///   errors  kInvalid  `word` does not have the length of a digest
+  ///   errors  kInvalid  `operand` does not have the length of a digest
   [[nodiscard]] Result<bool> HoldsFor(std::string_view value) const;
 };
 
@@ -39,7 +39,7 @@ struct SetOptions {
   bool keep_deadline = false;  // KEEPTTL
   bool persist = false;        // PERSIST
   ExpiryUnit unit = ExpiryUnit::kNone;
-  size_t expiry_word = 0;  // index of the number after EX, PX, EXAT or PXAT
+  size_t expiry_arg = 0;  // index of the number after EX, PX, EXAT or PXAT
   std::optional<ValueCondition> condition;
 };
 
@@ -48,10 +48,10 @@ enum class SetOptionsOf : uint8_t { kSet, kGetEx, kMSetEx };
 /// Parses the options from args[from] on. Conflicting or unsupported ones are a "syntax error".
 [[nodiscard]] Result<SetOptions> ParseSetOptions(Args args, size_t from, SetOptionsOf command);
 
-/// Parses `args[word]` as an expiry time. Unlike in EXPIRE, the number must be positive.
+/// Parses `args[arg_index]` as an expiry time. Unlike in EXPIRE, the number must be positive.
 ///   errors  kInvalid     not an integer
 ///           kOutOfRange  0, negative, or beyond 64 bits of milliseconds
-[[nodiscard]] Result<TimeMs> ParseDeadline(const CommandContext& ctx, Args args, size_t word,
+[[nodiscard]] Result<TimeMs> ParseDeadline(const CommandContext& ctx, Args args, size_t arg_index,
                                            ExpiryUnit unit);
 
 /// "invalid expire time in '<command>' command"

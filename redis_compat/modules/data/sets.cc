@@ -207,7 +207,7 @@ constexpr CommandSpec kSets[] = {
     {"sdiffstore", -3, kSetStore | kStoresSubset, kAll.As("OW update", "RO access"), "set", "set",
      "1.0.0", "Stores the members that only the first set has, and counts them",
      "destination key [key ...]", SDiffStore},
-    {"sintercard", -3, kReadonly | kMovableKeys, KeyRange{.count_word = 1}, "set", "set", "7.0.0",
+    {"sintercard", -3, kReadonly | kMovableKeys, KeyRange{.count_arg = 1}, "set", "set", "7.0.0",
      "Counts the members that all sets have, up to a limit", "numkeys key [key ...] [LIMIT limit]",
      SInterCard},
     {"sscan", -3, kReadonly, kFirstKey, "set", "set", "2.8.0",

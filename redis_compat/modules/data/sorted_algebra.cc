@@ -86,7 +86,7 @@ size_t ScratchOf(const CommandContext& ctx, const Combination& given, Combine co
 }
 
 Result<void> AnswerCombination(CommandContext& ctx, Args args, Combine combine, Reply& reply) {
-  const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_word);
+  const auto count_at = static_cast<size_t>(ctx.command.spec->keys.count_arg);
   TRY(Combination given, ParseCombination(ctx, args, combine, count_at));
   // The hash of the first key seeds temporary tables, because clients cannot know it.
   const uint64_t seed = ctx.Ref(args[count_at + 1]).position.hash;
@@ -110,13 +110,13 @@ Result<void> ZCombine(CommandContext& ctx, Args args, Reply& reply) {
   return AnswerCombination(ctx, args, kCombine, reply);
 }
 
-constexpr KeyRange kInputs{.count_word = 1};
+constexpr KeyRange kInputs{.count_arg = 1};
 constexpr KeyRange kTargetAndInputs{.first = 1,
                                     .last = 1,
                                     .step = 1,
                                     .use = "OW update",
                                     .use_of_rest = "RO access",
-                                    .count_word = 2};
+                                    .count_arg = 2};
 constexpr uint64_t kCombines = kReadonly | kMovableKeys;
 constexpr uint64_t kStoresScores = kWrite | kDenyOom | kMovableKeys | kCopiesValues;
 

@@ -15,20 +15,20 @@ namespace {
 
 enum class By : uint8_t { kRank, kScore, kMember };
 
-bool ParseBound(std::string_view word, ScoreBound& bound) {
-  bound.excluded = word.starts_with('(');
-  return ParseLooseDouble(word.substr(bound.excluded ? 1 : 0), bound.score);
+bool ParseBound(std::string_view arg, ScoreBound& bound) {
+  bound.excluded = arg.starts_with('(');
+  return ParseLooseDouble(arg.substr(bound.excluded ? 1 : 0), bound.score);
 }
 
-bool ParseBound(std::string_view word, MemberBound& bound) {
+bool ParseBound(std::string_view arg, MemberBound& bound) {
   using enum MemberBound::Kind;
-  if (word.starts_with('(') || word.starts_with('[')) {
-    bound = {word[0] == '(' ? kExcluded : kIncluded, word.substr(1)};
+  if (arg.starts_with('(') || arg.starts_with('[')) {
+    bound = {arg[0] == '(' ? kExcluded : kIncluded, arg.substr(1)};
     return true;
   }
-  word = word.substr(0, word.find('\0'));
-  bound.kind = word == "+" ? kAfterAll : kBeforeAll;
-  return word == "+" || word == "-";
+  arg = arg.substr(0, arg.find('\0'));
+  bound.kind = arg == "+" ? kAfterAll : kBeforeAll;
+  return arg == "+" || arg == "-";
 }
 
 /// The two ends of a range, of which one pair counts.

@@ -46,13 +46,13 @@ Result<AddOptions> ParseAddOptions(Args args, bool increments) {
     if (flag == nullptr) break;
     *flag = true;
   }
-  const size_t words = args.size() - options.first_score;
-  if (words == 0 || words % 2 != 0) return Fail(Code::kInvalid, "syntax error");
+  const size_t arg_count = args.size() - options.first_score;
+  if (arg_count == 0 || arg_count % 2 != 0) return Fail(Code::kInvalid, "syntax error");
   if (rules.only_new && rules.only_present)
     return Fail(Code::kInvalid, "XX and NX options at the same time are not compatible");
   if (int{rules.only_new} + int{rules.only_greater} + int{rules.only_less} > 1)
     return Fail(Code::kInvalid, "GT, LT, and/or NX options at the same time are not compatible");
-  if (rules.increments && words > 2)
+  if (rules.increments && arg_count > 2)
     return Fail(Code::kInvalid, "INCR option supports a single increment-element pair");
   return options;
 }
@@ -66,9 +66,9 @@ Result<void> ZAdd(CommandContext& ctx, Args args, Reply& reply) {
   Scored one;
   std::vector<Scored> several(count > 1 ? count : 0);
   const std::span<Scored> members = count > 1 ? std::span(several) : std::span(&one, 1);
-  for (size_t i = 0, word = options.first_score; i < count; ++i, word += 2) {
-    members[i].member = args[word + 1];
-    if (!ParseDouble(args[word], members[i].score))
+  for (size_t i = 0, arg = options.first_score; i < count; ++i, arg += 2) {
+    members[i].member = args[arg + 1];
+    if (!ParseDouble(args[arg], members[i].score))
       return Fail(Code::kInvalid, "value is not a valid float");
   }
   const KeyRef key = ctx.Ref(args[1]);

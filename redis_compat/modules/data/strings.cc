@@ -4,7 +4,7 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/modules/data/key_words.h"
+#include "redis_compat/modules/data/key_args.h"
 #include "redis_compat/modules/data/set_options.h"
 #include "redis_compat/modules/data/string_limit.h"
 #include "redis_compat/modules/data/sum_errors.h"
@@ -43,7 +43,7 @@ Result<void> SetWithOptions(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SetOptions options, ParseSetOptions(args, 3, SetOptionsOf::kSet));
   TimeMs deadline = kNoDeadline;
   if (options.unit != ExpiryUnit::kNone) {
-    TRY(deadline, ParseDeadline(ctx, args, options.expiry_word, options.unit));
+    TRY(deadline, ParseDeadline(ctx, args, options.expiry_arg, options.unit));
   }
   const KeyRef key = ctx.Ref(args[1]);
   const bool look = options.get || options.only_absent || options.only_present ||
@@ -146,7 +146,7 @@ Result<void> GetEx(CommandContext& ctx, Args args, Reply& reply) {
   if (options.persist) {
     if (PersistKey(found, ctx.batch)) ctx.Notify(EventClass::kGeneric, "persist", key.bytes);
   } else if (options.unit != ExpiryUnit::kNone) {
-    TRY(const TimeMs deadline, ParseDeadline(ctx, args, options.expiry_word, options.unit));
+    TRY(const TimeMs deadline, ParseDeadline(ctx, args, options.expiry_arg, options.unit));
     ExpireKey(found, deadline, DeadlineRule{}, ctx.now, ctx.batch);
     ctx.Notify(EventClass::kGeneric, deadline <= ctx.now ? "del" : "expire", key.bytes);
   }
@@ -252,7 +252,7 @@ Result<void> Add(CommandContext& ctx, std::string_view name, int64_t by, Reply& 
   const KeyRef key = ctx.Ref(name);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kString));
   TRY(const int64_t sum,
-      InRedisWords(IncrementString({ctx.db(), key, entry}, by, ctx.batch), kIntegerErrors));
+      WithRedisError(IncrementString({ctx.db(), key, entry}, by, ctx.batch), kIntegerErrors));
   ctx.NotifyWrite(EventClass::kString, "incrby", key, entry);
   return reply.Integer(sum);
 }
@@ -288,7 +288,7 @@ Result<void> IncrByFloat(CommandContext& ctx, Args args, Reply& reply) {
   long double by = 0;
   if (!ParseLongDouble(args[2], by)) return Fail(Code::kInvalid, "value is not a valid float");
   TRY(const std::string sum,
-      InRedisWords(IncrementStringFloat({ctx.db(), key, entry}, by, ctx.batch), kFloatErrors));
+      WithRedisError(IncrementStringFloat({ctx.db(), key, entry}, by, ctx.batch), kFloatErrors));
   ctx.NotifyWrite(EventClass::kString, "incrbyfloat", key, entry);
   return reply.Bulk(sum);
 }

@@ -24,7 +24,7 @@ inline constexpr SumErrors kFieldFloatErrors = {"hash value is not a float",
 
 /// Returns `sum`, with any error text replaced by Redis's.
 template <class T>
-[[nodiscard]] Result<T> InRedisWords(Result<T> sum, const SumErrors& errors) {
+[[nodiscard]] Result<T> WithRedisError(Result<T> sum, const SumErrors& errors) {
   if (sum) [[likely]]
     return sum;
   const Code code = sum.error().code;

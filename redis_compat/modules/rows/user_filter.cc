@@ -62,14 +62,14 @@ std::string FoldPattern(std::string_view pattern) {
 
 }  // namespace
 
-Result<UserFilter> UserFilter::Parse(std::span<const std::string_view> words, bool folds_all) {
-  if (words.size() / 3 > kMatchClausesMax)
-    return Fail(Code::kOutOfRange, "MATCH is given {} times, must be at most {}", words.size() / 3,
+Result<UserFilter> UserFilter::Parse(std::span<const std::string_view> args, bool folds_all) {
+  if (args.size() / 3 > kMatchClausesMax)
+    return Fail(Code::kOutOfRange, "MATCH is given {} times, must be at most {}", args.size() / 3,
                 kMatchClausesMax);
   UserFilter filter;
-  for (; !words.empty(); words = words.subspan(3)) {
-    const std::string_view field = words[1];
-    const std::string_view pattern = words[2];
+  for (; !args.empty(); args = args.subspan(3)) {
+    const std::string_view field = args[1];
+    const std::string_view pattern = args[2];
     if (pattern.size() > kMatchPatternBytesMax)
       return Fail(Code::kOutOfRange, "the pattern has {} bytes, must be at most {}", pattern.size(),
                   kMatchPatternBytesMax);

@@ -14,11 +14,11 @@ namespace cloakroom {
 /// The MATCH clauses of USER.SCAN. A user passes if any clause matches, or if there is none.
 class UserFilter {
  public:
-  ///   words      MATCH, a field and a pattern for each clause
+  ///   args       MATCH, a field and a pattern for each clause
   ///   folds_all  whether all fields are case-folded like `email`
   ///   errors     kOutOfRange  too many clauses, or a pattern is too long
   ///              kInvalid     a pattern that must be folded is not UTF-8
-  [[nodiscard]] static Result<UserFilter> Parse(std::span<const std::string_view> words,
+  [[nodiscard]] static Result<UserFilter> Parse(std::span<const std::string_view> args,
                                                 bool folds_all);
 
   /// Folds one field or tries one clause, and adds the estimated time to `work_ns`.

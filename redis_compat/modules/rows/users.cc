@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "redis_compat/command/cluster/cluster_control.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
@@ -354,9 +354,9 @@ Footprint UserSetFootprint(Args args, const FootprintContext& /*context*/) {
 
 /// Hides all arguments but the first `kShown`. The options begin at argument `kOptions`.
 template <size_t kShown, size_t kOptions>
-void RedactUser(std::span<std::string> words) {
-  for (size_t i = kShown; i < std::min(kOptions, words.size()); ++i) words[i] = kRedacted;
-  RedactOptions(words.subspan(std::min(kOptions, words.size())),
+void RedactUser(std::span<std::string> args) {
+  for (size_t i = kShown; i < std::min(kOptions, args.size()); ++i) args[i] = kRedacted;
+  RedactOptions(args.subspan(std::min(kOptions, args.size())),
                 (kOptions == 3 ? kOptFields : kOptNames) | kOptDel | kOptCursor);
 }
 

@@ -12,7 +12,7 @@
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
@@ -162,7 +162,7 @@ Result<void> AclWhoAmI(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> AclCat(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return SubcommandSyntaxError("ACL", args[1]);
   std::vector<std::string_view> names;
-  ForEachWord(kCategoryNames, [&](std::string_view category) {
+  ForEachName(kCategoryNames, [&](std::string_view category) {
     if (args.size() == 2 || EqualsIgnoreCase(category, args[2])) names.push_back(category);
   });
   if (names.empty()) return Fail(Code::kInvalid, "Unknown category '{}'", args[2].substr(0, 128));
@@ -228,17 +228,16 @@ Result<void> AclDryRun(CommandContext& ctx, Args args, Reply& reply) {
   Accounts& accounts = ctx.server.users.accounts();
   const AclUser* const user = accounts.Find(args[2]);
   if (user == nullptr) return Fail(Code::kInvalid, "User '{}' not found", args[2]);
-  const Args words(args.From(3));
-  const Command* const command = ctx.executor.registry().Resolve(words);
-  if (command == nullptr) return Fail(Code::kInvalid, "Command '{}' not found", words[0]);
-  if (!ArityFits(command->spec->arity, words.size()))
+  const Args argv(args.From(3));
+  const Command* const command = ctx.executor.registry().Resolve(argv);
+  if (command == nullptr) return Fail(Code::kInvalid, "Command '{}' not found", argv[0]);
+  if (!ArityFits(command->spec->arity, argv.size()))
     return Fail(Code::kInvalid, "wrong number of arguments for '{}' command", command->full_name);
-  const std::optional<Denial> denial = accounts.Check(*user, *command, words);
+  const std::optional<Denial> denial = accounts.Check(*user, *command, argv);
   if (!denial) return reply.Ok();
   return reply.Bulk(fmt::format("This user has no permissions to {} the '{}' {}",
                                 denial->reason == DenialReason::kCommand ? "run" : "access",
-                                DeniedObject(*denial, *command, words),
-                                ReasonName(denial->reason)));
+                                DeniedObject(*denial, *command, argv), ReasonName(denial->reason)));
 }
 
 Result<void> AclHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
@@ -261,8 +260,8 @@ Result<void> AclHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 
 /// Hides the arguments from `kFrom` on, which may be passwords or tokens.
 template <size_t kFrom>
-void RedactAclWords(std::span<std::string> words) {
-  for (size_t i = kFrom; i < words.size(); ++i) words[i] = kRedacted;
+void RedactAclArgs(std::span<std::string> args) {
+  for (size_t i = kFrom; i < args.size(); ++i) args[i] = kRedacted;
 }
 
 constexpr CommandSpec AclRow(std::string_view name, int arity, uint64_t flags,
@@ -283,7 +282,7 @@ constexpr CommandSpec kAclCommands[] = {
     AclRow("deluser", -3, kOfAdmin, "6.0.0", "Removes accounts, and closes their connections",
            "username [username ...]", AclDelUser),
     AclRow("dryrun", -4, kOfAdmin, "7.0.0", "Checks whether an account may run a command",
-           "username command [arg [arg ...]]", AclDryRun, RedactAclWords<4>),
+           "username command [arg [arg ...]]", AclDryRun, RedactAclArgs<4>),
     AclRow("genpass", -2, kNoScript, "6.0.0", "Generates a password", "[bits]", AclGenPass),
     AclRow("getuser", 3, kOfAdmin, "6.0.0", "Shows the permissions of an account", "username",
            AclGetUser),
@@ -294,7 +293,7 @@ constexpr CommandSpec kAclCommands[] = {
            "[count | RESET]", AclLog),
     AclRow("save", 2, kOfAdmin, "6.0.0", "Writes the accounts to the aclfile", "", AclSave),
     AclRow("setuser", -3, kOfAdmin, "6.0.0", "Creates or changes an account",
-           "username [rule [rule ...]]", AclSetUser, RedactAclWords<2>),
+           "username [rule [rule ...]]", AclSetUser, RedactAclArgs<2>),
     AclRow("users", 2, kOfAdmin, "6.0.0", "Lists the names of all accounts", "", AclUserNames),
     AclRow("whoami", 2, kNoScript, "6.0.0", "Shows the account of the connection", "", AclWhoAmI),
 };

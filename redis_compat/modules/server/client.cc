@@ -296,10 +296,10 @@ Result<void> SetClientName(ClientState& client, std::string_view name) {
   return {};
 }
 
-std::optional<std::string_view> ClientType(std::string_view word) {
-  if (EqualsIgnoreCase(word, "slave")) return "replica";
+std::optional<std::string_view> ClientType(std::string_view arg) {
+  if (EqualsIgnoreCase(arg, "slave")) return "replica";
   for (const std::string_view type : {"normal", "replica", "pubsub", "master"})
-    if (EqualsIgnoreCase(word, type)) return type;
+    if (EqualsIgnoreCase(arg, type)) return type;
   return std::nullopt;
 }
 

@@ -17,7 +17,7 @@ namespace cloakroom {
 [[nodiscard]] Result<void> SetClientName(ClientState& client, std::string_view name);
 
 /// The canonical name of a client type (normal, master, replica or pubsub), or nullopt if unknown.
-[[nodiscard]] std::optional<std::string_view> ClientType(std::string_view word);
+[[nodiscard]] std::optional<std::string_view> ClientType(std::string_view arg);
 
 /// CLIENT KILL, with either an address or filters.
 Result<void> ClientKill(CommandContext& ctx, Args args, Reply& reply);

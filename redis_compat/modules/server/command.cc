@@ -9,7 +9,7 @@
 
 #include "redis_compat/command/command_facts.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
@@ -63,7 +63,7 @@ Result<void> Docs(CommandContext& ctx, Args args, Reply& reply) {
 
 enum class Filter { kNone, kModule, kCategory, kPattern };
 
-bool Matches(const Command& command, Filter filter, std::string_view word, const Glob& pattern) {
+bool Matches(const Command& command, Filter filter, std::string_view arg, const Glob& pattern) {
   switch (filter) {
     case Filter::kNone:
       return true;
@@ -75,9 +75,8 @@ bool Matches(const Command& command, Filter filter, std::string_view word, const
       break;
   }
   const std::vector<std::string_view> categories = CategoriesOf(command);
-  return std::any_of(categories.begin(), categories.end(), [word](std::string_view category) {
-    return EqualsIgnoreCase(category, word);
-  });
+  return std::any_of(categories.begin(), categories.end(),
+                     [arg](std::string_view category) { return EqualsIgnoreCase(category, arg); });
 }
 
 /// COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN glob] -> names, including those
@@ -92,12 +91,12 @@ Result<void> List(CommandContext& ctx, Args args, Reply& reply) {
     filter = Filter::kPattern;
   else if (args.size() != 2)
     return Fail(Code::kInvalid, "syntax error");
-  const std::string_view word = filter == Filter::kNone ? std::string_view() : args[4];
-  TRY(const Glob pattern, Glob::Parse(absl::AsciiStrToLower({word.data(), word.size()})));
+  const std::string_view arg = filter == Filter::kNone ? std::string_view() : args[4];
+  TRY(const Glob pattern, Glob::Parse(absl::AsciiStrToLower({arg.data(), arg.size()})));
   const size_t place = reply.DeferArray();
   size_t count = 0;
   const auto add = [&](const Command& command) {
-    if (!Matches(command, filter, word, pattern)) return;
+    if (!Matches(command, filter, arg, pattern)) return;
     static_cast<void>(reply.Bulk(command.full_name));
     ++count;
   };
@@ -124,9 +123,9 @@ Result<void> Help(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
 
 /// Hides the arguments of the command in GETKEYS. It may be renamed or misspelled, so its name does
 /// not tell whether they are secret.
-void RedactAskedAbout(std::span<std::string> words) {
-  for (size_t i = 2; i < words.size(); ++i)
-    if (i > 2 || words[i].size() >= kTokenBytesMin) words[i] = kRedacted;
+void RedactAskedAbout(std::span<std::string> args) {
+  for (size_t i = 2; i < args.size(); ++i)
+    if (i > 2 || args[i].size() >= kTokenBytesMin) args[i] = kRedacted;
 }
 
 constexpr CommandSpec CommandRow(std::string_view name, int arity, std::string_view since,

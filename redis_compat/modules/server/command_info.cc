@@ -6,17 +6,17 @@
 namespace cloakroom {
 namespace {
 
-size_t CountWords(std::string_view list) {
+size_t CountNames(std::string_view list) {
   size_t count = 0;
-  ForEachWord(list, [&count](std::string_view) { ++count; });
+  ForEachName(list, [&count](std::string_view) { ++count; });
   return count;
 }
 
 void WriteKeySpec(const KeySpec& spec, Reply& reply) {
   static_cast<void>(reply.Map(3));
   static_cast<void>(reply.Bulk("flags"));
-  static_cast<void>(reply.Set(CountWords(spec.flags)));
-  ForEachWord(spec.flags, [&](std::string_view flag) { static_cast<void>(reply.Simple(flag)); });
+  static_cast<void>(reply.Set(CountNames(spec.flags)));
+  ForEachName(spec.flags, [&](std::string_view flag) { static_cast<void>(reply.Simple(flag)); });
   if (spec.unknown) {
     for (const std::string_view part : {"begin_search", "find_keys"}) {
       static_cast<void>(reply.Bulk(part));
@@ -69,8 +69,8 @@ void WriteCommandInfo(const Command& command, Reply& reply) {
   static_cast<void>(reply.Set(categories.size()));
   for (const std::string_view category : categories)
     static_cast<void>(reply.Simple("@" + std::string(category)));
-  static_cast<void>(reply.Set(CountWords(spec.tips)));
-  ForEachWord(spec.tips, [&](std::string_view tip) { static_cast<void>(reply.Bulk(tip)); });
+  static_cast<void>(reply.Set(CountNames(spec.tips)));
+  ForEachName(spec.tips, [&](std::string_view tip) { static_cast<void>(reply.Bulk(tip)); });
   const std::vector<KeySpec> keys = KeySpecsOf(command);
   static_cast<void>(reply.Set(keys.size()));
   for (const KeySpec& key : keys) WriteKeySpec(key, reply);

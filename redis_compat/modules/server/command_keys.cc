@@ -13,7 +13,7 @@ namespace {
 
 struct Target {
   const Command* command;
-  Args words;
+  Args args;
   std::vector<size_t> keys;
 };
 
@@ -28,13 +28,13 @@ bool HasKeys(const Command& command) {
 /// The command that begins at argument 2, with the positions of its keys.
 Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
   Target target{nullptr, Args(args.From(2)), {}};
-  target.command = ctx.executor.registry().Resolve(target.words);
+  target.command = ctx.executor.registry().Resolve(target.args);
   if (target.command == nullptr) return Fail(Code::kInvalid, "Invalid command specified");
   const CommandSpec& spec = *target.command->spec;
   if (!HasKeys(*target.command)) return Fail(Code::kInvalid, "The command has no key arguments");
-  if (!ArityFits(spec.arity, target.words.size()))
+  if (!ArityFits(spec.arity, target.args.size()))
     return Fail(Code::kInvalid, "Invalid number of arguments specified for command");
-  const bool valid = FindKeys(spec, target.words, target.keys);
+  const bool valid = FindKeys(spec, target.args, target.keys);
   // Keys count even if the arguments end within a group, such as a key without its value.
   if (!valid && ((spec.flags & kMovableKeys) != 0 || target.keys.empty()))
     return Fail(Code::kInvalid, "Invalid arguments specified for command");
@@ -47,7 +47,7 @@ Result<Target> ReadTarget(const CommandContext& ctx, Args args) {
 Result<void> CommandGetKeys(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const Target target, ReadTarget(ctx, args));
   static_cast<void>(reply.Array(target.keys.size()));
-  for (const size_t i : target.keys) static_cast<void>(reply.Bulk(target.words[i]));
+  for (const size_t i : target.keys) static_cast<void>(reply.Bulk(target.args[i]));
   return {};
 }
 
@@ -57,9 +57,9 @@ Result<void> CommandGetKeysAndFlags(CommandContext& ctx, Args args, Reply& reply
   static_cast<void>(reply.Array(target.keys.size()));
   for (const size_t i : target.keys) {
     static_cast<void>(reply.Array(2));
-    static_cast<void>(reply.Bulk(target.words[i]));
+    static_cast<void>(reply.Bulk(target.args[i]));
     std::vector<std::string_view> flags;
-    ForEachWord(KeyUseOf(*target.command, target.words, i),
+    ForEachName(KeyUseOf(*target.command, target.args, i),
                 [&](std::string_view flag) { flags.push_back(flag); });
     static_cast<void>(reply.Set(flags.size()));
     for (const std::string_view flag : flags) static_cast<void>(reply.Simple(flag));

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/await_job.h"
@@ -65,12 +65,12 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 /// If the arguments are not in pairs, a password with a blank may have come as several arguments.
-void RedactConfigSet(std::span<std::string> words) {
-  const bool in_pairs = words.size() % 2 == 0;
-  for (size_t i = 2; i + 1 < words.size(); i += 2) {
-    if (!IsSecretOption(words[i])) continue;
-    const std::span<std::string> rest = words.subspan(i + 1);
-    for (std::string& word : in_pairs ? rest.first(1) : rest) word = kRedacted;
+void RedactConfigSet(std::span<std::string> args) {
+  const bool in_pairs = args.size() % 2 == 0;
+  for (size_t i = 2; i + 1 < args.size(); i += 2) {
+    if (!IsSecretOption(args[i])) continue;
+    const std::span<std::string> rest = args.subspan(i + 1);
+    for (std::string& arg : in_pairs ? rest.first(1) : rest) arg = kRedacted;
   }
 }
 

@@ -2,7 +2,7 @@
 
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/command/versions.h"
 #include "redis_compat/dispatch/executor.h"
@@ -70,8 +70,8 @@ Result<void> Auth(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-void RedactAuth(std::span<std::string> words) {
-  for (size_t i = 1; i < words.size(); ++i) words[i] = kRedacted;
+void RedactAuth(std::span<std::string> args) {
+  for (size_t i = 1; i < args.size(); ++i) args[i] = kRedacted;
 }
 
 Result<void> WriteGreeting(const ClientState& client, bool is_replica, Reply& reply) {
@@ -131,17 +131,17 @@ Result<void> Hello(CommandContext& ctx, Args args, Reply& reply) {
 }
 
 /// Redacts all arguments except the protocol version, option names and the client's name.
-void RedactHello(std::span<std::string> words) {
+void RedactHello(std::span<std::string> args) {
   int64_t protocol = 0;
-  if (words.size() > 1 && !ParseInteger(words[1], protocol)) words[1] = kRedacted;
+  if (args.size() > 1 && !ParseInteger(args[1], protocol)) args[1] = kRedacted;
   size_t secrets = 0;  // how many of the next arguments are secret
-  for (size_t i = 2; i < words.size(); ++i) {
-    if (secrets == 0 && EqualsIgnoreCase(words[i], "SETNAME")) {
+  for (size_t i = 2; i < args.size(); ++i) {
+    if (secrets == 0 && EqualsIgnoreCase(args[i], "SETNAME")) {
       ++i;
-    } else if (secrets == 0 && EqualsIgnoreCase(words[i], "AUTH")) {
+    } else if (secrets == 0 && EqualsIgnoreCase(args[i], "AUTH")) {
       secrets = 2;
     } else {
-      words[i] = kRedacted;
+      args[i] = kRedacted;
       secrets -= secrets > 0 ? 1 : 0;
     }
   }

@@ -1,7 +1,7 @@
 // COPYOUT, which copies the state to a Redis and keeps that up to date.
 
 #include "redis_compat/command/context.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/help_reply.h"
@@ -63,7 +63,7 @@ Result<void> CopyOutWait(CommandContext& ctx, Args /*args*/, Reply& reply) {
 Result<void> CopyOutStatus(CommandContext& ctx, Args /*args*/, Reply& reply) {
   const CopyStatus status = ctx.server.copy_out.status();
   reply.Map(8);
-  reply.Pair("state", CopyStateWord(status.state));
+  reply.Pair("state", CopyStateName(status.state));
   reply.Pair("target", status.target);
   const auto number = [&reply](std::string_view name, uint64_t value) {
     reply.Bulk(name);
@@ -87,8 +87,8 @@ Result<void> CopyOutHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"WAIT", "Waits until the target is in sync."}});
 }
 
-void RedactUrl(std::span<std::string> words) {
-  for (std::string& word : words.subspan(2)) word = kRedacted;
+void RedactUrl(std::span<std::string> args) {
+  for (std::string& arg : args.subspan(2)) arg = kRedacted;
 }
 
 constexpr uint64_t kCopyAdmin = kAdmin | kNoScript | kNoMulti;
@@ -157,7 +157,7 @@ constexpr CommandSpec kCopyOut[] = {
 
 }  // namespace
 
-std::string_view CopyStateWord(CopyStatus::State state) {
+std::string_view CopyStateName(CopyStatus::State state) {
   using State = CopyStatus::State;
   switch (state) {
     case State::kNone:

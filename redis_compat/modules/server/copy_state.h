@@ -7,6 +7,6 @@
 namespace cloakroom {
 
 /// The name of a state in COPYOUT STATUS and INFO.
-[[nodiscard]] std::string_view CopyStateWord(CopyStatus::State state);
+[[nodiscard]] std::string_view CopyStateName(CopyStatus::State state);
 
 }  // namespace cloakroom

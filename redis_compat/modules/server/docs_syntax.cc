@@ -12,16 +12,16 @@ using Arguments = std::vector<DocArgument>;
 constexpr std::string_view kRepeat = "...";
 constexpr int kDepthMax = 32;
 
-bool IsAmong(std::string_view word, std::initializer_list<std::string_view> list) {
-  return std::find(list.begin(), list.end(), word) != list.end();
+bool IsAmong(std::string_view token, std::initializer_list<std::string_view> list) {
+  return std::find(list.begin(), list.end(), token) != list.end();
 }
 
 /// Tokens are written in capitals.
-bool IsToken(std::string_view word) {
+bool IsToken(std::string_view token) {
   const auto lower = [](char c) { return c >= 'a' && c <= 'z'; };
   const auto upper = [](char c) { return c >= 'A' && c <= 'Z'; };
-  return std::none_of(word.begin(), word.end(), lower) &&
-         std::any_of(word.begin(), word.end(), upper);
+  return std::none_of(token.begin(), token.end(), lower) &&
+         std::any_of(token.begin(), token.end(), upper);
 }
 
 std::string TypeOf(std::string_view name) {
@@ -42,16 +42,16 @@ std::string TypeOf(std::string_view name) {
   return "string";
 }
 
-DocArgument Leaf(std::string_view word) {
+DocArgument Leaf(std::string_view token) {
   DocArgument argument;
-  if (IsToken(word)) {
+  if (IsToken(token)) {
     argument.type = "pure-token";
-    argument.token = word;
-    for (const char c : word)
+    argument.token = token;
+    for (const char c : token)
       argument.name += c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
   } else {
-    argument.name = word;
-    argument.type = TypeOf(word);
+    argument.name = token;
+    argument.type = TypeOf(token);
   }
   return argument;
 }
@@ -90,13 +90,13 @@ DocArgument WithToken(const DocArgument& token, Arguments values) {
   return argument;
 }
 
-/// Joins each token with the arguments that follow it, at most `words_max`.
-Arguments BindTokens(Arguments flat, size_t words_max) {
+/// Joins each token with the arguments that follow it, at most `args_max`.
+Arguments BindTokens(Arguments flat, size_t args_max) {
   Arguments bound;
   for (size_t i = 0; i < flat.size(); ++i) {
     size_t end = i + 1;
     // An optional argument does not belong to a token before it.
-    while (IsPureToken(flat[i]) && end < flat.size() && end - i <= words_max &&
+    while (IsPureToken(flat[i]) && end < flat.size() && end - i <= args_max &&
            flat[end].token.empty() && !flat[end].optional)
       ++end;
     if (end == i + 1) {
@@ -117,36 +117,36 @@ class Parser {
 
   Arguments ParseAll() {
     Arguments flat;
-    while (!word_.empty()) {
+    while (!token_.empty()) {
       ParseInto(flat, 0);
       // A closing bracket without an opening one, or a bar outside brackets, is skipped.
-      if (!word_.empty()) Advance();
+      if (!token_.empty()) Advance();
     }
     return BindTokens(std::move(flat), 1);
   }
 
  private:
-  /// Moves the next bracket, bar, `...` or word of the text to word_. At the end, word_ is empty.
+  /// Moves the next bracket, bar, `...` or word of the text to token_. At the end, token_ is empty.
   void Advance() {
     rest_.remove_prefix(std::min(rest_.find_first_not_of(' '), rest_.size()));
     size_t size = std::min(rest_.find_first_of(" []<>|"), rest_.size());
     if (size == 0 && !rest_.empty()) size = 1;
-    word_ = rest_.substr(0, size);
+    token_ = rest_.substr(0, size);
     rest_.remove_prefix(size);
   }
 
   /// Parses a sequence until a bar, a closing bracket or the end.
   void ParseInto(Arguments& flat, int depth) {
-    while (!word_.empty() && !IsAmong(word_, {"|", "]", ">"})) {
-      if (word_ == kRepeat) {
+    while (!token_.empty() && !IsAmong(token_, {"|", "]", ">"})) {
+      if (token_ == kRepeat) {
         if (!flat.empty()) flat.back().multiple = true;
         Advance();
-      } else if ((word_ == "[" || word_ == "<") && depth < kDepthMax) {
-        const bool optional = word_ == "[";
+      } else if ((token_ == "[" || token_ == "<") && depth < kDepthMax) {
+        const bool optional = token_ == "[";
         Advance();
         AddGroup(flat, optional, depth + 1);
       } else {
-        flat.push_back(Leaf(word_));
+        flat.push_back(Leaf(token_));
         Advance();
       }
     }
@@ -160,10 +160,10 @@ class Parser {
       Arguments sequence;
       ParseInto(sequence, depth);
       if (!sequence.empty()) alternatives.push_back(std::move(sequence));
-      if (word_ != "|") break;
+      if (token_ != "|") break;
       Advance();
     }
-    if (!word_.empty()) Advance();  // the closing bracket
+    if (!token_.empty()) Advance();  // the closing bracket
     if (alternatives.empty()) return;
     if (alternatives.size() == 1 && MarkRepeated(flat, alternatives[0])) return;
 
@@ -202,7 +202,7 @@ class Parser {
   }
 
   std::string_view rest_;
-  std::string_view word_;
+  std::string_view token_;
 };
 
 /// Numbers the keys in order. Keys of the same name have the same specification.

@@ -57,9 +57,9 @@ std::string HumanBytes(uint64_t bytes) {
 /// INFO [section ...] -> the sections as text. Unknown sections are ignored.
 Result<void> Info(CommandContext& ctx, Args args, Reply& reply) {
   const auto asked = [args](std::string_view name) {
-    const auto words = args.From(1);
-    return std::any_of(words.begin(), words.end(),
-                       [name](std::string_view word) { return EqualsIgnoreCase(word, name); });
+    const auto argv = args.From(1);
+    return std::any_of(argv.begin(), argv.end(),
+                       [name](std::string_view arg) { return EqualsIgnoreCase(arg, name); });
   };
   const bool all = asked("all") || asked("everything");
   const bool defaults = all || args.size() == 1 || asked("default");

@@ -136,8 +136,8 @@ void InfoCommandStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& inf
 
 void InfoErrorStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Section("Errorstats");
-  for (const auto& [word, count] : ctx.executor.meter().counters().errors)
-    info.Field("errorstat_" + word, fmt::format("count={}", count));
+  for (const auto& [arg, count] : ctx.executor.meter().counters().errors)
+    info.Field("errorstat_" + arg, fmt::format("count={}", count));
 }
 
 void InfoCluster(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {

@@ -19,7 +19,7 @@ std::string ReplicationId(const std::string& history) {
   return history + std::string(40 - std::min<size_t>(history.size(), 40), '0');
 }
 
-std::string_view FailoverWord(FailoverState state) {
+std::string_view FailoverStateName(FailoverState state) {
   switch (state) {
     case FailoverState::kNone:
       return "no-failover";
@@ -87,7 +87,7 @@ void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info) {
                fmt::format("ip={},port={},state={},offset={},lag={}", replica.host, replica.port,
                            state, replica.applied, replica.silent_s));
   }
-  info.Field("master_failover_state", FailoverWord(status.failover));
+  info.Field("master_failover_state", FailoverStateName(status.failover));
   info.Field("master_replid", ReplicationId(status.history));
   info.Field("master_replid2", ReplicationId(status.earlier_history));
   info.Field("master_repl_offset", status.newest);
@@ -105,7 +105,7 @@ void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info) {
   const CopyStatus copy = ctx.server.copy_out.status();
   if (copy.state != CopyStatus::State::kNone)
     info.Field("copy_out", fmt::format("target={},state={},sent={},total={},waiting={},lag_ms={}",
-                                       copy.target, CopyStateWord(copy.state), copy.sent,
+                                       copy.target, CopyStateName(copy.state), copy.sent,
                                        copy.total, copy.waiting, copy.lag_ms));
 }
 

@@ -19,7 +19,7 @@ constexpr size_t kListedMax = 100;
 
 // The first words of INFO's other fields, which are followed by "_". Fields of redis-server are
 // among them.
-constexpr std::string_view kFirstWords =
+constexpr std::string_view kPrefixes =
     "acl active allocator aof arch async atomicvar backup blocked cgroup client clients cloakroom "
     "cluster cmdstat config configured connected copy current db disk dump errorstat eventloop "
     "evicted "
@@ -39,10 +39,10 @@ bool IsLowerCase(char c) { return c >= 'a' && c <= 'z'; }
 /// "used_memory".
 bool MayBeField(std::string_view name) {
   const auto end = std::find_if_not(name.begin(), name.end(), IsLowerCase);
-  const std::string_view word = name.substr(0, static_cast<size_t>(end - name.begin()));
-  if (end == name.end()) return HasWord(kWholeNames, word);
-  if (*end == '_') return HasWord(kFirstWords, word);
-  return HasWord(kNumbered, word) &&
+  const std::string_view prefix = name.substr(0, static_cast<size_t>(end - name.begin()));
+  if (end == name.end()) return HasName(kWholeNames, prefix);
+  if (*end == '_') return HasName(kPrefixes, prefix);
+  return HasName(kNumbered, prefix) &&
          std::all_of(end, name.end(), [](char c) { return c >= '0' && c <= '9'; });
 }
 

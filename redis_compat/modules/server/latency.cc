@@ -203,13 +203,13 @@ void InfoLatencyStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& inf
   for (const Command* command : AllCalled(ctx.executor.registry())) {
     const auto steps = ctx.executor.meter().latency_histograms().StepsOf(*command);
     std::string line;
-    ForEachWord(option, [&](std::string_view word) {
+    ForEachName(option, [&](std::string_view name) {
       long double percent = 0;
-      if (!ParseLongDouble(word, percent)) return;
+      if (!ParseLongDouble(name, percent)) return;
       const auto calls = static_cast<uint64_t>(std::llround(percent * command->stats.calls / 100));
       const auto step = std::find_if(steps.begin(), steps.end() - 1,
                                      [calls](const auto& each) { return each.calls >= calls; });
-      AppendFormat(line, "{}p{}={}.000", line.empty() ? "" : ",", word, step->within_us);
+      AppendFormat(line, "{}p{}={}.000", line.empty() ? "" : ",", name, step->within_us);
     });
     info.Field("latency_percentiles_usec_" + command->full_name, line);
   }

@@ -148,7 +148,7 @@ Result<void> PubSubHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"SHARDNUMSUB [<shardchannel> ...]", "Counts the subscribers of shard channels."}});
 }
 
-constexpr KeyRange kAllWords{1, -1, 1, "not_key"};
+constexpr KeyRange kAllArgs{1, -1, 1, "not_key"};
 constexpr uint64_t kPubsubAnytime = kPubsub | kLoading | kStale;
 constexpr uint64_t kSubscriber = kPubsubAnytime | kNoScript | kForSubscribers;
 constexpr uint64_t kPublisher = kPubsubAnytime | kFast | kMayReplicate | kNamesChannel;
@@ -191,13 +191,13 @@ constexpr CommandSpec kPubSubCommands[] = {
     PubsubRow("psubscribe", -2, kSubscriber | kNamesPatterns, kNoKeys, "2.0.0",
               "Subscribes to all channels that match patterns", "pattern [pattern ...]",
               PSubscribe),
-    PubsubRow("ssubscribe", -2, kSubscriber | kNamesChannels, kAllWords, "7.0.0",
+    PubsubRow("ssubscribe", -2, kSubscriber | kNamesChannels, kAllArgs, "7.0.0",
               "Subscribes to shard channels", "shardchannel [shardchannel ...]", SSubscribe),
     PubsubRow("unsubscribe", -1, kSubscriber, kNoKeys, "2.0.0", "Unsubscribes from channels",
               "[channel [channel ...]]", Unsubscribe),
     PubsubRow("punsubscribe", -1, kSubscriber, kNoKeys, "2.0.0", "Unsubscribes from patterns",
               "[pattern [pattern ...]]", PUnsubscribe),
-    PubsubRow("sunsubscribe", -1, kSubscriber, kAllWords, "7.0.0",
+    PubsubRow("sunsubscribe", -1, kSubscriber, kAllArgs, "7.0.0",
               "Unsubscribes from shard channels", "[shardchannel [shardchannel ...]]",
               SUnsubscribe),
     PubsubRow("publish", 3, kPublisher, kNoKeys, "2.0.0",

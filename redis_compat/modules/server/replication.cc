@@ -115,7 +115,7 @@ Result<void> Failover(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-std::string_view LinkWord(Link link) {
+std::string_view LinkName(Link link) {
   switch (link) {
     case Link::kConnect:
       return "connect";
@@ -139,7 +139,7 @@ Result<void> AnswerRole(CommandContext& ctx, Args /*args*/, Reply& reply) {
     reply.Bulk("slave");
     reply.Bulk(status.primary_host);
     reply.Integer(status.primary_port);
-    reply.Bulk(LinkWord(status.link));
+    reply.Bulk(LinkName(status.link));
     const bool knows = status.link == Link::kConnected;
     return reply.Integer(knows ? static_cast<int64_t>(status.newest) : -1);
   }

@@ -7,7 +7,7 @@
 
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/cluster/cluster_control.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
@@ -125,7 +125,7 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Bulk(Encode(status));
 }
 
-void RedactRestore(std::span<std::string> words) { words.back() = kRedacted; }
+void RedactRestore(std::span<std::string> args) { args.back() = kRedacted; }
 
 /// Argument 1 is a key slot or a friend slot.
 std::optional<uint32_t> LocateRestoredSlot(Args args) {

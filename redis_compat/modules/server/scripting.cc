@@ -223,7 +223,7 @@ constexpr CommandSpec Runner(std::string_view name, std::string_view since, uint
       name, -3,
       flags | kNoScript | kStale | kSkipMonitor | kNoMandatoryKeys | kMovableKeys | kRunsScripts,
       summary, syntax, handler);
-  row.keys = {.use = (flags & kReadonly) != 0 ? "RO access" : "RW access update", .count_word = 2};
+  row.keys = {.use = (flags & kReadonly) != 0 ? "RO access" : "RW access update", .count_arg = 2};
   row.since = since;
   row.find_keys = FindScriptKeys;
   return row;

@@ -32,8 +32,8 @@ Result<void> SlowLogGet(CommandContext& ctx, Args args, Reply& reply) {
     static_cast<void>(reply.Integer(entry.id));
     static_cast<void>(reply.Integer(entry.unix_seconds));
     static_cast<void>(reply.Integer(entry.duration_us));
-    static_cast<void>(reply.Array(entry.words.size()));
-    for (const std::string& word : entry.words) static_cast<void>(reply.Bulk(word));
+    static_cast<void>(reply.Array(entry.args.size()));
+    for (const std::string& arg : entry.args) static_cast<void>(reply.Bulk(arg));
     static_cast<void>(reply.Bulk(entry.client_address));
     static_cast<void>(reply.Bulk(entry.client_name));
   }

@@ -24,7 +24,7 @@ Result<void> AwaitQueuedScripts(CommandContext& ctx) {
   if (!ctx.client.multi.queue.AnyHas(kRunsScripts)) return {};
   std::vector<std::string_view> shas;
   for (const MultiQueue::Queued& queued : ctx.client.multi.queue.commands())
-    if (CallsByHash(*queued.command->spec)) shas.push_back(queued.words[1]);
+    if (CallsByHash(*queued.command->spec)) shas.push_back(queued.args[1]);
   return AwaitScripts(ctx, shas);
 }
 

@@ -6,7 +6,7 @@
 #include <limits>
 
 #include "redis_compat/command/cluster/cluster_control.h"
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/sessions/session_shards.h"
@@ -21,10 +21,10 @@ constexpr size_t kNamespaceBytesMax = 255;
 constexpr size_t kUserBytesMax = 1024;
 
 /// The arguments after an option.
-enum class Form : uint8_t { kFlag, kNumber, kWord, kCap, kNames, kPairs, kClauses };
+enum class Form : uint8_t { kFlag, kNumber, kArg, kCap, kNames, kPairs, kClauses };
 
 struct OptionRow {
-  std::string_view word;
+  std::string_view arg;
   SessionOption option;
   Form form;
   // For kNumber: the range, its unit in errors, and the factor to the store's unit.
@@ -33,25 +33,25 @@ struct OptionRow {
   std::string_view unit = {};
   int64_t scale = 1;
   int64_t SessionOptions::*number = nullptr;
-  WordSpan SessionOptions::*words = nullptr;
+  StringSpan SessionOptions::*args = nullptr;
   std::string_view SessionOptions::*text = nullptr;
 };
 
 constexpr int64_t kAny = std::numeric_limits<int64_t>::max();
 constexpr int64_t kSpanMax = kSpanMsMax / kSecondMs;
 
-constexpr OptionRow NumberRow(std::string_view word, SessionOption option, int64_t min, int64_t max,
+constexpr OptionRow NumberRow(std::string_view arg, SessionOption option, int64_t min, int64_t max,
                               std::string_view unit, int64_t scale,
                               int64_t SessionOptions::*number) {
-  return {word, option, Form::kNumber, min, max, unit, scale, number, nullptr, nullptr};
+  return {arg, option, Form::kNumber, min, max, unit, scale, number, nullptr, nullptr};
 }
-constexpr OptionRow WordsRow(std::string_view word, SessionOption option, Form form,
-                             WordSpan SessionOptions::*words) {
-  return {word, option, form, 0, 0, {}, 1, nullptr, words, nullptr};
+constexpr OptionRow ArgsRow(std::string_view arg, SessionOption option, Form form,
+                            StringSpan SessionOptions::*args) {
+  return {arg, option, form, 0, 0, {}, 1, nullptr, args, nullptr};
 }
-constexpr OptionRow TextRow(std::string_view word, SessionOption option,
+constexpr OptionRow TextRow(std::string_view arg, SessionOption option,
                             std::string_view SessionOptions::*text) {
-  return {word, option, Form::kWord, 0, 0, {}, 1, nullptr, nullptr, text};
+  return {arg, option, Form::kArg, 0, 0, {}, 1, nullptr, nullptr, text};
 }
 
 using O = SessionOptions;
@@ -69,14 +69,14 @@ constexpr std::array kRows = {
     NumberRow("SINCE", kOptSinceTime, 0, kDeadlineMax, " unix milliseconds", 1, &O::since),
     OptionRow{"MAX", kOptMax, Form::kCap},
     OptionRow{"COUNT", kOptCount, Form::kNumber, 1, kAny},
-    WordsRow("META", kOptMeta, Form::kPairs, &O::meta),
-    WordsRow("FIELDS", kOptFields, Form::kPairs, &O::fields),
-    WordsRow("FIELDS", kOptNames, Form::kNames, &O::fields),
-    WordsRow("DEL", kOptDel, Form::kNames, &O::deleted),
-    WordsRow("UNCHANGED", kOptUnchanged, Form::kNames, &O::unchanged),
-    WordsRow("HANDLE", kOptHandle, Form::kNames, &O::handles),
-    WordsRow("USERS", kOptUsers, Form::kPairs, &O::handles),
-    WordsRow("MATCH", kOptMatch, Form::kClauses, &O::matches),
+    ArgsRow("META", kOptMeta, Form::kPairs, &O::meta),
+    ArgsRow("FIELDS", kOptFields, Form::kPairs, &O::fields),
+    ArgsRow("FIELDS", kOptNames, Form::kNames, &O::fields),
+    ArgsRow("DEL", kOptDel, Form::kNames, &O::deleted),
+    ArgsRow("UNCHANGED", kOptUnchanged, Form::kNames, &O::unchanged),
+    ArgsRow("HANDLE", kOptHandle, Form::kNames, &O::handles),
+    ArgsRow("USERS", kOptUsers, Form::kPairs, &O::handles),
+    ArgsRow("MATCH", kOptMatch, Form::kClauses, &O::matches),
     TextRow("USER", kOptUser, &O::user),
     TextRow("CURSOR", kOptCursor, &O::cursor),
     TextRow("CURRENT", kOptCurrent, &O::token),
@@ -101,7 +101,7 @@ constexpr std::array kRows = {
     TextRow("IFHANDLE", kOptIfHandle, &O::handle),
     OptionRow{"REPLACE", kOptReplace, Form::kFlag},
     OptionRow{"RESTART", kOptRestart, Form::kFlag},
-    WordsRow("ORDER", kOptOrder, Form::kNames, &O::order),
+    ArgsRow("ORDER", kOptOrder, Form::kNames, &O::order),
     OptionRow{"JOINED", kOptJoined, Form::kFlag},
     OptionRow{"NOSYNC", kOptNoSync, Form::kFlag},
     OptionRow{"NOREUSE", kOptNoReuse, Form::kFlag},
@@ -116,12 +116,12 @@ constexpr auto kRowOfBit = [] {
   return rows;
 }();
 
-/// The option among `taken` that `word` names, or nullptr.
-const OptionRow* FindOptionRow(std::string_view word, uint64_t taken) {
+/// The option among `taken` that `arg` names, or nullptr.
+const OptionRow* FindOptionRow(std::string_view arg, uint64_t taken) {
   taken &= (uint64_t{1} << kRows.size()) - 1;  // a caller may take "all but one"
   for (; taken != 0; taken &= taken - 1) {
     const OptionRow* const row = kRowOfBit[std::countr_zero(taken)];
-    if (word.size() == row->word.size() && EqualsIgnoreCase(word, row->word)) return row;
+    if (arg.size() == row->arg.size() && EqualsIgnoreCase(arg, row->arg)) return row;
   }
   return nullptr;
 }
@@ -148,17 +148,17 @@ constexpr std::array kExclusions = {
     Exclusion{kOptExcept, kOptExceptHandle, "EXCEPT and EXCEPTHANDLE cannot be used together"},
 };
 
-Result<int64_t> ReadNumber(Args args, size_t i, std::string_view word, int64_t min, int64_t max,
+Result<int64_t> ReadNumber(Args args, size_t i, std::string_view arg, int64_t min, int64_t max,
                            std::string_view unit) {
-  if (i >= args.size()) return Fail(Code::kInvalid, "{} needs a value", word);
+  if (i >= args.size()) return Fail(Code::kInvalid, "{} needs a value", arg);
   int64_t number = 0;
   const bool is_number = ParseInteger(args[i], number);
   if (is_number && number >= min && number <= max) return number;
   const std::string range = max == kAny ? fmt::format("must be {} or more", min)
                                         : fmt::format("must be {} to {}{}", min, max, unit);
   if (!is_number)
-    return Fail(Code::kInvalid, "{} is not an integer or out of range, {}", word, range);
-  return Fail(Code::kOutOfRange, "{} {}, {}", word, number, range);
+    return Fail(Code::kInvalid, "{} is not an integer or out of range, {}", arg, range);
+  return Fail(Code::kOutOfRange, "{} {}, {}", arg, number, range);
 }
 
 Result<SessionCap> ReadCap(Args args, size_t i) {
@@ -175,12 +175,12 @@ Result<SessionCap> ReadCap(Args args, size_t i) {
 }
 
 /// Parses a count n, and then n names, or n pairs of a name and a value.
-Result<WordSpan> ReadWords(Args args, size_t i, const OptionRow& row) {
-  TRY(const int64_t count, ReadNumber(args, i, row.word, 0, kAny, ""));
-  const WordSpan came = args.From(i + 1);
+Result<StringSpan> ReadArgs(Args args, size_t i, const OptionRow& row) {
+  TRY(const int64_t count, ReadNumber(args, i, row.arg, 0, kAny, ""));
+  const StringSpan came = args.From(i + 1);
   const uint64_t wanted = static_cast<uint64_t>(count) * (row.form == Form::kPairs ? 2 : 1);
   if (wanted > came.size())
-    return Fail(Code::kInvalid, "{} {} needs {} word{} after it, got {}", row.word, count, wanted,
+    return Fail(Code::kInvalid, "{} {} needs {} word{} after it, got {}", row.arg, count, wanted,
                 wanted == 1 ? "" : "s", came.size());
   return came.first(wanted);
 }
@@ -196,17 +196,17 @@ tl::unexpected<Error> UnknownOption(Args args, size_t i, uint64_t taken, size_t 
                 args.size() - counted - 2);
   std::string known;
   for (const OptionRow& row : kRows)
-    if ((taken & row.option) != 0) known.append(known.empty() ? "" : ", ").append(row.word);
+    if ((taken & row.option) != 0) known.append(known.empty() ? "" : ", ").append(row.arg);
   return Fail(Code::kInvalid, "unknown option '{}', must be one of: {}", Shown(args[i]), known);
 }
 
 /// See DestroyedEnd.
-template <typename Word>
-size_t TokensEnd(std::span<Word> words) {
-  constexpr size_t kWordsMin = 4;  // with at least one token
-  const bool has_ns = words.size() >= kWordsMin && EqualsIgnoreCase(words[words.size() - 2], "NS");
-  const size_t end = words.size() - (has_ns ? 2 : 0);
-  return end > 2 && EqualsIgnoreCase(words[end - 1], "FOLLOW") ? end - 1 : end;
+template <typename Arg>
+size_t TokensEnd(std::span<Arg> args) {
+  constexpr size_t kArgsMin = 4;  // with at least one token
+  const bool has_ns = args.size() >= kArgsMin && EqualsIgnoreCase(args[args.size() - 2], "NS");
+  const size_t end = args.size() - (has_ns ? 2 : 0);
+  return end > 2 && EqualsIgnoreCase(args[end - 1], "FOLLOW") ? end - 1 : end;
 }
 
 /// Parses the arguments after args[i], which is an option. Returns their number.
@@ -215,15 +215,15 @@ Result<size_t> ReadOption(Args args, size_t i, const OptionRow& row, SessionOpti
     case Form::kFlag:
       return 0;
     case Form::kNumber: {
-      TRY(const int64_t number, ReadNumber(args, i + 1, row.word, row.min, row.max, row.unit));
+      TRY(const int64_t number, ReadNumber(args, i + 1, row.arg, row.min, row.max, row.unit));
       if (row.option == kOptCount)
         out.count = static_cast<size_t>(std::min<int64_t>(number, SessionOptions::kCountMax));
       else
         out.*row.number = number * row.scale;
       return 1;
     }
-    case Form::kWord:
-      if (i + 1 >= args.size()) return Fail(Code::kInvalid, "{} needs a value", row.word);
+    case Form::kArg:
+      if (i + 1 >= args.size()) return Fail(Code::kInvalid, "{} needs a value", row.arg);
       out.*row.text = args[i + 1];
       return 1;
     case Form::kCap: {
@@ -232,16 +232,15 @@ Result<size_t> ReadOption(Args args, size_t i, const OptionRow& row, SessionOpti
     }
     case Form::kClauses: {
       size_t end = i;
-      while (end < args.size() && args.Is(end, row.word)) end += 3;
-      if (end > args.size())
-        return Fail(Code::kInvalid, "{} needs a field and a pattern", row.word);
-      out.*row.words = args.From(i).first(end - i);
+      while (end < args.size() && args.Is(end, row.arg)) end += 3;
+      if (end > args.size()) return Fail(Code::kInvalid, "{} needs a field and a pattern", row.arg);
+      out.*row.args = args.From(i).first(end - i);
       return end - i - 1;
     }
     case Form::kNames:
     case Form::kPairs: {
-      TRY(out.*row.words, ReadWords(args, i + 1, row));
-      return 1 + (out.*row.words).size();
+      TRY(out.*row.args, ReadArgs(args, i + 1, row));
+      return 1 + (out.*row.args).size();
     }
   }
   return 0;
@@ -252,11 +251,11 @@ Result<void> ReadOptions(Args args, size_t from, uint64_t taken, SessionOptions&
   for (size_t i = from; i < args.size(); ++i) {
     const OptionRow* const row = FindOptionRow(args[i], taken);
     if (row == nullptr) return UnknownOption(args, i, taken, counted);
-    if (out.has(row->option)) return Fail(Code::kInvalid, "{} is given twice", row->word);
+    if (out.has(row->option)) return Fail(Code::kInvalid, "{} is given twice", row->arg);
     out.given |= row->option;
-    TRY(const size_t words, ReadOption(args, i, *row, out));
+    TRY(const size_t arg_count, ReadOption(args, i, *row, out));
     counted = row->form == Form::kNames || row->form == Form::kPairs ? i : 0;
-    i += words;
+    i += arg_count;
   }
   for (const Exclusion& each : kExclusions)
     if (out.has(each.a) && out.has(each.b)) return Fail(Code::kInvalid, each.message);
@@ -268,7 +267,7 @@ Result<void> ReadOptions(Args args, size_t from, uint64_t taken, SessionOptions&
 }
 
 /// Which arguments of a command may be shown. Numbers and flags always may.
-struct ShownWords {
+struct ShownArgs {
   std::string_view command;
   std::string_view first;   // a letter for each argument before the options: kOpen, or hidden
   uint64_t options = 0;     // options with arguments that may be shown
@@ -277,7 +276,7 @@ struct ShownWords {
 constexpr char kOpen = 'o';
 constexpr uint64_t kData = kOptMeta | kOptFields;
 constexpr uint64_t kOptTokens = kOptCurrent | kOptExcept | kOptTo;
-constexpr ShownWords kShown[] = {
+constexpr ShownArgs kShown[] = {
     {"CREATE", "oo", kData},
     {"ANON", "o", kData},
     {"PUT", "o-o", kData},
@@ -302,50 +301,50 @@ constexpr ShownWords kShown[] = {
 
 static_assert(kTokenBytesMin <= kForeignTokenCharsMin);
 /// Replaces a hidden argument, and any argument that may be a misplaced token.
-void Redact(std::string& word, bool open) {
-  if (!open || word.size() >= kTokenBytesMin) word = kRedacted;
+void Redact(std::string& arg, bool open) {
+  if (!open || arg.size() >= kTokenBytesMin) arg = kRedacted;
 }
 
-/// Redacts the option at the beginning of `words`. Returns the number of its arguments. Arguments
+/// Redacts the option at the beginning of `args`. Returns the number of its arguments. Arguments
 /// that do not have the right form are hidden.
-size_t RedactOption(std::span<std::string> words, uint64_t shown) {
+size_t RedactOption(std::span<std::string> args, uint64_t shown) {
   const auto row = std::find_if(kRows.begin(), kRows.end(), [&](const OptionRow& each) {
-    const bool tells_words = each.words != nullptr || each.text != nullptr;
-    return EqualsIgnoreCase(words[0], each.word) &&
-           (!tells_words || ((shown | kOptTokens) & each.option) != 0);
+    const bool tells_args = each.args != nullptr || each.text != nullptr;
+    return EqualsIgnoreCase(args[0], each.arg) &&
+           (!tells_args || ((shown | kOptTokens) & each.option) != 0);
   });
   if (row == kRows.end()) {  // the meaning of the following arguments is not known
-    for (std::string& word : words) Redact(word, false);
-    return words.size();
+    for (std::string& arg : args) Redact(arg, false);
+    return args.size();
   }
-  if (row->form == Form::kFlag || words.size() == 1) return 1;
-  if (row->form == Form::kWord) {
-    Redact(words[1], (kOptTokens & row->option) == 0);
+  if (row->form == Form::kFlag || args.size() == 1) return 1;
+  if (row->form == Form::kArg) {
+    Redact(args[1], (kOptTokens & row->option) == 0);
     return 2;
   }
   int64_t number = 0;
-  const bool is_number = ParseInteger(words[1], number);
-  Redact(words[1], is_number);
+  const bool is_number = ParseInteger(args[1], number);
+  Redact(args[1], is_number);
   if (row->form == Form::kNumber) return 2;
   if (row->form == Form::kCap) {
-    if (words.size() > 2)
-      Redact(words[2], EqualsIgnoreCase(words[2], "EVICT") || EqualsIgnoreCase(words[2], "REJECT"));
-    return std::min<size_t>(words.size(), 3);
+    if (args.size() > 2)
+      Redact(args[2], EqualsIgnoreCase(args[2], "EVICT") || EqualsIgnoreCase(args[2], "REJECT"));
+    return std::min<size_t>(args.size(), 3);
   }
   // If the count is wrong, the meaning of the arguments is not known.
-  const size_t left = words.size() - 2;
+  const size_t left = args.size() - 2;
   const size_t parts = row->form == Form::kPairs ? 2 : 1;
   const bool fits = is_number && number >= 0 && static_cast<uint64_t>(number) <= left / parts;
   const size_t count = fits ? static_cast<size_t>(number) * parts : left;
   const bool open = fits && (row->option & (kOptHandle | kOptUsers)) != 0;
-  for (size_t i = 0; i < count; ++i) Redact(words[2 + i], open);
+  for (size_t i = 0; i < count; ++i) Redact(args[2 + i], open);
   return 2 + count;
 }
 
 }  // namespace
 
-std::string_view Shown(std::string_view word) {
-  return word.size() >= kTokenBytesMin ? kRedacted : word;
+std::string_view Shown(std::string_view arg) {
+  return arg.size() >= kTokenBytesMin ? kRedacted : arg;
 }
 
 Result<SessionOptions> ParseSessionOptions(Args args, size_t from, uint64_t taken) {
@@ -401,18 +400,18 @@ Result<void> CheckUser(std::string_view user) {
   return {};
 }
 
-size_t DestroyedEnd(Args args) { return TokensEnd(args.words()); }
+size_t DestroyedEnd(Args args) { return TokensEnd(args.all()); }
 
-void RedactSession(std::span<std::string> words) {
-  if (words.empty()) return;
-  const std::string_view name = std::string_view(words[0]).substr(words[0].find('.') + 1);
+void RedactSession(std::span<std::string> args) {
+  if (args.empty()) return;
+  const std::string_view name = std::string_view(args[0]).substr(args[0].find('.') + 1);
   const auto* const known =
       std::find_if(std::begin(kShown), std::end(kShown),
-                   [name](const ShownWords& each) { return EqualsIgnoreCase(each.command, name); });
-  const ShownWords shown = known == std::end(kShown) ? ShownWords{} : *known;
-  std::span<std::string> rest = words.subspan(1);
+                   [name](const ShownArgs& each) { return EqualsIgnoreCase(each.command, name); });
+  const ShownArgs shown = known == std::end(kShown) ? ShownArgs{} : *known;
+  std::span<std::string> rest = args.subspan(1);
   if (EqualsIgnoreCase(name, "DESTROY")) {
-    const size_t tokens = TokensEnd(words) - 1;
+    const size_t tokens = TokensEnd(args) - 1;
     for (std::string& token : rest.first(tokens)) Redact(token, false);
     rest = rest.subspan(tokens);
   }
@@ -422,13 +421,13 @@ void RedactSession(std::span<std::string> words) {
     rest = rest.subspan(1);
   }
   if (!shown.has_secrets)
-    for (std::string& word : rest) Redact(word, true);
+    for (std::string& arg : rest) Redact(arg, true);
   else
     RedactOptions(rest, shown.options);
 }
 
-void RedactOptions(std::span<std::string> words, uint64_t shown) {
-  while (!words.empty()) words = words.subspan(RedactOption(words, shown));
+void RedactOptions(std::span<std::string> args, uint64_t shown) {
+  while (!args.empty()) args = args.subspan(RedactOption(args, shown));
 }
 
 Result<void> Refuse(CommandContext& ctx, const Error& error, Reply& reply) {

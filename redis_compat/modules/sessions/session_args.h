@@ -79,13 +79,13 @@ struct SessionOptions {
   TimeMs grace_ms = 0;
   TimeMs max_auth_age_ms = 0;
   SessionCap cap;
-  WordSpan meta;
-  WordSpan fields;  // FIELDS, with or without values
-  WordSpan deleted;
-  WordSpan unchanged;
-  WordSpan order;
-  WordSpan matches;  // MATCH, a field and a pattern for each clause
-  WordSpan handles;  // HANDLE, or the pairs of USERS
+  StringSpan meta;
+  StringSpan fields;  // FIELDS, with or without values
+  StringSpan deleted;
+  StringSpan unchanged;
+  StringSpan order;
+  StringSpan matches;  // MATCH, a field and a pattern for each clause
+  StringSpan handles;  // HANDLE, or the pairs of USERS
   int64_t if_version = 0;
   int64_t since = 0;
   int64_t if_newer = 0;
@@ -139,9 +139,9 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token);
 /// if the event loop has already computed it.
 [[nodiscard]] inline ShownToken TokenAt(const CommandContext& ctx, Args args, size_t i,
                                         const SessionOptions& options = kNoOptions) {
-  const std::string_view word = args[i];
-  const bool known = ctx.first_token != nullptr && word.data() == ctx.first_key.bytes.data();
-  ShownToken token = known ? ShownToken(word, *ctx.first_token) : ShownToken(word);
+  const std::string_view arg = args[i];
+  const bool known = ctx.first_token != nullptr && arg.data() == ctx.first_key.bytes.data();
+  ShownToken token = known ? ShownToken(arg, *ctx.first_token) : ShownToken(arg);
   token.ns = options.ns;
   if (options.has(kOptNoReuse)) token.if_spent = IfSpent::kRefuse;
   if (options.has(kOptFollow)) token.if_spent = IfSpent::kFollow;
@@ -162,14 +162,14 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token);
 [[nodiscard]] Result<void> CheckUser(std::string_view user);
 
 /// Returns an argument for quoting in an error, or a placeholder if it may be a misplaced token.
-[[nodiscard]] std::string_view Shown(std::string_view word);
+[[nodiscard]] std::string_view Shown(std::string_view arg);
 
 /// Redacts the secrets in a command, even a malformed one: tokens, field and meta values, and any
 /// other argument long enough to be a token. Keeps namespaces, users, handles, field names and
 /// numbers.
-void RedactSession(std::span<std::string> words);
+void RedactSession(std::span<std::string> args);
 /// Redacts a list of options. Of the options with operands, only those in `shown` are recognized.
-void RedactOptions(std::span<std::string> words, uint64_t shown);
+void RedactOptions(std::span<std::string> args, uint64_t shown);
 
 /// Checks that a revocation may create the namespace `ns`. Namespaces are never freed, so a shard
 /// that is out of memory accepts only a limited number.

@@ -68,7 +68,7 @@ Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
 bool FindCheckedUsers(Args args, std::vector<size_t>& keys) {
   const Result<SessionOptions> options = ParseCheck(args);
   if (!options) return false;
-  const auto first = static_cast<size_t>(options->handles.data() - args.words().data());
+  const auto first = static_cast<size_t>(options->handles.data() - args.all().data());
   for (size_t i = 0; i < options->handles.size(); i += 2) keys.push_back(first + i);
   return true;
 }
@@ -86,7 +86,7 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   const SessionSpace& space = ctx.keys.sessions();
   const Namespace* const ns = space.FindNamespace(args[1]);
-  const WordSpan pairs = options.handles;
+  const StringSpan pairs = options.handles;
   std::set<SessionKey> touched;
   reply.Array(pairs.size() / 2);
   for (size_t i = 0; i < pairs.size(); i += 2) {

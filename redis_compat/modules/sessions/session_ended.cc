@@ -24,10 +24,10 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
   reply.NamedInteger("seen", ctx.ToWall(record.seen));
   reply.NamedInteger("ended", ctx.ToWall(record.ended));
   reply.Bulk("meta");
-  std::vector<std::string_view> words;
-  for (ByteReader meta(record.meta); meta.left() > 0;) words.push_back(meta.Sized());
-  reply.Map(words.size() / 2);
-  for (const std::string_view word : words) reply.Bulk(word);
+  std::vector<std::string_view> args;
+  for (ByteReader meta(record.meta); meta.left() > 0;) args.push_back(meta.Sized());
+  reply.Map(args.size() / 2);
+  for (const std::string_view arg : args) reply.Bulk(arg);
 }
 
 }  // namespace

@@ -102,8 +102,8 @@ Footprint SessionReadFootprint(Args args, const FootprintContext& context) {
 }
 
 Footprint SessionSetFootprint(Args args, const FootprintContext& context) {
-  for (const std::string_view word : args.words())  // it may end the session in another shard
-    if (EqualsIgnoreCase(word, "LOGOUT"))
+  for (const std::string_view arg : args.all())  // it may end the session in another shard
+    if (EqualsIgnoreCase(arg, "LOGOUT"))
       return {.kinds = Footprint::kTokens, .conflicts = Footprint::kSessions};
   return ParseTokenFootprint(args, 2, ~kOptNames, context);
 }

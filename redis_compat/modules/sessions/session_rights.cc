@@ -38,8 +38,8 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token) {
 
 Result<void> CheckMayChangeQuota(const CommandContext& ctx) {
   if (ctx.client.auth.rights == nullptr) return {};
-  constexpr std::string_view kWords[] = {"config", "set", "maxmemory", "0"};
-  const Args args(kWords);
+  constexpr std::string_view kArgs[] = {"config", "set", "maxmemory", "0"};
+  const Args args(kArgs);
   const Command* const command = ctx.executor.registry().ResolveOriginal(args);
   Accounts& accounts = ctx.server.users.accounts();
   if (command != nullptr && !accounts.Check(*ctx.client.auth.rights, *command, args)) return {};

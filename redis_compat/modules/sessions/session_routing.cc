@@ -86,7 +86,7 @@ bool AnyPartWasResent(const ShardReplies& replies) {
 
 std::vector<std::string> ListArgsFor(uint32_t shard, Args args) {
   constexpr std::string_view kEndCursor = "0-0";
-  std::vector<std::string> its(args.words().begin(), args.words().end());
+  std::vector<std::string> its(args.all().begin(), args.all().end());
   for (size_t i = 3; i + 1 < its.size(); i += 2) {
     if (!args.Is(i, "CURSOR") || its[i + 1].find(':') == std::string_view::npos) continue;
     const std::string name = std::to_string(shard) + ":";

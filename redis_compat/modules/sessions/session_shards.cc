@@ -302,7 +302,7 @@ Result<std::optional<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
   return login;
 }
 
-Result<size_t> OtherShards::EndHeirs(WordSpan tokens) {
+Result<size_t> OtherShards::EndHeirs(StringSpan tokens) {
   if (logins() == nullptr) return 0;
   const SessionSpace& sessions = ctx_.keys.sessions();
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;

@@ -60,7 +60,7 @@ class OtherShards {
   /// Ends the successors of `tokens` in other shards (see HeirOf), and returns how many sessions
   /// ended. A transaction continues without waiting, and HoldForHeirs corrects its reply. A script
   /// gets CROSSSLOT.
-  [[nodiscard]] Result<size_t> EndHeirs(WordSpan tokens);
+  [[nodiscard]] Result<size_t> EndHeirs(StringSpan tokens);
   /// In a transaction, holds the reply until the successors have ended, and adds them to `count`.
   void HoldForHeirs(size_t count);
   /// Ends the session of a rotated token in its grace period, if slot migration has moved the two

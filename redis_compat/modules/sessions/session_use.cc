@@ -24,7 +24,7 @@ void BeginFields(const SessionView& session, bool brief, size_t count, Reply& re
 }
 
 /// Writes the existing fields among `wanted`, in the session's order.
-void WriteWantedFields(const SessionView& session, const FieldNames& names, WordSpan wanted,
+void WriteWantedFields(const SessionView& session, const FieldNames& names, StringSpan wanted,
                        bool brief, Reply& reply) {
   std::vector<std::string_view> sorted(wanted.begin(), wanted.end());
   std::sort(sorted.begin(), sorted.end());
@@ -185,9 +185,9 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   const bool has_waited = ctx.client.wait.has_call();
   std::optional<OtherShards> others;
   if (ctx.keys.sessions().had_store_forms()) {
-    const WordSpan words = args.words().subspan(1, end - 1);
-    TRY(is_complete, AwaitDepartures(ctx, words));
-    TRY(elsewhere, others.emplace(ctx, options).EndHeirs(words));
+    const StringSpan argv = args.all().subspan(1, end - 1);
+    TRY(is_complete, AwaitDepartures(ctx, argv));
+    TRY(elsewhere, others.emplace(ctx, options).EndHeirs(argv));
   }
   std::vector<ShownToken> tokens;
   tokens.reserve(end - 1);

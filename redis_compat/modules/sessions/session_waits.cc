@@ -70,7 +70,7 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   return ctx.Suspend(await::RemoteCall{ctx.client.id});
 }
 
-Result<bool> AwaitDepartures(CommandContext& ctx, WordSpan tokens) {
+Result<bool> AwaitDepartures(CommandContext& ctx, StringSpan tokens) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr || logins->idle()) return true;
   for (const std::string_view token : tokens) {

@@ -12,7 +12,7 @@ namespace {
 // So long after its start, a node may not have reached those that are where the topology says.
 constexpr int64_t kStartUs = 1'000'000;
 // What a process has sent before its end has arrived after this time.
-constexpr int64_t kLastWordsUs = 200'000;
+constexpr int64_t kFarewellUs = 200'000;
 constexpr int64_t kSecondUs = 3'000'000;  // outlasts the probes, which run every second
 constexpr int64_t kNamesakeRememberedUs =
     4'000'000;  // a process that is refused tries again each second
@@ -70,7 +70,7 @@ Error Namesakes::Refuse(NodeId node, uint64_t run, const PeerAddress& address,
   Refused& refused = refused_[node];
   if (refused.run != run) refused = {.run = run, .address = address, .first_us = now_us};
   refused.last_us = now_us;
-  refused.is_sure = other_heard_us > refused.first_us + kLastWordsUs;
+  refused.is_sure = other_heard_us > refused.first_us + kFarewellUs;
   if (!refused.is_sure)
     return {Code::kUnavailable, fmt::format("another process of node {:016x} is connected", node)};
   return {Code::kUnavailable, TwoProcessesOf(node)};

@@ -328,10 +328,10 @@ void CrossShardLogins::Park(Job& job) {
   if (!job.request.to.empty()) request.to = job.request.to;
   request.reauth = job.request.is_login;
   request.changes.if_version = job.request.if_version;
-  std::vector<std::string_view> words;
+  std::vector<std::string_view> strings;
   if (Op op; OpReader(job.request.merge).Next(op)) {
     SessionMergeOp merge;
-    CHECK(Decode(op, merge, words));
+    CHECK(Decode(op, merge, strings));
     request.changes.deleted = merge.deleted;
     request.changes.meta = merge.meta;
     request.changes.fields = merge.fields;

@@ -171,8 +171,8 @@ std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& m
       described.key == message.next && described.form == SessionPlaceOp::Form::kSession &&
       (message.to ? message.to->slot() == message.next.slot() : !message.user.empty());
   SessionMergeOp merge;
-  std::vector<std::string_view> words;
-  if (!is_good || (reader.Next(op) && (op.kind != kOpSessionMerge || !Decode(op, merge, words))))
+  std::vector<std::string_view> strings;
+  if (!is_good || (reader.Next(op) && (op.kind != kOpSessionMerge || !Decode(op, merge, strings))))
     return Fail(Code::kUnavailable, "malformed message from shard {}", message.from);
   const std::string_view user = described.user.empty() ? message.user : described.user;
   if (!user.empty() && SlotOf(user) != message.next.slot() && !logins_.Admit(described.ns))

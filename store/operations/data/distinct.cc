@@ -58,10 +58,10 @@ void Distinct::Rehash(size_t cells) {
 }
 
 bool FirstOccurrences::IsFirst(size_t place) {
-  const std::string_view word = words_[place];
-  if (words_.size() > kCompareMax * stride_) return seen_.Insert(word);
+  const std::string_view text = strings_[place];
+  if (strings_.size() > kCompareMax * stride_) return seen_.Insert(text);
   for (size_t earlier = 0; earlier < place; earlier += stride_) {
-    if (words_[earlier] == word) return false;
+    if (strings_[earlier] == text) return false;
   }
   return true;
 }

@@ -43,17 +43,17 @@ class Distinct {
 /// otherwise count each repeat as another change. Considers the indexes 0, stride, 2 * stride, ...
 class FirstOccurrences {
  public:
-  FirstOccurrences(std::span<const std::string_view> words, size_t stride, uint64_t seed)
-      : words_(words), stride_(stride), seen_(seed) {}
+  FirstOccurrences(std::span<const std::string_view> strings, size_t stride, uint64_t seed)
+      : strings_(strings), stride_(stride), seen_(seed) {}
 
-  /// Whether `words[place]` is a first occurrence. Call it once per index, in ascending order.
+  /// Whether `strings[place]` is a first occurrence. Call it once per index, in ascending order.
   [[nodiscard]] bool IsFirst(size_t place);
 
  private:
   // Up to this many arguments, comparing is cheaper than hashing, and allocates nothing.
   static constexpr size_t kCompareMax = 16;
 
-  std::span<const std::string_view> words_;
+  std::span<const std::string_view> strings_;
   size_t stride_;
   Distinct seen_;
 };

@@ -22,10 +22,10 @@ void AddScores(const LocatedKey& at, std::span<const Scored> members, size_t in_
   };
   if (members.size() == 1)
     return batch.SortedAdd(at.db, at.key, {{members[0].member, value_of(members[0])}});
-  std::vector<std::string_view> words;
-  words.reserve(2 * members.size());
-  for (const Scored& each : members) words.insert(words.end(), {each.member, value_of(each)});
-  batch.SortedAdd(at.db, at.key, words);
+  std::vector<std::string_view> strings;
+  strings.reserve(2 * members.size());
+  for (const Scored& each : members) strings.insert(strings.end(), {each.member, value_of(each)});
+  batch.SortedAdd(at.db, at.key, strings);
 }
 
 /// Applies the rules to a member whose score is `old`, and counts it. Returns whether it changes.

@@ -92,18 +92,18 @@ std::string Lower(std::string_view text) {
   return lower;
 }
 
-std::string Listed(std::span<const std::string_view> words) {
+std::string Listed(std::span<const std::string_view> names) {
   std::string all;
-  for (const std::string_view word : words) all.append(all.empty() ? "" : ", ").append(word);
+  for (const std::string_view text : names) all.append(all.empty() ? "" : ", ").append(text);
   return all;
 }
 
 template <size_t kCount>
 Result<size_t> Choose(std::string_view name, std::string_view value,
-                      const std::array<std::string_view, kCount>& words) {
-  const auto it = std::find(words.begin(), words.end(), Lower(value));
-  if (it != words.end()) return static_cast<size_t>(it - words.begin());
-  return Fail(Code::kInvalid, "{} must be one of: {}", name, Listed(words));
+                      const std::array<std::string_view, kCount>& names) {
+  const auto it = std::find(names.begin(), names.end(), Lower(value));
+  if (it != names.end()) return static_cast<size_t>(it - names.begin());
+  return Fail(Code::kInvalid, "{} must be one of: {}", name, Listed(names));
 }
 
 struct Lifetimes {
@@ -183,7 +183,7 @@ std::vector<PolicyItem> ListPolicy(const SessionPolicy& stored) {
     const auto number = std::find_if(kNumbers.begin(), kNumbers.end(),
                                      [&](const NumberItem& item) { return item.name == name; });
     if (number != kNumbers.end()) items.push_back({name, number->get(policy)});
-    const auto add = [&](std::string_view word) { items.push_back({name, std::string(word)}); };
+    const auto add = [&](std::string_view text) { items.push_back({name, std::string(text)}); };
     if (name == "on-limit") add(kOnLimit[static_cast<size_t>(policy.on_limit)]);
     if (name == "on-reuse") add(kOnReuse[static_cast<size_t>(policy.on_reuse)]);
     if (name == "strict-login") add(kNoYes[policy.strict_login ? 1 : 0]);
@@ -206,17 +206,17 @@ Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name, std::st
     return {};
   }
   if (lower == "on-limit") {
-    TRY(const size_t word, Choose(lower, value, kOnLimit));
-    policy.on_limit = static_cast<OnLimit>(word);
+    TRY(const size_t arg_index, Choose(lower, value, kOnLimit));
+    policy.on_limit = static_cast<OnLimit>(arg_index);
   } else if (lower == "on-reuse") {
-    TRY(const size_t word, Choose(lower, value, kOnReuse));
-    policy.on_reuse = static_cast<OnReuse>(word);
+    TRY(const size_t arg_index, Choose(lower, value, kOnReuse));
+    policy.on_reuse = static_cast<OnReuse>(arg_index);
   } else if (lower == "strict-login") {
-    TRY(const size_t word, Choose(lower, value, kNoYes));
-    policy.strict_login = word == 1;
+    TRY(const size_t arg_index, Choose(lower, value, kNoYes));
+    policy.strict_login = arg_index == 1;
   } else if (lower == "preset") {
-    TRY(const size_t word, Choose(lower, value, kPresets));
-    ApplyPreset(policy, static_cast<PolicyPreset>(word));
+    TRY(const size_t arg_index, Choose(lower, value, kPresets));
+    ApplyPreset(policy, static_cast<PolicyPreset>(arg_index));
     CutLifetimes(policy);
   } else if (lower == "ack") {
     return SetAck(policy, value);
@@ -226,7 +226,7 @@ Result<void> SetPolicyItem(SessionPolicy& policy, std::string_view name, std::st
   return {};
 }
 
-Result<void> SetPolicyItems(SessionPolicy& policy, WordSpan items) {
+Result<void> SetPolicyItems(SessionPolicy& policy, StringSpan items) {
   for (const bool presets : {true, false})
     for (size_t i = 0; i + 1 < items.size(); i += 2)
       if ((Lower(items[i]) == "preset") == presets)

@@ -29,7 +29,7 @@ struct PolicyItem {
 
 /// Sets several items: name, value, name, value, ... Their order does not matter: an explicit
 /// idle overrides a preset's. After an error, some items may already be set.
-[[nodiscard]] Result<void> SetPolicyItems(SessionPolicy& policy, WordSpan items);
+[[nodiscard]] Result<void> SetPolicyItems(SessionPolicy& policy, StringSpan items);
 
 /// Clamps a session's timeouts to the limits of the policy's preset. Returns whether any changed.
 bool CutToPreset(const SessionPolicy& policy, TimeMs& idle_ms, TimeMs& abs_ms);

@@ -64,8 +64,8 @@ struct SessionRequest {
   std::optional<TimeMs> abs_ms;     // in [1, kSpanMsMax]
   std::optional<AuthTime> auth_at;  // when the password was checked
   std::optional<SessionCap> cap;
-  std::optional<WordSpan> meta;    // name, value, name, value, ...
-  std::optional<WordSpan> fields;  // name, value, name, value, ...
+  std::optional<StringSpan> meta;    // name, value, name, value, ...
+  std::optional<StringSpan> fields;  // name, value, name, value, ...
 };
 
 /// A session with a newly issued token, for the reply.
@@ -133,10 +133,10 @@ struct OpenedSession {
 struct SetSessionRequest {
   std::optional<int64_t> if_version{};
   std::optional<int64_t> since{};  // `unchanged` must be unmodified since this version
-  WordSpan unchanged{};
-  WordSpan deleted{};
-  WordSpan meta{};
-  WordSpan fields{};
+  StringSpan unchanged{};
+  StringSpan deleted{};
+  StringSpan meta{};
+  StringSpan fields{};
   std::optional<TimeMs> idle_ms{};  // in [1, kSpanMsMax]
   std::optional<TimeMs> abs_ms{};   // in [1, kSpanMsMax]; counts from the login
   bool logout = false;              // the session becomes anonymous
@@ -200,10 +200,10 @@ struct SaveRequest {
   std::optional<std::string_view> user{};  // empty: anonymous. nullopt: keep the user
   std::optional<AuthTime> auth_at{};       // counts only for a login
   std::optional<TimeMs> idle_ms{};         // in [1, kSpanMsMax]
-  WordSpan deleted{};
-  WordSpan meta{};
-  WordSpan fields{};
-  WordSpan order{};  // these fields come first, in this order
+  StringSpan deleted{};
+  StringSpan meta{};
+  StringSpan fields{};
+  StringSpan order{};  // these fields come first, in this order
 };
 struct SavedSession {
   SessionHandle handle;

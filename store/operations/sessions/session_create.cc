@@ -38,8 +38,8 @@ Result<SessionPutOp> Draft(const SessionSpace& space, const Namespace* ns,
   CutToPreset(policy, op.idle_ms, op.abs_ms);
   op.version = 1;
   op.has_meta = op.has_fields = true;
-  op.meta = request.meta.value_or(WordSpan());
-  op.fields = request.fields.value_or(WordSpan());
+  op.meta = request.meta.value_or(StringSpan());
+  op.fields = request.fields.value_or(StringSpan());
   TRY_VOID(CheckPairs(0, op.meta, op.fields, policy));
   return op;
 }
@@ -82,8 +82,8 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
   CutToPreset(policy, op.idle_ms, op.abs_ms);
   op.has_meta = request.meta.has_value();
   op.has_fields = request.fields.has_value();
-  op.meta = request.meta.value_or(WordSpan());
-  op.fields = request.fields.value_or(WordSpan());
+  op.meta = request.meta.value_or(StringSpan());
+  op.fields = request.fields.value_or(StringSpan());
   op.version = old.version + (login || op.has_meta || op.has_fields ? 1 : 0);
   if (op.has_meta || op.has_fields)
     TRY_VOID(CheckPairs(ItemBytes(old, *ns.names, !op.has_meta, !op.has_fields), op.meta, op.fields,

@@ -277,16 +277,16 @@ Result<void> CheckSize(uint64_t bytes, const SessionPolicy& policy) {
               policy.max_bytes, bytes);
 }
 
-Result<void> CheckPairs(uint64_t kept, WordSpan meta, WordSpan fields,
+Result<void> CheckPairs(uint64_t kept, StringSpan meta, StringSpan fields,
                         const SessionPolicy& policy) {
   uint64_t at_most = kept;
-  for (const std::string_view word : meta) at_most += word.size();
-  for (const std::string_view word : fields) at_most += word.size();
+  for (const std::string_view text : meta) at_most += text.size();
+  for (const std::string_view text : fields) at_most += text.size();
   if (at_most <= policy.max_bytes) [[likely]]
     return {};
-  for (const WordSpan words : {meta, fields}) {
+  for (const StringSpan strings : {meta, fields}) {
     SessionItems items;
-    for (size_t i = 0; i < words.size(); i += 2) items.Set(words[i], words[i + 1]);
+    for (size_t i = 0; i < strings.size(); i += 2) items.Set(strings[i], strings[i + 1]);
     kept += items.Bytes();
   }
   return CheckSize(kept, policy);

@@ -148,7 +148,7 @@ void SetLifetimes(const SetSessionRequest& request, const SessionPolicy& policy,
 /// Checks that `kept` bytes, and what the pairs `meta` and `fields` add, are within max-bytes. A
 /// name that is given twice counts once.
 ///   errors  kTooBig
-[[nodiscard]] Result<void> CheckPairs(uint64_t kept, WordSpan meta, WordSpan fields,
+[[nodiscard]] Result<void> CheckPairs(uint64_t kept, StringSpan meta, StringSpan fields,
                                       const SessionPolicy& policy);
 
 }  // namespace cloakroom

@@ -49,16 +49,16 @@ class SavedFields {
     }
   }
 
-  [[nodiscard]] WordSpan all() const { return all_; }
-  [[nodiscard]] WordSpan changed() const { return changed_; }
+  [[nodiscard]] StringSpan all() const { return all_; }
+  [[nodiscard]] StringSpan changed() const { return changed_; }
   /// The names of the fields that are gone.
-  [[nodiscard]] WordSpan deleted() const { return deleted_; }
+  [[nodiscard]] StringSpan deleted() const { return deleted_; }
   /// Whether a merge of the differences gives the fields in the right order.
   [[nodiscard]] bool is_merge() const { return is_merge_; }
 
  private:
   /// The fields that are not deleted: those in `order` first, then the others.
-  static SessionItems Ordered(SessionItems& fields, WordSpan order) {
+  static SessionItems Ordered(SessionItems& fields, StringSpan order) {
     SessionItems ordered;
     const auto add = [&ordered](const SessionItem* item) {
       if (item != nullptr && !item->deleted) ordered.Set(item->name, item->value);
@@ -102,7 +102,7 @@ SessionKey FreeKey(const SessionSpace& space, const ShownToken& id, TimeMs now) 
 /// Stores a session as a whole, under the lifetimes of a new one if it is new or has a new login.
 ///   old  the live session of the id, or nullptr
 Result<SavedSession> Rewrite(const SessionSpace& space, const ShownToken& id,
-                             const FoundSession* old, const SaveRequest& request, WordSpan fields,
+                             const FoundSession* old, const SaveRequest& request, StringSpan fields,
                              TimeMs now, Random& random, WriteBatch& batch) {
   const Namespace* const ns = space.FindNamespace(id.ns);
   const SessionPolicy& policy = space.PolicyOf(ns);

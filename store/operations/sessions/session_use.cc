@@ -63,8 +63,8 @@ Result<void> CheckMerged(const SessionSpace::Found& found, const FieldNames& nam
                          const SessionMergeOp& op, const SessionPolicy& policy) {
   const SessionView& session = found.view;
   uint64_t added = 0;
-  for (const std::string_view word : op.meta) added += word.size();
-  for (const std::string_view word : op.fields) added += word.size();
+  for (const std::string_view text : op.meta) added += text.size();
+  for (const std::string_view text : op.fields) added += text.size();
   if (ItemBytesBound(session, *found.entry) + added <= policy.max_bytes) [[likely]]
     return {};
 
@@ -93,7 +93,7 @@ Result<void> AddMerge(const SessionSpace& space, const Namespace& ns, OpenedSess
 }
 
 /// Whether the session has a field with one of these names.
-bool AnyPresent(const SessionView& session, const FieldNames& names, WordSpan wanted) {
+bool AnyPresent(const SessionView& session, const FieldNames& names, StringSpan wanted) {
   if (wanted.empty()) return false;
   const std::set<std::string_view> set(wanted.begin(), wanted.end());
   bool any = false;

@@ -15,9 +15,9 @@ constexpr uint64_t kPrimaryMessageBytesMax = uint64_t{1}
                                              << 40;  // the record of a huge EXEC may be large
 constexpr size_t kLineBytesMax = 4096;
 
-void AppendRequest(std::string& out, std::initializer_list<std::string_view> words) {
-  AppendFormat(out, "*{}\r\n", words.size());
-  for (const std::string_view word : words) AppendFormat(out, "${}\r\n{}\r\n", word.size(), word);
+void AppendRequest(std::string& out, std::initializer_list<std::string_view> strings) {
+  AppendFormat(out, "*{}\r\n", strings.size());
+  for (const std::string_view text : strings) AppendFormat(out, "${}\r\n{}\r\n", text.size(), text);
 }
 
 void AppendCommand(std::string& out) {

@@ -283,7 +283,7 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
 }
 
 bool ReplaceFields(const Entry& entry, const SessionView& session, const FieldNames& names,
-                   uint32_t version, WordSpan pairs, std::string& out) {
+                   uint32_t version, StringSpan pairs, std::string& out) {
   const bool versions = session.may_have_deleted();
   size_t room = entry.value_size() + kVarintBytesMax * (size_t{3} + session.field_count);
   for (size_t i = 1; i < pairs.size(); i += 2) room += TextRoom(pairs[i].size());

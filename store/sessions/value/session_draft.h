@@ -83,7 +83,7 @@ struct SessionDraft {
 ///   pairs  names and values; for a repeated name, the last value wins
 ///   cost   O(fields * pairs)
 [[nodiscard]] bool ReplaceFields(const Entry& entry, const SessionView& session,
-                                 const FieldNames& names, uint32_t version, WordSpan pairs,
+                                 const FieldNames& names, uint32_t version, StringSpan pairs,
                                  std::string& out);
 
 }  // namespace cloakroom

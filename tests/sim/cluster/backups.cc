@@ -11,12 +11,12 @@
 namespace cloakroom {
 namespace {
 
-RespValue AskForBackup(World& world, RespClient& client, const Words& words) {
+RespValue AskForBackup(World& world, RespClient& client, const Words& args) {
   const int64_t patience_ms = std::exchange(client.patience_ms, 20'000);
-  RespValue reply = client.Ask(words);
+  RespValue reply = client.Ask(args);
   client.patience_ms = patience_ms;
   if (world.weather == World::Weather::kCalm && reply.Says("ERR The backup failed: shard") &&
-      words[1] == "BEGIN" && world.count("remove") == 0)
+      args[1] == "BEGIN" && world.count("remove") == 0)
     world.Problem("a healthy cluster takes no backup: {}", reply.text);
   return reply;
 }

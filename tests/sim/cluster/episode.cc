@@ -69,7 +69,7 @@ std::vector<RespValue> Episode::SendAll(RespClient& via, const std::vector<Words
 bool Episode::Prepare(const std::vector<Words>& commands) {
   if (!client.Ask({"PING"}).ok()) return false;
   const uint64_t connection = client.connections();
-  if (!std::ranges::all_of(commands, [&](const Words& words) { return Send(client, words).ok(); }))
+  if (!std::ranges::all_of(commands, [&](const Words& args) { return Send(client, args).ok(); }))
     return false;
   return world.weather != World::Weather::kFaults ||
          (client.Ask({"WAIT", "1", "300"}).number() > 0 && client.connections() == connection);

@@ -34,8 +34,8 @@ class Episode {
 
   /// Sends commands, and notes whether the outcome of a write stays unknown.
   std::vector<RespValue> SendAll(RespClient& via, const std::vector<Words>& commands, Form form);
-  RespValue Send(RespClient& via, const Words& words, Form form = Form::kPlain) {
-    return SendAll(via, {words}, form).front();
+  RespValue Send(RespClient& via, const Words& args, Form form = Form::kPlain) {
+    return SendAll(via, {args}, form).front();
   }
   /// Sends commands one by one. Returns whether all have succeeded and survive any failover.
   [[nodiscard]] bool Prepare(const std::vector<Words>& commands);

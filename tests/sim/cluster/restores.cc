@@ -49,7 +49,7 @@ struct Chain {
   [[nodiscard]] bool IsWhole(RespClient& client) const {
     const std::string last = Name(confirmed);
     const std::string next = Name(confirmed + 1);
-    const auto has = [&client](const Words& words) { return !client.Insist(words).is_null(); };
+    const auto has = [&client](const Words& args) { return !client.Insist(args).is_null(); };
     if (kind() == kRename) return has({"GET", last}) != has({"GET", next});
     if (kind() == kRotation)
       return has({"SESSION.GET", next}) != has({"SESSION.GET", last}) &&

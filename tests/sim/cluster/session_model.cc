@@ -5,20 +5,20 @@
 namespace cloakroom {
 namespace {
 
-bool HasWord(const Words& words, const std::string& word) {
-  return std::ranges::find(words, word) != words.end();
+bool HasName(const Words& args, const std::string& arg) {
+  return std::ranges::find(args, arg) != args.end();
 }
 
 /// The value of an option, or "".
-std::string WordAfter(const Words& words, const std::string& option) {
-  const auto found = std::ranges::find(words, option);
-  return found == words.end() ? "" : *std::next(found);
+std::string ArgAfter(const Words& args, const std::string& option) {
+  const auto found = std::ranges::find(args, option);
+  return found == args.end() ? "" : *std::next(found);
 }
 
 std::string Unless(bool is_right, const std::string& wanted) { return is_right ? "" : wanted; }
 
-std::string WantError(const RespValue& reply, const std::string& word) {
-  return Unless(reply.Says(word), word);
+std::string WantError(const RespValue& reply, const std::string& arg) {
+  return Unless(reply.Says(arg), arg);
 }
 
 std::string WantCount(int64_t found, int64_t wanted) {
@@ -27,19 +27,19 @@ std::string WantCount(int64_t found, int64_t wanted) {
 
 }  // namespace
 
-std::string SessionModel::Apply(const Words& words, const RespValue& reply) {
-  const std::string verb = words[0].substr(words[0].find('.') + 1);
-  if (verb == "CREATE") return Make(reply["token"].text, words[2], reply);
+std::string SessionModel::Apply(const Words& args, const RespValue& reply) {
+  const std::string verb = args[0].substr(args[0].find('.') + 1);
+  if (verb == "CREATE") return Make(reply["token"].text, args[2], reply);
   if (verb == "ANON") return Make(reply["token"].text, "", reply);
   if (verb == "PUT") {
-    if (!HasWord(used_ids_, words[2])) return Make(words[2], words[3], reply);
-    return Find(words[2]) ? Unless(reply.elements.empty(), "nil") : WantError(reply, "NOSESSION");
+    if (!HasName(used_ids_, args[2])) return Make(args[2], args[3], reply);
+    return Find(args[2]) ? Unless(reply.elements.empty(), "nil") : WantError(reply, "NOSESSION");
   }
-  if (HasWord({"GET", "SET", "INCR", "TOUCH", "ROTATE"}, verb)) return UseToken(words, reply);
+  if (HasName({"GET", "SET", "INCR", "TOUCH", "ROTATE"}, verb)) return UseToken(args, reply);
   if (!reply.ok()) return "no error";
-  if (HasWord({"DESTROY", "REVOKE", "REVOKEALL", "DELETE"}, verb)) return End(words, reply);
-  if (verb != "POLICY") return Report(words, reply);
-  if (HasWord(words, "SET")) idle_ = words.back();
+  if (HasName({"DESTROY", "REVOKE", "REVOKEALL", "DELETE"}, verb)) return End(args, reply);
+  if (verb != "POLICY") return Report(args, reply);
+  if (HasName(args, "SET")) idle_ = args.back();
   return Unless(reply["idle"].text == idle_, "idle " + idle_);
 }
 
@@ -66,9 +66,9 @@ std::string SessionModel::Make(const std::string& id, const std::string& user,
   return Unless(reply["version"].number() == 1, "a new session");
 }
 
-std::string SessionModel::UseToken(const Words& words, const RespValue& reply) {
-  Session* const session = Find(words[1]);
-  if (words[0] == "SESSION.GET") {
+std::string SessionModel::UseToken(const Words& args, const RespValue& reply) {
+  Session* const session = Find(args[1]);
+  if (args[0] == "SESSION.GET") {
     if (session == nullptr) return Unless(reply.is_null(), "nil");
     if (session->handle.empty()) session->handle = reply["handle"].text;
     return Unless(!reply.is_null() && reply["user"].text == session->user &&
@@ -78,13 +78,13 @@ std::string SessionModel::UseToken(const Words& words, const RespValue& reply) {
   }
   // A rotation that is repeated may get its token again.
   if (session == nullptr)
-    return HasWord(used_ids_, reply["token"].text) ? "" : WantError(reply, "NOSESSION");
-  if (words[0] == "SESSION.TOUCH") return Unless(reply.number() > 0, "the time left");
-  if (words[0] == "SESSION.INCR") return WantCount(reply.number(), ++session->counter);
+    return HasName(used_ids_, reply["token"].text) ? "" : WantError(reply, "NOSESSION");
+  if (args[0] == "SESSION.TOUCH") return Unless(reply.number() > 0, "the time left");
+  if (args[0] == "SESSION.INCR") return WantCount(reply.number(), ++session->counter);
   if (session->is_logged_out) return Unless(!reply.ok(), "VERCONFLICT");
-  if (words[0] == "SESSION.ROTATE") return Rotate(*session, words, reply);
-  if (!HasWord(words, "LOGOUT")) {
-    session->counter = std::stoll(words.back());
+  if (args[0] == "SESSION.ROTATE") return Rotate(*session, args, reply);
+  if (!HasName(args, "LOGOUT")) {
+    session->counter = std::stoll(args.back());
   } else {
     if (!session->user.empty()) reasons_[session->id] = "logout";
     *session = {.id = session->id, .counter = session->counter, .is_logged_out = true};
@@ -92,23 +92,23 @@ std::string SessionModel::UseToken(const Words& words, const RespValue& reply) {
   return Unless(reply.ok(), "a version");
 }
 
-std::string SessionModel::Rotate(Session& session, const Words& words, const RespValue& reply) {
-  if (HasWord(used_ids_, WordAfter(words, "TO"))) return WantError(reply, "EXISTS");
-  if (HasWord(words, "TO")) session.earlier_ids.push_back(session.id);
-  if (HasWord(words, "USER")) {
-    session.user = WordAfter(words, "USER");
+std::string SessionModel::Rotate(Session& session, const Words& args, const RespValue& reply) {
+  if (HasName(used_ids_, ArgAfter(args, "TO"))) return WantError(reply, "EXISTS");
+  if (HasName(args, "TO")) session.earlier_ids.push_back(session.id);
+  if (HasName(args, "USER")) {
+    session.user = ArgAfter(args, "USER");
     session.earlier_ids.clear();
   }
   session.id = used_ids_.emplace_back(reply["token"].text);
   return Unless(reply.ok(), "a new token");
 }
 
-std::string SessionModel::End(const Words& words, const RespValue& reply) {
-  const bool destroys = words[0] == "SESSION.DESTROY";
-  const auto is_named = [&words](const std::string& name) { return HasWord(words, name); };
+std::string SessionModel::End(const Words& args, const RespValue& reply) {
+  const bool destroys = args[0] == "SESSION.DESTROY";
+  const auto is_named = [&args](const std::string& name) { return HasName(args, name); };
   const auto ends = [&](const Session& session) {
     if (destroys) return is_named(session.id) || std::ranges::any_of(session.earlier_ids, is_named);
-    if (words[0] == "SESSION.REVOKEALL") return true;
+    if (args[0] == "SESSION.REVOKEALL") return true;
     return !session.user.empty() &&
            (is_named("HANDLE") ? is_named(session.handle) : !is_named(session.id));
   };
@@ -116,7 +116,7 @@ std::string SessionModel::End(const Words& words, const RespValue& reply) {
     if (ends(session) && !session.user.empty())
       reasons_[session.id] = destroys ? "logout" : "revoked";
   const auto ended = static_cast<int64_t>(std::erase_if(sessions_, ends));
-  if (words[0] == "USER.DELETE") {
+  if (args[0] == "USER.DELETE") {
     reasons_.clear();
     return "";
   }
@@ -125,23 +125,23 @@ std::string SessionModel::End(const Words& words, const RespValue& reply) {
   return may_count_less && reply.number() < ended ? "" : WantCount(reply.number(), ended);
 }
 
-std::string SessionModel::Report(const Words& words, const RespValue& reply) const {
+std::string SessionModel::Report(const Words& args, const RespValue& reply) const {
   const int64_t live = std::ssize(sessions_);
   const int64_t listed = std::ssize(reply.At(1).elements);
-  if (words[0] == "SESSION.LIST")
+  if (args[0] == "SESSION.LIST")
     return WantCount(listed, live - std::ranges::count(sessions_, "", &Session::user));
-  if (words[0] == "SESSION.SCAN")
+  if (args[0] == "SESSION.SCAN")
     return reply.At(0).text != "0" && listed < live ? "" : WantCount(listed, live);
-  if (words[0] == "SESSION.STATS") return WantCount(reply["live"].number(), live);
-  if (words[0] == "SESSION.NAMESPACES")
+  if (args[0] == "SESSION.STATS") return WantCount(reply["live"].number(), live);
+  if (args[0] == "SESSION.NAMESPACES")
     return Unless(
         live == 0 || std::ranges::count(reply.elements, episode_.ns, &RespValue::text) == 1,
         episode_.ns);
-  if (words[0] == "SESSION.HELP") return Unless(!reply.elements.empty(), "some lines");
+  if (args[0] == "SESSION.HELP") return Unless(!reply.elements.empty(), "some lines");
   if (!episode_.world.keeps_history()) return "";
-  if (words[0] == "SESSION.ENDED")
+  if (args[0] == "SESSION.ENDED")
     return WantCount(std::ssize(reply.elements), std::ssize(reasons_));
-  const auto why = reasons_.find(words[1]);
+  const auto why = reasons_.find(args[1]);
   if (why != reasons_.end()) return Unless(reply["reason"].text == why->second, why->second);
   return Unless(reply.is_null() || !reasons_.empty(), "nil");  // an earlier id may lead to a record
 }

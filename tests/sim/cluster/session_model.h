@@ -16,7 +16,7 @@ class SessionModel {
   explicit SessionModel(const Episode& episode) : episode_(episode) {}
 
   /// Executes a command. Returns what `reply` should have been, or "" if it is right.
-  [[nodiscard]] std::string Apply(const Words& words, const RespValue& reply);
+  [[nodiscard]] std::string Apply(const Words& args, const RespValue& reply);
 
   /// The handle of the session with this id, if a reply has shown it.
   [[nodiscard]] std::string HandleOf(const std::string& id) const;
@@ -36,10 +36,10 @@ class SessionModel {
   [[nodiscard]] Session* Find(const std::string& id);
   [[nodiscard]] std::string Make(const std::string& id, const std::string& user,
                                  const RespValue& reply);
-  [[nodiscard]] std::string UseToken(const Words& words, const RespValue& reply);
-  [[nodiscard]] std::string Rotate(Session& session, const Words& words, const RespValue& reply);
-  [[nodiscard]] std::string End(const Words& words, const RespValue& reply);
-  [[nodiscard]] std::string Report(const Words& words, const RespValue& reply) const;
+  [[nodiscard]] std::string UseToken(const Words& args, const RespValue& reply);
+  [[nodiscard]] std::string Rotate(Session& session, const Words& args, const RespValue& reply);
+  [[nodiscard]] std::string End(const Words& args, const RespValue& reply);
+  [[nodiscard]] std::string Report(const Words& args, const RespValue& reply) const;
 
   const Episode& episode_;
   std::vector<Session> sessions_;

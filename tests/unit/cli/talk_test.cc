@@ -5,7 +5,7 @@
 #include "client/cli/shell/history.h"
 #include "client/cli/shell/reply_text.h"
 #include "redis_compat/modules/all_modules.h"
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 
 namespace cloakroom {
 namespace {
@@ -36,9 +36,9 @@ class TypedLineTest : public testing::Test {
   TypedLineTest() { RegisterAllModules(registry_); }
 
   std::string Kept(std::string_view line) {
-    RequestWords words;
-    EXPECT_TRUE(SplitInline(line, words));
-    return HistoryLine(registry_, {words.views.begin(), words.views.end()}, "my-s3same");
+    RequestArgs args;
+    EXPECT_TRUE(SplitInline(line, args));
+    return HistoryLine(registry_, {args.views.begin(), args.views.end()}, "my-s3same");
   }
 
   Registry registry_;

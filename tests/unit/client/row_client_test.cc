@@ -11,12 +11,12 @@ namespace {
 class RowClientTest : public testing::Test {
  protected:
   // The bytes of a reply. A word that begins with * or : is the line of an array or an integer.
-  static std::string Resp(const std::vector<std::string>& words) {
+  static std::string Resp(const std::vector<std::string>& args) {
     std::string bytes;
-    for (const std::string& word : words)
-      bytes += word.starts_with('*') || word.starts_with(':')
-                   ? word + "\r\n"
-                   : fmt::format("${}\r\n{}\r\n", word.size(), word);
+    for (const std::string& arg : args)
+      bytes += arg.starts_with('*') || arg.starts_with(':')
+                   ? arg + "\r\n"
+                   : fmt::format("${}\r\n{}\r\n", arg.size(), arg);
     return bytes;
   }
 

@@ -350,9 +350,9 @@ TEST(TableFileTest, WideRowsTakeLinearTime) {
   EXPECT_THAT(RowsOf("{" + members + R"("id":1})"), HasSubstr("TOOBIG"));
 }
 
-TEST(TableFileTest, RequestsKeepTheirWords) {
-  const Words words = {"USER.CREATE", "", "a\r\n$1\r\n"};
-  EXPECT_EQ(WordsOf(Request(words)), words);
+TEST(TableFileTest, RequestsKeepTheirArgs) {
+  const ArgList args = {"USER.CREATE", "", "a\r\n$1\r\n"};
+  EXPECT_EQ(ArgsOf(Request(args)), args);
 }
 
 TEST(TableFileTest, EqualKeysComeTogetherInTheirOrder) {

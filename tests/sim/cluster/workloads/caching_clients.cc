@@ -62,9 +62,9 @@ class CachingClient final : private StreamEvents {
   }
 
   /// `keys` are those whose values the reply has.
-  void Send(const Words& words, Words keys = {}) {
-    world_.Trace("cache at {}: {}", node_, fmt::join(words, " "));
-    AppendCommand(unsent_, std::vector<std::string_view>(words.begin(), words.end()));
+  void Send(const Words& args, Words keys = {}) {
+    world_.Trace("cache at {}: {}", node_, fmt::join(args, " "));
+    AppendCommand(unsent_, std::vector<std::string_view>(args.begin(), args.end()));
     awaited_.push_back(std::move(keys));
     sent_ms_ = world_.now_ms();
   }
@@ -78,9 +78,9 @@ class CachingClient final : private StreamEvents {
       if (mode_ == "OPTIN") Send({"CLIENT", "CACHING", "YES"});
       const std::string key = missing.back();
       if (world_.Chance(30)) {
-        Words words = missing;
-        words.insert(words.begin(), "MGET");
-        Send(words, std::exchange(missing, {}));
+        Words args = missing;
+        args.insert(args.begin(), "MGET");
+        Send(args, std::exchange(missing, {}));
         break;
       }
       missing.pop_back();

@@ -72,13 +72,13 @@ class CommandPlayer {
   }
 
   Words AnyRotation(const std::string& id) {
-    Words words = {"SESSION.ROTATE", id};
+    Words args = {"SESSION.ROTATE", id};
     if (world_.Chance(75)) {
       const std::string known = world_.Any(ids_);
-      words.insert(words.end(), {"TO", known != id && world_.Chance(10) ? known : NewId()});
+      args.insert(args.end(), {"TO", known != id && world_.Chance(10) ? known : NewId()});
     }
-    if (world_.Chance(40)) words.insert(words.end(), {"USER", episode_.user});
-    return words;
+    if (world_.Chance(40)) args.insert(args.end(), {"USER", episode_.user});
+    return args;
   }
 
   Words AnyCommand() {

@@ -47,8 +47,8 @@ void SendDeepPipeline(Episode& episode) {
   World& world = episode.world;
   std::vector<Words> commands;
   Words wanted;
-  const auto add = [&](Words words, std::string reply) {
-    commands.push_back(std::move(words));
+  const auto add = [&](Words args, std::string reply) {
+    commands.push_back(std::move(args));
     wanted.push_back(std::move(reply));
   };
   std::array<int, 4> counters{};

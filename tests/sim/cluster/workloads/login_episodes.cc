@@ -124,18 +124,18 @@ void PageThroughSessions(Episode& episode) {
   std::vector<Words> logins(5);
   for (Words& login : logins) login = {"SESSION.PUT", episode.ns, episode.NewId(), episode.user};
   if (!episode.Prepare(logins)) return;
-  Words words = {"SESSION.LIST", episode.ns, episode.user, "COUNT", "2", "CURSOR", "0"};
-  if (scans) words = {"SESSION.SCAN", episode.ns, "COUNT", "1000", "CURSOR", "0"};
+  Words args = {"SESSION.LIST", episode.ns, episode.user, "COUNT", "2", "CURSOR", "0"};
+  if (scans) args = {"SESSION.SCAN", episode.ns, "COUNT", "1000", "CURSOR", "0"};
   std::set<std::string> handles;
   do {
-    const RespValue page = episode.Send(episode.client, words);
+    const RespValue page = episode.Send(episode.client, args);
     if (!page.ok()) return;
-    words.back() = page.At(0).text;
+    args.back() = page.At(0).text;
     for (const std::string& handle : HandlesOf(page.At(1))) handles.insert(handle);
-  } while (words.back() != "0");
+  } while (args.back() != "0");
   episode.world.Count("paged lists");
-  episode.Expect(handles.size() == logins.size(), "the pages of {} show {} of {} sessions",
-                 words[0], handles.size(), logins.size());
+  episode.Expect(handles.size() == logins.size(), "the pages of {} show {} of {} sessions", args[0],
+                 handles.size(), logins.size());
 }
 
 void ScanWhileRotating(Episode& episode) {
@@ -146,15 +146,15 @@ void ScanWhileRotating(Episode& episode) {
     logins.push_back(
         {"SESSION.PUT", episode.ns, ids.emplace_back(episode.NewId()), episode.user + suffix});
   if (!episode.Prepare(logins)) return;
-  Words words = {"SESSION.SCAN", episode.ns, "COUNT", "1", "CURSOR", "0"};
+  Words args = {"SESSION.SCAN", episode.ns, "COUNT", "1", "CURSOR", "0"};
   std::set<std::string> handles;
   const auto scan = [&](RespClient& client) {
     do {
-      const RespValue page = episode.Send(client, words);
+      const RespValue page = episode.Send(client, args);
       if (!page.ok()) return;
-      words.back() = page.At(0).text;
+      args.back() = page.At(0).text;
       for (const std::string& handle : HandlesOf(page.At(1))) handles.insert(handle);
-    } while (words.back() != "0");
+    } while (args.back() != "0");
     episode.Expect(handles.size() == ids.size(), "SCAN shows {} of {} rotating sessions",
                    handles.size(), ids.size());
   };
@@ -171,9 +171,9 @@ void SaveLate(Episode& episode) {
   World& world = episode.world;
   const std::string id = episode.NewId();
   const auto save = [&episode, id](const Words& options) {
-    Words words = {"SESSION.SAVE", episode.ns, id};
-    words.insert(words.end(), options.begin(), options.end());
-    return words;
+    Words args = {"SESSION.SAVE", episode.ns, id};
+    args.insert(args.end(), options.begin(), options.end());
+    return args;
   };
   const auto load = [&episode, id] {
     return episode.client.Insist({"SESSION.LOAD", episode.ns, id});

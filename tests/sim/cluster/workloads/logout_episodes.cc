@@ -20,9 +20,9 @@ Words AnyRevocation(Episode& episode) {
 }
 
 /// Sends a command in any form. If that fails, sends it alone.
-RespValue SendWithFallback(Episode& episode, RespClient& client, const Words& words) {
-  const RespValue reply = episode.Send(client, words, episode.AnyForm());
-  return reply.ok() ? reply : episode.Send(client, words);
+RespValue SendWithFallback(Episode& episode, RespClient& client, const Words& args) {
+  const RespValue reply = episode.Send(client, args, episode.AnyForm());
+  return reply.ok() ? reply : episode.Send(client, args);
 }
 
 /// One session of the episode's user, through all its ids.
@@ -70,28 +70,28 @@ class Device {
   void Observe(RespClient& client) {
     if (world_.Chance(30)) return Follow(client);
     const bool counts = episode_.owns_namespace() && world_.Chance(50);
-    const Words words = counts ? Words{"SESSION.STATS", episode_.ns}
-                               : Words{"SESSION.LIST", episode_.ns, episode_.user};
-    const RespValue reply = episode_.Send(client, words);
+    const Words args = counts ? Words{"SESSION.STATS", episode_.ns}
+                              : Words{"SESSION.LIST", episode_.ns, episode_.user};
+    const RespValue reply = episode_.Send(client, args);
     if (!reply.ok()) return;
     const int64_t copies = counts ? reply["live"].number() - (other_.empty() ? 0 : 1)
                                   : std::ranges::count(HandlesOf(reply.At(1)), handle_);
     episode_.Expect(copies == 1 || (copies == 0 && !logout_.empty()),
-                    "{} shows a rotating session {} times", words[0], copies);
+                    "{} shows a rotating session {} times", args[0], copies);
   }
 
   /// Checks the session as a web process does for its sockets, often with a pair of another slot.
   void Check(RespClient& client, const std::string& mark) {
-    Words words = {"SESSION.CHECK", episode_.ns, "USERS", "1", episode_.user, handle_};
+    Words args = {"SESSION.CHECK", episode_.ns, "USERS", "1", episode_.user, handle_};
     if (world_.Chance(50)) {
-      words[3] = "2";
-      words.insert(words.end(), {episode_.user + "x", handle_});
+      args[3] = "2";
+      args.insert(args.end(), {episode_.user + "x", handle_});
     }
-    if (world_.Chance(30)) words.emplace_back("TOUCH");
-    if (world_.Chance(50)) words.emplace_back("PARTIAL");
-    const RespValue reply = client.Ask(words);
-    if (!reply.ok()) return client.CheckError(words, reply);
-    if (words.back() == "PARTIAL" && reply.At(0).text == "0") return;
+    if (world_.Chance(30)) args.emplace_back("TOUCH");
+    if (world_.Chance(50)) args.emplace_back("PARTIAL");
+    const RespValue reply = client.Ask(args);
+    if (!reply.ok()) return client.CheckError(args, reply);
+    if (args.back() == "PARTIAL" && reply.At(0).text == "0") return;
     const bool is_right =
         reply.At(0).is_null() ? !logout_.empty() : reply.At(0).text == mark && !has_ended_;
     episode_.Expect(is_right && reply.At(1).number() == 0,
@@ -379,11 +379,11 @@ void RevokeFinally(Episode& episode) {
     return;
   world.SleepUpTo(1500);  // the session is often synced by then
   const bool reuses = world.Chance(50);
-  const Words words = reuses ? Words{"SESSION.TOUCH", ids[0]}
-                             : Words{"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
-  const RespValue reply = episode.Send(episode.client, words, episode.AnyForm());
+  const Words args = reuses ? Words{"SESSION.TOUCH", ids[0]}
+                            : Words{"SESSION.REVOKE", episode.ns, episode.user, "ALL"};
+  const RespValue reply = episode.Send(episode.client, args, episode.AnyForm());
   if (reuses ? !reply.Says("NOSESSION") : !reply.ok()) return;
-  episode.verify = [&episode, ids, how = words[0]] {
+  episode.verify = [&episode, ids, how = args[0]] {
     episode.Expect(episode.LiveHandles({ids[1]}).empty(), "a revocation by {} is undone", how);
   };
 }
@@ -403,9 +403,9 @@ void SpareDevice(Episode& episode) {
   if (world.Chance(20)) MoveSlotsAway(world, *home);
   // The ids may be in different shards by the end, and the namespace is no longer scattered.
   episode.verify = [&episode, old, id] {
-    const Words words = {"SESSION.REVOKE", episode.ns, episode.user, "ALL", "EXCEPT", old};
+    const Words args = {"SESSION.REVOKE", episode.ns, episode.user, "ALL", "EXCEPT", old};
     const auto form = static_cast<Form>(episode.world.random().Below(3));
-    episode.Send(episode.client, words, form);
+    episode.Send(episode.client, args, form);
     episode.Expect(!episode.LiveHandles({id}).empty(), "EXCEPT {} ends its device", NameOf(form));
   };
 }
@@ -424,7 +424,7 @@ void DeleteWhenFull(Episode& episode) {
     world.Count("deletes at maxmemory");
   device->LogOut(episode.client);
   // RespClient::CheckError reports a delete that fails for memory.
-  const auto send = [&](const Words& words) { return episode.Send(episode.client, words); };
+  const auto send = [&](const Words& args) { return episode.Send(episode.client, args); };
   if (send({"USER.DELETE", ns, a}).ok())
     episode.Expect(send({"USER.FIND", ns, "email", a}).elements.empty(), "a deleted user is found");
   if (send(world.Chance(50) ? Words{"FRIEND.REMOVE", ns, a, b} : Words{"FRIEND.CLEAR", ns, b}).ok())

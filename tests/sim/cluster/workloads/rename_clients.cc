@@ -53,10 +53,10 @@ class Renamer {
 
   [[nodiscard]] bool HasFaults() const { return world_.weather == World::Weather::kFaults; }
 
-  RespValue Use(RespClient& client, const Words& words, std::string_view expected = "?") {
-    RespValue reply = client.Use(words, expected);
+  RespValue Use(RespClient& client, const Words& args, std::string_view expected = "?") {
+    RespValue reply = client.Use(args, expected);
     if (reply.Says("TRYAGAIN The key") && world_.weather == World::Weather::kCalm)
-      world_.Problem("{} gives up although nothing has failed", words[0]);
+      world_.Problem("{} gives up although nothing has failed", args[0]);
     return reply;
   }
 
@@ -85,13 +85,13 @@ class Renamer {
   }
 
   /// Sends a command that leads to `done`, or else leaves `undone`.
-  void Send(Pair& pair, const Words& words, const std::string& undone, const std::string& done) {
-    const RespValue reply = Use(client_, words);
+  void Send(Pair& pair, const Words& args, const std::string& undone, const std::string& done) {
+    const RespValue reply = Use(client_, args);
     pair.ends = {undone, done};
     if (reply.Says("TRYAGAIN") || reply.Says("CLUSTERDOWN")) pair.ends = {undone};
     if (!reply.ok()) return world_.Count("renames that fail");
     if ((reply.text == "0") != (undone == done))
-      world_.Problem("{} of {} answers {}", words[0], pair.from, reply.text);
+      world_.Problem("{} of {} answers {}", args[0], pair.from, reply.text);
     if (IsPromised(client_)) pair.ends = {done};
     world_.Count("renames");
   }

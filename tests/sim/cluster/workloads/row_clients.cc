@@ -60,10 +60,10 @@ class RowSite {
 
   [[nodiscard]] std::string NewName() { return fmt::format("{}-{}", name_, ++names_); }
 
-  RespValue Use(RespClient& client, const Words& words, std::string_view expected = "?") {
-    RespValue reply = client.Use(words, expected);
+  RespValue Use(RespClient& client, const Words& args, std::string_view expected = "?") {
+    RespValue reply = client.Use(args, expected);
     if (reply.Says("TRYAGAIN Another") && world_.weather == World::Weather::kCalm)
-      world_.Problem("{} gives up although nothing has failed", words[0]);
+      world_.Problem("{} gives up although nothing has failed", args[0]);
     return reply;
   }
 
@@ -121,8 +121,8 @@ class RowSite {
   void Befriend() {
     Pair pair{NewName(), NewName()};
     for (size_t left = 1 + world_.random().Below(3); left > 0 && pair.state; --left) {
-      const auto [words, next] = AnyChange(pair, *pair.state);
-      const RespValue reply = Use(client_, words);
+      const auto [args, next] = AnyChange(pair, *pair.state);
+      const RespValue reply = Use(client_, args);
       if (IsInDoubt(reply)) pair.state.reset();
       if (!reply.ok()) continue;
       pair.state = next;
@@ -132,7 +132,7 @@ class RowSite {
       const RespValue seen =
           Use(client_, {"FRIEND.CHECK", kRowsNs, of_a ? pair.a : pair.b, of_a ? pair.b : pair.a});
       if (seen.ok() && seen.elements.at(0).text != (of_a ? next : Mirrored(next)))
-        world_.Problem("{} and {} are not {} after {}", pair.a, pair.b, next, words[0]);
+        world_.Problem("{} and {} are not {} after {}", pair.a, pair.b, next, args[0]);
     }
     pairs_.push_back(std::move(pair));
   }

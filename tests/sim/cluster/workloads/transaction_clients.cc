@@ -43,9 +43,9 @@ class TransactionClient {
   }
 
   static Words MGet(const CounterPairs& pairs, const std::string& suffix) {
-    Words words = {"MGET"};
-    for (const std::string& key : pairs.keys) words.push_back(key + suffix);
-    return words;
+    Words args = {"MGET"};
+    for (const std::string& key : pairs.keys) args.push_back(key + suffix);
+    return args;
   }
 
   void Check(const CounterPairs& pairs, size_t i, int64_t first, int64_t second) {
@@ -71,8 +71,8 @@ class TransactionClient {
     commands.push_back(world_.Chance(30) ? Words{"PUBLISH", "pairs", "news"} : Words{"PING"});
     if (!client_.Ask({"MULTI"}).ok()) return false;
     const uint64_t connection = client_.connections();
-    return std::ranges::all_of(commands, [&](const Words& words) {
-      return client_.Ask(words).text == "QUEUED" && client_.connections() == connection;
+    return std::ranges::all_of(commands, [&](const Words& args) {
+      return client_.Ask(args).text == "QUEUED" && client_.connections() == connection;
     });
   }
 
@@ -111,8 +111,8 @@ class TransactionClient {
 
   /// Returns whether the error says that nothing was executed.
   bool NoteFailure(CounterPairs& pairs, const RespValue& reply) {
-    const auto has = [&](std::string_view word) {
-      return reply.text.find(word) != std::string::npos;
+    const auto has = [&](std::string_view arg) {
+      return reply.text.find(arg) != std::string::npos;
     };
     const bool is_lost = reply.kind == RespValue::Kind::kLost || has("without MULTI");
     const bool is_early = has("CROSSSLOT") && world_.now_ms() - set_ms_ < 3000;

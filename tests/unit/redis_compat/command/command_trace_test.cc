@@ -41,7 +41,7 @@ TEST_F(CommandTraceTest, SecretsAreTakenOut) {
   EXPECT_EQ(MonitorLine(client_, 0, command_, Args(words), kNow).find("hunter2"),
             std::string::npos);
   const SlowLogEntry entry = MakeSlowLogEntry(client_, command_, Args(words), kNow, 5);
-  EXPECT_EQ(entry.words, (std::vector<std::string>{"auth", "(redacted)"}));
+  EXPECT_EQ(entry.args, (std::vector<std::string>{"auth", "(redacted)"}));
   EXPECT_EQ(words[1], "hunter2") << "the command itself keeps its words";
 }
 
@@ -51,9 +51,9 @@ TEST_F(CommandTraceTest, LongCommandsAreShortenedInTheSlowLog) {
   std::vector<std::string_view> words(40, key);
   words[1] = long_word;
   const SlowLogEntry entry = MakeSlowLogEntry(client_, command_, Args(words), kNow, 5);
-  ASSERT_EQ(entry.words.size(), 32U);
-  EXPECT_EQ(entry.words[1], std::string(128, 'x') + "... (72 more bytes)");
-  EXPECT_EQ(entry.words[31], "... (9 more arguments)");
+  ASSERT_EQ(entry.args.size(), 32U);
+  EXPECT_EQ(entry.args[1], std::string(128, 'x') + "... (72 more bytes)");
+  EXPECT_EQ(entry.args[31], "... (9 more arguments)");
   EXPECT_EQ(entry.unix_seconds, kNow / 1000);
   EXPECT_EQ(entry.duration_us, 5);
   EXPECT_EQ(entry.client_name, "web");

@@ -41,9 +41,9 @@ TEST(ErrorReplyTest, LineBreaksCannotForgeAReply) {
 }
 
 TEST(ErrorReplyTest, TheFirstWordNamesTheError) {
-  EXPECT_EQ(ErrorWord("-WRONGTYPE Operation\r\n"), "WRONGTYPE");
-  EXPECT_EQ(ErrorWord("-LOADING\r\n"), "LOADING");
-  EXPECT_EQ(ErrorWord("+OK\r\n"), "");
+  EXPECT_EQ(ErrorPrefixOf("-WRONGTYPE Operation\r\n"), "WRONGTYPE");
+  EXPECT_EQ(ErrorPrefixOf("-LOADING\r\n"), "LOADING");
+  EXPECT_EQ(ErrorPrefixOf("+OK\r\n"), "");
 }
 
 }  // namespace

@@ -10,14 +10,14 @@ namespace {
 
 TEST(SplitWordsTest, QuotesAndEscapes) {
   using Words = std::vector<std::string>;
-  EXPECT_EQ(SplitWords(""), Words{});
-  EXPECT_EQ(SplitWords("  a\tb "), (Words{"a", "b"}));
-  EXPECT_EQ(SplitWords("\"\" ''"), (Words{"", ""}));
-  EXPECT_EQ(SplitWords(R"("a\"b\x41\n" 'c\'d\n')"), (Words{"a\"bA\n", "c'd\\n"}));
-  EXPECT_EQ(SplitWords("a\"b\""), (Words{"ab"}));
-  EXPECT_EQ(SplitWords("\"a\"b"), std::nullopt) << "a closing quote ends a word";
-  EXPECT_EQ(SplitWords("'a"), std::nullopt);
-  EXPECT_EQ(SplitWords("\"a\\\""), std::nullopt);
+  EXPECT_EQ(SplitArgs(""), Words{});
+  EXPECT_EQ(SplitArgs("  a\tb "), (Words{"a", "b"}));
+  EXPECT_EQ(SplitArgs("\"\" ''"), (Words{"", ""}));
+  EXPECT_EQ(SplitArgs(R"("a\"b\x41\n" 'c\'d\n')"), (Words{"a\"bA\n", "c'd\\n"}));
+  EXPECT_EQ(SplitArgs("a\"b\""), (Words{"ab"}));
+  EXPECT_EQ(SplitArgs("\"a\"b"), std::nullopt) << "a closing quote ends a word";
+  EXPECT_EQ(SplitArgs("'a"), std::nullopt);
+  EXPECT_EQ(SplitArgs("\"a\\\""), std::nullopt);
 }
 
 }  // namespace

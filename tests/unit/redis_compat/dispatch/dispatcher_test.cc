@@ -147,9 +147,9 @@ TEST_F(DispatcherTest, SlowCommandsAreLogged) {
   EXPECT_EQ(h.Run("hidden", "k", "v"), "+OK\r\n");
   EXPECT_EQ(h.Run("secret", "token", "v"), "+OK\r\n");
   ASSERT_EQ(h.server.slow_log.entries().size(), 2U);
-  EXPECT_EQ(h.server.slow_log.entries()[0].words,
+  EXPECT_EQ(h.server.slow_log.entries()[0].args,
             (std::vector<std::string>{"secret", "(redacted)", "v"}));
-  EXPECT_EQ(h.server.slow_log.entries()[1].words, (std::vector<std::string>{"put", "k", "v"}));
+  EXPECT_EQ(h.server.slow_log.entries()[1].args, (std::vector<std::string>{"put", "k", "v"}));
 }
 
 TEST_F(DispatcherTest, MonitorsSeeAllButAdminsAndSecrets) {

@@ -19,8 +19,8 @@ class FootprintTest : public testing::Test {
   Footprint Of(const std::string& line) const {
     std::istringstream in(line);
     const std::vector<std::string> owned(std::istream_iterator<std::string>(in), {});
-    const std::vector<std::string_view> words(owned.begin(), owned.end());
-    return FootprintOf(*registry.Resolve(Args(words))->spec, Args(words), {registry, settings});
+    const std::vector<std::string_view> args(owned.begin(), owned.end());
+    return FootprintOf(*registry.Resolve(Args(args))->spec, Args(args), {registry, settings});
   }
   bool Conflict(const std::string& a, const std::string& b) const {
     FootprintSet after_a;
@@ -49,8 +49,8 @@ TEST_F(FootprintTest, SessionCommandsThatCanObserveEachOtherConflict) {
 
 TEST_F(FootprintTest, AScriptMayUseSessionsUnlessItsCallsNameOtherCommands) {
   const auto may_use = [this](std::string_view text) {
-    const std::string_view words[] = {"EVAL", text, "1", "session.1"};
-    return FootprintOf(*registry.Resolve(Args(words))->spec, Args(words), {registry, settings})
+    const std::string_view args[] = {"EVAL", text, "1", "session.1"};
+    return FootprintOf(*registry.Resolve(Args(args))->spec, Args(args), {registry, settings})
                .kinds != 0;
   };
   for (const char* text :

@@ -32,7 +32,7 @@ class ShardForecastTest : public testing::Test {
   /// What these commands alone are counted as.
   std::vector<std::string> Counted(const Commands& commands) {
     h.dispatcher.executor().ResetStats();
-    for (const std::vector<std::string>& words : commands) static_cast<void>(h.Run(words));
+    for (const std::vector<std::string>& args : commands) static_cast<void>(h.Run(args));
     return Counted(forecast);
   }
   Topology& JoinCluster() {

@@ -70,8 +70,8 @@ TEST_F(SlotRouterTest, APartHasTheKeysOfOneSlot) {
   ASSERT_EQ(parts.size(), 2U);
   for (const CommandPart& part : parts) {
     const bool is_a = part.slot == SlotOf("a");
-    EXPECT_EQ(part.words, is_a ? std::vector<std::string_view>({"MSET", "{a}1", "x", "{a}2", "z"})
-                               : std::vector<std::string_view>({"MSET", "b", "y"}));
+    EXPECT_EQ(part.args, is_a ? std::vector<std::string_view>({"MSET", "{a}1", "x", "{a}2", "z"})
+                              : std::vector<std::string_view>({"MSET", "b", "y"}));
     EXPECT_EQ(part.keys, is_a ? std::vector<size_t>({0, 2}) : std::vector<size_t>({1}));
   }
 }
@@ -80,8 +80,8 @@ TEST_F(SlotRouterTest, WordsBehindTheKeysConcernAllParts) {
   const std::vector<std::string_view> words = {"SESSION.DESTROY", "token-1", "token-2", "NS",
                                                "web"};
   for (const auto& part : SplitBySlot(*registry.Resolve(Args(words))->spec, Args(words))) {
-    ASSERT_EQ(part.words.size(), 4U);
-    EXPECT_EQ(part.words[3], "web");
+    ASSERT_EQ(part.args.size(), 4U);
+    EXPECT_EQ(part.args[3], "web");
   }
 }
 

@@ -47,8 +47,8 @@ class SplitTransactionTest : public testing::Test {
 
   void Queue(const std::vector<std::vector<std::string_view>>& commands) {
     client.multi.queue = MultiQueue();
-    for (const auto& words : commands)
-      client.multi.queue.Add(*registry.Resolve(Args(words)), Args(words));
+    for (const auto& args : commands)
+      client.multi.queue.Add(*registry.Resolve(Args(args)), Args(args));
   }
   void Begin(const std::vector<std::vector<std::string_view>>& commands) {
     Queue(commands);
@@ -67,9 +67,9 @@ class SplitTransactionTest : public testing::Test {
     for (const auto& part : split->NextRound([dead](ShardId shard) { return shard == dead; })) {
       std::string& text = texts.emplace_back(std::to_string(part.shard));
       std::istringstream lines(part.bytes);
-      for (std::string word; lines >> word;)
-        if (word != "MULTI" && word != "EXEC" && word[0] != '$')
-          text += word[0] == '*' ? ";" : " " + word;
+      for (std::string arg; lines >> arg;)
+        if (arg != "MULTI" && arg != "EXEC" && arg[0] != '$')
+          text += arg[0] == '*' ? ";" : " " + arg;
     }
     return texts;
   }

@@ -12,7 +12,7 @@ std::string Rewritten(const std::vector<std::string_view>& words) {
   AbsoluteExpiry absolute;
   const Args rewritten = absolute.Rewrite(Args(words), 1'000'000);
   std::string text;
-  for (const std::string_view word : rewritten.words())
+  for (const std::string_view word : rewritten.all())
     text.append(text.empty() ? "" : " ").append(word);
   return text;
 }

@@ -17,8 +17,8 @@ namespace {
 /// What a command in database 1 makes ChangedKeys note, or its error.
 std::string NotedFor(const std::string& command, const ChangedKeys::Options& options = {}) {
   std::istringstream in(command);
-  const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
-  const std::vector<std::string_view> views(words.begin(), words.end());
+  const std::vector<std::string> args(std::istream_iterator<std::string>(in), {});
+  const std::vector<std::string_view> views(args.begin(), args.end());
   Registry registry;
   RegisterAllModules(registry);
   ChangedKeys changed(registry, options);
@@ -44,7 +44,7 @@ TEST(ChangedKeysTest, NotesTheKeysOfACommandInTheirDatabases) {
 }
 
 // It may be a command of a newer server, or one that was renamed.
-TEST(ChangedKeysTest, EachWordOfAnUnknownCommandMayBeAKey) {
+TEST(ChangedKeysTest, EachArgOfAnUnknownCommandMayBeAKey) {
   EXPECT_EQ(NotedFor("NOVEL a b"), "1:a 1:b");
   EXPECT_EQ(NotedFor("NOVEL"), "deleted");
 }

@@ -16,7 +16,7 @@ std::string Decided(const std::string& command) {
   const std::vector<std::string_view> views(words.begin(), words.end());
   DecidedConditions decided;
   std::string text;
-  for (const std::string_view word : decided.Rewrite(Args(views)).words())
+  for (const std::string_view word : decided.Rewrite(Args(views)).all())
     text.append(text.empty() ? "" : " ").append(word);
   return text;
 }

@@ -11,7 +11,7 @@
 namespace cloakroom {
 namespace {
 
-using Words = std::vector<std::string>;
+using ArgList = std::vector<std::string>;
 constexpr size_t kValue = 600'000;
 
 class MemoryTransactionTest : public MemoryLimitTest {};
@@ -112,11 +112,11 @@ TEST_F(MemoryTransactionTest, WhatATransactionMakesOfItsOwnValuesIsForeseen) {
   const std::string end = std::to_string(kValue);
   std::vector<std::string> add = {"SADD", "q"};
   for (int i = 0; i < 10'000; ++i) add.push_back("member" + std::to_string(i));
-  const Words set = {"SET", "a", large};
+  const ArgList set = {"SET", "a", large};
   const struct {
     std::string_view what;
-    std::vector<Words> first;
-    Words then;  // repeated ten times, with # replaced by the number
+    std::vector<ArgList> first;
+    ArgList then;  // repeated ten times, with # replaced by the number
     bool fits;
   } kCases[] = {
       {"copies", {set}, {"COPY", "a", "b#"}, false},
@@ -147,9 +147,9 @@ TEST_F(MemoryTransactionTest, WhatATransactionMakesOfItsOwnValuesIsForeseen) {
   h.Run(add);
   for (const auto& each : kCases) {
     h.Run("MULTI");
-    for (const Words& words : each.first) h.Run(words);
+    for (const ArgList& words : each.first) h.Run(words);
     for (int i = 1; i <= 10; ++i) {
-      Words words = each.then;
+      ArgList words = each.then;
       for (std::string& word : words)
         if (word.size() < 10 && word.ends_with('#'))
           word.replace(word.size() - 1, 1, std::to_string(i));

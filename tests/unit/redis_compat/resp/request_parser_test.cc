@@ -38,7 +38,7 @@ class Feeder {
     input_.append(piece);
     while (true) {
       const std::string moved(input_);
-      RequestWords words;
+      RequestArgs words;
       const RequestParser::Step step = parser_.Next(moved, limits_, words);
       if (step.status == RequestParser::Status::kRequest) {
         EXPECT_FALSE(words.views.empty());
@@ -211,7 +211,7 @@ TEST(RequestParserTest, TheLineLimitIsExact) {
 }
 
 TEST(RequestParserTest, TheWordLimitIsTheOptions) {
-  const RequestLimits limits{.word_bytes_max = 5};
+  const RequestLimits limits{.arg_bytes_max = 5};
   EXPECT_EQ(ParseWhole("*1\r\n$5\r\nabcde\r\n", limits).requests.size(), 1U);
   EXPECT_EQ(ParseWhole("*1\r\n$6\r\nabcdef\r\n", limits).error,
             "Protocol error: invalid bulk length");
@@ -240,7 +240,7 @@ TEST(RequestParserTest, SaysHowManyBytesALargeWordNeeds) {
 // After Reset the request is read again from its front: a paused client's commands wait this way.
 TEST(RequestParserTest, ResetStartsTheRequestAnew) {
   RequestParser parser;
-  RequestWords words;
+  RequestArgs words;
   const std::string bytes = "*1\r\n$4\r\nPING\r\n";
   EXPECT_EQ(parser.Next(bytes.substr(0, 7), {}, words).status, RequestParser::Status::kNeedMore);
   parser.Reset();

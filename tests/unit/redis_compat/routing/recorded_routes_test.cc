@@ -116,7 +116,7 @@ TEST_F(RecordedRoutesTest, EachCommandThatNeedsAPrimary) {
     if (!NeedsPrimary(spec)) return;
     RoutedRequest request = absl::StrSplit(absl::AsciiStrToUpper(command.full_name), '|');
     while (std::ssize(request) < (spec.arity > 0 ? spec.arity : 1 - spec.arity))
-      request.push_back(std::ssize(request) == spec.keys.count_word
+      request.push_back(std::ssize(request) == spec.keys.count_arg
                             ? "2"
                             : std::string(1, "bca"[request.size() % 3]));
     Record(fmt::format("{}", fmt::join(request, " ")), "one, three");

@@ -108,7 +108,7 @@ class ScriptedCluster {
     bool in_multi = false;
   };
 
-  [[nodiscard]] bool Has(const std::string& word) const { return setup_.contains(word); }
+  [[nodiscard]] bool Has(const std::string& arg) const { return setup_.contains(arg); }
 
   void MakeTopology() {
     Topology& topology = control_.known.emplace();

@@ -116,9 +116,9 @@ TEST_F(BufferBudgetTest, SubscribersShareALargeMessageAndKeepItsOrder) {
   const size_t subscriptions = Used();
   std::string expected;
   for (const std::string& text : {Times(150'000, "1234567"), Times(1, "x"), Times(99'000, "y")}) {
-    const std::string words = fmt::format("$1\r\nc\r\n${}\r\n{}\r\n", text.size(), text);
-    EXPECT_EQ(Ask(peer, "*3\r\n$7\r\nPUBLISH\r\n" + words), ":100\r\n");
-    expected += "*3\r\n$7\r\nmessage\r\n" + words;
+    const std::string args = fmt::format("$1\r\nc\r\n${}\r\n{}\r\n", text.size(), text);
+    EXPECT_EQ(Ask(peer, "*3\r\n$7\r\nPUBLISH\r\n" + args), ":100\r\n");
+    expected += "*3\r\n$7\r\nmessage\r\n" + args;
   }
   EXPECT_LT(Used(), 8 * kMb);
   for (const SimPeerPtr& each : subscribers) {

@@ -54,7 +54,7 @@ TEST_F(RdbSessionTest, ShortAndLongColumnsAreReadBack) {
   const std::string c(64, 'c');
   const std::string d(64, 'd');
   SessionRequest request = Request("ana");
-  const Words fields = {a, b, c, "7", "long", d, "empty", ""};
+  const ArgList fields = {a, b, c, "7", "long", d, "empty", ""};
   request.fields = fields;
   Create(request);
   const std::vector<std::string> words = Written();
@@ -63,13 +63,13 @@ TEST_F(RdbSessionTest, ShortAndLongColumnsAreReadBack) {
 
 TEST_F(RdbSessionTest, IsAHashOfFieldsAndColumns) {
   SessionRequest request = Request("ana");
-  const Words meta = {"ip", "10.0.0.1"};
-  const Words fields = {"theme", "dark", "gone", "1", "@ns", "mine"};
+  const ArgList meta = {"ip", "10.0.0.1"};
+  const ArgList fields = {"theme", "dark", "gone", "1", "@ns", "mine"};
   request.meta = meta;
   request.fields = fields;
   const MintedSession made = Create(request);
   SetSessionRequest change;
-  const Words gone = {"gone"};
+  const ArgList gone = {"gone"};
   change.deleted = gone;
   EXPECT_EQ(Set(made.token, change), 2);
 

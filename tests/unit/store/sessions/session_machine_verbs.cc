@@ -94,8 +94,8 @@ void SessionMachine::Create() {
   const auto fields = AnyWords(4);
   const auto meta_views = Views(meta);
   const auto field_views = Views(fields);
-  request.meta = WordSpan(meta_views);
-  request.fields = WordSpan(field_views);
+  request.meta = StringSpan(meta_views);
+  request.fields = StringSpan(field_views);
   const auto made = CreateSession(shard_.space, request, shard_.now, shard_.random, shard_.batch);
   if (Refused(std::string(request.ns), user, request.auth_at)) {
     ASSERT_FALSE(made.has_value());
@@ -141,8 +141,8 @@ void SessionMachine::Put() {
   const auto fields = AnyWords(4);
   const auto meta_views = Views(meta);
   const auto field_views = Views(fields);
-  if (Chance(50)) request.meta = WordSpan(meta_views);
-  if (Chance(70)) request.fields = WordSpan(field_views);
+  if (Chance(50)) request.meta = StringSpan(meta_views);
+  if (Chance(70)) request.fields = StringSpan(field_views);
   PutCondition condition;
   condition.only_new = Chance(10);
   condition.only_existing = !condition.only_new && Chance(10);

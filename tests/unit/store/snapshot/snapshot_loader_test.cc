@@ -36,7 +36,7 @@ class ImageLoaderTest : public testing::Test {
       SessionRequest request;
       request.ns = "shop";
       request.user = user;
-      request.fields = WordSpan(fields);
+      request.fields = StringSpan(fields);
       const auto made = CreateSession(log.keys.sessions(), request, log.now, random, log.batch);
       ASSERT_TRUE(made.has_value());
       log.Apply();

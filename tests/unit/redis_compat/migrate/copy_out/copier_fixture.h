@@ -63,7 +63,7 @@ class CopierTest : public testing::Test {
     RequestParser parser;
     size_t used = 0;
     while (requests-- > 0) {
-      RequestWords words;
+      RequestArgs words;
       const RequestParser::Step step =
           parser.Next(std::string_view(unread).substr(used), RequestLimits{}, words);
       if (step.status != RequestParser::Status::kRequest) break;

@@ -20,7 +20,7 @@ class AclTest : public ::testing::Test {
  protected:
   static std::vector<std::string_view> WordsOf(std::string_view line) {
     std::vector<std::string_view> words;
-    ForEachWord(line, [&words](std::string_view word) { words.push_back(word); });
+    ForEachName(line, [&words](std::string_view word) { words.push_back(word); });
     return words;
   }
   std::string Admin(std::string_view line) { return h_.RunAs(h_.client(), WordsOf(line)); }

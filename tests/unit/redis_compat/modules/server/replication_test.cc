@@ -9,7 +9,7 @@
 namespace cloakroom {
 namespace {
 
-using Words = std::vector<std::string>;
+using ArgList = std::vector<std::string>;
 
 class ReplicationFamilyTest : public testing::Test {
  protected:
@@ -32,9 +32,9 @@ TEST_F(ReplicationFamilyTest, AnImpossibleFailoverGetsTheErrorOfRedis) {
   AddReplica(7001, true, true);
   AddReplica(7002, false, true);
   for (const auto& words :
-       {Words{"FAILOVER", "TO", "10.0.0.2"}, Words{"FAILOVER", "TIMEOUT"},
-        Words{"FAILOVER", "ABORT", "TIMEOUT", "5"},
-        Words{"FAILOVER", "TIMEOUT", "5", "TIMEOUT", "6"}, Words{"FAILOVER", "NOW"}})
+       {ArgList{"FAILOVER", "TO", "10.0.0.2"}, ArgList{"FAILOVER", "TIMEOUT"},
+        ArgList{"FAILOVER", "ABORT", "TIMEOUT", "5"},
+        ArgList{"FAILOVER", "TIMEOUT", "5", "TIMEOUT", "6"}, ArgList{"FAILOVER", "NOW"}})
     EXPECT_EQ(h.Run(words), "-ERR syntax error\r\n");
   EXPECT_EQ(h.Run("FAILOVER", "TIMEOUT", "x"), "-ERR value is not an integer or out of range\r\n");
   EXPECT_EQ(h.Run("FAILOVER", "TIMEOUT", "0"), "-ERR FAILOVER timeout must be greater than 0\r\n");
@@ -83,8 +83,8 @@ TEST_F(ReplicationFamilyTest, ReplicaOfRestartsAReplicationThatHasStopped) {
 // Valkey's Sentinel sends these in transactions.
 TEST_F(ReplicationFamilyTest, RolesChangeWithinATransaction) {
   AddReplica(7001, true, true);
-  for (const auto& words : {Words{"MULTI"}, Words{"FAILOVER"}, Words{"FAILOVER", "ABORT"},
-                            Words{"SLAVEOF", "10.0.0.2", "7001"}})
+  for (const auto& words : {ArgList{"MULTI"}, ArgList{"FAILOVER"}, ArgList{"FAILOVER", "ABORT"},
+                            ArgList{"SLAVEOF", "10.0.0.2", "7001"}})
     h.Run(words);
   EXPECT_EQ(h.Run("EXEC"), "*3\r\n+OK\r\n+OK\r\n+OK\r\n");
   EXPECT_EQ(h.server.failovers.size(), 1U);
@@ -107,7 +107,7 @@ TEST_F(ReplicationFamilyTest, FailoverBeginsOnceAndIsAborted) {
 // An older server would ignore the request, and the primary would wait in vain.
 TEST_F(ReplicationFamilyTest, AReplicaOfAnOlderVersionIsNoTarget) {
   AddReplica(7001, true, false);
-  for (const auto& words : {Words{"FAILOVER"}, Words{"FAILOVER", "TO", "10.0.0.2", "7001"}})
+  for (const auto& words : {ArgList{"FAILOVER"}, ArgList{"FAILOVER", "TO", "10.0.0.2", "7001"}})
     EXPECT_EQ(h.Run(words),
               "-ERR FAILOVER needs a replica whose version supports it: upgrade it first\r\n");
   AddReplica(7002, true, true);

@@ -107,8 +107,8 @@ TEST_F(ServerFamilyTest, ConfigSetKeepsPasswordsOutOfTheSlowLog) {
   h.server.slow_log.SetOptions({.threshold_us = 0});
   static_cast<void>(h.Run("CONFIG", "SET", "hz", "20", "RequirePass", "hunter2"));
   ASSERT_EQ(h.server.slow_log.entries().size(), 1U);
-  EXPECT_EQ(h.server.slow_log.entries()[0].words.back(), "(redacted)");
-  EXPECT_EQ(h.server.slow_log.entries()[0].words[3], "20");
+  EXPECT_EQ(h.server.slow_log.entries()[0].args.back(), "(redacted)");
+  EXPECT_EQ(h.server.slow_log.entries()[0].args[3], "20");
 }
 
 TEST_F(ServerFamilyTest, SlowLogAnswersNewestFirst) {

@@ -17,9 +17,9 @@ class SessionByIdTest : public ::testing::Test {
   static constexpr std::string_view kId = "an-id-of-the-framework-0123456789";
 
   /// Saves kId in the namespace shop. Returns the handle, or else the whole reply.
-  template <typename... Words>
-  std::string Save(const Words&... words) {
-    const std::string reply = h.Run("SESSION.SAVE", "shop", kId, words...);
+  template <typename... Strings>
+  std::string Save(const Strings&... args) {
+    const std::string reply = h.Run("SESSION.SAVE", "shop", kId, args...);
     return reply[0] == '*' ? BulksIn(reply).at(1) : reply;
   }
   /// The user, then the fields with their values. Empty if there is no session.
@@ -27,9 +27,9 @@ class SessionByIdTest : public ::testing::Test {
     const Texts all = BulksIn(h.Run("SESSION.LOAD", ns, id));
     return all.empty() ? all : Texts(all.begin() + 2, all.end());
   }
-  template <typename... Words>
-  void Policy(const Words&... words) {
-    ASSERT_EQ(h.Run("SESSION.POLICY", "shop", "SET", words...)[0], '*');
+  template <typename... Strings>
+  void Policy(const Strings&... args) {
+    ASSERT_EQ(h.Run("SESSION.POLICY", "shop", "SET", args...)[0], '*');
   }
 
   Harness h{RegisterSession};

@@ -34,15 +34,15 @@ class StalePrimaryTest : public testing::Test {
 
 TEST_F(StalePrimaryTest, CommandsThatCouldMissASessionTimeOutWithoutEffect) {
   const uint64_t records = h.Records();
-  for (const auto& words :
+  for (const auto& args :
        std::vector<std::vector<std::string>>{{"SESSION.LIST", "web", "ana"},
                                              {"SESSION.ENDED", "web", "ana"},
                                              {"SESSION.REVOKE", "web", "ana", "ALL"},
                                              {"SESSION.CREATE", "web", "ana", "MAX", "1", "EVICT"},
                                              {"USER.DELETE", "web", "ana"}}) {
-    EXPECT_EQ(h.Run(words), "") << words[0];
+    EXPECT_EQ(h.Run(args), "") << args[0];
     h.clock.Advance(kOtherShardMs);
-    EXPECT_THAT(h.Run(words), testing::StartsWith("-TRYAGAIN")) << words[0];
+    EXPECT_THAT(h.Run(args), testing::StartsWith("-TRYAGAIN")) << args[0];
   }
   EXPECT_THAT(h.Run("EVAL", "return redis.call('SESSION.REVOKE', 'web', 'ana', 'ALL')", "0"),
               testing::StartsWith("-TRYAGAIN"));

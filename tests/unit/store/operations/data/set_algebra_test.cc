@@ -10,7 +10,7 @@
 namespace cloakroom {
 namespace {
 
-using Words = std::vector<std::string_view>;
+using ArgList = std::vector<std::string_view>;
 using Model = std::set<std::string>;
 
 class SetAlgebraTest : public VerbFixture {
@@ -20,11 +20,11 @@ class SetAlgebraTest : public VerbFixture {
   const Entry* Find(std::string_view key) const { return keys.Find(0, keys.Ref(key), kNow); }
 
   void Make(std::string_view key, const Model& members) {
-    StoreMembers(At(key), Words(members.begin(), members.end()), batch);
+    StoreMembers(At(key), ArgList(members.begin(), members.end()), batch);
     Commit();
   }
-  static Words Listed(const MemberList& list) {
-    return Words(list.views().begin(), list.views().end());
+  static ArgList Listed(const MemberList& list) {
+    return ArgList(list.views().begin(), list.views().end());
   }
   static Model Unordered(const MemberList& list) {
     Model all;
@@ -39,10 +39,10 @@ TEST_F(SetAlgebraTest, FewIntegersComeInAscendingOrder) {
   Make("a", {"1", "20", "3", "x"});
   Make("b", {"100", "3", "20"});
   const Entry* sets[] = {Find("a"), Find("b")};
-  EXPECT_EQ(Listed(Intersect(sets)), (Words{"3", "20"}));
-  EXPECT_EQ(Listed(Unite(std::span(sets).subspan(1), kSeed)), (Words{"3", "20", "100"}));
+  EXPECT_EQ(Listed(Intersect(sets)), (ArgList{"3", "20"}));
+  EXPECT_EQ(Listed(Unite(std::span(sets).subspan(1), kSeed)), (ArgList{"3", "20", "100"}));
   const Entry* reversed[] = {Find("b"), Find("a")};
-  EXPECT_EQ(Listed(Subtract(reversed, kSeed)), Words{"100"});
+  EXPECT_EQ(Listed(Subtract(reversed, kSeed)), ArgList{"100"});
 }
 
 TEST_F(SetAlgebraTest, AbsentSetsAreEmpty) {

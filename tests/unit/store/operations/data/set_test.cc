@@ -11,11 +11,11 @@
 namespace cloakroom {
 namespace {
 
-using Words = std::vector<std::string_view>;
+using ArgList = std::vector<std::string_view>;
 
 class SetTest : public VerbFixture {
  protected:
-  size_t Add(std::string_view key, const Words& members) {
+  size_t Add(std::string_view key, const ArgList& members) {
     const size_t added = AddMembers(At(key), members, batch);
     Commit();
     return added;
@@ -43,25 +43,25 @@ TEST_F(SetTest, CountsAMemberAddedTwiceOnce) {
 
 TEST_F(SetTest, AddingWhatIsThereChangesNothing) {
   Add("s", {"a", "b"});
-  AddMembers(At("s"), Words{"a", "b", "a"}, batch);
-  AddMembers(At("s"), Words{"a"}, batch);
+  AddMembers(At("s"), ArgList{"a", "b", "a"}, batch);
+  AddMembers(At("s"), ArgList{"a"}, batch);
   EXPECT_TRUE(batch.empty());
 }
 
 TEST_F(SetTest, RemovesEachMemberOnce) {
   Add("s", {"a", "b", "c"});
-  EXPECT_EQ(RemoveMembers(At("s"), Words{"a", "a", "zz"}, batch), 1U);
+  EXPECT_EQ(RemoveMembers(At("s"), ArgList{"a", "a", "zz"}, batch), 1U);
   Commit();
   EXPECT_EQ(All("s"), (std::set<std::string>{"b", "c"}));
-  EXPECT_EQ(RemoveMembers(At("s"), Words{"zz", "yy"}, batch), 0U);
-  EXPECT_EQ(RemoveMembers(At("absent"), Words{"a"}, batch), 0U);
+  EXPECT_EQ(RemoveMembers(At("s"), ArgList{"zz", "yy"}, batch), 0U);
+  EXPECT_EQ(RemoveMembers(At("absent"), ArgList{"a"}, batch), 0U);
   EXPECT_TRUE(batch.empty());
 }
 
 // What is gone as a whole is logged as one small op, however many members there were.
 TEST_F(SetTest, RemovingTheLastMemberDeletesTheKey) {
   Add("s", {"a", "b"});
-  EXPECT_EQ(RemoveMembers(At("s"), Words{"b", "a"}, batch), 2U);
+  EXPECT_EQ(RemoveMembers(At("s"), ArgList{"b", "a"}, batch), 2U);
   EXPECT_EQ(Kinds(), std::vector<OpKind>{OpKind::kDelete});
   Commit();
   EXPECT_FALSE(Exists("s"));
@@ -116,7 +116,7 @@ TEST_F(SetTest, SamplesAllIntegersInOrder) {
   Add("s", {"10", "-3", "2"});
   const MemberList sample = SampleMembers(At("s"), 3, random);
   EXPECT_EQ(std::vector<std::string_view>(sample.views().begin(), sample.views().end()),
-            (Words{"-3", "2", "10"}));
+            (ArgList{"-3", "2", "10"}));
 }
 
 TEST_F(SetTest, PopsWhatItReturns) {
@@ -144,7 +144,7 @@ TEST_F(SetTest, PopsWhatItReturns) {
 TEST_F(SetTest, StoringReplacesWhateverIsThere) {
   batch.PutString(0, keys.Ref("s"), "text", kNow + 1000);
   Commit();
-  StoreMembers(At("s"), Words{"a", "b"}, batch);
+  StoreMembers(At("s"), ArgList{"a", "b"}, batch);
   Commit();
   EXPECT_EQ(All("s"), (std::set<std::string>{"a", "b"}));
   EXPECT_EQ(At("s").entry->deadline(), kNoDeadline);

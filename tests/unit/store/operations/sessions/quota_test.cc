@@ -79,14 +79,14 @@ TEST_F(QuotaTest, FindsVisitorsBeforeAnySweep) {
 }
 
 TEST_F(QuotaTest, EachWayToGrowCountsAndNothingElse) {
-  const Words fields = {"n", "255", "text", "a b"};
+  const ArgList fields = {"n", "255", "text", "a b"};
   SessionRequest request = Request("ana");
   request.fields = fields;
   ASSERT_TRUE(Put(kForeign, request).has_value());
   EXPECT_EQ(Counts().bytes, 80U + 3 + (1 + 2) + (4 + 4));
   FillMemory();
   const size_t records = shard.log.size();
-  const Words longer = {"n", "255", "text", "a\1bc"};
+  const ArgList longer = {"n", "255", "text", "a\1bc"};
   EXPECT_EQ(SetFields(kForeign, longer), Failure(Code::kVerbatim));
   EXPECT_EQ(IncrementSession(space(), kForeign, "n", 1, shard.now, shard.batch).error().message,
             "QUOTA max-memory 94 of the namespace leaves no room for this write");
@@ -99,7 +99,7 @@ TEST_F(QuotaTest, EachWayToGrowCountsAndNothingElse) {
   EXPECT_EQ(SetFields(kForeign, {"n", "254"}), 2);
   request.fields = fields;
   EXPECT_TRUE(Put(kForeign, request).has_value());
-  const Words names = {"text"};
+  const ArgList names = {"text"};
   SetSessionRequest deletion;
   deletion.deleted = names;
   EXPECT_EQ(Set(kForeign, deletion), 4);
@@ -126,7 +126,7 @@ TEST_F(QuotaTest, WhatTheCapEndsMakesRoom) {
   FillMemory();
   const MintedSession second = Create("ana");
   EXPECT_EQ(second.evicted.size(), 1U);
-  const Words fields = {"a", "1"};
+  const ArgList fields = {"a", "1"};
   SessionRequest larger = Request("ana");
   larger.fields = fields;
   EXPECT_TRUE(Create(larger).token.starts_with("QUOTA max-memory"));

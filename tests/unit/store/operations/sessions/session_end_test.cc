@@ -90,7 +90,7 @@ TEST_F(SessionTest, RevokeByHandleSparesOthersAndTheException) {
   const MintedSession d = Create("bob");
   const std::string texts[] = {HandleText(a.handle), HandleText(b.handle), HandleText(b.handle),
                                HandleText(d.handle), "no-such-handle--"};
-  const Words handles(std::begin(texts), std::end(texts));
+  const ArgList handles(std::begin(texts), std::end(texts));
   NamedSession except =
       FindNamedSession(space(), "shop", "ana", a.token, true, shard.now, shard.batch);
   EXPECT_EQ(RevokeHandles(space(), "shop", "ana", handles, except, shard.now, shard.batch), 1U);

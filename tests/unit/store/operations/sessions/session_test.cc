@@ -112,10 +112,10 @@ TEST_F(SessionTest, VersionCountsChangesAndFieldsRememberTheirs) {
   EXPECT_EQ(Field(made.token, "a"), "3");
   EXPECT_EQ(Field(made.token, "b"), "2");
   SetSessionRequest erase;
-  const Words absent = {"nothing"};
+  const ArgList absent = {"nothing"};
   erase.deleted = absent;
   EXPECT_EQ(Set(made.token, erase), 3) << "deleting what is not there changes nothing";
-  const Words a = {"a"};
+  const ArgList a = {"a"};
   erase.deleted = a;
   EXPECT_EQ(Set(made.token, erase), 4);
   EXPECT_EQ(Field(made.token, "a"), "(none)");
@@ -127,10 +127,10 @@ TEST_F(SessionTest, VersionCountsChangesAndFieldsRememberTheirs) {
 TEST_F(SessionTest, LostUpdatesAreConflicts) {
   const MintedSession made = Create("ana");
   EXPECT_EQ(SetFields(made.token, {"a", "1", "b", "1", "c", "1"}), 2);
-  const Words set_a = {"a", "2"};
-  const Words set_b = {"b", "2"};
-  const Words only_a = {"a"};
-  const Words only_b = {"b"};
+  const ArgList set_a = {"a", "2"};
+  const ArgList set_b = {"b", "2"};
+  const ArgList only_a = {"a"};
+  const ArgList only_b = {"b"};
   SetSessionRequest first;
   first.if_version = 2;
   first.fields = set_a;
@@ -175,9 +175,9 @@ TEST_F(SessionTest, IncrementIsExactAndBounded) {
 TEST_F(SessionTest, MaxBytesBoundsFieldsAndMetaTogether) {
   Policy("max-bytes", "10");
   SessionRequest request = Request("ana");
-  const Words meta = {"ip", "123"};
-  const Words fields = {"a", "1234"};
-  const Words too_much = {"a", "12345"};
+  const ArgList meta = {"ip", "123"};
+  const ArgList fields = {"a", "1234"};
+  const ArgList too_much = {"a", "12345"};
   request.meta = meta;
   request.fields = too_much;
   EXPECT_TRUE(Create(request).token.starts_with("10 bytes is the limit")) << "for a program, first";
@@ -194,8 +194,8 @@ TEST_F(SessionTest, MaxBytesBoundsFieldsAndMetaTogether) {
 // ---- PUT
 
 TEST_F(SessionTest, PutReplacesWhatItIsGiven) {
-  const Words meta = {"ip", "1"};
-  const Words fields = {"a", "1", "b", "2"};
+  const ArgList meta = {"ip", "1"};
+  const ArgList fields = {"a", "1", "b", "2"};
   SessionRequest request = Request("ana");
   request.meta = meta;
   request.fields = fields;
@@ -205,7 +205,7 @@ TEST_F(SessionTest, PutReplacesWhatItIsGiven) {
   shard.now += kMinuteMs;
 
   SessionRequest again = Request("ana");
-  const Words fewer = {"b", "3"};
+  const ArgList fewer = {"b", "3"};
   again.fields = fewer;
   again.abs_ms = 2 * kHourMs;
   EXPECT_EQ(Put(kForeign, again)->version, 2U);
@@ -304,7 +304,7 @@ TEST_F(SessionTest, PutConditions) {
 TEST_F(SessionTest, ShortenedLifetimesAreNotShared) {
   const auto token = [](int i) { return std::string(kForeign) + std::to_string(i); };
   const auto put = [&](int i, std::optional<TimeMs> abs_ms) {
-    const Words fields = {"cart", "3"};
+    const ArgList fields = {"cart", "3"};
     SessionRequest request = Request("ana");
     request.abs_ms = abs_ms;
     request.fields = fields;

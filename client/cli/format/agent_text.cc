@@ -1,4 +1,4 @@
-#include "client/cli/format/agent_words.h"
+#include "client/cli/format/agent_text.h"
 
 #include <span>
 
@@ -54,7 +54,7 @@ std::string FirstNamed(std::string_view agent, std::span<const AgentMark> marks)
 
 }  // namespace
 
-std::string AgentInWords(std::string_view user_agent) {
+std::string DescribeAgent(std::string_view user_agent) {
   const size_t slash = user_agent.find('/');
   if (slash == std::string_view::npos) return std::string(user_agent);
   std::string program = FirstNamed(user_agent, kBrowsers);

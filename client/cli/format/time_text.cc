@@ -1,4 +1,4 @@
-#include "client/cli/format/time_words.h"
+#include "client/cli/format/time_text.h"
 
 #include <fmt/format.h>
 
@@ -8,7 +8,7 @@
 
 namespace cloakroom {
 
-std::string DateInWords(TimeMs at) {
+std::string DescribeDate(TimeMs at) {
   const std::time_t seconds = at / 1000;
   std::tm local{};
   if (localtime_r(&seconds, &local) == nullptr) return std::to_string(at);
@@ -16,7 +16,7 @@ std::string DateInWords(TimeMs at) {
   return {text.data(), std::strftime(text.data(), text.size(), "%F %T %Z", &local)};
 }
 
-std::string DistanceInWords(TimeMs at, TimeMs now) {
+std::string DescribeDistance(TimeMs at, TimeMs now) {
   struct Unit {
     double seconds;
     const char* name;

@@ -1,4 +1,4 @@
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -17,14 +17,14 @@ bool IsLetter(char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 
 }  // namespace
 
-bool Resembles(std::string_view word, std::string_view name) {
+bool Resembles(std::string_view arg, std::string_view name) {
   const size_t wrong_max = name.size() > kShortName ? 2 : 1;
-  word = word.substr(0, name.size() + wrong_max);
+  arg = arg.substr(0, name.size() + wrong_max);
   const auto letters =
-      static_cast<size_t>(std::find_if_not(word.begin(), word.end(), IsLetter) - word.begin());
-  if (letters >= kLettersMin && EqualsIgnoreCase(word.substr(0, letters), name.substr(0, letters)))
+      static_cast<size_t>(std::find_if_not(arg.begin(), arg.end(), IsLetter) - arg.begin());
+  if (letters >= kLettersMin && EqualsIgnoreCase(arg.substr(0, letters), name.substr(0, letters)))
     return true;
-  const std::vector<size_t> errors = EditDistances(word, name);
+  const std::vector<size_t> errors = EditDistances(arg, name);
   return *std::min_element(errors.begin(), errors.end()) <= wrong_max;
 }
 

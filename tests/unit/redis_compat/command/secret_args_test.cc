@@ -1,4 +1,4 @@
-#include "redis_compat/command/secret_words.h"
+#include "redis_compat/command/secret_args.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 
 #include <cstddef>
 #include <string>
@@ -13,7 +13,7 @@ bool IsBlank(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
 // Whether `c` ends an unquoted argument. As in Redis, vertical tab and form feed do not,
 // although they are skipped between arguments.
-bool EndsWord(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
+bool EndsArg(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
 
 int HexDigit(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -40,21 +40,21 @@ char Unescaped(char c) {
 }
 
 // Reads one argument that contains quotes. It starts at `at`, and at() is its end afterwards.
-class QuotedWord {
+class QuotedArg {
  public:
-  QuotedWord(std::string_view line, size_t at) : line_(line), at_(at) {}
+  QuotedArg(std::string_view line, size_t at) : line_(line), at_(at) {}
 
   [[nodiscard]] bool Read() {
-    while (at_ < line_.size() && !EndsWord(line_[at_])) {
+    while (at_ < line_.size() && !EndsArg(line_[at_])) {
       const char c = line_[at_++];
       if (c == '"') return ReadDouble() && AtBoundary();
       if (c == '\'') return ReadSingle() && AtBoundary();
-      word_ += c;
+      arg_ += c;
     }
     return true;
   }
   [[nodiscard]] size_t at() const { return at_; }
-  [[nodiscard]] std::string Take() { return std::move(word_); }
+  [[nodiscard]] std::string Take() { return std::move(arg_); }
 
  private:
   // After a closing quote, only a blank or the end may follow.
@@ -65,15 +65,15 @@ class QuotedWord {
       const char c = line_[at_++];
       if (c == '"') return true;
       if (c != '\\' || at_ == line_.size()) {
-        word_ += c;
+        arg_ += c;
         continue;
       }
       if (line_[at_] == 'x' && at_ + 2 < line_.size() && HexDigit(line_[at_ + 1]) >= 0 &&
           HexDigit(line_[at_ + 2]) >= 0) {
-        word_ += static_cast<char>(HexDigit(line_[at_ + 1]) * 16 + HexDigit(line_[at_ + 2]));
+        arg_ += static_cast<char>(HexDigit(line_[at_ + 1]) * 16 + HexDigit(line_[at_ + 2]));
         at_ += 3;
       } else {
-        word_ += Unescaped(line_[at_++]);
+        arg_ += Unescaped(line_[at_++]);
       }
     }
     return false;
@@ -84,41 +84,40 @@ class QuotedWord {
       const char c = line_[at_++];
       if (c == '\'') return true;
       if (c == '\\' && at_ < line_.size() && line_[at_] == '\'')
-        word_ += line_[at_++];
+        arg_ += line_[at_++];
       else
-        word_ += c;
+        arg_ += c;
     }
     return false;
   }
 
   std::string_view line_;
   size_t at_;
-  std::string word_;
+  std::string arg_;
 };
 
 }  // namespace
 
-bool SplitInline(std::string_view line, RequestWords& words) {
-  const size_t before = words.views.size();
+bool SplitInline(std::string_view line, RequestArgs& args) {
+  const size_t before = args.views.size();
   size_t at = 0;
   while (true) {
     while (at < line.size() && IsBlank(line[at])) ++at;
     if (at == line.size()) return true;
     size_t end = at;
-    while (end < line.size() && !EndsWord(line[end]) && line[end] != '"' && line[end] != '\'')
-      ++end;
-    if (end == line.size() || EndsWord(line[end])) {
-      words.views.push_back(line.substr(at, end - at));
+    while (end < line.size() && !EndsArg(line[end]) && line[end] != '"' && line[end] != '\'') ++end;
+    if (end == line.size() || EndsArg(line[end])) {
+      args.views.push_back(line.substr(at, end - at));
       at = end;
       continue;
     }
-    QuotedWord quoted(line, at);
+    QuotedArg quoted(line, at);
     if (!quoted.Read()) {
-      words.views.resize(before);
+      args.views.resize(before);
       return false;
     }
     at = quoted.at();
-    words.views.push_back(words.decoded.emplace_back(quoted.Take()));
+    args.views.push_back(args.decoded.emplace_back(quoted.Take()));
   }
 }
 

@@ -1,4 +1,4 @@
-#include "redis_compat/resp/inline_words.h"
+#include "redis_compat/resp/inline_args.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ class InlineWordsTest : public testing::Test {
     words_.Clear();
     return SplitInline(line, words_);
   }
-  RequestWords words_;
+  RequestArgs words_;
 };
 
 TEST_F(InlineWordsTest, BlanksSeparateAndAreSkipped) {
