@@ -75,13 +75,13 @@ Result<void> ExportDump(Disk& disk, Clock& clock, Random& random, const Settings
   const std::string& path = request.export_rdb;
   Shard shard(clock, random, {.databases = settings.databases, .backlog_bytes_max = 0});
   TRY(const RecordHeader newest, LoadReadOnly(disk, settings, request.until, shard));
-  shard.BeginTurn();
+  shard.BeginIteration();
   DumpFile file(disk, path);
   TRY_VOID(file.Open());
   DumpScan scan(shard.keys(), {.time_ms = shard.now()},
                 {.redis_version = kRedisVersion,
                  .wall_ms = shard.wall(),
-                 .ahead_ms = shard.wall_offset_ms(),
+                 .wall_offset_ms = shard.wall_offset_ms(),
                  .dialect = settings.dumps_for_valkey ? RdbDialect::kValkey : RdbDialect::kRedis,
                  .is_export = true});
   TRY_VOID(scan.WriteAll([&file](std::string_view piece) { return file.Write(piece); }));

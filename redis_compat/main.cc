@@ -248,7 +248,7 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
       invocation.server.config.settings();  // valid until `server` is constructed
   UvProcess process;
   if (!invocation.data.is_tool())
-    TRY_VOID(MakeFileRoom(process, settings));  // the event loop needs open files, too
+    TRY_VOID(ReserveFiles(process, settings));  // the event loop needs open files, too
   UvLoop loop;
   UvClock clock;
   const auto random = std::make_unique<UvRandom>();

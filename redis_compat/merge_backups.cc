@@ -92,7 +92,7 @@ Result<void> BeginWithMerged(Disk& disk, const Settings& settings,
                              FirstState& first) {
   TRY(const MergePlan plan, PlanMerge(sources, WithoutTopology::kNewerSource));
   const MergeReport report = ReportOf(plan, sources);
-  for (const std::string& line : report.facts) LogLine(LogLevel::kNotice, line);
+  for (const std::string& line : report.summary) LogLine(LogLevel::kNotice, line);
   for (const std::string& line : report.warnings) LogLine(LogLevel::kWarning, line);
   for (const std::string& line : report.missing) LogLine(LogLevel::kWarning, line);
   if (!may_lack && !report.missing.empty())
@@ -121,7 +121,7 @@ Result<void> MergeBackups(Disk& disk, const Settings& settings,
   TRY(const std::vector<MergeSource> sources, ExamineAll(disk, settings, paths, until, spare));
   TRY(const MergePlan plan, PlanMerge(sources, WithoutTopology::kLaterSource));
   const MergeReport report = ReportOf(plan, sources);
-  for (const auto* const lines : {&report.facts, &report.warnings, &report.missing})
+  for (const auto* const lines : {&report.summary, &report.warnings, &report.missing})
     for (const std::string& line : *lines) fmt::print("{}\n", line);
   TRY(const MergedSnapshot info,
       MergeStates(disk, plan, settings.databases, into, settings.persistence.id_margin));

@@ -30,7 +30,7 @@ class Commands {
   void Measure(benchmark::State& state) {
     std::string out;
     size_t i = 0;
-    harness_.shard.BeginTurn();
+    harness_.shard.BeginIteration();
     for (auto _ : state) {
       const Args args(views_[i]);
       const Dispatcher::Prepared prepared = harness_.dispatcher.Prepare(harness_.client(), args);

@@ -38,14 +38,14 @@ class Sessions {
     return request;
   }
   std::string Create(const SessionRequest& request) {
-    Result<MintedSession> minted = CreateSession(space(), request, now(), random_, batch_);
+    Result<IssuedSession> minted = CreateSession(space(), request, now(), random_, batch_);
     CHECK(minted);
     Commit();
     return std::move(minted->token);
   }
   std::string Create(std::string_view user) { return Create(Request(user)); }
   void Destroy(const std::string& token) {
-    const ShownToken ended[] = {token};
+    const PresentedToken ended[] = {token};
     CHECK(DestroySessions(space(), ended, now(), batch_) == 1);
     Commit();
   }
@@ -218,7 +218,7 @@ void BM_SessionRotate(benchmark::State& state) {
   request.grace_ms = 0;
   for (auto _ : state) {
     std::string& token = sessions.Next();
-    Result<MintedSession> minted = RotateSession(sessions.space(), token, request, sessions.now(),
+    Result<IssuedSession> minted = RotateSession(sessions.space(), token, request, sessions.now(),
                                                  sessions.random(), sessions.batch());
     CHECK(minted);
     sessions.Commit();

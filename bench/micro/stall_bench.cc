@@ -106,7 +106,7 @@ class TimedShard {
     h_.client().wait.End();
   }
 
-  void RunInStep(std::string_view step, std::string_view line) {
+  void RunInSync(std::string_view step, std::string_view line) {
     step_ = step;
     Run(line);
   }
@@ -151,7 +151,7 @@ class TimedShard {
 
   void Sweep() {
     constexpr size_t kUnits = 128;  // the server checks the time after far fewer
-    h_.shard.BeginTurn();
+    h_.shard.BeginIteration();
     for (bool done = false; !done;) {
       const double began_ms = CpuMs();
       done = h_.shard.Sweep(kUnits);
@@ -242,7 +242,7 @@ void ManyUsers(TimedShard& shard) {
   shard.Sweep();
 }
 
-void Visitors(TimedShard& shard) {
+void AnonymousSessions(TimedShard& shard) {
   shard.Fill("session.anon web IDLE {1}", shard.size());
   shard.Run("session.anon small");
   shard.AllowRetries(true);  // visitors are searched
@@ -283,19 +283,19 @@ void HardNames(TimedShard& shard) {
   };
   for (const auto& [kind, name] : names(65'000)) {
     for (int64_t i = 0; i <= shard.size() / 100'000; ++i)
-      shard.RunInStep(kind, fmt::format("user.create {} {} FIELDS 1 name {}", kind, i, name));
+      shard.RunInSync(kind, fmt::format("user.create {} {} FIELDS 1 name {}", kind, i, name));
     for (const std::string& pattern :
          {std::string("*ana*"), "*" + Repeated("a", 1021) + "b*", "*" + Repeated("?", 1021) + "b*"})
       for (const size_t clauses : {1U, 8U})
-        shard.RunInStep(kind, fmt::format("user.scan {} COUNT 10000{} NOCASE", kind,
+        shard.RunInSync(kind, fmt::format("user.scan {} COUNT 10000{} NOCASE", kind,
                                           Repeated(" MATCH name " + pattern, clauses)));
   }
   for (const auto& [kind, name] : names(1020)) {
-    shard.RunInStep(kind,
+    shard.RunInSync(kind,
                     fmt::format("user.create {0} u FIELDS 2 email {1} username {1}", kind, name));
-    shard.RunInStep(kind,
+    shard.RunInSync(kind,
                     fmt::format("user.set {0} u FIELDS 2 email x{1} username x{1}", kind, name));
-    shard.RunInStep(kind, fmt::format("user.find {} email X{}", kind, name));
+    shard.RunInSync(kind, fmt::format("user.find {} email X{}", kind, name));
   }
 }
 
@@ -306,7 +306,7 @@ void ManyFields(TimedShard& shard) {
   for (const std::string_view command :
        {"session.put web 0123456789012345678901 ana", "session.set 0123456789012345678901",
         "user.create web ana", "user.set web ana"})
-    shard.RunInStep("writing", fmt::format("{} {}", command, fields));
+    shard.RunInSync("writing", fmt::format("{} {}", command, fields));
   shard.Round("live");
 }
 
@@ -315,7 +315,7 @@ void HardPatterns(TimedShard& shard) {
   shard.Round("empty");
   const std::string name = Repeated("a", Glob::kBytesMax);
   for (const std::string_view command : {"set {} v", "sadd s {}"})
-    shard.RunInStep("filling", fmt::format(fmt::runtime(command), name));
+    shard.RunInSync("filling", fmt::format(fmt::runtime(command), name));
   const std::map<std::string_view, std::string> patterns = {
       {"letters", "*" + name.substr(Glob::kBytesMax / 2) + "b*"},
       {"stars", Repeated("*a", Glob::kBytesMax / 2 - 1) + "*b"},
@@ -327,7 +327,7 @@ void HardPatterns(TimedShard& shard) {
          {"keys {0}", "scan 0 MATCH {0}", "sscan s 0 MATCH {0}", "config get {0}", "psubscribe {0}",
           "publish {1} hello", "punsubscribe {0}", "acl setuser app reset +get ~{0}",
           "acl dryrun app get {1}"})
-      shard.RunInStep(kind, fmt::format(fmt::runtime(command), pattern, name));
+      shard.RunInSync(kind, fmt::format(fmt::runtime(command), pattern, name));
 }
 
 template <void (*kScenario)(TimedShard&)>
@@ -347,7 +347,7 @@ BENCHMARK(BM_Stall<OneUserRevoked>)->Apply(Sizes);
 BENCHMARK(BM_Stall<OneUserExpired>)->Apply(Sizes);
 BENCHMARK(BM_Stall<DistinctDeadlines>)->Apply(Sizes);
 BENCHMARK(BM_Stall<ManyUsers>)->Apply(Sizes);
-BENCHMARK(BM_Stall<Visitors>)->Apply(Sizes);
+BENCHMARK(BM_Stall<AnonymousSessions>)->Apply(Sizes);
 BENCHMARK(BM_Stall<UsersAndFriends>)->Apply(Sizes);
 BENCHMARK(BM_Stall<HardNames>)->Apply(Sizes);
 BENCHMARK(BM_Stall<ManyFields>)->Apply(Sizes);

@@ -89,7 +89,7 @@ Result<void> ReadEnded(const redisReply& reply, EndedSession& out) {
   });
 }
 
-Result<void> ReadMinted(const redisReply& reply, MintedSession& out) {
+Result<void> ReadIssued(const redisReply& reply, MintedSession& out) {
   TRY_VOID(EachPair(reply, [&out](std::string_view name, const redisReply& value) -> Result<void> {
     if (name == "token") return ReadText(value, out.token);
     if (name == "handle") return ReadText(value, out.handle);
@@ -133,7 +133,7 @@ Result<MintedSession> SessionClient::Create(std::string_view ns, std::string_vie
   AppendMax(args, options.max, options.on_limit);
   AppendPairs(args, "META", options.meta);
   AppendPairs(args, "FIELDS", options.fields);
-  return CallFor(link_, args, ReadMinted);
+  return CallFor(link_, args, ReadIssued);
 }
 
 Result<MintedSession> SessionClient::CreateAnonymous(std::string_view ns,
@@ -143,7 +143,7 @@ Result<MintedSession> SessionClient::CreateAnonymous(std::string_view ns,
   AppendSeconds(args, "ABS", options.abs);
   AppendPairs(args, "META", options.meta);
   AppendPairs(args, "FIELDS", options.fields);
-  return CallFor(link_, args, ReadMinted);
+  return CallFor(link_, args, ReadIssued);
 }
 
 Result<std::optional<SessionView>> SessionClient::Get(std::string_view token,
@@ -193,7 +193,7 @@ Result<MintedSession> SessionClient::Rotate(std::string_view token, const Rotate
   AppendMax(args, options.max, options.on_limit);
   AppendChanges(args, options);
   AppendNamespace(args, options.ns);
-  return CallFor(link_, args, ReadMinted);
+  return CallFor(link_, args, ReadIssued);
 }
 
 Result<int64_t> SessionClient::Destroy(std::span<const std::string> tokens,

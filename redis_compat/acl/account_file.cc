@@ -43,10 +43,10 @@ Result<void> ReadUserLine(std::string line, const RuleContext& context, AclUsers
 /// Reads a line, unless it has a false blank where a real one would do. Without that check two
 /// rules could silently become one password or pattern.
 Result<void> ReadCheckedLine(std::string_view line, const RuleContext& context, AclUsers& users) {
-  const std::optional<FalseBlank> first = FindFalseBlank(line);
+  const std::optional<LookalikeSpace> first = FindFalseBlank(line);
   if (!first) return ReadUserLine(std::string(line), context, users);
   std::string mended(line);
-  while (const std::optional<FalseBlank> blank = FindFalseBlank(mended))
+  while (const std::optional<LookalikeSpace> blank = FindFalseBlank(mended))
     mended.replace(blank->at, blank->size_bytes, " ");
   AclUsers trial;
   if (!ReadUserLine(std::string(Trimmed(mended)), context, trial) &&

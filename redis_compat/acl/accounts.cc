@@ -79,7 +79,7 @@ const AclUser* Accounts::Find(std::string_view name) const {
   return at == users_.end() ? nullptr : at->second.get();
 }
 
-void Accounts::NoteLineBreaks(const AclUsers& users) {
+void Accounts::RecordLineBreaks(const AclUsers& users) {
   for (const auto& [name, user] : users)
     if (user != nullptr)
       with_line_break_.insert(user->passwords.with_line_break.begin(),
@@ -93,7 +93,7 @@ bool Accounts::HasLineBreak(const AclUser& user) const {
 }
 
 void Accounts::Change(const AclUsers& changes, PubSub& pubsub, const ClientState& self) {
-  NoteLineBreaks(changes);
+  RecordLineBreaks(changes);
   for (const auto& [name, user] : changes) {
     CHECK(user != nullptr || name != kDefaultUser);
     if (user == nullptr)
@@ -162,7 +162,7 @@ bool Accounts::LogIn(ClientState& client, std::string_view name, std::string_vie
   for (const char* const ending : {"\n", "\r\n", "\r"})
     if (const std::string longer = std::string(password) + ending; passwords.Has(longer))
       with_line_break_.insert(PasswordHash(longer));
-  server_.users.NoteFailedLogin(client);
+  server_.users.RecordFailedLogin(client);
   LogDenial(client, DenialReason::kAuth, "AUTH", name,
             client.multi.in_exec ? CheckedAt::kExec : CheckedAt::kArrival);
   return false;

@@ -36,7 +36,7 @@ class Accounts {
   void Change(const AclUsers& changes, PubSub& pubsub, const ClientState& self = {});
 
   /// Records which passwords in `users` end in a line break, since their hashes cannot show that.
-  void NoteLineBreaks(const AclUsers& users);
+  void RecordLineBreaks(const AclUsers& users);
   /// Whether `user` is known, from rules or login attempts, to have a password ending in CR or LF.
   [[nodiscard]] bool HasLineBreak(const AclUser& user) const;
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/command/pubsub.h"
 
 namespace cloakroom {
@@ -58,57 +58,58 @@ std::optional<std::string_view> NameInChannel(std::string_view channel, std::str
 
 }  // namespace
 
-const Permissions::Facts& Permissions::FactsOf(const Command& command) {
-  if (command.id >= facts_.size()) facts_.resize(command.id + 1);
-  Facts& facts = facts_[command.id];
-  if (facts.subject != Subject::kUnknown) [[likely]]
-    return facts;
+const Permissions::CommandTraits& Permissions::TraitsOf(const Command& command) {
+  if (command.id >= traits_.size()) traits_.resize(command.id + 1);
+  CommandTraits& traits = traits_[command.id];
+  if (traits.subject != Subject::kUnknown) [[likely]]
+    return traits;
   const CommandSpec& spec = *command.spec;
   const std::vector<KeySpec> keys = KeySpecsOf(command);
-  if (IsOfNamespaces(spec)) {
+  if (UsesNamespace(spec)) {
     const bool names_one = spec.syntax.starts_with("ns") || spec.syntax.starts_with("[ns") ||
-                           (spec.flags & kOfRows) != 0;
-    facts.subject = names_one ? Subject::kNamespace : Subject::kSomeNamespaces;
+                           (spec.flags & kTableCommand) != 0;
+    traits.subject = names_one ? Subject::kNamespace : Subject::kSomeNamespaces;
   } else if ((spec.flags & kNamesChannel) != 0) {
-    facts.subject = Subject::kChannel;
+    traits.subject = Subject::kChannel;
   } else if ((spec.flags & kNamesChannels) != 0) {
-    facts.subject = Subject::kChannels;
+    traits.subject = Subject::kChannels;
   } else if ((spec.flags & kNamesPatterns) != 0) {
-    facts.subject = Subject::kPatterns;
+    traits.subject = Subject::kPatterns;
   } else if (command.full_name == "script|flush") {
-    facts.subject = Subject::kAllAccounts;
+    traits.subject = Subject::kAllAccounts;
   } else if (keys.empty() || keys[0].flags == "not_key") {
-    facts.subject = Subject::kNothing;
+    traits.subject = Subject::kNothing;
   } else {
-    facts.subject = Subject::kKeys;
+    traits.subject = Subject::kKeys;
     if (keys.size() == 1 && !HasName(keys[0].flags, "variable_flags"))
-      facts.use = UseOfFlags(keys[0].flags);
+      traits.use = UseOfFlags(keys[0].flags);
   }
-  return facts;
+  return traits;
 }
 
 std::optional<Denial> Permissions::Check(const Selector& selector, const Command& command,
                                          Args args) {
   if (!selector.AllowsCommand(command, args.size() > 1 ? args[1] : std::string_view()))
     return Denial{};
-  const Facts& facts = FactsOf(command);
-  switch (facts.subject) {
+  const CommandTraits& traits = TraitsOf(command);
+  switch (traits.subject) {
     case Subject::kKeys:
       if (selector.has_all_keys()) break;
       keys_.clear();
       static_cast<void>(FindKeys(*command.spec, args, keys_));  // the handler checks arguments
       for (const size_t arg_index : keys_) {
         if (selector.AllowsKey(args[arg_index], kReadsKey | kWritesKey)) continue;
-        const uint8_t use = facts.use ? *facts.use : UseOfFlags(KeyUseOf(command, args, arg_index));
+        const uint8_t use =
+            traits.use ? *traits.use : UseOfFlags(KeyUseOf(command, args, arg_index));
         if (!selector.AllowsKey(args[arg_index], use)) return Denial{DenialReason::kKey, arg_index};
       }
       break;
     case Subject::kChannel:
     case Subject::kChannels:
     case Subject::kPatterns:
-      for (size_t arg_index = 1; arg_index < (facts.subject == Subject::kChannel ? 2 : args.size());
-           ++arg_index)
-        if (!selector.AllowsChannel(args[arg_index], facts.subject == Subject::kPatterns))
+      for (size_t arg_index = 1;
+           arg_index < (traits.subject == Subject::kChannel ? 2 : args.size()); ++arg_index)
+        if (!selector.AllowsChannel(args[arg_index], traits.subject == Subject::kPatterns))
           return Denial{DenialReason::kChannel, arg_index};
       break;
     case Subject::kNamespace:
@@ -125,13 +126,13 @@ std::optional<Denial> Permissions::Check(const Selector& selector, const Command
 }
 
 std::optional<Denial> Permissions::Check(const AclUser& user, const Command& command, Args args) {
-  const Facts& facts = FactsOf(command);
+  const CommandTraits& traits = TraitsOf(command);
   Denial nearest;
   for (const Selector& selector : user.selectors) {
     const std::optional<Denial> denial = Check(selector, command, args);
-    if (!denial && facts.subject == Subject::kChannel && !MayWatchMessage(user, args[1], args[2]))
+    if (!denial && traits.subject == Subject::kChannel && !MayWatchMessage(user, args[1], args[2]))
       return Denial{DenialReason::kChannel, 1};
-    if (!denial && facts.subject == Subject::kAllAccounts && HasPartOfData(user)) return Denial{};
+    if (!denial && traits.subject == Subject::kAllAccounts && HasPartOfData(user)) return Denial{};
     if (!denial)
       return user.ceiling == nullptr ? std::nullopt : Check(*user.ceiling, command, args);
     if (std::tie(denial->reason, denial->arg_index) > std::tie(nearest.reason, nearest.arg_index))

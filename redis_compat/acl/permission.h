@@ -42,16 +42,16 @@ class Permissions {
     kSomeNamespaces,  // only the handler can determine which
     kAllAccounts,     // state that all accounts share; see IsTenant
   };
-  struct Facts {
+  struct CommandTraits {
     Subject subject = Subject::kUnknown;
     std::optional<uint8_t> use;  // applies to all keys; nullopt: depends on the arguments
   };
 
-  [[nodiscard]] const Facts& FactsOf(const Command& command);
+  [[nodiscard]] const CommandTraits& TraitsOf(const Command& command);
   [[nodiscard]] std::optional<Denial> Check(const Selector& selector, const Command& command,
                                             Args args);
 
-  std::vector<Facts> facts_;  // indexed by Command::id
+  std::vector<CommandTraits> traits_;  // indexed by Command::id
   std::vector<size_t> keys_;
 };
 

@@ -6,7 +6,7 @@
 #include <cctype>
 
 #include "redis_compat/command/args.h"
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/command/foreign_commands.h"
 #include "redis_compat/command/pubsub.h"
 #include "store/base/format.h"
@@ -163,7 +163,7 @@ void Selector::Set(const Command& command, bool allow) {
 
 /// Appends a rule, and drops the earlier ones that it overrules wholly. A rule that only repeats
 /// +@all or -@all is left out.
-void Selector::NoteRule(const std::string& name, bool allow) {
+void Selector::RecordRule(const std::string& name, bool allow) {
   std::erase_if(command_rules_, [&name](std::string_view rule) {
     rule.remove_prefix(1);
     return rule == name || rule.starts_with(name + "|");
@@ -181,7 +181,7 @@ Result<void> Selector::ChangeCategory(std::string_view name, bool allow, const R
     for (const auto& sub : command->subcommands)
       if (IsInCategory(*sub, category)) Set(*sub, allow);
   }
-  NoteRule("@" + category, allow);
+  RecordRule("@" + category, allow);
   return {};
 }
 
@@ -217,7 +217,7 @@ Result<void> Selector::ChangeCommand(std::string_view name, bool allow, const Re
   // The account of a Redis's replicas serves ours too.
   if (const Command* const ours = lower == "psync" ? registry.FindOriginal("replicate") : nullptr)
     Set(*ours, allow);
-  NoteRule(lower, allow);
+  RecordRule(lower, allow);
   return {};
 }
 

@@ -90,7 +90,7 @@ class Selector {
                                            const Registry& registry);
   void ResetCommands(bool allow);
   void Set(const Command& command, bool allow);
-  void NoteRule(const std::string& name, bool allow);
+  void RecordRule(const std::string& name, bool allow);
 
   std::bitset<kCommandsMax> commands_;                        // indexed by Command::id
   std::vector<std::pair<uint32_t, std::string>> first_args_;  // allowed despite a denied command

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "redis_compat/command/args.h"
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/command/edit_distance.h"
 #include "store/base/format.h"
 #include "store/base/text/utf8.h"
@@ -172,7 +172,7 @@ Result<AclUser> UserOfRules(std::string_view text, const RuleContext& context,
 }
 
 std::string DescribeRefusal(const Error& error, std::string_view refused, std::string_view rules,
-                            UnknownRules stray) {
+                            UnknownRules unknown) {
   if (refused.empty()) return error.message;
   std::vector<std::string_view> args;
   ForEachName(rules, [&args](std::string_view arg) { args.push_back(arg); });
@@ -185,18 +185,19 @@ std::string DescribeRefusal(const Error& error, std::string_view refused, std::s
     // It may be the rest of a password with a blank, or a password without its >.
     if (at != args.begin() && is_secret(at[-1]))
       return fmt::format("Error in {}, the word after the password: {}", place, error.message);
-    if (stray == UnknownRules::kHidden) return fmt::format("Error in {}: {}", place, error.message);
+    if (unknown == UnknownRules::kHidden)
+      return fmt::format("Error in {}: {}", place, error.message);
   }
   if (is_secret(refused) || refused.find_first_of("><") != refused.npos)
     return fmt::format("Error in {}, a password: {}", place, error.message);
   std::string shown;
   AppendPrintable(shown, refused);
-  const std::optional<FalseBlank> blank = FindFalseBlank(refused);
+  const std::optional<LookalikeSpace> blank = FindFalseBlank(refused);
   return fmt::format("Error in applying operation '{}': {}{}{}", shown, error.message,
                      blank ? ": it has " : "", blank ? blank->name : "");
 }
 
-std::optional<FalseBlank> FindFalseBlank(std::string_view text) {
+std::optional<LookalikeSpace> FindFalseBlank(std::string_view text) {
   constexpr std::pair<std::string_view, std::string_view> kFalseBlanks[] = {
       {"\xC2\xA0", "a no-break space (U+00A0)"},
       {"\xE2\x80\xAF", "a narrow no-break space (U+202F)"},
@@ -210,7 +211,7 @@ std::optional<FalseBlank> FindFalseBlank(std::string_view text) {
       {"\xA0", "a no-break space (byte A0)"}};
   for (const auto& [bytes, name] : kFalseBlanks)
     if (const size_t at = text.find(bytes); at != text.npos && (bytes.size() > 1 || !IsUtf8(text)))
-      return FalseBlank{at, bytes.size(), name};
+      return LookalikeSpace{at, bytes.size(), name};
   return std::nullopt;
 }
 

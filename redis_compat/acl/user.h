@@ -69,15 +69,15 @@ enum class UnknownRules : uint8_t { kNamed, kHidden };
 /// Describes the rule `refused` within the space-separated `rules`, for an error about a file.
 /// A rule that may be a password is identified only by its position.
 [[nodiscard]] std::string DescribeRefusal(const Error& error, std::string_view refused,
-                                          std::string_view rules, UnknownRules stray);
+                                          std::string_view rules, UnknownRules unknown);
 
 /// A character that is invisible or looks like a space, but does not separate arguments.
-struct FalseBlank {
+struct LookalikeSpace {
   size_t at = 0;
   size_t size_bytes = 0;
   std::string_view name;
 };
-[[nodiscard]] std::optional<FalseBlank> FindFalseBlank(std::string_view text);
+[[nodiscard]] std::optional<LookalikeSpace> FindFalseBlank(std::string_view text);
 
 ///   errors  kInvalid  the name is empty, too long, or contains whitespace or NUL
 [[nodiscard]] Result<void> CheckUserName(std::string_view name);

@@ -108,7 +108,7 @@ ClusterNode::ClusterNode(const Env& env, const Settings& settings)
                  Audience audience) { events_.message(channel, payload, sharded, audience); }),
       events_timer_(env.scheduler.MakeTimer([] {})),
       seeds_(settings.cluster.join),
-      move_options_{.hash_seed = env.random.Draw(),
+      move_options_{.hash_seed = env.random.Next(),
                     .bytes_per_second = settings.cluster.migration_bandwidth},
       moves_timer_(env.scheduler.MakeTimer([] {})) {
   scripts_.set_bytes_max(settings.script_bytes_max);
@@ -143,7 +143,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
            .recall_reads = [this] { return read_grants_->Recall(); },
            .may_take_over = [this](NodeId node) { return disks_->MayTakeOver(*topology(), node); },
            .disk_hung_ms = [this](NodeId node) { return disks_->HungMs(node); },
-           .may_be_second = [this] { return links_->MayBeSecond(); },
+           .may_be_second = [this] { return links_->MayBeDuplicate(); },
            .failed = [this](const Error& error) { events_.failed(error); }}));
   NodeLinks::Options options{.node = member_->node(),
                              .address = EntryFor(settings).link_address(),
@@ -159,7 +159,7 @@ Result<void> ClusterNode::Open(const Settings& settings, uint64_t directory_stam
       NodeLinks::Events{
           .received =
               [this](const PeerAddress& from, std::string_view message) {
-                if (!member_->Receive(from, message)) NoteStranger(from, message);
+                if (!member_->Receive(from, message)) RecordStranger(from, message);
               },
           .accepted = [this](NodeConnection connection) { Accepted(std::move(connection)); }});
   if (topology() != nullptr) links_->namesakes().Learn(*topology());
@@ -214,7 +214,7 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
                 "cluster-witness, or with an empty directory");
   copy_ = std::make_unique<ClusterReplica>(
       env_.disk, shard, replication,
-      ClusterReplica::Events{.wake = [this] { env_.scheduler.RequestTurn(); },
+      ClusterReplica::Events{.wake = [this] { env_.scheduler.RequestIteration(); },
                              .is_busy = [this] { return events_.is_busy(); },
                              .appointed = [this] { ConfigureWatchdog(); },
                              .failed = [this](const Error& error) { events_.failed(error); }});
@@ -224,16 +224,16 @@ Result<void> ClusterNode::Begin(Shard& shard, Replication& replication, bool sta
   TRY_VOID(copy_->Begin(*member_));
   moves_ = std::make_unique<SlotMoves>(*rpc_, *member_, move_options_, [this] {
     slots_are_free_ = true;
-    env_.scheduler.RequestTurn();
+    env_.scheduler.RequestIteration();
   });
   logins_ = std::make_unique<ShardLogins>(*rpc_, env_.random, *member_, *moves_);
   moves_->SetBusy([this](const SlotSet& slots) {
-    return rows_->leaving().KeepsSlots(slots) || logins_->IsUnderWay(slots) ||
+    return rows_->outgoing().KeepsSlots(slots) || logins_->IsUnderWay(slots) ||
            rows_->skipper().is_due();
   });
   if (member_->has_cluster() &&
       (replication.persistence()->state_given() || copy_->rollback() == Rollback::kDone))
-    rows_->skipper().NoteRollback(replication.persistence()->options().id_margin);
+    rows_->skipper().RecordRollback(replication.persistence()->options().id_margin);
   member_->Begin(*copy_, state_is_whole);
   LearnSlots();
   if (!seeds_.empty() && !member_->has_cluster() && IsWorthKeeping(shard.keys(), shard.now())) {
@@ -283,7 +283,7 @@ void ClusterNode::AcceptClient(StreamPtr channel, std::string_view greeting,
 }
 
 void ClusterNode::TakeDetour(ShardId shard, const PeerAddress& via) {
-  health_.NoteDetour(shard);
+  health_.RecordDetour(shard);
   // Nodes before build 4 hand a connection on to the primary of their own shard.
   const auto leads_there = [&](const TopologyNode& node) {
     const TopologyShard* const its = topology()->ShardWith(node.id);
@@ -317,7 +317,7 @@ void ClusterNode::TopologyChanged() {
         voters_ < kFailoverVotersMin ? ". With fewer than 3, there is no automatic failover" : "");
   }
   topology_is_new_ = true;
-  env_.scheduler.RequestTurn();
+  env_.scheduler.RequestIteration();
 }
 
 void ClusterNode::ConfigureWatchdog() {
@@ -357,7 +357,7 @@ void ClusterNode::TakeMessage(const NodeMessage& message) {
     return TakeReadLeaseMessage(message);
   moves_->OnMessage(message);
   rpc_->transport.OnMessage(message);
-  env_.scheduler.RequestTurn();
+  env_.scheduler.RequestIteration();
 }
 
 void ClusterNode::TakeReadLeaseMessage(const NodeMessage& message) {
@@ -370,29 +370,29 @@ void ClusterNode::TakeReadLeaseMessage(const NodeMessage& message) {
 bool ClusterNode::LeaveBeforeStop(std::function<void()> then) {
   const bool has_others = shard_ != nullptr && shard_->replica_acks().commit_index().has_value();
   const bool has_role = member_->leads() ? has_others : member_->IsCandidate();
-  if (leaving_ != nullptr || !has_role) return false;
+  if (handover_ != nullptr || !has_role) return false;
   member_->HandOver();
   leaves_until_us_ = env_.clock.MonotonicUs() + kLeaveMaxUs;
-  leaving_ = env_.scheduler.MakeTimer([this, then = std::move(then)] {
+  handover_ = env_.scheduler.MakeTimer([this, then = std::move(then)] {
     const bool waits =
         (member_->leads() || member_->IsCandidate()) && env_.clock.MonotonicUs() < leaves_until_us_;
     if (!waits) return then();
     member_->HandOver();  // again, if a handover that was under way has failed
-    leaving_->Start(kLeaveStepMs);
+    handover_->Start(kLeaveStepMs);
   });
-  leaving_->Start(kLeaveStepMs);
+  handover_->Start(kLeaveStepMs);
   return true;
 }
 
 // Event-loop iterations
 
-bool ClusterNode::BeginTurn() {
+bool ClusterNode::BeginIteration() {
   if (scripts_.TakeFlush()) events_.scripts_flushed();
   if (std::exchange(topology_is_new_, false)) events_.topology_changed();
   for (const ShardId shard : std::exchange(with_new_primary_, {}))
     if (!is_here_ || shard != member_->shard()) events_.other_primary_changed(shard);
   if (copy_ == nullptr) return true;
-  copy_->HandOnConfirmations();  // replies may wait for them
+  copy_->PropagateAcks();  // replies may wait for them
   read_grants_->Advance();
   has_fresh_copy_ = copy_->IsFresh(env_.clock.MonotonicUs()) && has_shard_;
   if (std::exchange(slots_are_free_, false)) events_.slots_released();
@@ -412,7 +412,7 @@ bool ClusterNode::BeginTurn() {
   return true;
 }
 
-bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
+bool ClusterNode::EndIteration(int64_t slice_us, size_t served) {
   const int64_t now_us = env_.clock.MonotonicUs();
   if (const Topology* const known = topology(); known != nullptr && disk_watch_ != nullptr) {
     disks_->Update(*known, {disk_watch_->state(), disk_watch_->recent_stall_ms()},
@@ -439,21 +439,22 @@ bool ClusterNode::EndTurn(int64_t slice_us, size_t served) {
 
 // ClusterControl
 
-ClusterControl::Heard ClusterNode::HeardOf(NodeId node) const {
-  Heard heard;
+ClusterControl::Contact ClusterNode::LastContact(NodeId node) const {
+  Contact contact;
   if (node == self()) {
     // No node is in contact with a process that is rejected, or that has another secret.
     const bool is_refused = links_->namesakes().is_second() ||
                             (member_->topology() == nullptr && topology() != nullptr &&
                              !admission_.WhoHasAnotherSecret(*topology()).empty());
-    heard.silent_ms = is_refused ? (env_.clock.MonotonicUs() - started_us_) / 1000 : 0;
-    if (shard_ != nullptr) heard.newest = shard_->newest().sequence;
-    if (shard_ != nullptr) heard.epoch = shard_->newest().epoch;
-    return heard;
+    contact.since_contact_ms = is_refused ? (env_.clock.MonotonicUs() - started_us_) / 1000 : 0;
+    if (shard_ != nullptr) contact.newest = shard_->newest().sequence;
+    if (shard_ != nullptr) contact.epoch = shard_->newest().epoch;
+    return contact;
   }
-  if (const std::optional<TimeMs> silent_ms = member_->SilentMs(node)) heard.silent_ms = *silent_ms;
-  if (copy_ != nullptr) heard.newest = copy_->ConfirmedBy(node);
-  return heard;
+  if (const std::optional<TimeMs> since_contact_ms = member_->SinceContactMs(node))
+    contact.since_contact_ms = *since_contact_ms;
+  if (copy_ != nullptr) contact.newest = copy_->ConfirmedBy(node);
+  return contact;
 }
 
 ClusterControl::Moves ClusterNode::moves() const {
@@ -482,20 +483,21 @@ ClusterHealth ClusterNode::Health() {
   health_due_us_ = env_.clock.MonotonicUs() + HealthWatch::kLookMs * 1000;
   ClusterHealth health;
   if (topology() != nullptr)
-    health =
-        health_.Look({.topology = *topology(),
-                      .is_chosen = member_->topology() != nullptr,
-                      .self = self(),
-                      .is_new = admission_.is_new(),
-                      .serves = serves() || member_->IsLeaseDelayed(),
-                      .incarnation = member_->incarnation(),
-                      .has_fresh_copy = has_fresh_copy_,
-                      .silent_ms = [this](NodeId node) { return member_->SilentMs(node); },
-                      .disk_state = [this](NodeId node) { return disks_->Of(node).state; },
-                      .has_link = [this](ShardId shard) { return shard_links_->IsUp(shard); }});
-  health.all_disks_impaired =
-      health.disk_faults.contains(self()) &&
-      disks_->AreOthersImpaired(*topology(), [this](NodeId id) { return member_->SilentMs(id); });
+    health = health_.Look(
+        {.topology = *topology(),
+         .is_chosen = member_->topology() != nullptr,
+         .self = self(),
+         .is_new = admission_.is_new(),
+         .serves = serves() || member_->IsLeaseDelayed(),
+         .incarnation = member_->incarnation(),
+         .has_fresh_copy = has_fresh_copy_,
+         .since_contact_ms = [this](NodeId node) { return member_->SinceContactMs(node); },
+         .disk_state = [this](NodeId node) { return disks_->Of(node).state; },
+         .has_link = [this](ShardId shard) { return shard_links_->IsUp(shard); }});
+  health.all_disks_impaired = health.disk_faults.contains(self()) &&
+                              disks_->AreOthersImpaired(*topology(), [this](NodeId id) {
+                                return member_->SinceContactMs(id);
+                              });
   if (std::string why = admission_.WhyOutside(topology(), self()); !why.empty())
     health.why_not_ready = std::move(why);
   if (links_->namesakes().is_second()) health.why_not_ready = kKeptOut;
@@ -504,7 +506,7 @@ ClusterHealth ClusterNode::Health() {
 
 /// Records a message that was refused because its sender belongs to another cluster. One of the
 /// two clusters may have been recovered from the other.
-void ClusterNode::NoteStranger(const PeerAddress& from, std::string_view message) {
+void ClusterNode::RecordStranger(const PeerAddress& from, std::string_view message) {
   const Result<NodeMessage> read = DecodeNodeMessage(message);
   const Topology* const known = topology();
   if (!read || known == nullptr || read->cluster == kNoCluster || read->cluster == known->cluster)

@@ -143,26 +143,26 @@ class ClusterNode final : public ClusterControl {
 
   /// Called before each event-loop iteration. Delivers pending events, such as a change of role.
   ///   returns  false: this iteration must execute no commands. See ClusterMember::RenewsLease
-  [[nodiscard]] bool BeginTurn();
+  [[nodiscard]] bool BeginIteration();
   /// Called before an iteration during which a slow script is running.
-  void BeginBusyTurn() {
-    copy_->HandOnConfirmations();
+  void BeginBusyIteration() {
+    copy_->PropagateAcks();
     read_grants_->Advance();
     if (member_->topology() != nullptr && events_.has_subscribers())
       event_relay_.Announce(*member_->topology(), self(), events_.has_session_listeners());
   }
-  /// Whether the primary of any shard has changed since BeginTurn.
+  /// Whether the primary of any shard has changed since BeginIteration.
   [[nodiscard]] bool has_new_primary() const { return !with_new_primary_.empty(); }
   /// Called after the commands of each iteration. Migrates slots for about `slice_us`.
   ///   served   how many requests the iteration has executed
   ///   returns  whether the next iteration should begin at once
-  [[nodiscard]] bool EndTurn(int64_t slice_us, size_t served);
+  [[nodiscard]] bool EndIteration(int64_t slice_us, size_t served);
 
   // ClusterControl
   [[nodiscard]] NodeId self() const override { return member_->node(); }
   [[nodiscard]] const Topology* topology() const override {
     // After a start, the other nodes may not be up yet to confirm the topology on this disk.
-    return member_->topology() != nullptr ? member_->topology() : member_->newest_heard();
+    return member_->topology() != nullptr ? member_->topology() : member_->newest_received();
   }
   [[nodiscard]] std::vector<std::string> Warnings() const override;
   [[nodiscard]] bool expects_topology() const override {
@@ -210,7 +210,7 @@ class ClusterNode final : public ClusterControl {
   [[nodiscard]] bool WereAcksDelayed(TimeMs span_ms) const override {
     return member_->WereAcksDelayed(span_ms);
   }
-  [[nodiscard]] Heard HeardOf(NodeId node) const override;
+  [[nodiscard]] Contact LastContact(NodeId node) const override;
   [[nodiscard]] ClusterHealth Health() override;
   void ForEachLink(FunctionRef<void(const Link& link)> visit) const override;
   [[nodiscard]] ClusterRequests& requests() override { return *requests_; }
@@ -229,7 +229,7 @@ class ClusterNode final : public ClusterControl {
   void LearnSlots();
   void TakeMessage(const NodeMessage& message);
   void TakeReadLeaseMessage(const NodeMessage& message);
-  void NoteStranger(const PeerAddress& from, std::string_view message);
+  void RecordStranger(const PeerAddress& from, std::string_view message);
   [[nodiscard]] bool HasStranger() const;
 
   const Env env_;
@@ -280,10 +280,10 @@ class ClusterNode final : public ClusterControl {
   bool has_shard_ = false;                 // according to the newest topology
   bool has_fresh_copy_ = false;
   size_t voters_ = 0;        // the number of voters that was last logged
-  std::string stranger_;     // a warning: see NoteStranger
+  std::string stranger_;     // a warning: see RecordStranger
   int64_t stranger_us_ = 0;  // when that warning was last raised
 
-  std::unique_ptr<Timer> leaving_;  // polls for the end of the handover: see LeaveBeforeStop
+  std::unique_ptr<Timer> handover_;  // polls for the end of the handover: see LeaveBeforeStop
   int64_t leaves_until_us_ = 0;
 };
 

@@ -10,38 +10,39 @@
 namespace cloakroom {
 namespace {
 
-bool IsHeard(const HealthWatch::Facts& facts, NodeId node) {
-  return node == facts.self || facts.silent_ms(node).value_or(INT64_MAX) <= HealthWatch::kSilentMs;
+bool IsReachable(const HealthWatch::Info& info, NodeId node) {
+  return node == info.self ||
+         info.since_contact_ms(node).value_or(INT64_MAX) <= HealthWatch::kUnreachableMs;
 }
 
-bool IsInStep(const HealthWatch::Facts& facts, const TopologyShard& shard) {
+bool IsInSync(const HealthWatch::Info& info, const TopologyShard& shard) {
   // After a restart the topology still tells of the last process.
-  if (shard.primary == facts.self) return facts.has_fresh_copy;
+  if (shard.primary == info.self) return info.has_fresh_copy;
   return std::any_of(
-      shard.replicas.begin(), shard.replicas.end(), [&facts](const ShardReplica& copy) {
-        return copy.node == facts.self && copy.in_step && copy.incarnation == facts.incarnation;
+      shard.replicas.begin(), shard.replicas.end(), [&info](const ShardReplica& copy) {
+        return copy.node == info.self && copy.in_sync && copy.incarnation == info.incarnation;
       });
 }
 
 /// A shard with a replica on an unreachable node, or nullptr.
-const TopologyShard* ShardWithSilentCopy(const HealthWatch::Facts& facts) {
-  for (const TopologyShard& shard : facts.topology.shards)
+const TopologyShard* ShardWithUnreachableReplica(const HealthWatch::Info& info) {
+  for (const TopologyShard& shard : info.topology.shards)
     for (const ShardReplica& copy : shard.replicas)
-      if (!IsHeard(facts, copy.node)) return &shard;
+      if (!IsReachable(info, copy.node)) return &shard;
   return nullptr;
 }
 
 /// A shard that has too few in-sync replicas although it has more nodes, or nullptr.
-const ClusterHealth::Shard* ShardBehind(const HealthWatch::Facts& facts,
+const ClusterHealth::Shard* ShardBehind(const HealthWatch::Info& info,
                                         const ClusterHealth& health) {
   for (const ClusterHealth::Shard& shard : health.shards) {
     const auto nodes = std::count_if(
-        facts.topology.nodes.begin(), facts.topology.nodes.end(), [&](const TopologyNode& node) {
-          const TopologyShard* const has = facts.topology.ShardWith(node.id);
+        info.topology.nodes.begin(), info.topology.nodes.end(), [&](const TopologyNode& node) {
+          const TopologyShard* const has = info.topology.ShardWith(node.id);
           return !node.delayed &&
                  (node.shard == shard.id || (has != nullptr && has->id == shard.id));
         });
-    if (shard.copies_in_step < std::min(health.copies_wanted, static_cast<size_t>(nodes)))
+    if (shard.replicas_in_sync < std::min(health.copies_wanted, static_cast<size_t>(nodes)))
       return &shard;
   }
   return nullptr;
@@ -54,25 +55,25 @@ bool HealthWatch::IsWithin(std::optional<int64_t> since_us, TimeMs span_ms) cons
 }
 
 /// Whether clients get to the primary of a shard, if that is another node.
-bool HealthWatch::Reaches(const Facts& facts, const TopologyShard& shard) const {
-  if (shard.primary == kNoNode || !facts.has_link(shard.id)) return false;
+bool HealthWatch::Reaches(const Info& info, const TopologyShard& shard) const {
+  if (shard.primary == kNoNode || !info.has_link(shard.id)) return false;
   const auto detour = detours_us_.find(shard.id);
-  return IsHeard(facts, shard.primary) ||
-         (detour != detours_us_.end() && IsWithin(detour->second, kSilentMs));
+  return IsReachable(info, shard.primary) ||
+         (detour != detours_us_.end() && IsWithin(detour->second, kUnreachableMs));
 }
 
-ClusterHealth HealthWatch::Look(const Facts& facts) {
-  const Topology& topology = facts.topology;
+ClusterHealth HealthWatch::Look(const Info& info) {
+  const Topology& topology = info.topology;
   ClusterHealth health;
   for (const TopologyNode& node : topology.nodes) {
-    if (!IsHeard(facts, node.id))
-      ++health.silent_nodes;
+    if (!IsReachable(info, node.id))
+      ++health.unreachable_nodes;
     else if (HasNode(topology.voters, node.id))
-      ++health.voters_heard;
-    if (const DiskState state = facts.disk_state(node.id); state != DiskState::kOk)
+      ++health.voters_reachable;
+    if (const DiskState state = info.disk_state(node.id); state != DiskState::kOk)
       health.disk_faults[node.id] = state;
   }
-  health.has_quorum = facts.serves || 2 * health.voters_heard > topology.voters.size();
+  health.has_quorum = info.serves || 2 * health.voters_reachable > topology.voters.size();
   health.copies_wanted = ShardRules::Of(topology).replication_factor();
   std::set<ShardId> with_slots;
   for (const auto* const ranges : {&topology.slots, &topology.friend_slots})
@@ -83,14 +84,14 @@ ClusterHealth HealthWatch::Look(const Facts& facts) {
     its.id = shard.id;
     // A reachable primary has no lease if the voters are gone.
     its.is_served =
-        shard.primary == facts.self ? facts.serves : health.has_quorum && Reaches(facts, shard);
+        shard.primary == info.self ? info.serves : health.has_quorum && Reaches(info, shard);
     for (const ShardReplica& copy : shard.replicas)
-      if (copy.in_step && IsHeard(facts, copy.node)) ++its.copies_in_step;
+      if (copy.in_sync && IsReachable(info, copy.node)) ++its.replicas_in_sync;
   }
-  health.why_not_ready = WhyNoAnswers(facts, health);
-  const TopologyNode* const self = topology.Find(facts.self);
-  if (self == nullptr || !facts.is_chosen) return health;
-  std::string why = WhyNotInPlace(facts, health, *self);
+  health.why_not_ready = WhyNoAnswers(info, health);
+  const TopologyNode* const self = topology.Find(info.self);
+  if (self == nullptr || !info.is_chosen) return health;
+  std::string why = WhyNotInPlace(info, health, *self);
   if (!health.why_not_ready.empty()) return health;
   was_in_place_ = was_in_place_ || why.empty();
   health.why_not_ready = std::move(why);
@@ -98,27 +99,27 @@ ClusterHealth HealthWatch::Look(const Facts& facts) {
 }
 
 /// One shard is enough. Otherwise the death of a shard would take all nodes out of service.
-std::string HealthWatch::WhyNoAnswers(const Facts& facts, const ClusterHealth& health) {
-  if (!facts.is_chosen) return "this node has not reached a majority of the voters since its start";
+std::string HealthWatch::WhyNoAnswers(const Info& info, const ClusterHealth& health) {
+  if (!info.is_chosen) return "this node has not reached a majority of the voters since its start";
   if (std::any_of(health.shards.begin(), health.shards.end(),
                   [](const ClusterHealth::Shard& shard) { return shard.is_served; }))
     answered_us_ = clock_.MonotonicUs();
   if (IsWithin(answered_us_, kFailoverMs)) return {};
   if (health.has_quorum) return "this node cannot reach any primary";
-  return fmt::format("this node has no quorum: it reaches {} of {} voters", health.voters_heard,
-                     facts.topology.voters.size());
+  return fmt::format("this node has no quorum: it reaches {} of {} voters", health.voters_reachable,
+                     info.topology.voters.size());
 }
 
 /// Why the cluster cannot yet count on this node as it did on the one before it.
-std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& health,
+std::string HealthWatch::WhyNotInPlace(const Info& info, const ClusterHealth& health,
                                        const TopologyNode& self) {
-  const Topology& topology = facts.topology;
+  const Topology& topology = info.topology;
   if (!member_us_) member_us_ = clock_.MonotonicUs();
   if (self.leaves) return {};
   const bool keeps_data = !self.witness && !self.delayed;  // a delayed replica is never in sync
   const TopologyShard* const own = topology.ShardWith(self.id);
   if (keeps_data && own != nullptr) {
-    if (!IsInStep(facts, *own) || (!was_in_place_ && !facts.has_fresh_copy))
+    if (!IsInSync(info, *own) || (!was_in_place_ && !info.has_fresh_copy))
       return fmt::format("this node's replica of shard {} is not in sync", own->id);
   } else if (keeps_data && self.shard != kNoShard) {
     return fmt::format("this node is about to become a replica of shard {}", self.shard);
@@ -126,9 +127,9 @@ std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& 
   if (was_in_place_) return {};
 
   // A node that has returned empty has had no contact with its predecessor.
-  const bool may_replace = facts.is_new && IsWithin(member_us_, kReplacedMs);
+  const bool may_replace = info.is_new && IsWithin(member_us_, kReplacedMs);
   if (keeps_data && own == nullptr) {
-    const TopologyShard* const lacking = may_replace ? ShardWithSilentCopy(facts) : nullptr;
+    const TopologyShard* const lacking = may_replace ? ShardWithUnreachableReplica(info) : nullptr;
     if (lacking != nullptr || !unplaced_us_) unplaced_us_ = clock_.MonotonicUs();
     if (lacking != nullptr)
       return fmt::format("this node may have to replace an unreachable replica of shard {}",
@@ -137,10 +138,10 @@ std::string HealthWatch::WhyNotInPlace(const Facts& facts, const ClusterHealth& 
       return "it is not decided yet whether this node becomes a replica";
   }
   // This node may have gone to another shard than that of its predecessor.
-  if (const auto* const shard = keeps_data && may_replace ? ShardBehind(facts, health) : nullptr)
+  if (const auto* const shard = keeps_data && may_replace ? ShardBehind(info, health) : nullptr)
     return fmt::format("this node is new, and shard {} lacks an in-sync replica", shard->id);
   const bool all_vote = std::all_of(topology.voters.begin(), topology.voters.end(),
-                                    [&facts](NodeId voter) { return IsHeard(facts, voter); });
+                                    [&info](NodeId voter) { return IsReachable(info, voter); });
   if (may_replace && !all_vote && !HasNode(topology.voters, self.id))
     return "this node may have to replace an unreachable voter";
   return {};

@@ -20,7 +20,7 @@ class HealthWatch {
  public:
   static constexpr TimeMs kLookMs = 250;  // the longest interval between calls of Look
   /// A node counts as unreachable after this time without contact.
-  static constexpr TimeMs kSilentMs = 2000;
+  static constexpr TimeMs kUnreachableMs = 2000;
   /// The node stays ready while clients wait this long for a primary.
   static constexpr TimeMs kFailoverMs = 1500;
   /// A node is a spare if it gets no replica within this time.
@@ -29,7 +29,7 @@ class HealthWatch {
   static constexpr TimeMs kReplacedMs = 90'000;
 
   /// The node's current view of the cluster.
-  struct Facts {
+  struct Info {
     const Topology& topology;
     bool is_chosen;  // otherwise no other node has confirmed the topology since the start
     NodeId self;
@@ -37,7 +37,7 @@ class HealthWatch {
     bool serves;           // it is a primary with a lease
     uint64_t incarnation;  // of its replica
     bool has_fresh_copy;   // the replica was caught up with a primary a moment ago
-    SilenceOf silent_ms;
+    SinceContact since_contact_ms;
     FunctionRef<DiskState(NodeId node)> disk_state;
     FunctionRef<bool(ShardId shard)> has_link;  // for forwarding clients to the primary
   };
@@ -45,18 +45,18 @@ class HealthWatch {
   explicit HealthWatch(Clock& clock) : clock_(clock) {}
 
   /// Records that the primary of `shard` is reachable only through another node.
-  void NoteDetour(ShardId shard) { detours_us_[shard] = clock_.MonotonicUs(); }
-  [[nodiscard]] ClusterHealth Look(const Facts& facts);
+  void RecordDetour(ShardId shard) { detours_us_[shard] = clock_.MonotonicUs(); }
+  [[nodiscard]] ClusterHealth Look(const Info& info);
 
  private:
   [[nodiscard]] bool IsWithin(std::optional<int64_t> since_us, TimeMs span_ms) const;
-  [[nodiscard]] bool Reaches(const Facts& facts, const TopologyShard& shard) const;
-  [[nodiscard]] std::string WhyNoAnswers(const Facts& facts, const ClusterHealth& health);
-  [[nodiscard]] std::string WhyNotInPlace(const Facts& facts, const ClusterHealth& health,
+  [[nodiscard]] bool Reaches(const Info& info, const TopologyShard& shard) const;
+  [[nodiscard]] std::string WhyNoAnswers(const Info& info, const ClusterHealth& health);
+  [[nodiscard]] std::string WhyNotInPlace(const Info& info, const ClusterHealth& health,
                                           const TopologyNode& self);
 
   Clock& clock_;
-  std::map<ShardId, int64_t> detours_us_;  // when NoteDetour was called last
+  std::map<ShardId, int64_t> detours_us_;  // when RecordDetour was called last
   std::optional<int64_t> answered_us_;     // when clients last got answers
   std::optional<int64_t> member_us_;       // when this node was first seen in the topology
   std::optional<int64_t> unplaced_us_;     // since when no replica has been in prospect for it

@@ -59,11 +59,11 @@ NodeRequests::NodeRequests(const Parts& parts, bool is_witness)
       admission_(parts.admission),
       started_us_(clock_.MonotonicUs()),
       is_witness_(is_witness),
-      survey_(clock_, {.send =
-                           [this](NodeId to, std::string_view payload) {
-                             member_.Post(to, NodeMessageKind::kMemory, payload);
-                           },
-                       .measure = [this] { return MeasureMemory(); }}) {}
+      scan_(clock_, {.send =
+                         [this](NodeId to, std::string_view payload) {
+                           member_.Post(to, NodeMessageKind::kMemory, payload);
+                         },
+                     .measure = [this] { return MeasureMemory(); }}) {}
 
 Result<void> NodeRequests::CheckEmpty() const {
   if (shard_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
@@ -126,8 +126,9 @@ Result<JobId> NodeRequests::Join(const PeerAddress& member) {
 Result<void> NodeRequests::CheckVoters() const {
   const Topology* const known = topology();
   if (known == nullptr) return Fail(Code::kUnavailable, "this node belongs to no cluster yet");
-  const auto there = static_cast<size_t>(std::count_if(
-      known->voters.begin(), known->voters.end(), [this](NodeId voter) { return IsThere(voter); }));
+  const auto there =
+      static_cast<size_t>(std::count_if(known->voters.begin(), known->voters.end(),
+                                        [this](NodeId voter) { return IsReachable(voter); }));
   if (2 * there > known->voters.size() && member_.topology() != nullptr) return {};
   return Fail(Code::kUnavailable,
               "only {} of {} voters are reachable, so there is no quorum. Start the others. If "
@@ -137,9 +138,9 @@ Result<void> NodeRequests::CheckVoters() const {
 }
 
 /// Whether a node has made contact recently. Just after this process starts, all nodes count.
-bool NodeRequests::IsThere(NodeId node) const {
+bool NodeRequests::IsReachable(NodeId node) const {
   const TimeMs up_ms = (clock_.MonotonicUs() - started_us_) / 1000;
-  return node == self() || member_.SilentMs(node).value_or(up_ms) < kAwayMs;
+  return node == self() || member_.SinceContactMs(node).value_or(up_ms) < kAwayMs;
 }
 
 Result<JobId> NodeRequests::Remove(NodeId node) {
@@ -151,7 +152,7 @@ Result<JobId> NodeRequests::Remove(NodeId node) {
     return Fail(Code::kUnavailable, "this is the only node of the cluster: add another one first");
   if (const TopologyShard* const shard = newest->ShardWith(node)) TRY_VOID(CheckAlive(*shard));
   if (std::ranges::none_of(newest->nodes, [&](const TopologyNode& other) {
-        return other.id != node && Serves(other) && IsThere(other.id);
+        return other.id != node && Serves(other) && IsReachable(other.id);
       }))
     return Fail(Code::kUnavailable,
                 "no other reachable node can take over the data: add one first");
@@ -190,7 +191,7 @@ std::string NodeRequests::TroubleOfRemoval(NodeId node) const {
 /// Refuses a change that needs a primary of a shard which cannot get one.
 Result<void> NodeRequests::CheckAlive(const TopologyShard& shard) const {
   const bool has_copy = std::ranges::any_of(shard.replicas, [this](const ShardReplica& copy) {
-    return copy.in_step && IsThere(copy.node);
+    return copy.in_sync && IsReachable(copy.node);
   });
   if (has_copy || !HasSlots(*topology(), shard.id)) return {};
   return Fail(Code::kUnavailable,
@@ -208,7 +209,7 @@ Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots)
   const Topology& now = *topology();
   Topology after = now;
   static_cast<void>(job.change(after));
-  while (ChooseLeavingShards(after, [this](NodeId id) { return member_.AbsentMs(id); })) {
+  while (ChooseOutgoingShards(after, [this](NodeId id) { return member_.AbsentMs(id); })) {
   }
   const auto gives_all = [](const TopologyShard& each) { return each.leaves || each.weight == 0; };
   for (const TopologyShard& shard : now.shards) {
@@ -224,14 +225,14 @@ Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots)
     TRY_VOID(CheckAlive(shard));
     if (job.check) continue;
     job.check = [this, after, since_us = clock_.MonotonicUs()] {
-      const auto memory = survey_.Ask(*topology(), self(), since_us);
-      return memory ? std::optional(CheckRoom(after, *memory)) : std::nullopt;
+      const auto memory = scan_.Ask(*topology(), self(), since_us);
+      return memory ? std::optional(CheckCapacity(after, *memory)) : std::nullopt;
     };
   }
   return Begin(std::move(job));
 }
 
-/// What this node answers to a MemorySurvey.
+/// What this node answers to a MemoryScan.
 std::optional<NodeMemory> NodeRequests::MeasureMemory() {
   if (shard_ == nullptr) return std::nullopt;
   const MemoryBudget& budget = shard_->Measure();
@@ -247,16 +248,16 @@ Result<void> NodeRequests::CheckLost() const {
                 kAwayMs - up_ms);
   if (links_.namesakes().is_second())
     return Fail(Code::kUnavailable, "the cluster is not lost: it rejects this process");
-  const Topology* const newest = member_.newest_heard();
+  const Topology* const newest = member_.newest_received();
   if (newest == nullptr || newest->Find(self()) == nullptr) return {};
   const TopologyShard* shard = newest->ShardWith(self());
   if (shard == nullptr) shard = &newest->shards.front();
-  const auto is_there = [this](NodeId node) { return IsThere(node); };
+  const auto is_there = [this](NodeId node) { return IsReachable(node); };
   std::vector<NodeId> voters;
   std::copy_if(newest->voters.begin(), newest->voters.end(), std::back_inserter(voters), is_there);
   const bool has_copy =
       std::any_of(shard->replicas.begin(), shard->replicas.end(),
-                  [&](const ShardReplica& copy) { return copy.in_step && is_there(copy.node); });
+                  [&](const ShardReplica& copy) { return copy.in_sync && is_there(copy.node); });
   if (!has_copy || !IsQuorum(voters, newest->voters)) return {};
   return Fail(Code::kUnavailable,
               "the cluster is not lost: {} of {} voters and an in-sync node are reachable. If it "
@@ -321,7 +322,7 @@ Result<JobId> NodeRequests::Abandon(ShardId shard) {
   if (found == nullptr) return Fail(Code::kNotFound, "the cluster has no shard {}", shard);
   if (newest->shards.size() == 1) return Fail(Code::kUnavailable, "this is the only shard");
   for (const ShardReplica& copy : found->replicas)
-    if (IsThere(copy.node))
+    if (IsReachable(copy.node))
       return Fail(Code::kUnavailable, "node {} has the data of shard {}, and is reachable: {}",
                   NodeIdText(copy.node), shard,
                   CheckAlive(*found) ? "drain the shard instead"
@@ -401,7 +402,7 @@ bool NodeRequests::AllHave(uint64_t version) {
   bool all = true;
   for (const TopologyNode& node : topology()->nodes) {
     const bool answers = node.id != self() && Supports(node, Feature::kClusterSettings);
-    if (!answers || !IsThere(node.id) || versions_[node.id] >= version) continue;
+    if (!answers || !IsReachable(node.id) || versions_[node.id] >= version) continue;
     all = false;
     if (may_ask) member_.Post(node.id, NodeMessageKind::kVersion, {});
   }
@@ -410,7 +411,7 @@ bool NodeRequests::AllHave(uint64_t version) {
 }
 
 void NodeRequests::OnMessage(const NodeMessage& message) {
-  if (message.kind == NodeMessageKind::kMemory) survey_.OnMessage(message.from, message.payload);
+  if (message.kind == NodeMessageKind::kMemory) scan_.OnMessage(message.from, message.payload);
   if (message.kind != NodeMessageKind::kVersion || member_.topology() == nullptr) return;
   if (message.payload.empty()) {
     std::string answer;
@@ -450,12 +451,12 @@ Result<JobId> NodeRequests::Recover() {
     return Fail(Code::kUnavailable,
                 "this node belongs to no cluster: create one with CLUSTER CREATE");
   TRY_VOID(CheckLost());
-  if (member_.newest_heard() != nullptr && member_.newest_heard()->shards.size() > 1)
+  if (member_.newest_received() != nullptr && member_.newest_received()->shards.size() > 1)
     return Fail(
         Code::kUnavailable,
         "this cluster had {} shards, and this node has the data of only one. Stop all nodes, "
         "and start `cloakroom-server --recover-from` with their directories or backups",
-        member_.newest_heard()->shards.size());
+        member_.newest_received()->shards.size());
   if (is_witness_)
     return Fail(Code::kUnavailable,
                 "this node is a witness and has no data: recover a node with data");
@@ -473,10 +474,10 @@ Result<JobId> NodeRequests::Failover(NodeId node) {
   TRY_VOID(CheckVoters());
   const TopologyShard* const shard = topology()->ShardWith(node == kNoNode ? self() : node);
   if (shard == nullptr) return Fail(Code::kUnavailable, "the node is not a replica of any shard");
-  const std::vector<NodeId> heirs =
-      node == kNoNode ? HeirsOf(*topology(), *shard) : std::vector{node};
+  const std::vector<NodeId> successors =
+      node == kNoNode ? SuccessorsOf(*topology(), *shard) : std::vector{node};
   const auto takes_over = [&](const ShardReplica& copy) {
-    return copy.in_step && copy.node != shard->primary && HasNode(heirs, copy.node);
+    return copy.in_sync && copy.node != shard->primary && HasNode(successors, copy.node);
   };
   const auto next_primary =
       std::find_if(shard->replicas.begin(), shard->replicas.end(), takes_over);

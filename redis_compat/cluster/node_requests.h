@@ -10,7 +10,7 @@
 #include "redis_compat/cluster/cluster_jobs.h"
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "store/cluster/failover/cluster_member.h"
-#include "store/cluster/failover/memory_survey.h"
+#include "store/cluster/failover/memory_scan.h"
 #include "store/cluster/links/node_links.h"
 #include "store/cluster/node/admission.h"
 #include "store/replication/cluster_replica.h"
@@ -70,7 +70,7 @@ class NodeRequests final : public ClusterRequests {
   [[nodiscard]] Result<void> CheckEmpty() const;
   [[nodiscard]] Result<void> CheckLost() const;
   [[nodiscard]] Result<void> CheckVoters() const;
-  [[nodiscard]] bool IsThere(NodeId node) const;
+  [[nodiscard]] bool IsReachable(NodeId node) const;
   [[nodiscard]] bool AllHave(uint64_t version);
 
   Clock& clock_;
@@ -81,7 +81,7 @@ class NodeRequests final : public ClusterRequests {
   const int64_t started_us_;
   const bool is_witness_;
   int64_t id_margin_ = 0;
-  MemorySurvey survey_;
+  MemoryScan scan_;
   std::map<NodeId, uint64_t> versions_;  // the topology version that each node has reported
   int64_t asks_versions_us_ = 0;         // the earliest time to ask for versions again
   std::optional<ClusterJobs> jobs_;

@@ -50,7 +50,7 @@ const std::string* ScriptExchange::Compiled(std::string_view sha) const {
 
 // Scripts that clients send here
 
-void ScriptExchange::NoteRun(std::string_view sha, std::string_view text, uint64_t& mark) {
+void ScriptExchange::RecordRun(std::string_view sha, std::string_view text, uint64_t& mark) {
   if (mark > library_.additions()) [[likely]]
     return;
   const ScriptLibrary::Entry* const known = library_.Find(sha);
@@ -96,7 +96,7 @@ void ScriptExchange::Announce(std::string_view text, bool keep) {
   if (!news.page.has_more) news.page.pieces = {{text, entry->kept}};
   const std::string payload = EncodeScriptMessage(news);
   for (const auto& [node, peer] : peers_)
-    if (!peer.IsSilent(now_us)) events_.post(node, NodeMessageKind::kScripts, payload);
+    if (!peer.IsUnreachable(now_us)) events_.post(node, NodeMessageKind::kScripts, payload);
 }
 
 JobId ScriptExchange::Search(std::vector<std::string> shas) {
@@ -145,25 +145,25 @@ bool ScriptExchange::IsOver(const OpenSearch& search, int64_t now_us) const {
   const auto is_here = [this](const std::string& sha) { return Find(sha) != nullptr; };
   if (!search.shas.empty() && std::ranges::all_of(search.shas, is_here)) return true;
   return std::ranges::all_of(peers_, [&](const auto& each) {
-    return each.second.answered >= search.number || each.second.IsSilent(now_us);
+    return each.second.answered >= search.number || each.second.IsUnreachable(now_us);
   });
 }
 
 void ScriptExchange::Ask(NodeId node, Peer& peer, int64_t now_us) {
   if (peer.question == 0) {
     peer.question = ++last_question_;
-    peer.silent_us = now_us + kPatienceUs;
+    peer.unreachable_us = now_us + kPatienceUs;
   }
   peer.ask_us = now_us + kPatienceUs;
   ScriptMessage question{.run = run_,
                          .flushed = flushed_,
                          .number = peer.question,
-                         .search = peer.heard,
+                         .search = peer.received,
                          .list_run = peer.run,
                          .wants_all = peer.wants_all,
                          .page = {.offset = peer.partial.size(), .next = peer.next}};
   for (const OpenSearch& search : searches_) {
-    if (search.number <= peer.heard || question.page.pieces.size() >= kSearchedMax) continue;
+    if (search.number <= peer.received || question.page.pieces.size() >= kSearchedMax) continue;
     question.search = search.number;
     for (const std::string& sha : search.shas) question.page.pieces.push_back({sha});
   }
@@ -220,7 +220,7 @@ void ScriptExchange::TakeAnswer(Peer& peer, const ScriptMessage& answer) {
   if (answer.flushed != flushed_) return;  // the next question tells it of the flush
   const bool fits = TakePage(answer.page, peer.partial);
   peer.next = answer.page.next + (fits ? 0 : 1);
-  peer.heard = answer.search;
+  peer.received = answer.search;
   if (answer.page.has_more) return;
   peer.answered = answer.search;
   peer.wants_all = false;

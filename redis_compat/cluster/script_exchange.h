@@ -55,7 +55,7 @@ class ScriptExchange final : public SharedScripts {
   // SharedScripts
   [[nodiscard]] const std::string* Find(std::string_view sha) const override;
   [[nodiscard]] bool has_peers() const override { return !peers_.empty(); }
-  void NoteRun(std::string_view sha, std::string_view text, uint64_t& mark) override;
+  void RecordRun(std::string_view sha, std::string_view text, uint64_t& mark) override;
   void Share(std::string_view text, bool keep) override;
   [[nodiscard]] JobId Search(std::vector<std::string> shas) override;
   [[nodiscard]] JobId Flush() override;
@@ -64,16 +64,16 @@ class ScriptExchange final : public SharedScripts {
   /// This node's progress in reading a peer's list.
   struct Peer {
     uint64_t run = 0;
-    uint64_t next = 0;      // the serial number at which to continue
-    std::string partial{};  // the part of that script received so far
-    bool wants_all = true;  // the end of the list was not reached yet
-    uint64_t question = 0;  // the number of the unanswered request; 0: none
-    int64_t silent_us = 0;  // when that request times out
-    int64_t ask_us = 0;     // when to ask next, or again
-    uint64_t heard = 0;     // the newest search that it has received
-    uint64_t answered = 0;  // the newest search that it has fully answered
-    [[nodiscard]] bool IsSilent(int64_t now_us) const {
-      return question != 0 && now_us >= silent_us;
+    uint64_t next = 0;           // the serial number at which to continue
+    std::string partial{};       // the part of that script received so far
+    bool wants_all = true;       // the end of the list was not reached yet
+    uint64_t question = 0;       // the number of the unanswered request; 0: none
+    int64_t unreachable_us = 0;  // when that request times out
+    int64_t ask_us = 0;          // when to ask next, or again
+    uint64_t received = 0;       // the newest search that it has received
+    uint64_t answered = 0;       // the newest search that it has fully answered
+    [[nodiscard]] bool IsUnreachable(int64_t now_us) const {
+      return question != 0 && now_us >= unreachable_us;
     }
   };
   struct OpenSearch {

@@ -69,7 +69,7 @@ void ScriptLibrary::Clear() {
 
 ScriptPage ScriptLibrary::Read(uint64_t serial, uint64_t offset, bool all) const {
   ScriptPage page{.next = last_serial_ + 1};
-  size_t room = kPageBytes;
+  size_t available = kPageBytes;
   for (auto at = by_serial_.lower_bound(serial); at != by_serial_.end(); ++at) {
     const Entry& entry = *at->second;
     if (!all && !entry.is_own) continue;
@@ -78,14 +78,14 @@ ScriptPage ScriptLibrary::Read(uint64_t serial, uint64_t offset, bool all) const
       page.offset = offset;
       rest.remove_prefix(offset);
     }
-    page.is_cut = room > 0 && rest.size() > room;
-    page.has_more = room == 0 || page.is_cut;
-    if (room > 0) page.pieces.push_back({rest.substr(0, room), entry.kept});
+    page.is_cut = available > 0 && rest.size() > available;
+    page.has_more = available == 0 || page.is_cut;
+    if (available > 0) page.pieces.push_back({rest.substr(0, available), entry.kept});
     if (page.has_more) {
       page.next = entry.serial;
       break;
     }
-    room -= std::min(room, rest.size() + 1);
+    available -= std::min(available, rest.size() + 1);
   }
   DCHECK(!page.has_more || (!page.pieces.empty() && page.next >= serial));  // the reader advances
   return page;

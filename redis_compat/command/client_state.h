@@ -27,7 +27,7 @@ struct AclUser;
 
 /// Whether a failover has lost one of a client's writes. WAIT then counts no replicas until it has
 /// reported the loss and the client has written again.
-enum class WriteLoss : uint8_t { kNone, kTold, kUntold };
+enum class WriteLoss : uint8_t { kNone, kReported, kUnreported };
 
 inline constexpr std::string_view kUnblockedReply =
     "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
@@ -80,7 +80,7 @@ struct ClientState {
     bool cluster_aware = false;      // came through cluster-client-port, so it gets MOVED
     bool is_forwarded = false;       // another node forwards its requests
     bool takes_write_marks = false;  // the forwarding node wants kWriteMark before replies
-    bool also_writes_here = false;   // the forwarding node is this node (loopback)
+    bool is_loopback = false;        // the forwarding node is this node (loopback)
   } origin;
 
   /// Maintained by Accounts.
@@ -184,7 +184,7 @@ struct ClientState {
   [[nodiscard]] bool is_blocked() const { return wait.pop_stage() >= Wait::Pop::kOnKeys; }
   /// `reply.loss`, unless the client has written again since WAIT reported it.
   [[nodiscard]] WriteLoss LossNow() const {
-    return reply.loss == WriteLoss::kTold && reply.written != 0 ? WriteLoss::kNone : reply.loss;
+    return reply.loss == WriteLoss::kReported && reply.written != 0 ? WriteLoss::kNone : reply.loss;
   }
 };
 

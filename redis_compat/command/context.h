@@ -30,15 +30,15 @@ struct LookupCounters {
 struct CommandContext {
   // Explicit, because aggregate initialization would first zero the whole struct, which costs more
   // than a small command.
-  CommandContext(const Shard& its_shard, WriteBatch& its_batch, TimeMs its_now, TimeMs its_ahead_ms,
-                 ClientState& its_client, Random& its_random, ServerControl& its_server,
-                 Executor& its_executor, const Command& its_command, LookupCounters& its_lookups,
-                 const KeyRef& its_first_key)
+  CommandContext(const Shard& its_shard, WriteBatch& its_batch, TimeMs its_now,
+                 TimeMs its_wall_offset_ms, ClientState& its_client, Random& its_random,
+                 ServerControl& its_server, Executor& its_executor, const Command& its_command,
+                 LookupCounters& its_lookups, const KeyRef& its_first_key)
       : shard(its_shard),
         keys(its_shard.keys()),
         batch(its_batch),
         now(its_now),
-        ahead_ms(its_ahead_ms),
+        wall_offset_ms(its_wall_offset_ms),
         client(its_client),
         random(its_random),
         server(its_server),
@@ -54,7 +54,7 @@ struct CommandContext {
   /// Store time, the clock of all deadlines in the keyspace.
   const TimeMs now;
   /// Wall clock minus store time. Clients send and receive wall-clock times.
-  const TimeMs ahead_ms;
+  const TimeMs wall_offset_ms;
   ClientState& client;
   Random& random;
   ServerControl& server;
@@ -97,10 +97,10 @@ struct CommandContext {
   /// Converts a client's wall-clock time to store time. For a client with `decides_expiry`, the
   /// result is always in the future.
   [[nodiscard]] TimeMs FromWall(TimeMs wall) const {
-    const TimeMs time = cloakroom::FromWall(wall, ahead_ms);
+    const TimeMs time = cloakroom::FromWall(wall, wall_offset_ms);
     return time <= now && client.origin.decides_expiry ? now + 1 : time;
   }
-  [[nodiscard]] TimeMs ToWall(TimeMs time) const { return cloakroom::ToWall(time, ahead_ms); }
+  [[nodiscard]] TimeMs ToWall(TimeMs time) const { return cloakroom::ToWall(time, wall_offset_ms); }
 
   /// `key` with its hash.
   [[nodiscard]] KeyRef Ref(std::string_view key) const {
@@ -150,12 +150,12 @@ struct CommandContext {
   [[nodiscard]] const Entry* Plain(const Entry* entry) const {
     if (entry == nullptr || !entry->compressed()) [[likely]]
       return entry;
-    NoteRead(*entry);
+    RecordRead(*entry);
     return &keys.Plain(*entry);
   }
   /// Counts a read of a compressed value, unless CLIENT NO-TOUCH is on.
-  void NoteRead(const Entry& entry) const {
-    if (!client.options.no_touch) keys.NoteRead(client.db, entry);
+  void RecordRead(const Entry& entry) const {
+    if (!client.options.no_touch) keys.RecordRead(client.db, entry);
   }
 
   /// Adds a key event, which is published after the commit. `event` is a static string.

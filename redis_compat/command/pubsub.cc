@@ -115,13 +115,13 @@ void PubSub::Drop(ClientState& client, Topic topic, Subject& subject) {
 
 void PubSub::Confirm(const ClientState& client, Topic topic, bool subscribed,
                      const std::string_view* name) {
-  constexpr std::string_view kVerbs[2][kTopics] = {{"unsubscribe", "punsubscribe", "sunsubscribe"},
-                                                   {"subscribe", "psubscribe", "ssubscribe"}};
+  constexpr std::string_view kReplyNames[2][kTopics] = {
+      {"unsubscribe", "punsubscribe", "sunsubscribe"}, {"subscribe", "psubscribe", "ssubscribe"}};
   CHECK(&client == running_);
   used_ = true;
   Reply reply(kept_, client.protocol);
   static_cast<void>(reply.Push(3));
-  static_cast<void>(reply.Bulk(kVerbs[subscribed ? 1 : 0][static_cast<size_t>(topic)]));
+  static_cast<void>(reply.Bulk(kReplyNames[subscribed ? 1 : 0][static_cast<size_t>(topic)]));
   static_cast<void>(name != nullptr ? reply.Bulk(*name) : reply.Null());
   static_cast<void>(reply.Integer(CountFor(client, topic)));
 }

@@ -47,12 +47,12 @@ enum CommandFlag : uint64_t {
   // Flags that Redis lacks or does not show. The keys of a kSessionKeys command are tokens or
   // users, which have a slot but belong to no database.
   kSessionKeys = 1 << 17,
-  kMayReplicate = 1 << 18,     // may send to replicas, so CLIENT PAUSE WRITE holds it
-  kForSubscribers = 1 << 19,   // a subscriber may send it, even in RESP2
-  kUserSessions = 1 << 20,     // lists or changes a user's sessions; requires kSessionKeys
-  kShowsAlone = 1 << 21,       // read-only without its optional arguments; requires kWrite
-  kRunsScripts = 1 << 22,      // may run a slow script, so it runs on a fiber
-  kNoMandatoryKeys = 1 << 23,  // no_mandatory_keys
+  kMayReplicate = 1 << 18,         // may send to replicas, so CLIENT PAUSE WRITE holds it
+  kForSubscribers = 1 << 19,       // a subscriber may send it, even in RESP2
+  kUserSessions = 1 << 20,         // lists or changes a user's sessions; requires kSessionKeys
+  kReadsWithoutOptions = 1 << 21,  // read-only without its optional arguments; requires kWrite
+  kRunsScripts = 1 << 22,          // may run a slow script, so it runs on a fiber
+  kNoMandatoryKeys = 1 << 23,      // no_mandatory_keys
   // Uses no entries, but other state that only the primary has: scripts, watches, replicas.
   kPrimaryOnly = 1 << 24,
   kEndsSessions = 1 << 25,  // in a cluster, its reply waits for the in-sync replicas
@@ -77,7 +77,7 @@ enum CommandFlag : uint64_t {
   kFloatIncrement = 1ULL << 41,   // COMMAND DOCS shows its argument "increment" as a double
   kReadsByPatterns = 1ULL << 42,  // reads keys that no argument names
   // Tables: ids, user records and friendships.
-  kOfRows = 1ULL << 43,  // a table command; with kWrite, its reply waits for AckLevel::kSafe
+  kTableCommand = 1ULL << 43,  // a table command; with kWrite, its reply waits for AckLevel::kSafe
   // Has no key, but COMMAND reports argument 1 as one: some cluster-aware clients need a slot.
   kShowsKey = 1ULL << 44,
   kCallsByHash = 1ULL << 45,     // argument 1 is a script's SHA-1; requires kRunsScripts
@@ -151,8 +151,8 @@ struct CommandSpec {
   /// Set if the first key of a kSessionKeys command is a token. Computes its session key, which
   /// the dispatcher does once, before execution, to prefetch the session.
   SessionKey (*token_key)(std::string_view token) = nullptr;
-  /// For a kOfRows command with a key: returns the key of the row that it reads first, whose slot
-  /// decides where it runs. `args` must fit the arity.
+  /// For a kTableCommand command with a key: returns the key of the row that it reads first, whose
+  /// slot decides where it runs. `args` must fit the arity.
   RowKey (*row_key)(Args args) = nullptr;
   /// Adds to ctx.batch what the command might write if earlier commands of a transaction change
   /// its keys. Called right after the handler, and `done` says whether that succeeded. nullptr:
@@ -196,8 +196,8 @@ struct CommandSpec {
 }
 
 /// Whether the command operates on a namespace's sessions or rows rather than on plain keys.
-[[nodiscard]] inline bool IsOfNamespaces(const CommandSpec& spec) {
-  return spec.group == "session" || ((spec.flags & kOfRows) != 0 && NeedsPrimary(spec));
+[[nodiscard]] inline bool UsesNamespace(const CommandSpec& spec) {
+  return spec.group == "session" || ((spec.flags & kTableCommand) != 0 && NeedsPrimary(spec));
 }
 
 /// Whether the command is safe to retry, because it changes nothing and sends no message.

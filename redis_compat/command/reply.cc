@@ -62,7 +62,7 @@ void Reply::Put(std::string_view bytes) {
     if (is_cut()) longest_cut_value_ = std::max(longest_cut_value_, bytes.size());
     return;
   }
-  Wrote(std::copy(bytes.begin(), bytes.end(), Room(bytes.size())));
+  Wrote(std::copy(bytes.begin(), bytes.end(), Tail(bytes.size())));
 }
 
 void Reply::Reserve(size_t bytes_max) {
@@ -73,7 +73,7 @@ void Reply::Reserve(size_t bytes_max) {
 }
 
 void Reply::Header(char type, int64_t n) {
-  char* end = Room(kHeaderBytesMax);
+  char* end = Tail(kHeaderBytesMax);
   if (static_cast<uint64_t>(n) < kShortHeads.size()) return Wrote(PutShortHead(end, type, n));
   *end++ = type;
   end = PutInteger(end, n);
@@ -101,7 +101,7 @@ Result<void> Reply::Integer(int64_t value) {
 
 Result<void> Reply::Bulk(std::string_view bytes) {
   if (bytes.size() <= kShortBulkBytes) [[likely]] {
-    Wrote(PutShortBulk(Room(bytes.size() + kBulkFrameBytes), bytes));
+    Wrote(PutShortBulk(Tail(bytes.size() + kBulkFrameBytes), bytes));
     return {};
   }
   Header('$', static_cast<int64_t>(bytes.size()));
@@ -118,7 +118,7 @@ Result<void> Reply::BulkInteger(int64_t value) {
 
 [[gnu::flatten]] Result<void> Reply::Pair(std::string_view name, std::string_view value) {
   if (name.size() <= kShortBulkBytes && value.size() <= kShortBulkBytes) [[likely]] {
-    char* const at = Room(name.size() + value.size() + 2 * kBulkFrameBytes);
+    char* const at = Tail(name.size() + value.size() + 2 * kBulkFrameBytes);
     Wrote(PutShortBulk(PutShortBulk(at, name), value));
     return {};
   }

@@ -42,7 +42,7 @@ class Reply {
     constexpr size_t kSize = N - 1;
     static_assert(kSize >= 1 && kSize <= 9, "a name of one digit's length");
     constexpr char kHead[] = {'$', static_cast<char>('0' + kSize), '\r', '\n'};
-    char* end = Room(kSize + kNamedBytesMax);
+    char* end = Tail(kSize + kNamedBytesMax);
     end = std::copy(kHead, kHead + sizeof kHead, end);
     end = std::copy(name, name + kSize, end);
     *end++ = '\r';
@@ -100,7 +100,7 @@ class Reply {
   static constexpr size_t kNamedBytesMax = 7 + kIntegerTextMax + 2;
 
   /// Returns buffer space for `bytes` <= kTextBytes. After writing, pass the end to Wrote.
-  [[nodiscard]] char* Room(size_t bytes) {
+  [[nodiscard]] char* Tail(size_t bytes) {
     if (kTextBytes - used_ < bytes) [[unlikely]]
       Flush();
     return text_ + used_;

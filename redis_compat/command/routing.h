@@ -92,7 +92,7 @@ struct Routing {
 };
 
 /// For Routing::is_never_redirected.
-inline bool WhateverArgs(Args /*args*/) { return true; }
+inline bool Always(Args /*args*/) { return true; }
 
 inline constexpr Routing kToAllShards{.scope = Routing::Scope::kAllShards};
 

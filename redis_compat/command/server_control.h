@@ -31,21 +31,21 @@ class BackupControl;
 /// network polls: reading, executing, writing and background work ("upkeep").
 struct LoopMetrics {
   /// Upper bounds of the histogram of iteration durations. One more bucket holds longer ones.
-  static constexpr std::array<int64_t, 11> kTurnBoundsUs = {
+  static constexpr std::array<int64_t, 11> kIterationBoundsUs = {
       100, 250, 500, 1000, 2500, 5000, 10'000, 25'000, 100'000, 500'000, 2'500'000};
 
-  uint64_t turns = 0;
-  std::array<uint64_t, kTurnBoundsUs.size() + 1> turns_by_bound{};
-  int64_t turn_sum_us = 0;
-  int64_t turn_max_us = 0;
+  uint64_t iterations = 0;
+  std::array<uint64_t, kIterationBoundsUs.size() + 1> iterations_by_bound{};
+  int64_t iteration_sum_us = 0;
+  int64_t iteration_max_us = 0;
   /// The maximum CPU time of this thread in one iteration, accurate to about 50 us.
-  int64_t turn_max_cpu_us = 0;
-  uint32_t turn_max_commands = 0;  // requests in the longest iteration
-  int64_t turn_max_upkeep_us = 0;  // upkeep in the longest iteration
-  int64_t upkeep_sum_us = 0;       // freeing, compacting and housekeeping
-  int64_t upkeep_max_us = 0;       // the longest slice of upkeep
-  int64_t sweep_sum_us = 0;        // the part of upkeep that freed expired and detached entries
-  uint64_t sweeps_cut = 0;         // sweep slices that ended with work left
+  int64_t iteration_max_cpu_us = 0;
+  uint32_t iteration_max_commands = 0;  // requests in the longest iteration
+  int64_t iteration_max_upkeep_us = 0;  // upkeep in the longest iteration
+  int64_t upkeep_sum_us = 0;            // freeing, compacting and housekeeping
+  int64_t upkeep_max_us = 0;            // the longest slice of upkeep
+  int64_t sweep_sum_us = 0;  // the part of upkeep that freed expired and detached entries
+  uint64_t sweeps_cut = 0;   // sweep slices that ended with work left
 };
 
 /// Process-wide counters for INFO. Commands and the keyspace have their own.
@@ -173,7 +173,7 @@ class UserControl {
   [[nodiscard]] virtual Result<AclUsers> ReadFile() const = 0;
   [[nodiscard]] virtual Result<void> WriteFile() const = 0;
   /// Logs that a client has sent a wrong password or an unknown account name.
-  virtual void NoteFailedLogin(const ClientState& client) = 0;
+  virtual void RecordFailedLogin(const ClientState& client) = 0;
 };
 
 /// The connected clients.
@@ -226,7 +226,7 @@ class PersistenceControl {
   [[nodiscard]] virtual Result<JobId> BeginBackup(std::string_view name, uint32_t keep) = 0;
   /// Records the time of a complete backup, for monitoring. `cluster` may be nullptr. The job ends
   /// when that time is durable. If the job fails, the backup is still valid.
-  [[nodiscard]] virtual JobId NoteBackup(ClusterControl* cluster) = 0;
+  [[nodiscard]] virtual JobId RecordBackup(ClusterControl* cluster) = 0;
   /// Begins a digest of the whole state. The digest is the text of the job's outcome.
   [[nodiscard]] virtual JobId BeginDigest() = 0;
   /// Consistent backups of all shards. nullptr: not available.
@@ -289,7 +289,7 @@ class ProcessControl {
   [[nodiscard]] virtual const ServerMetrics& metrics() const = 0;
   virtual void ResetStats() = 0;
   /// Visits the INFO fields of the process, such as process_id, tcp_port and config_file.
-  virtual void ForEachFact(
+  virtual void ForEachInfoField(
       FunctionRef<void(std::string_view name, std::string value)> visit) const = 0;
   /// Measures the memory of the process. Takes about 50 us.
   [[nodiscard]] virtual MemoryMetrics Memory() = 0;

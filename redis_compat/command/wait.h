@@ -35,14 +35,14 @@ enum class Event : uint8_t {
 /// Waits for an element at one of the keys of Wait::pop.
 struct Keys {};
 /// Waits for eviction to free memory, or for space in the log.
-struct Room {
+struct Capacity {
   size_t memory_bytes = 0;
   uint64_t log_bytes = 0;
 };
 /// Polls until other clients release enough memory for a large reply.
-struct ReplyRoom {
+struct ReplyMemory {
   size_t bytes = 0;
-  size_t value_bytes = 0;  // see BufferBudget::RoomFor
+  size_t value_bytes = 0;  // see BufferBudget::MemoryFor
   TimeMs gives_up_ms = 0;
 };
 /// Waits for a route: the slot is migrating or has no known primary, or forwarding is paused.
@@ -56,8 +56,9 @@ struct Timeout {};
 
 }  // namespace await
 
-using WaitReason = std::variant<std::monostate, await::Job, await::Event, await::Keys, await::Room,
-                                await::ReplyRoom, await::Slot, await::RemoteCall, await::Timeout>;
+using WaitReason =
+    std::variant<std::monostate, await::Job, await::Event, await::Keys, await::Capacity,
+                 await::ReplyMemory, await::Slot, await::RemoteCall, await::Timeout>;
 
 /// The error code that a handler returns when it suspends, so that TRY propagates the suspension.
 /// Clients never see it. It is not an enumerator of Code, because the client library exports that.
@@ -118,7 +119,9 @@ struct Wait {
     return Fail(kSuspendedCode, "");
   }
   [[nodiscard]] bool suspended() const { return reason.index() != 0; }
-  [[nodiscard]] const await::Room* room() const { return std::get_if<await::Room>(&reason); }
+  [[nodiscard]] const await::Capacity* capacity() const {
+    return std::get_if<await::Capacity>(&reason);
+  }
   /// The command's progress, which is created on first use.
   template <typename T>
   T& Progress() {

@@ -123,14 +123,14 @@ Result<void> Config::Set(const std::vector<std::pair<std::string, std::string>>&
   return {};
 }
 
-void Config::NoteIncluded(const Option& option, bool is_included) {
+void Config::RecordIncluded(const Option& option, bool is_included) {
   if (is_included)
     included_.insert(&option);
   else
     included_.erase(&option);
 }
 
-void Config::NoteReplicaOf(std::string_view host, uint16_t port) {
+void Config::RecordReplicaOf(std::string_view host, uint16_t port) {
   OptionValue value;
   if (!host.empty()) {
     value.args = {std::string(host)};
@@ -140,13 +140,13 @@ void Config::NoteReplicaOf(std::string_view host, uint16_t port) {
   Change(*FindOption("replicaof"), std::move(value));
 }
 
-void Config::NoteDirectory(std::string_view path) {
+void Config::RecordDirectory(std::string_view path) {
   OptionValue value;
   value.text = path;
   Assign(*FindOption("dir"), std::move(value));
 }
 
-void Config::NoteCopyOut(std::string_view url) {
+void Config::RecordCopyOut(std::string_view url) {
   OptionValue value;
   value.text = url;
   Change(*FindOption("copy-out"), std::move(value));

@@ -39,11 +39,11 @@ class Config {
   [[nodiscard]] Result<void> Set(const std::vector<std::pair<std::string, std::string>>& settings);
 
   /// Updates `replicaof` after a role change. An empty host means that the server is a primary.
-  void NoteReplicaOf(std::string_view host, uint16_t port);
+  void RecordReplicaOf(std::string_view host, uint16_t port);
   /// Sets `dir` to an absolute path, so that a rewritten config file works from any directory.
-  void NoteDirectory(std::string_view path);
+  void RecordDirectory(std::string_view path);
   /// Sets `copy-out`. An empty `url` turns it off.
-  void NoteCopyOut(std::string_view url);
+  void RecordCopyOut(std::string_view url);
 
   /// Returns the value of the option with this name or alias, or nullopt if it is unknown.
   [[nodiscard]] std::optional<std::string> Get(std::string_view name) const;
@@ -54,7 +54,7 @@ class Config {
   /// Whether a command has changed the option since startup.
   [[nodiscard]] bool changed(const Option& option) const { return changed_.contains(&option); }
   /// Records whether an included file sets the option. Setting it on the command line clears this.
-  void NoteIncluded(const Option& option, bool is_included);
+  void RecordIncluded(const Option& option, bool is_included);
   /// Whether an included file set the option, and neither the command line nor a command did.
   [[nodiscard]] bool IsLeftToFiles(const Option& option) const {
     return included_.contains(&option) && !changed(option);

@@ -221,9 +221,9 @@ constexpr Option kOptions[] = {
     {"enable-protected-configs", "", kChoice, kImmutable | kOnlyDefault, "no", 0, 0,
      "no yes local"},
     {"hash-max-listpack-entries", "hash-max-ziplist-entries", kInteger, 0, "512", 0, kInt64Max, "",
-     Clamped<&Settings::hash_packed_entries_max>},
+     Clamped<&Settings::hash_compact_entries_max>},
     {"hash-max-listpack-value", "hash-max-ziplist-value", kMemory, 0, "64", 0, kInt64Max, "",
-     Clamped<&Settings::hash_packed_value_bytes_max>},
+     Clamped<&Settings::hash_compact_value_bytes_max>},
     {"hll-sparse-max-bytes", "", kMemory, 0, "3000", 0, kInt64Max},
     {"hz", "", kInteger, kNoEffect, "10", 0, kIntMax, "", Number<&Settings::hz>},
     {"id-margin", "", kInteger, 0, "1000000", 0, int64_t{1} << 52, "", IdMargin},
@@ -276,7 +276,7 @@ constexpr Option kOptions[] = {
      Number<&Settings::event_classes>},
     {"oom-score-adj", "", kChoice, kOnlyDefault, "no", 0, 0, "no yes relative absolute"},
     {"oom-score-adj-values", "", kArgs, kNoEffect, "0 200 800"},
-    {"pack-after", "", kInteger, 0, "300", 0, 2'592'000, "", Number<&Settings::pack_after_s>},
+    {"pack-after", "", kInteger, 0, "300", 0, 2'592'000, "", Number<&Settings::compress_after_s>},
     {"pidfile", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::pid_file>},
     {"poll-pause-us", "", kInteger, 0, "20", 0, 1000, "", Number<&Settings::poll_pause_us>},
     {"port", "", kInteger, kFixed, "6379", 0, 65535, "", Number<&Settings::port>},
@@ -391,9 +391,9 @@ constexpr Option kOptions[] = {
     {"unixsocketperm", "", kOctal, kImmutable, "0", 0, 0777, "",
      Number<&Settings::unix_socket_mode>},
     {"zset-max-listpack-entries", "zset-max-ziplist-entries", kInteger, 0, "128", 0, kInt64Max, "",
-     Clamped<&Settings::sorted_packed_entries_max>},
+     Clamped<&Settings::sorted_compact_entries_max>},
     {"zset-max-listpack-value", "zset-max-ziplist-value", kMemory, 0, "64", 0, kInt64Max, "",
-     Clamped<&Settings::sorted_packed_member_bytes_max>},
+     Clamped<&Settings::sorted_compact_member_bytes_max>},
 };
 // clang-format on
 

@@ -61,7 +61,7 @@ std::string HintFor(std::string_view line) {
   const std::string_view meant = NearestDirective(name);
   if (!meant.empty() && !EqualsIgnoreCase(meant, name))
     return fmt::format("Did you mean '{}'?", meant);
-  if (HasCommentBehind(line, 1)) return std::string(kNoComment);
+  if (HasTrailingComment(line, 1)) return std::string(kNoComment);
   if (meant.empty()) return {};
   if (!line.starts_with(name)) return fmt::format("The line must begin with '{}'", meant);
   const std::string_view rest = line.substr(name.size());
@@ -85,7 +85,7 @@ Error ConfigReader::At(const Line& line, const Error& error) {
   return {error.code, text + "\n" + error.message};
 }
 
-void ConfigReader::Note(const Line& line, LogLevel level, const std::string& text) {
+void ConfigReader::Report(const Line& line, LogLevel level, const std::string& text) {
   if (!remarked_.insert(text).second) return;
   remarks_.push_back({level, line.path.empty()
                                  ? "Command line: " + text
@@ -112,9 +112,9 @@ Result<void> ConfigReader::ReadFile(const ConfigFile& file, int depth) {
       return tl::unexpected(At(line_, error));
     }
     if (!IsUtf8(text))
-      Note(line_, LogLevel::kWarning,
-           fmt::format("the encoding of {} is not UTF-8, so its bytes are taken as they are",
-                       NameIn(text)));
+      Report(line_, LogLevel::kWarning,
+             fmt::format("the encoding of {} is not UTF-8, so its bytes are taken as they are",
+                         NameIn(text)));
     for (const ConfigFile& each : included) TRY_VOID(ReadFile(each, depth + 1));
     if (EqualsIgnoreCase(NameIn(text), "include")) ++part_;
   }
@@ -137,24 +137,24 @@ Result<void> ConfigReader::TakeLine(std::string_view text, int depth,
   if (is("rename-command")) return TakeRename(args);
   if (is("loadmodule")) {
     loads_module_ = true;
-    Note(line_, LogLevel::kWarning,
-         fmt::format("loadmodule {} has no effect: there are no modules", args[1]));
+    Report(line_, LogLevel::kWarning,
+           fmt::format("loadmodule {} has no effect: there are no modules", args[1]));
     return {};
   }
   const Option* const option = FindOption(args[0]);
   if (option == nullptr && !is("user") && !is("include") && WhyForeign(args[0]).empty())
     return TakeOther(args);
   // An option with several values would take the words of a comment for values.
-  if (HasCommentBehind(text, 2)) return Fail(Code::kInvalid, kNoComment);
+  if (HasTrailingComment(text, 2)) return Fail(Code::kInvalid, kNoComment);
   if (option != nullptr) {
     TRY_VOID(TakeOption(*option, args));
-    NoteSource(*option, depth);
+    RecordSource(*option, depth);
     return {};
   }
   if (is("user")) return TakeUser(args, depth);
   if (!is("include")) {
-    Note(line_, LogLevel::kNotice,
-         fmt::format("{} has no effect: {}", args[0], WhyForeign(args[0])));
+    Report(line_, LogLevel::kNotice,
+           fmt::format("{} has no effect: {}", args[0], WhyForeign(args[0])));
     return {};
   }
   if (args.size() != 2) return Fail(Code::kInvalid, kWrongCount);
@@ -169,39 +169,40 @@ Result<void> ConfigReader::TakeOption(const Option& option, ArgList args) {
       args.size() == 2 ? SubstituteValue(option, args[1]) : std::nullopt;
   if (substitute) {
     TRY_VOID(config_.Direct(std::vector{args[0], *substitute}));
-    Note(line_, LogLevel::kWarning,
-         fmt::format("{} '{}' is treated as '{}'", args[0], args[1], *substitute));
+    Report(line_, LogLevel::kWarning,
+           fmt::format("{} '{}' is treated as '{}'", args[0], args[1], *substitute));
     return {};
   }
   Result<void> done = config_.Direct(args);
   if (!done && done.error().code == Code::kUnavailable && (option.flags & kOnlyDefault) != 0) {
-    Note(line_, LogLevel::kWarning,
-         fmt::format("{} '{}' has no effect: the server behaves as with '{}'", args[0],
-                     JoinText(args.subspan(1), " "), option.default_text));
+    Report(line_, LogLevel::kWarning,
+           fmt::format("{} '{}' has no effect: the server behaves as with '{}'", args[0],
+                       JoinText(args.subspan(1), " "), option.default_text));
     return {};
   }
   if (done && (option.flags & kOnlyDefault) != 0)
-    Note(line_, LogLevel::kNotice,
-         fmt::format("{} has no effect: it is always '{}' here", args[0], option.default_text));
+    Report(line_, LogLevel::kNotice,
+           fmt::format("{} has no effect: it is always '{}' here", args[0], option.default_text));
   if (done && (option.flags & kNoEffect) != 0)
-    Note(line_, LogLevel::kNotice, fmt::format("{} has no effect here", args[0]));
+    Report(line_, LogLevel::kNotice, fmt::format("{} has no effect here", args[0]));
   return done;
 }
 
-void ConfigReader::NoteSource(const Option& option, int depth) {
+void ConfigReader::RecordSource(const Option& option, int depth) {
   if (depth > 0)
     included_[&option] = {line_, config_.value(option).text};
   else if (line_.path.empty())
     included_.erase(&option);
   else if (const auto found = included_.find(&option); found != included_.end())
     found->second.overrider = line_;
-  config_.NoteIncluded(option, included_.contains(&option));
+  config_.RecordIncluded(option, included_.contains(&option));
 }
 
 /// CONFIG REWRITE may have added the line, so somebody who edits the included file may not know it.
-void ConfigReader::NoteOverride(const Line& line, std::string_view what, const Line& included) {
-  Note(line, LogLevel::kWarning,
-       fmt::format("this line overrides {} in {}, line {}", what, included.path, included.number));
+void ConfigReader::ReportOverride(const Line& line, std::string_view what, const Line& included) {
+  Report(
+      line, LogLevel::kWarning,
+      fmt::format("this line overrides {} in {}, line {}", what, included.path, included.number));
 }
 
 Result<void> ConfigReader::TakeUser(ArgList args, int depth) {
@@ -213,7 +214,7 @@ Result<void> ConfigReader::TakeUser(ArgList args, int depth) {
                 "Duplicate user found. An account can only be defined once in a file");
   if (earlier != user_lines_.end() && depth == 0 && !line_.path.empty() &&
       earlier->second.line.path != line_.path)
-    NoteOverride(line_, "the account " + args[1], earlier->second.line);
+    ReportOverride(line_, "the account " + args[1], earlier->second.line);
   user_lines_[args[1]] = {line_, {args.begin() + 2, args.end()}, part_};
   return {};
 }
@@ -223,7 +224,7 @@ Result<void> ConfigReader::TakeRename(ArgList args) {
     return Fail(Code::kInvalid, "{}: rename-command takes a command, and a new name or \"\"",
                 kWrongCount);
   TRY(const std::string remark, RenameCommand(args[1], args[2], registry_));
-  if (!remark.empty()) Note(line_, LogLevel::kWarning, remark);
+  if (!remark.empty()) Report(line_, LogLevel::kWarning, remark);
   if (!replicate_renamed_ && registry_.IsRenamed("replicate")) replicate_renamed_ = line_;
   return {};
 }
@@ -238,7 +239,7 @@ Result<void> ConfigReader::TakeOther(ArgList args) {
     return Fail(Code::kInvalid, kBadDirective);
   if (!is_bundled && !needs_module_)
     needs_module_ = At(line_, {Code::kInvalid, std::string(kBadDirective)});
-  Note(line_, LogLevel::kNotice, fmt::format("{} has no effect: there are no modules", name));
+  Report(line_, LogLevel::kNotice, fmt::format("{} has no effect: there are no modules", name));
   return {};
 }
 
@@ -258,15 +259,15 @@ Result<AclUser> ConfigReader::ReadUser(const std::string& name, const UserLine& 
            EqualsIgnoreCase(rule, "resetchannels");
   });
   if (!names_channels && !user.selectors.front().has_all_channels())
-    Note(declared.line, LogLevel::kWarning,
-         "the default account has no channel permissions, as in Redis 7. Add &* to allow all");
+    Report(declared.line, LogLevel::kWarning,
+           "the default account has no channel permissions, as in Redis 7. Add &* to allow all");
   if (settings.required_password.empty()) return user;
   if (user.needs_no_password)
-    Note(declared.line, LogLevel::kWarning,
-         "nopass has no effect: requirepass requires a password");
+    Report(declared.line, LogLevel::kWarning,
+           "nopass has no effect: requirepass requires a password");
   else if (!user.passwords.Has(settings.required_password))
-    Note(declared.line, LogLevel::kWarning,
-         "requirepass has no effect: this line gives the default account another password");
+    Report(declared.line, LogLevel::kWarning,
+           "requirepass has no effect: this line gives the default account another password");
   return user;
 }
 
@@ -293,7 +294,7 @@ Result<std::vector<ConfigReader::Remark>> ConfigReader::Finish() {
     const bool adds_rules = option->kind == OptionKind::kSaveRules &&
                             (included.text.empty() || text.starts_with(included.text + " "));
     if (included.overrider && text != included.text && !adds_rules)
-      NoteOverride(*included.overrider, option->name, included.line);
+      ReportOverride(*included.overrider, option->name, included.line);
   }
   if (replicate_renamed_ && config_.settings().cluster.enabled)
     return tl::unexpected(

@@ -72,11 +72,11 @@ class ConfigReader {
   [[nodiscard]] Result<void> TakeUser(ArgList args, int depth);
   [[nodiscard]] Result<void> TakeRename(ArgList args);
   [[nodiscard]] Result<void> TakeOther(ArgList args);
-  void NoteSource(const Option& option, int depth);
-  void NoteOverride(const Line& line, std::string_view what, const Line& included);
+  void RecordSource(const Option& option, int depth);
+  void ReportOverride(const Line& line, std::string_view what, const Line& included);
   [[nodiscard]] Result<void> ReadUsers();
   [[nodiscard]] Result<AclUser> ReadUser(const std::string& name, const UserLine& declared);
-  void Note(const Line& line, LogLevel level, const std::string& text);
+  void Report(const Line& line, LogLevel level, const std::string& text);
   [[nodiscard]] static Error At(const Line& line, const Error& error);
 
   Config& config_;

@@ -11,7 +11,7 @@
 
 #include "redis_compat/acl/account_file.h"
 #include "redis_compat/command/args.h"
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/config/config_text.h"
 #include "redis_compat/config/foreign_options.h"
 #include "redis_compat/resp/inline_args.h"
@@ -99,7 +99,7 @@ class Rewriter {
     if (line.starts_with('#') || !args || args->empty()) return Write(raw);
     if (const Option* const option = FindOption((*args)[0])) return TakeOption(*option, *args, raw);
     if (args->size() > 1 && EqualsIgnoreCase((*args)[0], "user")) return TakeUser((*args)[1]);
-    if (EqualsIgnoreCase((*args)[0], "include")) NoteInclude();
+    if (EqualsIgnoreCase((*args)[0], "include")) RecordInclude();
     Write(raw);
   }
 
@@ -168,7 +168,7 @@ class Rewriter {
   }
 
   /// An included file may set any option, so a line behind it does not repeat one before it.
-  void NoteInclude() {
+  void RecordInclude() {
     includes_ = true;
     for (const auto& [option, written] : std::exchange(written_, {}))
       if (written == LinesFor(*option).size()) before_include_.insert(option);

@@ -43,7 +43,7 @@ std::vector<std::string_view> NamesIn(std::string_view list) {
   return names;
 }
 
-bool HasCommentBehind(std::string_view line, size_t arg_count) {
+bool HasTrailingComment(std::string_view line, size_t arg_count) {
   for (size_t at = 0; !line.empty(); ++at) {
     const std::string_view arg = NextRawArg(line);
     if (at >= arg_count && arg.starts_with('#') && !IsPasswordHash(arg.substr(1))) return true;

@@ -21,6 +21,6 @@ namespace cloakroom {
 
 /// Whether a trimmed line has a trailing comment: an unquoted argument that starts with #,
 /// after the first `arg_count` arguments. A password hash (#HASH) does not count.
-[[nodiscard]] bool HasCommentBehind(std::string_view line, size_t arg_count);
+[[nodiscard]] bool HasTrailingComment(std::string_view line, size_t arg_count);
 
 }  // namespace cloakroom

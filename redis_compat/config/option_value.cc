@@ -209,7 +209,7 @@ Result<OptionValue> ReadKeep(std::span<const std::string> args) {
   size_t sizes = 0;
   size_t times = 0;
   for (const std::string& arg : args) {
-    if (ParseSpan(arg, value.numbers[1])) ++times;
+    if (ParseDuration(arg, value.numbers[1])) ++times;
     if (ParseMemory(arg, value.numbers[0])) ++sizes;
     value.text += fmt::format("{}{}", value.text.empty() ? "" : " ", arg);
   }

@@ -129,7 +129,7 @@ struct Settings {
   Evictor::Options eviction;      // maxmemory-policy, -samples, -eviction-tenacity
   uint32_t lfu_log_factor = 0;
   uint32_t lfu_decay_minutes = 0;    // lfu-decay-time
-  uint32_t pack_after_s = 0;         // 0: never
+  uint32_t compress_after_s = 0;     // 0: never
   int64_t clients_memory_max = 0;    // maxmemory-clients: bytes, or a negated percentage; 0: off
   bool clients_memory_auto = false;  // maxmemory-clients auto
 
@@ -142,11 +142,11 @@ struct Settings {
   uint64_t slow_log_entries_max = 0;
   uint64_t tracked_keys_max = 0;
 
-  uint32_t hash_packed_entries_max = 0;
-  uint32_t hash_packed_value_bytes_max = 0;
+  uint32_t hash_compact_entries_max = 0;
+  uint32_t hash_compact_value_bytes_max = 0;
   uint32_t set_intset_entries_max = 0;
-  uint32_t sorted_packed_entries_max = 0;
-  uint32_t sorted_packed_member_bytes_max = 0;
+  uint32_t sorted_compact_entries_max = 0;
+  uint32_t sorted_compact_member_bytes_max = 0;
   int hz = 0;
   uint32_t poll_pause_us = 0;
   uint64_t backlog_bytes_max = 0;  // repl-backlog-size

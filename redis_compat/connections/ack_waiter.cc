@@ -21,7 +21,7 @@ AckWaiter::AckWaiter(Dispatcher& dispatcher, const LoopMeter& meter, Scheduler& 
       replies_(replies),
       timer_(scheduler.MakeTimer([this] {
         due_us_ = 0;
-        scheduler_.RequestTurn();
+        scheduler_.RequestIteration();
       })) {}
 
 void AckWaiter::Hold(Connection& connection, uint64_t sequence) {
@@ -49,7 +49,7 @@ void AckWaiter::AdoptTokens(Connection& connection) {
   connection.output.TakeUndelivered(orphaned_);
   if (orphaned_.size() == orphaned) return;
   waits_ = true;
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 void AckWaiter::CheckAcks() {
@@ -108,14 +108,14 @@ std::optional<std::string> AckWaiter::Check(ReplicaHold& hold) {
       hold.undelivered = *hold.undelivered.elsewhere;
       hold.undelivered.token = token;
     }
-    if (hold.undelivered.verb != nullptr && !shard.following()) {
+    if (hold.undelivered.operation != nullptr && !shard.following()) {
       if (CanUndo())
         hold.undo_record = dispatcher_.executor().UndoLogin(hold.undelivered);
       else
         logins_to_undo_.push_back(hold.undelivered);
     }
     const std::string had = fmt::format("{} of {} replicas had it", count, hold.replicas);
-    const std::string_view outcome = hold.undelivered.verb != nullptr
+    const std::string_view outcome = hold.undelivered.operation != nullptr
                                          ? hold.undelivered.outcome
                                          : "The change was applied and is not rolled back, but";
     AppendError(hold.error,
@@ -152,7 +152,7 @@ std::optional<std::string> AckWaiter::CheckDelivery(const ReplicaHold& hold) {
     return std::nullopt;
   }
   return fmt::format("-PARTIAL Another shard has not answered within 5 seconds: {}\r\n",
-                     delivery.asks_homes
+                     delivery.asks_owners
                          ? "some rows may be left, so repeat the command"
                          : "the change was applied, and will reach that shard automatically");
 }

@@ -36,7 +36,7 @@ class AckWaiter {
   void CheckAcks();
   /// Undoes the failed logins whose undo record could not be written earlier. Must run before any
   /// command can use their sessions.
-  void BeginTurn() {
+  void BeginIteration() {
     if (!logins_to_undo_.empty()) [[unlikely]]
       UndoLogins();
   }

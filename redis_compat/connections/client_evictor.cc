@@ -67,14 +67,14 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
   const size_t peak = missing + copies + held / 2;
   const size_t of_others = budget_.used() - client.usage.buffer_bytes;
   const size_t slack = BufferBudget::SlackFor(of_others);
-  if (peak + slack <= budget_.HardRoom()) {
+  if (peak + slack <= budget_.HardCapacity()) {
     // Each client leaves a part of its own size free, so the largest ones wait first.
     const bool fits =
-        peak + 4 * slack <= budget_.HardRoom() &&
-        (client.options.no_evict || missing + held / 8 <= budget_.RoomFor(client, value_bytes));
+        peak + 4 * slack <= budget_.HardCapacity() &&
+        (client.options.no_evict || missing + held / 8 <= budget_.CapacityFor(client, value_bytes));
     const bool may_finish =
         2 * (request + queued) > held &&
-        (held <= kFinisherBytesMax || missing + held / 8 <= budget_.BurstRoomFor(client));
+        (held <= kFinisherBytesMax || missing + held / 8 <= budget_.BurstCapacityFor(client));
     if (!fits && may_finish && finisher_ == nullptr) {
       finisher_ = &connection;
       finisher_commands_ = client.usage.commands;
@@ -86,7 +86,7 @@ ClientEvictor::Fit ClientEvictor::Admit(Connection& connection) {
     }
   }
   const bool fits_alone =
-      peak <= budget_.HardRoom() + of_others &&
+      peak <= budget_.HardCapacity() + of_others &&
       client.usage.buffer_bytes + missing + held / 8 <= budget_.Capacity(value_bytes);
   return fits_alone && client.wait.pop_stage() == Wait::Pop::kNone ? Fit::kLater : Fit::kNever;
 }
@@ -104,7 +104,7 @@ void ClientEvictor::ResumeReads() {
   std::erase_if(paused_, [this](const Paused& each) {
     Connection& connection = *each.connection;
     if (connection.queue == Connection::Queue::kScript) return false;
-    // In the later queues, Turn decides whether a connection is read.
+    // In the later queues, Iteration decides whether a connection is read.
     if (connection.queue > Connection::Queue::kScript) return true;
     const Fit fit = Admit(connection);
     if (fit == Fit::kLater && shard_.steady() - each.since_ms < 2 * kStuckMs) return false;
@@ -119,7 +119,7 @@ void ClientEvictor::Forget(Connection& connection) {
   std::erase_if(paused_, [&](const Paused& each) { return each.connection == &connection; });
 }
 
-void ClientEvictor::EndTurn() {
+void ClientEvictor::EndIteration() {
   if (finisher_ != nullptr && finisher_->client.usage.commands != finisher_commands_ &&
       !finisher_->client.multi.is_open)
     finisher_ = nullptr;
@@ -146,12 +146,12 @@ void ClientEvictor::EndTurn() {
 
 // Small buffers are always admitted, so thousands of them can reach the hard limit.
 void ClientEvictor::CloseNearHardLimit() {
-  if (budget_.HardRoom() > BufferBudget::SlackFor(budget_.used())) return;
+  if (budget_.HardCapacity() > BufferBudget::SlackFor(budget_.used())) return;
   const Connection* const largest = memory_.Largest();
   if (largest == nullptr) return;
   const size_t slack = BufferBudget::SlackFor(budget_.used() - largest->client.usage.buffer_bytes);
-  if (budget_.HardRoom() <= slack) budget_.Measure();
-  if (budget_.HardRoom() > slack) return;
+  if (budget_.HardCapacity() <= slack) budget_.Measure();
+  if (budget_.HardCapacity() > slack) return;
   const size_t target = budget_.used() / 4 * 3;
   for (Connection* const connection : memory_.Above(2 * ClientMemory::kConnectionBytes))
     if (budget_.used() > target && !IsReplicating(connection->client)) Close(*connection);
@@ -177,7 +177,7 @@ void ClientEvictor::EvictStuck() {
   const bool is_short = budget_.TakeShortage() || !paused_.empty();
   const size_t target = is_short ? budget_.used() / 8 * 7 : SIZE_MAX;
   for (Connection* const connection : stuck) {
-    const bool is_crowded = budget_.RoomWithin(3) == 0 && budget_.bursting() == nullptr &&
+    const bool is_crowded = budget_.CapacityWithin(3) == 0 && budget_.bursting() == nullptr &&
                             connection->client.usage.buffer_bytes < budget_.used() / 2;
     if (budget_.used() > target || is_crowded || (connection == finisher_ && !paused_.empty()))
       Evict(*connection);

@@ -33,7 +33,7 @@ class ClientEvictor {
   void CheckRequests(Connection& connection);
   /// Resumes the paused reads that now fit. Closes the largest clients if an explicit
   /// maxmemory-clients or the budget is exceeded.
-  void EndTurn();
+  void EndIteration();
   /// Evicts stuck clients if others lack memory. Called ten times a second, between iterations.
   void EvictStuck();
   /// Forgets a connection that is about to be destroyed.

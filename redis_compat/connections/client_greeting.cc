@@ -21,8 +21,8 @@ std::optional<LastWrite> LastWrite::Of(std::string_view bytes) {
   ByteReader reader(bytes);
   const LastWrite read{reader.Int<uint64_t>(), reader.Int<uint64_t>(),
                        static_cast<WriteLoss>(reader.Int<uint8_t>())};
-  return bytes.size() == kBytes && read.loss <= WriteLoss::kUntold ? std::optional(read)
-                                                                   : std::nullopt;
+  return bytes.size() == kBytes && read.loss <= WriteLoss::kUnreported ? std::optional(read)
+                                                                       : std::nullopt;
 }
 
 std::string EncodeGreeting(const ClientGreeting& greeting) {

@@ -16,24 +16,24 @@ constexpr TimeMs kClosingMaxMs = 30'000;  // for a peer to take the last replies
 constexpr size_t kVisitsMin = 5;          // in each call of VisitSome
 // How long a connection above maxclients may take until its first request, and until it has become
 // a replica.
-constexpr TimeMs kSilentMs = 500;
+constexpr TimeMs kQuietMs = 500;
 constexpr TimeMs kOverLimitMs = 2000;
 
 }  // namespace
 
-Clients::Clients(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, const Settings& settings,
-                 Accounts& accounts, Replication* replication)
-    : turn_(turn),
+Clients::Clients(const ServerEnv& env, Iteration& iteration, Dispatcher& dispatcher,
+                 const Settings& settings, Accounts& accounts, Replication* replication)
+    : iteration_(iteration),
       dispatcher_(dispatcher),
       settings_(settings),
       accounts_(accounts),
       replication_(replication),
       tls_(env.tls),
       peers_(env.clock, dispatcher.shard(), replication, [this] { return next_id_++; }),
-      monitors_(turn),
-      pause_(env.scheduler, [&turn] {
-        turn.waiters().Wake(await::Event::kUnpaused);
-        turn.waiters().Wake(await::Slot{});
+      monitors_(iteration),
+      pause_(env.scheduler, [&iteration] {
+        iteration.waiters().Wake(await::Event::kUnpaused);
+        iteration.waiters().Wake(await::Slot{});
       }) {}
 
 Clients::~Clients() {
@@ -42,7 +42,7 @@ Clients::~Clients() {
 
 void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
   const bool with_tls = tls_ != nullptr && tls_->MaySpeakTls(tls_mode);
-  const size_t replicas = replication_ == nullptr ? 0 : replication_->feeds().size();
+  const size_t replicas = replication_ == nullptr ? 0 : replication_->streams().size();
   const size_t files =
       connections_.size() - over_limit_.size() - forwarded_ + kReplicaFiles * replicas;
   const bool full = files >= settings_.clients_max;
@@ -50,17 +50,17 @@ void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
   const size_t late = kReplicaFiles * (over_limit_.size() + 1);
   if (full && (replication_ == nullptr || files + late > settings_.clients_max + kOverLimitFiles)) {
     if (!with_tls) static_cast<void>(stream->TryWrite(kTooManyClients));
-    ++turn_.counters().refused_connections;
+    ++iteration_.counters().refused_connections;
     return;
   }
   const bool denied =
       settings_.protected_mode && accounts_.default_user().IsOpen() && !stream->info().loopback;
   if (denied && !with_tls) {
     static_cast<void>(stream->TryWrite(kProtectedMode));
-    ++turn_.counters().refused_connections;
+    ++iteration_.counters().refused_connections;
     return;
   }
-  if (!full && !denied) ++turn_.counters().accepted_connections;
+  if (!full && !denied) ++iteration_.counters().accepted_connections;
   stream->SetKeepAlive(settings_.tcp_keepalive_s);
   if (with_tls)
     stream = tls_->Accept(std::move(stream), tls_mode,
@@ -72,7 +72,7 @@ void Clients::Accept(StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
   if (full) over_limit_.push_back(&connection);
   Log(LogLevel::kVerbose, "Accepted {}", connection.client.origin.address);
   if (denied)
-    turn_.replies().RefuseConnection(connection, kProtectedMode);  // sent after the handshake
+    iteration_.replies().RefuseConnection(connection, kProtectedMode);  // sent after the handshake
 }
 
 /// Logs a client in as the user that its certificate names, if tls-auth-clients-user asks for that.
@@ -94,10 +94,10 @@ void Clients::Secured(uint64_t id, const TlsPeer& peer) {
 Connection& Clients::Add(StreamPtr stream) {
   const uint64_t id = next_id_++;
   auto owned =
-      std::make_unique<Connection>(id, std::move(stream), turn_, dispatcher_.shard().steady());
+      std::make_unique<Connection>(id, std::move(stream), iteration_, dispatcher_.shard().steady());
   Connection& connection = *owned;
   connection.SetReading(true);
-  turn_.client_memory().Count(connection);
+  iteration_.client_memory().Count(connection);
   connections_.emplace_hint(connections_.end(), id, std::move(owned));
   return connection;
 }
@@ -134,12 +134,12 @@ void Clients::AcceptNode(StreamPtr stream) {
 void Clients::EndForwarded() {
   if (forwarded_ == 0) return;
   for (auto& [id, connection] : connections_)
-    if (connection->client.origin.is_forwarded) turn_.replies().EndForwarded(*connection);
+    if (connection->client.origin.is_forwarded) iteration_.replies().EndForwarded(*connection);
 }
 
 void Clients::Destroy(Connection& connection) {
   monitors_.Remove(connection);
-  if (connection.client.options.becomes_replica) peers_.NoteUser(connection.client);
+  if (connection.client.options.becomes_replica) peers_.RecordUser(connection.client);
   Log(LogLevel::kVerbose, "Client closed connection id={} addr={}", connection.client.id,
       connection.client.origin.address);
   std::erase(over_limit_, &connection);
@@ -149,7 +149,7 @@ void Clients::Destroy(Connection& connection) {
 
 void Clients::Housekeep() {
   VisitSome();
-  turn_.evictor().EvictStuck();
+  iteration_.evictor().EvictStuck();
   RefuseOverLimit();
 }
 
@@ -170,11 +170,11 @@ void Clients::VisitSome() {
 void Clients::Visit(Connection& connection, TimeMs now) {
   using Queue = Connection::Queue;
   if (connection.queue == Queue::kClosed) return;
-  if (connection.PendingBytes() > 0 && turn_.replies().CheckOutputLimit(connection)) return;
+  if (connection.PendingBytes() > 0 && iteration_.replies().CheckOutputLimit(connection)) return;
   if (connection.AwaitsReader())
-    turn_.replies().NeedsFlush(connection);  // its share may have grown
+    iteration_.replies().NeedsFlush(connection);  // its share may have grown
   if (connection.queue == Queue::kClosing && now - connection.closing_since_ms > kClosingMaxMs) {
-    turn_.queues().Close(connection);
+    iteration_.queues().Close(connection);
     return;
   }
   const TimeMs timeout_ms = TimeMs{settings_.timeout_s} * 1000;
@@ -184,7 +184,7 @@ void Clients::Visit(Connection& connection, TimeMs now) {
       !waits && !connection.client.origin.is_forwarded &&
       now - connection.client.usage.last_active_ms > timeout_ms) {
     Log(LogLevel::kVerbose, "Closing idle client {}", connection.client.origin.address);
-    turn_.queues().Close(connection);
+    iteration_.queues().Close(connection);
   }
 }
 
@@ -194,8 +194,8 @@ void Clients::RefuseOverLimit() {
     const ClientState& client = connection->client;
     const TimeMs age_ms = now - client.origin.created_ms;
     const bool unknown = client.usage.commands > 0 && !client.auth.logged_in;
-    if (unknown || age_ms > (client.usage.commands == 0 ? kSilentMs : kOverLimitMs))
-      turn_.replies().RefuseConnection(*connection, kTooManyClients);
+    if (unknown || age_ms > (client.usage.commands == 0 ? kQuietMs : kOverLimitMs))
+      iteration_.replies().RefuseConnection(*connection, kTooManyClients);
   }
 }
 
@@ -234,7 +234,7 @@ size_t Clients::Kill(const ClientFilter& filter, const ClientState& self) {
       connection->client.options.close_after_reply = true;
       continue;
     }
-    turn_.queues().Close(*connection);
+    iteration_.queues().Close(*connection);
     dispatcher_.executor().Leave(connection->client);  // PUBLISH must not count it any more
   }
   return killed + peers_.Kill(filter);
@@ -246,12 +246,12 @@ void Clients::DirtyWatches() {
 }
 
 void Clients::Push(ClientState& client, std::string_view message) {
-  turn_.replies().Push(*client.connection, message);
+  iteration_.replies().Push(*client.connection, message);
 }
 
 bool Clients::Unblock(uint64_t id, bool with_error) {
   const auto found = connections_.find(id);
-  return found != connections_.end() && turn_.Unblock(*found->second, with_error);
+  return found != connections_.end() && iteration_.Unblock(*found->second, with_error);
 }
 
 void Clients::Pause(PauseMode mode, TimeMs until_ms) {
@@ -275,9 +275,9 @@ size_t Clients::CountWaiting() const {
   return static_cast<size_t>(std::ranges::count_if(connections_, [](const auto& each) {
     const Connection& connection = *each.second;
     // A client that this node forwards to itself has two connections.
-    if (connection.client.is_blocked()) return !connection.client.origin.also_writes_here;
+    if (connection.client.is_blocked()) return !connection.client.origin.is_loopback;
     return connection.queue == Connection::Queue::kSuspended &&
-           connection.client.wait.room() == nullptr;
+           connection.client.wait.capacity() == nullptr;
   }));
 }
 

@@ -15,11 +15,11 @@
 #include "redis_compat/connections/client_greeting.h"
 #include "redis_compat/connections/client_pause.h"
 #include "redis_compat/connections/connection.h"
+#include "redis_compat/connections/iteration.h"
 #include "redis_compat/connections/listening/server_tls.h"
 #include "redis_compat/connections/monitors.h"
 #include "redis_compat/connections/peer_nodes.h"
 #include "redis_compat/connections/server_env.h"
-#include "redis_compat/connections/turn.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
@@ -36,8 +36,8 @@ namespace cloakroom {
 class Clients final : public ClientControl {
  public:
   /// `replication` is nullptr if the server has none.
-  Clients(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, const Settings& settings,
-          Accounts& accounts, Replication* replication);
+  Clients(const ServerEnv& env, Iteration& iteration, Dispatcher& dispatcher,
+          const Settings& settings, Accounts& accounts, Replication* replication);
   ~Clients() override;
   Clients(const Clients&) = delete;
   Clients& operator=(const Clients&) = delete;
@@ -52,7 +52,7 @@ class Clients final : public ClientControl {
   /// Closes all forwarded clients, when this node stops or is no longer the primary. The forwarding
   /// nodes learn which requests were executed.
   void EndForwarded();
-  /// Destroys a closed connection. Called by Turn.
+  /// Destroys a closed connection. Called by Iteration.
   void Destroy(Connection& connection);
   /// Called ten times a second to check a tenth of the clients. Closes those that exceed an output
   /// limit or a timeout, or do not read their last replies. Also closes connections above
@@ -95,7 +95,7 @@ class Clients final : public ClientControl {
   void Visit(Connection& connection, TimeMs now);
   void RefuseOverLimit();
 
-  Turn& turn_;
+  Iteration& iteration_;
   Dispatcher& dispatcher_;
   const Settings& settings_;
   Accounts& accounts_;

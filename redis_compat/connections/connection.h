@@ -85,7 +85,7 @@ class Connection final : public StreamEvents {
   /// Allocates the space for the next read of a large, incomplete request.
   void GrowInput() {
     if (parser_.BytesNeeded() > std::max(input_.size(), kReadAhead))
-      input_.MakeRoom(parser_.BytesNeeded());
+      input_.EnsureCapacity(parser_.BytesNeeded());
   }
   /// Moves the remaining input out of the arena, at the end of an iteration.
   void LeaveArena() { input_.LeaveArena(); }
@@ -121,14 +121,14 @@ class Connection final : public StreamEvents {
     return output.size() + output.queued_bytes() + output.hold_bytes() + stream_->Unwritten();
   }
 
-  // Scheduling state, maintained by Turn and its parts.
+  // Scheduling state, maintained by Iteration and its parts.
 
   /// The queue that the connection is in: see ConnectionQueues.
   enum class Queue : uint8_t {
     kIdle,        // in no queue: there is nothing to execute
     kFresh,       // has new input
     kBacklog,     // has requests left over from an earlier group
-    kSpent,       // has a backlog, but has used up its time slice in this iteration
+    kExhausted,   // has a backlog, but has used up its time slice in this iteration
     kRunning,     // has requests in the group that is being executed
     kScript,      // its slow script is running
     kSuspended,   // its command waits for ClientState::wait: see Waiters
@@ -146,8 +146,8 @@ class Connection final : public StreamEvents {
   bool touched = false;          // LeaveArena is due at the end of the iteration
   bool flushing = false;         // a flush is due at the end of the iteration
   uint32_t taken = 0;            // requests that were executed since the last read
-  uint64_t turn = 0;             // the last iteration in which it was served
-  int64_t spent_us = 0;          // execution time used in that iteration
+  uint64_t iteration = 0;        // the last iteration in which it was served
+  int64_t used_us = 0;           // execution time used in that iteration
   int64_t share_us = 0;          // its time slice in that iteration
   size_t counted_output = 0;     // its part of ReplyWriter's total of unsent output
   size_t forwarded_bytes = 0;    // forwarded requests that are unanswered

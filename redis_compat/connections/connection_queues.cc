@@ -47,7 +47,7 @@ void ConnectionQueues::Close(Connection& connection) {
     return;
   }
   MoveTo(connection, Queue::kClosed);
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 Connection* ConnectionQueues::PopClosed() {

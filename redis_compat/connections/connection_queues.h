@@ -9,7 +9,7 @@
 
 namespace cloakroom {
 
-/// The FIFO queues from which Turn schedules connections. A connection is in the queue that
+/// The FIFO queues from which Iteration schedules connections. A connection is in the queue that
 /// Connection::queue names, or in none if that is kIdle. The queues do not own it.
 class ConnectionQueues {
  public:

@@ -22,8 +22,8 @@ class Forwarder {
   };
   /// The fast path: true if the request has a single key that this node serves, and no forwarded
   /// reply must precede its own. Otherwise Take decides.
-  [[nodiscard]] bool IsPlainlyHere(const Connection& connection, const CommandSpec& spec,
-                                   const KeyRef& first_key) const {
+  [[nodiscard]] bool IsLocalFastPath(const Connection& connection, const CommandSpec& spec,
+                                     const KeyRef& first_key) const {
     const Routing& routing = spec.routing;
     const bool is_plain = (spec.flags & (kMovableKeys | kPrimaryOnly)) == 0 &&
                           !routing.asks_all() && !routing.may_scatter() && !routing.delivers_later;
@@ -46,7 +46,7 @@ class Forwarder {
  protected:
   ~Forwarder() = default;
 
-  // The inputs of IsPlainlyHere, maintained by the subclass.
+  // The inputs of IsLocalFastPath, maintained by the subclass.
   const SlotSet* held_ = nullptr;  // see ClusterControl::held_slots; nullptr on a non-primary
   bool misroutes_ = false;         // whether a routing error is pending in the dispatcher
   SlotSet owned_;                  // the slots of this node's shard; valid if held_ is set

@@ -32,33 +32,34 @@ void LoopMeter::Begin(int64_t now_us) {
 // An iteration cannot use more CPU time than it lasts, so only one that lasts longer than the
 // current maximum needs a reading. The iterations since the mark are assumed to have used the CPU
 // throughout. They are short, so the error is small.
-void LoopMeter::NoteCpu(int64_t span_us) {
-  if (span_us <= metrics_.turn_max_cpu_us) {
+void LoopMeter::RecordCpu(int64_t span_us) {
+  if (span_us <= metrics_.iteration_max_cpu_us) {
     since_mark_us_ += span_us;
     return;
   }
   const int64_t before_us = marked_cpu_us_ + since_mark_us_;
   Mark();
   const int64_t own_us = std::min(span_us, marked_cpu_us_ - before_us);
-  metrics_.turn_max_cpu_us = std::max(metrics_.turn_max_cpu_us, own_us);
+  metrics_.iteration_max_cpu_us = std::max(metrics_.iteration_max_cpu_us, own_us);
 }
 
-void LoopMeter::TurnEnded(uint32_t commands, bool goes_on) {
+void LoopMeter::IterationEnded(uint32_t commands, bool goes_on) {
   Wake();
   const int64_t now_us = clock_.MonotonicUs();
   const int64_t span_us = now_us - since_us_;
-  ++metrics_.turns;
+  ++metrics_.iterations;
   size_t bound = 0;  // nearly always the first: iterations are short
-  while (bound < LoopMetrics::kTurnBoundsUs.size() && span_us > LoopMetrics::kTurnBoundsUs[bound])
+  while (bound < LoopMetrics::kIterationBoundsUs.size() &&
+         span_us > LoopMetrics::kIterationBoundsUs[bound])
     ++bound;
-  ++metrics_.turns_by_bound[bound];
-  metrics_.turn_sum_us += span_us;
-  if (span_us > metrics_.turn_max_us) {
-    metrics_.turn_max_us = span_us;
-    metrics_.turn_max_commands = commands;
-    metrics_.turn_max_upkeep_us = upkeep_us_;
+  ++metrics_.iterations_by_bound[bound];
+  metrics_.iteration_sum_us += span_us;
+  if (span_us > metrics_.iteration_max_us) {
+    metrics_.iteration_max_us = span_us;
+    metrics_.iteration_max_commands = commands;
+    metrics_.iteration_max_upkeep_us = upkeep_us_;
   }
-  NoteCpu(span_us);
+  RecordCpu(span_us);
   upkeep_us_ = 0;
   since_us_ = -1;
   waits_us_ = now_us;

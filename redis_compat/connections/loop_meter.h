@@ -39,7 +39,7 @@ class LoopMeter {
   void AddSweep(int64_t began_us, int64_t ended_us, bool cut);
 
   /// Ends an iteration that executed `commands`. If `goes_on`, the next one starts without a wait.
-  void TurnEnded(uint32_t commands, bool goes_on);
+  void IterationEnded(uint32_t commands, bool goes_on);
 
   [[nodiscard]] const LoopMetrics& metrics() const { return metrics_; }
   /// Clears the metrics. CPU time that the current iteration has already used is not counted.
@@ -50,7 +50,7 @@ class LoopMeter {
 
   void AddSlice(std::string_view event, int64_t span_us);
   void Begin(int64_t now_us);
-  void NoteCpu(int64_t span_us);
+  void RecordCpu(int64_t span_us);
   void Mark();
 
   Clock& clock_;

@@ -12,11 +12,11 @@ void Monitors::Feed(std::string_view line) {
   std::erase_if(monitors_, [](const Connection* each) { return !each->client.options.monitor; });
   for (Connection* const monitor : monitors_) {
     if (monitor->queue == Connection::Queue::kClosed ||
-        !turn_.replies().AdmitMessage(*monitor, line.size()))
+        !iteration_.replies().AdmitMessage(*monitor, line.size()))
       continue;
-    monitor->output.Writer(turn_.replies().pool()).append(line);
-    turn_.replies().NeedsFlush(*monitor);
-    turn_.replies().CheckOutputLimit(*monitor);
+    monitor->output.Writer(iteration_.replies().pool()).append(line);
+    iteration_.replies().NeedsFlush(*monitor);
+    iteration_.replies().CheckOutputLimit(*monitor);
   }
 }
 

@@ -4,14 +4,14 @@
 #include <vector>
 
 #include "redis_compat/connections/connection.h"
-#include "redis_compat/connections/turn.h"
+#include "redis_compat/connections/iteration.h"
 
 namespace cloakroom {
 
 /// The clients that have called MONITOR. Each receives one line per executed command.
 class Monitors {
  public:
-  explicit Monitors(Turn& turn) : turn_(turn) {}
+  explicit Monitors(Iteration& iteration) : iteration_(iteration) {}
 
   [[nodiscard]] bool empty() const { return monitors_.empty(); }
   void Add(Connection& connection);
@@ -21,7 +21,7 @@ class Monitors {
   void Feed(std::string_view line);
 
  private:
-  Turn& turn_;
+  Iteration& iteration_;
   std::vector<Connection*> monitors_;
 };
 

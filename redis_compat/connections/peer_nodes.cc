@@ -10,7 +10,7 @@ namespace cloakroom {
 void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
   if (replication_ == nullptr) return;
   const TimeMs now = shard_.steady();
-  replication_->feeds().ForEach([&](const ReplicationFeeds::Replica& replica) {
+  replication_->streams().ForEach([&](const ReplicationStreams::Replica& replica) {
     ClientState peer;
     peer.origin.peer = ClientState::Peer::kReplica;
     peer.id = replica.client_id;
@@ -18,7 +18,7 @@ void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
     peer.auth.logged_in = true;
     if (const auto at = users_.find(peer.id); at != users_.end()) peer.auth.user = at->second;
     peer.origin.created_ms = now - replica.age_ms;
-    peer.usage.last_active_ms = now - replica.silent_ms;
+    peer.usage.last_active_ms = now - replica.since_contact_ms;
     peer.usage.last_command = "replicate";
     visit(peer);
   });
@@ -33,11 +33,11 @@ void PeerNodes::ForEach(FunctionRef<void(ClientState&)> visit) {
   peer.auth.logged_in = true;
   peer.auth.user.clear();
   peer.origin.created_ms = now - (now_us - link->up_since_us()) / 1000;
-  peer.usage.last_active_ms = now - (now_us - link->heard_us()) / 1000;
+  peer.usage.last_active_ms = now - (now_us - link->last_contact_us()) / 1000;
   visit(peer);
 }
 
-void PeerNodes::NoteUser(const ClientState& replica) {
+void PeerNodes::RecordUser(const ClientState& replica) {
   std::map<uint64_t, std::string> users = {{replica.id, replica.auth.user}};
   ForEach([&users](ClientState& peer) { users.emplace(peer.id, peer.auth.user); });
   users_ = std::move(users);
@@ -55,7 +55,7 @@ size_t PeerNodes::Kill(const ClientFilter& filter) {
 void PeerNodes::End(const ClientState& peer) {
   constexpr std::string_view kReason = "a client asked to close it";
   if (peer.origin.peer == ClientState::Peer::kReplica)
-    replication_->feeds().Drop(peer.id, kReason);
+    replication_->streams().Drop(peer.id, kReason);
   else
     replication_->DropPrimary(kReason);
 }

@@ -28,7 +28,7 @@ class PeerNodes {
   /// Closes the connections that match `filter`, and returns how many.
   size_t Kill(const ClientFilter& filter);
   /// Records the account of a client that has become a replica.
-  void NoteUser(const ClientState& replica);
+  void RecordUser(const ClientState& replica);
 
  private:
   void End(const ClientState& peer);

@@ -30,9 +30,9 @@ void ReplyWriter::Push(Connection& connection, std::string_view message) {
     connection.output.HoldFrom(connection.output.size(), AckLevel::kReaders, acks.session_change());
   if (!AppendMessage(connection, message)) return;
   NeedsFlush(connection);
-  if (!in_turn_) {
+  if (!in_iteration_) {
     pushed_late_ = true;
-    scheduler_.RequestTurn();
+    scheduler_.RequestIteration();
   }
   if (connection.PendingBytes() > kOutputUnchecked)
     CheckOutputLimit(connection, !connection.client.options.takes_dump);
@@ -141,19 +141,20 @@ bool ReplyWriter::AdmitGrowth(Connection& connection, size_t bytes, size_t alloc
   const ClientState& client = connection.client;
   const size_t pending = connection.PendingBytes();
   const bool keeps_up = connection.stream().Unwritten() == 0 || pending <= 2 * bytes;
-  const size_t room = client.options.no_evict ? budget.HardRoom()
-                      : keeps_up              ? budget.BurstRoomFor(client)
-                                              : budget.RoomFor(client);
-  const bool is_small = pending + bytes <= BufferBudget::kSmallBytes &&
-                        (budget.HardRoom() > 0 || budget.used() <= BufferBudget::kReservedBytes);
+  const size_t available = client.options.no_evict ? budget.HardCapacity()
+                           : keeps_up              ? budget.BurstCapacityFor(client)
+                                                   : budget.CapacityFor(client);
+  const bool is_small =
+      pending + bytes <= BufferBudget::kSmallBytes &&
+      (budget.HardCapacity() > 0 || budget.used() <= BufferBudget::kReservedBytes);
   // Each client leaves a part of its backlog free, so the slowest one is closed first.
-  if (is_small || allocated + pending / 2 <= room) return true;
+  if (is_small || allocated + pending / 2 <= available) return true;
   CloseForReply(connection, pending + bytes);
   return false;
 }
 
 size_t ReplyWriter::OutputShare() const {
-  return std::max(kOutputUnchecked, client_memory_.budget().RoomWithin(2) / 2);
+  return std::max(kOutputUnchecked, client_memory_.budget().CapacityWithin(2) / 2);
 }
 
 bool ReplyWriter::IsThrottled(const Connection& connection) const {
@@ -165,12 +166,12 @@ bool ReplyWriter::TakeBurst(const Connection& connection) const {
       connection.client.origin.is_forwarded)
     return false;
   BufferBudget& budget = client_memory_.budget();
-  return budget.HardRoom() >= 3 * connection.output.size() &&
+  return budget.HardCapacity() >= 3 * connection.output.size() &&
          budget.TakePipelineBurst(connection.client, connection.PendingBytes());
 }
 
 bool ReplyWriter::MayReadAhead(const Connection& connection) const {
-  const size_t most = std::min<size_t>({client_memory_.budget().RoomWithin(3) / 4, kOutputMax,
+  const size_t most = std::min<size_t>({client_memory_.budget().CapacityWithin(3) / 4, kOutputMax,
                                         settings_.query_buffer_bytes_max / 2});
   return connection.input().size() <= std::max(most, BufferBudget::kSmallBytes / 2) &&
          !TooMuchUnsent(connection);
@@ -198,7 +199,7 @@ void ReplyWriter::Answered(Connection& connection, bool continues) {
   if (connection.queue == Queue::kClosed) return;
   meter_.Wake();
   NeedsFlush(connection);
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
   if (connection.PendingBytes() > kOutputUnchecked && CheckOutputLimit(connection)) return;
   if (!continues || connection.queue != Queue::kForwarding) return;
   queues_.Resume(connection);
@@ -219,7 +220,7 @@ void ReplyWriter::Drained(Connection& connection) {
   meter_.Wake();
   ++counters_.writes;  // the kernel had not taken these bytes at once
   NeedsFlush(connection);
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 void ReplyWriter::FlushIdle() {
@@ -237,7 +238,7 @@ void ReplyWriter::FlushIdle() {
   flushing_.resize(kept);
 }
 
-void ReplyWriter::EndTurn() {
+void ReplyWriter::EndIteration() {
   if (before_sending_ && !flushing_.empty()) before_sending_();
   answers_ = !may_answer_ || may_answer_();
   const size_t count = flushing_.size();
@@ -250,7 +251,7 @@ void ReplyWriter::EndTurn() {
     if (connection.output.held() || waits) NeedsFlush(connection);  // retried in the next iteration
   }
   flushing_.erase(flushing_.begin(), flushing_.begin() + static_cast<std::ptrdiff_t>(count));
-  in_turn_ = false;
+  in_iteration_ = false;
 }
 
 void ReplyWriter::Flush(Connection& connection) {

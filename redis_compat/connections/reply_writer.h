@@ -99,17 +99,17 @@ class ReplyWriter {
   /// Closes a forwarded client, and tells the forwarding node that no more requests are executed.
   void EndForwarded(Connection& connection);
 
-  // Called by Turn.
+  // Called by Iteration.
 
-  void BeginTurn() {
-    in_turn_ = true;
+  void BeginIteration() {
+    in_iteration_ = true;
     pushed_late_ = false;
   }
   /// Flushes connections without a backlog. Called before the backlogs are executed.
   void FlushIdle();
   /// Flushes all connections. Those with held output are retried in the next iteration.
-  void EndTurn();
-  /// EndTurn calls `hook` before it sends any reply.
+  void EndIteration();
+  /// EndIteration calls `hook` before it sends any reply.
   void SetBeforeSending(std::function<void()> hook) { before_sending_ = std::move(hook); }
   /// Called when the connection's stream has written all its pending output.
   void Drained(Connection& connection);
@@ -143,7 +143,7 @@ class ReplyWriter {
   std::function<void()> before_sending_;
   std::function<bool()> may_answer_;  // empty: replies need no lease
   bool answers_ = true;               // the last result of may_answer_
-  bool in_turn_ = false;
+  bool in_iteration_ = false;
   bool pushed_late_ = false;
   size_t unsent_bytes_ = 0;  // the sum of Connection::counted_output
   StringPool pool_;

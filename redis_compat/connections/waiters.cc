@@ -9,7 +9,7 @@ namespace cloakroom {
 Waiters::Waiters(Scheduler& scheduler, const Shard& shard, ConnectionQueues& queues)
     : scheduler_(scheduler), shard_(shard), queues_(queues), timer_(scheduler.MakeTimer([this] {
         timer_due_ms_ = kNoDeadline;
-        scheduler_.RequestTurn();
+        scheduler_.RequestIteration();
       })) {}
 
 Waiters::Key Waiters::KeyOf(const WaitReason& reason) {
@@ -44,8 +44,9 @@ void Waiters::Wake(Connection& connection) {
   if (connection.queue != Queue::kSuspended) return;  // it is being closed
   queues_.Resume(connection);
   // Such a command is retried in every iteration, so it must neither go first nor request another.
-  if (connection.client.wait.room() != nullptr) return queues_.MoveTo(connection, Queue::kBacklog);
-  scheduler_.RequestTurn();
+  if (connection.client.wait.capacity() != nullptr)
+    return queues_.MoveTo(connection, Queue::kBacklog);
+  scheduler_.RequestIteration();
 }
 
 void Waiters::Wake(const WaitReason& reason) {
@@ -55,7 +56,7 @@ void Waiters::Wake(const WaitReason& reason) {
 
 void Waiters::WakeAll() {
   while (Connection* const connection = queues_.First(Queue::kSuspended)) Wake(*connection);
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 Connection* Waiters::FirstTimedOut() {
@@ -76,9 +77,9 @@ void Waiters::StartTimer() {
 }
 
 bool Waiters::AnyAwaitsMemory() const {
-  const auto [first, end] = by_reason_.equal_range(KeyOf(await::Room{}));
+  const auto [first, end] = by_reason_.equal_range(KeyOf(await::Capacity{}));
   return std::any_of(first, end, [](const ByReason::value_type& each) {
-    return each.second->client.wait.room()->log_bytes == 0;
+    return each.second->client.wait.capacity()->log_bytes == 0;
   });
 }
 

@@ -36,7 +36,7 @@ class AckDemand {
     unasked_ = awaits_readers_ = false;
   }
   /// Records a write and the level that its policy requires: see CommandContext::ack.
-  void NoteChange(const std::optional<AckLevel>& ack) {
+  void RecordChange(const std::optional<AckLevel>& ack) {
     if (ack) [[unlikely]]
       AskFor(*ack);
     else
@@ -63,7 +63,7 @@ class AckDemand {
   [[nodiscard]] bool awaits_readers() const { return awaits_readers_; }
 
   /// Called before each handler.
-  void ForgetToken() { undelivered_.verb = nullptr; }
+  void ForgetToken() { undelivered_.operation = nullptr; }
   /// Called by a handler whose reply waits for replicas and holds a new token.
   void SetNewToken(const UndeliveredToken& undelivered) { undelivered_ = undelivered; }
   /// Makes the reply that was just written wait for replicas, and for the server's `usual` level.

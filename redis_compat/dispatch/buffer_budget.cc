@@ -64,19 +64,20 @@ std::shared_ptr<const std::string> BufferBudget::Share(std::string_view text, si
           }};
 }
 
-size_t BufferBudget::ScratchRoom() {
+size_t BufferBudget::ScratchCapacity() {
   constexpr size_t kFactor = 8;  // the estimates are worst cases
-  if (margin_ == 0) return HardRoom();
-  return std::min(HardRoom(), kFactor * std::clamp<size_t>(data_.limit(), kBurstBytes, kUnlimited));
+  if (margin_ == 0) return HardCapacity();
+  return std::min(HardCapacity(),
+                  kFactor * std::clamp<size_t>(data_.limit(), kBurstBytes, kUnlimited));
 }
 
 Result<void> BufferBudget::TakeScratch(size_t bytes) {
   constexpr size_t kUncheckedBytes = size_t{1} << 20;  // within the reserve of the hard limit
   if (bytes <= kUncheckedBytes) return {};
-  if (bytes > HardRoom() / 2) Measure();
-  if (const size_t room = ScratchRoom(); bytes > room)
+  if (bytes > HardCapacity() / 2) Measure();
+  if (const size_t available = ScratchCapacity(); bytes > available)
     return Fail(Code::kNoMemory, "command needs about {} bytes of memory, {} are available", bytes,
-                room);
+                available);
   Debit(bytes);
   return {};
 }
@@ -86,48 +87,49 @@ size_t BufferBudget::SoftLimit() const {
 }
 
 // However much one client takes, half of the margin stays for the others.
-size_t BufferBudget::SoftRoom(const ClientState& client) const {
+size_t BufferBudget::SoftCapacity(const ClientState& client) const {
   const size_t largest =
       largest_ == nullptr || largest_ == &client ? 0 : largest_->usage.buffer_bytes;
   const size_t limit = bursting_ == nullptr ? SoftLimit() : BurstLimit() + margin_ / 4;
   return Excess(std::max(limit, largest + margin_ / 2), used_);
 }
 
-size_t BufferBudget::HardRoomFor(const ClientState& client) {
-  return Excess(HardRoom(), 2 * SlackFor(used_ - client.usage.buffer_bytes));
+size_t BufferBudget::HardCapacityFor(const ClientState& client) {
+  return Excess(HardCapacity(), 2 * SlackFor(used_ - client.usage.buffer_bytes));
 }
 
-size_t BufferBudget::RoomWithin(size_t quarters) {
-  return Excess(std::min(SoftLimit(), HardRoom() + used_) / 4 * quarters, used_);
+size_t BufferBudget::CapacityWithin(size_t quarters) {
+  return Excess(std::min(SoftLimit(), HardCapacity() + used_) / 4 * quarters, used_);
 }
 
-size_t BufferBudget::RoomFor(const ClientState& client, size_t value_bytes) {
+size_t BufferBudget::CapacityFor(const ClientState& client, size_t value_bytes) {
   const bool is_alone = used_ - client.usage.buffer_bytes <= margin_ / 4;
-  return is_alone ? BurstRoomFor(client, value_bytes)
-                  : std::min(SoftRoom(client), HardRoomFor(client));
+  return is_alone ? BurstCapacityFor(client, value_bytes)
+                  : std::min(SoftCapacity(client), HardCapacityFor(client));
 }
 
-size_t BufferBudget::BurstRoomFor(const ClientState& client, size_t value_bytes) {
-  return std::min(std::max(SoftRoom(client), Excess(Capacity(value_bytes), used_)),
-                  HardRoomFor(client));
+size_t BufferBudget::BurstCapacityFor(const ClientState& client, size_t value_bytes) {
+  return std::min(std::max(SoftCapacity(client), Excess(Capacity(value_bytes), used_)),
+                  HardCapacityFor(client));
 }
 
 size_t BufferBudget::Capacity(size_t value_bytes) {
-  return std::min(std::max(BurstLimit(), value_bytes + value_bytes / 2), HardRoom() + used_);
+  return std::min(std::max(BurstLimit(), value_bytes + value_bytes / 2), HardCapacity() + used_);
 }
 
 size_t BufferBudget::ComputeReplyBytesMax(const ClientState& client) {
-  return std::max(kSmallBytes, std::min(RoomFor(client) / 3, HardRoom() / 5));
+  return std::max(kSmallBytes, std::min(CapacityFor(client) / 3, HardCapacity() / 5));
 }
 
 size_t BufferBudget::BurstReplyBytesMax(const ClientState& client) {
-  return std::max(ReplyBytesMax(client), std::min(Excess(kBurstBytes, used_) / 2, HardRoom() / 5));
+  return std::max(ReplyBytesMax(client),
+                  std::min(Excess(kBurstBytes, used_) / 2, HardCapacity() / 5));
 }
 
 bool BufferBudget::TakePipelineBurst(const ClientState& client, size_t unsent_bytes) {
   if (bursting_ == nullptr && client.usage.buffer_bytes > kSmallBytes / 2) bursting_ = &client;
   return bursting_ == &client && used_ - client.usage.buffer_bytes + unsent_bytes < BurstLimit() &&
-         client.usage.buffer_bytes < HardRoomFor(client);
+         client.usage.buffer_bytes < HardCapacityFor(client);
 }
 
 }  // namespace cloakroom

@@ -52,24 +52,24 @@ class BufferBudget {
   [[nodiscard]] size_t used() const { return used_; }
 
   /// The free memory below the hard limit.
-  [[nodiscard]] size_t HardRoom() {
+  [[nodiscard]] size_t HardCapacity() {
     if (debited_ > measured_free_ / 8 + 4 * kSmallBytes) [[unlikely]]
       Measure();
     return measured_free_ - std::min(measured_free_, debited_);
   }
-  /// The part of HardRoom that must stay free while clients hold `bytes`, because their small
+  /// The part of HardCapacity that must stay free while clients hold `bytes`, because their small
   /// buffers grow unchecked.
   [[nodiscard]] static size_t SlackFor(size_t bytes) { return std::min(bytes / 4, kBurstBytes); }
-  /// The part of HardRoom that a large buffer of `client` may take.
-  [[nodiscard]] size_t HardRoomFor(const ClientState& client);
+  /// The part of HardCapacity that a large buffer of `client` may take.
+  [[nodiscard]] size_t HardCapacityFor(const ClientState& client);
   /// How much can still be allocated before `quarters`/4 of the budget is in use.
-  [[nodiscard]] size_t RoomWithin(size_t quarters);
+  [[nodiscard]] size_t CapacityWithin(size_t quarters);
   /// How many more bytes `client` may allocate.
   ///   value_bytes  the size of a single value that it transfers, which may exceed kBurstBytes
-  [[nodiscard]] size_t RoomFor(const ClientState& client, size_t value_bytes = 0);
-  /// Like RoomFor, but grants a burst even if the client is not alone.
-  [[nodiscard]] size_t BurstRoomFor(const ClientState& client, size_t value_bytes = 0);
-  /// What RoomFor would return if no client held a buffer.
+  [[nodiscard]] size_t CapacityFor(const ClientState& client, size_t value_bytes = 0);
+  /// Like CapacityFor, but grants a burst even if the client is not alone.
+  [[nodiscard]] size_t BurstCapacityFor(const ClientState& client, size_t value_bytes = 0);
+  /// What CapacityFor would return if no client held a buffer.
   [[nodiscard]] size_t Capacity(size_t value_bytes);
   /// The longest reply that `client` may build without knowing its size in advance. A buffer that
   /// doubles takes three times its contents while it is copied.
@@ -89,18 +89,18 @@ class BufferBudget {
   [[nodiscard]] const ClientState* bursting() const { return bursting_; }
 
   /// The most that TakeScratch grants.
-  [[nodiscard]] size_t ScratchRoom();
+  [[nodiscard]] size_t ScratchCapacity();
   /// Debits the temporary buffers that a command is about to allocate.
   ///   errors  kNoMemory  they would exceed the hard limit, or several times maxmemory
   [[nodiscard]] Result<void> TakeScratch(size_t bytes);
 
   /// Records that a client was delayed or refused because of the buffers of others.
-  void NoteShortage() { had_shortage_ = true; }
+  void RecordShortage() { had_shortage_ = true; }
   [[nodiscard]] bool TakeShortage() { return std::exchange(had_shortage_, false); }
 
  private:
   [[nodiscard]] size_t SoftLimit() const;
-  [[nodiscard]] size_t SoftRoom(const ClientState& client) const;
+  [[nodiscard]] size_t SoftCapacity(const ClientState& client) const;
   [[nodiscard]] size_t BurstLimit() const { return std::max(SoftLimit(), kBurstBytes); }
   [[nodiscard]] size_t ComputeReplyBytesMax(const ClientState& client);
 

@@ -47,7 +47,7 @@ std::optional<Error> CommandGate::Refusal(const ClientState& client, Args args,
       [[unlikely]]
     if (auto refusal = server_.users.RightsRefusal(client, *command, args, CheckedAt::kArrival))
       return refusal;
-  if ((flags & kOfRows) != 0 && rows_.refusal()) [[unlikely]]
+  if ((flags & kTableCommand) != 0 && rows_.refusal()) [[unlikely]]
     return rows_.refusal();
   if (shard_.durability().Refuses() && !client.route.queues_for_primary &&
       !TakesWrite(client, args, *command)) [[unlikely]]
@@ -114,10 +114,11 @@ bool CommandGate::MayWrite() const {
          !guarded();
 }
 
-bool CommandGate::AnyQueued(const ClientState& client, IsSo is) {
-  return std::ranges::any_of(client.multi.queue.commands(), [is](const MultiQueue::Queued& queued) {
-    return is(*queued.command->spec, queued.args.size());
-  });
+bool CommandGate::AnyQueued(const ClientState& client, Predicate predicate) {
+  return std::ranges::any_of(client.multi.queue.commands(),
+                             [predicate](const MultiQueue::Queued& queued) {
+                               return predicate(*queued.command->spec, queued.args.size());
+                             });
 }
 
 }  // namespace cloakroom

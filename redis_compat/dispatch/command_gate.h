@@ -21,7 +21,7 @@ class ShardRows;
 /// Whether a call with this many arguments may write.
 [[nodiscard]] inline bool Writes(const CommandSpec& spec, size_t arg_count) {
   if ((spec.flags & kWrite) == 0) return false;
-  return (spec.flags & kShowsAlone) == 0 || arg_count > static_cast<size_t>(-spec.arity);
+  return (spec.flags & kReadsWithoutOptions) == 0 || arg_count > static_cast<size_t>(-spec.arity);
 }
 
 /// Decides whether to refuse a command before its handler runs, based on its arguments, the
@@ -51,14 +51,14 @@ class CommandGate {
   /// Whether a read may log a side effect, such as a session's new deadline. Memory is not checked.
   [[nodiscard]] bool MayWrite() const;
 
-  using IsSo = bool (*)(const CommandSpec& spec, size_t arg_count);
+  using Predicate = bool (*)(const CommandSpec& spec, size_t arg_count);
   /// Whether any queued command satisfies the predicate.
-  [[nodiscard]] static bool AnyQueued(const ClientState& client, IsSo is);
+  [[nodiscard]] static bool AnyQueued(const ClientState& client, Predicate predicate);
   /// Whether `command` satisfies the predicate or, for EXEC, whether any queued command does.
   [[nodiscard]] static bool AnyOf(const ClientState& client, Args args, const Command& command,
-                                  IsSo is) {
-    return (command.spec->flags & kRunsQueue) != 0 ? AnyQueued(client, is)
-                                                   : is(*command.spec, args.size());
+                                  Predicate predicate) {
+    return (command.spec->flags & kRunsQueue) != 0 ? AnyQueued(client, predicate)
+                                                   : predicate(*command.spec, args.size());
   }
 
   /// Checks that all nodes of the cluster, if there is one, can read lists and sorted sets.

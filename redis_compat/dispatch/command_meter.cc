@@ -14,7 +14,7 @@ void CommandMeter::CountError(std::string_view reply) {
     counters_.errors.emplace(prefix, 1);
 }
 
-void CommandMeter::NoteDuration(const Command& command, int64_t duration_us) {
+void CommandMeter::RecordDuration(const Command& command, int64_t duration_us) {
   if (duration_us > counters_.longest_us) {
     counters_.longest_us = duration_us;
     counters_.longest = &command;

@@ -40,7 +40,7 @@ class CommandMeter {
     ++command.stats.calls;
     command.stats.usec += static_cast<uint64_t>(duration_us);
     if (duration_us > LatencyHistograms::kShortUs) [[unlikely]]
-      NoteDuration(command, duration_us);
+      RecordDuration(command, duration_us);
   }
   /// Counts an error reply, including one without a command, such as a protocol error.
   void CountError(std::string_view reply);
@@ -54,7 +54,7 @@ class CommandMeter {
   [[nodiscard]] ShardForecast& forecast() { return forecast_; }
 
  private:
-  void NoteDuration(const Command& command, int64_t duration_us);
+  void RecordDuration(const Command& command, int64_t duration_us);
 
   Clock& clock_;
   Counters counters_;

@@ -2,10 +2,10 @@
 
 #include <utility>
 
+#include "redis_compat/dispatch/capacity.h"
 #include "redis_compat/dispatch/locked_keys.h"
 #include "redis_compat/dispatch/redirection.h"
-#include "redis_compat/dispatch/reply_room.h"
-#include "redis_compat/dispatch/room.h"
+#include "redis_compat/dispatch/reply_memory.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/dispatch/unknown_command.h"
 #include "redis_compat/tracking/tracking.h"
@@ -143,21 +143,21 @@ Dispatcher::Outcome Dispatcher::Execute(ClientState& client, Args args, const Pr
       refusal = Error{Code::kNoMemory, ""};
   }
   // The other shard has answered, so the client must learn the outcome.
-  if (refusal && rows().leaving().HasOutcome(client.id)) [[unlikely]]
+  if (refusal && rows().outgoing().HasOutcome(client.id)) [[unlikely]]
     refusal.reset();
-  if (!refusal && rows().leaving().any()) [[unlikely]] {
-    Result<bool> waits = AwaitLockedKeys(rows().leaving(), client, *command, args);
+  if (!refusal && rows().outgoing().any()) [[unlikely]] {
+    Result<bool> waits = AwaitLockedKeys(rows().outgoing(), client, *command, args);
     if (waits && *waits) return Postpone(client, await::RemoteCall{client.id});
     if (!waits) refusal = std::move(waits).error();
   }
   if (client.wait.suspended()) [[unlikely]] {
-    const await::Room* const room = client.wait.room();
-    if (!refusal && room != nullptr && MustWaitLongerForRoom(shard_, server_, *room)) {
+    const await::Capacity* const awaited = client.wait.capacity();
+    if (!refusal && awaited != nullptr && MustKeepWaiting(shard_, server_, *awaited)) {
       executor_.StopTiming();
       return {.postponed = true};
     }
-    if (!refusal && std::holds_alternative<await::ReplyRoom>(client.wait.reason)) {
-      Result<bool> waits = AwaitReplyRoom(executor_.buffers(), client, shard_.steady());
+    if (!refusal && std::holds_alternative<await::ReplyMemory>(client.wait.reason)) {
+      Result<bool> waits = AwaitReplyMemory(executor_.buffers(), client, shard_.steady());
       if (waits && *waits) return {.postponed = true};
       if (!waits) refusal = std::move(waits).error();
     }
@@ -242,7 +242,7 @@ Dispatcher::Outcome Dispatcher::OutcomeOf(ClientState& client, const Command* co
     return {.postponed = true};
   client.wait.End();
   if (command != nullptr &&
-      ((command->spec->flags & kOfRows) != 0 || command->spec->routing.sends_value()))
+      ((command->spec->flags & kTableCommand) != 0 || command->spec->routing.sends_value()))
     rows().EndCommand(client.id);
   if (client.options.reply_mode != ReplyMode::kOn) [[unlikely]] {
     out.resize(start);

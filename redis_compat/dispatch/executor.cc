@@ -9,11 +9,11 @@
 #include "redis_compat/command/error_reply.h"
 #include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/versions.h"
+#include "redis_compat/dispatch/capacity.h"
 #include "redis_compat/dispatch/locked_keys.h"
 #include "redis_compat/dispatch/queue_probe.h"
 #include "redis_compat/dispatch/redirection.h"
-#include "redis_compat/dispatch/reply_room.h"
-#include "redis_compat/dispatch/room.h"
+#include "redis_compat/dispatch/reply_memory.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/tracking/tracking.h"
 #include "store/base/check.h"
@@ -107,9 +107,9 @@ void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
   if (ctx.is_polled) acks_.AwaitPolled(shard_.durability().promised(), kOtherShardMs, from, to);
   if ((flags & kWrite) == 0) return;
   if (ctx.ack) acks_.AskFor(*ctx.ack);
-  if ((flags & kOfRows) != 0) {
+  if ((flags & kTableCommand) != 0) {
     acks_.AskFor(AckLevel::kSafe);
-    shard_.HurryToSafe(shard_.last_change());
+    shard_.ExpediteSafe(shard_.last_change());
     if (DeliveryPtr delivery = rows_->outbox().TakeDelivery())
       acks_.Await(std::move(delivery), kOtherShardMs, from, to);
   } else if (shard_.replica_acks().commit_index()) {
@@ -136,18 +136,18 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   Result<void> done = command.spec->handler(ctx, args, reply);
   reply.Flush();
   if (reply.is_cut() && reply.bytes_max() < client.reply.bytes_max && done) [[unlikely]]
-    done = MakeRoomForReply(ctx, args, reply, start);
+    done = EnsureReplyFits(ctx, args, reply, start);
   if (buffers_.has_hard_limit() && !batch_.empty() && done) done = CheckHardLimit(ctx, args);
   if (batch_.has_sequences() && done) [[unlikely]]
     done = gate_.CheckSequences();
   if (shard_.budget().limited() && done && !client.multi.in_exec && MayGrow(*command.spec))
       [[unlikely]] {
     // The log comes first, because evicted entries are lost even if the log is full.
-    if (!FitsLog()) done = MakeRoomInLog(shard_, ctx);
-    if (done) done = MakeRoomInMemory(shard_, ctx, args, reply, start);
+    if (!FitsLog()) done = EnsureLogSpace(shard_, ctx);
+    if (done) done = EnsureMemory(shard_, ctx, args, reply, start);
   }
   if (done && !FitsLog()) [[unlikely]]
-    done = MakeRoomInLog(shard_, ctx);
+    done = EnsureLogSpace(shard_, ctx);
   reply.Flush();
   const bool of_script = scripts_ != nullptr && scripts_->Is(client);
   if (done && reply.is_cut()) [[unlikely]] {
@@ -178,7 +178,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     buffers_.Debit(kBatchCopies * batch_.bytes().size());
     const AckLevel required = batch_.required();
     client.reply.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
-    acks_.NoteChange(ctx.ack);
+    acks_.RecordChange(ctx.ack);
     if (required != AckLevel::kMemory) [[unlikely]]
       AskForRequired(shard_, acks_, required);
     if (ctx.free_at_once) [[unlikely]]
@@ -186,7 +186,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     if (ctx.restored_clock) [[unlikely]]
       RestoreAccessClock(ctx, args[static_cast<size_t>(command.spec->keys.first)]);
   }
-  if (((command.spec->flags & (kEndsSessions | kOfRows)) != 0 || ctx.ends_login) && done)
+  if (((command.spec->flags & (kEndsSessions | kTableCommand)) != 0 || ctx.ends_login) && done)
       [[unlikely]]
     AskForSafety(ctx, start, out.size());
   if (ctx.awaited != nullptr && done) [[unlikely]]
@@ -216,14 +216,15 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
 void Executor::TrackRead(const ClientState& client, const CommandSpec& spec, Args args) {
   if (!Tracking::ReadsKeys(spec)) return;
   if (client.origin.is_script)
-    tracking_->NoteRead(scripts_->caller(), spec, args, scripts_->TakeDeclaredKeys());
+    tracking_->RecordRead(scripts_->caller(), spec, args, scripts_->TakeDeclaredKeys());
   else
-    tracking_->NoteRead(client, spec, args, {});
+    tracking_->RecordRead(client, spec, args, {});
 }
 
 void Executor::Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
                        int64_t duration_us) {
-  if (ShardForecast::Concerns(*command.spec)) meter_.forecast().NoteCommand(client, command, args);
+  if (ShardForecast::Concerns(*command.spec))
+    meter_.forecast().RecordCommand(client, command, args);
   meter_.CountCall(command, duration_us);
   const uint64_t flags = command.spec->flags;
   const int64_t threshold_us = server_.slow_log.threshold_us();
@@ -270,13 +271,13 @@ void Executor::ResetStats() {
 
 uint64_t Executor::UndoLogin(const UndeliveredToken& undelivered) {
   CHECK(batch_.empty() && !shard_.following());
-  undelivered.verb(std::as_const(shard_).keys().sessions(), undelivered.token, shard_.now(),
-                   batch_);
+  undelivered.operation(std::as_const(shard_).keys().sessions(), undelivered.token, shard_.now(),
+                        batch_);
   return batch_.empty() ? 0 : shard_.Commit(batch_);
 }
 
 Result<void> Executor::ExecuteForPrimary(ClientState& client, Args args, const Command& command,
-                                         const KeyRef& first_key, TimeMs ahead_ms) {
+                                         const KeyRef& first_key, TimeMs wall_offset_ms) {
   const CommandSpec& spec = *command.spec;
   CHECK((spec.flags & (kWrite | kReadonly)) != 0 && shard_.time_held() && batch_.empty());
   if (!ArityFits(spec.arity, args.size()))
@@ -284,8 +285,8 @@ Result<void> Executor::ExecuteForPrimary(ClientState& client, Args args, const C
   LookupCounters uncounted;  // the lookup counters are for our own clients
   ClearBuffer(dropped_, ScriptHost::kKeptBytesMax);
   Reply reply(dropped_, client.protocol);
-  CommandContext ctx(shard_, batch_, shard_.newest().time_ms, ahead_ms, client, random_, server_,
-                     *this, command, uncounted, first_key);
+  CommandContext ctx(shard_, batch_, shard_.newest().time_ms, wall_offset_ms, client, random_,
+                     server_, *this, command, uncounted, first_key);
   ctx.events = key_events_.ListFor(reply);
   Result<void> done = spec.handler(ctx, args, reply);
   CHECK(!IsSuspended(done));
@@ -311,11 +312,11 @@ ScriptRunner& Executor::scripts() {
         ScriptEngine::Options{.redis_version = kRedisVersion,
                               .memory_bytes_max = server_.options.ScriptMemoryMax()});
   // Lua's tables and buffers double as they grow, and the allocator rounds them up.
-  constexpr size_t kScriptRoomMin = size_t{256} << 10;
+  constexpr size_t kScriptBytesMin = size_t{256} << 10;
   ScriptEngine& engine = scripts_->engine();
   engine.set_memory_bytes_max(
       std::min(server_.options.ScriptMemoryMax(),
-               engine.memory_bytes() + std::max(buffers_.HardRoom() / 4, kScriptRoomMin)));
+               engine.memory_bytes() + std::max(buffers_.HardCapacity() / 4, kScriptBytesMin)));
   return *scripts_;
 }
 
@@ -326,7 +327,7 @@ Executor::ScriptFigures Executor::script_figures() const {
 }
 
 void Executor::ExecuteQueue(ClientState& client, const Command& exec, Reply& reply) {
-  forecast().NoteQueue(client, exec);
+  forecast().RecordQueue(client, exec);
   if (scripts_ != nullptr) scripts_->BeginTransaction();
   transactions_.Execute(client, reply,
                         [&](const Command& command, Args args, std::optional<Error> refusal) {
@@ -348,8 +349,8 @@ void Executor::Abandon(const ClientState& client) {
   if (UserChecks* const checks = server_.cluster->user_checks()) checks->End(client.id);
 }
 
-Result<void> Executor::MakeRoomForQueue(const CommandContext& ctx) {
-  return cloakroom::MakeRoomForQueue(shard_, ctx);
+Result<void> Executor::EnsureQueueFits(const CommandContext& ctx) {
+  return cloakroom::EnsureQueueFits(shard_, ctx);
 }
 
 }  // namespace cloakroom

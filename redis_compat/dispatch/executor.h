@@ -36,19 +36,19 @@ class Executor {
   /// Executes a command from an upstream Redis, without a reply and without the checks for clients
   /// (authentication, role, memory, pause). The shard's time must be frozen, so that every key
   /// that is live in Redis is live here.
-  ///   command    the write command that `args` name
-  ///   first_key  one of the arguments with its hash, if known
-  ///   ahead_ms   Redis's wall clock minus store time
-  ///   errors     wrong number of arguments, or the handler's error; nothing is changed
+  ///   command         the write command that `args` name
+  ///   first_key       one of the arguments with its hash, if known
+  ///   wall_offset_ms  Redis's wall clock minus store time
+  ///   errors          wrong number of arguments, or the handler's error; nothing is changed
   [[nodiscard]] Result<void> ExecuteForPrimary(ClientState& client, Args args,
                                                const Command& command, const KeyRef& first_key,
-                                               TimeMs ahead_ms);
+                                               TimeMs wall_offset_ms);
   /// Undoes a login whose client gets an error instead of the token. Call it between commands, on
   /// a shard that accepts writes. Returns the record's number, or 0 if there was nothing to undo.
   uint64_t UndoLogin(const UndeliveredToken& undelivered);
 
-  /// See room.h.
-  [[nodiscard]] Result<void> MakeRoomForQueue(const CommandContext& ctx);
+  /// See capacity.h.
+  [[nodiscard]] Result<void> EnsureQueueFits(const CommandContext& ctx);
   /// Executes the client's queue as one record, writes the reply of `exec`, and ends MULTI.
   void ExecuteQueue(ClientState& client, const Command& exec, Reply& reply);
   /// Drops a client's watches and its MULTI queue.
@@ -103,7 +103,7 @@ class Executor {
 
  private:
   [[nodiscard]] bool FitsLog() const {
-    return batch_.empty() || shard_.HasLogRoom(batch_.bytes().size());
+    return batch_.empty() || shard_.HasLogSpace(batch_.bytes().size());
   }
   void AskForSafety(const CommandContext& ctx, size_t from, size_t to);
   void TrackRead(const ClientState& client, const CommandSpec& spec, Args args);

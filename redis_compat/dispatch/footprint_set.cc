@@ -35,7 +35,7 @@ bool AvoidsSessions(std::string_view code, const Registry& registry) {
   code = SkipLuaSpace(code.substr(end + 1));
   if (!code.starts_with(',') && !code.starts_with(')')) return false;
   const Command* const command = registry.Resolve(Args(name));
-  return command == nullptr || !IsOfNamespaces(*command->spec);
+  return command == nullptr || !UsesNamespace(*command->spec);
 }
 
 /// False only if each call in the script names another command by a literal.

@@ -8,32 +8,32 @@
 namespace cloakroom {
 namespace {
 
-Result<bool> AwaitKeysOf(LeavingValues& leaving, uint64_t client, const CommandSpec& spec,
+Result<bool> AwaitKeysOf(OutgoingValues& outgoing, uint64_t client, const CommandSpec& spec,
                          Args args) {
   std::vector<size_t> keys;
   if ((spec.flags & (kSessionKeys | kPubsub)) != 0 || !FindKeys(spec, args, keys)) return false;
-  if (InjectBug(Bug::kReadsLeavingValue)) return false;
+  if (InjectBug(Bug::kReadsOutgoingValue)) return false;
   const bool uses_others = (spec.flags & (kRunsScripts | kReadsByPatterns)) != 0;
   for (const size_t at : keys)
-    if (Result<bool> waits = leaving.Await(client, args[at], uses_others); !waits || *waits)
+    if (Result<bool> waits = outgoing.Await(client, args[at], uses_others); !waits || *waits)
       return waits;
   return false;
 }
 
 }  // namespace
 
-Result<bool> AwaitLockedKeys(LeavingValues& leaving, const ClientState& client,
+Result<bool> AwaitLockedKeys(OutgoingValues& outgoing, const ClientState& client,
                              const Command& command, Args args) {
   const bool has_own_lock = client.wait.has_call() && command.spec->routing.sends_value();
   if (has_own_lock) return false;
-  if (!client.multi.is_open) return AwaitKeysOf(leaving, client.id, *command.spec, args);
+  if (!client.multi.is_open) return AwaitKeysOf(outgoing, client.id, *command.spec, args);
   if ((command.spec->flags & kRunsQueue) == 0) return false;
   for (const ClientState::WatchedKey& watched : client.multi.watched)
-    if (Result<bool> waits = leaving.Await(client.id, watched.key, false); !waits || *waits)
+    if (Result<bool> waits = outgoing.Await(client.id, watched.key, false); !waits || *waits)
       return waits;
   for (const MultiQueue::Queued& queued : client.multi.queue.commands()) {
     const std::vector<std::string_view> argv(queued.args.begin(), queued.args.end());
-    if (Result<bool> waits = AwaitKeysOf(leaving, client.id, *queued.command->spec, Args(argv));
+    if (Result<bool> waits = AwaitKeysOf(outgoing, client.id, *queued.command->spec, Args(argv));
         !waits || *waits)
       return waits;
   }

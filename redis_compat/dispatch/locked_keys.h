@@ -8,15 +8,15 @@
 #include "redis_compat/command/key_events.h"
 #include "redis_compat/command/registry.h"
 #include "store/base/result.h"
-#include "store/cluster/renames/leaving_values.h"
+#include "store/cluster/renames/outgoing_values.h"
 
 namespace cloakroom {
 
 // Handling of keys that are locked while their values are sent to another shard.
 
 /// Whether the command, or for EXEC its transaction, must wait because it may use a locked key.
-///   errors  see LeavingValues::Await
-[[nodiscard]] Result<bool> AwaitLockedKeys(LeavingValues& leaving, const ClientState& client,
+///   errors  see OutgoingValues::Await
+[[nodiscard]] Result<bool> AwaitLockedKeys(OutgoingValues& outgoing, const ClientState& client,
                                            const Command& command, Args args);
 
 /// See RpcContext::notify.

@@ -10,12 +10,12 @@
 namespace cloakroom {
 namespace {
 
-constexpr size_t kFar = size_t{1} << 50;  // sums stop here, so that they do not overflow
+constexpr size_t kHuge = size_t{1} << 50;  // sums stop here, so that they do not overflow
 
 /// Plans a command that stores a combination of sets, if the queue changes one of the sets before.
 /// A union holds at most all their members, any other result at most those of the first set.
 ///   returns  about how much is stored; 0: the ops of the command tell
-size_t PlanStore(const CommandContext& ctx, Args args, RoomPlan& plan) {
+size_t PlanStore(const CommandContext& ctx, Args args, MemoryPlan& plan) {
   const uint64_t flags = ctx.command.spec->flags;
   if ((flags & (kStoresUnion | kStoresSubset)) == 0) return 0;
   std::vector<KeyRef> sets;
@@ -38,7 +38,7 @@ size_t PlanStore(const CommandContext& ctx, Args args, RoomPlan& plan) {
 
 }  // namespace
 
-QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
+QueueProbe ProbeQueue(const CommandContext& exec, MemoryPlan* plan) {
   ClientState& client = exec.client;
   const uint32_t db = client.db;
   const bool no_touch =
@@ -55,14 +55,14 @@ QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan) {
     out.clear();
     batch.Clear();
     Reply reply(out, client.protocol, /*bytes_max=*/0);
-    CommandContext ctx(exec.shard, batch, exec.now, exec.ahead_ms, client, exec.random, exec.server,
-                       exec.executor, command, lookups, KeyRef{});
+    CommandContext ctx(exec.shard, batch, exec.now, exec.wall_offset_ms, client, exec.random,
+                       exec.server, exec.executor, command, lookups, KeyRef{});
     const bool done = spec.handler(ctx, args, reply).has_value();  // what fails here fails in EXEC
     if (plan != nullptr && spec.possible_ops != nullptr) spec.possible_ops(ctx, args, done);
     const size_t stored = plan != nullptr ? PlanStore(ctx, args, *plan) : 0;
     if (plan != nullptr && stored == 0) plan->Add(batch.bytes(), batch.positions());
     probe.log_bytes += std::max(stored, batch.bytes().size());
-    probe.reach = std::min(probe.reach + batch.reach(), kFar);
+    probe.reach = std::min(probe.reach + batch.reach(), kHuge);
     probe.positions.insert(probe.positions.end(), batch.positions().begin(),
                            batch.positions().end());
   });

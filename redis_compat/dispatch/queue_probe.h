@@ -7,7 +7,7 @@
 #include "redis_compat/command/client_state.h"
 #include "redis_compat/command/context.h"
 #include "store/base/position.h"
-#include "store/keyspace/room_plan.h"
+#include "store/keyspace/memory_plan.h"
 
 namespace cloakroom {
 
@@ -28,6 +28,6 @@ struct QueueProbe {
 ///   exec  the context of EXEC
 ///   plan  receives an upper bound on the memory needed, including copies of values that earlier
 ///         queued commands write. nullptr: run only the commands that may grow, each in isolation
-[[nodiscard]] QueueProbe ProbeQueue(const CommandContext& exec, RoomPlan* plan);
+[[nodiscard]] QueueProbe ProbeQueue(const CommandContext& exec, MemoryPlan* plan);
 
 }  // namespace cloakroom

@@ -11,7 +11,7 @@
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/base/log.h"
-#include "store/cluster/renames/leaving_values.h"
+#include "store/cluster/renames/outgoing_values.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -155,10 +155,10 @@ Result<void> ScriptRunner::Run(CommandContext& ctx, const ScriptCall& call, Repl
   ClientState& caller = ctx.client;
   in_exec_ = caller.multi.in_exec;
   if (AwaitsSlots(caller, call)) return ctx.Suspend(await::Slot{});
-  TRY_VOID(AwaitLogRoom(caller, call));
+  TRY_VOID(AwaitLogSpace(caller, call));
   // Eviction makes records, which is not possible while EXEC's record is open.
   lacks_memory_ = parts_.shard.budget().limited() && parts_.shard.budget().IsOver() &&
-                  (in_exec_ || !parts_.shard.MakeRoom());
+                  (in_exec_ || !parts_.shard.FreeMemory());
   if (std::optional<Error> refusal = Refusal(caller, call))
     return tl::unexpected(*std::move(refusal));
   if (says.Has(Shebang::kAllowOom)) lacks_memory_ = false;
@@ -206,15 +206,15 @@ bool ScriptRunner::AwaitsSlots(const ClientState& client, const ScriptCall& call
 
 /// Reserves as much log space as the script's arguments need, and makes the client wait for it.
 /// Larger records of the script delay its reply, and are refused only if the disk is full.
-Result<void> ScriptRunner::AwaitLogRoom(ClientState& client, const ScriptCall& call) {
+Result<void> ScriptRunner::AwaitLogSpace(ClientState& client, const ScriptCall& call) {
   if (in_exec_ || call.reads_only || parts_.shard.following()) return {};
   uint64_t bytes = kLoggedBesidesCommand;
   for (const std::string_view arg : call.keys) bytes += arg.size() + kLoggedBesidesArg;
   for (const std::string_view arg : call.arguments) bytes += arg.size() + kLoggedBesidesArg;
-  if (parts_.shard.HasLogRoom(bytes) ||
-      parts_.shard.durability().MakeLogRoom(bytes) != LogRoom::kLater)
+  if (parts_.shard.HasLogSpace(bytes) ||
+      parts_.shard.durability().ReserveLogSpace(bytes) != LogSpace::kLater)
     return {};
-  return client.wait.Suspend(await::Room{.log_bytes = bytes});
+  return client.wait.Suspend(await::Capacity{.log_bytes = bytes});
 }
 
 bool ScriptRunner::MayHaveSecrets() {
@@ -248,7 +248,7 @@ uint64_t ScriptRunner::Commit(WriteBatch& batch) {
 // The commands of the script
 
 std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, const Command* command,
-                                               size_t room_bytes) {
+                                               size_t free_bytes) {
   if (command == nullptr) return Error{Code::kInvalid, "Unknown Redis command called from script"};
   if (!ArityFits(command->spec->arity, args.size()))
     return Error{Code::kInvalid, "Wrong number of args calling Redis command from script"};
@@ -263,7 +263,7 @@ std::optional<Error> ScriptRunner::CallRefusal(Args args, size_t args_bytes, con
   const bool writes = Writes(*command->spec, args.size());
   if (reads_only_ && (writes || (flags & kMayReplicate) != 0))
     return Error{Code::kInvalid, "Write commands are not allowed from read-only scripts."};
-  if (writes && kRecordCopies * args_bytes > room_bytes)  // its record may hold all arguments
+  if (writes && kRecordCopies * args_bytes > free_bytes)  // its record may hold all arguments
     return Error{Code::kOutOfRange, "the changes are larger than script-memory-max"};
   // Once a script has written something, no temporary state may stop it.
   if (!writes_) {
@@ -286,14 +286,14 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
                             !InjectBug(Bug::kScriptLeavesShardOut);
   if ((spec.routing.asks_all() || spec.routing.has_cursor() || is_scattered) &&
       (spec.flags & kPubsub) == 0 &&
-      !(caller_->origin.cluster_aware && (spec.flags & kReadonly) != 0 && !IsOfNamespaces(spec))) {
+      !(caller_->origin.cluster_aware && (spec.flags & kReadonly) != 0 && !UsesNamespace(spec))) {
     if (has_many)
       return Error{Code::kVerbatim,
                    "CROSSSLOT This command spans several shards, so a script cannot call it"};
-    parts_.meter.forecast().NoteInScript(Obstacle::kScriptAsksAll);
+    parts_.meter.forecast().RecordInScript(Obstacle::kScriptAsksAll);
   }
   // A script without keys, or one that hides its calls, has not been sent to the primary.
-  if (parts_.shard.following() && parts_.server.cluster != nullptr && IsOfNamespaces(spec) &&
+  if (parts_.shard.following() && parts_.server.cluster != nullptr && UsesNamespace(spec) &&
       NeedsPrimary(spec) &&
       (UsesSessions(spec) || (caller_->origin.cluster_aware && !caller_->options.reads_here)))
     return Error{Code::kInvalid, "Script attempted to access sessions on a replica"};
@@ -311,7 +311,7 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
     if (!slot_ && is_open) slot_ = slot;
     const bool is_another = slot_ != slot;
     if (!has_many) {
-      if (is_another) parts_.meter.forecast().NoteInScript(Obstacle::kScriptKeys);
+      if (is_another) parts_.meter.forecast().RecordInScript(Obstacle::kScriptKeys);
       continue;
     }
     if (!is_open)
@@ -320,14 +320,14 @@ std::optional<Error> ScriptRunner::SlotRefusal(Args args, const CommandSpec& spe
       return Error{Code::kInvalid,
                    "Script attempted to access keys that do not hash to the same slot"};
     // A script that names the key in KEYS has waited for it.
-    if (has_plain_keys && LeavingValues::IsLocked(keys, args[at]))
+    if (has_plain_keys && OutgoingValues::IsLocked(keys, args[at]))
       return Error{Code::kVerbatim, "TRYAGAIN The key's value is migrating to another shard"};
   }
   return std::nullopt;
 }
 
 size_t ScriptRunner::CallFromScript(std::span<const std::string_view> argv, size_t args_bytes,
-                                    int protocol, size_t room_bytes, std::string& out) {
+                                    int protocol, size_t free_bytes, std::string& out) {
   const Args args(argv);
   const Command* const command = parts_.registry.Resolve(args);
   client_.protocol = protocol;
@@ -335,17 +335,17 @@ size_t ScriptRunner::CallFromScript(std::span<const std::string_view> argv, size
   calls_secret_command_ =
       calls_secret_command_ || command == nullptr || command->spec->redact != nullptr;
   // At the first call, the engine knows nothing of the transaction's earlier scripts.
-  if (!std::exchange(calls_, true)) room_bytes -= std::min(room_bytes, built_bytes_);
-  if (const std::optional<Error> refusal = CallRefusal(args, args_bytes, command, room_bytes)) {
+  if (!std::exchange(calls_, true)) free_bytes -= std::min(free_bytes, built_bytes_);
+  if (const std::optional<Error> refusal = CallRefusal(args, args_bytes, command, free_bytes)) {
     if (command != nullptr) ++command->stats.rejected;
     AppendError(out, *refusal);
     parts_.meter.CountError(out);
   } else {
-    client_.reply.bytes_max = room_bytes;
+    client_.reply.bytes_max = free_bytes;
     // SCAN then ends with this shard. CallRefusal must not redirect the next command.
     client_.origin.cluster_aware = caller_->origin.cluster_aware &&
                                    command->spec->routing.has_cursor() &&
-                                   !IsOfNamespaces(*command->spec);
+                                   !UsesNamespace(*command->spec);
     call_(client_, args, *command, FirstKey(*command->spec, args), out);
     client_.origin.cluster_aware = false;
   }

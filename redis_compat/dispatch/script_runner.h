@@ -106,7 +106,7 @@ class ScriptRunner final : private ScriptHost {
 
   // ScriptHost
   [[nodiscard]] size_t CallFromScript(std::span<const std::string_view> argv, size_t args_bytes,
-                                      int protocol, size_t room_bytes, std::string& out) override;
+                                      int protocol, size_t free_bytes, std::string& out) override;
   [[nodiscard]] std::optional<bool> MayCall(std::span<const std::string_view> argv) const override;
   void LogFromScript(int level, std::string_view line) override;
   [[nodiscard]] bool LetOthersRun() override;
@@ -114,10 +114,10 @@ class ScriptRunner final : private ScriptHost {
   [[nodiscard]] int64_t NextPause(int64_t now_us) const;
   [[nodiscard]] std::optional<Error> Refusal(const ClientState& client, const ScriptCall& call);
   [[nodiscard]] std::optional<Error> CallRefusal(Args args, size_t args_bytes,
-                                                 const Command* command, size_t room_bytes);
+                                                 const Command* command, size_t free_bytes);
   [[nodiscard]] std::optional<Error> SlotRefusal(Args args, const CommandSpec& spec);
   [[nodiscard]] bool AwaitsSlots(const ClientState& client, const ScriptCall& call) const;
-  [[nodiscard]] Result<void> AwaitLogRoom(ClientState& client, const ScriptCall& call);
+  [[nodiscard]] Result<void> AwaitLogSpace(ClientState& client, const ScriptCall& call);
   [[nodiscard]] KeyRef FirstKey(const CommandSpec& spec, Args args);
 
   const Parts parts_;

@@ -56,11 +56,11 @@ bool ShardForecast::HasManyShards() const {
   return topology() != nullptr && topology()->shards.size() > 1;
 }
 
-void ShardForecast::NoteCommand(const ClientState& client, const Command& command, Args args) {
+void ShardForecast::RecordCommand(const ClientState& client, const Command& command, Args args) {
   const CommandSpec& spec = *command.spec;
   const bool is_script = (spec.flags & kRunsScripts) != 0;
   Obstacle obstacle = is_script ? std::exchange(in_script_, Obstacle::kNone) : Obstacle::kNone;
-  // NoteQueue and the script's runner judge what they call.
+  // RecordQueue and the script's runner judge what they call.
   const bool is_free =
       client.multi.in_exec || (spec.routing.split != nullptr && !client.origin.cluster_aware);
   keys_.clear();
@@ -73,7 +73,7 @@ void ShardForecast::NoteCommand(const ClientState& client, const Command& comman
   Count(command, obstacle);
 }
 
-void ShardForecast::NoteQueue(const ClientState& client, const Command& exec) {
+void ShardForecast::RecordQueue(const ClientState& client, const Command& exec) {
   if (HasManyShards()) return;
   QueueSlots slots;
   for (const ClientState::WatchedKey& watched : client.multi.watched)
@@ -112,7 +112,7 @@ void ShardForecast::Count(const Command& command, Obstacle obstacle) {
 
 std::vector<ShardForecast::Row> ShardForecast::Rows() const {
   Counts all = own_;
-  for (const auto& [node, counts] : heard_)
+  for (const auto& [node, counts] : received_)
     for (const auto& [what, calls] : counts) all[what] += calls;
   std::vector<Row> rows;
   for (const auto& [what, calls] : all) {
@@ -138,7 +138,7 @@ void ShardForecast::Reset() {
 // Empty counts are sent too, because the other nodes may have received older ones since.
 void ShardForecast::Clear() {
   own_.clear();
-  heard_.clear();
+  received_.clear();
   unrecorded_.clear();
   hold_max_ms_ = kSplitHoldAfterResetMs;
   counted_call_ = {};
@@ -200,7 +200,7 @@ bool ShardForecast::Change(Topology& next, TimeMs wall_ms) {
   return changes;
 }
 
-void ShardForecast::Hear(NodeId from, std::string_view payload) {
+void ShardForecast::Receive(NodeId from, std::string_view payload) {
   ByteReader in(payload);
   const bool resets = in.Varint() != 0;
   Counts counts;
@@ -214,7 +214,7 @@ void ShardForecast::Hear(NodeId from, std::string_view payload) {
   }
   if (!in.ok()) return;
   if (resets) Clear();
-  heard_[from] = std::move(counts);
+  received_[from] = std::move(counts);
 }
 
 }  // namespace cloakroom

@@ -32,17 +32,17 @@ class ShardForecast {
 
   explicit ShardForecast(const ServerControl& server) : server_(server) {}
 
-  /// Whether NoteCommand may find anything. False for GET, SET and their like.
+  /// Whether RecordCommand may find anything. False for GET, SET and their like.
   [[nodiscard]] static bool Concerns(const CommandSpec& spec) {
     return (static_cast<uint64_t>(spec.keys.first ^ spec.keys.last) |
             (spec.flags & kMovableKeys)) != 0;
   }
   /// Called when a handler has run, before the call is counted in the command's stats.
-  void NoteCommand(const ClientState& client, const Command& command, Args args);
+  void RecordCommand(const ClientState& client, const Command& command, Args args);
   /// Called before `exec` executes the client's queue.
-  void NoteQueue(const ClientState& client, const Command& exec);
+  void RecordQueue(const ClientState& client, const Command& exec);
   /// Records an obstacle that the running script has hit. It is counted when the script ends.
-  void NoteInScript(Obstacle obstacle) { in_script_ = obstacle; }
+  void RecordInScript(Obstacle obstacle) { in_script_ = obstacle; }
   /// Called by a handler that has hit an obstacle. Returns true if there are several shards, so
   /// the handler must refuse. Otherwise counts the call, only once even if the handler reruns.
   [[nodiscard]] bool Refuses(const Command& command, Obstacle obstacle);
@@ -57,7 +57,7 @@ class ShardForecast {
   /// Sends this node's counts to the others when due. Call it every iteration in a cluster.
   void Tell(TimeMs now, FunctionRef<void(NodeId to, std::string_view payload)> post);
   /// Receives a payload from another node's Tell. A malformed payload is ignored.
-  void Hear(NodeId from, std::string_view payload);
+  void Receive(NodeId from, std::string_view payload);
   /// Keeps a kSingleShardSetting in the topology for each obstacle that clients have hit within the
   /// last day. Returns whether `next` has changed.
   [[nodiscard]] bool Change(Topology& next, TimeMs wall_ms);
@@ -72,7 +72,7 @@ class ShardForecast {
 
   const ServerControl& server_;
   Counts own_;
-  std::map<NodeId, Counts> heard_;
+  std::map<NodeId, Counts> received_;
   std::map<Obstacle, const Command*> unrecorded_;  // not yet recorded in the topology
   TimeMs hold_max_ms_ = kNever;  // after a reset, how long the settings may still last
   std::array<uint64_t, kCommandsMax> counted_call_{};  // by command: its last call that was counted

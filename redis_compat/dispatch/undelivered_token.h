@@ -11,12 +11,13 @@ class SessionSpace;
 class WriteBatch;
 
 /// A new token in a reply that waits for replicas. If an error replaces the reply, the client
-/// never receives the token, and `verb` ends the session or records the failed delivery.
+/// never receives the token, and `operation` ends the session or records the failed delivery.
 struct UndeliveredToken {
-  using Verb = void (*)(const SessionSpace& space, const SessionKey& token, TimeMs now,
-                        WriteBatch& batch);
+  using Operation = void (*)(const SessionSpace& space, const SessionKey& token, TimeMs now,
+                             WriteBatch& batch);
 
-  Verb verb = nullptr;       // fills a batch, which is then committed; nullptr: there is no token
+  Operation operation =
+      nullptr;               // fills a batch, which is then committed; nullptr: there is no token
   std::string_view outcome;  // the beginning of the error message
   SessionKey token;
   /// Replaces this object if the reply fails because of a failover.

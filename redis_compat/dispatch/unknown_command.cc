@@ -74,8 +74,8 @@ Error UnknownCommand(const Registry& registry, Args args) {
   }
   std::string text;
   for (size_t i = 1; i < args.size() && text.size() < kQuotedBytesMax; ++i) {
-    const size_t room = kQuotedBytesMax - text.size();
-    AppendFormat(text, "'{}' ", Quotable(args[i], room));
+    const size_t available = kQuotedBytesMax - text.size();
+    AppendFormat(text, "'{}' ", Quotable(args[i], available));
   }
   return {Code::kInvalid, fmt::format("unknown command '{}', with args beginning with: {}",
                                       Quotable(args[0], kQuotedBytesMax), text)};

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "redis_compat/connections/connection.h"
-#include "redis_compat/connections/turn.h"
+#include "redis_compat/connections/iteration.h"
 #include "redis_compat/forwarding/gathering.h"
 #include "redis_compat/forwarding/primaries.h"
 #include "redis_compat/forwarding/slot_router.h"
@@ -33,7 +33,7 @@ struct ChannelContext {
 
   Clock& clock;
   const Shard& shard;
-  Turn& turn;
+  Iteration& iteration;
   const SlotRouter& router;
   Primaries& primaries;
   Tracking& tracking;

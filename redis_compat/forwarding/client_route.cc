@@ -30,7 +30,7 @@ bool ClientRoute::MayOverlap(const Footprint& footprint) const {
          (!in_flight_.ConflictsWith(footprint) || InjectBug(Bug::kPipelineOvertakes));
 }
 
-void ClientRoute::NoteRequest(const Footprint& footprint) {
+void ClientRoute::RecordRequest(const Footprint& footprint) {
   if (order_.idle()) {
     in_flight_ = {};
     moves_ = context_.router.moves();
@@ -38,7 +38,7 @@ void ClientRoute::NoteRequest(const Footprint& footprint) {
   in_flight_.Add(footprint);
 }
 
-void ClientRoute::NoteLocality(bool is_local) {
+void ClientRoute::RecordLocality(bool is_local) {
   constexpr int kForwardedWeight = 8;
   forwarded_score_ = std::clamp(forwarded_score_ + (is_local ? -1 : kForwardedWeight), 0,
                                 kScoreLimit + 2 * kForwardedWeight);
@@ -46,8 +46,10 @@ void ClientRoute::NoteLocality(bool is_local) {
 
 bool ClientRoute::BeforeWait(bool is_here) {
   const SlotRouter& router = context_.router;
-  const auto is_home = [&router](const auto& channel) { return channel->shard() == router.home(); };
-  if (!is_here && !router.has_many() && std::ranges::all_of(channels_, is_home)) {
+  const auto is_local = [&router](const auto& channel) {
+    return channel->shard() == router.local_shard();
+  };
+  if (!is_here && !router.has_many() && std::ranges::all_of(channels_, is_local)) {
     has_written_ = false;
     return true;  // the only primary sees all of the client's requests
   }

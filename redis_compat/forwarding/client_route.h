@@ -35,14 +35,14 @@ class ClientRoute {
   /// them, nor overtake one that is following its slot to another shard.
   [[nodiscard]] bool MayOverlap(const Footprint& footprint) const;
   /// Called before a request is added to a channel.
-  void NoteRequest(const Footprint& footprint);
+  void RecordRequest(const Footprint& footprint);
   /// Records whether this replica could have answered a request locally.
-  void NoteLocality(bool is_local);
+  void RecordLocality(bool is_local);
   /// Whether about 8 in 9 recent requests could be answered locally. If not, local reads would cost
   /// a pipeline a round trip every few requests, because they wait for earlier replies.
   [[nodiscard]] bool is_mostly_local() const { return forwarded_score_ < kScoreLimit; }
   /// Records that the client has sent a write to any shard.
-  void NoteWrite() { has_written_ = true; }
+  void RecordWrite() { has_written_ = true; }
   /// Called before WAIT, to pass the client's lost writes to the nodes that will answer it. A loss
   /// that was already reported is cleared if the client has written since.
   ///   is_here  whether this node is the primary of its shard

@@ -6,7 +6,7 @@
 
 namespace cloakroom {
 
-ClientRoutes::ClientRoutes(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
+ClientRoutes::ClientRoutes(const ServerEnv& env, Iteration& iteration, Dispatcher& dispatcher,
                            ServerControl& control, const SlotRouter& router, Primaries& primaries)
     : scheduler_(env.scheduler),
       control_(control),
@@ -15,7 +15,7 @@ ClientRoutes::ClientRoutes(const ServerEnv& env, Turn& turn, Dispatcher& dispatc
       gatherer_(env.clock, env.random, dispatcher.registry(), control, router, primaries_),
       context_{.clock = env.clock,
                .shard = dispatcher.shard(),
-               .turn = turn,
+               .iteration = iteration,
                .router = router,
                .primaries = primaries_,
                .tracking = dispatcher.executor().tracking(),
@@ -43,23 +43,23 @@ bool ClientRoutes::ListenToAll(const ClientState& client) {
       client.connection->queue >= Connection::Queue::kClosing)
     return true;
   const SlotRouter& router = context_.router;
-  bool hears_all = true;
+  bool reaches_all = true;
   for (const ShardId shard : router.shards())
-    if (router.HasSlots(shard) && (shard != router.home() || !primaries_.is_here()))
-      hears_all &= Of(*client.connection).To(shard).Listen();
-  context_.lacks_broadcasts |= !hears_all;
-  return hears_all;
+    if (router.HasSlots(shard) && (shard != router.local_shard() || !primaries_.is_here()))
+      reaches_all &= Of(*client.connection).To(shard).Listen();
+  context_.lacks_broadcasts |= !reaches_all;
+  return reaches_all;
 }
 
 bool ClientRoutes::HoldsPushes(ClientState& client) {
   ClientRoute* const route = client.connection->route;
-  return route != nullptr && route->order().HoldsPushes(
-                                 std::ranges::any_of(route->channels(), &PrimaryChannel::is_torn));
+  return route != nullptr && route->order().HoldsPushes(std::ranges::any_of(
+                                 route->channels(), &PrimaryChannel::has_partial_reply));
 }
 
 void ClientRoutes::OnPrimaryChanged(ShardId shard, bool is_here) {
   if (is_here)
-    ForEachChannelTo(context_.router.home(), [this](PrimaryChannel& channel) {
+    ForEachChannelTo(context_.router.local_shard(), [this](PrimaryChannel& channel) {
       primaries_.CheckOwnWrite(channel.last_write());
     });
   changed_us_ = context_.clock.MonotonicUs();
@@ -114,9 +114,9 @@ void ClientRoutes::Retry() {
   });
   if (std::exchange(context_.lacks_broadcasts, false))
     for (const auto& [id, tracker] : context_.tracking.trackers()) ListenToAll(*tracker.client);
-  if (std::exchange(holds_paused_, false)) context_.turn.waiters().Wake(await::Slot{});
+  if (std::exchange(holds_paused_, false)) context_.iteration.waiters().Wake(await::Slot{});
   if (!waiting_.empty() || !late_shards_.empty() || context_.lacks_broadcasts) RetrySoon();
-  if (!context_.flushing.empty() || !context_.large_reads.empty()) scheduler_.RequestTurn();
+  if (!context_.flushing.empty() || !context_.large_reads.empty()) scheduler_.RequestIteration();
 }
 
 void ClientRoutes::RetrySoon() {
@@ -153,8 +153,8 @@ void ClientRoutes::Leave(Connection& connection) {
 void ClientRoutes::RepeatReads() {
   for (Connection* const connection : std::vector(context_.large_reads)) {
     ClientRoute& route = *connection->route;
-    route.order().RepeatRead([&](const Command& command, Args args, bool silent) {
-      gatherer_.Ask(route, command, args, silent);
+    route.order().RepeatRead([&](const Command& command, Args args, bool muted) {
+      gatherer_.Ask(route, command, args, muted);
     });
   }
   RetrySoon();
@@ -167,7 +167,8 @@ void ClientRoutes::Flush() {
   for (size_t i = 0; i < context_.flushing.size(); ++i) context_.flushing[i]->Flush();
   context_.flushing.clear();
   if (!context_.held_up.empty())
-    std::erase_if(context_.held_up, [](PrimaryChannel* channel) { return channel->ReadOn(); });
+    std::erase_if(context_.held_up,
+                  [](PrimaryChannel* channel) { return channel->ResumeReading(); });
 }
 
 bool ClientRoutes::EndIdle() {

@@ -21,8 +21,8 @@ class ClientRoutes final : private TrackingRoutes {
   static constexpr TimeMs kTakeOverMs = 500;  // how long a takeover may last
   static constexpr TimeMs kFarewellMs = 200;  // the wait for a former primary's last replies
 
-  ClientRoutes(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
-               const SlotRouter& router, Primaries& primaries);
+  ClientRoutes(const ServerEnv& env, Iteration& iteration, Dispatcher& dispatcher,
+               ServerControl& control, const SlotRouter& router, Primaries& primaries);
 
   /// The connection's route, which is created if it has none.
   [[nodiscard]] ClientRoute& Of(Connection& connection);

@@ -26,7 +26,7 @@ class ForwardedRequests {
     size_t bytes = 0;
     uint32_t hidden = 0;      // replies to skip before the one for the client
     int32_t db = -1;          // the client's database after EXEC; -1: unchanged
-    bool silent = false;      // muted: the client gets no reply
+    bool muted = false;       // muted: the client gets no reply
     bool repeatable = false;  // executing it twice is harmless
     bool watched = false;     // an EXEC that depends on watched keys
     Fate fate = Fate::kSend;
@@ -42,7 +42,7 @@ class ForwardedRequests {
 
     /// Whether the reply after `before` skipped ones is passed on. A Gathering receives all.
     [[nodiscard]] bool Shows(uint32_t before) const {
-      return (before == hidden && !silent) || part != 0;
+      return (before == hidden && !muted) || part != 0;
     }
   };
 

@@ -30,36 +30,36 @@ bool HasSlot(SlotRouter::Route to) { return to.kind == Kind::kSlot || to.kind ==
 
 }  // namespace
 
-Forwarding::Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher,
+Forwarding::Forwarding(const ServerEnv& env, Iteration& iteration, Dispatcher& dispatcher,
                        ServerControl& control, const Settings& settings, Open open,
                        Primaries::Accept accept, Primaries::Keeps keeps)
     : clock_(env.clock),
-      turn_(turn),
+      iteration_(iteration),
       dispatcher_(dispatcher),
       control_(control),
       settings_(settings),
       primaries_(env.clock, env.scheduler, dispatcher.shard(), control, router_, std::move(open),
                  std::move(accept), std::move(keeps)),
-      routes_(env, turn, dispatcher, control, router_, primaries_) {
-  PrimaryChanged(router_.home(), false);
+      routes_(env, iteration, dispatcher, control, router_, primaries_) {
+  PrimaryChanged(router_.local_shard(), false);
 }
 
 void Forwarding::PrimaryChanged(ShardId shard, bool is_here) {
   primaries_.OnPrimaryChanged(shard, is_here);
-  TellTurn();
+  UpdateIteration();
   routes_.OnPrimaryChanged(shard, is_here);
 }
 
-/// Updates the inputs of IsPlainlyHere, and installs this forwarder if any request may need it.
-void Forwarding::TellTurn() {
+/// Updates the inputs of IsLocalFastPath, and installs this forwarder if any request may need it.
+void Forwarding::UpdateIteration() {
   const ClusterControl* const cluster = control_.cluster;
   held_ = is_here() && cluster != nullptr ? cluster->held_slots() : nullptr;
   if (held_ != nullptr) owned_ = router_.own_slots();
-  if (!is_here() || router_.has_many() || !routes_.empty()) turn_.SetForwarder(this);
+  if (!is_here() || router_.has_many() || !routes_.empty()) iteration_.SetForwarder(this);
 }
 
 bool Forwarding::Admit(ClientGreeting& greeting) const {
-  const bool is_for_another = greeting.shard != kNoShard && greeting.shard != router_.home();
+  const bool is_for_another = greeting.shard != kNoShard && greeting.shard != router_.local_shard();
   if (!is_here() || (is_for_another && !InjectBug(Bug::kDetourHasNoTarget))) return false;
   primaries_.CheckOwnWrite(greeting.last_write);
   return true;
@@ -68,11 +68,11 @@ bool Forwarding::Admit(ClientGreeting& greeting) const {
 void Forwarding::TopologyChanged() {
   const ClusterControl* const cluster = control_.cluster;
   if (cluster == nullptr || cluster->topology() == nullptr) return;
-  const ShardId home = router_.home();
+  const ShardId local_shard = router_.local_shard();
   const bool slots_moved = router_.Learn(*cluster->topology(), cluster->self());
-  if (router_.home() != home) primaries_.OnHomeChanged();
+  if (router_.local_shard() != local_shard) primaries_.OnLocalShardChanged();
   routes_.OnTopologyChanged(*cluster->topology(), slots_moved);
-  TellTurn();
+  UpdateIteration();
 }
 
 Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* command, Args args,
@@ -86,7 +86,7 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
     return Verdict::kWait;
   if (client.auth.rights != nullptr && LacksRight(client, command, args)) [[unlikely]]
     return RunHere(connection, (command->spec->flags & kRunsQueue) != 0 ? command : nullptr, false);
-  const bool of_rows = command != nullptr && (command->spec->flags & kOfRows) != 0;
+  const bool of_rows = command != nullptr && (command->spec->flags & kTableCommand) != 0;
   if (of_rows && (client.multi.is_open || dispatcher_.rows().refusal())) [[unlikely]]
     return RunHere(connection, command, false);  // the dispatcher refuses it
   if (!is_here() && command != nullptr) {
@@ -101,15 +101,15 @@ Forwarding::Verdict Forwarding::Take(Connection& connection, const Command* comm
       return AwaitTopology(connection, *command);
   }
   const bool is_bound = client.origin.is_forwarded ||
-                        (client.origin.cluster_aware && !HasNoPlace(client, command, args));
-  if (is_bound) return TakeBound(connection, command, args, first_key);
+                        (client.origin.cluster_aware && !ClientCannotRoute(client, command, args));
+  if (is_bound) return TakeUnforwardable(connection, command, args, first_key);
   if (client.multi.is_open) [[unlikely]] {
     if (command != nullptr && (command->spec->flags & kRunsQueue) != 0)
       return TakeExec(connection, *command, args);
     return RunHere(connection, command, router_.has_many() || !is_here());
   }
   if (connection.route != nullptr && command != nullptr) {
-    if (!IsRepeatable(*command->spec)) connection.route->NoteWrite();
+    if (!IsRepeatable(*command->spec)) connection.route->RecordWrite();
     if (command->spec->routing.awaits_writes && !connection.route->BeforeWait(is_here()))
       return Verdict::kWait;
   }
@@ -138,7 +138,7 @@ Forwarding::Verdict Forwarding::TakeAtReader(Connection& connection, const Comma
                               : TakeForPrimary(connection, command, args, first_key, bytes);
   if (verdict != Verdict::kHere && verdict != Verdict::kForwarded) return verdict;
   if (route != nullptr)
-    route->NoteLocality(verdict == Verdict::kHere || read == ReplicaRead::kPipeline);
+    route->RecordLocality(verdict == Verdict::kHere || read == ReplicaRead::kPipeline);
   if ((spec.flags & kReadonly) != 0 && UsesSessions(spec))
     dispatcher_.meter().CountReplicaRead(read);
   return verdict;
@@ -151,17 +151,18 @@ Forwarding::Verdict Forwarding::TakeForPrimary(Connection& connection, const Com
   const SlotRouter::Route to = router_.Find(*command.spec, args, first_key);
   const bool asks_all = to.kind == Kind::kAll && router_.moves() != 0 &&
                         (command.spec->flags & (kWrite | kReadonly)) != 0;
-  if (router_.has_many() || asks_all) return TakeOfMany(connection, command, args, to, bytes);
-  return ForwardTo(connection, router_.home(), command, args, to, bytes);
+  if (router_.has_many() || asks_all) return TakeMultiShard(connection, command, args, to, bytes);
+  return ForwardTo(connection, router_.local_shard(), command, args, to, bytes);
 }
 
 /// Has a request wait until this node knows which shards there are. Every few seconds, those that
 /// wait are refused.
 Forwarding::Verdict Forwarding::AwaitTopology(Connection& connection, const Command& command) {
   const int64_t now_us = clock_.MonotonicUs();
-  if (blind_us_ == 0 || now_us - blind_us_ > (kPrimaryWaitMs + 3 * ClientRoutes::kRetryMs) * 1000)
-    blind_us_ = now_us;
-  if (now_us - blind_us_ >= kPrimaryWaitMs * 1000)
+  if (no_topology_us_ == 0 ||
+      now_us - no_topology_us_ > (kPrimaryWaitMs + 3 * ClientRoutes::kRetryMs) * 1000)
+    no_topology_us_ = now_us;
+  if (now_us - no_topology_us_ >= kPrimaryWaitMs * 1000)
     return Refuse(
         connection, &command,
         std::string(primaries_.has_cluster() ? "CLUSTERDOWN This node has not received the "
@@ -181,7 +182,8 @@ bool Forwarding::LacksRight(const ClientState& client, const Command* command, A
 /// Whether a cluster-aware client has sent a command that its library cannot route: messages and
 /// commands for all sessions, which concern all shards; a new anonymous session, which any shard
 /// with slots can create; and rows whose slot does not follow from any argument.
-bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, Args args) const {
+bool Forwarding::ClientCannotRoute(const ClientState& client, const Command* command,
+                                   Args args) const {
   if (command == nullptr || client.multi.is_open) return false;
   const CommandSpec& spec = *command->spec;
   const Routing& routing = spec.routing;
@@ -189,10 +191,10 @@ bool Forwarding::HasNoPlace(const ClientState& client, const Command* command, A
   if (routing.has_cursor()) return false;
   const bool is_keyless = spec.keys.first == 0 && (spec.flags & kWrite) != 0;
   if (!routing.asks_all() && !routing.may_scatter() && !is_keyless) return false;
-  if ((spec.flags & kPubsub) == 0 && !IsOfNamespaces(spec)) return false;
+  if ((spec.flags & kPubsub) == 0 && !UsesNamespace(spec)) return false;
   const Kind kind = router_.Find(spec, args, {}).kind;
   if ((spec.flags & kPubsub) != 0) return kind == Kind::kAll && router_.has_many();
-  return kind == Kind::kAll || kind == Kind::kHome;
+  return kind == Kind::kAll || kind == Kind::kLocal;
 }
 
 /// Forwards a request to the primary of one shard.
@@ -207,9 +209,9 @@ Forwarding::Verdict Forwarding::ForwardTo(Connection& connection, ShardId shard,
   PrimaryChannel& channel = route.To(shard);
   if (channel.full()) [[unlikely]]
     return AwaitReplies(connection, route.order().unanswered() / 2);
-  if ((spec.flags & (kWatches | kUnwatches)) != 0) channel.NoteWatch(spec);
+  if ((spec.flags & (kWatches | kUnwatches)) != 0) channel.RecordWatch(spec);
   const ForwardedRequests::Request request{
-      .silent = Count(connection.client, command),
+      .muted = Count(connection.client, command),
       .repeatable = IsRepeatable(spec),
       .slot = HasSlot(to) ? static_cast<int32_t>(to.slot) : -1};
   if (blocks) [[unlikely]]
@@ -278,7 +280,7 @@ bool Forwarding::IsPaused(bool repeatable) const {
 bool Forwarding::Count(ClientState& client, const Command& command) {
   ++routes_.counters().forwarded;
   if (client.tracking != nullptr) [[unlikely]]
-    Tracking::NoteForwarded(client, *command.spec);
+    Tracking::RecordForwarded(client, *command.spec);
   ++client.usage.commands;
   client.usage.last_active_ms = dispatcher_.shard().steady();
   client.usage.last_command = command.full_name;
@@ -286,10 +288,10 @@ bool Forwarding::Count(ClientState& client, const Command& command) {
          std::exchange(client.options.reply_mode, ReplyMode::kOn) != ReplyMode::kOn;
 }
 
-bool Forwarding::EndTurn() {
+bool Forwarding::EndIteration() {
   routes_.Flush();
-  if (is_here() && !router_.has_many() && turn_.forwards() && routes_.EndIdle()) [[unlikely]] {
-    turn_.SetForwarder(nullptr);
+  if (is_here() && !router_.has_many() && iteration_.forwards() && routes_.EndIdle()) [[unlikely]] {
+    iteration_.SetForwarder(nullptr);
     if (std::exchange(misroutes_, false)) dispatcher_.gate().SetMisroute({});
     control_.clients.ForEach([](ClientState& client) { client.route.queues_for_primary = false; });
   }
@@ -310,14 +312,14 @@ Forwarding::Verdict Forwarding::Refuse(Connection& connection, const Command* co
   return verdict == Verdict::kHere ? Misroute(std::move(error)) : verdict;
 }
 
-Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command& command,
-                                           Args args, SlotRouter::Route to,
-                                           std::string_view bytes) {
+Forwarding::Verdict Forwarding::TakeMultiShard(Connection& connection, const Command& command,
+                                               Args args, SlotRouter::Route to,
+                                               std::string_view bytes) {
   const CommandSpec& spec = *command.spec;
   if (HasBegun(connection.client, command)) return Verdict::kHere;
   ClientRoute* const route = connection.route;
   const bool is_idle = route == nullptr || route->order().idle();
-  if (const bool has_slot = HasSlot(to); has_slot || to.kind == Kind::kHome) {
+  if (const bool has_slot = HasSlot(to); has_slot || to.kind == Kind::kLocal) {
     ShardId shard = has_slot ? router_.OwnerOf(to.slot) : router_.keyless();
     if ((spec.flags & (kWatches | kUnwatches)) != 0) {
       // EXEC runs here for the own shard, so its WATCH must not take the loopback channel.
@@ -330,7 +332,7 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       if (!has_slot && watching != nullptr) shard = watching->shard();
       if (has_slot) connection.client.route.watched_at_moves = router_.moves();
     }
-    if (shard == kNoShard) shard = router_.home();
+    if (shard == kNoShard) shard = router_.local_shard();
     if (has_slot && shard == router_.own() && !is_here() && ReadsHere(connection, spec, args))
       return RunHere(connection, &command, false);
     // A request is in flight until its reply only if it takes a channel, even to this node.
@@ -340,20 +342,20 @@ Forwarding::Verdict Forwarding::TakeOfMany(Connection& connection, const Command
       return Verdict::kHere;
     }
     Footprint footprint = FootprintOf(spec, args, footprint_context());
-    if (has_slot && (spec.flags & kOfRows) == 0) footprint.slot = to.slot;
+    if (has_slot && (spec.flags & kTableCommand) == 0) footprint.slot = to.slot;
     if (!is_idle &&
         (!route->MayOverlap(footprint) || MayLackScript(control_.cluster->scripts(), spec, args)))
       return AwaitReplies(connection);
-    routes_.Of(connection).NoteRequest(footprint);
+    routes_.Of(connection).RecordRequest(footprint);
     return ForwardTo(connection, shard, command, args, to, bytes);
   }
   if (to.ObstacleFor(false) != Obstacle::kNone)
     return Refuse(connection, &command, std::string(kCrossSlot));
   if (!is_idle) return AwaitReplies(connection);
   if (IsPaused(IsRepeatable(spec))) return Verdict::kPaused;
-  const bool silent = Count(connection.client, command);
+  const bool muted = Count(connection.client, command);
   if ((spec.flags & kReadonly) != 0) routes_.Of(connection).order().KeepRead(command, args);
-  routes_.gatherer().Ask(routes_.Of(connection), command, args, silent);
+  routes_.gatherer().Ask(routes_.Of(connection), command, args, muted);
   return Verdict::kForwarded;
 }
 
@@ -384,14 +386,14 @@ bool Forwarding::QueueNeedsPrimary(const ClientState& client) const {
       client.multi.queue.commands(), [&client](const MultiQueue::Queued& each) {
         const CommandSpec& spec = *each.command->spec;
         return UsesSessions(spec) ||
-               (!client.options.reads_here && IsOfNamespaces(spec) && NeedsPrimary(spec));
+               (!client.options.reads_here && UsesNamespace(spec) && NeedsPrimary(spec));
       });
 }
 
 /// Decides about a request that cannot go elsewhere: its client has connected to the shard's own
 /// node, or another node has sent it here.
-Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command* command, Args args,
-                                          const KeyRef& first_key) {
+Forwarding::Verdict Forwarding::TakeUnforwardable(Connection& connection, const Command* command,
+                                                  Args args, const KeyRef& first_key) {
   ClientState& client = connection.client;
   if (const Verdict verdict = RunHere(connection, command, false); verdict != Verdict::kHere)
     return verdict;
@@ -408,7 +410,7 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
   if ((spec.flags & kRunsQueue) != 0 && client.multi.is_open) {
     const TransactionPlan plan = PlanOf(connection);
     std::string error = plan.BoundError();
-    return error.empty() ? TakeBoundSlots(client, plan.slots()) : Misroute(std::move(error));
+    return error.empty() ? TakeIfOwned(client, plan.slots()) : Misroute(std::move(error));
   }
   if (!NeedsPrimary(spec) || (client.multi.is_open && client.origin.is_forwarded))
     return Verdict::kHere;
@@ -421,27 +423,26 @@ Forwarding::Verdict Forwarding::TakeBound(Connection& connection, const Command*
       // This node would confirm the revocation to the other shards.
       if ((spec.flags & kWrite) != 0 && args.size() > 2 &&
           AsksToConfirm(client, dispatcher_.shard(), control_.cluster, args[1], args[2],
-                        connection.output.Writer(turn_.replies().pool())))
+                        connection.output.Writer(iteration_.replies().pool())))
         return Verdict::kElsewhere;
-      return TakeOfMany(connection, *command, args, to, {});
+      return TakeMultiShard(connection, *command, args, to, {});
     }
     if (is_part && AllSupport(*control_.cluster->topology(), Feature::kSessionTransits))
       to.kind = Kind::kAll;
   }
   if (to.kind == Kind::kAll && (spec.flags & kWrite) != 0 && AnyHeld()) return Verdict::kPaused;
   if (spec.routing.has_cursor() && client.origin.cluster_aware) return Verdict::kHere;
-  if (to.kind == Kind::kHome || to.kind == Kind::kAll) return Verdict::kHere;
+  if (to.kind == Kind::kLocal || to.kind == Kind::kAll) return Verdict::kHere;
   if (to.ObstacleFor(!client.origin.is_forwarded) != Obstacle::kNone)
     return Misroute(std::string(kCrossSlot));
-  if (to.kind != Kind::kSplit) return TakeBoundSlots(client, {&to.slot, 1});
+  if (to.kind != Kind::kSplit) return TakeIfOwned(client, {&to.slot, 1});
   // A node sends such a command whole only if it does not know the second shard yet.
   if (router_.HasAllSlots(router_.own()) && !AnyHeld()) return Verdict::kHere;
   return Misroute("TRYAGAIN A shard was just added to the cluster: the command was not executed");
 }
 
-/// Decides about a request of TakeBound that needs all of `slots`.
-Forwarding::Verdict Forwarding::TakeBoundSlots(ClientState& client,
-                                               std::span<const uint32_t> slots) {
+/// Decides about a request of TakeUnforwardable that needs all of `slots`.
+Forwarding::Verdict Forwarding::TakeIfOwned(ClientState& client, std::span<const uint32_t> slots) {
   for (const uint32_t slot : slots) {
     if (router_.OwnerOf(slot) == router_.own()) continue;
     if (client.origin.is_forwarded) return Verdict::kElsewhere;
@@ -489,7 +490,7 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   if (way == Way::kUnwatched) client.multi.watch_dirty = true;
   if (way != Way::kWhole && way != Way::kSplit)
     return RunHere(connection, &command, way != Way::kHere);
-  if (connection.route != nullptr && !plan.repeatable()) connection.route->NoteWrite();
+  if (connection.route != nullptr && !plan.repeatable()) connection.route->RecordWrite();
   if (way == Way::kWhole && is_here() && shard == router_.own()) {
     if (plan.slot() >= 0 && IsHeld(plan.slots().front())) return Verdict::kPaused;
     return RunHere(connection, &command, false);
@@ -498,13 +499,13 @@ Forwarding::Verdict Forwarding::TakeExec(Connection& connection, const Command& 
   ClientRoute& route = routes_.Of(connection);
   if (!route.order().idle() || !route.order().Admit(/*alone=*/plan.db() >= 0))
     return AwaitReplies(connection);
-  route.NoteRequest(plan.footprint());
-  const bool silent = Count(client, command);
+  route.RecordRequest(plan.footprint());
+  const bool muted = Count(client, command);
   if (way == Way::kSplit)
-    routes_.gatherer().AskByShards(route, client, settings_.databases, footprint_context(), silent);
+    routes_.gatherer().AskByShards(route, client, settings_.databases, footprint_context(), muted);
   else
     route.To(shard).ForwardQueue(
-        {.db = plan.db(), .silent = silent, .repeatable = plan.repeatable(), .slot = plan.slot()});
+        {.db = plan.db(), .muted = muted, .repeatable = plan.repeatable(), .slot = plan.slot()});
   dispatcher_.executor().Forget(client);
   return Verdict::kForwarded;
 }

@@ -10,8 +10,8 @@
 #include "redis_compat/connections/client_greeting.h"
 #include "redis_compat/connections/connection.h"
 #include "redis_compat/connections/forwarder.h"
+#include "redis_compat/connections/iteration.h"
 #include "redis_compat/connections/server_env.h"
-#include "redis_compat/connections/turn.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/forwarding/client_routes.h"
 #include "redis_compat/forwarding/primaries.h"
@@ -34,8 +34,9 @@ class Forwarding final : public Forwarder {
   static constexpr TimeMs kAwareWaitMs = 2000;  // a cluster-aware client's wait for a primary
 
   /// Initially this node does not consider itself the primary.
-  Forwarding(const ServerEnv& env, Turn& turn, Dispatcher& dispatcher, ServerControl& control,
-             const Settings& settings, Open open, Primaries::Accept accept, Primaries::Keeps keeps);
+  Forwarding(const ServerEnv& env, Iteration& iteration, Dispatcher& dispatcher,
+             ServerControl& control, const Settings& settings, Open open, Primaries::Accept accept,
+             Primaries::Keeps keeps);
   Forwarding(const Forwarding&) = delete;
   Forwarding& operator=(const Forwarding&) = delete;
 
@@ -54,23 +55,24 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] const SlotRouter& router() const { return router_; }
   [[nodiscard]] const ChannelContext::Counters& counters() { return routes_.counters(); }
 
-  // Called by Turn and the server.
+  // Called by Iteration and the server.
 
   [[nodiscard]] Verdict Take(Connection& connection, const Command* command, Args args,
                              const KeyRef& first_key, std::string_view bytes) override;
   void Unblock(Connection& connection) override;
   /// Called before each iteration.
-  void BeginTurn() { primaries_.loopback().Deliver(); }
+  void BeginIteration() { primaries_.loopback().Deliver(); }
   /// Sends the requests forwarded in this iteration. Returns whether another is needed at once.
-  [[nodiscard]] bool EndTurn();
+  [[nodiscard]] bool EndIteration();
   /// Closes the channels of a connection that is about to be destroyed.
   void Leave(Connection& connection) { routes_.Leave(connection); }
 
  private:
-  void TellTurn();
+  void UpdateIteration();
   [[nodiscard]] Verdict AwaitTopology(Connection& connection, const Command& command);
   [[nodiscard]] bool LacksRight(const ClientState& client, const Command* command, Args args) const;
-  [[nodiscard]] bool HasNoPlace(const ClientState& client, const Command* command, Args args) const;
+  [[nodiscard]] bool ClientCannotRoute(const ClientState& client, const Command* command,
+                                       Args args) const;
   [[nodiscard]] bool GoesToPrimary(const Connection& connection, const Command* command,
                                    Args args) const;
   [[nodiscard]] bool ReadsHere(const Connection& connection, const CommandSpec& spec,
@@ -83,17 +85,17 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] Verdict TakeExec(Connection& connection, const Command& command, Args args);
   [[nodiscard]] FootprintContext footprint_context() const;
   [[nodiscard]] TransactionPlan PlanOf(const Connection& connection) const;
-  [[nodiscard]] Verdict TakeBoundSlots(ClientState& client, std::span<const uint32_t> slots);
+  [[nodiscard]] Verdict TakeIfOwned(ClientState& client, std::span<const uint32_t> slots);
   /// Whether the command has started a cross-shard job here. It must then finish on this node, even
   /// if its slot moves.
   [[nodiscard]] static bool HasBegun(const ClientState& client, const Command& command) {
     return client.wait.has_call() && !command.spec->routing.lost_job_error.empty();
   }
   [[nodiscard]] Verdict RunHere(Connection& connection, const Command* command, bool for_primary);
-  [[nodiscard]] Verdict TakeOfMany(Connection& connection, const Command& command, Args args,
-                                   SlotRouter::Route to, std::string_view bytes);
-  [[nodiscard]] Verdict TakeBound(Connection& connection, const Command* command, Args args,
-                                  const KeyRef& first_key);
+  [[nodiscard]] Verdict TakeMultiShard(Connection& connection, const Command& command, Args args,
+                                       SlotRouter::Route to, std::string_view bytes);
+  [[nodiscard]] Verdict TakeUnforwardable(Connection& connection, const Command* command, Args args,
+                                          const KeyRef& first_key);
   [[nodiscard]] Verdict ForwardTo(Connection& connection, ShardId shard, const Command& command,
                                   Args args, SlotRouter::Route to, std::string_view bytes);
   [[nodiscard]] Verdict Refuse(Connection& connection, const Command* command, std::string error);
@@ -106,14 +108,14 @@ class Forwarding final : public Forwarder {
   [[nodiscard]] bool Count(ClientState& client, const Command& command);
 
   Clock& clock_;
-  Turn& turn_;
+  Iteration& iteration_;
   Dispatcher& dispatcher_;
   ServerControl& control_;
   const Settings& settings_;
   SlotRouter router_;
   Primaries primaries_;
   ClientRoutes routes_;
-  int64_t blind_us_ = 0;  // when requests began to wait for the first topology
+  int64_t no_topology_us_ = 0;  // when requests began to wait for the first topology
 };
 
 }  // namespace cloakroom

@@ -21,7 +21,7 @@ namespace {
 
 constexpr std::string_view kOwners = "*2\r\n$7\r\nCLUSTER\r\n$6\r\nOWNERS\r\n";
 constexpr std::string_view kNoOp = "CLUSTER MYID\r\n";
-constexpr std::string_view kShardIsSilent = "-CLUSTERDOWN The shard is unreachable\r\n";
+constexpr std::string_view kShardUnreachable = "-CLUSTERDOWN The shard is unreachable\r\n";
 
 /// The CLUSTER TRANSITS that follows a command to all shards. Empty: none does.
 std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, Args args,
@@ -32,7 +32,7 @@ std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, A
   if (spec.routing.on_transit != Routing::OnTransit::kNever &&
       AllSupport(topology, Feature::kSessionTransits))
     AppendCommand(bytes,
-                  {"CLUSTER", "TRANSITS", args.size() > 1 && IsOfNamespaces(spec) ? args[1] : "",
+                  {"CLUSTER", "TRANSITS", args.size() > 1 && UsesNamespace(spec) ? args[1] : "",
                    users.size() == 1 ? args[users[0]] : "", std::to_string(delay_ms)});
   return bytes;
 }
@@ -61,24 +61,24 @@ bool IsPartOfFanOut(ClientState& client, const Command& command) {
   return client.route.is_gathered;
 }
 
-void Gatherer::Ask(ClientRoute& route, const Command& command, Args args, bool silent) {
+void Gatherer::Ask(ClientRoute& route, const Command& command, Args args, bool muted) {
   const bool is_split = command.spec->routing.split != nullptr &&
                         router_.Find(*command.spec, args, {}).kind != KeyPlace::Kind::kAll;
-  if (is_split) return AskByKeys(route, command, args, silent);
-  AskAll(route, command, args, silent, 0);
+  if (is_split) return AskByKeys(route, command, args, muted);
+  AskAll(route, command, args, muted, 0);
 }
 
 /// Sends each slot the part of a command that concerns its keys.
-void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args args, bool silent) {
+void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args args, bool muted) {
   DCHECK(route.order().idle());
   const Routing& routing = command.spec->routing;
-  route.order().Gather(std::make_unique<Gathering>(routing, 0, silent));
+  route.order().Gather(std::make_unique<Gathering>(routing, 0, muted));
   Gathering& all = *route.order().gathering();
   all.allows_partial = routing.AllowsPartial(args);
   std::set<ShardId> dead;
   if (all.allows_partial)
     for (const ShardId shard : router_.shards())
-      if (!IsThere(shard)) dead.insert(shard);
+      if (!IsReachable(shard)) dead.insert(shard);
   std::vector<CommandPart> parts = routing.split(*command.spec, args);
   const auto is_dead = [&](const auto& part) { return dead.contains(router_.OwnerOf(part.slot)); };
   if (std::ranges::all_of(parts, is_dead)) dead.clear();  // only a reply concludes a gathering
@@ -89,10 +89,10 @@ void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args args, 
     const ShardId owner = router_.OwnerOf(part.slot);
     const size_t number = all.Expect(owner, std::move(part.keys));
     if (is_dead(part)) {
-      all.Settle(number, kShardIsSilent);
+      all.Settle(number, kShardUnreachable);
       continue;
     }
-    route.To(owner == kNoShard ? router_.home() : owner)
+    route.To(owner == kNoShard ? router_.local_shard() : owner)
         .Forward(bytes, {.repeatable = IsRepeatable(*command.spec),
                          .slot = static_cast<int32_t>(part.slot),
                          .part = static_cast<uint32_t>(number) + 1});
@@ -100,26 +100,26 @@ void Gatherer::AskByKeys(ClientRoute& route, const Command& command, Args args, 
 }
 
 /// Whether there was recent contact with any node of a shard.
-bool Gatherer::IsThere(ShardId shard) {
-  constexpr TimeMs kSilentMsMax = 2000;
+bool Gatherer::IsReachable(ShardId shard) {
+  constexpr TimeMs kUnreachableMsMax = 2000;
   const ClusterControl& cluster = *control_.cluster;
   const TopologyShard* const found = cluster.topology()->FindShard(shard);
   if (found == nullptr) return false;
   // This node may have just started.
   const TimeMs known_ms =
-      primaries_.Knows(shard) ? primaries_.SinceChangeUs(shard) / 1000 : kSilentMsMax;
+      primaries_.Knows(shard) ? primaries_.SinceChangeUs(shard) / 1000 : kUnreachableMsMax;
   return std::ranges::any_of(found->replicas, [&](const ShardReplica& copy) {
-    const TimeMs silent_ms = cluster.HeardOf(copy.node).silent_ms;
-    return (silent_ms < 0 ? known_ms : silent_ms) < kSilentMsMax;
+    const TimeMs since_contact_ms = cluster.LastContact(copy.node).since_contact_ms;
+    return (since_contact_ms < 0 ? known_ms : since_contact_ms) < kUnreachableMsMax;
   });
 }
 
 /// Sends a command to all shards. Before and after it, each reports its view of the slot owners.
 ///   delay_ms  for how long the shards then keep the command's sessions from changing shards
-void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, bool silent,
+void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, bool muted,
                       TimeMs delay_ms) {
   const Routing& routing = command.spec->routing;
-  auto gathering = std::make_unique<Gathering>(routing, random_.Draw(), silent);
+  auto gathering = std::make_unique<Gathering>(routing, random_.Next(), muted);
   const bool of_data = (command.spec->flags & (kWrite | kReadonly)) != 0;
   if (of_data) gathering->args.assign(args.all().begin(), args.all().end());
   gathering->began_us = clock_.MonotonicUs();
@@ -142,13 +142,13 @@ void Gatherer::AskAll(ClientRoute& route, const Command& command, Args args, boo
           bytes, {.repeatable = true, .part = static_cast<uint32_t>(all.ExpectOptional()) + 1});
     }
     // A shard without slots may have been drained, so that its nodes can be stopped.
-    if (!router_.HasSlots(shard) && (of_data || !IsThere(shard))) continue;
+    if (!router_.HasSlots(shard) && (of_data || !IsReachable(shard))) continue;
     // Messages and checks are many, and must not each wait for a shard that is dead.
-    const bool may_skip = all.allows_partial
-                              ? shard != router_.keyless()
-                              : (command.spec->flags & kPubsub) != 0 && shard != router_.home();
-    if (may_skip && !IsThere(shard)) {
-      all.Settle(all.Expect(shard), kShardIsSilent);
+    const bool may_skip =
+        all.allows_partial ? shard != router_.keyless()
+                           : (command.spec->flags & kPubsub) != 0 && shard != router_.local_shard();
+    if (may_skip && !IsReachable(shard)) {
+      all.Settle(all.Expect(shard), kShardUnreachable);
       continue;
     }
     PrimaryChannel& channel = route.To(shard);
@@ -199,38 +199,38 @@ std::optional<std::string> Gatherer::ReplyOrRepeat(ClientRoute& route, const Gat
     // The first round may have been slow only because a shard was paused.
     delay_ms = SessionTransits::DelayAfter(last.attempts() == 1 ? 0 : round_us);
   }
-  AskAll(route, *command, Args(args), last.silent(), delay_ms);
+  AskAll(route, *command, Args(args), last.muted(), delay_ms);
   route.order().gathering()->Continue(last);
   return std::nullopt;
 }
 
 /// Whether a shard has no primary, or one that has missed its last messages.
 bool Gatherer::SeemsDead(ShardId shard) const {
-  constexpr TimeMs kSilentMsMax = 1250;  // an idle primary sends a message every second
+  constexpr TimeMs kUnreachableMsMax = 1250;  // an idle primary sends a message every second
   const ClusterControl& cluster = *control_.cluster;
   const TopologyShard* const found = cluster.topology()->FindShard(shard);
   if (found == nullptr || found->primary == kNoNode) return true;
-  const TimeMs silent_ms = cluster.HeardOf(found->primary).silent_ms;
-  return silent_ms < 0 || silent_ms > kSilentMsMax;
+  const TimeMs since_contact_ms = cluster.LastContact(found->primary).since_contact_ms;
+  return since_contact_ms < 0 || since_contact_ms > kUnreachableMsMax;
 }
 
 void Gatherer::AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
-                           const FootprintContext& context, bool silent) {
+                           const FootprintContext& context, bool muted) {
   DCHECK(route.order().idle());
   ShareScripts(control_.cluster->scripts(), client.multi.queue);
   route.order().SetSplit(std::make_unique<SplitTransaction>(
       std::move(client.multi.queue), client.db, databases, router_, context));
-  const bool is_sent = SendRound(route, silent);
+  const bool is_sent = SendRound(route, muted);
   CHECK(is_sent);
 }
 
 /// Sends the next parts of the route's transaction. Returns false if that has ended.
-bool Gatherer::SendRound(ClientRoute& route, bool silent) {
+bool Gatherer::SendRound(ClientRoute& route, bool muted) {
   const std::vector<SplitTransaction::Part> parts =
       route.order().split()->NextRound([this](ShardId shard) { return SeemsDead(shard); });
   if (parts.empty()) return false;
   static constexpr Routing kUnmerged;  // SplitTransaction reads each reply
-  route.order().Gather(std::make_unique<Gathering>(kUnmerged, 0, silent));
+  route.order().Gather(std::make_unique<Gathering>(kUnmerged, 0, muted));
   for (const SplitTransaction::Part& part : parts) {
     const size_t number = route.order().gathering()->Expect(part.shard);
     route.To(part.shard)
@@ -245,7 +245,7 @@ std::optional<std::string> Gatherer::Conclude(ClientRoute& route, const Gatherin
   SplitTransaction* const split = route.order().split();
   if (split == nullptr) return ReplyOrRepeat(route, last);
   split->EndRound(last);
-  if (SendRound(route, last.silent())) return std::nullopt;
+  if (SendRound(route, last.muted())) return std::nullopt;
   std::string reply = split->Reply();
   route.Select(split->db());
   route.order().SetSplit(nullptr);

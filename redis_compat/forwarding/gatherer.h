@@ -16,7 +16,7 @@ namespace cloakroom {
 [[nodiscard]] bool IsPartOfFanOut(ClientState& client, const Command& command);
 
 /// Sends a command or a transaction to several shards. A Gathering on the client's route collects
-/// the replies. In all functions, `silent` means that CLIENT REPLY has muted the client.
+/// the replies. In all functions, `muted` means that CLIENT REPLY has muted the client.
 class Gatherer {
  public:
   Gatherer(Clock& clock, Random& random, const Registry& registry, const ServerControl& control,
@@ -29,20 +29,20 @@ class Gatherer {
         primaries_(primaries) {}
 
   /// Splits a command by its keys or sends it to all shards, as its Routing says.
-  void Ask(ClientRoute& route, const Command& command, Args args, bool silent);
+  void Ask(ClientRoute& route, const Command& command, Args args, bool muted);
   /// Takes the client's MULTI queue, and sends each shard its part.
   void AskByShards(ClientRoute& route, ClientState& client, uint32_t databases,
-                   const FootprintContext& context, bool silent);
+                   const FootprintContext& context, bool muted);
   /// See ChannelContext::conclude.
   [[nodiscard]] std::optional<std::string> Conclude(ClientRoute& route, const Gathering& last);
 
  private:
-  void AskByKeys(ClientRoute& route, const Command& command, Args args, bool silent);
-  void AskAll(ClientRoute& route, const Command& command, Args args, bool silent, TimeMs delay_ms);
-  [[nodiscard]] bool IsThere(ShardId shard);
+  void AskByKeys(ClientRoute& route, const Command& command, Args args, bool muted);
+  void AskAll(ClientRoute& route, const Command& command, Args args, bool muted, TimeMs delay_ms);
+  [[nodiscard]] bool IsReachable(ShardId shard);
   [[nodiscard]] bool SeemsDead(ShardId shard) const;
   [[nodiscard]] std::optional<std::string> ReplyOrRepeat(ClientRoute& route, const Gathering& last);
-  [[nodiscard]] bool SendRound(ClientRoute& route, bool silent);
+  [[nodiscard]] bool SendRound(ClientRoute& route, bool muted);
 
   Clock& clock_;
   Random& random_;

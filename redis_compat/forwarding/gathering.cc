@@ -67,7 +67,7 @@ void Gathering::Abandon() {
 
 ShardReplies Gathering::Replies() const {
   DCHECK(done() && !is_abandoned_);
-  ShardReplies replies{{}, agrees(), allows_partial, attempts_, earlier_sum_, draw_};
+  ShardReplies replies{{}, agrees(), allows_partial, attempts_, earlier_sum_, random_};
   for (const Part& part : parts_)
     if (!part.dropped && (part.role == Part::kAnswer ||
                           (part.role == Part::kOptional && !part.reply.starts_with('-'))))

@@ -16,11 +16,11 @@ namespace cloakroom {
 class Gathering {
  public:
   ///   routing  must outlive this object
-  ///   draw     a random number, for commands whose reply is picked at random
-  ///   silent   the client is muted, and gets no reply
-  Gathering(const Routing& routing, uint64_t draw, bool silent)
-      : routing_(routing), draw_(draw), silent_(silent) {}
-  [[nodiscard]] bool silent() const { return silent_; }
+  ///   random   a random number, for commands whose reply is picked at random
+  ///   muted    the client is muted, and gets no reply
+  Gathering(const Routing& routing, uint64_t random, bool muted)
+      : routing_(routing), random_(random), muted_(muted) {}
+  [[nodiscard]] bool muted() const { return muted_; }
   /// Makes this a retry of `last`, carrying over its deadline, attempt count and sum.
   void Continue(const Gathering& last);
 
@@ -93,8 +93,8 @@ class Gathering {
   [[nodiscard]] ShardReplies Replies() const;
 
   const Routing& routing_;
-  const uint64_t draw_;
-  const bool silent_;
+  const uint64_t random_;
+  const bool muted_;
   std::vector<Part> parts_;
   size_t ended_ = 0;
   size_t received_bytes_ = 0;

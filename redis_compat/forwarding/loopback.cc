@@ -76,8 +76,8 @@ class Loopback::End final : public Stream {
   size_t Put(std::string_view bytes) {
     if (other_->closed_) return 0;
     std::string& arrived = other_->arrived_;
-    const size_t room_bytes = kWindowBytes - std::min(kWindowBytes, arrived.size());
-    const std::string_view taken = bytes.substr(0, room_bytes);
+    const size_t free_bytes = kWindowBytes - std::min(kWindowBytes, arrived.size());
+    const std::string_view taken = bytes.substr(0, free_bytes);
     if (taken.empty()) return 0;
     arrived.append(taken);
     loopback_.Wake(pair_);
@@ -119,7 +119,7 @@ std::pair<StreamPtr, StreamPtr> Loopback::MakeStream() {
 
 void Loopback::Wake(Pair& pair) {
   if (!std::exchange(pair.is_due, true)) due_.push_back(&pair);
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 void Loopback::Deliver() {

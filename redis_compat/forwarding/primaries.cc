@@ -27,7 +27,7 @@ Primaries::History& Primaries::HistoryOf(ShardId shard) {
 }
 
 void Primaries::OnPrimaryChanged(ShardId shard, bool is_here) {
-  if (shard == router_.home()) is_here_ = is_here;
+  if (shard == router_.local_shard()) is_here_ = is_here;
   if (is_here) BeginLeading();
   History& history = HistoryOf(shard);
   ++history.changes;
@@ -36,14 +36,14 @@ void Primaries::OnPrimaryChanged(ShardId shard, bool is_here) {
 
 /// Finds the writes of this node's clients that the shard has lost since they were answered.
 void Primaries::BeginLeading() {
-  const ShardId home = router_.home();
+  const ShardId local_shard = router_.local_shard();
   control_.clients.ForEach([&](ClientState& client) {
     if (client.reply.written == 0 || client.origin.is_forwarded) return;
-    if (led_shard_ == home && keeps_(led_epoch_, client.reply.written)) return;
-    client.reply.loss = WriteLoss::kUntold;
+    if (led_shard_ == local_shard && keeps_(led_epoch_, client.reply.written)) return;
+    client.reply.loss = WriteLoss::kUnreported;
     client.reply.written = 0;
   });
-  led_shard_ = home;
+  led_shard_ = local_shard;
   led_epoch_ = shard_.newest().epoch;
 }
 
@@ -83,9 +83,9 @@ StreamPtr Primaries::OpenChannel(ShardId shard, ClientGreeting greeting) {
   const TopologyShard* const found = topology == nullptr ? nullptr : topology->FindShard(shard);
   const TopologyNode* const primary = found == nullptr ? nullptr : topology->Find(found->primary);
   if (primary != nullptr && Supports(*primary, Feature::kShardInGreeting)) greeting.shard = shard;
-  if (!is_here_ || shard != router_.home()) return open_(shard, EncodeGreeting(greeting));
-  auto [near, far] = loopback_.MakeStream();
-  accept_(std::move(far), greeting);
+  if (!is_here_ || shard != router_.local_shard()) return open_(shard, EncodeGreeting(greeting));
+  auto [near, remote] = loopback_.MakeStream();
+  accept_(std::move(remote), greeting);
   return std::move(near);
 }
 
@@ -93,7 +93,7 @@ void Primaries::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& wri
   if (shard != led_shard_ || client.origin.is_forwarded) return;
   write.loss = std::max(write.loss, client.LossNow());
   client.reply.loss = WriteLoss::kNone;
-  if (client.reply.written != 0 && write.loss != WriteLoss::kTold &&
+  if (client.reply.written != 0 && write.loss != WriteLoss::kReported &&
       std::pair(led_epoch_, client.reply.written) > std::pair(write.epoch, write.sequence))
     write = {led_epoch_, client.reply.written, write.loss};
   if (!is_here_) client.reply.written = 0;
@@ -101,19 +101,19 @@ void Primaries::TakeOwnWrites(ClientState& client, ShardId shard, LastWrite& wri
 
 void Primaries::CheckOwnWrite(LastWrite& write) const {
   if (write.sequence == 0 || keeps_(write.epoch, write.sequence)) return;
-  write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUntold};
+  write = {.loss = InjectBug(Bug::kWaitsForLostWrite) ? WriteLoss::kNone : WriteLoss::kUnreported};
 }
 
 // A write is sure to have moved with its slot only if the primary that took it has also given away
 // the shard's last slots.
 void Primaries::CheckWriteToGone(ShardId shard, LastWrite& write) const {
   const bool is_kept = write.sequence == 0 || write.epoch == shards_.at(shard).emptied_epoch;
-  write = {.loss = is_kept ? write.loss : WriteLoss::kUntold};
+  write = {.loss = is_kept ? write.loss : WriteLoss::kUnreported};
 }
 
 void Primaries::CheckLateWrite(ShardId shard, LastWrite& write) const {
   if (shards_.at(shard).is_gone) return CheckWriteToGone(shard, write);
-  if (is_here_ && shard == router_.home() && !InjectBug(Bug::kTrustsLateReply))
+  if (is_here_ && shard == router_.local_shard() && !InjectBug(Bug::kTrustsLateReply))
     CheckOwnWrite(write);
 }
 

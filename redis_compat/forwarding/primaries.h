@@ -39,7 +39,7 @@ class Primaries {
   /// whose acknowledged writes the shard has lost.
   void OnPrimaryChanged(ShardId shard, bool is_here);
   /// Called when this node moves to another shard. It is no primary until OnPrimaryChanged says so.
-  void OnHomeChanged() { is_here_ = false; }
+  void OnLocalShardChanged() { is_here_ = false; }
   /// Returns the shards that `topology` has removed.
   [[nodiscard]] std::vector<ShardId> OnTopologyChanged(const Topology& topology);
 

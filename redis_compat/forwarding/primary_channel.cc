@@ -39,7 +39,7 @@ bool PrimaryChannel::differs() const {
 void PrimaryChannel::Prepare() {
   if (differs()) TellChanges();
   if (ChannelTracking::NeedsCaching(connection_.client))
-    requests_.Writer(context_.turn.replies().pool()).append(ChannelTracking::kCaching);
+    requests_.Writer(context_.iteration.replies().pool()).append(ChannelTracking::kCaching);
 }
 
 void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Request& request) {
@@ -51,7 +51,7 @@ void PrimaryChannel::Forward(std::string_view bytes, const ForwardedRequests::Re
 void PrimaryChannel::Append(std::string_view bytes, const ForwardedRequests::Request& request) {
   if (differs()) [[unlikely]]
     TellChanges();
-  requests_.Writer(context_.turn.replies().pool()).append(bytes);
+  requests_.Writer(context_.iteration.replies().pool()).append(bytes);
   Add(request);
 }
 
@@ -85,16 +85,16 @@ void PrimaryChannel::ForwardBlocking(const CommandSpec& spec, Args args,
 // Any request will do. With the slot of the blocking command, it follows that to another shard.
 void PrimaryChannel::Unblock() {
   if (idle()) return;
-  AppendCommand(requests_.Writer(context_.turn.replies().pool()),
+  AppendCommand(requests_.Writer(context_.iteration.replies().pool()),
                 {"HELLO", connection_.client.protocol == 3 ? "3" : "2"});
-  Add({.silent = true, .repeatable = true, .slot = requests_.back().slot});
+  Add({.muted = true, .repeatable = true, .slot = requests_.back().slot});
 }
 
 void PrimaryChannel::ForwardQueue(ForwardedRequests::Request request) {
   DCHECK(order_.idle());
   Prepare();
   const MultiQueue& queue = connection_.client.multi.queue;
-  std::string& out = requests_.Writer(context_.turn.replies().pool());
+  std::string& out = requests_.Writer(context_.iteration.replies().pool());
   out.append("MULTI\r\n");
   queue.ForEach([&out](const Command& /*command*/, Args args) { AppendCommand(out, args.all()); });
   out.append("EXEC\r\n");
@@ -122,7 +122,7 @@ void PrimaryChannel::SyncTracking() {
   if (tracking_ == nullptr)
     tracking_ = std::make_unique<ChannelTracking>(
         context_.tracking.invalidations(), client, shard_,
-        context_.primaries.is_here() && shard_ == context_.router.home());
+        context_.primaries.is_here() && shard_ == context_.router.local_shard());
   if (tracking_->Update()) FlushSoon();
   if (client.tracking != nullptr && told_.user != client.auth.user) TellChanges();
 }
@@ -132,7 +132,7 @@ bool PrimaryChannel::Listen() {
   return tracking_ != nullptr && !tracking_->awaits_reply();
 }
 
-void PrimaryChannel::NoteWatch(const CommandSpec& spec) {
+void PrimaryChannel::RecordWatch(const CommandSpec& spec) {
   if ((spec.flags & kWatches) != 0) watches_ = true;
   if ((spec.flags & kUnwatches) != 0) watches_ = false;
 }
@@ -148,8 +148,8 @@ void PrimaryChannel::BeforeHere(const Command* command) {
 
 /// Sends a command whose reply is only for this channel.
 void PrimaryChannel::Tell(std::initializer_list<std::string_view> args) {
-  AppendCommand(requests_.Writer(context_.turn.replies().pool()), args);
-  Add({.silent = true, .repeatable = true});
+  AppendCommand(requests_.Writer(context_.iteration.replies().pool()), args);
+  Add({.muted = true, .repeatable = true});
 }
 
 /// Tells the primary what has changed about the client.
@@ -217,7 +217,7 @@ bool PrimaryChannel::Reroute() {
   if (stream_ != nullptr || requests_.any_sent()) return true;
   if (std::exchange(moves_, router.moves()) == router.moves() && !is_gone) return true;
   order_.GiveTickets(requests_);
-  requests_.TakeAll(context_.turn.replies().pool(), [&](std::string_view bytes, auto request) {
+  requests_.TakeAll(context_.iteration.replies().pool(), [&](std::string_view bytes, auto request) {
     if (request.part != 0 && request.slot < 0) {
       const SplitTransaction* const split = order_.split();
       if (split != nullptr ? request.fate == Fate::kSend && split->HasMoved(request.part - 1)
@@ -313,7 +313,7 @@ void PrimaryChannel::HandBackWrites() {
   ClientState& client = connection_.client;
   if (std::exchange(has_written_, false)) client.reply.written = context_.shard.newest().sequence;
   if (std::exchange(last_write_.loss, WriteLoss::kNone) != WriteLoss::kNone)
-    client.reply.loss = WriteLoss::kUntold;
+    client.reply.loss = WriteLoss::kUnreported;
 }
 
 void PrimaryChannel::AddLoss(WriteLoss loss) {
@@ -323,7 +323,7 @@ void PrimaryChannel::AddLoss(WriteLoss loss) {
 }
 
 void PrimaryChannel::ForgetToldLoss() {
-  if (last_write_.loss != WriteLoss::kTold) return;
+  if (last_write_.loss != WriteLoss::kReported) return;
   last_write_ = {};
   if (stream_ != nullptr) Lose(true);  // the next greeting tells the primary
 }
@@ -345,21 +345,22 @@ void PrimaryChannel::Received(size_t size_bytes) {
       return Confirm();
     }
     if (sign == kWriteMark || !mark_.empty()) {
-      if (!TakeMark(bytes)) return EndStrange();
+      if (!TakeMark(bytes)) return CloseOnProtocolError();
       continue;
     }
     if (sign == kFarewell || sign == kRepliesLost) return Lose(sign == kFarewell);
     const ReplyScanner::Step step = scanner_.Next(bytes);
     const bool is_end = step.status == ReplyScanner::Status::kEnd;
     const bool is_push = scanner_.is_push();
-    if (step.status == ReplyScanner::Status::kError) return EndStrange();
+    if (step.status == ReplyScanner::Status::kError) return CloseOnProtocolError();
     const std::string_view piece = bytes.substr(0, step.consumed);
     bytes.remove_prefix(step.consumed);
     if (is_of_tracking) [[unlikely]] {
-      if (!tracking_->Receive(piece, is_end, order_.FollowsOnly(requests_))) return EndStrange();
+      if (!tracking_->Receive(piece, is_end, order_.FollowsOnly(requests_)))
+        return CloseOnProtocolError();
       continue;
     }
-    if (requests_.empty() && !is_push) return EndStrange();
+    if (requests_.empty() && !is_push) return CloseOnProtocolError();
     if (is_push || requests_.front().Shows(hidden_)) Show(piece, is_end);
     if (is_end && !is_push) EndReply();
   }
@@ -389,7 +390,7 @@ bool PrimaryChannel::TakeMark(std::string_view& bytes) {
 /// alone, so its round is repeated.
 void PrimaryChannel::Confirm() {
   if (mark_.size() <= sizeof(uint64_t)) return Report();
-  if (idle()) return EndStrange();
+  if (idle()) return CloseOnProtocolError();
   // A client that has given up waiting may have repeated its request through another node.
   constexpr TimeMs kPromptMs = 100;
   if (connection_.peer_ended &&
@@ -403,7 +404,7 @@ void PrimaryChannel::Confirm() {
   Lose(true);
 }
 
-void PrimaryChannel::EndStrange() {
+void PrimaryChannel::CloseOnProtocolError() {
   Log(LogLevel::kWarning, "The primary sent an unexpected reply for client {}. Connection closed.",
       connection_.client.origin.address);
   EndClient();
@@ -429,7 +430,7 @@ void PrimaryChannel::Show(std::string_view piece, bool is_end) {
       if (order_.KeepEarly(request.ticket, piece)) return;
     }
   }
-  std::string& out = connection_.output.Writer(context_.turn.replies().pool());
+  std::string& out = connection_.output.Writer(context_.iteration.replies().pool());
   const bool whole = client.subscribed() || client.options.monitor;
   if (whole && !(is_end && partial_.empty())) [[unlikely]] {
     partial_.append(piece);
@@ -437,7 +438,7 @@ void PrimaryChannel::Show(std::string_view piece, bool is_end) {
     return;
   }
   out.append(piece);
-  is_torn_ = !is_end;
+  has_partial_reply_ = !is_end;
 }
 
 /// Called at the end of each reply.
@@ -458,7 +459,7 @@ void PrimaryChannel::EndReply() {
 /// Removes the oldest request, whose reply is complete.
 void PrimaryChannel::EndRequest() {
   const ForwardedRequests::Request request = requests_.front();
-  requests_.Pop(context_.turn.replies().pool());
+  requests_.Pop(context_.iteration.replies().pool());
   is_served_ = false;
   if (request.part != 0)
     order_.gathering()->End(request.part - 1);
@@ -472,8 +473,8 @@ void PrimaryChannel::Answer(std::string_view reply) {
   if (request.part != 0) {
     order_.gathering()->Forget(request.part - 1);
     order_.gathering()->Append(request.part - 1, reply);
-  } else if (!request.silent && !order_.KeepEarly(request.ticket, reply)) {
-    connection_.output.Writer(context_.turn.replies().pool()) += reply;
+  } else if (!request.muted && !order_.KeepEarly(request.ticket, reply)) {
+    connection_.output.Writer(context_.iteration.replies().pool()) += reply;
   }
   EndRequest();
 }
@@ -499,8 +500,8 @@ void PrimaryChannel::Ended() {
 void PrimaryChannel::EndClient() {
   stream_.reset();
   tracking_.reset();
-  requests_.Clear(context_.turn.replies().pool());
-  context_.turn.replies().CloseAfterReply(connection_);
+  requests_.Clear(context_.iteration.replies().pool());
+  context_.iteration.replies().CloseAfterReply(connection_);
   Report();
 }
 
@@ -518,7 +519,8 @@ void PrimaryChannel::Lose(bool none_executed) {
   mark_.clear();
   late_ = false;
   if (connection_.queue == Connection::Queue::kClosed) return;
-  if (std::exchange(is_torn_, false)) return context_.turn.queues().Close(connection_);
+  if (std::exchange(has_partial_reply_, false))
+    return context_.iteration.queues().Close(connection_);
   if (tracking != nullptr) {
     tracking->Lose();
     context_.lacks_broadcasts = true;
@@ -547,14 +549,15 @@ void PrimaryChannel::Lose(bool none_executed) {
 
 /// Whether the replies that the client has not taken reach their limit, divided by `divisor`.
 bool PrimaryChannel::IsBackedUp(size_t divisor) const {
-  const bool bursts = connection_.AwaitsReader() && context_.turn.replies().TakeBurst(connection_);
+  const bool bursts =
+      connection_.AwaitsReader() && context_.iteration.replies().TakeBurst(connection_);
   const size_t unsent = bursts ? 0 : connection_.PendingBytes();
   const size_t bytes = divisor * (unsent + order_.EarlyBytesFor(requests_));
   return bytes >= ReplyWriter::kOutputUnchecked &&
-         bytes >= std::min(ReplyWriter::kOutputEnough, context_.turn.replies().OutputShare());
+         bytes >= std::min(ReplyWriter::kOutputEnough, context_.iteration.replies().OutputShare());
 }
 
-bool PrimaryChannel::ReadOn() {
+bool PrimaryChannel::ResumeReading() {
   if (IsBackedUp(2)) return false;
   held_up_ = false;
   if (stream_ != nullptr) stream_->StartReading();

@@ -42,7 +42,7 @@ class PrimaryChannel final : public StreamEvents {
   [[nodiscard]] bool full() const {
     return requests_.size() >= kRequestsMax || requests_.bytes() >= kBytesMax ||
            (!idle() && connection_.forwarded_bytes > ReplyWriter::kOutputUnchecked &&
-            connection_.forwarded_bytes > context_.turn.replies().OutputShare());
+            connection_.forwarded_bytes > context_.iteration.replies().OutputShare());
   }
   /// Whether the primary watches keys for the client.
   [[nodiscard]] bool watches() const { return watches_; }
@@ -55,7 +55,7 @@ class PrimaryChannel final : public StreamEvents {
   /// Forwards the client's MULTI queue as one transaction.
   void ForwardQueue(ForwardedRequests::Request request);
   /// Records a WATCH or UNWATCH that is being forwarded.
-  void NoteWatch(const CommandSpec& spec);
+  void RecordWatch(const CommandSpec& spec);
   /// Called before a request is executed locally, once all earlier ones are answered.
   void BeforeHere(const Command* command);
 
@@ -70,7 +70,7 @@ class PrimaryChannel final : public StreamEvents {
   /// Answers all requests with an error, because there is no primary.
   void GiveUp();
   /// Resumes reading if the client has consumed enough output. Returns whether it did.
-  [[nodiscard]] bool ReadOn();
+  [[nodiscard]] bool ResumeReading();
   /// Called when the shard's primary changes. The former primary may still send replies.
   void PrimaryChanged();
   /// Stops waiting for the last replies of a former primary.
@@ -88,7 +88,7 @@ class PrimaryChannel final : public StreamEvents {
   void SyncTracking();
   /// Opens the stream for BCAST even without a request. Returns whether the primary broadcasts.
   [[nodiscard]] bool Listen();
-  [[nodiscard]] bool is_torn() const { return is_torn_; }
+  [[nodiscard]] bool has_partial_reply() const { return has_partial_reply_; }
   /// Prepares an idle channel for destruction. Returns false if it is in use.
   [[nodiscard]] bool EndIfIdle();
 
@@ -121,7 +121,7 @@ class PrimaryChannel final : public StreamEvents {
 
   [[nodiscard]] bool TakeMark(std::string_view& bytes);
   void Confirm();
-  void EndStrange();
+  void CloseOnProtocolError();
   void Show(std::string_view piece, bool is_end);
   void EndReply();
   void EndRequest();
@@ -150,16 +150,16 @@ class PrimaryChannel final : public StreamEvents {
   int64_t opened_us_ = 0;  // when the stream was opened
   uint64_t moves_ = 0;     // SlotRouter::moves() when requests were rerouted last
   int64_t waits_since_us_ = 0;
-  TimeMs confirmed_at_ = 0;   // the time in the last kConfirm
-  bool differs_ = false;      // whether the client state may differ from told_
-  bool watches_ = false;      // whether the primary watches keys for the client
-  bool has_written_ = false;  // whether any request could have written
-  bool is_torn_ = false;      // whether the client's output ends in an incomplete reply
-  bool is_served_ = false;    // whether the primary may have served the blocking command
-  bool late_ = false;         // the primary has changed, but replies may still arrive
-  bool flushing_ = false;     // Flush is due
-  bool waiting_ = false;      // waits for a primary
-  bool held_up_ = false;      // not reading until the client catches up
+  TimeMs confirmed_at_ = 0;         // the time in the last kConfirm
+  bool differs_ = false;            // whether the client state may differ from told_
+  bool watches_ = false;            // whether the primary watches keys for the client
+  bool has_written_ = false;        // whether any request could have written
+  bool has_partial_reply_ = false;  // whether the client's output ends in an incomplete reply
+  bool is_served_ = false;          // whether the primary may have served the blocking command
+  bool late_ = false;               // the primary has changed, but replies may still arrive
+  bool flushing_ = false;           // Flush is due
+  bool waiting_ = false;            // waits for a primary
+  bool held_up_ = false;            // not reading until the client catches up
 };
 
 }  // namespace cloakroom

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "redis_compat/command/error_reply.h"
-#include "redis_compat/dispatch/reply_room.h"
+#include "redis_compat/dispatch/reply_memory.h"
 #include "redis_compat/forwarding/loopback.h"
 #include "store/base/inject_bug.h"
 
@@ -37,13 +37,13 @@ bool ReplyOrder::Admit(bool alone) {
   return true;
 }
 
-bool ReplyOrder::HoldsPushes(bool is_torn) {
+bool ReplyOrder::HoldsPushes(bool has_partial_reply) {
   const Tracker* const tracker = TrackerOf(connection_.client);
   // A command that may wait for ever must not keep the cache stale.
   const bool may_pass = tracker == nullptr || idle() || InjectBug(Bug::kInvalidationOvertakes) ||
                         (tracker->last_forwarded == Tracker::Request::kWait &&
                          (gathering_ != nullptr || unanswered() == 1));
-  return holds_pushes_ = is_torn || !may_pass;
+  return holds_pushes_ = has_partial_reply || !may_pass;
 }
 
 bool ReplyOrder::FollowsOnly(const ForwardedRequests& channel) const {
@@ -105,7 +105,7 @@ size_t ReplyOrder::EarlyBytesFor(const ForwardedRequests& channel) const {
 void ReplyOrder::EndTicket(uint32_t ticket) {
   if (ticket == 0) return;
   tickets_[ticket - first_ticket_].ended = true;
-  std::string& out = connection_.output.Writer(context_.turn.replies().pool());
+  std::string& out = connection_.output.Writer(context_.iteration.replies().pool());
   while (!tickets_.empty() && tickets_.front().ended) {
     out += tickets_.front().text;
     early_bytes_ -= tickets_.front().text.size();
@@ -119,7 +119,7 @@ void ReplyOrder::EndTicket(uint32_t ticket) {
 bool ReplyOrder::MustYield() const {
   return gives_up_ms_ != 0 && context_.large_reads.front() != &connection_ && !gathering_->done() &&
          gathering_->kept_bytes() > BufferBudget::kSmallBytes &&
-         context_.turn.client_memory().budget().RoomWithin(2) == 0;
+         context_.iteration.client_memory().budget().CapacityWithin(2) == 0;
 }
 
 /// Counts the replies that are held here, and drops them if they do not fit. Returns false if the
@@ -131,21 +131,21 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
   const bool piles_up =
       early_bytes_ > ReplyWriter::kOutputEnough + 2 * channels_.size() * Loopback::kWindowBytes;
   if (whole <= BufferBudget::kSmallBytes && !piles_up) return true;
-  ClientMemory& memory = context_.turn.client_memory();
+  ClientMemory& memory = context_.iteration.client_memory();
   memory.Count(connection_);
   const size_t peak = kMergeFactor * (whole + early_bytes_);
   BufferBudget& budget = memory.budget();
-  if (peak >= budget.HardRoom()) budget.Measure();
+  if (peak >= budget.HardCapacity()) budget.Measure();
   if (read_.size() > 0 && gives_up_ms_ == 0 && budget.limited()) {
-    gives_up_ms_ = context_.shard.steady() + kReplyRoomWaitMs;
+    gives_up_ms_ = context_.shard.steady() + kReplyMemoryWaitMs;
     context_.large_reads.push_back(&connection_);
   }
   if (connection_.queue == Connection::Queue::kClosed ||
-      (!MustYield() && whole < budget.BurstRoomFor(connection_.client) &&
-       peak < budget.HardRoom() && (!piles_up || budget.RoomWithin(3) > 0)))
+      (!MustYield() && whole < budget.BurstCapacityFor(connection_.client) &&
+       peak < budget.HardCapacity() && (!piles_up || budget.CapacityWithin(3) > 0)))
     return true;
   if (gathering_ == nullptr || read_.size() == 0) {
-    context_.turn.replies().CloseForReply(connection_, whole + early_bytes_);
+    context_.iteration.replies().CloseForReply(connection_, whole + early_bytes_);
     return false;
   }
   gathering_->Abandon();
@@ -155,12 +155,12 @@ bool ReplyOrder::KeepWithinBudget(size_t partial_bytes) {
 }
 
 void ReplyOrder::Report(size_t partial_bytes) {
-  ReplyWriter& replies = context_.turn.replies();
+  ReplyWriter& replies = context_.iteration.replies();
   if (gathering_ != nullptr && connection_.queue != Connection::Queue::kClosed &&
       gathering_->kept_bytes() > replies.ReplyBytesMax(connection_))
     return replies.CloseForReply(connection_, gathering_->received_bytes());
   if (!KeepWithinBudget(partial_bytes)) return;
-  if (gathering_ != nullptr && gathering_->done() && !AwaitRoom()) EndGathering();
+  if (gathering_ != nullptr && gathering_->done() && !AwaitCapacity()) EndGathering();
   size_t bytes = 0;
   for (const ForwardedRequests* channel : channels_) {
     bytes += channel->bytes();
@@ -182,13 +182,13 @@ void ReplyOrder::Report(size_t partial_bytes) {
 }
 
 /// Whether the finished gathering was abandoned, and waits for memory that other clients hold.
-bool ReplyOrder::AwaitRoom() {
+bool ReplyOrder::AwaitCapacity() {
   constexpr int kRepeatsMax = 3;
   if (!gathering_->is_abandoned() || repeats_ == kRepeatsMax) return false;
-  BufferBudget& budget = context_.turn.client_memory().budget();
+  BufferBudget& budget = context_.iteration.client_memory().budget();
   const size_t bytes = gathering_->received_bytes();
   if (kGatherFactor * bytes >= budget.Capacity(0) ||
-      kMergeFactor * bytes >= budget.HardRoom() + budget.used())
+      kMergeFactor * bytes >= budget.HardCapacity() + budget.used())
     return false;
   return context_.shard.steady() < gives_up_ms_;
 }
@@ -196,16 +196,16 @@ bool ReplyOrder::AwaitRoom() {
 void ReplyOrder::RepeatRead(FunctionRef<void(const Command&, Args, bool)> ask) {
   if (MustYield()) return Report();
   if (!gathering_->done()) return;
-  if (!AwaitRoom()) return Report();
+  if (!AwaitCapacity()) return Report();
   if (context_.large_reads.front() != &connection_) return;
-  BufferBudget& budget = context_.turn.client_memory().budget();
+  BufferBudget& budget = context_.iteration.client_memory().budget();
   const size_t bytes = gathering_->received_bytes();
-  if (kGatherFactor * bytes >= budget.BurstRoomFor(connection_.client) ||
-      kMergeFactor * bytes >= budget.HardRoom())
-    return budget.NoteShortage();
+  if (kGatherFactor * bytes >= budget.BurstCapacityFor(connection_.client) ||
+      kMergeFactor * bytes >= budget.HardCapacity())
+    return budget.RecordShortage();
   ++repeats_;
-  const bool silent = std::exchange(gathering_, nullptr)->silent();
-  read_.ForEach([&](const Command& command, Args args) { ask(command, args, silent); });
+  const bool muted = std::exchange(gathering_, nullptr)->muted();
+  read_.ForEach([&](const Command& command, Args args) { ask(command, args, muted); });
 }
 
 void ReplyOrder::EndGathering() {
@@ -222,8 +222,8 @@ void ReplyOrder::EndGathering() {
   read_ = MultiQueue();
   repeats_ = 0;
   if (std::exchange(gives_up_ms_, 0) != 0) std::erase(context_.large_reads, &connection_);
-  if (gathering->silent()) return;
-  std::string& out = connection_.output.Writer(context_.turn.replies().pool());
+  if (gathering->muted()) return;
+  std::string& out = connection_.output.Writer(context_.iteration.replies().pool());
   if (out.empty() && reply->size() > out.capacity())
     out.swap(*reply);
   else

@@ -36,8 +36,8 @@ class ReplyOrder {
   // Invalidations.
 
   /// See TrackingRoutes::HoldsPushes. While a push is held, no further request is admitted.
-  ///   is_torn  the client's output ends in an incomplete reply
-  [[nodiscard]] bool HoldsPushes(bool is_torn);
+  ///   has_partial_reply  the client's output ends in an incomplete reply
+  [[nodiscard]] bool HoldsPushes(bool has_partial_reply);
   /// Whether replies reach the client exactly as they arrive on `channel`.
   [[nodiscard]] bool FollowsOnly(const ForwardedRequests& channel) const;
 
@@ -53,7 +53,7 @@ class ReplyOrder {
   void KeepRead(const Command& command, Args args) { read_.Add(command, args); }
   /// For a client in ChannelContext::large_reads. Drops its replies if memory is short, calls `ask`
   /// once it is the oldest and the reply fits, or refuses the read if it has waited too long.
-  void RepeatRead(FunctionRef<void(const Command& command, Args args, bool silent)> ask);
+  void RepeatRead(FunctionRef<void(const Command& command, Args args, bool muted)> ask);
   /// Makes subsequent gatherings the rounds of `split`, until it is reset with nullptr.
   void SetSplit(std::unique_ptr<SplitTransaction> split) { split_ = std::move(split); }
   [[nodiscard]] SplitTransaction* split() const { return split_.get(); }
@@ -88,7 +88,7 @@ class ReplyOrder {
   };
   void EndGathering();
   [[nodiscard]] bool MustYield() const;
-  [[nodiscard]] bool AwaitRoom();
+  [[nodiscard]] bool AwaitCapacity();
   [[nodiscard]] bool KeepWithinBudget(size_t partial_bytes);
 
   ChannelContext& context_;

@@ -15,7 +15,7 @@ bool SlotRouter::Learn(const Topology& newest, NodeId self) {
   if (shards_.empty()) shards_ = {0};
   with_slots_.clear();
   for (const SlotRange& range : newest.slots) with_slots_.insert(range.shard);
-  keyless_ = HasSlots(home()) || with_slots_.empty() ? home() : *with_slots_.begin();
+  keyless_ = HasSlots(local_shard()) || with_slots_.empty() ? local_shard() : *with_slots_.begin();
   splits_ = SplitsTransactions(&newest);
   const uint64_t before = std::exchange(owners_number_, OwnersNumber(newest));
   const bool has_moved = owners_number_ != before || topology_.friend_slots != newest.friend_slots;

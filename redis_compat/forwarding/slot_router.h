@@ -37,9 +37,9 @@ class SlotRouter {
   [[nodiscard]] ShardId own() const { return own_; }
   [[nodiscard]] const SlotSet& own_slots() const { return own_slots_; }
   /// The local shard: own(), or the first shard if this node belongs to none.
-  [[nodiscard]] ShardId home() const { return own_ != kNoShard ? own_ : shards_.front(); }
-  /// The shard for commands without keys: home(), unless that has no slots. Such a command may
-  /// create a session, which needs a slot.
+  [[nodiscard]] ShardId local_shard() const { return own_ != kNoShard ? own_ : shards_.front(); }
+  /// The shard for commands without keys: local_shard(), unless that has no slots. Such a command
+  /// may create a session, which needs a slot.
   [[nodiscard]] ShardId keyless() const { return keyless_; }
   /// kNoShard: the slot has no owner.
   [[nodiscard]] ShardId OwnerOf(uint32_t slot) const {

@@ -68,7 +68,7 @@ SplitTransaction::SplitTransaction(MultiQueue queue, uint32_t db, uint32_t datab
 
 ShardId SplitTransaction::OwnerOf(uint32_t slot) const {
   const ShardId owner = router_.has_many() ? router_.OwnerOf(slot) : kNoShard;
-  return owner == kNoShard ? router_.home() : owner;
+  return owner == kNoShard ? router_.local_shard() : owner;
 }
 
 bool SplitTransaction::IsAllIn(const Piece& piece, ShardId shard) const {

@@ -39,10 +39,10 @@ Result<void> HttpServer::Listen(const ListenAddress& address) {
 void HttpServer::Accept(StreamPtr stream) {
   RemoveClosed();
   if (connections_.size() >= connections_max_) {
-    const auto silent = std::min_element(
+    const auto idlest = std::min_element(
         connections_.begin(), connections_.end(),
         [](const auto& a, const auto& b) { return a->since_us() < b->since_us(); });
-    (*silent)->Close();
+    (*idlest)->Close();
     RemoveClosed();
   }
   connections_.push_back(

@@ -16,7 +16,7 @@ void AddClusterMetrics(const MetricsSource& source, MetricsText& text) {
   const ClusterHealth health = cluster->Health();
   text.Gauge("cluster_nodes", "Nodes of the cluster.", topology.nodes.size());
   text.Gauge("cluster_silent_nodes", "Nodes that are unreachable from this node.",
-             health.silent_nodes);
+             health.unreachable_nodes);
   const auto disks = [&health](DiskState state) {
     return std::ranges::count_if(health.disk_faults,
                                  [state](const auto& fault) { return fault.second == state; });
@@ -25,7 +25,7 @@ void AddClusterMetrics(const MetricsSource& source, MetricsText& text) {
   text.Gauge("cluster_full_disks", "Nodes whose disk is full or failing.", disks(DiskState::kFull));
   text.Gauge("cluster_voters", "Nodes that vote.", topology.voters.size());
   text.Gauge("cluster_voters_heard", "Voters that this node can reach, including itself.",
-             health.voters_heard);
+             health.voters_reachable);
   text.Gauge("cluster_has_quorum", "Whether this node can reach a majority of the voters.",
              health.has_quorum ? 1 : 0);
   text.Gauge("cluster_shards", "Shards that have slots.", health.shards.size());
@@ -38,7 +38,7 @@ void AddClusterMetrics(const MetricsSource& source, MetricsText& text) {
   text.Begin(MetricsText::Type::kGauge, "cluster_copies_in_step",
              "Reachable in-sync nodes of a shard with slots, including the primary.");
   for (const ClusterHealth::Shard& shard : health.shards)
-    text.Add(shard.copies_in_step, {{"shard", std::to_string(shard.id)}});
+    text.Add(shard.replicas_in_sync, {{"shard", std::to_string(shard.id)}});
   const ClusterControl::Moves moves = cluster->moves();
   text.Gauge("cluster_slots_to_move", "Slots waiting to migrate to other shards.", moves.slots);
   text.Gauge("cluster_move_left_bytes", "Estimated size of the data waiting to migrate.",

@@ -87,16 +87,17 @@ void AddMemoryMetrics(const MetricsSource& source, MetricsText& text) {
   text.Gauge("memory_clients_bytes", "Memory of connections and their buffers.", memory.clients);
 
   Shard& shard = source.dispatcher.shard();
-  const IdleCompressor::Figures packing = shard.keys().compressor().figures();
-  text.Gauge("packed_entries", "Keys and sessions whose values are compressed.", packing.entries);
-  text.Gauge("packed_bytes", "Memory used by compressed values.", packing.stored_bytes);
-  text.Gauge("packed_saved_bytes", "Memory saved by compression.", packing.saved_bytes());
-  text.Gauge("pack_dictionaries", "Compression dictionaries.", packing.dictionaries);
+  const IdleCompressor::Figures compression = shard.keys().compressor().figures();
+  text.Gauge("packed_entries", "Keys and sessions whose values are compressed.",
+             compression.entries);
+  text.Gauge("packed_bytes", "Memory used by compressed values.", compression.stored_bytes);
+  text.Gauge("packed_saved_bytes", "Memory saved by compression.", compression.saved_bytes());
+  text.Gauge("pack_dictionaries", "Compression dictionaries.", compression.dictionaries);
   text.Gauge("pack_overhead_bytes", "Memory of dictionaries and buffers for compression.",
-             packing.overhead_bytes);
+             compression.overhead_bytes);
   text.Counter("pack_seconds_total", "Time spent on background compression.",
                static_cast<double>(shard.compressing_us()) / 1e6);
-  text.Counter("pack_unpacks_total", "Times that a value was decompressed.", packing.expanded);
+  text.Counter("pack_unpacks_total", "Times that a value was decompressed.", compression.expanded);
 }
 
 void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
@@ -185,9 +186,10 @@ void AddReplicationMetrics(const MetricsSource& source, MetricsText& text) {
              status.failover == FailoverState::kNone ? 0 : 1);
   text.Counter("full_syncs_total", "Snapshots that were sent to replicas.", status.full_syncs);
   bool diverged = false;
-  source.server.process.ForEachFact([&diverged](std::string_view name, const std::string& value) {
-    if (name == "diverged_kept_in") diverged = !value.empty();
-  });
+  source.server.process.ForEachInfoField(
+      [&diverged](std::string_view name, const std::string& value) {
+        if (name == "diverged_kept_in") diverged = !value.empty();
+      });
   text.Gauge("diverged_data_kept",
              "1 if diverged changes were saved and replaced by the primary's data.",
              diverged ? 1 : 0);

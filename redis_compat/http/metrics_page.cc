@@ -58,10 +58,10 @@ void AddProcessMetrics(const MetricsSource& source, MetricsText& text) {
                "CPU time of the thread that executes all commands.", CpuSeconds(MainThreadUsage()));
   text.Histogram("loop_turn_duration_seconds",
                  "Duration of event-loop iterations, during which clients wait.",
-                 LoopMetrics::kTurnBoundsUs, loop.turns_by_bound, loop.turn_sum_us);
+                 LoopMetrics::kIterationBoundsUs, loop.iterations_by_bound, loop.iteration_sum_us);
   text.Begin(kGauge, "tls_certificate_expiry_timestamp_seconds",
              "Unix time at which the first certificate of each kind expires.");
-  source.server.process.ForEachFact([&text](std::string_view name, const std::string& value) {
+  source.server.process.ForEachInfoField([&text](std::string_view name, const std::string& value) {
     for (const std::string_view role : {"server", "client", "chain", "ca", "peer"})
       if (int64_t seconds = 0;
           name == fmt::format("tls_{}_cert_expires_at", role) && ParseInteger(value, seconds))

@@ -57,7 +57,7 @@ void CopyOutJobs::ResumeIfKnown() {
   const Result<uint64_t> begun = BeginJob(url, {.replace = false, .resumes = true});
   if (begun) return;
   Log(LogLevel::kWarning, "Cannot copy out: {}", begun.error().message);
-  config_.NoteCopyOut("");
+  config_.RecordCopyOut("");
 }
 
 Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
@@ -97,11 +97,11 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
   copier_.reset();  // the keyspace reports its changes to one copier at a time
   copier_ = std::make_unique<CopierLink>(env_.clock, env_.scheduler, *network, shard_.keys(),
                                          std::move(options), [this] {
-                                           if (!status().active()) config_.NoteCopyOut("");
+                                           if (!status().active()) config_.RecordCopyOut("");
                                            RecordIfCopying();
                                            waiters_.Wake(await::Event::kCopyChanged);
                                          });
-  config_.NoteCopyOut(url);
+  config_.RecordCopyOut(url);
   has_all_ = source_() != Source::kOneShard;
   if (!has_all_) Log(LogLevel::kWarning, "Only the slots of this node's shard are copied out");
   return jobs_;
@@ -110,7 +110,7 @@ Result<uint64_t> CopyOutJobs::BeginJob(std::string_view url, Mode mode) {
 void CopyOutJobs::Stop(bool now) {
   stops_ = true;
   Record("");
-  if (std::exchange(resumes_, false)) config_.NoteCopyOut("");
+  if (std::exchange(resumes_, false)) config_.RecordCopyOut("");
   if (copier_ == nullptr) return;
   if (now)
     copier_->Abort("stopped on request");
@@ -127,7 +127,7 @@ bool CopyOutJobs::Step() {
   if (has_all_ && source_() == Source::kOneShard)
     copier_->Abort("the cluster has gained a second shard, so this node will not have all data");
   if (shard_.loading()) return false;  // the copy stays as it is until the state is whole again
-  return copier_->Turn(shard_.now(), shard_.wall_offset_ms());
+  return copier_->Iterate(shard_.now(), shard_.wall_offset_ms());
 }
 
 CopyStatus CopyOutJobs::status() const {

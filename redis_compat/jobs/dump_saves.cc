@@ -109,10 +109,10 @@ void DumpSaves::JobEnded() {
 
 void DumpSaves::BeginDump() {
   stage_ = Stage::kDump;
-  saver_ =
-      std::make_unique<DumpSaver>(*env_.disk, Path(), [this] { env_.scheduler.RequestTurn(); });
+  saver_ = std::make_unique<DumpSaver>(*env_.disk, Path(),
+                                       [this] { env_.scheduler.RequestIteration(); });
   dump_ = std::make_unique<DumpJob>(shard_, persistence_, DumpOptions(settings_));
-  env_.scheduler.RequestTurn();
+  env_.scheduler.RequestIteration();
 }
 
 bool DumpSaves::Step() {
@@ -161,7 +161,7 @@ void DumpSaves::End(const Result<void>& result) {
   dump_.reset();
   saver_.reset();
   waiters_.Wake(await::Event::kSaveEnded);
-  env_.scheduler.RequestTurn();  // another save may be scheduled
+  env_.scheduler.RequestIteration();  // another save may be scheduled
 }
 
 void DumpSaves::Describe(PersistenceStatus& status) const {

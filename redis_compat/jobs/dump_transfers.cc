@@ -54,13 +54,13 @@ bool DumpTransfers::Step() {
   const std::string piece = dump_->Take();
   if (piece.empty()) return *more;
   if (mark_.empty()) {
-    mark_ = DrawProcessId(env_.random);
-    turn_.replies().Push(connection, fmt::format("$EOF:{}\r\n", mark_));
+    mark_ = RandomProcessId(env_.random);
+    iteration_.replies().Push(connection, fmt::format("$EOF:{}\r\n", mark_));
   }
-  turn_.replies().Push(connection, piece);
+  iteration_.replies().Push(connection, piece);
   if (!dump_->done()) return true;
-  turn_.replies().Push(connection, mark_);
-  turn_.replies().CloseAfterReply(connection);
+  iteration_.replies().Push(connection, mark_);
+  iteration_.replies().CloseAfterReply(connection);
   Remove(connection);
   return !idle();
 }
@@ -70,10 +70,10 @@ void DumpTransfers::GiveUp(Connection& connection, std::string_view reason) {
   Log(LogLevel::kWarning, "The RDB file for client {} was {}", connection.client.origin.address,
       reason);
   if (mark_.empty()) {
-    turn_.replies().Push(connection, fmt::format("-ERR The RDB file was {}\r\n", reason));
-    turn_.replies().CloseAfterReply(connection);
+    iteration_.replies().Push(connection, fmt::format("-ERR The RDB file was {}\r\n", reason));
+    iteration_.replies().CloseAfterReply(connection);
   } else {
-    turn_.queues().Close(connection);
+    iteration_.queues().Close(connection);
   }
   Remove(connection);
 }

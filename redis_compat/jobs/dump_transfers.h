@@ -8,8 +8,8 @@
 
 #include "redis_compat/config/settings.h"
 #include "redis_compat/connections/connection.h"
+#include "redis_compat/connections/iteration.h"
 #include "redis_compat/connections/server_env.h"
-#include "redis_compat/connections/turn.h"
 #include "store/persistence/dump_job.h"
 #include "store/persistence/persistence.h"
 #include "store/shard/shard.h"
@@ -23,8 +23,12 @@ class DumpTransfers {
  public:
   /// `persistence` is nullptr if the server has none.
   DumpTransfers(const ServerEnv& env, const Settings& settings, Shard& shard,
-                const Persistence* persistence, Turn& turn)
-      : env_(env), settings_(settings), shard_(shard), persistence_(persistence), turn_(turn) {}
+                const Persistence* persistence, Iteration& iteration)
+      : env_(env),
+        settings_(settings),
+        shard_(shard),
+        persistence_(persistence),
+        iteration_(iteration) {}
 
   void Add(Connection& connection);
   /// Called before a connection is destroyed.
@@ -42,7 +46,7 @@ class DumpTransfers {
   const Settings& settings_;
   Shard& shard_;
   const Persistence* const persistence_;
-  Turn& turn_;
+  Iteration& iteration_;
   std::deque<Connection*> waiting_;
   std::unique_ptr<DumpJob> dump_;  // for the first waiting client
   std::string mark_;               // empty: nothing of the dump has been sent

@@ -32,7 +32,7 @@ void LoginKeyKeeper::EnsureKey() {
           kept.error().message);
     stored_ = true;
   } else if (key.empty()) {
-    key = DrawLoginKey(env_.random);
+    key = RandomLoginKey(env_.random);
   }
   dispatcher_.executor().set_login_key(std::move(key));
 }

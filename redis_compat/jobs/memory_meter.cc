@@ -7,12 +7,12 @@
 
 namespace cloakroom {
 
-MemoryMeter::MemoryMeter(const Process& process, Shard& shard, Turn& turn,
+MemoryMeter::MemoryMeter(const Process& process, Shard& shard, Iteration& iteration,
                          const Persistence* persistence, const Replication* replication,
                          std::function<size_t()> dump_bytes)
     : process_(process),
       shard_(shard),
-      turn_(turn),
+      iteration_(iteration),
       persistence_(persistence),
       replication_(replication),
       dump_bytes_(std::move(dump_bytes)) {}
@@ -22,12 +22,12 @@ MemoryMeter::MemoryMeter(const Process& process, Shard& shard, Turn& turn,
 void MemoryMeter::Measure() {
   io_buffer_bytes_ =
       (persistence_ == nullptr ? 0 : persistence_->BufferBytes()) + ReplicaBytes() + dump_bytes_();
-  const size_t uncounted = io_buffer_bytes_ + turn_.client_memory().uncounted_bytes();
+  const size_t uncounted = io_buffer_bytes_ + iteration_.client_memory().uncounted_bytes();
   const Table::Memory tables = shard_.keys().memory();
   if (tables.freeing_bytes == 0) {
     const size_t allocated = process_.AllocatedBytes();
     const size_t apart = tables.Total() + uncounted + shard_.keys().compressor().AdvanceBytes();
-    turn_.SetOutsideBytes(allocated - std::min(allocated, apart));
+    iteration_.SetOutsideBytes(allocated - std::min(allocated, apart));
   }
   const uint64_t used = shard_.Measure().Used();
   if (!startup_bytes_) startup_bytes_ = used;
@@ -38,7 +38,7 @@ MemoryMetrics MemoryMeter::Read() {
   Measure();
   const Process::Allocator allocator = process_.AllocatorFigures();
   MemoryMetrics memory;
-  memory.uncounted_clients = turn_.client_memory().uncounted_bytes();
+  memory.uncounted_clients = iteration_.client_memory().uncounted_bytes();
   memory.used = shard_.Measure().Used() + io_buffer_bytes_ + memory.uncounted_clients;
   memory.io_buffers = io_buffer_bytes_;
   memory.replicas = ReplicaBytes();
@@ -48,8 +48,8 @@ MemoryMetrics MemoryMeter::Read() {
   memory.allocator_active = allocator.active;
   memory.allocator_resident = allocator.resident;
   memory.resident = process_.ResidentBytes();
-  memory.clients = turn_.client_memory().bytes();
-  memory.shared_buffers = turn_.SharedBufferBytes();
+  memory.clients = iteration_.client_memory().bytes();
+  memory.shared_buffers = iteration_.SharedBufferBytes();
   memory.log = shard_.log().capacity_bytes() - shard_.log().held_bytes();
   memory.system = process_.SystemMemoryBytes();
   memory.cgroup_limit = process_.CgroupMemoryBytes();
@@ -57,7 +57,7 @@ MemoryMetrics MemoryMeter::Read() {
 }
 
 size_t MemoryMeter::ReplicaBytes() const {
-  return replication_ == nullptr ? 0 : replication_->feeds().BufferBytes();
+  return replication_ == nullptr ? 0 : replication_->streams().BufferBytes();
 }
 
 }  // namespace cloakroom

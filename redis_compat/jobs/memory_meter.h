@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "redis_compat/command/server_control.h"
-#include "redis_compat/connections/turn.h"
+#include "redis_compat/connections/iteration.h"
 #include "store/env/process.h"
 #include "store/persistence/persistence.h"
 #include "store/replication/replication.h"
@@ -20,8 +20,9 @@ class MemoryMeter {
  public:
   /// `persistence` and `replication` are nullptr if the server has none. `dump_bytes` returns the
   /// memory of the dump files that are being written.
-  MemoryMeter(const Process& process, Shard& shard, Turn& turn, const Persistence* persistence,
-              const Replication* replication, std::function<size_t()> dump_bytes);
+  MemoryMeter(const Process& process, Shard& shard, Iteration& iteration,
+              const Persistence* persistence, const Replication* replication,
+              std::function<size_t()> dump_bytes);
 
   /// Measures and updates the peak. The first call also records the startup usage. Called ten times
   /// a second, and takes about 10 us.
@@ -34,7 +35,7 @@ class MemoryMeter {
 
   const Process& process_;
   Shard& shard_;
-  Turn& turn_;
+  Iteration& iteration_;
   const Persistence* const persistence_;
   const Replication* const replication_;
   const std::function<size_t()> dump_bytes_;

@@ -8,7 +8,7 @@ MemoryReturn::MemoryReturn(Clock& clock, Scheduler& scheduler, Process& process,
         const int64_t began_us = clock.MonotonicUs();
         Step();
         meter.AddUpkeep(began_us, clock.MonotonicUs());
-        scheduler.RequestTurn();  // or the meter would count the loop's next wait as work
+        scheduler.RequestIteration();  // or the meter would count the loop's next wait as work
       })) {}
 
 void MemoryReturn::Begin(bool later) {

@@ -44,7 +44,7 @@ RedisPrimary::RedisPrimary(const ServerEnv& env, Shard& shard, Dispatcher& dispa
 
 TimeMs RedisPrimary::LagMs() const {
   const FollowerLink::Status redis = link_.status();
-  return (redis.up ? redis.heard_s : redis.down_s) * 1000;
+  return (redis.up ? redis.since_contact_s : redis.down_s) * 1000;
 }
 
 void RedisPrimary::Describe(ReplicationStatus& status) const {
@@ -55,7 +55,7 @@ void RedisPrimary::Describe(ReplicationStatus& status) const {
                 : redis.connecting ? Link::kConnecting
                 : redis.stopped    ? Link::kConnect
                                    : Link::kHandshake;
-  status.heard_s = redis.heard_s;
+  status.since_contact_s = redis.since_contact_s;
   status.down_s = redis.up ? -1 : redis.down_s;
   status.sync_bytes = redis.sync_read_bytes;
   status.primary_newest = redis.offset;

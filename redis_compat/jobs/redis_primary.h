@@ -23,7 +23,7 @@ class RedisPrimary {
                const Settings& settings);
 
   /// Executes the received commands. Called in each iteration. Returns whether more work is ready.
-  [[nodiscard]] bool Turn() { return link_.Turn(); }
+  [[nodiscard]] bool Iterate() { return link_.Iterate(); }
   /// Sets the user and the password for future connections.
   void SetAuth(const Settings& settings) {
     link_.SetPrimaryAuth(settings.primary_user, settings.primary_password);

@@ -16,18 +16,18 @@ constexpr size_t kDigestUnits = 32;  // between two readings of the clock
 }  // namespace
 
 Saves::Saves(const ServerEnv& env, const Settings& settings, std::string directory, Shard& shard,
-             Persistence* persistence, Turn& turn, JobTable& jobs)
+             Persistence* persistence, Iteration& iteration, JobTable& jobs)
     : env_(env),
       settings_(settings),
       directory_(std::move(directory)),
       shard_(shard),
       persistence_(persistence),
       jobs_(jobs),
-      waiters_(turn.waiters()),
+      waiters_(iteration.waiters()),
       started_ms_(shard.steady()),
       digest_(shard, persistence, [this] { EndDigests(); }),
       dump_saves_(env, settings, shard, persistence, jobs, waiters_),
-      dump_transfers_(env, settings, shard, persistence, turn),
+      dump_transfers_(env, settings, shard, persistence, iteration),
       backups_({env, settings, shard, persistence, jobs, waiters_, [this](std::string_view name) {
                   return PrepareBackup(*env_.disk, settings_, directory_, name);
                 }}) {}
@@ -106,7 +106,7 @@ Result<JobId> Saves::BeginBackup(std::string_view name, uint32_t keep) {
   return job;
 }
 
-JobId Saves::NoteBackup(ClusterControl* cluster) {
+JobId Saves::RecordBackup(ClusterControl* cluster) {
   if (persistence_ == nullptr) return kNoJob;
   const TimeMs now_ms = env_.clock.WallMs();
   const JobId local = jobs_.Begin();
@@ -132,7 +132,7 @@ void Saves::OnSnapshotEnded() {
   }
   dump_saves_.JobEnded();
   waiters_.Wake(await::Event::kSaveEnded);
-  env_.scheduler.RequestTurn();  // a digest or dump file may be waiting for the snapshot
+  env_.scheduler.RequestIteration();  // a digest or dump file may be waiting for the snapshot
 }
 
 // Clients that ask before a digest has begun share its job.

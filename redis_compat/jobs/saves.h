@@ -31,7 +31,7 @@ class Saves final : public PersistenceControl {
   /// `directory` is absolute, and the base of relative paths in `settings`. `persistence` is
   /// nullptr if the server has none.
   Saves(const ServerEnv& env, const Settings& settings, std::string directory, Shard& shard,
-        Persistence* persistence, Turn& turn, JobTable& jobs);
+        Persistence* persistence, Iteration& iteration, JobTable& jobs);
 
   /// Called when the state is loaded.
   void OnLoaded() { dump_saves_.RecordSnapshots(); }
@@ -57,7 +57,7 @@ class Saves final : public PersistenceControl {
   [[nodiscard]] Result<bool> ScheduleSave(SaveOf what) override;
   void SendDump(ClientState& client) override;
   [[nodiscard]] Result<JobId> BeginBackup(std::string_view name, uint32_t keep) override;
-  [[nodiscard]] JobId NoteBackup(ClusterControl* cluster) override;
+  [[nodiscard]] JobId RecordBackup(ClusterControl* cluster) override;
   [[nodiscard]] JobId BeginDigest() override;
   [[nodiscard]] Backups* backups() override { return &backups_; }
 

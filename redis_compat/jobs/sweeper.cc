@@ -12,7 +12,7 @@ Sweeper::Sweeper(Clock& clock, Scheduler& scheduler, Shard& shard, LoopMeter& me
       slices_(slices),
       timer_(scheduler.MakeTimer([this, &scheduler] {
         timer_due_ms_ = 0;
-        scheduler.RequestTurn();
+        scheduler.RequestIteration();
       })) {}
 
 void Sweeper::Run(bool served) {

@@ -162,7 +162,7 @@ Result<void> AofLoader::JudgeTail() {
 
 /// Frees up to about kSweepUnits expired entries. Returns whether there are more.
 bool AofLoader::SweepExpired() {
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   const bool more = !shard_.Sweep(kSweepUnits);
   progress_.keys = CountKeys(shard_.keys());
   progress_.expired_keys = shard_.keys().counters().expired_keys;

@@ -12,7 +12,8 @@ namespace cloakroom {
 namespace {
 
 constexpr uint32_t kDumpedDatabasesMax = 1024;
-constexpr size_t kNotedNameBytes = 72;  // about what a set needs for a name, beside its characters
+constexpr size_t kRecordedNameBytes =
+    72;  // about what a set needs for a name, beside its characters
 constexpr size_t kLoggedKeysMax = 20;
 
 /// The other database of MOVE, or of COPY ... DB.
@@ -33,7 +34,7 @@ ChangedKeys::ChangedKeys(const Registry& registry, const Options& options)
 void ChangedKeys::Add(uint32_t db, std::string_view key) {
   auto& names = names_.try_emplace(db, 0, KeyedHash{options_.hash_seed}).first->second;
   if (!names.emplace(key).second) return;
-  bytes_ += kNotedNameBytes + key.size();
+  bytes_ += kRecordedNameBytes + key.size();
   if (bytes_ <= options_.bytes_max) return;
   names_.clear();
   bytes_ = 0;
@@ -54,7 +55,7 @@ ChangedKeys::Changes ChangedKeys::Take() {
 }
 
 Result<void> ChangedKeys::Unsupported(uint32_t db, std::string_view key, std::string_view type) {
-  const std::string what = fmt::format("{} (db {}, {})", ShownKey(key), db, type);
+  const std::string what = fmt::format("{} (db {}, {})", RedactedKey(key), db, type);
   if (options_.refuse_unsupported)
     return Fail(Code::kInvalid,
                 "unsupported data type for {}; option import-other-types skip leaves it out", what);

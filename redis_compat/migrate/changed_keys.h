@@ -44,7 +44,7 @@ class ChangedKeys final : public MigrationTarget {
 
   // MigrationTarget
   void SetPrimaryTime(TimeMs /*wall*/) override {}
-  [[nodiscard]] TimeMs ahead_ms() const override { return 0; }
+  [[nodiscard]] TimeMs wall_offset_ms() const override { return 0; }
   [[nodiscard]] bool Ready() const override { return true; }
   [[nodiscard]] const Keyspace& keys() const override { return no_keys_; }
   void BeginFullSync() override {}

@@ -38,7 +38,7 @@ StreamKind KindOf(std::string_view name) {
 
 /// The length of the complete comment lines at the front of `input`. They begin with #. Redis
 /// writes them if aof-timestamp-enabled is set.
-size_t CountNotes(std::string_view input) {
+size_t CommentBytes(std::string_view input) {
   size_t at = 0;
   while (at < input.size() && input[at] == '#') {
     const size_t end = input.substr(at, kLineBytesMax).find('\n');
@@ -106,10 +106,10 @@ Result<size_t> CommandStream::Feed(std::string_view input, bool& starved) {
   size_t used = 0;
   for (Parsed& each : parsed_) {
     each.command.db = db_;
-    Advance(each.notes);
+    Advance(each.comment_bytes);
     TRY_VOID(Take(each.command));
     Advance(each.bytes);
-    used += each.notes + each.bytes;
+    used += each.comment_bytes + each.bytes;
   }
   commands_ += parsed_.size();
   Advance(rest.done);
@@ -126,8 +126,8 @@ CommandStream::Rest CommandStream::ParseAhead(std::string_view input) {
   Rest rest;
   for (size_t at = 0; parsed_.size() < kGroup;) {
     const size_t first = args_.views.size();
-    const size_t notes = file ? CountNotes(input.substr(at)) : 0;
-    const std::string_view front = input.substr(at + notes);
+    const size_t comment_bytes = file ? CommentBytes(input.substr(at)) : 0;
+    const std::string_view front = input.substr(at + comment_bytes);
     RequestParser::Step step{RequestParser::Status::kNeedMore, 0};
     if (!file || MayBeginArray(front))
       step = parser_.Next(front, kLimits, args_);
@@ -136,12 +136,12 @@ CommandStream::Rest CommandStream::ParseAhead(std::string_view input) {
     if (step.status == RequestParser::Status::kError)
       rest.error = Error{Code::kInvalid, parser_.error()};
     if (step.status != RequestParser::Status::kRequest) {
-      rest.done = notes + step.consumed;
+      rest.done = comment_bytes + step.consumed;
       rest.starved = true;
       break;
     }
-    parsed_.push_back({first, args_.views.size() - first, notes, step.consumed, {}});
-    at += notes + step.consumed;
+    parsed_.push_back({first, args_.views.size() - first, comment_bytes, step.consumed, {}});
+    at += comment_bytes + step.consumed;
   }
   // The arguments have their final addresses only after the whole group is parsed.
   for (Parsed& each : parsed_) {

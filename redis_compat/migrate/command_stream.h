@@ -78,8 +78,8 @@ class CommandStream {
   struct Parsed {
     size_t first_arg;
     size_t arg_count;
-    size_t notes;  // length of the comment lines before it
-    size_t bytes;  // length of the command in the input
+    size_t comment_bytes;  // length of the comment lines before it
+    size_t bytes;          // length of the command in the input
     StreamCommand command;
   };
   /// The input after the parsed commands.

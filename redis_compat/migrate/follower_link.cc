@@ -31,7 +31,7 @@ FollowerLink::FollowerLink(Clock& clock, Scheduler& scheduler, Network& network,
       follower_(options_.follower, target),
       timer_(scheduler.MakeTimer([this] {
         tick_due_ = true;
-        scheduler_.RequestTurn();
+        scheduler_.RequestIteration();
       })),
       down_since_ms_(NowMs()) {}
 
@@ -62,13 +62,13 @@ void FollowerLink::Connect() {
 }
 
 void FollowerLink::Connected(Result<StreamPtr> stream) {
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
   if (!stream) return Lose(stream.error());
   stream_ = *std::move(stream);
   stream_->SetEvents(this);
   stream_->SetKeepAlive(kKeepAliveSeconds);
   gone_.clear();
-  heard_ = starved_ = false;
+  has_input_ = starved_ = false;
   begin_ = end_ = 0;
   follower_.Connected(NowMs());
   reading_ = true;
@@ -100,25 +100,25 @@ std::span<char> FollowerLink::ReadSpace() {
 
 void FollowerLink::Received(size_t size_bytes) {
   end_ += size_bytes;
-  heard_ = true;
+  has_input_ = true;
   starved_ = false;
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 void FollowerLink::Gone(std::string reason) {
   gone_ = std::move(reason);
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 // One iteration
 
-bool FollowerLink::Turn() {
+bool FollowerLink::Iterate() {
   if (!started_) return false;
   const int64_t began_us = clock_.MonotonicUs();
   bool more = false;
   Result<void> fine;
   if (stream_ != nullptr) {
-    if (std::exchange(heard_, false)) follower_.Heard(began_us / 1000);
+    if (std::exchange(has_input_, false)) follower_.RecordContact(began_us / 1000);
     fine = Work(began_us, more);
     if (fine && !gone_.empty() && (!more || !target_.Ready()))
       fine = Fail(Code::kUnavailable, "{}", gone_);
@@ -138,7 +138,7 @@ Result<void> FollowerLink::Work(int64_t began_us, bool& more) {
   const TimeMs now = began_us / 1000;
   const bool ready = target_.Ready();
   // While the target is not ready, input waits with the primary. That counts as contact with it.
-  if (!ready) follower_.Heard(now);
+  if (!ready) follower_.RecordContact(now);
   if (gone_.empty() && ready != reading_) {
     reading_ = ready;
     ready ? stream_->StartReading() : stream_->StopReading();
@@ -201,7 +201,7 @@ void FollowerLink::Close() {
   input_.reset();
   capacity_ = begin_ = end_ = 0;
   tick_due_ = false;
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 void FollowerLink::NotifyIfChanged() {
@@ -224,7 +224,7 @@ FollowerLink::Status FollowerLink::status() const {
   status.syncing = state == State::kWaiting || state == State::kDump;
   status.stopped = state == State::kStopped;
   status.error = error_;
-  if (stream_ != nullptr) status.heard_s = (NowMs() - follower_.heard_ms()) / 1000;
+  if (stream_ != nullptr) status.since_contact_s = (NowMs() - follower_.last_contact_ms()) / 1000;
   if (!status.up) status.down_s = (NowMs() - down_since_ms_) / 1000;
   status.offset = follower_.offset();
   status.read_offset = status.offset + (status.up ? Unread() : 0);

@@ -18,8 +18,8 @@
 namespace cloakroom {
 
 /// Follows a Redis over the network, until it is stopped or receives something unsupported. After
-/// any other error it reconnects a second later. Commands run only in Turn, which the owner calls
-/// in each iteration, between Shard::BeginTurn and Shard::EndTurn.
+/// any other error it reconnects a second later. Commands run only in Iterate, which the owner
+/// calls in each iteration, between Shard::BeginIteration and Shard::EndIteration.
 class FollowerLink final : private StreamEvents {
  public:
   struct Options {
@@ -27,10 +27,10 @@ class FollowerLink final : private StreamEvents {
     RedisFollower::Options follower;
   };
   struct Events {
-    /// Called from Turn when the link starts or stops following the stream.
+    /// Called from Iterate when the link starts or stops following the stream.
     std::function<void(bool up)> changed = [](bool) {};
-    /// Called at the end of Turn when the link has stopped permanently, because of unsupported data
-    /// or commands. The callback must not destroy the link.
+    /// Called at the end of Iterate when the link has stopped permanently, because of unsupported
+    /// data or commands. The callback must not destroy the link.
     std::function<void(const std::string& reason)> stopped = [](const std::string&) {};
   };
 
@@ -45,7 +45,7 @@ class FollowerLink final : private StreamEvents {
   void Stop();
 
   /// Executes input for at most about kSliceUs. Returns whether there is more.
-  bool Turn();
+  bool Iterate();
   static constexpr int64_t kSliceUs = 2000;
 
   /// Sets masteruser and masterauth for later connections.
@@ -59,7 +59,7 @@ class FollowerLink final : private StreamEvents {
     bool connecting = false;             // there is no connection yet
     bool syncing = false;                // master_sync_in_progress
     bool stopped = false;                // permanently
-    int64_t heard_s = -1;                // master_last_io_seconds_ago; -1: not connected
+    int64_t since_contact_s = -1;        // master_last_io_seconds_ago; -1: not connected
     int64_t down_s = 0;                  // master_link_down_since_seconds; 0 while the link is up
     uint64_t offset = 0;                 // slave_repl_offset
     uint64_t read_offset = 0;            // slave_read_repl_offset
@@ -79,7 +79,7 @@ class FollowerLink final : private StreamEvents {
   void Received(size_t size_bytes) override;
   void Ended() override { Gone("the primary closed the connection"); }
   void Broken() override { Gone(stream_->failure()); }
-  void Written() override { scheduler_.RequestTurn(); }
+  void Written() override { scheduler_.RequestIteration(); }
 
   void Connect();
   void Connected(Result<StreamPtr> stream);
@@ -106,8 +106,8 @@ class FollowerLink final : private StreamEvents {
   ConnectingPtr connecting_;
   TimeMs connecting_since_ms_ = 0;
   StreamPtr stream_;
-  std::string gone_;    // why the stream cannot be used; empty: it can
-  bool heard_ = false;  // whether input has arrived since the last iteration
+  std::string gone_;        // why the stream cannot be used; empty: it can
+  bool has_input_ = false;  // whether input has arrived since the last iteration
   bool reading_ = false;
   bool starved_ = false;  // whether more input is needed
   bool tick_due_ = false;

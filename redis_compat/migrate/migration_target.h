@@ -29,7 +29,7 @@ class MigrationTarget {
   /// Sets the primary's wall clock, to which the times in its commands refer.
   virtual void SetPrimaryTime(TimeMs wall) = 0;
   /// The primary's wall clock minus the store time of records.
-  [[nodiscard]] virtual TimeMs ahead_ms() const = 0;
+  [[nodiscard]] virtual TimeMs wall_offset_ms() const = 0;
   /// The earliest expiry time that keeps a key or field alive until the primary deletes it.
   [[nodiscard]] virtual TimeMs deadline_min() const { return 1; }
 

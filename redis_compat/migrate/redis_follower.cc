@@ -53,7 +53,7 @@ void RedisFollower::Connected(TimeMs now) {
   CHECK(state_ == State::kDown);
   state_ = State::kHandshake;
   output_.clear();
-  heard_ms_ = acked_ms_ = now;
+  last_contact_ms_ = acked_ms_ = now;
   expected_ = {Answer::kPong};
   AppendCommand(output_, {"PING"});
 }
@@ -135,12 +135,12 @@ Result<void> RedisFollower::TakeAnswer(std::string_view line) {
       // If a password is required, the answer to PING is an error.
       if (refused && !StartsWithAny(line, {"-NOAUTH", "-NOPERM", "-ERR operation not permitted"}))
         return Fail(Code::kUnavailable, "the primary answers PING with: {}",
-                    ShownAnswer(line.substr(1)));
+                    RedactedReply(line.substr(1)));
       return Handshake();
     case Answer::kAuth:
       if (refused)
         return Fail(Code::kUnavailable, "the primary refuses masteruser and masterauth: {}",
-                    ShownAnswer(line.substr(1)));
+                    RedactedReply(line.substr(1)));
       break;
     case Answer::kTime:
       // TIME may be forbidden to a user that may only replicate.
@@ -173,7 +173,7 @@ Result<void> RedisFollower::TakeAnswer(std::string_view line) {
     case Answer::kVersion:
       if (refused)
         Log(LogLevel::kVerbose, "The primary answers REPLCONF with: {}",
-            ShownAnswer(line.substr(1)));
+            RedactedReply(line.substr(1)));
       break;
     case Answer::kPsync:
       return TakeSyncAnswer(line);
@@ -219,9 +219,9 @@ Result<void> RedisFollower::TakeSyncAnswer(std::string_view line) {
   }
   if (StartsWithAny(line, {"-NOMASTERLINK", "-LOADING"}))
     return Fail(Code::kUnavailable, "the primary is not ready for replication: {}",
-                ShownAnswer(line.substr(1)));
+                RedactedReply(line.substr(1)));
   if (line.starts_with('-'))
-    return Fail(Code::kUnavailable, "the primary refuses PSYNC: {}", ShownAnswer(line.substr(1)));
+    return Fail(Code::kUnavailable, "the primary refuses PSYNC: {}", RedactedReply(line.substr(1)));
   return Fail(Code::kInvalid, "the primary answers PSYNC with: {}", line);
 }
 
@@ -257,7 +257,7 @@ Result<void> RedisFollower::TakePartialSync(std::string_view id) {
 Result<void> RedisFollower::TakeFrame(std::string_view line) {
   if (line.starts_with('-'))
     return Fail(Code::kUnavailable, "the primary aborted the full sync: {}",
-                ShownAnswer(line.substr(1)));
+                RedactedReply(line.substr(1)));
   std::optional<DumpFrame> frame = DumpFrame::Parse(line);
   if (!frame) return Fail(Code::kInvalid, "the primary sent an invalid RDB preamble: {}", line);
   // The current state is deleted.
@@ -296,9 +296,9 @@ void RedisFollower::CaughtUp(TimeMs now) {
 
 Result<void> RedisFollower::Tick(TimeMs now) {
   if (state_ == State::kDown || state_ == State::kStopped) return {};
-  if (now - heard_ms_ > options_.timeout_ms)
+  if (now - last_contact_ms_ > options_.timeout_ms)
     return Fail(Code::kUnavailable, "the primary has sent nothing for {} s",
-                (now - heard_ms_) / 1000);
+                (now - last_contact_ms_) / 1000);
   if (state_ == State::kStream) {
     SendAck();
     acked_ms_ = now;

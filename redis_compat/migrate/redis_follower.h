@@ -54,7 +54,7 @@ class RedisFollower {
   /// Call this when the connection has ended, and after each error.
   void Disconnected();
   /// Records that input has arrived.
-  void Heard(TimeMs now) { heard_ms_ = now; }
+  void RecordContact(TimeMs now) { last_contact_ms_ = now; }
 
   /// Consumes input, for less than a millisecond.
   ///   returns  how many bytes of `input` were consumed
@@ -80,7 +80,7 @@ class RedisFollower {
   [[nodiscard]] size_t BytesNeeded() const {
     return state_ == State::kStream ? stream_.BytesNeeded() : 0;
   }
-  [[nodiscard]] TimeMs heard_ms() const { return heard_ms_; }
+  [[nodiscard]] TimeMs last_contact_ms() const { return last_contact_ms_; }
   /// The dump that is being received, or nullptr.
   [[nodiscard]] const SyncPayload* payload() const { return payload_.get(); }
 
@@ -131,7 +131,7 @@ class RedisFollower {
   CommandStream stream_;
   Counters counters_;
   uint32_t damages_ = 0;  // how many dumps and streams were damaged
-  TimeMs heard_ms_ = 0;
+  TimeMs last_contact_ms_ = 0;
   TimeMs acked_ms_ = 0;  // when the offset was last acknowledged
   uint64_t acked_offset_ = 0;
 };

@@ -28,7 +28,7 @@ std::optional<std::string_view> FirstKey(Args args) {
 tl::unexpected<Error> Refused(const StreamCommand& command, std::optional<std::string_view> key,
                               std::string_view why) {
   return Fail(Code::kUnavailable, "command {}{}{} (db {}) {}", command.args[0],
-              key ? " of key " : "", key ? ShownKey(*key) : "", command.db, why);
+              key ? " of key " : "", key ? RedactedKey(*key) : "", command.db, why);
 }
 
 /// The error for EVAL, which a Redis below 7 sends if lua-replicate-commands is off.
@@ -46,7 +46,7 @@ ShardTarget::ShardTarget(Shard& shard, Dispatcher& dispatcher, const Options& op
     : shard_(shard),
       dispatcher_(dispatcher),
       options_(options),
-      ahead_ms_(shard.wall_offset_ms()),
+      wall_offset_ms_(shard.wall_offset_ms()),
       flush_all_(dispatcher.registry().FindOriginal("flushall")),
       left_out_(shard) {
   client_.auth.logged_in = true;
@@ -61,9 +61,9 @@ ShardTarget::~ShardTarget() {
 }
 
 void ShardTarget::SetPrimaryTime(TimeMs wall) {
-  const TimeMs heard = wall - shard_.now();
-  ahead_ms_ =
-      std::abs(heard - shard_.wall_offset_ms()) <= kSameClockMs ? shard_.wall_offset_ms() : heard;
+  const TimeMs offset = wall - shard_.now();
+  wall_offset_ms_ =
+      std::abs(offset - shard_.wall_offset_ms()) <= kSameClockMs ? shard_.wall_offset_ms() : offset;
 }
 
 // While the disk accepts no data, input waits in the kernel and not in our memory.
@@ -157,7 +157,7 @@ void ShardTarget::Expect(StreamCommand& command) {
 
 Result<void> ShardTarget::Execute(const StreamCommand& command) {
   const Args args =
-      absolute_.Rewrite(decided_.Rewrite(command.args), ToWall(shard_.now(), ahead_ms_));
+      absolute_.Rewrite(decided_.Rewrite(command.args), ToWall(shard_.now(), wall_offset_ms_));
   const Command* const found = Resolve(args);
   if (found == nullptr) return TakeUnsupported(command);
   // PFCOUNT is the one read that changes a value: it caches the count.
@@ -202,13 +202,14 @@ Result<void> ShardTarget::Change(const StreamCommand& command, Args args, const 
         command, FirstKey(args),
         "needs more than " + std::to_string(keys().databases()) + " databases (option databases)");
   if (!options_.refuse_unsupported) {
-    const LeftOutKeys::Verdict verdict = left_out_.Take(command.db, args, *found.spec, ahead_ms_);
+    const SkippedKeys::Verdict verdict =
+        left_out_.Take(command.db, args, *found.spec, wall_offset_ms_);
     if (verdict.left_out) CountSkipped(command.args[0], verdict.left_out);
     if (verdict.done) return {};
   }
   client_.db = command.db;
-  const Result<void> done =
-      dispatcher_.executor().ExecuteForPrimary(client_, args, found, command.first_key, ahead_ms_);
+  const Result<void> done = dispatcher_.executor().ExecuteForPrimary(
+      client_, args, found, command.first_key, wall_offset_ms_);
   if (done) return {};
   return Refused(command, FirstKey(args), "fails here: " + ErrorLine(done.error()));
 }
@@ -240,7 +241,7 @@ void ShardTarget::CountSkipped(std::string_view name, std::optional<std::string_
   if (skipped_.by_name.size() >= kNamesMax) return;
   skipped_.by_name.emplace(upper, 1);
   Log(LogLevel::kWarning, "Left out: command {}{}{}", upper, key ? ", the first of key " : "",
-      key ? ShownKey(*key) : "");
+      key ? RedactedKey(*key) : "");
 }
 
 Result<void> ShardTarget::ExecuteTransaction(std::span<const StreamCommand> commands) {

@@ -12,8 +12,8 @@
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/migrate/absolute_expiry.h"
 #include "redis_compat/migrate/decided_conditions.h"
-#include "redis_compat/migrate/left_out_keys.h"
 #include "redis_compat/migrate/migration_target.h"
+#include "redis_compat/migrate/skipped_keys.h"
 #include "redis_compat/migrate/unsupported_commands.h"
 
 namespace cloakroom {
@@ -52,7 +52,7 @@ class ShardTarget final : public MigrationTarget {
 
   // MigrationTarget
   void SetPrimaryTime(TimeMs wall) override;
-  [[nodiscard]] TimeMs ahead_ms() const override { return ahead_ms_; }
+  [[nodiscard]] TimeMs wall_offset_ms() const override { return wall_offset_ms_; }
   [[nodiscard]] TimeMs deadline_min() const override { return shard_.newest().time_ms + 1; }
   [[nodiscard]] bool Ready() const override;
   [[nodiscard]] Result<bool> Release() override;
@@ -82,13 +82,13 @@ class ShardTarget final : public MigrationTarget {
   Shard& shard_;
   Dispatcher& dispatcher_;
   const Options options_;
-  TimeMs ahead_ms_;  // until SetPrimaryTime, the local wall clock minus store time
+  TimeMs wall_offset_ms_;  // until SetPrimaryTime, the local wall clock minus store time
   const Command* const flush_all_;
   bool syncing_ = false;  // whether a full sync keeps the shard loading
   ClientState client_;
   DecidedConditions decided_;
   AbsoluteExpiry absolute_;
-  LeftOutKeys left_out_;  // empty if unsupported types are refused
+  SkippedKeys left_out_;  // empty if unsupported types are refused
   WriteBatch batch_;
   Skipped skipped_;
   Published published_;

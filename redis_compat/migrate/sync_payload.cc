@@ -20,7 +20,7 @@ constexpr std::string_view kMarkPrefix = "EOF:";
 /// As in a replica of Redis, expired keys and fields are imported. The primary ends them later.
 RdbImport::Options ImportOptions(MigrationTarget& target) {
   return {.now = 0,
-          .ahead_ms = target.ahead_ms(),
+          .wall_offset_ms = target.wall_offset_ms(),
           .batch_bytes_max = kBatchBytes,
           .deadline_min = target.deadline_min(),
           .left_out = [&target](const RdbKey& key) { target.LeftOut(key); }};

@@ -30,10 +30,10 @@ ReplyScanner::Step ReplyScanner::Next(std::string_view bytes) {
         if (!TakeLengthByte(*at++)) return {Status::kError, 0};
         break;
       case Part::kLine: {
-        const auto* const feed =
+        const auto* const newline =
             static_cast<const char*>(std::memchr(at, '\n', static_cast<size_t>(end - at)));
-        if (feed == nullptr) return {Status::kNeedMore, bytes.size()};
-        at = feed + 1;
+        if (newline == nullptr) return {Status::kNeedMore, bytes.size()};
+        at = newline + 1;
         EndElement();
         break;
       }

@@ -155,19 +155,19 @@ RequestParser::Step RequestParser::NextInline(std::string_view input, RequestArg
   const size_t seen = unfinished_ != nullptr ? unfinished_->scanned : 0;
   const bool hidden = unfinished_ != nullptr && unfinished_->hidden;
   const size_t until = input.size() <= kLineBytesMax ? input.size() : kLineBytesMax + 1;
-  const size_t feed = hidden ? kNotFound : FindInLine(input, seen, until, '\n');
-  if (feed == kNotFound) {
+  const size_t newline = hidden ? kNotFound : FindInLine(input, seen, until, '\n');
+  if (newline == kNotFound) {
     if (input.size() > kLineBytesMax) return Broken("too big inline request");
     Unfinished& at = Suspend();
     at.hidden = hidden || (until > seen && std::memchr(input.data() + seen, 0, until - seen));
     at.scanned = until;
     return {Status::kNeedMore, 0};
   }
-  size_t size = feed;
+  size_t size = newline;
   if (size > 0 && input[size - 1] == '\r') --size;
   if (!SplitInline(input.substr(0, size), args)) return Broken("unbalanced quotes in request");
   unfinished_.reset();
-  return {Status::kRequest, feed + 1};
+  return {Status::kRequest, newline + 1};
 }
 
 RequestParser::Step RequestParser::NextArray(std::string_view input, const RequestLimits& limits,

@@ -28,11 +28,11 @@ KeyPlace PlaceOf(const CommandSpec& spec, Args args, const KeyRef& first_key) {
       one_key && (spec.flags & kMovableKeys) == 0 && spec.find_keys == nullptr && at < args.size())
     return {KeyPlace::Kind::kSlot, SlotOf(args[at])};
   std::vector<size_t> keys;
-  if (!FindKeys(spec, args, keys) || keys.empty()) return {KeyPlace::Kind::kHome, 0};
+  if (!FindKeys(spec, args, keys) || keys.empty()) return {KeyPlace::Kind::kLocal, 0};
   // A key that lacks its value: the command will be refused, whoever gets it.
   const auto step = static_cast<size_t>(std::max(spec.keys.step, 1));
   if (spec.keys.last < 0 && (args.size() - keys.front()) % step != 0)
-    return {KeyPlace::Kind::kHome, 0};
+    return {KeyPlace::Kind::kLocal, 0};
   const uint32_t slot = SlotOf(args[keys.front()]);
   const bool in_one =
       std::all_of(keys.begin(), keys.end(), [&](size_t key) { return SlotOf(args[key]) == slot; });
@@ -49,7 +49,7 @@ void QueueSlots::Add(const Command& command, Args args, KeyPlace place) {
   using enum KeyPlace::Kind;
   const CommandSpec& spec = *command.spec;
   const bool publishes = (spec.flags & kPubsub) != 0;  // see EventRelay::Publish
-  if (place.kind == kHome || publishes) return;
+  if (place.kind == kLocal || publishes) return;
   if (spec.routing.has_cursor()) place.kind = kAll;
   if (place.kind == kSlot) return AddSlot(place.slot);
   if (place.kind == kSplit) {

@@ -37,13 +37,13 @@ enum class Obstacle : uint8_t {
 struct KeyPlace {
   enum class Kind : uint8_t {
     kSlot,     // all keys are in `slot`
-    kHome,     // it has no key, and any shard can answer it
+    kLocal,    // it has no key, and any shard can answer it
     kSplit,    // its keys are in several slots, and it can be split
     kSends,    // it sends a value from `slot` to another: see Routing::Scope::kFirstKey
     kAll,      // all shards answer it together
     kCrossed,  // its keys are in several slots, and it cannot be split
   };
-  Kind kind = Kind::kHome;
+  Kind kind = Kind::kLocal;
   uint32_t slot = 0;
 
   /// Why the command is refused outside a transaction, or kNone.

@@ -135,7 +135,7 @@ int Encode(lua_State* lua) {
   TextSize text{lua, std::min<uint64_t>(kBufferBytesMax, state.memory_bytes_max / 2)};
   text.Add(0);
   const uint64_t buffer_bytes = text.bytes + kEscapeBytes * text.longest_string;
-  if (buffer_bytes > kBufferBytesMax || !state.MakeRoom(2 * text.bytes))
+  if (buffer_bytes > kBufferBytesMax || !state.EnsureCapacity(2 * text.bytes))
     return luaL_error(lua, "not enough memory for the text of cjson.encode");
   const bool is_long =
       buffer_bytes > static_cast<uint64_t>(lua_tointeger(lua, lua_upvalueindex(kKeepsBytes)));
@@ -175,8 +175,8 @@ int Decode(lua_State* lua) {
   size_t size = 0;
   const char* const text = luaL_checklstring(lua, 1, &size);
   ScriptState& state = ScriptState::Of(lua);
-  if (size * kGrowthMax > state.room() &&
-      (size > kBufferBytesMax || !state.MakeRoom(BytesOfValues({text, size}))))
+  if (size * kGrowthMax > state.available() &&
+      (size > kBufferBytesMax || !state.EnsureCapacity(BytesOfValues({text, size}))))
     return luaL_error(lua, "not enough memory for the values of cjson.decode");
   return CallLibrary(lua) ? 1 : RaiseAgain(lua);
 }

@@ -60,7 +60,7 @@ struct Output {
   int slot;
   char* data;
   size_t size;
-  size_t room;
+  size_t capacity;
 };
 
 /// The bytes that unpack has not read yet.
@@ -74,13 +74,13 @@ static_assert(std::is_trivially_destructible_v<Output> && std::is_trivially_dest
 
 /// Reserves `bytes` more bytes, and returns where to write them.
 char* Extend(Output& out, size_t bytes) {
-  if (bytes > out.room - out.size) {
-    const size_t room = std::max(2 * out.room, out.size + bytes);
-    auto* data = static_cast<char*>(lua_newuserdata(out.lua, room));
+  if (bytes > out.capacity - out.size) {
+    const size_t capacity = std::max(2 * out.capacity, out.size + bytes);
+    auto* data = static_cast<char*>(lua_newuserdata(out.lua, capacity));
     std::memcpy(data, out.data, out.size);
     lua_replace(out.lua, out.slot);
     out.data = data;
-    out.room = room;
+    out.capacity = capacity;
   }
   char* at = out.data + out.size;
   out.size += bytes;
@@ -211,9 +211,12 @@ int MsgpackPack(lua_State* lua) {
                 "Too many arguments for MessagePack pack.");
   luaL_checkstack(lua, kPackSlots, "in pack");
   lua_pushnil(lua);
-  char first_room[1024];
-  Output out{
-      .lua = lua, .slot = count + 1, .data = first_room, .size = 0, .room = sizeof first_room};
+  char first_buffer[1024];
+  Output out{.lua = lua,
+             .slot = count + 1,
+             .data = first_buffer,
+             .size = 0,
+             .capacity = sizeof first_buffer};
   for (int i = 1; i <= count; ++i) PutValue(out, i, 0);
   lua_pushlstring(lua, out.data, out.size);
   return 1;

@@ -60,18 +60,19 @@ int CallCommand(lua_State* lua, bool raises) {
   const char* wrong = TakeArgs(lua, state);
   size_t bytes = 0;
   for (const std::string_view arg : state.args) bytes += arg.size();
-  if (wrong == nullptr && !state.MakeRoom(bytes))
+  if (wrong == nullptr && !state.EnsureCapacity(bytes))
     wrong = "the command and the changes before it are larger than script-memory-max";
   if (wrong != nullptr) {
     PushErrorValue(lua, wrong);
     return raises ? lua_error(lua) : 1;
   }
   const size_t built_bytes =
-      state.host->CallFromScript(state.args, bytes, state.protocol, state.room(), state.reply);
+      state.host->CallFromScript(state.args, bytes, state.protocol, state.available(), state.reply);
   lua_settop(lua, 0);
   state.built_bytes = built_bytes + state.reply.size();
   std::string_view reply = state.reply;
-  if (reply.size() > ScriptHost::kKeptBytesMax) static_cast<void>(state.MakeRoom(reply.size()));
+  if (reply.size() > ScriptHost::kKeptBytesMax)
+    static_cast<void>(state.EnsureCapacity(reply.size()));
   PushReplyValue(lua, reply);
   const bool has_failed = state.reply[0] == '-';
   ClearBuffer(state.reply, ScriptHost::kKeptBytesMax);
@@ -131,7 +132,7 @@ int WriteLog(lua_State* lua) {
     const char* const text = lua_tolstring(lua, i, &size);
     if (text == nullptr) continue;
     // An escape has four bytes, and the log makes a copy.
-    if (!state.MakeRoom(2 * (state.reply.size() + 4 * size)))
+    if (!state.EnsureCapacity(2 * (state.reply.size() + 4 * size)))
       return RaiseError(lua, "the line of redis.log() is larger than script-memory-max");
     if (i > 2) state.reply += ' ';
     AppendPrintable(state.reply, {text, size});
@@ -181,24 +182,24 @@ int ReturnFalse(lua_State* lua) {
 int ReturnNothing(lua_State* /*lua*/) { return 0; }
 
 /// Returns a random number in [0, 1), from the upper 31 of the generator's 48 bits.
-double Draw(ScriptState& state) {
+double NextRandom(ScriptState& state) {
   constexpr double kEnd = 2147483647;
   state.random = (state.random * 0x5DEECE66D + 0xB) & 0xFFFFFFFFFFFF;
   return static_cast<double>((state.random >> 17) % static_cast<uint64_t>(kEnd)) / kEnd;
 }
 
 int MathRandom(lua_State* lua) {
-  const double drawn = Draw(ScriptState::Of(lua));
+  const double random = NextRandom(ScriptState::Of(lua));
   const int count = lua_gettop(lua);
   if (count > 2) return luaL_error(lua, "wrong number of arguments");
   if (count == 0) {
-    lua_pushnumber(lua, drawn);
+    lua_pushnumber(lua, random);
     return 1;
   }
   const double least = count == 1 ? 1 : luaL_checkint(lua, 1);
   const double most = luaL_checkint(lua, count);
   luaL_argcheck(lua, least <= most, count, "interval is empty");
-  lua_pushnumber(lua, std::floor(drawn * (most - least + 1)) + least);
+  lua_pushnumber(lua, std::floor(random * (most - least + 1)) + least);
   return 1;
 }
 

@@ -122,7 +122,7 @@ int64_t IntegerOf(double value) {
 }
 
 /// Records whether the error on top of the stack came from a command, which already counted it.
-void NoteCounted(lua_State* lua) {
+void RecordCounted(lua_State* lua) {
   lua_pushliteral(lua, "ignore_error_stats_update");
   lua_rawget(lua, -2);
   ScriptState::Of(lua).error_was_counted = lua_toboolean(lua, -1) != 0;
@@ -154,7 +154,7 @@ class Appender {
       case LUA_TSTRING: {
         size_t size = 0;
         const char* const text = lua_tolstring(lua_, -1, &size);
-        CheckRoom(size);
+        CheckCapacity(size);
         AppendBulk(out_, {text, size});
         break;
       }
@@ -171,14 +171,14 @@ class Appender {
         AppendNull(out_, protocol_);
     }
     lua_pop(lua_, 1);
-    CheckRoom(0);
+    CheckCapacity(0);
   }
 
  private:
   /// A short reply is always allowed, because the script may already have made its changes.
-  void CheckRoom(size_t more_bytes) {
+  void CheckCapacity(size_t more_bytes) {
     const size_t bytes = out_.size() + more_bytes;
-    if (bytes > ScriptHost::kKeptBytesMax && !state_.MakeRoom(bytes))
+    if (bytes > ScriptHost::kKeptBytesMax && !state_.EnsureCapacity(bytes))
       luaL_error(lua_, "the reply is larger than script-memory-max");
   }
 
@@ -208,7 +208,7 @@ class Appender {
     if (Push("err", LUA_TSTRING)) {
       AppendErrorLine(LineAt(lua_, -1), out_);
       lua_pop(lua_, 1);
-      return NoteCounted(lua_);
+      return RecordCounted(lua_);
     } else if (Push("ok", LUA_TSTRING)) {
       out_ += '+';
       AppendOneLine(out_, LineAt(lua_, -1));
@@ -394,7 +394,7 @@ void AppendScriptError(lua_State* lua, std::string_view sha, std::string& out) {
     AppendErrorLine(lua_tostring(lua, -1), out);
     return lua_pop(lua, 2);
   }
-  NoteCounted(lua);
+  RecordCounted(lua);
   const char* const error = ErrorField(lua, "err");
   lua_insert(lua, -2);
   const char* const source = ErrorField(lua, "source");

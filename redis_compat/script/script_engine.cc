@@ -64,7 +64,7 @@ void* Allocate(void* data, void* block, size_t old_bytes, size_t new_bytes) {
     state.memory_bytes -= old_bytes;
     return nullptr;
   }
-  if (new_bytes > old_bytes && new_bytes - old_bytes > state.room()) return nullptr;
+  if (new_bytes > old_bytes && new_bytes - old_bytes > state.available()) return nullptr;
   void* const allocated = Obtain(state, block, old_bytes, new_bytes);
   if (allocated == nullptr) return new_bytes <= old_bytes ? block : nullptr;
   state.memory_bytes += new_bytes - old_bytes;
@@ -254,7 +254,7 @@ ScriptState& ScriptState::Of(lua_State* lua) {
 bool ScriptState::CollectFor(size_t bytes) const {
   if (bytes > memory_bytes_max) return false;
   lua_gc(lua, LUA_GCCOLLECT, 0);
-  return bytes <= room();
+  return bytes <= available();
 }
 
 void ScriptEngine::Impl::Open() {

@@ -16,11 +16,11 @@ class ScriptHost {
 
   /// Executes a command for the running script. Appends the reply to `out`, in RESP 2 or 3.
   ///   args_bytes  the total size of the arguments
-  ///   room_bytes  a longer reply becomes an error
+  ///   free_bytes  a longer reply becomes an error
   ///   returns     the memory used by all of the script's commands so far: their log record, any
   ///               data added beyond that, and messages queued until the script ends
   [[nodiscard]] virtual size_t CallFromScript(std::span<const std::string_view> args,
-                                              size_t args_bytes, int protocol, size_t room_bytes,
+                                              size_t args_bytes, int protocol, size_t free_bytes,
                                               std::string& out) = 0;
   /// Whether the script's client is permitted to run a command. nullopt if the command is unknown.
   [[nodiscard]] virtual std::optional<bool> MayCall(

@@ -45,11 +45,13 @@ struct ScriptState {
   size_t collect_from_bytes = SIZE_MAX;
 
   /// Returns how many more bytes the running script may use.
-  [[nodiscard]] size_t room() const {
+  [[nodiscard]] size_t available() const {
     return memory_bytes_max - std::min(memory_bytes + built_bytes, memory_bytes_max);
   }
   /// Whether `bytes` more fit within the limit. Collects garbage first if necessary.
-  [[nodiscard]] bool MakeRoom(size_t bytes) const { return bytes <= room() || CollectFor(bytes); }
+  [[nodiscard]] bool EnsureCapacity(size_t bytes) const {
+    return bytes <= available() || CollectFor(bytes);
+  }
   [[nodiscard]] bool CollectFor(size_t bytes) const;
 
   /// Returns the ScriptState of `lua`, which is stored as its allocator's user data.

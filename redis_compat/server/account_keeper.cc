@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "redis_compat/acl/account_file.h"
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/config/config_file.h"
 #include "redis_compat/config/config_text.h"
 #include "store/base/coding.h"
@@ -119,7 +119,7 @@ Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& 
     return Fail(Code::kInvalid,
                 "In a cluster, accounts cannot be changed inside a transaction, because all nodes "
                 "must agree first");
-  accounts_.NoteLineBreaks(changes);
+  accounts_.RecordLineBreaks(changes);
   const Topology& topology = *cluster_->topology();
   if (!News(topology).empty())
     return Fail(Code::kVersionConflict, "the accounts were changed concurrently: try again");

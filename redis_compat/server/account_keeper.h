@@ -59,8 +59,8 @@ class AccountKeeper final : public UserControl {
   [[nodiscard]] Result<JobId> Change(const AclUsers& changes, const ClientState& self) override;
   [[nodiscard]] Result<AclUsers> ReadFile() const override;
   [[nodiscard]] Result<void> WriteFile() const override;
-  void NoteFailedLogin(const ClientState& client) override {
-    failed_logins_.Note(client.origin.address, clock_.MonotonicUs());
+  void RecordFailedLogin(const ClientState& client) override {
+    failed_logins_.Record(client.origin.address, clock_.MonotonicUs());
   }
 
  private:

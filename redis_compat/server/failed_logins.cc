@@ -6,7 +6,7 @@
 
 namespace cloakroom {
 
-void FailedLogins::Note(std::string_view address, int64_t now_us) {
+void FailedLogins::Record(std::string_view address, int64_t now_us) {
   LogSummary(now_us);
   if (failed_ == 0) since_us_ = now_us;
   if (++failed_ <= kNamedMax)

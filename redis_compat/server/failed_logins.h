@@ -14,7 +14,7 @@ class FailedLogins {
   static constexpr uint64_t kNamedMax = 5;  // failures logged individually per period
 
   /// Records that the client at `address` sent a wrong password or an unknown account name.
-  void Note(std::string_view address, int64_t now_us);
+  void Record(std::string_view address, int64_t now_us);
   /// Logs the number of suppressed failures once the period is over. Call periodically.
   void LogSummary(int64_t now_us);
 

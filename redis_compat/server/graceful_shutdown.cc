@@ -34,7 +34,7 @@ bool GracefulShutdown::AwaitsClients() {
   const size_t unsent_bytes = clients_.UnsentBytes();
   if (unsent_bytes < unsent_bytes_) progress_us_ = now_us;
   unsent_bytes_ = unsent_bytes;
-  return unsent_bytes > 0 && now_us < until_us_ && now_us - progress_us_ < kSilenceUs;
+  return unsent_bytes > 0 && now_us < until_us_ && now_us - progress_us_ < kQuietUs;
 }
 
 void GracefulShutdown::EndLog() {

@@ -37,7 +37,7 @@ class GracefulShutdown {
 
  private:
   /// If no client reads anything for this long, the remaining replies are dropped.
-  static constexpr int64_t kSilenceUs = 500'000;
+  static constexpr int64_t kQuietUs = 500'000;
 
   [[nodiscard]] bool AwaitsClients();
   void EndLog();

@@ -16,10 +16,10 @@
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/connections/client_greeting.h"
 #include "redis_compat/connections/clients.h"
+#include "redis_compat/connections/iteration.h"
 #include "redis_compat/connections/listening/listeners.h"
 #include "redis_compat/connections/loop_meter.h"
 #include "redis_compat/connections/server_env.h"
-#include "redis_compat/connections/turn.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/dispatch/script_runner.h"
 #include "redis_compat/forwarding/forwarding.h"
@@ -77,7 +77,7 @@ class ServerImpl final : public Server {
   [[nodiscard]] ServerControl& control() override { return control_; }
   [[nodiscard]] const Settings& settings() const override { return options_.settings(); }
   [[nodiscard]] Dispatcher& dispatcher() override { return dispatcher_; }
-  [[nodiscard]] Turn& turn() override { return turn_; }
+  [[nodiscard]] Iteration& iteration() override { return iteration_; }
   [[nodiscard]] const Clients& clients() const override { return clients_; }
   [[nodiscard]] const Listeners& listeners() const override { return listeners_; }
   [[nodiscard]] Forwarding* forwarding() override { return forwarding_.get(); }
@@ -91,8 +91,8 @@ class ServerImpl final : public Server {
   [[nodiscard]] Result<void> BeginServing();
   void OnSnapshotEnded();
   void GiveUp(const Error& error);
-  bool RunTurn();
-  bool RunBusyTurn();
+  bool RunIteration();
+  bool RunBusyIteration();
   void LimitScriptOfReplica();
   void CloseListeners();
   [[nodiscard]] bool RoutesAreOutdated() const;
@@ -117,7 +117,7 @@ class ServerImpl final : public Server {
   ServerOptions options_;
   Dispatcher dispatcher_;
   LoopMeter meter_;
-  Turn turn_;
+  Iteration iteration_;
   AccountKeeper users_;
   std::unique_ptr<Forwarding> forwarding_;  // nullptr: this server is in no cluster
   Clients clients_;
@@ -150,12 +150,12 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
                        ClusterNode* cluster)
     : env_(env),
       directory_(std::move(setup.directory)),
-      run_id_(DrawProcessId(env.random)),
+      run_id_(RandomProcessId(env.random)),
       shard_(shard),
       persistence_(persistence),
       replication_(replication),
       cluster_(cluster),
-      jobs_([this](await::Job job) { turn_.waiters().Wake(job); }),
+      jobs_([this](await::Job job) { iteration_.waiters().Wake(job); }),
       options_(env, std::move(setup.config), std::move(setup.config_file),
                {users_, listeners_, role_, jobs_, cluster},
                [this] {
@@ -164,15 +164,15 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
                }),
       dispatcher_(registry, shard, control_, env.clock, env.random),
       meter_(env.clock, &dispatcher_.meter().latency_events()),
-      turn_(dispatcher_, meter_, env.scheduler, control_, options_.settings(),
-            [this](Connection& connection) {
-              saves_.Forget(connection);
-              if (connection.route != nullptr) forwarding_->Leave(connection);
-              clients_.Destroy(connection);
-            }),
+      iteration_(dispatcher_, meter_, env.scheduler, control_, options_.settings(),
+                 [this](Connection& connection) {
+                   saves_.Forget(connection);
+                   if (connection.route != nullptr) forwarding_->Leave(connection);
+                   clients_.Destroy(connection);
+                 }),
       users_(env, control_, dispatcher_, options_.config(), directory_,
              [this] { role_.ApplyOptions(); }),
-      clients_(env, turn_, dispatcher_, options_.settings(), users_.accounts(), replication),
+      clients_(env, iteration_, dispatcher_, options_.settings(), users_.accounts(), replication),
       listeners_(env.network,
                  [this](StreamPtr stream, TlsMode tls_mode, bool cluster_aware) {
                    meter_.Wake();
@@ -182,41 +182,41 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
       memory_return_(env.clock, env.scheduler, env.process, meter_),
       upkeep_(env.clock, meter_),
       sweeper_(env.clock, env.scheduler, shard, meter_, upkeep_),
-      saves_(env, options_.settings(), directory_, shard, persistence, turn_, jobs_),
+      saves_(env, options_.settings(), directory_, shard, persistence, iteration_, jobs_),
       login_key_(env, shard, dispatcher_, persistence),
       role_(env,
-            {options_.config(), dispatcher_, turn_, clients_, users_.accounts(), replication,
+            {options_.config(), dispatcher_, iteration_, clients_, users_.accounts(), replication,
              cluster},
             run_id_, [this](const Error& error) { GiveUp(error); }),
       stop_(env.clock, clients_, persistence, [this] { role_.Stop(); }),
       process_(env,
-               {options_.settings(), dispatcher_, turn_, meter_, clients_, users_.accounts().log(),
-                saves_, stop_, persistence, replication},
+               {options_.settings(), dispatcher_, iteration_, meter_, clients_,
+                users_.accounts().log(), saves_, stop_, persistence, replication},
                {run_id_, std::move(setup.executable), options_.file(), setup.supervisor},
                [this] { Stop(); }),
-      warnings_(env, {options_.settings(), dispatcher_, users_.accounts(), turn_.counters(),
+      warnings_(env, {options_.settings(), dispatcher_, users_.accounts(), iteration_.counters(),
                       role_.copy_out(), cluster}),
       control_{options_,         users_,   clients_, saves_,   role_,
                role_.copy_out(), process_, jobs_,    slow_log_} {
   control_.warnings = &warnings_;
-  options_.config().NoteDirectory(directory_);
+  options_.config().RecordDirectory(directory_);
   ApplyOptions();
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   dispatcher_.pubsub().set_may_receive(MayWatchMessage);
   if (persistence_ != nullptr) WirePersistence();
   if (cluster_ != nullptr) WireCluster();
-  turn_.replies().SetBeforeSending([this] { role_.SendRecords(); });
-  env_.scheduler.SetTurn([this] { return RunTurn(); });
+  iteration_.replies().SetBeforeSending([this] { role_.SendRecords(); });
+  env_.scheduler.SetIteration([this] { return RunIteration(); });
   housekeeping_timer_->Start(kHousekeepingMs);
 }
 
 ServerImpl::~ServerImpl() {
-  env_.scheduler.SetTurn({});
+  env_.scheduler.SetIteration({});
   listeners_.Close();
 }
 
 void ServerImpl::WirePersistence() {
-  persistence_->SetEvents({.changed = [this] { env_.scheduler.RequestTurn(); },
+  persistence_->SetEvents({.changed = [this] { env_.scheduler.RequestIteration(); },
                            .job_done = [this] { OnSnapshotEnded(); },
                            .failed = [this](const Error& error) { GiveUp(error); }});
   persistence_->SetCommandImport([this](const FirstState& first) {
@@ -233,7 +233,7 @@ void ServerImpl::WireCluster() {
     return cluster_->OpenChannel(shard, greeting);
   });
   dispatcher_.executor().key_events().set_remote(&cluster_->remote_listeners());
-  turn_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
+  iteration_.replies().SetMayAnswer([this] { return cluster_->may_answer(); });
   saves_.backups()->JoinCluster(
       *cluster_, [this] { return dispatcher_.rows().claims().LogOpenClaims(); },
       [this](NodeId to, std::string_view payload) {
@@ -245,14 +245,15 @@ void ServerImpl::WireCluster() {
        .other_primary_changed =
            [this](ShardId shard) {
              forwarding_->PrimaryChanged(shard, false);
-             turn_.waiters().WakeAll();  // a waiting command may concern it
+             iteration_.waiters().WakeAll();  // a waiting command may concern it
            },
        .topology_changed = [this] { TopologyChanged(); },
-       .slots_released = [this] { turn_.waiters().Wake(await::Slot{}); },
+       .slots_released = [this] { iteration_.waiters().Wake(await::Slot{}); },
        .answered =
            [this] {
-             turn_.waiters().Wake(await::Event::kNodeAnswered);
-             if (turn_.acks().waits()) env_.scheduler.RequestTurn();  // see Delivery::poll
+             iteration_.waiters().Wake(await::Event::kNodeAnswered);
+             if (iteration_.acks().waits())
+               env_.scheduler.RequestIteration();  // see Delivery::poll
            },
        .link_is_up = [this] { forwarding_->LinkIsUp(); },
        .client_accepted =
@@ -283,8 +284,8 @@ void ServerImpl::WireCluster() {
                dispatcher_.executor().scripts().engine().Flush();
            },
        .is_busy = [this] { return dispatcher_.busy(); },
-       .has_polled_replies = [this] { return turn_.acks().HasPolledReplies(); },
-       .forecast = std::bind_front(&ShardForecast::Hear, &dispatcher_.executor().forecast()),
+       .has_polled_replies = [this] { return iteration_.acks().HasPolledReplies(); },
+       .forecast = std::bind_front(&ShardForecast::Receive, &dispatcher_.executor().forecast()),
        .change =
            [this](Topology& next) {
              const bool copies = role_.copy_out().Change(next, cluster_->self());
@@ -298,12 +299,12 @@ void ServerImpl::WireCluster() {
 void ServerImpl::ApplyOptions() {
   const Settings& now = settings();
   SetLogLevel(now.log_level);
-  PackedLimits& packed = shard_.keys().packed_limits();
-  packed.hash_entries_max = now.hash_packed_entries_max;
-  packed.hash_value_bytes_max = now.hash_packed_value_bytes_max;
-  packed.set_intset_entries_max = now.set_intset_entries_max;
-  packed.sorted_entries_max = now.sorted_packed_entries_max;
-  packed.sorted_member_bytes_max = now.sorted_packed_member_bytes_max;
+  CompactLimits& limits = shard_.keys().compact_limits();
+  limits.hash_entries_max = now.hash_compact_entries_max;
+  limits.hash_value_bytes_max = now.hash_compact_value_bytes_max;
+  limits.set_intset_entries_max = now.set_intset_entries_max;
+  limits.sorted_entries_max = now.sorted_compact_entries_max;
+  limits.sorted_member_bytes_max = now.sorted_compact_member_bytes_max;
   env_.scheduler.SetPollPause(now.poll_pause_us);
   if (persistence_ != nullptr) persistence_->SetOptions(now.persistence);
   role_.ApplyOptions();
@@ -336,7 +337,7 @@ Result<void> ServerImpl::Start() {
       TRY_VOID(persistence_->Load());
     if (persistence_->loading()) {
       Log(LogLevel::kNotice, "Still loading; clients get LOADING until it is done");
-      env_.scheduler.RequestTurn();
+      env_.scheduler.RequestIteration();
       return {};
     }
   }
@@ -345,7 +346,7 @@ Result<void> ServerImpl::Start() {
 
 /// Called when the state is loaded.
 Result<void> ServerImpl::BeginServing() {
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   if (std::exchange(serves_, true)) return cluster_->Reloaded();
   login_key_.EnsureKey();
   saves_.OnLoaded();
@@ -357,7 +358,7 @@ Result<void> ServerImpl::BeginServing() {
     TRY_VOID(role_.standalone()->Start(settings().replica_of));
   else
     shard_.clock().Lead();
-  shard_.EndTurn();  // the log reserves space for what is to come
+  shard_.EndIteration();  // the log reserves space for what is to come
   role_.copy_out().Resume();
   if (ready_) ready_();
   return {};
@@ -378,50 +379,50 @@ bool ServerImpl::LoadSlice() {
 /// Called when a snapshot or a backup has ended.
 void ServerImpl::OnSnapshotEnded() {
   saves_.OnSnapshotEnded();
-  turn_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
-  sweeper_.SweepSoon();                               // some entries were kept for the snapshot
+  iteration_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
+  sweeper_.SweepSoon();  // some entries were kept for the snapshot
   login_key_.EnsureKey();
 }
 
 /// Stops serving, because the state cannot be loaded or kept.
 void ServerImpl::GiveUp(const Error& error) {
   if (std::exchange(has_failed_, true)) return;
-  turn_.StopExecuting();
+  iteration_.StopExecuting();
   if (failed_) failed_(error);
 }
 
 // Event-loop iterations, and the work between them
 
-bool ServerImpl::RunTurn() {
+bool ServerImpl::RunIteration() {
   if (has_failed_) return false;
   if (dispatcher_.busy()) [[unlikely]]
-    return RunBusyTurn();
+    return RunBusyIteration();
   has_closed_listeners_ = false;
-  const bool awaits_lease = cluster_ != nullptr && !cluster_->BeginTurn();
-  const bool pauses = !saves_.backups()->BeginTurn() || awaits_lease;
-  turn_.SetPauses(pauses);
-  if (forwarding_ != nullptr) forwarding_->BeginTurn();
+  const bool awaits_lease = cluster_ != nullptr && !cluster_->BeginIteration();
+  const bool pauses = !saves_.backups()->BeginIteration() || awaits_lease;
+  iteration_.SetPauses(pauses);
+  if (forwarding_ != nullptr) forwarding_->BeginIteration();
   // A primary that hands over has answered for a moment longer than it has executed.
-  if (cluster_ != nullptr && !forwarding_->is_here()) turn_.replies().CloseUnanswered();
+  if (cluster_ != nullptr && !forwarding_->is_here()) iteration_.replies().CloseUnanswered();
   KeyEvents& events = dispatcher_.executor().key_events();
   events.UpdateSessionChannels();
   if (shard_.following()) {
-    const bool has_requests = !turn_.queues().Empty(Connection::Queue::kFresh);
+    const bool has_requests = !iteration_.queues().Empty(Connection::Queue::kFresh);
     if (has_requests && replication_ != nullptr && !pauses) replication_->ApplyArrived();
-    role_.NoteLag();
+    role_.RecordLag();
   }
-  bool more = turn_.Run();
+  bool more = iteration_.Run();
   if (pauses) [[unlikely]]
     return false;  // the cluster or the backup requests the next iteration
-  if (forwarding_ != nullptr && forwarding_->EndTurn()) more = true;
+  if (forwarding_ != nullptr && forwarding_->EndIteration()) more = true;
   if (dispatcher_.busy()) [[unlikely]]
     return true;  // what follows may change something
   if (!more && DefersUpkeep()) {
-    executed_before_ = turn_.executed();
+    executed_before_ = iteration_.executed();
     static_cast<void>(role_.Step());  // the replicas work during the write
     return true;
   }
-  const uint32_t executed = std::exchange(executed_before_, 0) + turn_.executed();
+  const uint32_t executed = std::exchange(executed_before_, 0) + iteration_.executed();
   if (persistence_ != nullptr && persistence_->loading()) {
     if (!stop_.began() && LoadSlice()) more = true;
   } else if (stop_.stage() != GracefulShutdown::Stage::kEndingLog) {
@@ -429,12 +430,12 @@ bool ServerImpl::RunTurn() {
   }
   events.UpdateSessionChannels();  // other shards' logins arrive between iterations
   if (dispatcher_.executor().tracking().Step()) more = true;
-  if (turn_.replies().pushed_late()) more = true;
+  if (iteration_.replies().pushed_late()) more = true;
   if (stop_.began()) [[unlikely]] {
     stop_.Advance();
     more = false;
   }
-  meter_.TurnEnded(executed, more);
+  meter_.IterationEnded(executed, more);
   return more;
 }
 
@@ -442,8 +443,8 @@ bool ServerImpl::RunTurn() {
 /// iteration. That iteration sends them and then does the upkeep for both. The two iterations
 /// share one time limit and are measured as one.
 bool ServerImpl::DefersUpkeep() const {
-  return turn_.executed() > 0 && executed_before_ == 0 && !stop_.began() && !shard_.loading() &&
-         shard_.durability().promised() == AckLevel::kOs &&
+  return iteration_.executed() > 0 && executed_before_ == 0 && !stop_.began() &&
+         !shard_.loading() && shard_.durability().promised() == AckLevel::kOs &&
          shard_.Reached(AckLevel::kOs) < shard_.last_change();
 }
 
@@ -459,17 +460,17 @@ bool ServerImpl::RunUpkeep(uint32_t executed) {
   if (saves_.Step(upkeep_, served)) more = true;
   if (const uint64_t synced = shard_.Reached(AckLevel::kDisk); synced != synced_) {
     synced_ = synced;
-    turn_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
+    iteration_.waiters().Wake(await::Event::kAcknowledged);  // WAITAOF may wait for this disk
   }
   if (cluster_ != nullptr &&
-      cluster_->EndTurn(upkeep_.LimitUs(env_.clock.MonotonicUs(), served, 2), executed))
+      cluster_->EndIteration(upkeep_.LimitUs(env_.clock.MonotonicUs(), served, 2), executed))
     more = true;
   if (cluster_ != nullptr)
     dispatcher_.executor().forecast().Tell(
         shard_.steady(), [this](NodeId to, std::string_view payload) {
           cluster_->Post(to, NodeMessageKind::kForecast, payload);
         });
-  shard_.EndTurn();  // what came before may have logged something
+  shard_.EndIteration();  // what came before may have logged something
   if (role_.Step()) more = true;
   return more;
 }
@@ -482,7 +483,7 @@ bool ServerImpl::StepRows() {
   const bool is_partial =
       RestoreMark::Of(shard_.keys()).is_partial() && !InjectBug(Bug::kRestoreSettlesEarly);
   const bool has_changed = std::exchange(is_partial_, is_partial) != is_partial;
-  if (has_changed) turn_.waiters().WakeAll();
+  if (has_changed) iteration_.waiters().WakeAll();
   if (cluster_ == nullptr)
     rows.SetServing(!is_partial && !shard_.following() && !shard_.loading());
   else if (is_partial || has_changed)
@@ -490,7 +491,7 @@ bool ServerImpl::StepRows() {
   if (!rows.Step(!is_partial && clients_.paused() == PauseMode::kOff)) [[likely]]
     return false;
   for (const uint64_t client : std::exchange(dispatcher_.rpc().woken, {}))
-    turn_.waiters().Wake(await::RemoteCall{client});
+    iteration_.waiters().Wake(await::RemoteCall{client});
   return true;
 }
 
@@ -504,16 +505,16 @@ void ServerImpl::Sweep(bool served) {
 }
 
 /// Runs an iteration during a slow script. It only resumes the script and rejects commands.
-bool ServerImpl::RunBusyTurn() {
+bool ServerImpl::RunBusyIteration() {
   if (stop_.began()) {  // by SHUTDOWN NOSAVE
     shard_.AbandonRecord();
     stop_.Advance();
     return false;
   }
-  if (cluster_ != nullptr) cluster_->BeginBusyTurn();
+  if (cluster_ != nullptr) cluster_->BeginBusyIteration();
   if (shard_.following()) LimitScriptOfReplica();
-  turn_.RunBusy();
-  if (forwarding_ != nullptr) static_cast<void>(forwarding_->EndTurn());
+  iteration_.RunBusy();
+  if (forwarding_ != nullptr) static_cast<void>(forwarding_->EndIteration());
   if (!dispatcher_.busy() && std::exchange(stops_after_script_, false)) SaveAndStop();
   return true;
 }
@@ -531,14 +532,14 @@ void ServerImpl::LimitScriptOfReplica() {
   if (!(is_needed || stops_after_script_) || !scripts.Kill()) return;
   Log(LogLevel::kWarning, "A slow script was killed, and its connection closed, because {}",
       is_needed ? "the cluster has changed" : "the server stops");
-  turn_.queues().Close(*scripts.caller().connection);
+  iteration_.queues().Close(*scripts.caller().connection);
 }
 
 /// Closes the connections that expect messages or invalidations, except that of the script.
 void ServerImpl::CloseListeners() {
   const auto close = [this](const ClientState& client) {
     if (client.connection->queue != Connection::Queue::kScript)
-      turn_.queues().Close(*client.connection);
+      iteration_.queues().Close(*client.connection);
   };
   clients_.ForEach([&](const ClientState& client) {
     if (client.subscribed() || client.tracking != nullptr) close(client);
@@ -566,14 +567,14 @@ void ServerImpl::Housekeep() {
   housekeeping_timer_->StartRound(kHousekeepingMs);
   if (dispatcher_.busy()) return;  // no time passes on the shard until the script has ended
   const int64_t now_us = env_.clock.MonotonicUs();
-  shard_.BeginTurn();
-  turn_.replies().pool().DropUnused();
+  shard_.BeginIteration();
+  iteration_.replies().pool().DropUnused();
   process_.Sample(now_us);
   shard_.keys().MarkStablePages();
   if (persistence_ != nullptr && !stop_.began()) persistence_->Housekeep();
   // Another node can serve the readers and subscribers that wait for a replica's hung disk.
   if (cluster_ != nullptr && !cluster_->may_answer() && persistence_->disk_watch().is_hung())
-    turn_.replies().CloseHeld();
+    iteration_.replies().CloseHeld();
   role_.Housekeep();
   clients_.Housekeep();
   users_.Housekeep(now_us);
@@ -583,7 +584,7 @@ void ServerImpl::Housekeep() {
   memory_return_.Begin(sweeper_.more());
   stop_.Advance();
   meter_.AddUpkeep(now_us, env_.clock.MonotonicUs());
-  env_.scheduler.RequestTurn();  // for the sweep, and to destroy the clients that were closed
+  env_.scheduler.RequestIteration();  // for the sweep, and to destroy the clients that were closed
 }
 
 // The end
@@ -593,10 +594,10 @@ void ServerImpl::Stop() {
   Log(LogLevel::kNotice, "Stopping: sending the last replies");
   if (cluster_ != nullptr) cluster_->Withdraw();
   listeners_.Close();
-  turn_.StopExecuting();
+  iteration_.StopExecuting();
   clients_.EndForwarded();
   stop_.Begin(int64_t{settings().shutdown_timeout_s} * 1'000'000);
-  env_.scheduler.RequestTurn();
+  env_.scheduler.RequestIteration();
 }
 
 void ServerImpl::SaveAndStop() {
@@ -614,9 +615,9 @@ void ServerImpl::SaveAndStop() {
 void ServerImpl::JoinCluster(ClusterControl& cluster, Forwarding::Open open) {
   control_.cluster = &cluster;
   forwarding_ = std::make_unique<Forwarding>(
-      env_, turn_, dispatcher_, control_, settings(), std::move(open),
+      env_, iteration_, dispatcher_, control_, settings(), std::move(open),
       [this](StreamPtr stream, const ClientGreeting& greeting) {
-        clients_.AcceptForwarded(std::move(stream), greeting).origin.also_writes_here = true;
+        clients_.AcceptForwarded(std::move(stream), greeting).origin.is_loopback = true;
       },
       [this](uint64_t epoch, uint64_t sequence) {
         return replication_ == nullptr || replication_->lineage().Keeps(epoch, sequence);
@@ -624,18 +625,19 @@ void ServerImpl::JoinCluster(ClusterControl& cluster, Forwarding::Open open) {
 }
 
 void ServerImpl::PrimaryChanged(bool is_here) {
-  turn_.SetIsPrimary(is_here);
+  iteration_.SetIsPrimary(is_here);
   dispatcher_.rows().SetServing(is_here);
   if (!is_here) {
-    turn_.replies().CloseUnanswered();
+    iteration_.replies().CloseUnanswered();
     clients_.EndForwarded();
     clients_.DirtyWatches();  // the next primary does not know what they watch
   }
   // If its shard was removed, this node already has a new local shard, whose primary is unchanged.
   const ShardId left = is_here ? kNoShard : forwarding_->led_shard();
-  forwarding_->PrimaryChanged(left != kNoShard ? left : forwarding_->router().home(), is_here);
+  forwarding_->PrimaryChanged(left != kNoShard ? left : forwarding_->router().local_shard(),
+                              is_here);
   dispatcher_.executor().tracking().DropCaches();
-  turn_.waiters().WakeAll();  // a waiting command may concern the other primary
+  iteration_.waiters().WakeAll();  // a waiting command may concern the other primary
 }
 
 void ServerImpl::TopologyChanged() {
@@ -643,7 +645,7 @@ void ServerImpl::TopologyChanged() {
   users_.FollowCluster();
   if (options_.FollowCluster()) ApplyOptions();
   forwarding_->TopologyChanged();
-  turn_.waiters().WakeAll();
+  iteration_.waiters().WakeAll();
 }
 
 void ServerImpl::AcceptForwarded(StreamPtr stream, std::string_view greeting) {

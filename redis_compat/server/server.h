@@ -21,7 +21,7 @@ class Registry;
 class Replication;
 class Shard;
 class StandaloneRole;
-class Turn;
+class Iteration;
 struct ServerControl;
 struct ServerEnv;
 struct ServerSetup;
@@ -79,7 +79,7 @@ class Server {
   [[nodiscard]] virtual ServerControl& control() = 0;
   [[nodiscard]] virtual const Settings& settings() const = 0;
   [[nodiscard]] virtual Dispatcher& dispatcher() = 0;
-  [[nodiscard]] virtual Turn& turn() = 0;
+  [[nodiscard]] virtual Iteration& iteration() = 0;
   [[nodiscard]] virtual const Clients& clients() const = 0;
   [[nodiscard]] virtual const Listeners& listeners() const = 0;
   /// Returns nullptr on a standalone server.

@@ -89,13 +89,13 @@ Result<JobId> ServerOptions::Set(const std::vector<std::pair<std::string, std::s
     if (const Result<void> fits = CheckClusterSettings(changed.settings()); !fits)
       return Fail(Code::kInvalid, "CONFIG SET failed - {}", fits.error().message);
   if (changed.settings().clients_max != config_.settings().clients_max) {
-    TRY(const FileRoom room, MakeFileRoom(env_.process, changed.settings()));
-    if (room.clients < changed.settings().clients_max)
+    TRY(const FileCapacity capacity, ReserveFiles(env_.process, changed.settings()));
+    if (capacity.clients < changed.settings().clients_max)
       return Fail(Code::kInvalid,
                   "CONFIG SET failed (possibly related to argument 'maxclients') - The "
                   "operating system is not able to handle the specified number of "
                   "clients, try with {}",
-                  room.clients);
+                  capacity.clients);
   }
   JobId job = kNoJob;
   if (parts_.cluster != nullptr) {
@@ -196,19 +196,19 @@ Result<void> ServerOptions::Rewrite() {
       RewriteConfigText(old_text, config_, parts_.users.accounts().users()));
   TRY_VOID(ReplaceFile(file_, text));
   StandaloneRole* const role = parts_.replication.standalone();
-  return role == nullptr ? Result<void>() : role->NoteConfigured(settings().replica_of);
+  return role == nullptr ? Result<void>() : role->RecordConfigured(settings().replica_of);
 }
 
 Result<void> ServerOptions::LowerClientsMax() {
   const uint32_t clients = settings().clients_max;
-  TRY(const FileRoom room, MakeFileRoom(env_.process, settings()));
-  if (room.clients == clients) return {};
+  TRY(const FileCapacity capacity, ReserveFiles(env_.process, settings()));
+  if (capacity.clients == clients) return {};
   Log(LogLevel::kWarning,
       "You requested maxclients of {} requiring at least {} max file descriptors. Current maximum "
       "open files is {}. maxclients has been reduced to {} to compensate for low ulimit. If you "
       "need higher maxclients increase 'ulimit -n'.",
-      clients, room.wanted, room.files, room.clients);
-  return config_.Set({{"maxclients", std::to_string(room.clients)}});
+      clients, capacity.wanted, capacity.files, capacity.clients);
+  return config_.Set({{"maxclients", std::to_string(capacity.clients)}});
 }
 
 }  // namespace cloakroom

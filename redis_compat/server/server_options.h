@@ -49,7 +49,7 @@ class ServerOptions final : public OptionControl {
   [[nodiscard]] const Settings& settings() const { return config_.settings(); }
   [[nodiscard]] const std::string& file() const { return file_; }
   /// Lowers maxclients to fit the limit on open files, as Redis does.
-  ///   errors  see MakeFileRoom
+  ///   errors  see ReserveFiles
   [[nodiscard]] Result<void> LowerClientsMax();
   /// Applies the topology's notify-keyspace-events, and reverts a local change that the cluster
   /// did not accept. Returns whether the option changed. Does not call `changed`.

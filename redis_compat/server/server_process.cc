@@ -36,7 +36,7 @@ ServerProcess::ServerProcess(const ServerEnv& env, const Parts& parts, Origin or
       shard_(parts.dispatcher.shard()),
       origin_(std::move(origin)),
       stop_(std::move(stop)),
-      memory_meter_(env.process, shard_, parts.turn, parts.persistence, parts.replication,
+      memory_meter_(env.process, shard_, parts.iteration, parts.persistence, parts.replication,
                     [this] { return parts_.saves.BufferBytes(); }) {
   metrics_.started_ms = shard_.steady();
 }
@@ -63,7 +63,7 @@ void ServerProcess::ApplyMemoryOptions() {
                                   policy == EvictionPolicy::kAllKeysLfu,
                    .log_factor = now.lfu_log_factor,
                    .decay_minutes = now.lfu_decay_minutes};
-  if (now.pack_after_s != 0) memory.compress.idle_ms = TimeMs{now.pack_after_s} * 1000;
+  if (now.compress_after_s != 0) memory.compress.idle_ms = TimeMs{now.compress_after_s} * 1000;
   memory.compress.table_bytes_max = TableBytesMax(memory.limit_bytes, env_.process);
   memory.compress.offload = [this](std::function<void()> work) {
     env_.scheduler.Offload(std::move(work));
@@ -82,8 +82,8 @@ void ServerProcess::ApplyMemoryOptions() {
 
 void ServerProcess::Sample(int64_t now_us) {
   rates_.requests.Sample(parts_.dispatcher.meter().counters().commands, now_us);
-  rates_.input.Sample(parts_.turn.counters().net_input_bytes, now_us);
-  rates_.output.Sample(parts_.turn.counters().net_output_bytes, now_us);
+  rates_.input.Sample(parts_.iteration.counters().net_input_bytes, now_us);
+  rates_.output.Sample(parts_.iteration.counters().net_output_bytes, now_us);
   constexpr uint64_t kSamplesPerLimitCheck = 10;  // a container can be resized while it runs
   if (++samples_ % kSamplesPerLimitCheck == 0 && env_.process.ReadHeapLimit() != heap_limit_)
     ApplyMemoryOptions();
@@ -108,7 +108,7 @@ Result<void> ServerProcess::Shutdown(ShutdownSave save, bool force) {
 }
 
 const ServerMetrics& ServerProcess::metrics() const {
-  const ConnectionCounters& counted = parts_.turn.counters();
+  const ConnectionCounters& counted = parts_.iteration.counters();
   metrics_.commands_processed = parts_.dispatcher.meter().counters().commands;
   metrics_.error_replies = parts_.dispatcher.meter().counters().error_replies;
   metrics_.reads = counted.reads;
@@ -133,12 +133,12 @@ const ServerMetrics& ServerProcess::metrics() const {
 }
 
 void ServerProcess::ResetStats() {
-  parts_.turn.counters() = {};
+  parts_.iteration.counters() = {};
   parts_.meter.Reset();
   rates_ = {};
   parts_.denials.ResetCounts();
   if (parts_.persistence != nullptr) parts_.persistence->ResetCounters();
-  if (parts_.replication != nullptr) parts_.replication->feeds().ResetCounters();
+  if (parts_.replication != nullptr) parts_.replication->streams().ResetCounters();
 }
 
 // What was set aside is freed before the purge, so that the purge can give back its pages.
@@ -147,7 +147,7 @@ void ServerProcess::PurgeMemory() {
   env_.process.PurgeMemory();
 }
 
-void ServerProcess::ForEachFact(
+void ServerProcess::ForEachInfoField(
     FunctionRef<void(std::string_view name, std::string value)> visit) const {
   utsname system{};
   uname(&system);
@@ -160,7 +160,7 @@ void ServerProcess::ForEachFact(
   visit("executable", origin_.executable);
   visit("config_file", origin_.config_file);
   visit("mem_allocator", env_.process.AllocatorName());
-  if (env_.tls != nullptr) env_.tls->ForEachFact(visit);
+  if (env_.tls != nullptr) env_.tls->ForEachInfoField(visit);
   if (parts_.replication != nullptr)
     visit("diverged_kept_in", parts_.replication->diverged().kept());
 }

@@ -9,9 +9,9 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/settings.h"
 #include "redis_compat/connections/clients.h"
+#include "redis_compat/connections/iteration.h"
 #include "redis_compat/connections/loop_meter.h"
 #include "redis_compat/connections/server_env.h"
-#include "redis_compat/connections/turn.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/jobs/memory_meter.h"
 #include "redis_compat/jobs/saves.h"
@@ -30,7 +30,7 @@ class ServerProcess final : public ProcessControl {
   struct Parts {
     const Settings& settings;
     Dispatcher& dispatcher;
-    Turn& turn;
+    Iteration& iteration;
     LoopMeter& meter;
     const Clients& clients;
     DenialLog& denials;
@@ -58,7 +58,7 @@ class ServerProcess final : public ProcessControl {
   [[nodiscard]] Result<void> Shutdown(ShutdownSave save, bool force) override;
   [[nodiscard]] const ServerMetrics& metrics() const override;
   void ResetStats() override;
-  void ForEachFact(
+  void ForEachInfoField(
       FunctionRef<void(std::string_view name, std::string value)> visit) const override;
   [[nodiscard]] MemoryMetrics Memory() override { return memory_meter_.Read(); }
   void PurgeMemory() override;

@@ -28,22 +28,22 @@ ServerReplication::ServerReplication(const ServerEnv& env, const Parts& parts, s
                                      std::function<void(const Error& error)> failed)
     : env_(env),
       config_(parts.config),
-      turn_(parts.turn),
+      iteration_(parts.iteration),
       dispatcher_(parts.dispatcher),
       shard_(parts.dispatcher.shard()),
       accounts_(parts.accounts),
       replication_(parts.replication),
       cluster_(parts.cluster),
       failed_(std::move(failed)),
-      copy_out_(env, shard_, replication_, config_, std::move(run_id), parts.turn.waiters(),
+      copy_out_(env, shard_, replication_, config_, std::move(run_id), parts.iteration.waiters(),
                 [this] { return StateSource(); }) {
   if (replication_ != nullptr) Wire(parts);
 }
 
 void ServerReplication::Wire(const Parts& parts) {
   replication_->SetEvents(
-      {.wake = [this] { env_.scheduler.RequestTurn(); },
-       .acknowledged = [this] { turn_.waiters().Wake(await::Event::kAcknowledged); },
+      {.wake = [this] { env_.scheduler.RequestIteration(); },
+       .acknowledged = [this] { iteration_.waiters().Wake(await::Event::kAcknowledged); },
        .published =
            [this](const Publish& publish) {
              dispatcher_.pubsub().Deliver(publish.channel, publish.message, publish.sharded);
@@ -51,32 +51,33 @@ void ServerReplication::Wire(const Parts& parts) {
   if (cluster_ == nullptr)
     standalone_ =
         std::make_unique<StandaloneRole>(env_.clock, shard_, *replication_, RoleEvents(parts));
-  parts.turn.OnReplica([this](StreamPtr stream, std::string_view received, uint64_t client_id) {
-    replication_->Adopt(std::move(stream), received, client_id);
-  });
+  parts.iteration.OnReplica(
+      [this](StreamPtr stream, std::string_view received, uint64_t client_id) {
+        replication_->Adopt(std::move(stream), received, client_id);
+      });
   dispatcher_.pubsub().set_observer(this);
 }
 
 StandaloneRole::Events ServerReplication::RoleEvents(const Parts& parts) {
-  Turn& turn = parts.turn;
+  Iteration& iteration = parts.iteration;
   Clients& clients = parts.clients;
   return {.promoted =
-              [this, &turn] {
-                if (!replication_->is_replica()) config_.NoteReplicaOf("", 0);
-                turn.waiters().Wake(await::Event::kPromotionEnded);
+              [this, &iteration] {
+                if (!replication_->is_replica()) config_.RecordReplicaOf("", 0);
+                iteration.waiters().Wake(await::Event::kPromotionEnded);
               },
           .hold_writes =
-              [&turn, &clients](bool held) {
+              [&iteration, &clients](bool held) {
                 clients.HoldWrites(held);
                 if (held) return;
-                turn.acks().EndFailoverLimit();
-                turn.waiters().WakeAll();
+                iteration.acks().EndFailoverLimit();
+                iteration.waiters().WakeAll();
               },
-          .settled = [&turn] { return turn.acks().SettleForFailover(); },
+          .settled = [&iteration] { return iteration.acks().SettleForFailover(); },
           .role_changed =
               [this](const PeerAddress* primary) {
-                if (primary == nullptr) return config_.NoteReplicaOf("", 0);
-                config_.NoteReplicaOf(primary->host, primary->port);
+                if (primary == nullptr) return config_.RecordReplicaOf("", 0);
+                config_.RecordReplicaOf(primary->host, primary->port);
               }};
 }
 
@@ -108,13 +109,13 @@ Replication::Options ServerReplication::ReplicationOptions() const {
 
 void ServerReplication::OnPublished(std::string_view channel, std::string_view payload,
                                     bool sharded) {
-  replication_->feeds().SendPublished({channel, payload, sharded});
+  replication_->streams().SendPublished({channel, payload, sharded});
 }
 
 void ServerReplication::SendRecords() {
   if (replication_ == nullptr || shard_.following() || dispatcher_.busy()) return;
   if (shard_.durability().promised() == AckLevel::kMemory && !slides_.Defers())
-    replication_->feeds().SendRecords();
+    replication_->streams().SendRecords();
 }
 
 bool ServerReplication::Step() {
@@ -138,8 +139,8 @@ bool ServerReplication::StepReplication() {
   bool more = replication_->Step();
   const ReplicaLink* const link = replication_->link();
   if (redis_ == nullptr && link != nullptr && link->found_redis()) FollowRedis();
-  if (redis_ != nullptr && redis_->Turn()) more = true;
-  shard_.EndTurn();
+  if (redis_ != nullptr && redis_->Iterate()) more = true;
+  shard_.EndIteration();
   CountReplicas();
   return more;
 }
@@ -150,16 +151,16 @@ void ServerReplication::CountReplicas() {
   const bool counts =
       now.replicas_min > 0 && now.replicas_lag_max_s > 0 && !replication_->is_replica();
   const size_t good =
-      counts ? replication_->feeds().CountWithin(TimeMs{now.replicas_lag_max_s} * 1000) : 0;
+      counts ? replication_->streams().CountWithin(TimeMs{now.replicas_lag_max_s} * 1000) : 0;
   dispatcher_.gate().role_limits().lacks_replicas =
       counts && good < static_cast<size_t>(now.replicas_min);
 }
 
-void ServerReplication::NoteLag() {
+void ServerReplication::RecordLag() {
   if (replication_ == nullptr || replication_->link() == nullptr) return;  // none, or it stops
   const bool up = redis_ != nullptr ? redis_->up() : replication_->link()->online();
   const TimeMs behind_ms = LagMs();
-  replication_->feeds().set_behind_ms(behind_ms);
+  replication_->streams().set_behind_ms(behind_ms);
   dispatcher_.gate().role_limits().lag = {.behind_ms = behind_ms,
                                           .max_ms = settings().replica_lag_max_ms,
                                           .cut_off = !up && !settings().serves_stale};
@@ -204,21 +205,21 @@ ReplicationStatus ServerReplication::status() const {
     status.earlier_history = HistoryText(steps[steps.size() - 2].history);
     status.earlier_last = steps.back().first - 1;
   }
-  const ReplicationFeeds& feeds = replication_->feeds();
-  feeds.ForEach([&](const ReplicationFeeds::Replica& replica) {
+  const ReplicationStreams& streams = replication_->streams();
+  streams.ForEach([&](const ReplicationStreams::Replica& replica) {
     status.replicas.push_back({replica.host, replica.port,
-                               replica.state == PrimaryFeed::State::kRecords,
-                               replica.state == PrimaryFeed::State::kWaiting, replica.ack.applied,
-                               replica.silent_ms / 1000, replica.version >= kTakeOverVersion,
+                               replica.state == PrimaryStream::State::kRecords,
+                               replica.state == PrimaryStream::State::kWaiting, replica.ack.applied,
+                               replica.since_contact_ms / 1000, replica.version >= kTakeOverVersion,
                                replication_->WhyTurnedAwayBy(replica.ack)});
   });
   if (settings().replicas_min > 0 && settings().replicas_lag_max_s > 0)
     status.good_replicas =
-        static_cast<int64_t>(feeds.CountWithin(TimeMs{settings().replicas_lag_max_s} * 1000));
+        static_cast<int64_t>(streams.CountWithin(TimeMs{settings().replicas_lag_max_s} * 1000));
   if (standalone_ != nullptr) status.failover = standalone_->failover();
-  status.full_syncs = feeds.counters().full;
-  status.partial_syncs = feeds.counters().partial;
-  status.partial_refused = feeds.counters().partial_refused;
+  status.full_syncs = streams.counters().full;
+  status.partial_syncs = streams.counters().partial;
+  status.partial_refused = streams.counters().partial_refused;
   const ReplicaLink* const link = replication_->link();
   status.is_replica = replication_->is_replica();
   if (!is_loaded_ && link == nullptr && settings().replica_of) {  // the state is still being loaded
@@ -240,7 +241,7 @@ ReplicationStatus ServerReplication::status() const {
   status.received = replication_->newest().sequence;
   status.link = LinkOf(*link);
   const int64_t now_us = env_.clock.MonotonicUs();
-  status.heard_s = (now_us - link->heard_us()) / 1'000'000;
+  status.since_contact_s = (now_us - link->last_contact_us()) / 1'000'000;
   status.down_s = link->online() ? -1 : (now_us - link->down_since_us()) / 1'000'000;
   status.error = link->last_error();
   if (link->session() != nullptr) {
@@ -271,8 +272,8 @@ Result<void> ServerReplication::ReplicaOf(std::string_view host, uint16_t port) 
     TRY_VOID(standalone_->Promote());
   else
     standalone_->Follow({std::string(host), port});
-  turn_.waiters().WakeAll();  // a replica has nothing for blocked clients
-  config_.NoteReplicaOf(host, port);
+  iteration_.waiters().WakeAll();  // a replica has nothing for blocked clients
+  config_.RecordReplicaOf(host, port);
   return {};
 }
 
@@ -283,7 +284,7 @@ Result<bool> ServerReplication::Promote(const PromotionPoint& point) {
   // What a Redis sends is never held back. So the promotion is refused, and the link must stay.
   if (!point.before_flush) redis_.reset();
   TRY(const bool done, standalone_->PromoteAt(point));
-  if (done) config_.NoteReplicaOf("", 0);
+  if (done) config_.RecordReplicaOf("", 0);
   return done;
 }
 
@@ -298,7 +299,7 @@ Result<void> ServerReplication::AbortFailover() {
 
 size_t ServerReplication::ReplicasAt(uint64_t sequence, bool on_disk) const {
   if (replication_ == nullptr || shard_.replica_acks().AwaitCommit(sequence)) return 0;
-  return replication_->feeds().CountAt(sequence, on_disk);
+  return replication_->streams().CountAt(sequence, on_disk);
 }
 
 }  // namespace cloakroom

@@ -13,8 +13,8 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/config/config.h"
 #include "redis_compat/connections/clients.h"
+#include "redis_compat/connections/iteration.h"
 #include "redis_compat/connections/server_env.h"
-#include "redis_compat/connections/turn.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/jobs/copy_out_jobs.h"
 #include "redis_compat/jobs/redis_primary.h"
@@ -32,7 +32,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   struct Parts {
     Config& config;
     Dispatcher& dispatcher;
-    Turn& turn;
+    Iteration& iteration;
     Clients& clients;
     const Accounts& accounts;
     Replication* replication;       // nullptr: replication is unavailable
@@ -48,7 +48,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   void OnLoaded() { is_loaded_ = true; }
   /// On a replica, reports the replication lag to chained replicas and to the dispatcher, which
   /// enforces replica-max-lag and replica-serve-stale-data. Called before each iteration.
-  void NoteLag();
+  void RecordLag();
   /// Sends the iteration's records to the replicas, before replies that do not wait for the log.
   void SendRecords();
   /// Receives from the primary, and sends to the replicas and the `copy-out` target. Called
@@ -86,7 +86,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
 
   ServerEnv env_;
   Config& config_;
-  Turn& turn_;
+  Iteration& iteration_;
   Dispatcher& dispatcher_;
   Shard& shard_;
   const Accounts& accounts_;

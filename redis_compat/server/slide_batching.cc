@@ -9,7 +9,7 @@ SlideBatching::SlideBatching(Scheduler& scheduler, Dispatcher& dispatcher)
       get_(dispatcher.registry().FindOriginal("session.get")),
       timer_(scheduler.MakeTimer([this, &scheduler] {
         state_ = State::kDue;
-        scheduler.RequestTurn();
+        scheduler.RequestIteration();
       })) {}
 
 bool SlideBatching::Defers() {

@@ -14,7 +14,7 @@ namespace {
 /// About the memory of a BCAST prefix, in its tracker and in the index.
 size_t PrefixBytes(std::string_view prefix) { return 192 + 2 * prefix.size(); }
 
-void NoteCached(Tracker& tracker) {
+void RecordCached(Tracker& tracker) {
   tracker.has_read = true;
   tracker.flushed_by.clear();
 }
@@ -94,23 +94,23 @@ Tracker* Tracking::Find(uint64_t id) {
 /// A loopback channel reads and writes in the name of the client that it redirects to.
 Tracker* Tracking::OwnerOf(const ClientState& client) {
   Tracker* const tracker = TrackerOf(client);
-  return tracker != nullptr && client.origin.also_writes_here ? Find(tracker->redirect) : tracker;
+  return tracker != nullptr && client.origin.is_loopback ? Find(tracker->redirect) : tracker;
 }
 
 // Commands
 
 bool Tracking::ReadsKeys(const CommandSpec& spec) {
   return (spec.flags & (kReadonly | kSessionKeys | kRunsScripts)) == kReadonly &&
-         !spec.routing.asks_all() && !IsOfNamespaces(spec);
+         !spec.routing.asks_all() && !UsesNamespace(spec);
 }
 
-void Tracking::NoteRead(const ClientState& client, const CommandSpec& spec, Args args,
-                        std::span<const std::string_view> declared) {
+void Tracking::RecordRead(const ClientState& client, const CommandSpec& spec, Args args,
+                          std::span<const std::string_view> declared) {
   constexpr size_t kKeysMin = 16;  // a larger key would push most others out
   Tracker* const owner = OwnerOf(client);
   if (owner == nullptr || !TrackerOf(client)->tracks_reads()) return;
   const auto track = [&](std::string_view key) {
-    NoteCached(*owner);
+    RecordCached(*owner);
     owner->has_read_here = true;
     if (key.size() > BytesMax() / kKeysMin) return invalidations_.AddKey(*owner, key);
     table_.Add(key, owner->client->id, [this](uint64_t id) { return Find(id) == nullptr; });
@@ -122,7 +122,7 @@ void Tracking::NoteRead(const ClientState& client, const CommandSpec& spec, Args
   for (const std::string_view key : declared) track(key);
 }
 
-void Tracking::NoteForwarded(const ClientState& client, const CommandSpec& spec) {
+void Tracking::RecordForwarded(const ClientState& client, const CommandSpec& spec) {
   using enum Tracker::Request;
   Tracker& tracker = *TrackerOf(client);
   tracker.last_forwarded =
@@ -130,7 +130,7 @@ void Tracking::NoteForwarded(const ClientState& client, const CommandSpec& spec)
   const bool may_read = ReadsKeys(spec) || (spec.flags & (kRunsScripts | kRunsQueue)) != 0;
   if (may_read && tracker.tracks_reads()) {
     tracker.last_forwarded = kTrackedRead;
-    NoteCached(tracker);
+    RecordCached(tracker);
   }
   tracker.caching = false;
 }
@@ -156,7 +156,7 @@ void Tracking::EndCommand(ClientState& client, const Command* command, std::stri
 
 /// Whether local changes concern the tracker. On a replica, the primary may notify it instead.
 bool Tracking::ListensHere(const Tracker& tracker) const {
-  if (tracker.client->origin.also_writes_here) return false;
+  if (tracker.client->origin.is_loopback) return false;
   return !shard_.following() || !tracker.uses_primaries || tracker.has_read_here;
 }
 
@@ -235,16 +235,16 @@ bool Tracking::Shrink() {
 /// Drops the caches when a primary becomes unreachable, long before its link times out.
 void Tracking::CheckPrimaries() {
   constexpr TimeMs kCheckMs = 100;
-  constexpr TimeMs kSilentMs = 2000;
+  constexpr TimeMs kUnreachableMs = 2000;
   const ClusterControl* const cluster = server_.cluster;
   if (cluster == nullptr || shard_.steady() < check_due_ms_ || cluster->topology() == nullptr)
     return;
   check_due_ms_ = shard_.steady() + kCheckMs;
-  const int64_t silent =
+  const int64_t unreachable =
       std::ranges::count_if(cluster->topology()->shards, [cluster](const TopologyShard& each) {
-        return cluster->HeardOf(each.primary).silent_ms > kSilentMs;
+        return cluster->LastContact(each.primary).since_contact_ms > kUnreachableMs;
       });
-  if (silent > std::exchange(silent_primaries_, silent)) DropCaches();
+  if (unreachable > std::exchange(unreachable_primaries_, unreachable)) DropCaches();
 }
 
 bool Tracking::Step() {

@@ -38,10 +38,10 @@ class Tracking final : private ChangeObserver, private EventObserver {
   [[nodiscard]] static bool ReadsKeys(const CommandSpec& spec);
   /// Called after a tracking client or its script has run a command that satisfies ReadsKeys.
   ///   declared  the script's KEYS, which Redis 7.0 tracks too
-  void NoteRead(const ClientState& client, const CommandSpec& spec, Args args,
-                std::span<const std::string_view> declared);
+  void RecordRead(const ClientState& client, const CommandSpec& spec, Args args,
+                  std::span<const std::string_view> declared);
   /// Called before a command of a tracking client is forwarded.
-  static void NoteForwarded(const ClientState& client, const CommandSpec& spec);
+  static void RecordForwarded(const ClientState& client, const CommandSpec& spec);
   /// Ends the effect of CLIENT CACHING after a command. nullptr: the command is unknown.
   static void EndCaching(const ClientState& client, const Command* command);
   /// Sends the invalidations of a command whose whole reply is in `out`.
@@ -94,7 +94,7 @@ class Tracking final : private ChangeObserver, private EventObserver {
   uint64_t resets_ = 0;      // keyspace resets as of the last Step
   bool is_stale_ = false;    // this is a replica that is cut off from its cluster's primary
   TimeMs check_due_ms_ = 0;  // the next CheckPrimaries, in steady time
-  int64_t silent_primaries_ = 0;
+  int64_t unreachable_primaries_ = 0;
   std::vector<size_t> key_args_;  // reused buffer
 };
 

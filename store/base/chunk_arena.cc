@@ -98,10 +98,10 @@ void* ChunkArena::Allocate(Use use) {
     return chunk;
   }
   const Pool& pool = pools_[static_cast<size_t>(use)];
-  const uint64_t with_room = pool.any & kNotFull;
-  Region* region = with_room == 0
+  const uint64_t with_space = pool.any & kNotFull;
+  Region* region = with_space == 0
                        ? NewRegion(use)
-                       : pool.by_used[63 - static_cast<uint32_t>(std::countl_zero(with_room))];
+                       : pool.by_used[63 - static_cast<uint32_t>(std::countl_zero(with_space))];
   Unlink(region);
   const uint32_t free = region->dirty != 0 ? region->dirty : ~region->used;
   const uint32_t bit = free & ~(free - 1);

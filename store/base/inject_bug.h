@@ -36,7 +36,7 @@ enum class Bug : uint8_t {
   kSkipsDivergedSnapshot,    // a diverged state without a log is discarded without being saved
   kSavesSnapshotDuringSync,  // a snapshot is saved in the middle of a full resync
   kCountsVoidDisk,           // files that the next start would delete count as durable
-  kKeepsFeedsOverSync,       // a node's own replicas stay connected across its full resync
+  kKeepsStreamsOverSync,     // a node's own replicas stay connected across its full resync
   kCountsReplicaTwice,       // a replica's older connection counts as a second replica
   kLeavesOutDeadByOwnClock,  // a resync omits entries expired only by the node's clock
   kForgetsHandOver,          // a node that has begun a handover restarts as a primary
@@ -65,7 +65,7 @@ enum class Bug : uint8_t {
   kPromisesWithoutLastingReplica,  // a write is confirmed although no replica stays in sync
   kCountsLostLog,                  // a replica that has lost its log counts as complete
   kAppointsStruckOut,              // a replica that is not in sync is promoted
-  kKeepsSilentInStep,              // a replica that did not answer stays in sync
+  kKeepsUnreachableInSync,         // a replica that did not answer stays in sync
   kServesAfterRestart,             // a restarted primary serves without being appointed again
   kIgnoresFence,                   // a fenced replica accepts records of earlier epochs
   kForgetsFence,                   // a fence is not written to disk
@@ -82,7 +82,7 @@ enum class Bug : uint8_t {
   kMovesLoginTooEarly,     // the target creates the session before its departure is durable
   kInsertsSuccessorTwice,  // a repeated message creates the user's session again
   // Node identity and forwarding.
-  kFeedsUnappointed,       // a process that was not appointed primary streams to replicas
+  kServesUnappointed,      // a process that was not appointed primary streams to replicas
   kTrustsCopiedDirectory,  // a data directory restored from a copy keeps its incarnation
   kHurriesAfterRestart,    // a just-restarted replica is promoted before the others report
   kAdmitsClone,            // a second process with the id of a live node is accepted
@@ -101,11 +101,11 @@ enum class Bug : uint8_t {
   kTakesOldAnswer,      // the answer to a request counts for the request that replaced it
   kFreesWhileClaiming,  // the outbox frees a unique value that a command is claiming
   kClaimSurvivesMove,   // a command keeps its claims although its slot has moved
-  kAskerFrees,          // a claim takes over a unique value that another command is claiming
+  kStealsClaimedValue,  // a claim takes over a unique value that another command is claiming
   // Renames across shards.
-  kKeepsNoReceipt,     // the target keeps no receipt for a value that it has accepted
-  kUnlocksUnasked,     // the source of an unanswered offer is kept, whatever the target did
-  kReadsLeavingValue,  // commands for the locked source key do not wait
+  kKeepsNoReceipt,      // the target keeps no receipt for a value that it has accepted
+  kUnlocksUnasked,      // the source of an unanswered offer is kept, whatever the target did
+  kReadsOutgoingValue,  // commands for the locked source key do not wait
   // Transactions and scripts in several shards.
   kRepeatsTransactionPart,  // a part of a split transaction is executed again
   kForgetsScripts,          // a node that joins or restarts does not learn the scripts
@@ -118,7 +118,7 @@ enum class Bug : uint8_t {
   kSavesOverLogout,          // a save overwrites a later session with the same id
   kCapMissesSession,         // a session limit is checked against an incomplete count
   kScriptLeavesShardOut,     // a script answers for one shard in a scattered namespace
-  kMissesFirstStray,         // a scattered session is confirmed before its namespace is marked
+  kMissesFirstScattered,     // a scattered session is confirmed before its namespace is marked
   kPipelineOvertakes,        // a command overtakes an earlier one whose effect it can observe
   kDeleteNeedsMemory,        // a logout or delete is refused at maxmemory
   kServesAbandonedLink,      // a request from an abandoned link runs after its retry
@@ -129,9 +129,9 @@ enum class Bug : uint8_t {
   kScansByToken,             // a scan misses a session whose new token precedes the cursor
   kEndsSparedDevice,         // EXCEPT spares nothing if its token's shard cannot be asked
   // Clusters too large for a full mesh.
-  kIgnoresVoterReports,  // a node considers all nodes down that it has no contact with
-  kBatchesNoChanges,     // each join and each shard change needs its own topology version
-  kProbesOnlyInTurn,     // a primary is probed slowly although requests wait for it
+  kIgnoresVoterReports,   // a node considers all nodes down that it has no contact with
+  kBatchesNoChanges,      // each join and each shard change needs its own topology version
+  kProbesOnlyInRotation,  // a primary is probed slowly although requests wait for it
   // Busy and stuck nodes.
   kIgnoresBusyNotice,       // voters replace a primary that has reported a long command
   kBusyForever,             // a primary whose event loop has stopped is never replaced

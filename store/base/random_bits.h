@@ -8,7 +8,7 @@ namespace cloakroom {
 
 /// Returns 64 random bits per call. Code that may not depend on store/env takes this instead of a
 /// Random, which converts to it.
-using DrawBits = FunctionRef<uint64_t()>;
+using RandomBits = FunctionRef<uint64_t()>;
 
 /// A bijective bit mixer.
 [[nodiscard]] constexpr uint64_t MixBits(uint64_t x) {

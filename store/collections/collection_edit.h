@@ -6,7 +6,7 @@
 #include <string>
 
 #include "store/collections/collection.h"
-#include "store/collections/packed_limits.h"
+#include "store/collections/compact_limits.h"
 #include "store/table/entry.h"
 #include "store/table/table.h"
 
@@ -20,7 +20,7 @@ namespace cloakroom {
 class CollectionEdit {
  public:
   struct Context {
-    const PackedLimits& limits;
+    const CompactLimits& limits;
     uint64_t seed;         // the hash seed of collections that become large
     std::string& scratch;  // a temporary buffer; overwritten
     TimeMs now;            // elements expired by then count as absent

@@ -18,7 +18,7 @@ class CollectionEdit;
 class NamedType;
 class WriteBatch;
 struct Op;
-struct PackedLimits;
+struct CompactLimits;
 
 /// The interface through which type-independent code handles one type of collection: see TypeOf.
 /// All virtual functions are pure, so an incomplete type does not compile.
@@ -65,15 +65,16 @@ class CollectionType {
     bool is_unchanged;  // no earlier op of the plan has changed the size of the stored entry
   };
   /// Inputs for estimating the memory that an inserting op needs, besides its payload size.
-  struct Room {
+  struct MemoryNeed {
     size_t known_bytes;    // payload bytes that replace existing data
     size_t element_bytes;  // overhead per element of a Collection
     size_t widened_bytes;  // extra growth of a collection that stays small
     bool may_outgrow;      // a small collection may become a Collection
   };
   /// Bounds the memory for an op of Effect::kPut. `entry` is the stored one, or nullptr.
-  [[nodiscard]] virtual Room RoomFor(const Op& op, const Entry* entry, const Planned& before,
-                                     const PackedLimits& limits) const = 0;
+  [[nodiscard]] virtual MemoryNeed MemoryFor(const Op& op, const Entry* entry,
+                                             const Planned& before,
+                                             const CompactLimits& limits) const = 0;
 
   // Loading a snapshot.
 

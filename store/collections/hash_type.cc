@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "store/collections/collection_edit.h"
+#include "store/collections/compact.h"
 #include "store/collections/element_table.h"
 #include "store/collections/hash_value.h"
-#include "store/collections/packed.h"
-#include "store/collections/timed_pack.h"
+#include "store/collections/timed_walk.h"
 #include "store/op/op_reader.h"
 #include "store/op/write_batch.h"
 
@@ -50,14 +50,14 @@ void WriteFields(CollectionEdit& edit, std::span<const Element> fields, bool wid
   const bool timed = std::any_of(fields.begin(), fields.end(), [](const Element& field) {
     return field.deadline != kNoDeadline;
   });
-  std::string& packed = edit.context().scratch;
-  packed.clear();
+  std::string& compact = edit.context().scratch;
+  compact.clear();
   for (const Element& field : fields) {
     if (timed) {
-      AppendTimed(packed, field);
+      AppendTimed(compact, field);
     } else {
-      AppendSized(packed, field.name);
-      AppendSized(packed, field.value);
+      AppendSized(compact, field.name);
+      AppendSized(compact, field.value);
     }
   }
   if (timed) return edit.WriteBack(wide ? Encoding::kTimedWide : Encoding::kTimed);
@@ -66,7 +66,7 @@ void WriteFields(CollectionEdit& edit, std::span<const Element> fields, bool wid
 
 void PutTimedFields(CollectionEdit& edit, ElementReader elements) {
   std::vector<Element> fields = LiveFields(edit);
-  const PackedLimits& limits = edit.context().limits;
+  const CompactLimits& limits = edit.context().limits;
   bool wide = !HashIsSmall(*edit.entry());
   size_t bytes = edit.entry()->value_size();
   while (elements.more()) {
@@ -80,7 +80,7 @@ void PutTimedFields(CollectionEdit& edit, ElementReader elements) {
     } else {
       fields.push_back(field);
     }
-    if (fields.size() <= limits.hash_entries_max && (!wide || bytes <= kPackedBytesMax)) continue;
+    if (fields.size() <= limits.hash_entries_max && (!wide || bytes <= kCompactBytesMax)) continue;
     auto table = std::make_unique<ElementTable>(edit.context().seed);
     for (const Element& each : fields) table->Put(each);
     edit.BecomeLarge(std::move(table));
@@ -100,26 +100,26 @@ bool DeleteTimedFields(CollectionEdit& edit, ElementReader names) {
 // Compact hashes without deadlines
 
 /// Sets a field in place, or adds it at the end. True: the field is new. O(size).
-bool PackedPut(std::string& packed, std::string_view field, std::string_view value) {
-  PackedItem name, old;
-  if (!PackedFind(packed, field, 2, name, &old)) {
-    AppendSized(packed, field);
-    AppendSized(packed, value);
+bool CompactPut(std::string& compact, std::string_view field, std::string_view value) {
+  CompactItem name, old;
+  if (!CompactFind(compact, field, 2, name, &old)) {
+    AppendSized(compact, field);
+    AppendSized(compact, value);
     return true;
   }
-  const auto start = static_cast<size_t>(old.start - packed.data());
+  const auto start = static_cast<size_t>(old.start - compact.data());
   const auto size = static_cast<size_t>(old.bytes.end() - old.start);
   char prefix[kVarintBytesMax];
   const auto prefix_size = static_cast<size_t>(PutVarint(prefix, value.size()) - prefix);
-  packed.replace(start, size, value);
-  packed.insert(start, prefix, prefix_size);
+  compact.replace(start, size, value);
+  compact.insert(start, prefix, prefix_size);
   return false;
 }
 
-std::unique_ptr<ElementTable> TableOfFields(std::string_view packed, uint64_t seed) {
+std::unique_ptr<ElementTable> TableOfFields(std::string_view compact, uint64_t seed) {
   auto table = std::make_unique<ElementTable>(seed);
-  PackedWalk walk(packed);
-  for (PackedItem field, value; walk.Next(field);) {
+  CompactWalk walk(compact);
+  for (CompactItem field, value; walk.Next(field);) {
     CHECK(walk.Next(value));
     table->Put({field.bytes, value.bytes});
   }
@@ -132,8 +132,8 @@ bool OverwriteField(Entry& entry, ElementReader elements) {
   const std::string_view field = elements.Next();
   const std::string_view value = elements.Next();
   if (elements.more()) return false;
-  PackedItem name, old;
-  if (!PackedFind(entry.value(), field, 2, name, &old)) return false;
+  CompactItem name, old;
+  if (!CompactFind(entry.value(), field, 2, name, &old)) return false;
   if (old.bytes.size() != value.size()) return false;
   const auto offset = static_cast<size_t>(old.bytes.data() - entry.value().data());
   std::memcpy(entry.value_data() + offset, value.data(), value.size());
@@ -150,20 +150,20 @@ void PutFields(CollectionEdit& edit, ElementReader elements) {
     if (IsTimed(entry->encoding())) return PutTimedFields(edit, elements);
     if (OverwriteField(*entry, elements)) return;
   }
-  std::string& packed = edit.context().scratch;
-  const PackedLimits& limits = edit.context().limits;
-  packed.assign(entry != nullptr ? entry->value() : std::string_view());
-  size_t fields = PackedCount(packed) / 2;
+  std::string& compact = edit.context().scratch;
+  const CompactLimits& limits = edit.context().limits;
+  compact.assign(entry != nullptr ? entry->value() : std::string_view());
+  size_t fields = CompactCount(compact) / 2;
   bool wide = entry != nullptr && entry->encoding() == Encoding::kWide;
   while (elements.more()) {
     const ElementReader rest = elements;
     const std::string_view field = elements.Next();
     const std::string_view value = elements.Next();
     wide |= std::max(field.size(), value.size()) > limits.hash_value_bytes_max;
-    const bool fits = !wide || packed.size() + field.size() + value.size() <= kPackedBytesMax;
-    if (fits && PackedPut(packed, field, value)) ++fields;
+    const bool fits = !wide || compact.size() + field.size() + value.size() <= kCompactBytesMax;
+    if (fits && CompactPut(compact, field, value)) ++fields;
     if (!fits || fields > limits.hash_entries_max) {
-      edit.BecomeLarge(TableOfFields(packed, edit.context().seed));
+      edit.BecomeLarge(TableOfFields(compact, edit.context().seed));
       return PutTableFields(edit, rest);
     }
   }
@@ -195,7 +195,7 @@ bool DeleteFields(CollectionEdit& edit, ElementReader names) {
   if (edit.is_large()) return ElementTable::Of(entry).Remove(names);
   if (IsTimed(entry.encoding())) return DeleteTimedFields(edit, names);
   size_t size = entry.value_size();
-  while (names.more()) size = PackedRemove(entry.value_data(), size, names.Next(), 2);
+  while (names.more()) size = CompactRemove(entry.value_data(), size, names.Next(), 2);
   if (size > 0) edit.Shrink(size);
   return size > 0;
 }
@@ -260,10 +260,10 @@ class HashType final : public NamedType {
     return true;
   }
 
-  [[nodiscard]] Room RoomFor(const Op& op, const Entry* entry, const Planned& before,
-                             const PackedLimits& limits) const override {
+  [[nodiscard]] MemoryNeed MemoryFor(const Op& op, const Entry* entry, const Planned& before,
+                                     const CompactLimits& limits) const override {
     const bool looks_up =
-        entry != nullptr && (!HashIsPacked(*entry) || op.count <= kPackedLookupsMax);
+        entry != nullptr && (!HashIsCompact(*entry) || op.count <= kCompactLookupsMax);
     size_t known = 0;
     bool wide = entry != nullptr && !HashIsSmall(*entry);
     ReadOp(op, entry, [&](const Element& field) {
@@ -276,12 +276,12 @@ class HashType final : public NamedType {
             .element_bytes = ElementTable::kElementBytes,
             .widened_bytes = 0,
             .may_outgrow = before.elements + op.count > limits.hash_entries_max ||
-                           (wide && before.bytes + op.payload.size() > kPackedBytesMax)};
+                           (wide && before.bytes + op.payload.size() > kCompactBytesMax)};
   }
 
   [[nodiscard]] bool IsWellFormed(Encoding encoding, std::string_view value) const override {
     return (encoding == Encoding::kPlain || encoding == Encoding::kWide) &&
-           IsWellFormedPacked(value, 2);
+           IsWellFormedCompact(value, 2);
   }
   [[nodiscard]] std::unique_ptr<Collection> NewCollection(uint64_t hash_seed) const override {
     return std::make_unique<ElementTable>(hash_seed);

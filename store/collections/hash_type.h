@@ -15,7 +15,7 @@ extern const CollectionType& kHashType;
 /// Frees expired fields: up to `budget` in a table, or all in a compact hash.
 ///   precondition  at least one field is live
 void HashFreeDead(CollectionEdit& edit, size_t budget);
-/// Creates a compact hash from `fields` in the format of timed_pack.h, ignoring the size limits.
+/// Creates a compact hash from `fields` in the format of timed_walk.h, ignoring the size limits.
 /// For `wide`, see Encoding::kWide.
 void HashLoadTimed(CollectionEdit& edit, std::string_view fields, bool wide);
 

@@ -1,8 +1,8 @@
 #include "store/collections/hash_value.h"
 
+#include "store/collections/compact.h"
 #include "store/collections/element_table.h"
-#include "store/collections/packed.h"
-#include "store/collections/timed_pack.h"
+#include "store/collections/timed_walk.h"
 
 namespace cloakroom {
 namespace {
@@ -10,29 +10,29 @@ namespace {
 constexpr int kFieldPickTries = 100;
 constexpr unsigned kFieldCursorBits = 53;
 
-void ForEachPacked(const Entry& entry, TimeMs now, VisitElement visit) {
+void ForEachCompact(const Entry& entry, TimeMs now, VisitElement visit) {
   if (IsTimed(entry.encoding())) {
     TimedWalk walk(entry.value());
     for (Element field; walk.Next(field);)
       if (field.LiveAt(now)) visit(field);
     return;
   }
-  PackedWalk walk(entry.value());
-  for (PackedItem field, value; walk.Next(field);) {
+  CompactWalk walk(entry.value());
+  for (CompactItem field, value; walk.Next(field);) {
     CHECK(walk.Next(value));
     visit({field.bytes, value.bytes});
   }
 }
 
-Element PickFromTable(const Entry& entry, TimeMs now, DrawBits draw) {
+Element PickFromTable(const Entry& entry, TimeMs now, RandomBits random) {
   for (int tries = 0; tries < kFieldPickTries; ++tries) {
-    const Entry* const picked = ElementTable::Of(entry).table().Pick(draw);
+    const Entry* const picked = ElementTable::Of(entry).table().Pick(random);
     CHECK(picked != nullptr);
     if (picked->LiveAt(now)) return ElementTable::ElementOf(*picked);
   }
   // Nearly all fields are dead and not freed yet. So take a live one after a random place.
   std::optional<Element> found;
-  for (uint64_t cursor = draw() >> (64 - kFieldCursorBits); !found;)
+  for (uint64_t cursor = random() >> (64 - kFieldCursorBits); !found;)
     cursor = HashScan(entry, now, cursor, [&](const Element& field) { found = field; });
   return *found;
 }
@@ -41,10 +41,10 @@ Element PickFromTable(const Entry& entry, TimeMs now, DrawBits draw) {
 
 size_t HashSize(const Entry& entry, TimeMs now) {
   DCHECK(entry.type() == ValueType::kHash);
-  if (!HashIsPacked(entry)) return ElementTable::Of(entry).CountLive(now);
-  if (!IsTimed(entry.encoding())) return PackedCount(entry.value()) / 2;
+  if (!HashIsCompact(entry)) return ElementTable::Of(entry).CountLive(now);
+  if (!IsTimed(entry.encoding())) return CompactCount(entry.value()) / 2;
   size_t size = 0;
-  ForEachPacked(entry, now, [&size](const Element&) { ++size; });
+  ForEachCompact(entry, now, [&size](const Element&) { ++size; });
   return size;
 }
 
@@ -56,9 +56,9 @@ std::optional<Element> HashFind(const Entry& entry, std::string_view field, Time
       if (each.name == field && each.LiveAt(now)) return each;
     return std::nullopt;
   }
-  if (HashIsPacked(entry)) {
-    PackedItem name, value;
-    if (!PackedFind(entry.value(), field, 2, name, &value)) return std::nullopt;
+  if (HashIsCompact(entry)) {
+    CompactItem name, value;
+    if (!CompactFind(entry.value(), field, 2, name, &value)) return std::nullopt;
     return Element{name.bytes, value.bytes};
   }
   const Entry* const found = ElementTable::Of(entry).Find(field);
@@ -74,8 +74,8 @@ void HashForEach(const Entry& entry, TimeMs now, VisitElement visit) {
 
 uint64_t HashScan(const Entry& entry, TimeMs now, uint64_t cursor, VisitElement visit) {
   DCHECK(entry.type() == ValueType::kHash);
-  if (HashIsPacked(entry)) {
-    ForEachPacked(entry, now, visit);
+  if (HashIsCompact(entry)) {
+    ForEachCompact(entry, now, visit);
     return 0;
   }
   return ElementTable::Of(entry).table().Scan(cursor, [&](Entry& field) {
@@ -83,34 +83,34 @@ uint64_t HashScan(const Entry& entry, TimeMs now, uint64_t cursor, VisitElement 
   });
 }
 
-Element HashPick(const Entry& entry, TimeMs now, DrawBits draw) {
+Element HashPick(const Entry& entry, TimeMs now, RandomBits random) {
   DCHECK(KeyLives(entry, now));
-  if (!HashIsPacked(entry)) return PickFromTable(entry, now, draw);
-  const size_t index = ScaleBits(draw(), HashSize(entry, now));
+  if (!HashIsCompact(entry)) return PickFromTable(entry, now, random);
+  const size_t index = ScaleBits(random(), HashSize(entry, now));
   if (!IsTimed(entry.encoding())) {
-    PackedItem value;
-    const PackedItem field = PackedAt(entry.value(), 2 * index, &value);
+    CompactItem value;
+    const CompactItem field = CompactAt(entry.value(), 2 * index, &value);
     return {field.bytes, value.bytes};
   }
   Element picked;
   size_t at = 0;
-  ForEachPacked(entry, now, [&](const Element& field) {
+  ForEachCompact(entry, now, [&](const Element& field) {
     if (at++ == index) picked = field;
   });
   return picked;
 }
 
 TimeMs HashNextDeadline(const Entry& entry, TimeMs now) {
-  if (!HashIsPacked(entry)) return ElementTable::Of(entry).NextDeadline(now);
+  if (!HashIsCompact(entry)) return ElementTable::Of(entry).NextDeadline(now);
   TimeMs next = kNoDeadline;
   if (IsTimed(entry.encoding()))
-    ForEachPacked(entry, now,
-                  [&next](const Element& field) { next = Earlier(next, field.deadline); });
+    ForEachCompact(entry, now,
+                   [&next](const Element& field) { next = Earlier(next, field.deadline); });
   return next;
 }
 
 bool HashHasLiveField(const Entry& entry, TimeMs now) {
-  if (!HashIsPacked(entry)) return ElementTable::Of(entry).AnyLive(now);
+  if (!HashIsCompact(entry)) return ElementTable::Of(entry).AnyLive(now);
   if (!IsTimed(entry.encoding())) return true;
   TimedWalk walk(entry.value());
   for (Element field; walk.Next(field);)

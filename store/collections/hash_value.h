@@ -10,8 +10,8 @@
 
 namespace cloakroom {
 
-// Readers for entries of type kHash. A small hash is compact, in insertion order: see packed.h, or
-// timed_pack.h if a field has a deadline. A large one is an ElementTable. Fields expired at `now`
+// Readers for entries of type kHash. A small hash is compact, in insertion order: see compact.h, or
+// timed_walk.h if a field has a deadline. A large one is an ElementTable. Fields expired at `now`
 // are skipped. Views are valid until the next Apply or Sweep.
 
 /// O(size) for a compact hash, and O(expired fields not yet freed) for a table.
@@ -27,15 +27,15 @@ void HashForEach(const Entry& entry, TimeMs now, VisitElement visit);
 /// Like Table::Scan. For a compact hash, ignores the cursor, visits all fields and returns 0.
 uint64_t HashScan(const Entry& entry, TimeMs now, uint64_t cursor, VisitElement visit);
 /// A random field. Precondition: at least one field is live at `now`.
-[[nodiscard]] Element HashPick(const Entry& entry, TimeMs now, DrawBits draw);
+[[nodiscard]] Element HashPick(const Entry& entry, TimeMs now, RandomBits random);
 /// The earliest deadline among the fields live at `now`, or kNoDeadline.
 [[nodiscard]] TimeMs HashNextDeadline(const Entry& entry, TimeMs now);
 [[nodiscard]] bool HashHasLiveField(const Entry& entry, TimeMs now);
 
-[[nodiscard]] inline bool HashIsPacked(const Entry& entry) {
+[[nodiscard]] inline bool HashIsCompact(const Entry& entry) {
   return entry.encoding() != Encoding::kTable;
 }
-/// Whether a compact hash uses the format of timed_pack.h.
+/// Whether a compact hash uses the format of timed_walk.h.
 [[nodiscard]] inline bool IsTimed(Encoding encoding) {
   return encoding == Encoding::kTimed || encoding == Encoding::kTimedWide;
 }

@@ -68,19 +68,19 @@ ItemView::ItemView(const Entry* entry) {
   }
   ByteReader bytes(entry->value());
   small_.count = bytes.Varint();
-  small_.packed = bytes.Bytes(bytes.left());
+  small_.compact = bytes.Bytes(bytes.left());
 }
 
 SmallItems::SmallItems(CollectionEdit& edit) : edit_(edit), bytes_(edit.context().scratch) {
   const ItemView stored(edit.entry());
-  bytes_.assign(stored.packed());
+  bytes_.assign(stored.compact());
   count_ = stored.size();
 }
 
-void SmallItems::Splice(ItemRange range, std::string_view packed, size_t count) {
-  const size_t offset = range.first == count_ ? bytes_.size() : PackedOffset(bytes_, range.first);
-  bytes_.replace(offset, PackedOffset(std::string_view(bytes_).substr(offset), range.count),
-                 packed);
+void SmallItems::Splice(ItemRange range, std::string_view compact, size_t count) {
+  const size_t offset = range.first == count_ ? bytes_.size() : CompactOffset(bytes_, range.first);
+  bytes_.replace(offset, CompactOffset(std::string_view(bytes_).substr(offset), range.count),
+                 compact);
   count_ = count_ - range.count + count;
 }
 
@@ -93,16 +93,16 @@ bool SmallItems::WriteBack(Encoding encoding) {
 }
 
 void SmallItems::BecomeLarge(std::unique_ptr<ItemCollection> large) {
-  PackedWalk walk(bytes_);
-  for (PackedItem item; walk.Next(item);) large->tree().Insert(large->size(), item.bytes);
+  CompactWalk walk(bytes_);
+  for (CompactItem item; walk.Next(item);) large->tree().Insert(large->size(), item.bytes);
   edit_.BecomeLarge(std::move(large));
 }
 
 bool SmallItems::IsWellFormed(std::string_view value) {
   ByteReader bytes(value);
   const uint64_t count = bytes.Varint();
-  const std::string_view packed = bytes.Bytes(bytes.left());
-  return bytes.ok() && IsWellFormedPacked(packed, 1) && PackedCount(packed) == count;
+  const std::string_view compact = bytes.Bytes(bytes.left());
+  return bytes.ok() && IsWellFormedCompact(compact, 1) && CompactCount(compact) == count;
 }
 
 ItemRange RangeOf(const Op& op, size_t size) {

@@ -9,8 +9,8 @@
 
 #include "store/collections/collection.h"
 #include "store/collections/collection_edit.h"
+#include "store/collections/compact.h"
 #include "store/collections/item_tree.h"
-#include "store/collections/packed.h"
 #include "store/op/op_reader.h"
 
 namespace cloakroom {
@@ -18,7 +18,7 @@ namespace cloakroom {
 /// Lists and sorted sets are both sequences of items. A large one is an ItemTree. A small one is
 /// stored in its entry:
 ///
-///   count varint | items in the format of packed.h
+///   count varint | items in the format of compact.h
 
 /// `count` consecutive items, starting at index `first`.
 struct ItemRange {
@@ -35,7 +35,7 @@ class ItemCollection : public Collection {
   }
   /// An approximate upper bound on the overhead per element of `op`: leaf rounding, its share of
   /// the inner nodes, and its index slot.
-  [[nodiscard]] static size_t RoomBeside(const Op& op) {
+  [[nodiscard]] static size_t OverheadOf(const Op& op) {
     return 48 + op.payload.size() / op.count / 4;
   }
   [[nodiscard]] ItemTree& tree() { return tree_; }
@@ -78,7 +78,7 @@ class ItemView {
   /// The item at `index`, which must exist.
   [[nodiscard]] std::string_view At(size_t index) const {
     const ItemRun run = RunAt(index);
-    return PackedAt(run.packed, index - run.first).bytes;
+    return CompactAt(run.compact, index - run.first).bytes;
   }
 
   /// Visits the items of `range`, which must exist, as long as `visit` returns true.
@@ -90,8 +90,8 @@ class ItemView {
       const size_t first = std::max(range.first, run.first);
       const size_t count = std::min(range.first + range.count, run.first + run.count) - first;
       range = {backwards ? range.first : first + count, range.count - count};
-      PackedWalk walk(run.packed.substr(PackedOffset(run.packed, first - run.first)));
-      PackedItem item;
+      CompactWalk walk(run.compact.substr(CompactOffset(run.compact, first - run.first)));
+      CompactItem item;
       for (size_t i = 0; i < count && walk.Next(item); ++i) {
         if (backwards && count > 1)
           reversed.push_back(item.bytes);
@@ -120,7 +120,7 @@ class ItemView {
     return RunBefore(key, is_before).CountBefore(is_before);
   }
   /// The encoded items of a small sequence.
-  [[nodiscard]] std::string_view packed() const { return small_.packed; }
+  [[nodiscard]] std::string_view compact() const { return small_.compact; }
 
  private:
   [[nodiscard]] ItemRun RunAt(size_t index) const {
@@ -140,8 +140,8 @@ class SmallItems {
   [[nodiscard]] ItemView view() const { return ItemView(ItemRun{bytes_, 0, count_}); }
   [[nodiscard]] size_t size() const { return count_; }
   [[nodiscard]] size_t size_bytes() const { return bytes_.size(); }
-  /// Replaces the items of `range` with the `count` items in `packed`.
-  void Splice(ItemRange range, std::string_view packed = {}, size_t count = 0);
+  /// Replaces the items of `range` with the `count` items in `compact`.
+  void Splice(ItemRange range, std::string_view compact = {}, size_t count = 0);
 
   /// Stores the items in the entry. If there are none, only returns false.
   bool WriteBack(Encoding encoding);

@@ -12,7 +12,7 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/prefetch.h"
-#include "store/collections/packed.h"
+#include "store/collections/compact.h"
 
 namespace cloakroom {
 namespace {
@@ -64,7 +64,7 @@ struct ItemTree::Leaf : Node {
   [[nodiscard]] char* data() { return reinterpret_cast<char*>(this + 1) + gap; }
   [[nodiscard]] std::string_view items() { return {data(), bytes}; }
   [[nodiscard]] size_t OffsetOf(size_t index) {
-    return index == count ? bytes : PackedOffset(items(), index);
+    return index == count ? bytes : CompactOffset(items(), index);
   }
 };
 
@@ -193,8 +193,8 @@ void ItemTree::Forget(Node& node) {
   unshared_bytes_ += node.BlockBytes();
   for (size_t i = 0; !node.is_leaf && i < node.count; ++i) Forget(*node.inner().children[i]);
   if (!node.is_leaf || order_ == nullptr) return;
-  PackedWalk walk(node.leaf().items());
-  for (PackedItem item; walk.Next(item);) order_->Removed(item.bytes, node.id);
+  CompactWalk walk(node.leaf().items());
+  for (CompactItem item; walk.Next(item);) order_->Removed(item.bytes, node.id);
   free_ids_.push_back(node.id);
 }
 
@@ -235,7 +235,7 @@ ItemRun ItemTree::LeafAt(size_t index) const {
 ItemRun ItemTree::LeafBefore(double key, FunctionRef<bool(std::string_view)> is_before) const {
   const auto first_is_before = [&is_before](Node* node) {
     while (!node->is_leaf) node = node->inner().children[0];
-    return is_before(PackedAt(node->leaf().items(), 0).bytes);
+    return is_before(CompactAt(node->leaf().items(), 0).bytes);
   };
   Node* node = root_;
   size_t first = 0;
@@ -311,7 +311,7 @@ bool ItemTree::InsertBelow(Inner& node, size_t total, size_t index, std::string_
 }
 
 /// Adds `bytes` to a leaf, before its item at `index`. Returns where they begin.
-char* ItemTree::MakeRoom(Node*& node, size_t index, size_t bytes) {
+char* ItemTree::OpenGap(Node*& node, size_t index, size_t bytes) {
   const size_t before = node->leaf().bytes;
   if (Leaf& leaf = node->leaf(); index == 0 && leaf.gap >= bytes) {
     leaf.gap -= bytes;
@@ -327,7 +327,7 @@ char* ItemTree::MakeRoom(Node*& node, size_t index, size_t bytes) {
 }
 
 void ItemTree::Put(Node*& node, size_t index, std::string_view item) {
-  char* const place = MakeRoom(node, index, VarintBytes(item.size()) + item.size());
+  char* const place = OpenGap(node, index, VarintBytes(item.size()) + item.size());
   std::copy(item.begin(), item.end(), PutVarint(place, item.size()));
   ++node->count;
   if (order_ != nullptr) order_->Added(item, node->id);
@@ -337,7 +337,7 @@ inline void ItemTree::UpdateKey(Inner& parent, size_t child) const {
   if (order_ == nullptr) return;
   Node& node = *parent.children[child];
   parent.keys[child] =
-      node.is_leaf ? order_->KeyOf(PackedAt(node.leaf().items(), 0).bytes) : node.inner().keys[0];
+      node.is_leaf ? order_->KeyOf(CompactAt(node.leaf().items(), 0).bytes) : node.inner().keys[0];
 }
 
 // Splitting and merging
@@ -352,8 +352,8 @@ size_t ItemTree::MoveTail(Node*& from, size_t first, Node*& to) {
     const std::string_view tail = from->leaf().items().substr(offset);
     const size_t end = to->leaf().bytes;
     std::memcpy(Resize(to, end + tail.size()).data() + end, tail.data(), tail.size());
-    PackedWalk walk(tail);
-    for (PackedItem item; order_ != nullptr && walk.Next(item);) {
+    CompactWalk walk(tail);
+    for (CompactItem item; order_ != nullptr && walk.Next(item);) {
       order_->Removed(item.bytes, from->id);
       order_->Added(item.bytes, to->id);
     }
@@ -436,9 +436,10 @@ void ItemTree::Cut(Node*& node, size_t index, size_t count) {
   Leaf& leaf = node->leaf();
   const size_t offset = leaf.OffsetOf(index);
   const std::string_view rest = leaf.items().substr(offset);
-  const size_t bytes = PackedOffset(rest, count);
-  PackedWalk walk(rest.substr(0, bytes));
-  for (PackedItem item; order_ != nullptr && walk.Next(item);) order_->Removed(item.bytes, leaf.id);
+  const size_t bytes = CompactOffset(rest, count);
+  CompactWalk walk(rest.substr(0, bytes));
+  for (CompactItem item; order_ != nullptr && walk.Next(item);)
+    order_->Removed(item.bytes, leaf.id);
   leaf.count = static_cast<uint8_t>(leaf.count - count);
   if (index == 0) {
     leaf.gap += bytes;

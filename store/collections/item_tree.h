@@ -7,13 +7,13 @@
 #include <vector>
 
 #include "store/base/function_ref.h"
-#include "store/collections/packed.h"
+#include "store/collections/compact.h"
 
 namespace cloakroom {
 
-/// Consecutive items of a sequence, in the format of packed.h.
+/// Consecutive items of a sequence, in the format of compact.h.
 struct ItemRun {
-  std::string_view packed;
+  std::string_view compact;
   size_t first = 0;  // index of the first item within the sequence
   size_t count = 0;
 
@@ -21,8 +21,8 @@ struct ItemRun {
   template <typename IsBefore>
   [[nodiscard]] size_t CountBefore(const IsBefore& is_before) const {
     size_t index = first;
-    PackedWalk walk(packed);
-    for (PackedItem item; walk.Next(item) && is_before(item.bytes);) ++index;
+    CompactWalk walk(compact);
+    for (CompactItem item; walk.Next(item) && is_before(item.bytes);) ++index;
     return index;
   }
 };
@@ -112,7 +112,7 @@ class ItemTree {
 
   [[nodiscard]] bool InsertBelow(Inner& node, size_t total, size_t index, std::string_view item,
                                  bool at_an_end);
-  [[nodiscard]] char* MakeRoom(Node*& leaf, size_t index, size_t bytes);
+  [[nodiscard]] char* OpenGap(Node*& leaf, size_t index, size_t bytes);
   void Put(Node*& leaf, size_t index, std::string_view item);
   void EraseBelow(Inner& node, size_t total, size_t index, size_t count, bool merges);
   void Cut(Node*& leaf, size_t index, size_t count);

@@ -27,7 +27,7 @@ class LargeList final : public ItemCollection {
 };
 
 bool IsSmallList(size_t elements, size_t bytes) {
-  return elements <= kPackedMembersMax && bytes <= kPackedBytesMax;
+  return elements <= kCompactMembersMax && bytes <= kCompactBytesMax;
 }
 
 void SpliceList(const Op& op, CollectionEdit& edit) {
@@ -87,11 +87,11 @@ class ListType final : public CollectionType {
     return true;
   }
 
-  [[nodiscard]] Room RoomFor(const Op& op, const Entry* /*entry*/, const Planned& before,
-                             const PackedLimits& /*limits*/) const override {
+  [[nodiscard]] MemoryNeed MemoryFor(const Op& op, const Entry* /*entry*/, const Planned& before,
+                                     const CompactLimits& /*limits*/) const override {
     return {
         .known_bytes = 0,
-        .element_bytes = ItemCollection::RoomBeside(op),
+        .element_bytes = ItemCollection::OverheadOf(op),
         .widened_bytes = kVarintBytesMax,
         .may_outgrow = !IsSmallList(before.elements + op.count, before.bytes + op.payload.size())};
   }

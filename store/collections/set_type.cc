@@ -5,9 +5,9 @@
 #include "store/base/number.h"
 #include "store/base/put.h"
 #include "store/collections/collection_edit.h"
+#include "store/collections/compact.h"
 #include "store/collections/element_table.h"
 #include "store/collections/intset.h"
-#include "store/collections/packed.h"
 #include "store/collections/set_value.h"
 #include "store/op/op_reader.h"
 #include "store/op/write_batch.h"
@@ -32,12 +32,12 @@ struct SmallSet {
         ++size;
         return true;
       }
-      if (size >= kPackedMembersMax) return false;
-      PackIntset();
+      if (size >= kCompactMembersMax) return false;
+      IntsetToCompact();
     }
-    PackedItem item;
-    if (PackedFind(bytes, member, 1, item)) return true;
-    if (size >= kPackedMembersMax || bytes.size() + member.size() > kPackedBytesMax) return false;
+    CompactItem item;
+    if (CompactFind(bytes, member, 1, item)) return true;
+    if (size >= kCompactMembersMax || bytes.size() + member.size() > kCompactBytesMax) return false;
     AppendSized(bytes, member);
     ++size;
     return true;
@@ -48,17 +48,17 @@ struct SmallSet {
     if (form == Encoding::kIntset) {
       ForEachDigits([&table](std::string_view member) { table->Put({member}); });
     } else {
-      PackedWalk walk(bytes);
-      for (PackedItem item; walk.Next(item);) table->Put({item.bytes});
+      CompactWalk walk(bytes);
+      for (CompactItem item; walk.Next(item);) table->Put({item.bytes});
     }
     return table;
   }
 
  private:
-  void PackIntset() {
-    std::string packed;
-    ForEachDigits([&packed](std::string_view member) { AppendSized(packed, member); });
-    bytes.assign(packed);
+  void IntsetToCompact() {
+    std::string compact;
+    ForEachDigits([&compact](std::string_view member) { AppendSized(compact, member); });
+    bytes.assign(compact);
     form = Encoding::kPlain;
   }
 
@@ -107,7 +107,7 @@ bool DeleteMembers(CollectionEdit& edit, ElementReader members) {
     const std::string_view member = members.Next();
     int64_t value = 0;
     if (!SetIsIntset(entry))
-      size = PackedRemove(data, size, member, 1);
+      size = CompactRemove(data, size, member, 1);
     else if (ParseInteger(member, value))
       size = IntsetRemove(data, size, value);
   }
@@ -162,11 +162,11 @@ class SetType final : public NamedType {
     return true;
   }
 
-  [[nodiscard]] Room RoomFor(const Op& op, const Entry* entry, const Planned& before,
-                             const PackedLimits& /*limits*/) const override {
+  [[nodiscard]] MemoryNeed MemoryFor(const Op& op, const Entry* entry, const Planned& before,
+                                     const CompactLimits& /*limits*/) const override {
     size_t known = 0;
     if (entry != nullptr &&
-        (entry->encoding() == Encoding::kTable || op.count <= kPackedLookupsMax)) {
+        (entry->encoding() == Encoding::kTable || op.count <= kCompactLookupsMax)) {
       ReadOp(op, entry, [&](const Element& member) {
         if (SetContains(*entry, member.name))
           known += member.name.size() + ElementTable::kElementBytes;
@@ -176,13 +176,13 @@ class SetType final : public NamedType {
     return {.known_bytes = known,
             .element_bytes = ElementTable::kElementBytes,
             .widened_bytes = size_t{8} * op.count + (before.is_unchanged ? before.bytes : 0),
-            .may_outgrow = before.elements + op.count > kPackedMembersMax ||
-                           before.bytes + op.payload.size() > kPackedBytesMax};
+            .may_outgrow = before.elements + op.count > kCompactMembersMax ||
+                           before.bytes + op.payload.size() > kCompactBytesMax};
   }
 
   [[nodiscard]] bool IsWellFormed(Encoding encoding, std::string_view value) const override {
     if (encoding == Encoding::kIntset) return IsWellFormedIntset(value);
-    return encoding == Encoding::kPlain && IsWellFormedPacked(value, 1);
+    return encoding == Encoding::kPlain && IsWellFormedCompact(value, 1);
   }
   [[nodiscard]] std::unique_ptr<Collection> NewCollection(uint64_t hash_seed) const override {
     return std::make_unique<ElementTable>(hash_seed);

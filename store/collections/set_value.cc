@@ -2,9 +2,9 @@
 
 #include "store/base/number.h"
 #include "store/base/put.h"
+#include "store/collections/compact.h"
 #include "store/collections/element_table.h"
 #include "store/collections/intset.h"
-#include "store/collections/packed.h"
 
 namespace cloakroom {
 namespace {
@@ -21,7 +21,7 @@ size_t SetSize(const Entry& entry) {
   DCHECK(entry.type() == ValueType::kSet);
   if (SetIsIntset(entry)) return IntsetSize(entry.value());
   if (entry.encoding() == Encoding::kTable) return ElementTable::Of(entry).size();
-  return PackedCount(entry.value());
+  return CompactCount(entry.value());
 }
 
 bool SetContains(const Entry& entry, std::string_view member) {
@@ -31,8 +31,8 @@ bool SetContains(const Entry& entry, std::string_view member) {
     return ParseInteger(member, value) && IntsetContains(entry.value(), value);
   }
   if (entry.encoding() == Encoding::kTable) return ElementTable::Of(entry).Find(member) != nullptr;
-  PackedItem item;
-  return PackedFind(entry.value(), member, 1, item);
+  CompactItem item;
+  return CompactFind(entry.value(), member, 1, item);
 }
 
 void SetForEach(const Entry& entry, FunctionRef<void(std::string_view member)> visit) {
@@ -53,25 +53,26 @@ uint64_t SetScan(const Entry& entry, uint64_t cursor,
     for (size_t i = 0, size = IntsetSize(value); i < size; ++i)
       VisitInteger(IntsetAt(value, i), visit);
   } else {
-    PackedWalk walk(value);
-    for (PackedItem item; walk.Next(item);) visit(item.bytes);
+    CompactWalk walk(value);
+    for (CompactItem item; walk.Next(item);) visit(item.bytes);
   }
   return 0;
 }
 
-void SetPick(const Entry& entry, DrawBits draw, FunctionRef<void(std::string_view member)> visit) {
+void SetPick(const Entry& entry, RandomBits random,
+             FunctionRef<void(std::string_view member)> visit) {
   DCHECK(entry.type() == ValueType::kSet);
   if (entry.encoding() == Encoding::kTable) {
-    const Entry* const picked = ElementTable::Of(entry).table().Pick(draw);
+    const Entry* const picked = ElementTable::Of(entry).table().Pick(random);
     CHECK(picked != nullptr);
     return visit(picked->key());
   }
   const std::string_view value = entry.value();
-  const size_t index = ScaleBits(draw(), SetSize(entry));
+  const size_t index = ScaleBits(random(), SetSize(entry));
   if (SetIsIntset(entry))
     VisitInteger(IntsetAt(value, index), visit);
   else
-    visit(PackedAt(value, index).bytes);
+    visit(CompactAt(value, index).bytes);
 }
 
 }  // namespace cloakroom

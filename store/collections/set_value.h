@@ -21,7 +21,8 @@ void SetForEach(const Entry& entry, FunctionRef<void(std::string_view member)> v
 uint64_t SetScan(const Entry& entry, uint64_t cursor,
                  FunctionRef<void(std::string_view member)> visit);
 /// Calls `visit` once with a random member. No stored set is empty.
-void SetPick(const Entry& entry, DrawBits draw, FunctionRef<void(std::string_view member)> visit);
+void SetPick(const Entry& entry, RandomBits random,
+             FunctionRef<void(std::string_view member)> visit);
 /// Whether Redis 7.0 would store this set as an intset. OBJECT ENCODING and the order of SSCAN
 /// depend on it.
 [[nodiscard]] inline bool SetIsIntset(const Entry& entry) {

@@ -18,29 +18,29 @@ Scored NextScored(ElementReader& pairs) {
 }
 
 void RemoveFromSmall(SmallItems& items, std::string_view member) {
-  if (const std::optional<double> score = FindScore(items.view().packed(), member))
+  if (const std::optional<double> score = FindScore(items.view().compact(), member))
     items.Splice({SortedRank(items.view(), {member, *score}), 1});
 }
 
 /// Puts members into a small set. If it cannot stay small, it becomes large, and the rest of
 /// `pairs` is left.
 void PutIntoSmall(CollectionEdit& edit, ElementReader& pairs) {
-  const PackedLimits& limits = edit.context().limits;
+  const CompactLimits& limits = edit.context().limits;
   bool is_wide = edit.entry() != nullptr && edit.entry()->encoding() == Encoding::kWide;
   SmallItems items(edit);
   std::string item;
-  std::string packed;
-  for (; pairs.more(); item.clear(), packed.clear()) {
+  std::string compact;
+  for (; pairs.more(); item.clear(), compact.clear()) {
     ElementReader rest = pairs;
     const Scored scored = NextScored(rest);
     RemoveFromSmall(items, scored.member);
     is_wide = is_wide || scored.member.size() > limits.sorted_member_bytes_max;
     if (items.size() >= limits.sorted_entries_max ||
-        (is_wide && items.size_bytes() + scored.member.size() > kPackedBytesMax))
+        (is_wide && items.size_bytes() + scored.member.size() > kCompactBytesMax))
       return items.BecomeLarge(std::make_unique<LargeSortedSet>(edit.context().seed));
     scored.AppendTo(item);
-    AppendSized(packed, item);
-    items.Splice({SortedRank(items.view(), scored), 0}, packed, 1);
+    AppendSized(compact, item);
+    items.Splice({SortedRank(items.view(), scored), 0}, compact, 1);
     pairs = rest;
   }
   items.WriteBack(is_wide ? Encoding::kWide : Encoding::kPlain);
@@ -124,17 +124,17 @@ class SortedSetType final : public NamedType {
     return true;
   }
 
-  [[nodiscard]] Room RoomFor(const Op& op, const Entry* entry, const Planned& before,
-                             const PackedLimits& limits) const override {
+  [[nodiscard]] MemoryNeed MemoryFor(const Op& op, const Entry* entry, const Planned& before,
+                                     const CompactLimits& limits) const override {
     bool is_wide = entry != nullptr && entry->encoding() != Encoding::kPlain;
     ReadOp(op, nullptr, [&](const Element& each) {
       is_wide = is_wide || each.name.size() > limits.sorted_member_bytes_max;
     });
     return {.known_bytes = 0,
-            .element_bytes = ItemCollection::RoomBeside(op),
+            .element_bytes = ItemCollection::OverheadOf(op),
             .widened_bytes = kVarintBytesMax + op.count,
             .may_outgrow = before.elements + op.count > limits.sorted_entries_max ||
-                           (is_wide && before.bytes + op.payload.size() > kPackedBytesMax)};
+                           (is_wide && before.bytes + op.payload.size() > kCompactBytesMax)};
   }
 
   [[nodiscard]] bool IsWellFormed(Encoding encoding, std::string_view value) const override {

@@ -19,12 +19,12 @@ uint32_t TailOf(std::string_view text) {
 
 }  // namespace
 
-std::optional<double> FindScore(std::string_view packed, std::string_view member) {
+std::optional<double> FindScore(std::string_view compact, std::string_view member) {
   // Members mostly differ at their ends.
   const bool has_tail = member.size() >= sizeof(uint32_t);
   const uint32_t tail = has_tail ? TailOf(member) : 0;
-  PackedWalk walk(packed);
-  for (PackedItem item; walk.Next(item);) {
+  CompactWalk walk(compact);
+  for (CompactItem item; walk.Next(item);) {
     if (item.bytes.size() <= member.size() || (has_tail && TailOf(item.bytes) != tail)) continue;
     if (Scored::MemberOf(item.bytes) == member) return Scored::ScoreOf(item.bytes);
   }
@@ -34,7 +34,7 @@ std::optional<double> FindScore(std::string_view packed, std::string_view member
 std::optional<double> SortedScore(const Entry* entry, std::string_view member) {
   if (entry != nullptr && entry->encoding() == Encoding::kTable)
     return LargeSortedSet::Of(*entry).ScoreOf(member);
-  return FindScore(ItemView(entry).packed(), member);
+  return FindScore(ItemView(entry).compact(), member);
 }
 
 size_t SortedRank(const ItemView& set, const Scored& scored) {
@@ -64,8 +64,8 @@ std::optional<double> LargeSortedSet::ScoreOf(std::string_view member) const {
 
 uint64_t LargeSortedSet::Scan(uint64_t cursor, FunctionRef<void(const Scored&)> visit) const {
   for (const MemberIndex::Slot& slot : index_.BucketOf(static_cast<uint32_t>(cursor))) {
-    PackedWalk walk(tree().ItemsOf(slot.leaf));
-    for (PackedItem item; walk.Next(item);)
+    CompactWalk walk(tree().ItemsOf(slot.leaf));
+    for (CompactItem item; walk.Next(item);)
       if (HashOf(Scored::MemberOf(item.bytes)) == slot.hash) visit(Scored::Of(item.bytes));
   }
   return index_.After(static_cast<uint32_t>(cursor));
@@ -90,8 +90,8 @@ void LargeSortedSet::Remove(std::string_view member) {
 }
 
 void LargeSortedSet::PrefetchFront() const {
-  PackedWalk walk(tree().LeafAt(0).packed);
-  PackedItem item;
+  CompactWalk walk(tree().LeafAt(0).compact);
+  CompactItem item;
   if (walk.Next(item)) index_.PrefetchSlots(HashOf(Scored::MemberOf(item.bytes)));
   if (walk.Next(item)) index_.PrefetchHead(HashOf(Scored::MemberOf(item.bytes)));
 }

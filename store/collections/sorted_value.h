@@ -52,7 +52,7 @@ class LargeSortedSet final : private ItemTree::Order, public ItemCollection {
 // Readers for small and large sorted sets. To read by rank, use an ItemView and Scored::Of.
 
 /// The score of `member` among the encoded items, or nullopt if it is absent. O(items).
-[[nodiscard]] std::optional<double> FindScore(std::string_view packed, std::string_view member);
+[[nodiscard]] std::optional<double> FindScore(std::string_view compact, std::string_view member);
 /// The score of `member` in the sorted set `entry`, which may be nullptr.
 [[nodiscard]] std::optional<double> SortedScore(const Entry* entry, std::string_view member);
 /// The number of members before `scored`, which is its rank if it is in the set. O(log size).

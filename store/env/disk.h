@@ -103,7 +103,7 @@ class Disk {
   [[nodiscard]] virtual Result<void> RemoveNow(const std::string& path) = 0;
   [[nodiscard]] virtual Result<void> SyncDirectoryNow(const std::string& directory) = 0;
   /// Copies the group and read permissions of `model` to `path`. Best effort.
-  virtual void ShareLikeNow(const std::string& /*path*/, const std::string& /*model*/) {}
+  virtual void CopyPermissionsNow(const std::string& /*path*/, const std::string& /*model*/) {}
   /// Creates a directory, whose parent must exist. Succeeds if it already exists.
   [[nodiscard]] virtual Result<void> MakeDirectoryNow(const std::string& directory) = 0;
   /// The sorted names of the files in `directory`, excluding subdirectories.

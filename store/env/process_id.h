@@ -9,7 +9,7 @@
 namespace cloakroom {
 
 /// Generates a random process id of 40 hex digits.
-[[nodiscard]] inline std::string DrawProcessId(Random& random) {
+[[nodiscard]] inline std::string RandomProcessId(Random& random) {
   std::array<char, 20> id{};
   random.Fill(id.data(), id.size());
   return HexText({id.data(), id.size()});

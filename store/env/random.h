@@ -16,13 +16,13 @@ class Random {
   virtual void Fill(void* out, size_t size_bytes) = 0;
 
   /// 64 cheap random bits for sampling (RANDOMKEY, eviction), not for secrets.
-  [[nodiscard]] virtual uint64_t Draw() = 0;
+  [[nodiscard]] virtual uint64_t Next() = 0;
 
   /// A random number in [0, bound) for sampling. Precondition: bound > 0.
-  [[nodiscard]] uint64_t Below(uint64_t bound) { return ScaleBits(Draw(), bound); }
+  [[nodiscard]] uint64_t Below(uint64_t bound) { return ScaleBits(Next(), bound); }
 
-  /// Lets a Random be passed as DrawBits.
-  uint64_t operator()() { return Draw(); }
+  /// Lets a Random be passed as RandomBits.
+  uint64_t operator()() { return Next(); }
 };
 
 }  // namespace cloakroom

@@ -39,10 +39,10 @@ class Scheduler {
   /// Sets the single per-iteration callback, which runs after each poll has delivered its network
   /// events. If it returns true, it has more work and the next poll does not block. An empty
   /// function removes the callback.
-  virtual void SetTurn(std::function<bool()> turn) = 0;
+  virtual void SetIteration(std::function<bool()> iteration) = 0;
 
   /// Schedules the per-iteration callback without waiting for network input, e.g. from a timer.
-  virtual void RequestTurn() = 0;
+  virtual void RequestIteration() = 0;
 
   /// Runs `work` on another thread, if the loop has one. `work` must not access state that the loop
   /// modifies, and may outlive the caller.

@@ -64,7 +64,7 @@ ChangedParts::ChangedParts(Keyspace& keys, uint64_t hash_seed, size_t bytes_max,
     : keys_(keys),
       bytes_max_(bytes_max),
       slots_(slots),
-      noted_(0, KeyedHash{hash_seed}),
+      recorded_(0, KeyedHash{hash_seed}),
       taken_(0, KeyedHash{hash_seed}) {
   keys_.AddChangeObserver(*this);
 }
@@ -83,7 +83,7 @@ void ChangedParts::Add(std::string name) {
   if (overrun_) return;
   if (!mirrors_.empty()) mirrors_.erase(name);
   const size_t bytes = kNameBytes + name.size();
-  if (!noted_.insert(std::move(name)).second) return;
+  if (!recorded_.insert(std::move(name)).second) return;
   bytes_ += bytes;
   if (bytes_ <= bytes_max_) return;
   Clear();
@@ -91,7 +91,7 @@ void ChangedParts::Add(std::string name) {
 }
 
 bool ChangedParts::Take(std::string& name) {
-  if (taken_.empty()) std::swap(taken_, noted_);
+  if (taken_.empty()) std::swap(taken_, recorded_);
   if (taken_.empty()) return false;
   name = std::move(taken_.extract(taken_.begin()).value());
   bytes_ -= kNameBytes + name.size();
@@ -105,14 +105,14 @@ ListMirror* ChangedParts::FindMirror(const std::string& name) {
   return found == mirrors_.end() ? nullptr : &found->second;
 }
 
-void ChangedParts::NoteFlushed(uint32_t db) {
+void ChangedParts::RecordFlushed(uint32_t db) {
   flushed.insert(db);
   std::erase_if(mirrors_, [db](const auto& each) { return StatePart::Of(each.first).db == db; });
 }
 
 void ChangedParts::Clear() {
   // Frees the memory, which may be large.
-  noted_ = Names(0, noted_.hash_function());
+  recorded_ = Names(0, recorded_.hash_function());
   taken_ = Names(0, taken_.hash_function());
   mirrors_.clear();
   flushed.clear();
@@ -122,18 +122,18 @@ void ChangedParts::Clear() {
 }
 
 void ChangedParts::WillApply(const Op& op) {
-  if (op.ForSessions()) return NoteSession(op);
+  if (op.ForSessions()) return RecordSession(op);
   switch (op.kind) {
     case OpKind::kFlushDb:
-      if (slots_ != nullptr || !IsRowDb(op.db)) NoteFlushed(op.db);
+      if (slots_ != nullptr || !IsRowDb(op.db)) RecordFlushed(op.db);
       break;
     case OpKind::kFlushAll:
       flushed.insert(0);  // the sessions are copied there
-      keys_.ForEachDatabase([this](uint32_t db) { NoteFlushed(db); });
+      keys_.ForEachDatabase([this](uint32_t db) { RecordFlushed(db); });
       break;
     case OpKind::kSwapDb:
       for (const uint32_t db : {op.db, op.db2}) {
-        NoteFlushed(db);
+        RecordFlushed(db);
         replaced.insert(db);
       }
       break;
@@ -146,12 +146,12 @@ void ChangedParts::WillApply(const Op& op) {
       Add({.db = op.db2, .key = op.key2});
       break;
     default:
-      NoteValue(op);
+      RecordValue(op);
   }
 }
 
 /// Lists the changed part of a large value, or the whole key of a small one.
-void ChangedParts::NoteValue(const Op& op) {
+void ChangedParts::RecordValue(const Op& op) {
   const Entry* const entry = keys_.Find(op.db, keys_.Ref(op.key), keys_.applied_time());
   StatePart part{.db = op.db, .key = op.key};
   if (entry == nullptr || !IsSentInParts(*entry)) return Add(part);
@@ -182,7 +182,7 @@ void ChangedParts::NoteValue(const Op& op) {
   Add(part);
 }
 
-void ChangedParts::NoteSession(const Op& op) {
+void ChangedParts::RecordSession(const Op& op) {
   StatePart part{.kind = PartKind::kSession, .key = op.key};
   if (op.kind == kOpSessionPut || op.kind == kOpSessionSlide || op.kind == kOpSessionMerge ||
       op.kind == kOpSessionPlace || op.kind == kOpSessionLogout)

@@ -63,7 +63,7 @@ class ChangedParts final : public ChangeObserver {
   void Add(std::string name);
   /// Removes an arbitrary part, without starving any. Returns false if the list is empty.
   [[nodiscard]] bool Take(std::string& name);
-  [[nodiscard]] size_t size() const { return noted_.size() + taken_.size(); }
+  [[nodiscard]] size_t size() const { return recorded_.size() + taken_.size(); }
 
   /// Starts a new ListMirror for the large list `name`. It lasts until that key is listed again.
   void BeginMirror(const std::string& name);
@@ -89,16 +89,16 @@ class ChangedParts final : public ChangeObserver {
   using Names = std::unordered_set<std::string, KeyedHash, std::equal_to<>>;
 
   [[nodiscard]] bool Concerns(const StatePart& part) const;
-  void NoteSession(const Op& op);
-  void NoteValue(const Op& op);
-  void NoteFlushed(uint32_t db);
+  void RecordSession(const Op& op);
+  void RecordValue(const Op& op);
+  void RecordFlushed(uint32_t db);
 
   Keyspace& keys_;
   const size_t bytes_max_;
   const SlotSet* const slots_;
   size_t bytes_ = 0;
   bool overrun_ = false;
-  Names noted_;
+  Names recorded_;
   Names taken_;  // Take removes from here; when it is empty, the two sets are swapped
   std::map<std::string, ListMirror> mirrors_;  // by the names of their keys
 };

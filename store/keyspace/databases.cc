@@ -14,7 +14,7 @@ namespace {
 // A string of this size or more gets a new block if one of another size replaces it. Resizing the
 // block might copy the old string for nothing.
 constexpr size_t kCopyBytesMax = 4096;
-constexpr size_t kPackedBytesAUnit = 256;  // of a compact hash, per unit of a sweep's budget
+constexpr size_t kCompactBytesAUnit = 256;  // of a compact hash, per unit of a sweep's budget
 
 Position LocateWithSeed(const void* hash_seed, std::string_view key) {
   return LocateKey(key, *static_cast<const uint64_t*>(hash_seed));
@@ -351,7 +351,7 @@ size_t Databases::FreeDeadFields(Database& database, const KeyRef& key, TimeMs n
   CollectionEdit edit(EditContext(now), ValueType::kHash, table, key, entry);
   database.FreeDeadFields(key, edit, budget);
   ReportExpiredFields(database, key.bytes, edit.expired(), false);
-  return 2 + edit.expired() + edit.entry()->value_size() / kPackedBytesAUnit;
+  return 2 + edit.expired() + edit.entry()->value_size() / kCompactBytesAUnit;
 }
 
 size_t Databases::Compact(size_t budget, bool& done) {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "store/collections/collection_edit.h"
-#include "store/collections/packed_limits.h"
+#include "store/collections/compact_limits.h"
 #include "store/keyspace/database.h"
 #include "store/keyspace/detached.h"
 #include "store/keyspace/key_observer.h"
@@ -34,7 +34,7 @@ class Databases {
 
   /// Local settings, which are not part of the replicated state.
   struct Settings {
-    PackedLimits limits;
+    CompactLimits limits;
     AccessClock access;
     KeyObserver* observer = nullptr;
     EventObserver* event_observer = nullptr;

@@ -101,7 +101,7 @@ std::optional<IdleCompressor::Idle> IdleCompressor::AsIdle(const Entry& entry, T
 
 // Entries that are in use again
 
-void IdleCompressor::NoteRead(uint32_t db, const Entry& entry) {
+void IdleCompressor::RecordRead(uint32_t db, const Entry& entry) {
   const uint8_t reads = entry.trailer().reads;
   if (reads == kReadsOfWanted) return;
   if (reads + 1 == kReadsOfWanted) {
@@ -112,7 +112,7 @@ void IdleCompressor::NoteRead(uint32_t db, const Entry& entry) {
   SetReads(entry, reads + 1);
 }
 
-size_t IdleCompressor::ExpandWanted(size_t& room_bytes) {
+size_t IdleCompressor::ExpandWanted(size_t& free_bytes) {
   const Wanted wanted = std::move(wanted_.back());
   wanted_.pop_back();
   Table* const table = TableAt(wanted.table);
@@ -120,13 +120,13 @@ size_t IdleCompressor::ExpandWanted(size_t& room_bytes) {
   Entry* const entry = table == nullptr ? nullptr : table->Find(key);
   if (entry == nullptr || !entry->compressed()) return 1;
   const size_t size = entry->plain_size();
-  if (size > room_bytes) {
+  if (size > free_bytes) {
     SetReads(*entry, 0);
     return 1;
   }
-  room_bytes -= size;
+  free_bytes -= size;
   table->Expand(key, entry, KeptOf(*entry));
-  ++expanded_for_good_;
+  ++decompressed_hot_;
   ++changes_;
   return 1 + size / kCompressedBytesAUnit / 2;
 }
@@ -146,7 +146,7 @@ bool IdleCompressor::IsDue(TimeMs now) const {
 }
 
 // A pass ends before the state has grown by a sixteenth of the limit, even if entries are small.
-bool IdleCompressor::Relieve(size_t used_bytes, bool is_complete) {
+bool IdleCompressor::CompressWhileLoading(size_t used_bytes, bool is_complete) {
   constexpr size_t kGrownBytesAUnit = 20;
   constexpr size_t kLastUnits = 2000;  // for each call when the state is complete
   const size_t limit = options_.table_bytes_max;
@@ -273,13 +273,13 @@ size_t IdleCompressor::CompressQueued(TimeMs now) {
   const size_t plain_bytes = entry->value_size() - idle->kept;
   kinds_.Offer(kind, entry->value().substr(idle->kept));
   entry = table->Compress(key(), entry, idle->kept, *dictionary);
-  kinds_.Note(kind, plain_bytes, entry->value_size() - idle->kept);
+  kinds_.Record(kind, plain_bytes, entry->value_size() - idle->kept);
   return 1 + plain_bytes / kCompressedBytesAUnit + neighbours / kVisitsAUnit;
 }
 
-bool IdleCompressor::Step(TimeMs now, size_t budget, size_t room_bytes) {
+bool IdleCompressor::Step(TimeMs now, size_t budget, size_t free_bytes) {
   size_t work = 0;
-  while (!wanted_.empty() && work < budget) work += ExpandWanted(room_bytes);
+  while (!wanted_.empty() && work < budget) work += ExpandWanted(free_bytes);
   if (values_.may_free()) ++changes_;  // a pass ends the kinds whose values are gone
   values_.FreeUnused();
   if (kinds_.learns() && kinds_.Learn(now, relieves_)) repeats_ = true;
@@ -296,7 +296,7 @@ bool IdleCompressor::Step(TimeMs now, size_t budget, size_t room_bytes) {
 }
 
 IdleCompressor::Figures IdleCompressor::figures() const {
-  Figures figures{values_.figures(), expanded_for_good_, passes_, kinds_.Incompressible()};
+  Figures figures{values_.figures(), decompressed_hot_, passes_, kinds_.Incompressible()};
   figures.overhead_bytes += kinds_.sample_bytes();
   return figures;
 }

@@ -33,16 +33,16 @@ class IdleCompressor {
   [[nodiscard]] const CompressOptions& options() const { return options_; }
 
   /// Counts state changes, each of which may have added a compressible value.
-  void NoteChanges(uint64_t count) { changes_ += count; }
+  void RecordChanges(uint64_t count) { changes_ += count; }
   /// Counts a client's read of a compressed entry. After the third read, Step decompresses the
   /// entry. The count is reset when a pass finds the entry idle.
-  void NoteRead(uint32_t db, const Entry& entry);
+  void RecordRead(uint32_t db, const Entry& entry);
 
   /// Whether Step has work. O(1).
   [[nodiscard]] bool IsDue(TimeMs now) const;
   /// Works for about `budget` microseconds. Returns false if work remains.
-  ///   room_bytes  how much memory decompressed entries may take
-  bool Step(TimeMs now, size_t budget, size_t room_bytes);
+  ///   free_bytes  how much memory decompressed entries may take
+  bool Step(TimeMs now, size_t budget, size_t free_bytes);
 
   /// Schedules a pass that treats all entries as idle, for incoming data that only fits
   /// compressed.
@@ -52,14 +52,14 @@ class IdleCompressor {
   ///   used_bytes   of the keyspace
   ///   is_complete  loading has finished
   ///   returns      whether a pass is under way. Another call continues it, and so does Step
-  bool Relieve(size_t used_bytes, bool is_complete);
+  bool CompressWhileLoading(size_t used_bytes, bool is_complete);
 
   /// Approximate memory of compression work that has not saved anything yet. A memory limit
   /// must exclude it, or a full server would evict entries that are about to shrink.
   [[nodiscard]] size_t AdvanceBytes() const;
 
   struct Figures : CompressedValues::Figures {
-    uint64_t expanded_for_good = 0;  // entries decompressed after repeated reads
+    uint64_t decompressed_hot = 0;  // entries decompressed after repeated reads
     uint64_t passes = 0;
     std::vector<std::string> incompressible;  // see ValueKinds::Incompressible
   };
@@ -93,7 +93,7 @@ class IdleCompressor {
   [[nodiscard]] std::optional<Idle> AsIdle(const Entry& entry, TimeMs now);
 
   // Each of these returns how much work it has done.
-  size_t ExpandWanted(size_t& room_bytes);
+  size_t ExpandWanted(size_t& free_bytes);
   size_t Walk(TimeMs now);
   size_t CompressQueued(TimeMs now);
 
@@ -109,7 +109,7 @@ class IdleCompressor {
   CompressOptions options_;
   ValueKinds kinds_;
   std::vector<Wanted> wanted_;
-  uint64_t expanded_for_good_ = 0;
+  uint64_t decompressed_hot_ = 0;
   uint64_t passes_ = 0;
   uint64_t changes_ = 0;
 
@@ -127,8 +127,8 @@ class IdleCompressor {
   uint64_t visited_ = 0;
 
   // Memory use during loading.
-  size_t relieved_bytes_ = 0;  // after the last call of Relieve
-  size_t hurried_bytes_ = 0;   // the minimum since Relieve last began a pass
+  size_t relieved_bytes_ = 0;  // after the last call of CompressWhileLoading
+  size_t hurried_bytes_ = 0;   // the minimum since CompressWhileLoading last began a pass
   bool relieves_ = false;      // Relieve calls Step
 
   size_t settled_overhead_ = 0;  // of dictionaries and buffers, when last idle

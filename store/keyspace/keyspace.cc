@@ -91,8 +91,8 @@ const Entry& Keyspace::PlainCopy(const Entry& entry) const {
   return impl_->compressed.PlainCopy(entry);
 }
 
-void Keyspace::NoteRead(uint32_t db, const Entry& entry) const {
-  impl_->compressor.NoteRead(db, entry);
+void Keyspace::RecordRead(uint32_t db, const Entry& entry) const {
+  impl_->compressor.RecordRead(db, entry);
 }
 
 size_t Keyspace::Size(uint32_t db) const {
@@ -126,7 +126,7 @@ bool Keyspace::AnyFieldHasDeadline(TimeMs now) const {
   return found;
 }
 
-bool Keyspace::HadSequences() const { return impl_->databases.had_sequences(); }
+bool Keyspace::HadListsOrSortedSets() const { return impl_->databases.had_sequences(); }
 
 TimeMs Keyspace::MeanDeadline(uint32_t db) const {
   const Table* const table = impl_->TableAt(db);
@@ -217,7 +217,7 @@ uint64_t Keyspace::ScanSlot(uint32_t db, uint32_t slot, uint64_t cursor, TimeMs 
   });
 }
 
-const Entry* Keyspace::Pick(uint32_t db, TimeMs now, DrawBits draw) const {
+const Entry* Keyspace::Pick(uint32_t db, TimeMs now, RandomBits random) const {
   const Table* const table = impl_->TableAt(db);
   if (table == nullptr || table->size() == 0) return nullptr;
   const SlotSet* const own = impl_->own_slots;
@@ -225,7 +225,7 @@ const Entry* Keyspace::Pick(uint32_t db, TimeMs now, DrawBits draw) const {
     return own == nullptr || (*own)[SlotOf(entry.key())];
   };
   for (int tries = 0; tries < kPickTries; ++tries) {
-    const Entry* const entry = table->Pick(draw);
+    const Entry* const entry = table->Pick(random);
     if (entry != nullptr && KeyLives(*entry, now) && is_own(*entry)) return entry;
   }
   // Nearly all entries are dead and not freed yet. So take the first live one after a random place.
@@ -233,7 +233,7 @@ const Entry* Keyspace::Pick(uint32_t db, TimeMs now, DrawBits draw) const {
   const auto take_first = [&](Entry& entry) {
     if (found == nullptr && KeyLives(entry, now) && is_own(entry)) found = &entry;
   };
-  uint64_t cursor = draw() >> (64 - kCursorBits);
+  uint64_t cursor = random() >> (64 - kCursorBits);
   do cursor = table->Scan(cursor, take_first);
   while (cursor != 0 && found == nullptr);
   if (found != nullptr) return found;
@@ -242,10 +242,10 @@ const Entry* Keyspace::Pick(uint32_t db, TimeMs now, DrawBits draw) const {
   return found;
 }
 
-const Entry* Keyspace::Sample(uint32_t db, bool expiring, DrawBits draw) {
+const Entry* Keyspace::Sample(uint32_t db, bool expiring, RandomBits random) {
   Table* const table = impl_->databases[db].table();
   if (table == nullptr) return nullptr;
-  return expiring ? table->PickExpiring(draw) : table->Pick(draw);
+  return expiring ? table->PickExpiring(random) : table->Pick(random);
 }
 
 const Entry* Keyspace::FindStored(uint32_t db, const KeyRef& key) const {
@@ -279,7 +279,7 @@ void Keyspace::Apply(const RecordHeader& header, std::string_view ops,
   Impl& impl = *impl_;
   Databases& dbs = impl.databases;
   dbs.AdvanceTo(header.time_ms);
-  impl.compressor.NoteChanges(ops.size());
+  impl.compressor.RecordChanges(ops.size());
   KeyPositions known(dbs.hash_seed(), positions);
   OpReader reader(ops);
   for (Op op; reader.Next(op);) {
@@ -359,7 +359,7 @@ size_t Keyspace::Impl::SweepDue(TimeMs now, size_t budget, bool& done) {
 
 bool Keyspace::RelieveLoading(bool is_complete) {
   const MemoryUse use = Use();
-  return impl_->compressor.Relieve(use.used - use.freeing, is_complete);
+  return impl_->compressor.CompressWhileLoading(use.used - use.freeing, is_complete);
 }
 
 void Keyspace::MarkStablePages() {
@@ -405,8 +405,8 @@ void Keyspace::RemoveChangeObserver(ChangeObserver& observer) {
   impl_->change_observers.Remove(observer);
   impl_->UseChangeObservers();
 }
-PackedLimits& Keyspace::packed_limits() { return impl_->databases.settings().limits; }
-const PackedLimits& Keyspace::packed_limits() const { return impl_->databases.settings().limits; }
+CompactLimits& Keyspace::compact_limits() { return impl_->databases.settings().limits; }
+const CompactLimits& Keyspace::compact_limits() const { return impl_->databases.settings().limits; }
 
 IdleCompressor& Keyspace::compressor() { return impl_->compressor; }
 const IdleCompressor& Keyspace::compressor() const { return impl_->compressor; }

@@ -11,7 +11,7 @@
 #include "store/base/random_bits.h"
 #include "store/base/slot_set.h"
 #include "store/base/time.h"
-#include "store/collections/packed_limits.h"
+#include "store/collections/compact_limits.h"
 #include "store/keyspace/key_observer.h"
 #include "store/op/op.h"
 #include "store/op/op_databases.h"
@@ -55,8 +55,8 @@ class Keyspace {
   [[nodiscard]] const Entry& Plain(const Entry& entry) const {
     return entry.compressed() ? PlainCopy(entry) : entry;
   }
-  /// See IdleCompressor::NoteRead.
-  void NoteRead(uint32_t db, const Entry& entry) const;
+  /// See IdleCompressor::RecordRead.
+  void RecordRead(uint32_t db, const Entry& entry) const;
   /// The number of keys, as DBSIZE counts them, including expired ones in memory.
   [[nodiscard]] size_t Size(uint32_t db) const;
   [[nodiscard]] size_t SizeWithDeadline(uint32_t db) const;
@@ -65,7 +65,7 @@ class Keyspace {
   /// Whether any field that is live at `now` has a deadline. O(hashes with expired fields).
   [[nodiscard]] bool AnyFieldHasDeadline(TimeMs now) const;
   /// Whether a list or sorted set has existed since startup. O(1).
-  [[nodiscard]] bool HadSequences() const;
+  [[nodiscard]] bool HadListsOrSortedSets() const;
   /// The mean deadline of the keys that have one. 0: no key has one.
   [[nodiscard]] TimeMs MeanDeadline(uint32_t db) const;
   [[nodiscard]] bool HasRows() const;
@@ -95,10 +95,10 @@ class Keyspace {
   uint64_t ScanSlots(uint32_t db, const SlotSet& slots, uint64_t cursor, TimeMs now,
                      FunctionRef<void(const Entry&)> visit) const;
   /// A random live entry, or nullptr when there is none.
-  [[nodiscard]] const Entry* Pick(uint32_t db, TimeMs now, DrawBits draw) const;
+  [[nodiscard]] const Entry* Pick(uint32_t db, TimeMs now, RandomBits random) const;
   /// A random entry for eviction, possibly expired, or nullptr if there is none. With
   /// `expiring`, picks only entries with a deadline. O(1), however few of them there are.
-  [[nodiscard]] const Entry* Sample(uint32_t db, bool expiring, DrawBits draw);
+  [[nodiscard]] const Entry* Sample(uint32_t db, bool expiring, RandomBits random);
   /// The entry of `key`, even if it has expired.
   [[nodiscard]] const Entry* FindStored(uint32_t db, const KeyRef& key) const;
   /// Visits the numbered databases that have held a key since they were last flushed.
@@ -132,7 +132,7 @@ class Keyspace {
   /// Frees expired and detached data and compacts the tables, doing about `budget` units of
   /// work. `now` is the time of the newest record. Returns false if work remains.
   bool Sweep(TimeMs now, size_t budget);
-  /// Call this after loading each piece of a state. See IdleCompressor::Relieve.
+  /// Call this after loading each piece of a state. See IdleCompressor::CompressWhileLoading.
   bool RelieveLoading(bool is_complete = false);
   /// Marks pages that rarely change, for denser compaction. Call it about ten times a second.
   void MarkStablePages();
@@ -151,8 +151,8 @@ class Keyspace {
   [[nodiscard]] EventObserver* event_observer() const;
   void AddChangeObserver(ChangeObserver& observer);
   void RemoveChangeObserver(ChangeObserver& observer);
-  PackedLimits& packed_limits();
-  [[nodiscard]] const PackedLimits& packed_limits() const;
+  CompactLimits& compact_limits();
+  [[nodiscard]] const CompactLimits& compact_limits() const;
   IdleCompressor& compressor();
   [[nodiscard]] const IdleCompressor& compressor() const;
   /// Defines how entries record their use.

@@ -96,12 +96,12 @@ class DigestSink final : public CaptureSink {
   void OnTombstone(const SessionKey& key, TimeMs until) override {
     sum_ += fingerprint_.Begin(Part::kTombstone).Text(key.view()).Time(until).sum();
   }
-  void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) override {
+  void OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) override {
     sum_ += fingerprint_.Begin(Part::kTombstone)
                 .Text(key.view())
                 .Time(until)
-                .Text(spent.session.view())
-                .Text(spent.nonce.view())
+                .Text(rotated.session.view())
+                .Text(rotated.nonce.view())
                 .sum();
   }
   void OnEnded(std::string_view record) override {
@@ -197,9 +197,9 @@ void DigestSink::OnSession(const CapturedSession& session) {
       .Time(view.auth_at)
       .Time(view.idle_ms)
       .Time(view.abs_ms)
-      .Text(view.spent);
-  for (const SpentToken& spent : session.spent)
-    fingerprint_.Text(spent.nonce.view()).Time(spent.grace_until).Time(spent.rotated_at);
+      .Text(view.rotated);
+  for (const RotatedToken& rotated : session.rotated)
+    fingerprint_.Text(rotated.nonce.view()).Time(rotated.grace_until).Time(rotated.rotated_at);
   const Sum sum = fingerprint_.sum();
   sum_ += sum;
   ForEachMeta(view, session.names, [&](const SessionItem& item) { AddItem(sum, item, true); });

@@ -6,7 +6,7 @@
 #include "store/base/check.h"
 #include "store/collections/hash_type.h"
 #include "store/collections/hash_value.h"
-#include "store/collections/timed_pack.h"
+#include "store/collections/timed_walk.h"
 #include "store/collections/value_types.h"
 #include "store/keyspace/databases.h"
 #include "store/keyspace/idle_compressor.h"
@@ -31,7 +31,7 @@ KeyspaceLoader::KeyspaceLoader(Keyspace& keys, TimeMs time)
     : keys_(keys), time_(time), sessions_(keys.sessions(), time) {
   CHECK(keys.stored().used().empty());
   keys.stored().AdvanceTo(time);
-  keys.compressor().NoteChanges(1);
+  keys.compressor().RecordChanges(1);
 }
 
 Result<void> KeyspaceLoader::CheckNew(uint64_t db, std::string_view key, TimeMs deadline) const {

@@ -58,7 +58,7 @@ class KeyspaceLoader {
     TimeMs deadline = kNoDeadline;
     uint64_t size = 0;
     uint64_t elements = 0;                   // of a collection, so far
-    std::string bytes;                       // of a string or of timed_pack.h, so far
+    std::string bytes;                       // of a string or of timed_walk.h, so far
     std::unique_ptr<Collection> collection;  // of Encoding::kTable, so far
   };
 

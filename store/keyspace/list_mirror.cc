@@ -23,15 +23,15 @@ void ListMirror::WillApply(const Op& op, const Entry& list) {
     has_stale_back_ = true;
     end_ = first;
   } else {
-    NoteInside(first, removed, op.payload, list);
+    RecordInside(first, removed, op.payload, list);
     end_ = end_ - removed + op.count;
   }
   // To send the list again may be less work than to send its changes.
   if (empty() || splice_bytes_ > CollectionOf(list)->memory().block_bytes) *this = {};
 }
 
-void ListMirror::NoteInside(size_t index, size_t removed, std::string_view elements,
-                            const Entry& list) {
+void ListMirror::RecordInside(size_t index, size_t removed, std::string_view elements,
+                              const Entry& list) {
   Splice splice{stale_front_ + index - begin_, removed, std::string(elements)};
   if (removed == 0) {
     splice.removed = 1;

@@ -43,7 +43,7 @@ class ListMirror {
     std::string elements;  // as in the payload of an op
   };
 
-  void NoteInside(size_t index, size_t removed, std::string_view elements, const Entry& list);
+  void RecordInside(size_t index, size_t removed, std::string_view elements, const Entry& list);
 
   size_t begin_ = 0;  // the copied part, in the list
   size_t end_ = 0;

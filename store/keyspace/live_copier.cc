@@ -68,10 +68,12 @@ void LiveCopier::Scan(TimeMs now) {
   Walk& walk = walks_.front();
   const SlotSet* const slots = options_.slots;
   const SessionSpace& sessions = keys_.sessions();
-  const auto note_key = [&](const Entry& entry) { AddFound({.db = walk.db, .key = entry.key()}); };
+  const auto record_key = [&](const Entry& entry) {
+    AddFound({.db = walk.db, .key = entry.key()});
+  };
   if (walk.of == Walk::Of::kKeys) {
-    walk.cursor = slots == nullptr ? keys_.Scan(walk.db, walk.cursor, now, note_key)
-                                   : keys_.ScanSlots(walk.db, *slots, walk.cursor, now, note_key);
+    walk.cursor = slots == nullptr ? keys_.Scan(walk.db, walk.cursor, now, record_key)
+                                   : keys_.ScanSlots(walk.db, *slots, walk.cursor, now, record_key);
   } else if (slots == nullptr) {
     walk.cursor = sessions.Scan(walk.cursor, now, [&](const Entry&, const SessionView& session) {
       AddFound({.kind = PartKind::kSession, .key = session.key});

@@ -116,7 +116,7 @@ struct ValueKinds::Kind {
 };
 
 /// The work of learning one dictionary. Another thread may do it, and outlive the keyspace.
-struct ValueKinds::Lesson {
+struct ValueKinds::Training {
   Samples samples;
   std::shared_ptr<const Dictionary> old;  // nullptr: the kind has none
 
@@ -173,7 +173,7 @@ ValueKinds::Kind& ValueKinds::Make(ValueType type, std::string_view name) {
   return kind;
 }
 
-bool ValueKinds::HasRoomForKind() const {
+bool ValueKinds::HasCapacityForKind() const {
   const size_t limit = options_.table_bytes_max;
   const auto named = static_cast<size_t>(std::count_if(
       kinds_.begin(), kinds_.end(), [](const auto& kind) { return !kind->name.empty(); }));
@@ -194,7 +194,7 @@ ValueKinds::Kind& ValueKinds::Of(ValueType type, std::string_view name, bool cou
   Kind* kind = Find(type, name);
   if (kind == nullptr) {
     Kind* const shared = Find(type, {});
-    if (counts && !name.empty() && HasRoomForKind() && IsCommon(type, name)) {
+    if (counts && !name.empty() && HasCapacityForKind() && IsCommon(type, name)) {
       kind = &Make(type, name);
       // The shared kind has got the first values of the new one.
       if (shared != nullptr && shared->state == KindState::kSampling) {
@@ -221,7 +221,7 @@ void ValueKinds::Clear() {
   kinds_.clear();
   samplers_ = learners_ = 0;
   lesson_.reset();
-  pupil_ = nullptr;
+  training_kind_ = nullptr;
 }
 
 // A pass
@@ -254,7 +254,7 @@ void ValueKinds::Offer(Kind& kind, std::string_view value) {
     AwaitLesson(kind);
 }
 
-void ValueKinds::Note(Kind& kind, size_t plain_bytes, size_t stored_bytes) {
+void ValueKinds::Record(Kind& kind, size_t plain_bytes, size_t stored_bytes) {
   if (kind.state != KindState::kCompressing) return;
   const unsigned doublings = std::min(kind.futile, kDoublingsMax);
   kind.window_plain_bytes += plain_bytes;
@@ -319,20 +319,21 @@ std::optional<TimeMs> ValueKinds::EndPass() {
 
 bool ValueKinds::Learn(TimeMs now, bool at_once) {
   if (lesson_ == nullptr) {
-    pupil_ = std::find_if(kinds_.begin(), kinds_.end(), [](const std::unique_ptr<Kind>& kind) {
-               return kind->state == KindState::kLearning;
-             })->get();
-    lesson_ = std::make_shared<Lesson>();
-    lesson_->samples = std::exchange(pupil_->samples, {});
-    if (pupil_->dictionary) lesson_->old = values_.At(*pupil_->dictionary);
+    training_kind_ =
+        std::find_if(kinds_.begin(), kinds_.end(), [](const std::unique_ptr<Kind>& kind) {
+          return kind->state == KindState::kLearning;
+        })->get();
+    lesson_ = std::make_shared<Training>();
+    lesson_->samples = std::exchange(training_kind_->samples, {});
+    if (training_kind_->dictionary) lesson_->old = values_.At(*training_kind_->dictionary);
     if (at_once || !options_.offload)
       lesson_->Run();
     else
       options_.offload([lesson = lesson_] { lesson->Run(); });
   }
   if (!lesson_->done.load(std::memory_order_acquire)) return false;
-  const std::shared_ptr<Lesson> lesson = std::exchange(lesson_, nullptr);
-  Kind& kind = *std::exchange(pupil_, nullptr);
+  const std::shared_ptr<Training> lesson = std::exchange(lesson_, nullptr);
+  Kind& kind = *std::exchange(training_kind_, nullptr);
   --learners_;
   --samplers_;
   kind.sample_bytes = 0;
@@ -341,7 +342,7 @@ bool ValueKinds::Learn(TimeMs now, bool at_once) {
   return was_suspended || kind.retries_next;
 }
 
-void ValueKinds::Conclude(Kind& kind, const Lesson& lesson, TimeMs now) {
+void ValueKinds::Conclude(Kind& kind, const Training& lesson, TimeMs now) {
   kind.state = KindState::kCompressing;
   kind.suspended = false;
   kind.values = 0;

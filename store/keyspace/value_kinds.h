@@ -39,7 +39,7 @@ class ValueKinds {
   ValueKinds(CompressedValues& values, const CompressOptions& options);
   ~ValueKinds();
 
-  ///   changes  the total of IdleCompressor::NoteChanges
+  ///   changes  the total of IdleCompressor::RecordChanges
   ///   wakes    returns all resting kinds to sampling
   void BeginPass(TimeMs now, uint64_t changes, bool wakes);
   /// The kind of an idle value.
@@ -52,7 +52,7 @@ class ValueKinds {
   /// Offers an idle value as a training sample, whether or not it is then compressed.
   void Offer(Kind& kind, std::string_view value);
   /// Records a value's size before and after compression.
-  void Note(Kind& kind, size_t plain_bytes, size_t stored_bytes);
+  void Record(Kind& kind, size_t plain_bytes, size_t stored_bytes);
   /// Returns when the next pass is needed, or nullopt if only after the keyspace changes.
   [[nodiscard]] std::optional<TimeMs> EndPass();
 
@@ -71,7 +71,7 @@ class ValueKinds {
   [[nodiscard]] size_t WorkBytes() const;
 
  private:
-  struct Lesson;
+  struct Training;
   /// Counts a name that has no kind yet. Names that collide decrement each other's count.
   struct Candidate {
     uint32_t hash = 0;
@@ -80,11 +80,11 @@ class ValueKinds {
 
   [[nodiscard]] Kind* Find(ValueType type, std::string_view name);
   [[nodiscard]] Kind& Make(ValueType type, std::string_view name);
-  [[nodiscard]] bool HasRoomForKind() const;
+  [[nodiscard]] bool HasCapacityForKind() const;
   [[nodiscard]] bool IsCommon(ValueType type, std::string_view name);
   void StopSampling(Kind& kind);
   void AwaitLesson(Kind& kind);
-  void Conclude(Kind& kind, const Lesson& lesson, TimeMs now);
+  void Conclude(Kind& kind, const Training& lesson, TimeMs now);
 
   CompressedValues& values_;
   const CompressOptions& options_;
@@ -92,10 +92,10 @@ class ValueKinds {
   std::array<Candidate, 512> candidates_{};
   TimeMs pass_began_ = 0;
   uint64_t pass_changes_ = 0;
-  size_t samplers_ = 0;             // kinds that hold samples
-  size_t learners_ = 0;             // kinds that hold enough samples to train
-  std::shared_ptr<Lesson> lesson_;  // the running training, or nullptr
-  Kind* pupil_ = nullptr;           // the kind that is being trained
+  size_t samplers_ = 0;               // kinds that hold samples
+  size_t learners_ = 0;               // kinds that hold enough samples to train
+  std::shared_ptr<Training> lesson_;  // the running training, or nullptr
+  Kind* training_kind_ = nullptr;     // the kind that is being trained
 };
 
 }  // namespace cloakroom

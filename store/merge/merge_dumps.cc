@@ -19,23 +19,23 @@ constexpr size_t kSampledKeysMax = 1024;
 // A run of slots is unlikely to be empty if so many of them would have keys, spread evenly.
 constexpr size_t kMissedSlotsMin = 16;
 
-class DumpFactsSink final : public RdbSink {
+class DumpInfoSink final : public RdbSink {
  public:
   Result<void> Aux(std::string_view name, std::string_view value) override {
     int64_t number = 0;
     const bool is_number = ParseInteger(value, number);
-    if (name == "repl-id") facts.history = value;
-    if (name == "repl-offset" && is_number) facts.offset = number;
+    if (name == "repl-id") info.history = value;
+    if (name == "repl-offset" && is_number) info.offset = number;
     if (name == "ctime" && is_number) saved_s = std::clamp<int64_t>(number, 0, kDeadlineMax / 1000);
     return {};
   }
   Result<void> Begin(const RdbKey& key) override {
-    ++facts.keys;
-    facts.slots.set(SlotOf(key.key));
+    ++info.keys;
+    info.slots.set(SlotOf(key.key));
     const uint64_t hash = HashBytes(key.key, key.db);
-    if (facts.sample.size() < kSampledKeysMax || hash < *facts.sample.rbegin())
-      facts.sample.insert(hash);
-    if (facts.sample.size() > kSampledKeysMax) facts.sample.erase(std::prev(facts.sample.end()));
+    if (info.sample.size() < kSampledKeysMax || hash < *info.sample.rbegin())
+      info.sample.insert(hash);
+    if (info.sample.size() > kSampledKeysMax) info.sample.erase(std::prev(info.sample.end()));
     return {};
   }
   Result<void> Part(std::span<const std::string_view> /*strings*/) override { return {}; }
@@ -46,12 +46,12 @@ class DumpFactsSink final : public RdbSink {
   Result<void> End() override { return {}; }
   Result<void> Other(const RdbKey& /*key*/, std::string_view /*type*/) override { return {}; }
 
-  DumpFacts facts;
+  DumpInfo info;
   int64_t saved_s = 0;
 };
 
 /// Two shards have the same key only if it has moved between the moments of their files.
-bool HaveMostlySameKeys(const DumpFacts& a, const DumpFacts& b) {
+bool HaveMostlySameKeys(const DumpInfo& a, const DumpInfo& b) {
   const auto shared =
       std::ranges::count_if(a.sample, [&b](uint64_t hash) { return b.sample.contains(hash); });
   return 2 * static_cast<size_t>(shared) > std::min(a.sample.size(), b.sample.size());
@@ -61,7 +61,7 @@ bool HaveMostlySameKeys(const DumpFacts& a, const DumpFacts& b) {
 
 Result<void> ExamineDump(Disk& disk, const SourceSettings& settings, MergeSource& source) {
   TRY(const DiskFilePtr file, disk.OpenNow(source.path, Disk::Mode::kRead));
-  DumpFactsSink sink;
+  DumpInfoSink sink;
   RdbReader reader(sink);
   std::string piece(kDumpPieceBytes, '\0');
   for (uint64_t offset = 0, got = 1; got > 0; offset += got) {
@@ -69,9 +69,9 @@ Result<void> ExamineDump(Disk& disk, const SourceSettings& settings, MergeSource
     TRY_VOID(reader.Feed(std::string_view(piece).substr(0, got)));
   }
   TRY_VOID(reader.Finish());
-  sink.facts.skips_other_types = settings.skips_other_types;
+  sink.info.skips_other_types = settings.skips_other_types;
   source.end.time_ms = sink.saved_s * 1000;
-  source.dump = std::make_shared<const DumpFacts>(std::move(sink.facts));
+  source.dump = std::make_shared<const DumpInfo>(std::move(sink.info));
   return {};
 }
 
@@ -109,16 +109,16 @@ Result<void> ChooseDumps(std::span<const MergeSource> sources, MergePlan& plan) 
       plan.parts.empty() ? 0 : std::ranges::min(plan.parts, {}, &MergePart::shard).shard;
   std::vector<MergePart> parts;
   for (const MergeSource* const source : dumps) {
-    const DumpFacts& facts = *source->dump;
+    const DumpInfo& info = *source->dump;
     const auto twin = std::ranges::find_if(parts, [&](const MergePart& part) {
-      return !facts.history.empty() && part.source->dump->history == facts.history;
+      return !info.history.empty() && part.source->dump->history == info.history;
     });
     if (twin != parts.end()) {
       plan.twins[source] = twin->source;
       continue;
     }
     for (const MergePart& part : parts)
-      if (HaveMostlySameKeys(*part.source->dump, facts))
+      if (HaveMostlySameKeys(*part.source->dump, info))
         return Fail(Code::kInvalid,
                     "{} and {} have mostly the same keys, but it is unknown which is newer. If "
                     "they are from the same shard, as a primary and its replica are, name only "

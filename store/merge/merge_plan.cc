@@ -49,18 +49,18 @@ ShardId ShardOfSource(const MergeSource& source, const Topology* newest) {
   return by_epoch;
 }
 
-bool WasInStep(const MergeSource& source, ShardId id, const Topology* newest) {
+bool WasInSync(const MergeSource& source, ShardId id, const Topology* newest) {
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
   return shard != nullptr &&
          std::ranges::any_of(shard->replicas, [&source](const ShardReplica& copy) {
-           return copy.node == source.node && copy.in_step;
+           return copy.node == source.node && copy.in_sync;
          });
 }
 
 Currency CurrencyOf(const MergeSource& source, ShardId shard, const Topology* newest) {
   if (!source.is_directory) return Currency::kBackup;
   if (source.log_directory.empty()) return Currency::kNoLog;
-  return WasInStep(source, shard, newest) ? Currency::kCurrent : Currency::kNotInStep;
+  return WasInSync(source, shard, newest) ? Currency::kCurrent : Currency::kNotInSync;
 }
 
 Claim ClaimOf(const MergeSource& source, const Topology* newest) {

@@ -16,7 +16,7 @@ enum class Currency : uint8_t {
   kCurrent,    // the directory of an in-sync node, with a log
   kBackup,     // a backup, as of the time it was taken
   kNoLog,      // a directory, as of its last snapshot
-  kNotInStep,  // the directory of a node that lagged, or is not known to have been in sync
+  kNotInSync,  // the directory of a node that lagged, or is not known to have been in sync
 };
 
 /// One source's contribution to the result.

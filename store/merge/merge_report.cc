@@ -56,9 +56,9 @@ void ReportDumps(const MergePlan& plan, MergeReport& report) {
   for (const MergePart& part : plan.parts) {
     const MergeSource& source = *part.source;
     if (source.dump == nullptr) continue;
-    report.facts.push_back(fmt::format("dump file: {} keys in {} from {}, as of {}",
-                                       source.dump->keys, CountText(source.dump->slots),
-                                       source.path, EndText(source)));
+    report.summary.push_back(fmt::format("dump file: {} keys in {} from {}, as of {}",
+                                         source.dump->keys, CountText(source.dump->slots),
+                                         source.path, EndText(source)));
     if (const SlotSet shared = used & source.dump->slots; shared.any())
       report.warnings.push_back(fmt::format(
           "{} and older dump files have keys in the same {}. Where they have the same key, it "
@@ -67,7 +67,7 @@ void ReportDumps(const MergePlan& plan, MergeReport& report) {
     used |= source.dump->slots;
   }
   if (used.any() && plan.parts.back().source->dump == nullptr)
-    report.facts.emplace_back(
+    report.summary.emplace_back(
         "Where a backup and a dump file have the same key, the backup counts");
   // Of the files of `redis-cli --cluster backup`, those with sessions are backups. They fill gaps.
   const auto may_fill = [](const MergePart& part) { return !part.source->snapshot.empty(); };
@@ -79,14 +79,15 @@ void ReportDumps(const MergePlan& plan, MergeReport& report) {
 
 void ReportPart(const MergePart& part, bool knows_slots, MergeReport& report) {
   const MergeSource& source = *part.source;
-  report.facts.push_back(fmt::format("shard {}: {} from {}, as of record {} of {}", part.shard,
-                                     knows_slots ? SlotsText(part.slots, CountText) : "all entries",
-                                     source.path, source.end.sequence, EndText(source)));
+  report.summary.push_back(
+      fmt::format("shard {}: {} from {}, as of record {} of {}", part.shard,
+                  knows_slots ? SlotsText(part.slots, CountText) : "all entries", source.path,
+                  source.end.sequence, EndText(source)));
   const auto warn = [&](std::string_view what) {
     report.warnings.push_back(fmt::format("{} {}", source.path, what));
   };
   if (part.currency == Currency::kNoLog) warn("has no log: changes after its last image are lost");
-  if (part.currency == Currency::kNotInStep && source.vote != nullptr)
+  if (part.currency == Currency::kNotInSync && source.vote != nullptr)
     warn("is of a node that was not in step: it may lack confirmed writes and logouts");
   if (part.outdated.any())
     warn(fmt::format("gives {} that have moved away since. No input has a later state of them",
@@ -106,9 +107,9 @@ MergeReport ReportOf(const MergePlan& plan, std::span<const MergeSource> sources
     const auto users = std::ranges::count_if(newest->settings, [](const auto& setting) {
       return setting.first.starts_with(kUserSetting) && !setting.second.empty();
     });
-    report.facts.push_back(fmt::format("cluster {:016x}, version {}: {} shards, {} users",
-                                       newest->cluster, newest->version, newest->shards.size(),
-                                       users));
+    report.summary.push_back(fmt::format("cluster {:016x}, version {}: {} shards, {} users",
+                                         newest->cluster, newest->version, newest->shards.size(),
+                                         users));
     for (const auto& [shard, slots] : plan.missing)
       report.missing.push_back(MissingText(*newest, shard, slots));
   } else if (plan.parts.back().source->dump == nullptr) {
@@ -121,16 +122,16 @@ MergeReport ReportOf(const MergePlan& plan, std::span<const MergeSource> sources
   ReportDumps(plan, report);
   for (const MergeSource& source : sources)
     if (const auto twin = plan.twins.find(&source); twin != plan.twins.end())
-      report.facts.push_back(fmt::format(
+      report.summary.push_back(fmt::format(
           "nothing from {}: it and {} are of one shard, as a primary and its replica are, and it "
           "is not the newer one",
           source.path, twin->second->path));
     else if (std::ranges::find(plan.parts, &source, &MergePart::source) == plan.parts.end())
-      report.facts.push_back(fmt::format("nothing from {}: {}", source.path,
-                                         source.has_state
-                                             ? "it has no slot in a newer state than the others"
-                                         : source.until.time_ms ? "it has no data of that time"
-                                                                : "it has no data"));
+      report.summary.push_back(fmt::format("nothing from {}: {}", source.path,
+                                           source.has_state
+                                               ? "it has no slot in a newer state than the others"
+                                           : source.until.time_ms ? "it has no data of that time"
+                                                                  : "it has no data"));
   return report;
 }
 

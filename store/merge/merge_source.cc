@@ -61,8 +61,8 @@ Result<void> ExamineDirectory(Disk& disk, const std::string& log_name, MergeSour
   source.end = {.sequence = end.newest.sequence,
                 .epoch = end.newest.epoch,
                 .time_ms = end.newest.time_ms,
-                .ahead_ms = end.clock.offsets.newest(),
-                .clock_skew_ms = end.clock.ahead_ms - end.clock.offsets.newest()};
+                .wall_offset_ms = end.clock.offsets.newest(),
+                .clock_skew_ms = end.clock.wall_offset_ms - end.clock.offsets.newest()};
   return {};
 }
 

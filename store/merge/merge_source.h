@@ -16,7 +16,7 @@
 namespace cloakroom {
 
 /// The metadata of a Redis dump file, which records neither its shard nor its slots.
-struct DumpFacts {
+struct DumpInfo {
   std::string history;  // the replication id, which a primary shares with its replicas; or empty
   int64_t offset = 0;   // the replication offset
   uint64_t keys = 0;
@@ -35,12 +35,12 @@ struct MergeSource {
   TopologyDocumentPtr origin = nullptr;  // see Keyspace::origin
   TopologyDocumentPtr vote = nullptr;    // the newest topology that the directory's node knew
   NodeId node = kNoNode;
-  std::shared_ptr<const DumpFacts> dump = nullptr;  // nullptr: not a Redis dump file
+  std::shared_ptr<const DumpInfo> dump = nullptr;  // nullptr: not a Redis dump file
   std::string snapshot{};  // the path of the snapshot extracted from a dump file, if any
   RecoverUntil until{};    // how far the log of a directory is read
 
   /// The wall clock at the end of the state.
-  [[nodiscard]] TimeMs wall_ms() const { return end.time_ms + end.ahead_ms; }
+  [[nodiscard]] TimeMs wall_ms() const { return end.time_ms + end.wall_offset_ms; }
 };
 
 /// The settings of a server that matter for reading its data.

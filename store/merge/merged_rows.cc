@@ -24,7 +24,7 @@ bool IsListMirrored(const Keyspace& keys, const Entry& list) {
   const ItemView others(&list);
   others.ForEach({0, others.size()}, false, [&](std::string_view item) {
     const Scored other = Scored::Of(item);
-    const FriendPair pair = FriendPair{name.ns, name.user, other.member}.AtHome();
+    const FriendPair pair = FriendPair{name.ns, name.user, other.member}.AtOwner();
     if (FindFriendRow(keys, pair).Mirrored() != FindFriendRow(keys, pair.Mirrored()) &&
         RowKey::Of(kFriendOutboxDb, {pair.ns, pair.user, pair.other}).Find(keys) == nullptr)
       is_mirrored = false;

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "store/operations/sessions/far_login.h"
 #include "store/operations/sessions/logout_quota.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
@@ -40,9 +40,10 @@ PastLogins FindPastLogins(const SessionSpace& sessions, TimeMs now) {
   PastLogins logins;
   ForEachToken(sessions, now, [&](const SessionKey& key, const SessionSpace::Found& found) {
     if (found.entry == nullptr || found.view.own_handle == nullptr) return;
-    for (size_t i = 0; i < found.view.spent_count(); ++i)  // one may be a ticket: see far_login.h
-      if (sessions.Find(found.view.spent_key(i), now).nonce.chosen())
-        logins.arrived[WithoutSlot(found.view.spent_key(i))] = key;
+    for (size_t i = 0; i < found.view.rotated_count();
+         ++i)  // one may be a ticket: see remote_login.h
+      if (sessions.Find(found.view.rotated_key(i), now).nonce.chosen())
+        logins.arrived[WithoutSlot(found.view.rotated_key(i))] = key;
     if (found.view.anonymous()) return;
     logins.at[found.view.handle()] = found.view.abs_start;
     logins.arrived[WithoutSlot(key)] = key;
@@ -70,26 +71,26 @@ void SettleMergedSessions(const SessionSpace& sessions, TimeMs now,
                           FunctionRef<void(WriteBatch& batch)> commit) {
   using TokenState = SessionSpace::TokenState;
   const PastLogins logins = FindPastLogins(sessions, now);
-  std::vector<LeavingSession> waiting;
+  std::vector<OutgoingSession> waiting;
   std::vector<SessionKey> ended;
   ForEachToken(sessions, now, [&](const SessionKey& key, const SessionSpace::Found& found) {
     const SlotAge age = age_of(key.slot());
     if (found.entry == nullptr) {  // it may have ended while it waited
       const auto arrived = logins.arrived.find(WithoutSlot(key));
       if (age.is_current && arrived != logins.arrived.end()) ended.push_back(arrived->second);
-    } else if (IsLeaving(sessions, found, now)) {
-      waiting.push_back(LeavingOf(sessions, found, now));
+    } else if (IsOutgoing(sessions, found, now)) {
+      waiting.push_back(OutgoingOf(sessions, found, now));
     } else if (!age.is_current && HasEndedSince(sessions, found.view, age.as_of, logins, now)) {
       ended.push_back(key);
     }
   });
   WriteBatch batch;
-  for (const LeavingSession& login : waiting) {
+  for (const OutgoingSession& login : waiting) {
     if (age_of(login.parked.slot()).is_current) {
       RefuseArrival(sessions, login.next, now, batch);
-      UndoLeaving(sessions, login, now, batch);
+      UndoOutgoing(sessions, login, now, batch);
     } else if (sessions.Find(login.next, now).state == TokenState::kUnknown) {
-      UndoLeaving(sessions, login, now, batch);
+      UndoOutgoing(sessions, login, now, batch);
     } else {
       ended.push_back(login.parked);
     }

@@ -12,7 +12,7 @@
 #include "store/merge/merged_rows.h"
 #include "store/merge/merged_sessions.h"
 #include "store/op/op_reader.h"
-#include "store/rows/id_survey.h"
+#include "store/rows/id_scan.h"
 #include "store/snapshot/snapshot_writer.h"
 
 namespace cloakroom {
@@ -49,11 +49,11 @@ class MergedState {
 
   [[nodiscard]] Result<void> Copy(const MergePart& part, Keyspace& from) {
     const MergeSource& source = *part.source;
-    const TimeMs shift = source.end.ahead_ms - header_.ahead_ms;
+    const TimeMs shift = source.end.wall_offset_ms - header_.wall_offset_ms;
     const SlotAge age{source.end.time_ms + shift, is_backup_ || IsCurrent(part)};
     for (uint32_t slot = 0; slot < kSlotCount; ++slot)
       if (part.slots[slot] && from.sessions().SlotSize(slot) > 0) ages_[slot] = age;
-    if (plan_.newest == nullptr) NoteEnded(from.sessions(), source.end.time_ms, shift);
+    if (plan_.newest == nullptr) RecordEnded(from.sessions(), source.end.time_ms, shift);
     CopyRevocations(from.sessions(), shift);
     return CopyEntries(part, from, shift);
   }
@@ -70,7 +70,7 @@ class MergedState {
         keys_.sessions(), header_.time_ms, [this](uint32_t slot) { return ages_[slot]; },
         [this](WriteBatch& batch) { Commit(batch); });
     Topology origin = plan_.newest == nullptr ? Topology() : Origin();
-    if (!IsOfOneTime()) NoteLoss(origin, id_margin);
+    if (!IsOfOneTime()) RecordLoss(origin, id_margin);
     if (plan_.newest != nullptr) {
       TRY(const TopologyDocumentPtr document, EncodeTopology(origin));
       batch_.SetOrigin(document->bytes);
@@ -84,7 +84,7 @@ class MergedState {
  private:
   [[nodiscard]] bool IsCurrent(const MergePart& part) const {
     return part.currency == Currency::kCurrent &&
-           part.source->wall_ms() + kSameEndMs > header_.time_ms + header_.ahead_ms;
+           part.source->wall_ms() + kSameEndMs > header_.time_ms + header_.wall_offset_ms;
   }
 
   /// Whether the parts are a state that the whole cluster has had.
@@ -98,12 +98,12 @@ class MergedState {
            AreRowsConsistent(keys_);
   }
 
-  void NoteLoss(Topology& origin, int64_t id_margin) const {
-    IdSurvey survey;
-    while (survey.Step(keys_, header_.time_ms)) {
+  void RecordLoss(Topology& origin, int64_t id_margin) const {
+    IdScan scan;
+    while (scan.Step(keys_, header_.time_ms)) {
     }
-    RaiseIdFloor(origin, survey.Floor(id_margin));
-    for (const std::string& table : survey.tables()) RequireTableCheck(origin.settings, table);
+    RaiseIdFloor(origin, scan.Floor(id_margin));
+    for (const std::string& table : scan.tables()) RequireTableCheck(origin.settings, table);
   }
 
   void Commit(WriteBatch& batch) {
@@ -113,7 +113,7 @@ class MergedState {
   }
 
   /// Records the sessions that had ended in a source, because another source may have a copy.
-  void NoteEnded(const SessionSpace& from, TimeMs its_end, TimeMs shift) {
+  void RecordEnded(const SessionSpace& from, TimeMs its_end, TimeMs shift) {
     const SlotSet all = ~SlotSet();
     SessionSpace::Placed placed;
     uint64_t cursor = 0;

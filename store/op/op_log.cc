@@ -24,7 +24,7 @@ struct Chunk {
   uint64_t sought = 0;
   size_t sought_at = 0;
 
-  [[nodiscard]] size_t room() const { return capacity - used; }
+  [[nodiscard]] size_t available() const { return capacity - used; }
 };
 
 void WriteRecord(char* out, const RecordHeader& header, std::string_view ops) {
@@ -61,7 +61,7 @@ struct OpLog::Impl {
   Chunk* ChunkFor(size_t size, uint64_t sequence);
   void DropOldest();
   void Shrink(uint64_t capacity_max);
-  void MakeRoom(uint64_t wanted, uint64_t next);
+  void EnsureCapacity(uint64_t wanted, uint64_t next);
 
   uint64_t bytes_max = 0;
   uint64_t held_from = kHoldNone;
@@ -75,7 +75,7 @@ struct OpLog::Impl {
 };
 
 Chunk* OpLog::Impl::ChunkFor(size_t size, uint64_t sequence) {
-  if (!chunks.empty() && chunks.back().room() >= size) [[likely]]
+  if (!chunks.empty() && chunks.back().available() >= size) [[likely]]
     return &chunks.back();
   const uint64_t most = held_from == kHoldNone ? bytes_max : std::max(bytes_max, held_bytes_max);
   if (size > most || size - kHeaderBytes > UINT32_MAX) {
@@ -84,7 +84,7 @@ Chunk* OpLog::Impl::ChunkFor(size_t size, uint64_t sequence) {
   }
   const uint64_t usual = std::min(kChunkBytesMax, std::max(bytes_max / kChunksMin, uint64_t{1}));
   const uint64_t wanted = std::max<uint64_t>(usual, size);
-  MakeRoom(wanted, sequence);
+  EnsureCapacity(wanted, sequence);
   Chunk chunk{.bytes = spare.capacity == wanted ? std::exchange(spare, Chunk{}).bytes
                                                 : std::make_unique_for_overwrite<char[]>(wanted),
               .capacity = wanted,
@@ -96,7 +96,7 @@ Chunk* OpLog::Impl::ChunkFor(size_t size, uint64_t sequence) {
 
 /// Drops the oldest chunks until `wanted` more bytes fit. Held records may take more. `next` is the
 /// first record that is in no chunk yet.
-void OpLog::Impl::MakeRoom(uint64_t wanted, uint64_t next) {
+void OpLog::Impl::EnsureCapacity(uint64_t wanted, uint64_t next) {
   while (!chunks.empty() && capacity + wanted > bytes_max) {
     const uint64_t end = chunks.size() == 1 ? next : chunks[1].first;
     if (end > held_from && capacity + wanted <= held_bytes_max) return;
@@ -160,14 +160,14 @@ uint64_t OpLog::bytes() const { return impl_->bytes; }
 
 void OpLog::set_backlog_bytes_max(uint64_t bytes_max) {
   impl_->bytes_max = bytes_max;
-  impl_->MakeRoom(0, impl_->last + 1);
+  impl_->EnsureCapacity(0, impl_->last + 1);
   impl_->spare = Chunk{};
 }
 
 void OpLog::HoldFrom(uint64_t sequence, uint64_t bytes_max) {
   impl_->held_from = sequence;
   impl_->held_bytes_max = bytes_max;
-  impl_->MakeRoom(0, impl_->last + 1);
+  impl_->EnsureCapacity(0, impl_->last + 1);
 }
 
 bool OpLog::Read(uint64_t sequence,

@@ -17,7 +17,7 @@ constexpr uint8_t kHasFields = 4;
 constexpr uint8_t kOrdersFields = 8;  // builds before 9 ignore it
 
 /// The maximum encoded size of a count and the strings.
-size_t RoomOf(StringSpan strings) {
+size_t BytesMaxOf(StringSpan strings) {
   size_t bytes = kVarintBytesMax * (1 + strings.size());
   for (const std::string_view text : strings) bytes += text.size();
   return bytes;
@@ -27,10 +27,10 @@ size_t RoomOf(StringSpan strings) {
 /// stack, because appending each part to a string costs several times its bytes.
 class Payload {
  public:
-  /// `room` is an upper bound on the payload size.
-  explicit Payload(size_t room) {
-    if (room <= sizeof stack_) return;
-    heap_.resize(room);
+  /// `bytes_max` is an upper bound on the payload size.
+  explicit Payload(size_t bytes_max) {
+    if (bytes_max <= sizeof stack_) return;
+    heap_.resize(bytes_max);
     begin_ = at_ = heap_.data();
   }
   Payload(const Payload&) = delete;
@@ -63,7 +63,7 @@ class Payload {
   char* begin_ = stack_;
   char* at_ = stack_;
 };
-constexpr size_t kNumbersRoom = 12 * kVarintBytesMax;  // a payload's times, sizes and flags
+constexpr size_t kNumbersBytesMax = 12 * kVarintBytesMax;  // a payload's times, sizes and flags
 
 /// Appends strings to `strings` and returns how many. The caller creates spans only after the last
 /// call, because the vector may reallocate.
@@ -91,8 +91,8 @@ bool ReadAccount(ByteReader& bytes, std::string_view& by) {
 }  // namespace
 
 void Add(WriteBatch& batch, const SessionPutOp& op) {
-  Payload payload(kNumbersRoom + op.ns.size() + op.user.size() + SessionHandle::kBytes +
-                  RoomOf(op.meta) + RoomOf(op.fields));
+  Payload payload(kNumbersBytesMax + op.ns.size() + op.user.size() + SessionHandle::kBytes +
+                  BytesMaxOf(op.meta) + BytesMaxOf(op.fields));
   payload.Sized(op.ns);
   payload.Sized(op.user);
   payload.Bytes(op.handle.view());
@@ -148,7 +148,8 @@ bool Decode(const Op& op, SessionSlideOp& out) {
 }
 
 void Add(WriteBatch& batch, const SessionMergeOp& op) {
-  Payload payload(kNumbersRoom + RoomOf(op.deleted) + RoomOf(op.meta) + RoomOf(op.fields));
+  Payload payload(kNumbersBytesMax + BytesMaxOf(op.deleted) + BytesMaxOf(op.meta) +
+                  BytesMaxOf(op.fields));
   payload.Number(op.version);
   payload.Strings(op.deleted, 1);
   payload.Strings(op.meta, 2);

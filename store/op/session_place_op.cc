@@ -84,7 +84,7 @@ void Add(WriteBatch& batch, const SessionPlaceOp& op) {
     AppendSession(payload, op);
   else
     AppendTimes(payload, {op.until});
-  if (op.form == Form::kSpent) AppendToken(payload, op.spent);
+  if (op.form == Form::kRotated) AppendToken(payload, op.rotated);
   batch.Add(kOpSessionPlace, 0, op.key.ref(), payload);
 }
 
@@ -97,7 +97,7 @@ bool Decode(const Op& op, SessionPlaceOp& out, PlacedParts& parts) {
     ReadSession(bytes, out, parts);
   else
     out.until = ReadTime(bytes);
-  if (out.form == Form::kSpent) out.spent = ReadToken(bytes);
+  if (out.form == Form::kRotated) out.rotated = ReadToken(bytes);
   return Done(bytes);
 }
 
@@ -122,8 +122,8 @@ TimeMs ShiftedTime(TimeMs time, TimeMs by) {
 }
 
 void ShiftTimes(SessionPlaceOp& op, TimeMs by) {
-  for (TimeMs* const time : {&op.until, &op.spent.grace_until, &op.spent.rotated_at, &op.created,
-                             &op.seen, &op.auth_at, &op.abs_start})
+  for (TimeMs* const time : {&op.until, &op.rotated.grace_until, &op.rotated.rotated_at,
+                             &op.created, &op.seen, &op.auth_at, &op.abs_start})
     *time = ShiftedTime(*time, by);
   for (PlacedToken& token : op.tokens) {
     token.grace_until = ShiftedTime(token.grace_until, by);

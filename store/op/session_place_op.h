@@ -22,7 +22,7 @@ struct PlacedField {
   bool deleted = false;
 };
 
-/// A rotated token: see SpentToken.
+/// A rotated token: see RotatedToken.
 struct PlacedToken {
   SessionKey key;
   SessionNonce nonce;
@@ -35,7 +35,7 @@ struct PlacedToken {
 ///   form u8, then by form
 ///   kEmpty    until
 ///   kEnded    until
-///   kSpent    until | session 18 B | nonce 16 B | grace_until | rotated_at
+///   kRotated  until | session 18 B | nonce 16 B | grace_until | rotated_at
 ///   kSession  ns sized | user sized | handle 12 B | created | seen | auth_at | abs_start | idle |
 ///             abs | version | forgotten | by_put u8 | meta: count, then name and value, both sized
 ///             | fields: count, then name sized, version, deleted u8, value sized | rotated tokens:
@@ -44,7 +44,7 @@ struct SessionPlaceOp {
   enum class Form : uint8_t {
     kEmpty = 0,    // nothing; a session stored here has moved to another shard
     kEnded = 1,    // the tombstone of an ended session
-    kSpent = 2,    // a rotated token whose session may be on another shard
+    kRotated = 2,  // a rotated token whose session may be on another shard
     kSession = 3,  // a live session
   };
   SessionKey key;
@@ -52,7 +52,7 @@ struct SessionPlaceOp {
   /// The token is rejected until this time. For kEmpty, this applies to the rotated tokens that the
   /// session leaves behind, and 0 means that it leaves none.
   TimeMs until = 0;
-  PlacedToken spent{};  // for kSpent; its `key` is the session's key
+  PlacedToken rotated{};  // for kRotated; its `key` is the session's key
 
   // For kSession. See SessionPutOp.
   std::string_view ns{};

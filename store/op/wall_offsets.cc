@@ -17,7 +17,7 @@ bool PrecedesOffset(TimeMs time, const WallOffset& offset) { return time < offse
 
 void WallOffsets::Set(const WallOffset& offset) {
   while (!all_.empty() && all_.back().since >= offset.since) all_.pop_back();
-  if (!all_.empty() && all_.back().ahead_ms == offset.ahead_ms) return;
+  if (!all_.empty() && all_.back().wall_offset_ms == offset.wall_offset_ms) return;
   all_.push_back(offset);
   if (all_.size() > kKept) DropLeast();
 }
@@ -26,7 +26,7 @@ void WallOffsets::Set(const WallOffset& offset) {
 /// changes by little and often, so large steps stay.
 void WallOffsets::DropLeast() {
   const auto change = [this](size_t i) {
-    return std::abs(all_[i].ahead_ms - all_[i - 1].ahead_ms);
+    return std::abs(all_[i].wall_offset_ms - all_[i - 1].wall_offset_ms);
   };
   size_t least = 1;
   for (size_t i = 2; i < all_.size() / 2; ++i)
@@ -41,14 +41,14 @@ size_t WallOffsets::IndexAt(TimeMs time) const {
 }
 
 TimeMs WallOffsets::At(TimeMs time) const {
-  return all_.empty() ? 0 : all_[IndexAt(time)].ahead_ms;
+  return all_.empty() ? 0 : all_[IndexAt(time)].wall_offset_ms;
 }
 
 TimeMs WallOffsets::LargestFrom(TimeMs time) const {
   if (all_.empty()) return 0;
   TimeMs largest = newest();
   for (size_t i = IndexAt(time); i < all_.size(); ++i)
-    largest = std::max(largest, all_[i].ahead_ms);
+    largest = std::max(largest, all_[i].wall_offset_ms);
   return largest;
 }
 
@@ -56,8 +56,8 @@ TimeMs WallOffsets::LastAt(TimeMs wall) const {
   TimeMs until = kDeadlineMax;
   for (size_t i = all_.size(); i-- > 0;) {
     const WallOffset& offset = all_[i];
-    if (i == 0 || offset.since + offset.ahead_ms <= wall)
-      return std::min(wall - offset.ahead_ms, until);
+    if (i == 0 || offset.since + offset.wall_offset_ms <= wall)
+      return std::min(wall - offset.wall_offset_ms, until);
     until = offset.since - 1;
   }
   return wall;
@@ -75,7 +75,7 @@ void WallOffsets::AppendTo(std::string& out) const {
   AppendVarint(out, all_.size());
   for (const WallOffset& offset : all_) {
     AppendInt(out, offset.since);
-    AppendInt(out, offset.ahead_ms);
+    AppendInt(out, offset.wall_offset_ms);
   }
 }
 
@@ -86,12 +86,12 @@ Result<WallOffsets> WallOffsets::Decode(std::string_view& in) {
   if (count > kKept) reader.Fail();
   for (uint64_t i = 0; i < count && reader.ok(); ++i) {
     const auto since = reader.Int<TimeMs>();
-    const auto ahead_ms = reader.Int<TimeMs>();
+    const auto wall_offset_ms = reader.Int<TimeMs>();
     const bool follows = offsets.all_.empty() || since > offsets.all_.back().since;
-    if (!follows || since < 0 || since > kDeadlineMax || ahead_ms < -kAheadMax ||
-        ahead_ms > kAheadMax)
+    if (!follows || since < 0 || since > kDeadlineMax || wall_offset_ms < -kAheadMax ||
+        wall_offset_ms > kAheadMax)
       reader.Fail();
-    offsets.all_.push_back({since, ahead_ms});
+    offsets.all_.push_back({since, wall_offset_ms});
   }
   if (!reader.ok()) return Fail(Code::kDamaged, "invalid wall clock offsets");
   in.remove_prefix(in.size() - reader.left());

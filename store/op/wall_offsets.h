@@ -10,10 +10,10 @@
 
 namespace cloakroom {
 
-/// From store time `since` on, the wall clock was `ahead_ms` ahead of store time.
+/// From store time `since` on, the wall clock was `wall_offset_ms` ahead of store time.
 struct WallOffset {
   TimeMs since = 0;
-  TimeMs ahead_ms = 0;  // negative: behind
+  TimeMs wall_offset_ms = 0;  // negative: behind
 
   friend bool operator==(const WallOffset&, const WallOffset&) = default;
 };
@@ -26,13 +26,13 @@ class WallOffsets {
   static constexpr size_t kKept = 1000;
 
   WallOffsets() = default;
-  /// Creates a constant offset of `ahead_ms`.
-  explicit WallOffsets(TimeMs ahead_ms) : all_{{0, ahead_ms}} {}
+  /// Creates a constant offset of `wall_offset_ms`.
+  explicit WallOffsets(TimeMs wall_offset_ms) : all_{{0, wall_offset_ms}} {}
 
   /// Applies `offset` from `offset.since` on, dropping any later offsets.
   void Set(const WallOffset& offset);
 
-  [[nodiscard]] TimeMs newest() const { return all_.empty() ? 0 : all_.back().ahead_ms; }
+  [[nodiscard]] TimeMs newest() const { return all_.empty() ? 0 : all_.back().wall_offset_ms; }
   [[nodiscard]] TimeMs newest_since() const { return all_.empty() ? 0 : all_.back().since; }
   /// The offset at store time `time`.
   [[nodiscard]] TimeMs At(TimeMs time) const;

@@ -24,7 +24,7 @@ std::string EncodeClock(const StoreClock::State& kept) {
   std::string contents;
   AppendSized(contents, kept.boot);
   AppendInt(contents, kept.boot_offset_us);
-  AppendInt(contents, kept.ahead_ms);
+  AppendInt(contents, kept.wall_offset_ms);
   kept.offsets.AppendTo(contents);
   return contents;
 }
@@ -34,8 +34,8 @@ Result<StoreClock::State> DecodeClock(std::string_view contents) {
   StoreClock::State kept;
   kept.boot = std::string(in.Sized());
   kept.boot_offset_us = in.Int<int64_t>();
-  kept.ahead_ms = in.Int<TimeMs>();
-  if (!in.ok() || kept.ahead_ms < -kDeadlineMax || kept.ahead_ms > kDeadlineMax ||
+  kept.wall_offset_ms = in.Int<TimeMs>();
+  if (!in.ok() || kept.wall_offset_ms < -kDeadlineMax || kept.wall_offset_ms > kDeadlineMax ||
       kept.boot_offset_us < -kDeadlineMax * 1000 || kept.boot_offset_us > kDeadlineMax * 1000)
     return Fail(Code::kDamaged, "invalid store time line");
   contents.remove_prefix(contents.size() - in.left());

@@ -74,7 +74,7 @@ Result<void> DiskLog::Start(const WalEnd& end, uint64_t unsaved_bytes) {
 
 bool DiskLog::Switch() {
   if (has_ended_) {
-    NoteEnded();
+    RecordEnded();
     return false;
   }
   const bool waits = ending_log_ || shard_.loading() || directory_.replacing();
@@ -127,7 +127,7 @@ void DiskLog::End() {
   });
 }
 
-void DiskLog::NoteEnded() {
+void DiskLog::RecordEnded() {
   has_ended_ = false;
   ending_log_.reset();
   shard_.ReleaseReplies();

@@ -98,7 +98,7 @@ class DiskLog {
   [[nodiscard]] AckLevel Promised() const;
   [[nodiscard]] Result<void> Begin();
   void End();
-  void NoteEnded();
+  void RecordEnded();
 
   Clock& clock_;
   Scheduler& scheduler_;

@@ -26,7 +26,7 @@ void DumpJob::Begin() {
   scan_ = std::make_unique<DumpScan>(shard_.keys(), header,
                                      DumpScan::Options{.redis_version = options_.redis_version,
                                                        .wall_ms = shard_.wall(),
-                                                       .ahead_ms = shard_.wall_offset_ms(),
+                                                       .wall_offset_ms = shard_.wall_offset_ms(),
                                                        .zstd_level = kept.zstd_level,
                                                        .dialect = options_.dialect});
   // A changed value may wait twice: as a key, and in the snapshot.

@@ -23,7 +23,7 @@ Result<void> Load(Disk& disk, const StateFile& file, std::string& key) {
 
 }  // namespace
 
-std::string DrawLoginKey(Random& random) {
+std::string RandomLoginKey(Random& random) {
   std::string key(kKeyBytes, '\0');
   random.Fill(key.data(), key.size());
   return key;
@@ -40,7 +40,7 @@ Result<void> LoadOrStoreLoginKey(Disk& disk, const std::string& directory, Rando
     static_cast<void>(file.SaveNow(disk, key));
     return {};
   }
-  key = DrawLoginKey(random);
+  key = RandomLoginKey(random);
   // A file that could not be read is kept, because it may be readable another time.
   if (loaded.error().code == Code::kNotFound || loaded.error().code == Code::kDamaged)
     TRY_VOID(file.SaveNow(disk, key));

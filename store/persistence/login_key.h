@@ -21,6 +21,6 @@ namespace cloakroom {
 [[nodiscard]] Result<void> LoadOrStoreLoginKey(Disk& disk, const std::string& directory,
                                                Random& random, std::string& key);
 
-[[nodiscard]] std::string DrawLoginKey(Random& random);
+[[nodiscard]] std::string RandomLoginKey(Random& random);
 
 }  // namespace cloakroom

@@ -67,7 +67,7 @@ Result<bool> Persistence::Load() {
     TRY(const bool more, loading_->Step());
     if (more) return true;
     TRY_VOID(snapshots_.Find());
-    rules_.NoteFound(snapshots_.newest_bytes());
+    rules_.RecordFound(snapshots_.newest_bytes());
     if (loading_->loaded().needs_snapshot) {
       TRY_VOID(jobs_.BeginFirst());
       return true;
@@ -202,7 +202,7 @@ void Persistence::Housekeep() {
 
 void Persistence::SnapshotEnded(const SnapshotAttempt& attempt,
                                 const Result<SnapshotInfo>& result) {
-  rules_.NoteEnd(attempt, result);
+  rules_.RecordEnd(attempt, result);
   if (!result) return;
   log_.RecordSnapshot();
   snapshots_.Add({attempt.path, result->sequence, result->bytes});

@@ -127,7 +127,7 @@ class Persistence {
   [[nodiscard]] Result<uint64_t> BeginBackup(std::string path) {
     return jobs_.BeginBackup(std::move(path));
   }
-  void NoteBackupFile(const std::string& path, bool good) { jobs_.NoteBackupFile(path, good); }
+  void RecordBackupFile(const std::string& path, bool good) { jobs_.RecordBackupFile(path, good); }
   [[nodiscard]] std::optional<Result<void>> JobResult(uint64_t job) const {
     return jobs_.JobResult(job);
   }

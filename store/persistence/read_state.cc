@@ -12,7 +12,7 @@ Result<StateEnd> ReadState(Disk& disk, const std::string& directory,
                            const std::string& log_directory, const RecoverUntil& until,
                            Keyspace& keys) {
   constexpr size_t kStepBytes = size_t{1} << 20;
-  constexpr size_t kFreedInStep = 4096;
+  constexpr size_t kFreedPerStep = 4096;
   TRY(StoreClock::State clock, ClockFile::Load(disk, directory));
   Recovery recovery(disk, {.directory = directory,
                            .backup = "",
@@ -31,7 +31,7 @@ Result<StateEnd> ReadState(Disk& disk, const std::string& directory,
     TRY(more, recovery.Step(kStepBytes, Recovery::Target{keys, loaded, replay}));
     TRY_VOID(fits);
     // Deleted values are freed during the recovery, so that they do not fill memory.
-    static_cast<void>(keys.Sweep(recovery.newest().time_ms, kFreedInStep));
+    static_cast<void>(keys.Sweep(recovery.newest().time_ms, kFreedPerStep));
   }
   clock.Complete(recovery.offsets(), recovery.clock_skew_ms());
   return StateEnd{recovery.newest(), std::move(clock), recovery.goes_back()};

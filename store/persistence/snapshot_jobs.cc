@@ -177,7 +177,7 @@ void SnapshotJobs::End(const Result<SnapshotInfo>& result) {
   const std::string& path = job->snapshot.path;
   status_.last_memory_bytes = job->memory_peak_bytes;
   if (job->backup) {
-    NoteBackupFile(path, result.has_value());
+    RecordBackupFile(path, result.has_value());
     if (result)
       Log(LogLevel::kNotice, "Backup {}: {} entries, {} bytes", path, result->entries,
           result->bytes);
@@ -186,12 +186,12 @@ void SnapshotJobs::End(const Result<SnapshotInfo>& result) {
   } else {
     events_.snapshot_ended(job->snapshot, result);
   }
-  NoteResult(job->id, result ? Result<void>() : tl::unexpected(result.error()));
+  RecordResult(job->id, result ? Result<void>() : tl::unexpected(result.error()));
   BeginScheduled();
   events_.job_done();
 }
 
-void SnapshotJobs::NoteResult(uint64_t job, Result<void> result) {
+void SnapshotJobs::RecordResult(uint64_t job, Result<void> result) {
   ended_.push_back({job, std::move(result)});
   if (ended_.size() > kEndedMax) ended_.pop_front();
 }
@@ -205,7 +205,7 @@ std::optional<Result<void>> SnapshotJobs::JobResult(uint64_t job) const {
 
 void SnapshotJobs::DropAll(std::string_view reason) {
   if (job_) {
-    NoteResult(job_->id, Fail(Code::kUnavailable, reason));
+    RecordResult(job_->id, Fail(Code::kUnavailable, reason));
     job_.reset();
     events_.job_done();
   }
@@ -236,7 +236,7 @@ Result<void> SnapshotJobs::SaveNow() {
   shard_.InterruptCapture();
   const bool replaces_job = job_ != nullptr;
   if (replaces_job) {
-    NoteResult(job_->id, Fail(Code::kUnavailable, "another save took its place"));
+    RecordResult(job_->id, Fail(Code::kUnavailable, "another save took its place"));
     job_.reset();
   }
   const SnapshotAttempt attempt = AttemptNow();

@@ -87,7 +87,7 @@ class SnapshotJobs {
   [[nodiscard]] Result<bool> StepFirst();
 
   /// Records the outcome of a backup for status().
-  void NoteBackupFile(const std::string& path, bool good) {
+  void RecordBackupFile(const std::string& path, bool good) {
     status_.last_backup = path;
     status_.last_backup_good = good;
   }
@@ -111,7 +111,7 @@ class SnapshotJobs {
   void GiveUpIfStuck(Job& job);
   void GiveUp(std::string_view reason);
   void End(const Result<SnapshotInfo>& result);
-  void NoteResult(uint64_t job, Result<void> result);
+  void RecordResult(uint64_t job, Result<void> result);
   [[nodiscard]] SnapshotHeader HeaderNow() const;
   [[nodiscard]] SnapshotAttempt AttemptNow() const;
 

@@ -16,7 +16,7 @@ SnapshotRules::SnapshotRules(Clock& clock, Shard& shard, const PersistenceOption
   status_.last_save_ms = clock_.WallMs();
 }
 
-void SnapshotRules::NoteEnd(const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result) {
+void SnapshotRules::RecordEnd(const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result) {
   const int64_t took_us = clock_.MonotonicUs() - attempt.began_us;
   status_.last_took_ms = took_us / 1000;
   // Once a disk error has caused writes to be refused, only a successful snapshot ends the refusal.

@@ -27,9 +27,9 @@ class SnapshotRules {
   SnapshotRules(Clock& clock, Shard& shard, const PersistenceOptions& options);
 
   /// Records and logs the outcome of a snapshot.
-  void NoteEnd(const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result);
+  void RecordEnd(const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result);
   /// Records the size of the newest snapshot found at startup.
-  void NoteFound(uint64_t snapshot_bytes) { status_.snapshot_bytes = snapshot_bytes; }
+  void RecordFound(uint64_t snapshot_bytes) { status_.snapshot_bytes = snapshot_bytes; }
   /// Updates whether the shard refuses writes. Call when the options change.
   void ApplyToWrites();
 

@@ -9,7 +9,7 @@
 #include "store/operations/sessions/user.h"
 #include "store/persistence/clock_file.h"
 #include "store/rdb/dump_loader.h"
-#include "store/rows/id_survey.h"
+#include "store/rows/id_scan.h"
 #include "store/rows/ids.h"
 #include "store/sessions/session_space.h"
 #include "store/snapshot/snapshot_files.h"
@@ -73,7 +73,7 @@ std::unique_ptr<StateImport> StateLoading::MakeImport() {
   if (first.dump.empty()) return nullptr;
   const DumpLoader::Options options{.path = first.dump,
                                     .now = shard_.now(),
-                                    .ahead_ms = shard_.wall_offset_ms(),
+                                    .wall_offset_ms = shard_.wall_offset_ms(),
                                     .skip_other_types = first.skip_other_types};
   return std::make_unique<DumpLoader>(disk_, shard_.keys(), options,
                                       [this](WriteBatch& batch) -> Result<void> {
@@ -116,7 +116,7 @@ Result<bool> StateLoading::StepKept() {
   TRY_VOID(fits);
   // Frees expired entries during the load, so that they do not take memory until its end.
   static_cast<void>(shard_.keys().Sweep(shard_.newest().time_ms, kSweepUnits));
-  NoteProgress(kept_->read_bytes(), kept_->size_bytes());
+  RecordProgress(kept_->read_bytes(), kept_->size_bytes());
   if (!more) TRY_VOID(EndKept());
   return more;
 }
@@ -133,7 +133,7 @@ Result<void> StateLoading::EndKept() {
   const Recovered& recovered = loaded_.recovered;
   status_.loaded_entries = recovered.entries - recovered.expired;
   status_.loaded_expired = recovered.expired;
-  const double seconds = SecondsSoFar();
+  const double seconds = ElapsedSeconds();
   const uint64_t all = recovered.entries + recovered.records;
   if (all > 0)
     Log(LogLevel::kNotice,
@@ -157,7 +157,7 @@ Result<void> StateLoading::EndKept() {
 Result<bool> StateLoading::StepImport() {
   TRY(const bool more, import_->Step(kLoadBytes));
   const StateImport::Progress progress = import_->progress();
-  NoteProgress(progress.read_bytes, progress.size_bytes);
+  RecordProgress(progress.read_bytes, progress.size_bytes);
   if (!more) EndImport(progress);
   return more;
 }
@@ -166,14 +166,14 @@ void StateLoading::EndImport(const StateImport::Progress& imported) {
   status_.loaded_entries = imported.keys;
   status_.loaded_expired = imported.expired_keys;
   Log(LogLevel::kNotice, "Imported {} keys in {:.3f} s; {} had expired", imported.keys,
-      SecondsSoFar(), imported.expired_keys);
+      ElapsedSeconds(), imported.expired_keys);
   loaded_.needs_snapshot = options_.log;  // from which the log continues
   loaded_.is_given = !options_.first.found;
 }
 
 // Progress
 
-void StateLoading::NoteProgress(uint64_t read_bytes, uint64_t size_bytes) {
+void StateLoading::RecordProgress(uint64_t read_bytes, uint64_t size_bytes) {
   status_.loaded_bytes = read_bytes;
   status_.total_bytes = size_bytes;
   const int64_t now_us = clock_.MonotonicUs();
@@ -183,7 +183,7 @@ void StateLoading::NoteProgress(uint64_t read_bytes, uint64_t size_bytes) {
   Log(LogLevel::kNotice, "Loading: {} of {} MB", read_bytes >> 20, size_bytes >> 20);
 }
 
-double StateLoading::SecondsSoFar() const {
+double StateLoading::ElapsedSeconds() const {
   return static_cast<double>(clock_.MonotonicUs() - began_us_) / 1e6;
 }
 
@@ -194,7 +194,7 @@ Result<bool> StateLoading::TryResumeTime() {
   if (time_resumed_) return true;
   StoreClock& time = shard_.clock();
   const bool waits =
-      import_ ? time.IsUnsure() : time.MustWait(kept_clock_, shard_.newest().time_ms);
+      import_ ? time.IsWallClockUnreliable() : time.MustWait(kept_clock_, shard_.newest().time_ms);
   if (!waits) {
     TRY_VOID(ResumeTime());
     return true;
@@ -213,7 +213,7 @@ Result<void> StateLoading::ResumeTime() {
     shard_.clock().Resume(kept_clock_, shard_.newest().time_ms);
   } else if (waited) {  // it was made with a clock that may have been wrong
     import_.reset();
-    shard_.BeginTurn();
+    shard_.BeginIteration();
     import_ = MakeImport();
     TRY_VOID(import_->Open());
   }
@@ -223,11 +223,11 @@ Result<void> StateLoading::ResumeTime() {
 /// Advances the sequences past the ids that the lost cluster may have issued. The first snapshot
 /// includes the change.
 void StateLoading::SkipLostIds() {
-  shard_.BeginTurn();
-  IdSurvey survey;
-  while (survey.Step(shard_.keys(), shard_.now())) {
+  shard_.BeginIteration();
+  IdScan scan;
+  while (scan.Step(shard_.keys(), shard_.now())) {
   }
-  const IdSurvey::Values skipped = survey.Skipped(options_.id_margin);
+  const IdScan::Values skipped = scan.Skipped(options_.id_margin);
   if (skipped.empty()) return;
   WriteBatch batch;
   for (const auto& [name, last] : skipped) SkipIds(shard_.keys(), name, last, batch);
@@ -240,7 +240,7 @@ void StateLoading::SkipLostIds() {
 /// in again. Logs a warning, or ends all sessions if the options say so. The first snapshot
 /// includes that change, so no crash, restart or replica can bring a session back.
 void StateLoading::HandleOldSessions() {
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   const SessionSpace& sessions = std::as_const(shard_).keys().sessions();
   const uint64_t live = sessions.CountsOf(nullptr, shard_.now()).live;
   if (!options_.first.ends_sessions) {

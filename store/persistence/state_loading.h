@@ -57,8 +57,8 @@ class StateLoading {
   [[nodiscard]] Result<bool> StepImport();
   [[nodiscard]] Result<void> EndKept();
   void EndImport(const StateImport::Progress& imported);
-  void NoteProgress(uint64_t read_bytes, uint64_t size_bytes);
-  [[nodiscard]] double SecondsSoFar() const;
+  void RecordProgress(uint64_t read_bytes, uint64_t size_bytes);
+  [[nodiscard]] double ElapsedSeconds() const;
   [[nodiscard]] Result<bool> TryResumeTime();
   void SkipLostIds();
   void HandleOldSessions();

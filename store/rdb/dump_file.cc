@@ -142,7 +142,7 @@ void DumpSaver::SyncIfDue() {
 }
 
 void DumpSaver::PutInPlace() {
-  disk_.ShareLikeNow(unfinished_, path_);  // a backup job may run as another user
+  disk_.CopyPermissionsNow(unfinished_, path_);  // a backup job may run as another user
   if (Result<void> free = SetForeignAside(); !free) return End(std::move(free));
   const std::weak_ptr<bool> alive = alive_;
   disk_.Rename(unfinished_, path_, [this, alive](Result<void> renamed) {

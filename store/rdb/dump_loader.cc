@@ -13,7 +13,8 @@ namespace cloakroom {
 DumpLoader::DumpLoader(Disk& disk, const Keyspace& keys, Options options, RdbImport::Commit commit)
     : disk_(disk),
       options_(std::move(options)),
-      import_(keys, {.now = options_.now, .ahead_ms = options_.ahead_ms}, std::move(commit)),
+      import_(keys, {.now = options_.now, .wall_offset_ms = options_.wall_offset_ms},
+              std::move(commit)),
       reader_(import_) {}
 
 Result<void> DumpLoader::Open() {

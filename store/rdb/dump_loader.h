@@ -20,7 +20,7 @@ class DumpLoader final : public StateImport {
   struct Options {
     std::string path;
     TimeMs now = 0;                 // keys that expired by this time are skipped
-    TimeMs ahead_ms = 0;            // see RdbImport::Options
+    TimeMs wall_offset_ms = 0;      // see RdbImport::Options
     bool skip_other_types = false;  // skip unsupported data instead of failing
   };
   /// For `keys` and `commit` see RdbImport.

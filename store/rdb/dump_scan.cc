@@ -174,7 +174,7 @@ void DumpScan::OnSession(const CapturedSession& session) {
   CHECK(ns.names.get() == &session.names);
   uint64_t count = 0;
   part_.clear();
-  ForEachColumn(session.view, ns, options_.ahead_ms,
+  ForEachColumn(session.view, ns, options_.wall_offset_ms,
                 [&](std::string_view name, std::string_view value) {
                   AppendColumn(part_, name, value);
                   ++count;
@@ -189,8 +189,8 @@ void DumpScan::OnTombstone(const SessionKey& key, TimeMs until) {
   if (snapshot_ != nullptr) snapshot_->OnTombstone(key, until);
 }
 
-void DumpScan::OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) {
-  if (snapshot_ != nullptr) snapshot_->OnSpentToken(key, until, spent);
+void DumpScan::OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) {
+  if (snapshot_ != nullptr) snapshot_->OnRotatedToken(key, until, rotated);
 }
 
 void DumpScan::OnEnded(std::string_view record) {
@@ -213,7 +213,7 @@ bool DumpScan::IsTaken(uint32_t db, std::string_view key) {
 void DumpScan::AppendHead(std::string& out, uint8_t type, TimeMs deadline) const {
   if (deadline != kNoDeadline) {
     AppendOpcode(out, RdbOpcode::kDeadlineMs);
-    AppendInt(out, RdbDeadline(deadline, options_.ahead_ms));
+    AppendInt(out, RdbDeadline(deadline, options_.wall_offset_ms));
   }
   out += static_cast<char>(type);
 }
@@ -232,7 +232,8 @@ void DumpScan::OnEntry(uint32_t db, const Entry& entry) {
   const uint8_t type = RdbTypeOf(entry, time_, options_.dialect);
   std::string& out = BeginWhole(db, type, entry.deadline());
   AppendRdbString(out, entry.key());
-  AppendRdbValue(out, entry, {.now = time_, .ahead_ms = options_.ahead_ms}, options_.dialect);
+  AppendRdbValue(out, entry, {.now = time_, .wall_offset_ms = options_.wall_offset_ms},
+                 options_.dialect);
 }
 
 void DumpScan::OnLarge(const LargeEntry& entry) {
@@ -249,7 +250,7 @@ void DumpScan::OnLarge(const LargeEntry& entry) {
     AppendRdbLength(head, entry.size);
   } else {
     const RdbElements& elements =
-        large.elements.emplace(entry.type, timed_, time_, options_.ahead_ms);
+        large.elements.emplace(entry.type, timed_, time_, options_.wall_offset_ms);
     AppendHead(head, elements.type(), entry.deadline);
     AppendRdbString(head, entry.key);
     elements.AppendCount(head, entry.size);

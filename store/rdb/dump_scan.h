@@ -38,7 +38,7 @@ class DumpScan final : private CaptureSink {
   struct Options {
     std::string_view redis_version;
     TimeMs wall_ms = 0;
-    TimeMs ahead_ms = 0;  // wall clock minus store time
+    TimeMs wall_offset_ms = 0;  // wall clock minus store time
     int zstd_level = kZstdLevel;
     /// Matters only if hash fields have deadlines. Otherwise both Redis and Valkey read the file.
     RdbDialect dialect = RdbDialect::kRedis;
@@ -81,7 +81,7 @@ class DumpScan final : private CaptureSink {
   void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override;
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override;
-  void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) override;
+  void OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) override;
   void OnEnded(std::string_view record) override;
   void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override;
   void OnEntry(uint32_t db, const Entry& entry) override;

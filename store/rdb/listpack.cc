@@ -2,9 +2,9 @@
 
 #include "store/base/coding.h"
 #include "store/base/number.h"
+#include "store/rdb/compact_form.h"
+#include "store/rdb/compact_integer.h"
 #include "store/rdb/listpack_writer.h"
-#include "store/rdb/packed_form.h"
-#include "store/rdb/packed_integer.h"
 
 namespace cloakroom {
 namespace {
@@ -109,15 +109,15 @@ void AppendInteger(std::string& out, int64_t number) {
 
 }  // namespace
 
-Result<void> ForEachInListpack(std::string_view packed, PackedVisit visit) {
-  if (packed.size() <= kListpackHeadBytes || LoadInt<uint32_t>(packed.data()) != packed.size())
+Result<void> ForEachInListpack(std::string_view compact, CompactVisit visit) {
+  if (compact.size() <= kListpackHeadBytes || LoadInt<uint32_t>(compact.data()) != compact.size())
     return Fail(Code::kInvalid, "byte 0 of the listpack: expected its size, {} bytes",
-                packed.size());
-  const auto count = LoadInt<uint16_t>(packed.data() + 4);
+                compact.size());
+  const auto count = LoadInt<uint16_t>(compact.data() + 4);
   size_t at = kListpackHeadBytes;
   uint64_t visited = 0;
-  while (static_cast<uint8_t>(packed[at]) != kListpackEnd) {
-    const std::string_view left = packed.substr(at);
+  while (static_cast<uint8_t>(compact[at]) != kListpackEnd) {
+    const std::string_view left = compact.substr(at);
     const auto shape = ReadListpackEntry(left);
     if (!shape) return Fail(Code::kInvalid, "byte {} of the listpack: expected an encoding", at);
     const uint64_t entry_bytes = uint64_t{shape->encoding_bytes} + shape->data_bytes;
@@ -135,9 +135,9 @@ Result<void> ForEachInListpack(std::string_view packed, PackedVisit visit) {
     at += entry_bytes + SizeBytes(entry_bytes);
     ++visited;
   }
-  if (at + 1 != packed.size())
+  if (at + 1 != compact.size())
     return Fail(Code::kInvalid, "byte {} of the listpack: expected no end before byte {}", at,
-                packed.size() - 1);
+                compact.size() - 1);
   if (count != kListpackMany && count != visited)
     return Fail(Code::kInvalid, "byte 4 of the listpack: expected the count {}, not {}", visited,
                 count);

@@ -7,8 +7,8 @@
 
 namespace cloakroom {
 
-/// Appends a listpack (see packed_form.h) to `out`. Like Redis, it stores canonical decimal strings
-/// as integers.
+/// Appends a listpack (see compact_form.h) to `out`. Like Redis, it stores canonical decimal
+/// strings as integers.
 class ListpackWriter {
  public:
   explicit ListpackWriter(std::string& out);

@@ -15,10 +15,10 @@ namespace {
 constexpr uint64_t kStringBytesMax = std::numeric_limits<uint32_t>::max();
 
 /// Decompresses an LZF stream into `out`. Fails if it is malformed or yields a different size.
-bool UnpackLzf(std::string_view packed, std::string& out) {
+bool DecompressLzf(std::string_view compressed, std::string& out) {
   // liblzf reads a byte even of an empty stream, and returns 0 for an error.
-  if (packed.empty() || out.empty()) return packed.empty() && out.empty();
-  return lzf_decompress(packed.data(), static_cast<unsigned>(packed.size()), out.data(),
+  if (compressed.empty() || out.empty()) return compressed.empty() && out.empty();
+  return lzf_decompress(compressed.data(), static_cast<unsigned>(compressed.size()), out.data(),
                         static_cast<unsigned>(out.size())) == out.size();
 }
 
@@ -109,23 +109,23 @@ std::string_view RdbCursor::Special(uint64_t encoding, uint64_t start, std::stri
 }
 
 std::string_view RdbCursor::Lzf(uint64_t start, std::string* decoded) {
-  const uint64_t packed_bytes = Length();
+  const uint64_t compressed_bytes = Length();
   const uint64_t size = Length();
   // Checked before the bytes arrive, so that the reader does not wait for a malformed string.
-  if (ok() && (packed_bytes > kStringBytesMax || size > kStringBytesMax ||
-               size > packed_bytes * kLzfGrowthMax))
+  if (ok() && (compressed_bytes > kStringBytesMax || size > kStringBytesMax ||
+               size > compressed_bytes * kLzfGrowthMax))
     Fail(start,
-         fmt::format("a compressed string, not {} bytes that become {}", packed_bytes, size));
-  const std::string_view packed = Bytes(packed_bytes);
+         fmt::format("a compressed string, not {} bytes that become {}", compressed_bytes, size));
+  const std::string_view compressed = Bytes(compressed_bytes);
   if (!ok() || decoded == nullptr) return {};
-  if (size > unpacked_bytes_max_) {
+  if (size > plain_bytes_max_) {
     state_ = State::kBad;
     error_ = {Code::kNoMemory, "value is larger than the available memory"};
     return {};
   }
   decoded->resize(size);
-  if (!UnpackLzf(packed, *decoded)) {
-    Fail(start, fmt::format("{} bytes of LZF that become {}", packed_bytes, size));
+  if (!DecompressLzf(compressed, *decoded)) {
+    Fail(start, fmt::format("{} bytes of LZF that become {}", compressed_bytes, size));
     return {};
   }
   return *decoded;

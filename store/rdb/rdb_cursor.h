@@ -15,9 +15,9 @@ namespace cloakroom {
 class RdbCursor {
  public:
   /// `offset` is the position of `bytes` in the file, for messages. A compressed string that is
-  /// longer than `unpacked_bytes_max` fails with kNoMemory.
-  RdbCursor(std::string_view bytes, uint64_t offset, size_t unpacked_bytes_max = SIZE_MAX)
-      : bytes_(bytes), offset_(offset), unpacked_bytes_max_(unpacked_bytes_max) {}
+  /// longer than `plain_bytes_max` fails with kNoMemory.
+  RdbCursor(std::string_view bytes, uint64_t offset, size_t plain_bytes_max = SIZE_MAX)
+      : bytes_(bytes), offset_(offset), plain_bytes_max_(plain_bytes_max) {}
 
   enum class State : uint8_t {
     kOk,
@@ -70,7 +70,7 @@ class RdbCursor {
 
   std::string_view bytes_;
   const uint64_t offset_;
-  const size_t unpacked_bytes_max_;
+  const size_t plain_bytes_max_;
   size_t at_ = 0;
   State state_ = State::kOk;
   uint64_t needed_ = 0;

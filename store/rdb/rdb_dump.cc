@@ -65,7 +65,7 @@ const RdbType* FindDumpType(std::string_view payload) {
                      valkey ? RdbDialect::kValkey : RdbDialect::kRedis);
 }
 
-Result<void> ReadDump(std::string_view payload, RdbSink& sink, size_t unpacked_bytes_max) {
+Result<void> ReadDump(std::string_view payload, RdbSink& sink, size_t plain_bytes_max) {
   CHECK(payload.size() >= kTailBytes);
   const std::string_view body = payload.substr(0, payload.size() - kTailBytes);
   if (body.empty()) return Fail(Code::kInvalid, "offset 0: expected a type of values");
@@ -78,7 +78,7 @@ Result<void> ReadDump(std::string_view payload, RdbSink& sink, size_t unpacked_b
   RdbValueReader value(sink);
   value.Start(*type, key);
   for (size_t at = 1;;) {
-    RdbCursor cursor(body.substr(at), at, unpacked_bytes_max);
+    RdbCursor cursor(body.substr(at), at, plain_bytes_max);
     TRY(const bool whole, value.Next(cursor));
     if (cursor.state() == RdbCursor::State::kBad) return tl::unexpected(cursor.error());
     if (!cursor.ok())

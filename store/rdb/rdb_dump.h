@@ -26,9 +26,9 @@ void AppendDump(std::string& out, const Entry& entry, const RdbTimes& times, Rdb
 ///   precondition  DumpIsIntact(payload)
 ///   errors        kInvalid      malformed, trailing bytes, or an empty collection
 ///                 kUnavailable  module metadata, or a type from a newer server
-///                 kNoMemory     a compressed string is longer than `unpacked_bytes_max`
+///                 kNoMemory     a compressed string is longer than `plain_bytes_max`
 ///                 and the sink's errors
 [[nodiscard]] Result<void> ReadDump(std::string_view payload, RdbSink& sink,
-                                    size_t unpacked_bytes_max = SIZE_MAX);
+                                    size_t plain_bytes_max = SIZE_MAX);
 
 }  // namespace cloakroom

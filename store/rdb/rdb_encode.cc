@@ -42,14 +42,14 @@ bool AppendAsInteger(std::string& out, std::string_view text) {
 
 bool AppendCompressed(std::string& out, std::string_view text) {
   if (text.size() < kCompressedMin || text.size() > kCompressedMax) return false;
-  std::string packed(text.size() - kSavedMin, '\0');
-  packed.resize(lzf_compress(text.data(), static_cast<unsigned>(text.size()), packed.data(),
-                             static_cast<unsigned>(packed.size())));
-  if (packed.empty()) return false;
+  std::string compressed(text.size() - kSavedMin, '\0');
+  compressed.resize(lzf_compress(text.data(), static_cast<unsigned>(text.size()), compressed.data(),
+                                 static_cast<unsigned>(compressed.size())));
+  if (compressed.empty()) return false;
   out.push_back(static_cast<char>(kSpecial | kRdbLzf));
-  AppendRdbLength(out, packed.size());
+  AppendRdbLength(out, compressed.size());
   AppendRdbLength(out, text.size());
-  out.append(packed);
+  out.append(compressed);
   return true;
 }
 

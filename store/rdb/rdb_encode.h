@@ -19,8 +19,8 @@ void AppendRdbLength(std::string& out, uint64_t length);
 void AppendRdbString(std::string& out, std::string_view text);
 
 /// Converts a deadline from store time to the wall-clock time that RDB uses.
-[[nodiscard]] inline TimeMs RdbDeadline(TimeMs deadline, TimeMs ahead_ms) {
-  return std::min(ToWall(deadline, ahead_ms), kDeadlineMax);
+[[nodiscard]] inline TimeMs RdbDeadline(TimeMs deadline, TimeMs wall_offset_ms) {
+  return std::min(ToWall(deadline, wall_offset_ms), kDeadlineMax);
 }
 
 /// The oldest RDB version that supports hash field deadlines.

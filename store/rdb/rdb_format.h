@@ -71,8 +71,8 @@ inline constexpr uint8_t kRdbValkeyTimedHash = 22;
 inline constexpr uint8_t kRdbRedisTimedHash = 24;
 
 /// What a node of a list of type kRdbListNodes holds.
-inline constexpr uint8_t kRdbPlainNode = 1;   // one element
-inline constexpr uint8_t kRdbPackedNode = 2;  // a listpack
+inline constexpr uint8_t kRdbPlainNode = 1;     // one element
+inline constexpr uint8_t kRdbListpackNode = 2;  // a listpack
 
 /// A length whose two top bits are set is an encoded string. The other bits say how it is encoded.
 inline constexpr uint8_t kRdbInt8 = 0;

@@ -22,7 +22,7 @@ std::string DescribeOthers(const RdbImport::Report& report) {
   for (const auto& [type, count] : report.other_types)
     text += fmt::format("{}{} of type {}", text.empty() ? "" : ", ", count, type);
   for (size_t i = 0; i < std::min(report.others.size(), kNamedMax); ++i)
-    text += fmt::format("{}{} (db {}, {})", i == 0 ? ": " : ", ", ShownKey(report.others[i].key),
+    text += fmt::format("{}{} (db {}, {})", i == 0 ? ": " : ", ", RedactedKey(report.others[i].key),
                         report.others[i].db, report.others[i].type);
   if (report.other_keys > kNamedMax) text += ", ...";
   return text;
@@ -42,7 +42,7 @@ Result<void> RdbImport::Aux(std::string_view name, std::string_view value) {
 /// Converts a deadline of the dump to the clock of `now`.
 TimeMs RdbImport::OwnDeadline(TimeMs dumped) const {
   if (dumped == kNoDeadline) return kNoDeadline;
-  return std::clamp(FromWall(dumped, options_.ahead_ms), options_.deadline_min, kDeadlineMax);
+  return std::clamp(FromWall(dumped, options_.wall_offset_ms), options_.deadline_min, kDeadlineMax);
 }
 
 Result<void> RdbImport::Begin(const RdbKey& key) {
@@ -114,7 +114,7 @@ Result<void> RdbImport::End() {
 Result<void> RdbImport::Other(const RdbKey& key, std::string_view type) {
   if (options_.refuse_other_types)
     return Fail(Code::kUnavailable, "key {} of database {} is a {}, a type that is not supported",
-                ShownKey(key.key), key.db, type);
+                RedactedKey(key.key), key.db, type);
   if (options_.left_out)
     options_.left_out({.db = key.db, .key = key.key, .deadline = OwnDeadline(key.deadline)});
   ++report_.other_keys;

@@ -22,7 +22,7 @@ class RdbImport final : public RdbSink {
  public:
   struct Options {
     TimeMs now = 0;                    // keys and fields expired by then are skipped
-    TimeMs ahead_ms = 0;               // the dump's clock minus the clock of `now`
+    TimeMs wall_offset_ms = 0;         // the dump's clock minus the clock of `now`
     bool refuse_other_types = false;   // false: list and skip them
     size_t batch_bytes_max = 1 << 20;  // approximately: one string may be larger
     TimeMs deadline_min = 1;           // earlier deadlines are raised to this

@@ -14,7 +14,7 @@ std::string RdbSessionKey(const SessionKey& key) {
   return "session:" + HexText(key.view().substr(sizeof(uint16_t)));
 }
 
-void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs ahead_ms,
+void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs wall_offset_ms,
                    FunctionRef<void(std::string_view name, std::string_view value)> visit) {
   const auto number = [&](std::string_view column, int64_t value) {
     char text[kIntegerTextMax];
@@ -26,10 +26,10 @@ void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs ahead
   PutHandleText(handle, session.handle());
   visit("@handle", {handle, sizeof handle});
   number("@version", session.version);
-  number("@created", ToWall(session.created, ahead_ms));
-  number("@seen", ToWall(session.seen, ahead_ms));
-  number("@auth_at", ToWall(session.auth_at, ahead_ms));
-  number("@abs", ToWall(session.abs(), ahead_ms));
+  number("@created", ToWall(session.created, wall_offset_ms));
+  number("@seen", ToWall(session.seen, wall_offset_ms));
+  number("@auth_at", ToWall(session.auth_at, wall_offset_ms));
+  number("@abs", ToWall(session.abs(), wall_offset_ms));
   number("@idle", session.idle_ms);
   number("@slot", SessionKey::FromBytes(session.key).slot());
   ForEachMeta(session, *ns.names, [&](const SessionItem& item) {

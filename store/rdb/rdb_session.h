@@ -28,8 +28,8 @@ namespace cloakroom {
 ///   @field:@NAME                  a field of the session whose name begins with @
 ///
 /// No current or rotated token is included. The views are valid only during the callback.
-/// `ahead_ms` is the wall clock minus store time.
-void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs ahead_ms,
+/// `wall_offset_ms` is the wall clock minus store time.
+void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs wall_offset_ms,
                    FunctionRef<void(std::string_view name, std::string_view value)> visit);
 
 }  // namespace cloakroom

@@ -10,7 +10,7 @@
 #include "store/base/check.h"
 #include "store/base/number.h"
 #include "store/collections/scored.h"
-#include "store/rdb/packed_form.h"
+#include "store/rdb/compact_form.h"
 
 namespace cloakroom {
 namespace {
@@ -32,7 +32,7 @@ size_t TupleSize(RdbLayout layout) {
   }
 }
 
-using Walker = Result<void> (*)(std::string_view, PackedVisit);
+using Walker = Result<void> (*)(std::string_view, CompactVisit);
 
 Walker WalkerOf(RdbLayout layout) {
   switch (layout) {
@@ -116,7 +116,7 @@ Result<bool> RdbValueReader::Next(RdbCursor& cursor) {
     case RdbLayout::kNodes:
       return Counted(cursor);
     default:
-      return Packed(cursor);
+      return Compact(cursor);
   }
 }
 
@@ -175,7 +175,7 @@ Result<void> RdbValueReader::Element(RdbCursor& cursor) {
 Result<void> RdbValueReader::ScoredElement(RdbCursor& cursor) {
   constexpr uint8_t kNanSize = 253;  // +inf and -inf follow
   const std::string_view member = cursor.String(decoded_[0]);
-  packed_at_ = cursor.offset();
+  compact_at_ = cursor.offset();
   double score = NAN;
   if (layout_ == RdbLayout::kScores) {
     score = std::bit_cast<double>(cursor.Int<uint64_t>());
@@ -189,29 +189,29 @@ Result<void> RdbValueReader::ScoredElement(RdbCursor& cursor) {
 
 /// Reads a node of a list.
 Result<void> RdbValueReader::Node(RdbCursor& cursor) {
-  packed_at_ = cursor.offset();
-  const uint64_t kind = layout_ == RdbLayout::kNodes ? cursor.Length() : kRdbPackedNode;
+  compact_at_ = cursor.offset();
+  const uint64_t kind = layout_ == RdbLayout::kNodes ? cursor.Length() : kRdbListpackNode;
   const std::string_view bytes = cursor.String(decoded_[0]);
   if (!cursor.ok()) return {};
-  if (kind == kRdbPlainNode) return PackedElement(bytes);
-  if (kind == kRdbPackedNode) return Unpack(bytes);
+  if (kind == kRdbPlainNode) return CompactElement(bytes);
+  if (kind == kRdbListpackNode) return ReadCompact(bytes);
   return Malformed(fmt::format("expected a kind of node of a list, not {}", kind));
 }
 
-Result<bool> RdbValueReader::Packed(RdbCursor& cursor) {
+Result<bool> RdbValueReader::Compact(RdbCursor& cursor) {
   if (layout_ == RdbLayout::kListpackTriplesX) cursor.Skip(sizeof(int64_t));  // the first deadline
-  packed_at_ = cursor.offset();
-  const std::string_view packed = cursor.String(decoded_[0]);
+  compact_at_ = cursor.offset();
+  const std::string_view compact = cursor.String(decoded_[0]);
   if (!cursor.ok()) return false;
-  TRY_VOID(Unpack(packed));
+  TRY_VOID(ReadCompact(compact));
   if (begun_) TRY_VOID(End());
   return true;
 }
 
-Result<void> RdbValueReader::Unpack(std::string_view packed) {
+Result<void> RdbValueReader::ReadCompact(std::string_view compact) {
   Result<void> taken;
-  const Result<void> walked = WalkerOf(layout_)(packed, [&](std::string_view element) {
-    taken = PackedElement(element);
+  const Result<void> walked = WalkerOf(layout_)(compact, [&](std::string_view element) {
+    taken = CompactElement(element);
     return taken.has_value();
   });
   TRY_VOID(taken);
@@ -222,10 +222,10 @@ Result<void> RdbValueReader::Unpack(std::string_view packed) {
 }
 
 tl::unexpected<Error> RdbValueReader::Malformed(std::string_view what) const {
-  return Fail(Code::kInvalid, "offset {}: {}", packed_at_, what);
+  return Fail(Code::kInvalid, "offset {}: {}", compact_at_, what);
 }
 
-Result<void> RdbValueReader::PackedElement(std::string_view element) {
+Result<void> RdbValueReader::CompactElement(std::string_view element) {
   const size_t tuple = TupleSize(layout_);
   if (tuple == 1) {
     TRY_VOID(Begin());

@@ -58,10 +58,10 @@ class RdbValueReader {
   [[nodiscard]] Result<void> Element(RdbCursor& cursor);
   [[nodiscard]] Result<void> ScoredElement(RdbCursor& cursor);
   [[nodiscard]] Result<void> Node(RdbCursor& cursor);
-  [[nodiscard]] Result<bool> Packed(RdbCursor& cursor);
-  [[nodiscard]] Result<void> Unpack(std::string_view packed);
+  [[nodiscard]] Result<bool> Compact(RdbCursor& cursor);
+  [[nodiscard]] Result<void> ReadCompact(std::string_view compact);
   [[nodiscard]] tl::unexpected<Error> Malformed(std::string_view what) const;
-  [[nodiscard]] Result<void> PackedElement(std::string_view element);
+  [[nodiscard]] Result<void> CompactElement(std::string_view element);
   [[nodiscard]] Result<void> EmitField(std::string_view field, std::string_view value,
                                        TimeMs deadline);
   [[nodiscard]] Result<void> EmitScore(std::string_view member, double score);
@@ -76,7 +76,7 @@ class RdbValueReader {
   std::optional<uint64_t> left_;  // elements that follow, once the count is known
   int64_t first_deadline_ = 0;    // kPairsTimes
   std::string decoded_[2];
-  uint64_t packed_at_ = 0;  // file offset of the compact encoding
+  uint64_t compact_at_ = 0;  // file offset of the compact encoding
   // A partly read element: the number of strings read so far, then the strings.
   size_t held_ = 0;
   std::string field_;

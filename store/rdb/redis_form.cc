@@ -18,11 +18,11 @@ constexpr size_t kListpackBytesMax = 1 << 20;
 /// Appends a string with a listpack, to which `add` adds each element of `entry`.
 void AppendListpack(std::string& out, const Entry& entry, TimeMs now,
                     FunctionRef<void(const Element&, ListpackWriter&)> add) {
-  std::string packed;
-  ListpackWriter writer(packed);
+  std::string compact;
+  ListpackWriter writer(compact);
   TypeOf(entry.type()).ForEach(entry, now, [&](const Element& each) { add(each, writer); });
   writer.Finish();
-  AppendRdbString(out, packed);
+  AppendRdbString(out, compact);
 }
 
 class RedisHash final : public RedisForm {
@@ -44,11 +44,11 @@ class RedisHash final : public RedisForm {
     AppendRdbString(out, field.value);
   }
 
-  [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& hash) const override {
+  [[nodiscard]] std::optional<uint8_t> CompactType(const Entry& hash) const override {
     if (!HashIsSmall(hash) || hash.value_size() > kListpackBytesMax) return std::nullopt;
     return kRdbHashListpack;
   }
-  void AppendPacked(std::string& out, const Entry& hash, TimeMs now) const override {
+  void AppendCompact(std::string& out, const Entry& hash, TimeMs now) const override {
     AppendListpack(out, hash, now, [](const Element& field, ListpackWriter& writer) {
       writer.Add(field.name);
       writer.Add(field.value);
@@ -72,17 +72,17 @@ class RedisSet final : public RedisForm {
     AppendRdbString(out, member.name);
   }
 
-  [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& set) const override {
+  [[nodiscard]] std::optional<uint8_t> CompactType(const Entry& set) const override {
     return SetIsIntset(set) ? std::optional(kRdbSetIntset) : std::nullopt;
   }
   /// Redis's intset differs from ours only in its head.
-  void AppendPacked(std::string& out, const Entry& set, TimeMs /*now*/) const override {
+  void AppendCompact(std::string& out, const Entry& set, TimeMs /*now*/) const override {
     const auto width = static_cast<uint32_t>(static_cast<uint8_t>(set.value()[0]));
     const std::string_view integers = set.value().substr(1);
-    std::string packed;
-    AppendInt(packed, width);
-    AppendInt(packed, static_cast<uint32_t>(integers.size() / width));
-    AppendRdbString(out, packed.append(integers));
+    std::string compact;
+    AppendInt(compact, width);
+    AppendInt(compact, static_cast<uint32_t>(integers.size() / width));
+    AppendRdbString(out, compact.append(integers));
   }
 };
 
@@ -102,12 +102,12 @@ class RedisList final : public RedisForm {
     AppendRdbString(out, element.name);
   }
 
-  [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& list) const override {
+  [[nodiscard]] std::optional<uint8_t> CompactType(const Entry& list) const override {
     return list.encoding() == Encoding::kTable ? std::nullopt : std::optional(kRdbListNodes);
   }
-  void AppendPacked(std::string& out, const Entry& list, TimeMs now) const override {
+  void AppendCompact(std::string& out, const Entry& list, TimeMs now) const override {
     AppendRdbLength(out, 1);
-    AppendRdbLength(out, kRdbPackedNode);
+    AppendRdbLength(out, kRdbListpackNode);
     AppendListpack(out, list, now,
                    [](const Element& each, ListpackWriter& writer) { writer.Add(each.name); });
   }
@@ -131,12 +131,12 @@ class RedisSortedSet final : public RedisForm {
     out += element.value;
   }
 
-  [[nodiscard]] std::optional<uint8_t> PackedType(const Entry& set) const override {
+  [[nodiscard]] std::optional<uint8_t> CompactType(const Entry& set) const override {
     if (set.encoding() != Encoding::kPlain || set.value_size() > kListpackBytesMax)
       return std::nullopt;
     return kRdbSortedListpack;
   }
-  void AppendPacked(std::string& out, const Entry& set, TimeMs now) const override {
+  void AppendCompact(std::string& out, const Entry& set, TimeMs now) const override {
     AppendListpack(out, set, now, [](const Element& each, ListpackWriter& writer) {
       writer.Add(each.name);
       writer.Add(DoubleText(Scored::ScoreOfValue(each.value)).view());
@@ -176,11 +176,11 @@ const RedisForm& RedisFormOf(ValueType type) {
 }
 
 RdbElements::RdbElements(ValueType type, std::optional<RdbDialect> timed, TimeMs earliest,
-                         TimeMs ahead_ms)
+                         TimeMs wall_offset_ms)
     : form_(RedisFormOf(type)),
       type_(form_.ElementsType(timed)),
-      earliest_(RdbDeadline(earliest, ahead_ms)),
-      ahead_ms_(ahead_ms) {}
+      earliest_(RdbDeadline(earliest, wall_offset_ms)),
+      wall_offset_ms_(wall_offset_ms) {}
 
 void RdbElements::AppendCount(std::string& out, uint64_t count) const {
   if (type_ == kRdbRedisTimedHash) AppendInt(out, earliest_);
@@ -191,7 +191,7 @@ void RdbElements::AppendCount(std::string& out, uint64_t count) const {
 // has the deadline, or -1, behind each value.
 void RdbElements::Append(std::string& out, const Element& element) const {
   const bool timed = element.deadline != kNoDeadline;
-  const TimeMs deadline = timed ? RdbDeadline(element.deadline, ahead_ms_) : -1;
+  const TimeMs deadline = timed ? RdbDeadline(element.deadline, wall_offset_ms_) : -1;
   if (type_ == kRdbRedisTimedHash)
     AppendRdbLength(out, timed ? static_cast<uint64_t>(deadline - earliest_ + 1) : 0);
   form_.AppendElement(out, element);
@@ -202,7 +202,7 @@ uint8_t RdbTypeOf(const Entry& entry, TimeMs now, RdbDialect dialect) {
   if (entry.type() == ValueType::kString) return kRdbString;
   const RedisForm& form = RedisFormOf(entry.type());
   if (HasFieldDeadlines(entry, now)) return form.ElementsType(dialect);
-  return form.PackedType(entry).value_or(form.ElementsType(std::nullopt));
+  return form.CompactType(entry).value_or(form.ElementsType(std::nullopt));
 }
 
 void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
@@ -210,10 +210,10 @@ void AppendRdbValue(std::string& out, const Entry& entry, const RdbTimes& times,
   if (entry.type() == ValueType::kString) return AppendRdbString(out, entry.value());
   const RedisForm& form = RedisFormOf(entry.type());
   const bool timed = HasFieldDeadlines(entry, times.now);
-  if (!timed && form.PackedType(entry)) return form.AppendPacked(out, entry, times.now);
+  if (!timed && form.CompactType(entry)) return form.AppendCompact(out, entry, times.now);
   const RdbElements elements(entry.type(), timed ? std::optional(dialect) : std::nullopt,
                              timed ? HashNextDeadline(entry, times.now) : times.now,
-                             times.ahead_ms);
+                             times.wall_offset_ms);
   const CollectionType& type = TypeOf(entry.type());
   elements.AppendCount(out, type.Size(entry, times.now));
   type.ForEach(entry, times.now, [&](const Element& each) { elements.Append(out, each); });

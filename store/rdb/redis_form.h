@@ -31,9 +31,9 @@ class RedisForm {
   virtual void AppendElement(std::string& out, const Element& element) const = 0;
 
   /// The RDB type of `entry` in a compact encoding, or no value if it is too large for one.
-  [[nodiscard]] virtual std::optional<uint8_t> PackedType(const Entry& entry) const = 0;
+  [[nodiscard]] virtual std::optional<uint8_t> CompactType(const Entry& entry) const = 0;
   /// Appends the compact encoding. Precondition: no element that is live at `now` has a deadline.
-  virtual void AppendPacked(std::string& out, const Entry& entry, TimeMs now) const = 0;
+  virtual void AppendCompact(std::string& out, const Entry& entry, TimeMs now) const = 0;
 
  protected:
   ~RedisForm() = default;
@@ -46,8 +46,9 @@ class RedisForm {
 class RdbElements {
  public:
   /// For `timed` see RedisForm::ElementsType. No element has a deadline before `earliest`.
-  /// `ahead_ms` is the wall clock minus store time.
-  RdbElements(ValueType type, std::optional<RdbDialect> timed, TimeMs earliest, TimeMs ahead_ms);
+  /// `wall_offset_ms` is the wall clock minus store time.
+  RdbElements(ValueType type, std::optional<RdbDialect> timed, TimeMs earliest,
+              TimeMs wall_offset_ms);
 
   [[nodiscard]] uint8_t type() const { return type_; }
   /// Appends the beginning of the value. Exactly `count` elements must follow.
@@ -58,13 +59,13 @@ class RdbElements {
   const RedisForm& form_;
   const uint8_t type_;
   const TimeMs earliest_;  // by the wall clock
-  const TimeMs ahead_ms_;
+  const TimeMs wall_offset_ms_;
 };
 
 /// The time of an export. Hash fields that have expired by `now` are omitted.
 struct RdbTimes {
   TimeMs now = 0;
-  TimeMs ahead_ms = 0;  // wall clock minus store time
+  TimeMs wall_offset_ms = 0;  // wall clock minus store time
 };
 
 /// The RDB type that AppendRdbValue uses for `entry`. Redis 7.0 knows all these types except for

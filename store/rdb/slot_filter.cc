@@ -15,8 +15,8 @@ void SlotFilter::OnTombstone(const SessionKey& key, TimeMs until) {
   if (slots_[key.slot()]) sink_.OnTombstone(key, until);
 }
 
-void SlotFilter::OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) {
-  if (slots_[key.slot()]) sink_.OnSpentToken(key, until, spent);
+void SlotFilter::OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) {
+  if (slots_[key.slot()]) sink_.OnRotatedToken(key, until, rotated);
 }
 
 void SlotFilter::OnEntry(uint32_t db, const Entry& entry) {

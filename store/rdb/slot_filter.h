@@ -23,7 +23,7 @@ class SlotFilter final : public CaptureSink {
   }
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override;
-  void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) override;
+  void OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) override;
   void OnEnded(std::string_view record) override { sink_.OnEnded(record); }
   void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override {
     sink_.OnUserRevoked(ns, user, at, until);

@@ -1,8 +1,8 @@
 #include <optional>
 
 #include "store/base/coding.h"
-#include "store/rdb/packed_form.h"
-#include "store/rdb/packed_integer.h"
+#include "store/rdb/compact_form.h"
+#include "store/rdb/compact_integer.h"
 
 namespace cloakroom {
 namespace {
@@ -77,18 +77,18 @@ Result<size_t> ReadSizeBefore(std::string_view left, size_t at, size_t size_befo
 
 }  // namespace
 
-Result<void> ForEachInZiplist(std::string_view packed, PackedVisit visit) {
-  if (packed.size() <= kZiplistHeadBytes || LoadInt<uint32_t>(packed.data()) != packed.size())
+Result<void> ForEachInZiplist(std::string_view compact, CompactVisit visit) {
+  if (compact.size() <= kZiplistHeadBytes || LoadInt<uint32_t>(compact.data()) != compact.size())
     return Fail(Code::kInvalid, "byte 0 of the ziplist: expected its size, {} bytes",
-                packed.size());
-  const auto last = LoadInt<uint32_t>(packed.data() + 4);
-  const auto count = LoadInt<uint16_t>(packed.data() + 8);
+                compact.size());
+  const auto last = LoadInt<uint32_t>(compact.data() + 4);
+  const auto count = LoadInt<uint16_t>(compact.data() + 8);
   size_t at = kZiplistHeadBytes;
   size_t last_at = kZiplistHeadBytes;
   size_t size_before = 0;
   uint64_t visited = 0;
-  while (static_cast<uint8_t>(packed[at]) != kZiplistEnd) {
-    const std::string_view left = packed.substr(at);
+  while (static_cast<uint8_t>(compact[at]) != kZiplistEnd) {
+    const std::string_view left = compact.substr(at);
     TRY(const size_t prefix_bytes, ReadSizeBefore(left, at, size_before));
     const auto shape = ReadZiplistEntry(left.substr(prefix_bytes));
     if (!shape)
@@ -107,9 +107,9 @@ Result<void> ForEachInZiplist(std::string_view packed, PackedVisit visit) {
     size_before = bytes;
     ++visited;
   }
-  if (at + 1 != packed.size())
+  if (at + 1 != compact.size())
     return Fail(Code::kInvalid, "byte {} of the ziplist: expected no end before byte {}", at,
-                packed.size() - 1);
+                compact.size() - 1);
   if (last != last_at)
     return Fail(Code::kInvalid,
                 "byte 4 of the ziplist: expected the last entry's offset {}, not {}", last_at,

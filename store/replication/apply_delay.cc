@@ -70,13 +70,13 @@ TimeMs ApplyDelay::AgeMs() const {
 
 // Records
 
-bool ApplyDelay::ShardHasRoom() const {
-  return shard_.HasLogRoom(0) && !shard_.durability().Congested();
+bool ApplyDelay::ShardHasCapacity() const {
+  return shard_.HasLogSpace(0) && !shard_.durability().Congested();
 }
 
 bool ApplyDelay::CanTake() {
   if (records_ != nullptr) return records_->CanTake();
-  if (!ShardHasRoom()) return false;
+  if (!ShardHasCapacity()) return false;
   if (!DelaysRecords()) return true;
   const int64_t now_us = env_.clock.MonotonicUs();
   if (now_us < open_retry_us_) return false;
@@ -109,7 +109,7 @@ bool ApplyDelay::IsDue(const DelayedRecords::Record& record) const {
 
 bool ApplyDelay::Step(ReplicaLink& link, int64_t slice_us) {
   if (records_ == nullptr) return false;
-  records_->EndTurn();
+  records_->EndIteration();
   if (const std::optional<Error>& failure = records_->failure()) {
     Log(LogLevel::kWarning,
         "Delayed records were lost on this replica, but the primary still has them: {}",
@@ -122,7 +122,7 @@ bool ApplyDelay::Step(ReplicaLink& link, int64_t slice_us) {
   const int64_t until_us = env_.clock.MonotonicUs() + slice_us;
   const DelayedRecords::Record* record = records_->Next();
   while (record != nullptr && IsDue(*record)) {
-    if (!ShardHasRoom()) return false;
+    if (!ShardHasCapacity()) return false;
     shard_.Follow(record->header, record->ops);
     records_->Pop();
     if (env_.clock.MonotonicUs() >= until_us) return true;

@@ -94,7 +94,7 @@ class ApplyDelay {
 
  private:
   [[nodiscard]] bool DelaysRecords() const;
-  [[nodiscard]] bool ShardHasRoom() const;
+  [[nodiscard]] bool ShardHasCapacity() const;
   [[nodiscard]] std::string Directory() const;
   [[nodiscard]] Result<void> Open(bool resume);
   [[nodiscard]] bool IsDue(const DelayedRecords::Record& record) const;

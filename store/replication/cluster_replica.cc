@@ -12,10 +12,10 @@ namespace cloakroom {
 Result<void> ClusterReplica::Begin(ClusterMember& member) {
   member_ = &member;
   replication_.SetDirector(this);
-  KeptLineage& lineage = replication_.kept_lineage();
+  PersistedLineage& lineage = replication_.kept_lineage();
   TRY(std::optional<ReplicationState> stored, lineage.Read());
   if (stored) stored->role.reset();  // only the topology gives a role
-  lineage.Resume(stored, /*whatever_files=*/false);
+  lineage.Resume(stored, /*ignore_history=*/false);
   TRY(const std::optional<RecordHeader> mark,
       LoadRollbackMark(disk_, replication_.persistence()->options().directory));
   if (mark)
@@ -23,7 +23,7 @@ Result<void> ClusterReplica::Begin(ClusterMember& member) {
                     ? Rollback::kDone
                     : Rollback::kMissed;
   replication_.KeepBacklog();
-  replication_.feeds().AwaitDiskForSnapshots();
+  replication_.streams().AwaitDiskForSnapshots();
   LeaveRole();
   return {};
 }
@@ -51,7 +51,7 @@ void ClusterReplica::Rest() {
 /// Neither leads nor follows. The state stays as it is.
 void ClusterReplica::LeaveRole() {
   if (!rewinds_) rewind_to_.reset();
-  replication_.feeds().DropAll("this node is not the shard's primary");
+  replication_.streams().DropAll("this node is not the shard's primary");
   replication_.Unfollow();
   // A partial snapshot is not a usable state.
   if (const Result<void> given_up = replication_.GiveUpSync(); !given_up)
@@ -96,14 +96,14 @@ Result<void> ClusterReplica::BeginHistory(uint64_t epoch) {
         ShardOfEpoch(shard_.newest().epoch), ShardOfEpoch(epoch));
     TRY_VOID(replication_.GiveUpState(FirstEpochOf(ShardOfEpoch(epoch)) - 1));
   }
-  KeptLineage& lineage = replication_.kept_lineage();
+  PersistedLineage& lineage = replication_.kept_lineage();
   return lineage.Set(lineage.Branch(epoch));
 }
 
 void ClusterReplica::SetServing(bool serves) {
   if (!serves) return shard_.BeginFollowing();
   shard_.EndFollowing();
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   const uint64_t epoch = replication_.lineage().newest().epoch;
   if (!shard_.blank() && shard_.newest().epoch >= epoch) return;  // it has only paused
   if (shard_.blank()) shard_.BeginState();
@@ -117,14 +117,14 @@ void ClusterReplica::SetServing(bool serves) {
 }
 
 /// Only the process that was appointed is sure to have all that the shard has committed.
-bool ClusterReplica::FeedsReplicas() const {
-  return role_ == Role::kPrimary || InjectBug(Bug::kFeedsUnappointed);
+bool ClusterReplica::ServesReplicas() const {
+  return role_ == Role::kPrimary || InjectBug(Bug::kServesUnappointed);
 }
 
-void ClusterReplica::HandOnConfirmations() {
+void ClusterReplica::PropagateAcks() {
   if (rollback_ != Rollback::kNone) EndRollback();
   if (!member_->leads()) return;
-  replication_.feeds().ForEach([this](const ReplicationFeeds::Replica& replica) {
+  replication_.streams().ForEach([this](const ReplicationStreams::Replica& replica) {
     if (replica.member != 0 && replica.present)
       member_->Confirmed(replica.member, replica.incarnation, replica.ack.applied);
   });
@@ -138,7 +138,7 @@ void ClusterReplica::HandOnConfirmations() {
 
 uint64_t ClusterReplica::ConfirmedBy(NodeId node) const {
   uint64_t confirmed = 0;
-  replication_.feeds().ForEach([&](const ReplicationFeeds::Replica& replica) {
+  replication_.streams().ForEach([&](const ReplicationStreams::Replica& replica) {
     if (replica.member == node) confirmed = std::max(confirmed, replica.ack.applied);
   });
   return confirmed;
@@ -181,12 +181,12 @@ bool ClusterReplica::IsFresh(int64_t now_us) {
   if (replication_.syncing() || (HasHungDisk() && !member_->leads())) return false;
   const ReplicaLink* const link = replication_.primary_link();
   if (member_->leads())
-    level_us_ = now_us;
+    caught_up_us_ = now_us;
   else if (IsOfAnotherShard(FirstEpochOf(member_->shard())))
-    level_us_.reset();
+    caught_up_us_.reset();
   else if (link != nullptr && link->online())
-    level_us_ = link->caught_up_us();
-  const bool is_fresh = level_us_ && now_us - *level_us_ < kFreshUs;
+    caught_up_us_ = link->caught_up_us();
+  const bool is_fresh = caught_up_us_ && now_us - *caught_up_us_ < kFreshUs;
   was_fresh_ = was_fresh_ || is_fresh;
   return is_fresh;
 }
@@ -201,7 +201,7 @@ Result<void> ClusterReplica::CheckPrimary(const Welcome& welcome) const {
   // Nodes of build 3 stream to replicas without being appointed.
   const RecordHeader own = replication_.newest();
   if (!replication_.syncing() && own.epoch == epoch && own.sequence > welcome.newest &&
-      !InjectBug(Bug::kFeedsUnappointed))
+      !InjectBug(Bug::kServesUnappointed))
     return Fail(Code::kUnavailable,
                 "it lacks record {} of its own epoch, so it has restarted since it was elected",
                 own.sequence);
@@ -265,7 +265,7 @@ Result<void> ClusterReplica::Reloaded() {
   rewind_to_.reset();
   rewinds_ = false;
   shard_.BeginFollowing();
-  KeptLineage& lineage = replication_.kept_lineage();
+  PersistedLineage& lineage = replication_.kept_lineage();
   TRY_VOID(lineage.Set(lineage.Cut()));
   member_->Begin(*this, true);
   return {};

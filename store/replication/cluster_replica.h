@@ -44,7 +44,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   void SetServing(bool serves);
   /// Passes the replicas' acknowledgements to the member, and the commit index to the shard. Call
   /// every iteration.
-  void HandOnConfirmations();
+  void PropagateAcks();
   /// The newest record that `node` has acknowledged to this node.
   [[nodiscard]] uint64_t ConfirmedBy(NodeId node) const;
   /// Whether the state was recently up to date with the primary, apart from any configured delay.
@@ -71,7 +71,7 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
  private:
   // RoleDirector
   [[nodiscard]] Role role() const override { return role_; }
-  [[nodiscard]] bool FeedsReplicas() const override;
+  [[nodiscard]] bool ServesReplicas() const override;
   void AdjustLink(ReplicaLink::Options& options) const override;
   void CompleteGreeting(Hello& hello) const override;
   [[nodiscard]] bool AcksLoggedOnly() const override { return true; }
@@ -92,13 +92,13 @@ class ClusterReplica final : public ShardHost, private RoleDirector {
   Replication& replication_;
   const Events events_;
   ClusterMember* member_ = nullptr;
-  Role role_ = Role::kReplica;         // or kPrimary
-  uint64_t followed_epoch_ = 0;        // the primary's epoch must be at least this
-  std::optional<uint64_t> rewind_to_;  // the last record to keep in a rollback
-  bool rewinds_ = false;               // that rollback has started
-  uint64_t given_up_incarnation_ = 0;  // the incarnation that allows a full resync
-  std::optional<int64_t> level_us_;    // when the replica was last caught up
-  bool was_fresh_ = false;             // IsFresh has returned true at least once
+  Role role_ = Role::kReplica;           // or kPrimary
+  uint64_t followed_epoch_ = 0;          // the primary's epoch must be at least this
+  std::optional<uint64_t> rewind_to_;    // the last record to keep in a rollback
+  bool rewinds_ = false;                 // that rollback has started
+  uint64_t given_up_incarnation_ = 0;    // the incarnation that allows a full resync
+  std::optional<int64_t> caught_up_us_;  // when the replica was last caught up
+  bool was_fresh_ = false;               // IsFresh has returned true at least once
   Rollback rollback_ = Rollback::kNone;
   std::optional<uint64_t> first_own_;  // the first record created after a rollback
 };

@@ -85,7 +85,7 @@ void DelayedRecords::Append(const RecordHeader& header, std::string_view ops) {
   newest_ = header;
 }
 
-bool DelayedRecords::CanTake() const { return log_->HasRoom(0) && !log_->Congested(); }
+bool DelayedRecords::CanTake() const { return log_->HasSpace(0) && !log_->Congested(); }
 
 const DelayedRecords::Record* DelayedRecords::Next() {
   if (read_.empty()) Read();
@@ -117,7 +117,7 @@ void DelayedRecords::Pop() {
 bool DelayedRecords::Sync() {
   if (log_->Reached(AckLevel::kDisk) >= newest_.sequence) return true;
   log_->NeedDisk(newest_.sequence);
-  log_->EndTurn();
+  log_->EndIteration();
   return false;
 }
 

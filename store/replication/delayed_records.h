@@ -52,7 +52,7 @@ class DelayedRecords {
   /// Whether records can be added. False while the disk is too far behind, or full.
   [[nodiscard]] bool CanTake() const;
   /// Starts writing the appended records. Call every iteration.
-  void EndTurn() { log_->EndTurn(); }
+  void EndIteration() { log_->EndIteration(); }
 
   /// The oldest record, valid until the next call. nullptr if there is none or it is being read.
   [[nodiscard]] const Record* Next();

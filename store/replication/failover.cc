@@ -84,7 +84,7 @@ void Failover::AwaitSync() {
   const bool disk_counts = shard_.durability().promised() == AckLevel::kDisk;
   bool anybody = false;
   std::optional<PeerAddress> successor;
-  feeds_.ForEach([&](const ReplicationFeeds::Replica& replica) {
+  streams_.ForEach([&](const ReplicationStreams::Replica& replica) {
     const PeerAddress address{replica.host, replica.port};
     const bool wanted = !request.target || *request.target == address;
     if (!wanted || replica.version < kTakeOverVersion || !node_.CanLogIn(replica.ack)) return;
@@ -100,8 +100,8 @@ void Failover::AwaitSync() {
 }
 
 void Failover::AskToTakeOver(const PeerAddress& replica) {
-  if (const Result<void> noted = node_.NoteAsked(replica, attempt_->request.forced); !noted)
-    return End(noted.error().message);
+  if (const Result<void> recorded = node_.RecordAsked(replica, attempt_->request.forced); !recorded)
+    return End(recorded.error().message);
   Log(LogLevel::kNotice, "Failover: {}:{} is asked to take over", replica.host, replica.port);
   link_ = node_.Ask(replica);
   attempt_->state = FailoverState::kInProgress;
@@ -158,7 +158,7 @@ void Failover::EndDoubt() {
 void Failover::End(std::string_view reason) {
   Log(LogLevel::kWarning, "Failover: aborted, this node remains the primary: {}", reason);
   SetRole(Role::kPrimary);
-  node_.NoteNotAsked();
+  node_.RecordNotAsked();
   node_.HoldWrites(false);
 }
 

@@ -10,8 +10,8 @@
 #include "store/env/network.h"
 #include "store/replication/protocol/messages.h"
 #include "store/replication/replica_link.h"
-#include "store/replication/replication_feeds.h"
 #include "store/replication/replication_status.h"
+#include "store/replication/replication_streams.h"
 #include "store/replication/role_director.h"
 #include "store/shard/shard.h"
 
@@ -43,9 +43,9 @@ class Failover {
     /// Opens a connection that asks `replica` to take over. See take_over_request().
     [[nodiscard]] virtual std::unique_ptr<ReplicaLink> Ask(const PeerAddress& replica) = 0;
     /// Persists the takeover request, so that a restart sends it again.
-    [[nodiscard]] virtual Result<void> NoteAsked(const PeerAddress& replica, bool forced) = 0;
+    [[nodiscard]] virtual Result<void> RecordAsked(const PeerAddress& replica, bool forced) = 0;
     /// Clears the persisted takeover request.
-    virtual void NoteNotAsked() = 0;
+    virtual void RecordNotAsked() = 0;
     /// Pauses or resumes writes.
     virtual void HoldWrites(bool held) = 0;
     /// Whether all replies waiting for replicas are done. The first call caps the wait at
@@ -60,8 +60,8 @@ class Failover {
   /// How long replies that wait for replicas may hold up a failover.
   static constexpr int64_t kSettleUs = 100'000;
 
-  Failover(Clock& clock, Shard& shard, const ReplicationFeeds& feeds, Node& node)
-      : clock_(clock), shard_(shard), feeds_(feeds), node_(node) {}
+  Failover(Clock& clock, Shard& shard, const ReplicationStreams& streams, Node& node)
+      : clock_(clock), shard_(shard), streams_(streams), node_(node) {}
 
   [[nodiscard]] Role role() const { return role_; }
   /// The failover's progress, for INFO.
@@ -116,7 +116,7 @@ class Failover {
 
   Clock& clock_;
   Shard& shard_;
-  const ReplicationFeeds& feeds_;
+  const ReplicationStreams& streams_;
   Node& node_;
   Role role_ = Role::kPrimary;
   std::optional<Attempt> attempt_;     // in kHandingOver and kInDoubt

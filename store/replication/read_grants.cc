@@ -32,7 +32,7 @@ void ReadGrants::OnRequest(NodeId from, const ShardMessage& request, bool may_gr
   reader.node = from;
   reader.incarnation = asked.incarnation;
   reader.round = request.round;
-  reader.heard_us = clock_.BootUs();
+  reader.last_contact_us = clock_.BootUs();
   if (!asked.yes)
     reader.until_us = 0;
   else if (may_grant && member_.Serves() && shard_.newest().epoch == epoch_)
@@ -48,7 +48,7 @@ uint64_t ReadGrants::ConfirmedBy(const Reader& reader) const {
 // A grant counts from when the replica was last caught up. So a replica that keeps asking but
 // confirms nothing delays a reply no longer than a dead one.
 void ReadGrants::Grant(uint64_t run, Reader& reader) {
-  const int64_t now_us = reader.heard_us;
+  const int64_t now_us = reader.last_contact_us;
   const uint64_t newest = shard_.newest().sequence;
   const uint64_t confirmed = ConfirmedBy(reader);
   if (confirmed == 0) return;
@@ -109,13 +109,13 @@ void ReadGrants::Expire() {
     }
   }
   std::erase_if(readers_, [now_us](const auto& each) {
-    return now_us - each.second.heard_us > kForgetReaderUs;
+    return now_us - each.second.last_contact_us > kForgetReaderUs;
   });
   if (next_us != INT64_MAX) expiry_->Start((next_us - now_us) / 1000 + 1);
   const uint64_t before = acks_.read_index();
   Advance();
   member_.lease().set_has_readers(acks_.has_readers());
-  if (acks_.read_index() != before) scheduler_.RequestTurn();
+  if (acks_.read_index() != before) scheduler_.RequestIteration();
 }
 
 }  // namespace cloakroom

@@ -33,9 +33,9 @@ class ReadGrants {
   struct Reader {
     NodeId node = kNoNode;
     uint64_t incarnation = 0;
-    uint64_t round = 0;    // of its newest request
-    int64_t heard_us = 0;  // when that request arrived
-    int64_t until_us = 0;  // when its grant ends; 0: it has none
+    uint64_t round = 0;           // of its newest request
+    int64_t last_contact_us = 0;  // when that request arrived
+    int64_t until_us = 0;         // when its grant ends; 0: it has none
     bool is_recalled = false;
     int64_t caught_up_us = 0;  // it has acknowledged all records created before this time
     uint64_t target = 0;       // the newest record at target_us, which is the next caught_up_us

@@ -17,7 +17,7 @@ void ReadLease::Ask() {
   const TopologyShard* const shard = topology == nullptr ? nullptr : topology->ShardWith(self);
   const bool wants = shard != nullptr && topology->Find(self)->reads && !has_withdrawn_ &&
                      shard->primary != self && shard->primary != kNoNode &&
-                     HasNode(InStepOf(shard->replicas), self);
+                     HasNode(InSyncOf(shard->replicas), self);
   if (!wants || shard->epoch != epoch_) Release();
   if (!wants) return;
   primary_ = shard->primary;

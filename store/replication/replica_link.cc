@@ -35,7 +35,7 @@ ReplicaLink::ReplicaLink(const Env& env, ReplicaTarget& target, PeerAddress prim
 ReplicaLink::~ReplicaLink() = default;
 
 void ReplicaLink::Connect() {
-  began_us_ = heard_us_ = env_.clock.MonotonicUs();
+  began_us_ = last_contact_us_ = env_.clock.MonotonicUs();
   Log(fails_again_ ? LogLevel::kVerbose : LogLevel::kNotice, "Connecting to the primary {}:{}",
       primary_.host, primary_.port);
   connecting_ = env_.network.Connect(
@@ -43,25 +43,25 @@ void ReplicaLink::Connect() {
 }
 
 void ReplicaLink::Connected(Result<StreamPtr> stream) {
-  heard_us_ = env_.clock.MonotonicUs();
+  last_contact_us_ = env_.clock.MonotonicUs();
   if (!stream) return Lose(stream.error().message);
   stream_ = *std::move(stream);
   stream_->SetEvents(this);
   session_ = std::make_unique<ReplicaSession>(target_, options_.auth, out_);
   last_ack_ = {};
-  last_ack_us_ = up_since_us_ = heard_us_;
-  ReadOn();
+  last_ack_us_ = up_since_us_ = last_contact_us_;
+  ResumeReading();
   wake_();
 }
 
-void ReplicaLink::ReadOn() {
+void ReplicaLink::ResumeReading() {
   reading_ = true;
   reads_since_us_ = env_.clock.MonotonicUs();
   stream_->StartReading();
 }
 
 void ReplicaLink::Received(size_t size_bytes) {
-  heard_us_ = env_.clock.MonotonicUs();
+  last_contact_us_ = env_.clock.MonotonicUs();
   session_->Receive({space_.data(), size_bytes});
   if (session_->waiting_bytes() > kWaitingMax) {
     reading_ = false;
@@ -97,12 +97,12 @@ bool ReplicaLink::Step(int64_t slice_us) {
     gives_up_ = !session_->denied() && session_->state() >= ReplicaSession::State::kWelcome;
   }
   // One message may be larger than the limit of waiting bytes.
-  const bool has_room = !more || session_->waiting_bytes() <= kWaitingMax / 2;
-  if (session_ != nullptr && !reading_ && !lost_ && has_room) ReadOn();
+  const bool has_capacity = !more || session_->waiting_bytes() <= kWaitingMax / 2;
+  if (session_ != nullptr && !reading_ && !lost_ && has_capacity) ResumeReading();
   if (online() && !gives_up_) {
     if (!was_online) Log(LogLevel::kNotice, "In sync with the primary");
     if (target_.newest().sequence >= session_->primary_newest())
-      caught_up_us_ = std::max(caught_up_us_, heard_us_ - session_->behind_ms() * 1000);
+      caught_up_us_ = std::max(caught_up_us_, last_contact_us_ - session_->behind_ms() * 1000);
   }
   if (more) return true;
   if (lost_) {
@@ -167,10 +167,10 @@ void ReplicaLink::Housekeep() {
   const bool waits = connecting_ != nullptr || stream_ != nullptr;
   if (!waits || lost_) return;
   if (stream_ != nullptr && !reading_) return;  // this node does not read, so silence means nothing
-  const int64_t listened_us = std::max(heard_us_, reads_since_us_);
-  const int64_t silent_ms = (env_.clock.MonotonicUs() - listened_us) / 1000;
-  if (silent_ms > options_.timeout_ms)
-    Lose(fmt::format("nothing was received for {} ms (repl-timeout)", silent_ms));
+  const int64_t listened_us = std::max(last_contact_us_, reads_since_us_);
+  const int64_t since_contact_ms = (env_.clock.MonotonicUs() - listened_us) / 1000;
+  if (since_contact_ms > options_.timeout_ms)
+    Lose(fmt::format("nothing was received for {} ms (repl-timeout)", since_contact_ms));
 }
 
 }  // namespace cloakroom

@@ -71,7 +71,7 @@ class ReplicaLink final : public StreamEvents {
   /// When the current connection was established.
   [[nodiscard]] int64_t up_since_us() const { return up_since_us_; }
   /// When data was last received from the primary.
-  [[nodiscard]] int64_t heard_us() const { return heard_us_; }
+  [[nodiscard]] int64_t last_contact_us() const { return last_contact_us_; }
   /// When this node last had all of the primary's records, which bounds the staleness of reads.
   /// With chained replication, this refers to the upstream primary.
   [[nodiscard]] int64_t caught_up_us() const { return caught_up_us_; }
@@ -93,7 +93,7 @@ class ReplicaLink final : public StreamEvents {
   void Lose(std::string reason, End end = End::kBroken);
   void Drop();
   void Send();
-  void ReadOn();
+  void ResumeReading();
 
   Env env_;
   ReplicaTarget& target_;
@@ -111,7 +111,7 @@ class ReplicaLink final : public StreamEvents {
   TimeMs defer_ms_ = 0;
   Ack last_ack_;
   int64_t began_us_ = 0;  // when it began to connect
-  int64_t heard_us_ = 0;
+  int64_t last_contact_us_ = 0;
   bool reading_ = false;  // false: received bytes wait in the kernel
   int64_t reads_since_us_ = 0;
   int64_t last_ack_us_ = 0;

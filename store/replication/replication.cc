@@ -22,15 +22,15 @@ Replication::Replication(const Env& env, Shard& shard, Persistence* persistence,
       shard_(shard),
       persistence_(persistence),
       options_(std::move(options)),
-      node_(DrawProcessId(env.random)),
+      node_(RandomProcessId(env.random)),
       lineage_(env.random, env.disk, shard, persistence),
-      feeds_(env.clock, env.disk, shard, persistence, lineage_.get(), node_,
-             {.wake = [this] { Wake(); },
-              .acknowledged = [this] { events_.acknowledged(); },
-              .follows =
-                  [this](const Hello& hello, const PeerAddress& address) {
-                    return link_ != nullptr && IsPrimary(hello, address);
-                  }}),
+      streams_(env.clock, env.disk, shard, persistence, lineage_.get(), node_,
+               {.wake = [this] { Wake(); },
+                .acknowledged = [this] { events_.acknowledged(); },
+                .follows =
+                    [this](const Hello& hello, const PeerAddress& address) {
+                      return link_ != nullptr && IsPrimary(hello, address);
+                    }}),
       diverged_(env.disk, shard, persistence),
       delay_({env.clock, env.random, env.scheduler, env.disk}, shard, persistence, diverged_,
              [this] { Wake(); }) {
@@ -41,7 +41,7 @@ Replication::~Replication() = default;
 void Replication::SetOptions(const Options& options) {
   options_ = options;
   if (delay_.SetDelay(options.apply_delay_ms) && link_ != nullptr) link_->Retry();
-  feeds_.set_options({options.timeout_ms, options.heartbeat_ms, options.snapshot_bytes_max});
+  streams_.set_options({options.timeout_ms, options.heartbeat_ms, options.snapshot_bytes_max});
   for (ReplicaLink* const link : {link_.get(), director_->successor_link()})
     if (link != nullptr) link->set_options(LinkOptions());
   if (keeps_backlog_) KeepBacklog();
@@ -77,7 +77,7 @@ Result<void> Replication::GiveUpSync() {
 }
 
 Result<void> Replication::GiveUpState(uint64_t epoch) {
-  feeds_.DropAll("the state was discarded");
+  streams_.DropAll("the state was discarded");
   shard_.InterruptCapture();
   if (shard_.durability().has_journal()) TRY_VOID(persistence_->BeginReplacing());
   shard_.keys().Reset();
@@ -94,7 +94,7 @@ Result<void> Replication::MakeOwnRecords() {
   TRY_VOID(GiveUpSync());
   TRY_VOID(delay_.SetAside());
   shard_.clock().Lead();
-  feeds_.DropAll("the lineage has changed");
+  streams_.DropAll("the lineage has changed");
   return BeginHistory();
 }
 
@@ -112,7 +112,7 @@ std::unique_ptr<ReplicaLink> Replication::MakeLink(const PeerAddress& peer) {
 }
 
 void Replication::Follow(const PeerAddress& primary) {
-  feeds_.DropAll("this node has switched to another primary");
+  streams_.DropAll("this node has switched to another primary");
   delay_.StopPromoting();
   delay_.ResetSyncTimer();
   KeepBacklog();  // for replicas of this node, now or after a promotion
@@ -140,9 +140,9 @@ bool Replication::IsPrimary(const Hello& hello, const PeerAddress& address) cons
 }
 
 void Replication::Adopt(StreamPtr stream, std::string_view received, uint64_t client_id) {
-  if (!director_->FeedsReplicas()) return;
+  if (!director_->ServesReplicas()) return;
   if (!keeps_backlog_) KeepBacklog();
-  feeds_.Adopt(std::move(stream), received, client_id);
+  streams_.Adopt(std::move(stream), received, client_id);
 }
 
 void Replication::DropPrimary(std::string_view reason) {
@@ -159,8 +159,8 @@ bool Replication::Step() {
   if (link_ != nullptr && Receive()) more = true;
   if (link_ != nullptr) Acknowledge();  // a promotion may have ended the link
   if (director_->BeforeSending()) more = true;
-  feeds_.AnswerTakeOverRequests([this](const Hello& primary) { return TakeOverFrom(primary); });
-  return feeds_.Step(kSliceUs) || more;
+  streams_.AnswerTakeOverRequests([this](const Hello& primary) { return TakeOverFrom(primary); });
+  return streams_.Step(kSliceUs) || more;
 }
 
 void Replication::ApplyArrived() {
@@ -168,7 +168,7 @@ void Replication::ApplyArrived() {
   if (link_ == nullptr || !link_->online() || delay_.promoting()) return;
   const size_t bytes = link_->session()->waiting_bytes();
   if (bytes == 0 || bytes >= kBacklogBytes) return;
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   Receive();
 }
 
@@ -184,11 +184,11 @@ bool Replication::Receive() {
 }
 
 void Replication::Acknowledge() {
-  if (!syncing_) shard_.EndTurn();
+  if (!syncing_) shard_.EndIteration();
   const bool by_log = director_->AcksLoggedOnly() && shard_.durability().has_journal();
   const uint64_t has = by_log ? shard_.Reached(AckLevel::kOs) : shard_.newest().sequence;
   link_->Acknowledge({has, shard_.Reached(AckLevel::kDisk), options_.password_fingerprint,
-                      feeds_.last_backup_ms()});
+                      streams_.last_backup_ms()});
 }
 
 /// Takes over, or denies that this node has taken over or will. After a denial the other node
@@ -211,14 +211,14 @@ Result<void> Replication::TakeOverFrom(const Hello& primary) {
 void Replication::Housekeep() {
   for (ReplicaLink* const link : {link_.get(), director_->successor_link()})
     if (link != nullptr) link->Housekeep();
-  feeds_.Housekeep();
+  streams_.Housekeep();
   if (!syncing_) lineage_.SaveIfLogBegan();
 }
 
 void Replication::Stop() {
   link_.reset();
   director_->Stop();
-  feeds_.DropAll("this node is stopping");
+  streams_.DropAll("this node is stopping");
 }
 
 // ReplicaTarget
@@ -243,7 +243,7 @@ Result<void> Replication::Continue(const Welcome& welcome) {
   diverged_.Stop();
   delay_.ResetSyncTimer();
   if (welcome.lineage == lineage()) return {};
-  feeds_.DropAll("the lineage has changed");
+  streams_.DropAll("the lineage has changed");
   return lineage_.Set(welcome.lineage);
 }
 
@@ -256,7 +256,7 @@ Result<Keyspace*> Replication::BeginFullSync(const Welcome& welcome) {
   if (persistence_ != nullptr) TRY_VOID(persistence_->BeginReplacing());
   delay_.Drop("the primary sends a snapshot");
   Log(LogLevel::kNotice, "Full sync: the primary sends a snapshot of record {}", welcome.last);
-  if (!InjectBug(Bug::kKeepsFeedsOverSync)) feeds_.DropAll("a full sync is starting");
+  if (!InjectBug(Bug::kKeepsStreamsOverSync)) streams_.DropAll("a full sync is starting");
   syncing_ = true;
   shard_.clock().ForgetOffsets();
   shard_.set_loading(true);
@@ -268,14 +268,14 @@ Result<Keyspace*> Replication::BeginFullSync(const Welcome& welcome) {
 Result<void> Replication::EndFullSync(const Welcome& welcome, const SnapshotHeader& header,
                                       uint64_t entries) {
   // Replicas that have connected meanwhile were told the old lineage.
-  if (!InjectBug(Bug::kKeepsFeedsOverSync)) feeds_.DropAll("a full sync has ended");
+  if (!InjectBug(Bug::kKeepsStreamsOverSync)) streams_.DropAll("a full sync has ended");
   shard_.Restart({header.sequence, header.epoch, header.time_ms});
   shard_.set_loading(false);
   if (persistence_ != nullptr) TRY_VOID(persistence_->EndReplacing());
   TRY_VOID(lineage_.Set(welcome.lineage));
   syncing_ = false;
   TRY_VOID(delay_.EndFullSync());
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   Log(LogLevel::kNotice, "Full sync: {} entries, as of record {}", entries, header.sequence);
   return {};
 }
@@ -289,7 +289,7 @@ Result<void> Replication::Apply(const RecordHeader& header, std::string_view ops
 
 void Replication::Published(const Publish& publish) {
   if (events_.published) events_.published(publish);
-  feeds_.SendPublished(publish);
+  streams_.SendPublished(publish);
 }
 
 // What the new primary lacks

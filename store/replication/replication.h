@@ -17,11 +17,11 @@
 #include "store/persistence/persistence.h"
 #include "store/replication/apply_delay.h"
 #include "store/replication/diverged_states.h"
-#include "store/replication/kept_lineage.h"
+#include "store/replication/persisted_lineage.h"
 #include "store/replication/protocol/password_fingerprint.h"
 #include "store/replication/protocol/replica_session.h"
 #include "store/replication/replica_link.h"
-#include "store/replication/replication_feeds.h"
+#include "store/replication/replication_streams.h"
 #include "store/replication/role_director.h"
 #include "store/shard/shard.h"
 
@@ -99,12 +99,12 @@ class Replication final : public ReplicaTarget {
   void Adopt(StreamPtr stream, std::string_view received, uint64_t client_id = 0);
   /// Disconnects from the primary. The link reconnects.
   void DropPrimary(std::string_view reason);
-  [[nodiscard]] const ReplicationFeeds& feeds() const { return feeds_; }
-  [[nodiscard]] ReplicationFeeds& feeds() { return feeds_; }
+  [[nodiscard]] const ReplicationStreams& streams() const { return streams_; }
+  [[nodiscard]] ReplicationStreams& streams() { return streams_; }
   /// Why this node could not authenticate to the sender of the acknowledgement. Empty if it could.
   [[nodiscard]] std::string_view WhyTurnedAwayBy(const Ack& replica) const {
-    return WhyTurnedAway(options_.auth.user, options_.auth_fingerprint,
-                         replica.password_fingerprint);
+    return AuthFailureReason(options_.auth.user, options_.auth_fingerprint,
+                             replica.password_fingerprint);
   }
 
   /// Applies received records and sends new ones, for a limited time. Call every iteration. Returns
@@ -135,7 +135,7 @@ class Replication final : public ReplicaTarget {
     director_ = director != nullptr ? director : &no_director_;
   }
   void set_node(std::string node) { node_ = std::move(node); }
-  [[nodiscard]] KeptLineage& kept_lineage() { return lineage_; }
+  [[nodiscard]] PersistedLineage& kept_lineage() { return lineage_; }
   [[nodiscard]] ApplyDelay& delay() { return delay_; }
   [[nodiscard]] Persistence* persistence() const { return persistence_; }
   /// The connection to the primary, or nullptr.
@@ -195,10 +195,10 @@ class Replication final : public ReplicaTarget {
   RoleDirector no_director_;
   RoleDirector* director_ = &no_director_;
   std::string node_;
-  KeptLineage lineage_;
+  PersistedLineage lineage_;
   bool keeps_backlog_ = false;
   bool syncing_ = false;
-  ReplicationFeeds feeds_;
+  ReplicationStreams streams_;
   DivergedStates diverged_;
   std::unique_ptr<ReplicaLink> link_;  // in the role kReplica: the connection to the primary
   ApplyDelay delay_;

@@ -38,9 +38,9 @@ struct ReplicationStatus {
     bool online = false;
     bool waits = false;  // waiting for its snapshot to start
     uint64_t applied = 0;
-    int64_t silent_s = 0;
-    bool can_take_over = false;     // its version supports FAILOVER
-    std::string_view turns_away{};  // why authenticating there would fail; empty: it would not
+    int64_t since_contact_s = 0;
+    bool can_take_over = false;        // its version supports FAILOVER
+    std::string_view login_refusal{};  // why authenticating there would fail; empty: it would not
   };
 
   bool is_replica = false;
@@ -63,9 +63,9 @@ struct ReplicationStatus {
   uint16_t primary_port = 0;
   enum class Link : uint8_t { kConnect, kConnecting, kHandshake, kSync, kConnected };
   Link link = Link::kConnect;
-  int64_t heard_s = -1;     // since the last contact; -1: no link
-  int64_t down_s = -1;      // since the link went down; -1: it is up
-  uint64_t sync_bytes = 0;  // snapshot bytes received so far
+  int64_t since_contact_s = -1;  // since the last contact; -1: no link
+  int64_t down_s = -1;           // since the link went down; -1: it is up
+  uint64_t sync_bytes = 0;       // snapshot bytes received so far
   uint64_t primary_newest = 0;
   uint64_t redis_offset = 0;  // in Redis's replication stream; 0: the primary is not Redis
   std::string error;          // why the last connection ended

@@ -24,7 +24,7 @@ class RoleDirector {
 
   [[nodiscard]] virtual Role role() const { return Role::kPrimary; }
   /// Whether replicas may connect to this node.
-  [[nodiscard]] virtual bool FeedsReplicas() const { return true; }
+  [[nodiscard]] virtual bool ServesReplicas() const { return true; }
 
   // The connection to a primary.
 

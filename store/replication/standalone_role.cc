@@ -21,7 +21,7 @@ StandaloneRole::StandaloneRole(Clock& clock, Shard& shard, Replication& replicat
       replication_(replication),
       lineage_(replication.kept_lineage()),
       events_(std::move(events)),
-      failover_(clock, shard, replication.feeds(), *this) {
+      failover_(clock, shard, replication.streams(), *this) {
   replication_.SetDirector(this);
 }
 
@@ -112,7 +112,7 @@ void StandaloneRole::BeginAsReplica(const PeerAddress& primary) {
 
 // Operator commands
 
-Result<void> StandaloneRole::NoteConfigured(const std::optional<PeerAddress>& primary) {
+Result<void> StandaloneRole::RecordConfigured(const std::optional<PeerAddress>& primary) {
   configured_ = primary;
   std::optional<FailoverRole> kept = lineage_.role();
   if (!kept) return {};
@@ -150,9 +150,9 @@ Result<void> StandaloneRole::PromoteAs(const std::optional<FailoverRole>& role) 
   failover_.SetRole(Role::kPrimary);
   shard_.EndFollowing();
   if (shard_.blank()) shard_.BeginState();
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   shard_.BeginEpoch(epoch);
-  replication_.feeds().DropGreeted("this node was promoted");
+  replication_.streams().DropGreeted("this node was promoted");
   delay.StopPromoting();
   Log(LogLevel::kNotice, "Promoted: a primary in epoch {} from record {} on, history {}", epoch,
       first, HistoryText(lineage_.get().newest().history));
@@ -197,14 +197,14 @@ void StandaloneRole::AdjustLink(ReplicaLink::Options& options) const {
     options.timeout_ms = replication_.options().take_over_ms;
 }
 
-Result<void> StandaloneRole::NoteAsked(const PeerAddress& replica, bool forced) {
+Result<void> StandaloneRole::RecordAsked(const PeerAddress& replica, bool forced) {
   FailoverRole role{.configured = configured_, .successor = replica, .node = replication_.node()};
   role.asked_from_us = failover_.asked_from_us();
   role.forced = forced;
   return lineage_.SetRole(std::move(role));
 }
 
-void StandaloneRole::NoteNotAsked() {
+void StandaloneRole::RecordNotAsked() {
   const std::optional<FailoverRole>& kept = lineage_.role();
   if (!kept || !kept->successor) return;
   if (const Result<void> ended = lineage_.SetRole(PrimaryRole()); !ended)
@@ -215,7 +215,7 @@ void StandaloneRole::NoteNotAsked() {
 
 void StandaloneRole::StopServing() {
   shard_.BeginFollowing();
-  replication_.feeds().DropAll("the primary is unknown");
+  replication_.streams().DropAll("the primary is unknown");
 }
 
 /// The state may be that of a start, which has lost records that replicas have. So the node begins
@@ -231,12 +231,12 @@ void StandaloneRole::TakenOver() {
   replication_.FollowOver(failover_.TakenOver());
   const PeerAddress& primary = replication_.primary_link()->primary();
   std::optional<FailoverRole> kept = lineage_.role();
-  CHECK(kept.has_value());  // NoteAsked has set it
+  CHECK(kept.has_value());  // RecordAsked has set it
   kept->taken = true;
-  if (const Result<void> noted = lineage_.SetRole(std::move(kept)); !noted)
+  if (const Result<void> recorded = lineage_.SetRole(std::move(kept)); !recorded)
     Log(LogLevel::kWarning,
         "Cannot save the role, so a restart would repeat the failover request: {}",
-        noted.error().message);
+        recorded.error().message);
   Log(LogLevel::kNotice, "Failover: {}:{} has taken over", primary.host, primary.port);
   events_.role_changed(&primary);
   events_.hold_writes(false);

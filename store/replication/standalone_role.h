@@ -42,7 +42,7 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
   /// records that replicas have. The state must be loaded. Fails on disk errors.
   [[nodiscard]] Result<void> Start(const std::optional<PeerAddress>& primary);
   /// Records that the configuration was rewritten and now names `primary`. Fails on disk errors.
-  [[nodiscard]] Result<void> NoteConfigured(const std::optional<PeerAddress>& primary);
+  [[nodiscard]] Result<void> RecordConfigured(const std::optional<PeerAddress>& primary);
 
   /// REPLICAOF host port. Data that the new primary lacks is saved to disk.
   ///   precondition  the role is not kHandingOver
@@ -69,7 +69,7 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
  private:
   // RoleDirector
   [[nodiscard]] Role role() const override { return failover_.role(); }
-  [[nodiscard]] bool FeedsReplicas() const override { return role() != Role::kInDoubt; }
+  [[nodiscard]] bool ServesReplicas() const override { return role() != Role::kInDoubt; }
   void AdjustLink(ReplicaLink::Options& options) const override;
   void CompleteGreeting(Hello& hello) const override {
     hello.take_over = failover_.take_over_request();
@@ -87,8 +87,8 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
   [[nodiscard]] std::unique_ptr<ReplicaLink> Ask(const PeerAddress& replica) override {
     return replication_.MakeLink(replica);
   }
-  [[nodiscard]] Result<void> NoteAsked(const PeerAddress& replica, bool forced) override;
-  void NoteNotAsked() override;
+  [[nodiscard]] Result<void> RecordAsked(const PeerAddress& replica, bool forced) override;
+  void RecordNotAsked() override;
   void HoldWrites(bool held) override { events_.hold_writes(held); }
   [[nodiscard]] bool RepliesAreSettled() override { return events_.settled(); }
   void StopServing() override;
@@ -104,7 +104,7 @@ class StandaloneRole final : private RoleDirector, private Failover::Node {
 
   Shard& shard_;
   Replication& replication_;
-  KeptLineage& lineage_;
+  PersistedLineage& lineage_;
   const Events events_;
   Failover failover_;
   std::optional<PeerAddress> configured_;  // the primary that the configuration names

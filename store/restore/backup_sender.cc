@@ -111,10 +111,10 @@ Result<void> BackupSender::Send(TargetShards& target) {
 
 Result<void> BackupSender::SendPiece(const SnapshotPiece& piece, const SlotSet& slots,
                                      bool with_policies, TargetShards& target) const {
-  const TimeMs ahead_ms = piece.header.ahead_ms;
+  const TimeMs wall_offset_ms = piece.header.wall_offset_ms;
   for (TargetShard& shard : target.all()) {
     const SlotSet shared = slots & shard.slots;
-    const TimeMs now = std::max(piece.header.time_ms, FromWall(shard.status.wall, ahead_ms));
+    const TimeMs now = std::max(piece.header.time_ms, FromWall(shard.status.wall, wall_offset_ms));
     SlotSender sender(piece.keys, shared, piece.keys.hash_seed(), with_policies);
     WriteBatch ops;
     // An old snapshot may lack a `default` policy, which then differs from that of a new server.
@@ -123,8 +123,9 @@ Result<void> BackupSender::SendPiece(const SnapshotPiece& piece, const SlotSet& 
     for (bool more = true; more; ops.Clear()) {
       more = sender.FillFromSnapshot(now, options_.request_bytes, ops);
       if (ops.empty()) continue;
-      TRY_VOID(target.Send(
-          shard, {.verb = RestoreRequest::Verb::kLoad, .ahead_ms = ahead_ms, .body = ops.bytes()}));
+      TRY_VOID(target.Send(shard, {.operation = RestoreRequest::Operation::kLoad,
+                                   .wall_offset_ms = wall_offset_ms,
+                                   .body = ops.bytes()}));
     }
   }
   return {};

@@ -12,7 +12,7 @@
 #include "store/merge/merge_plan.h"
 #include "store/restore/parked_logins.h"
 #include "store/restore/target_shards.h"
-#include "store/rows/id_survey.h"
+#include "store/rows/id_scan.h"
 
 namespace cloakroom {
 
@@ -64,7 +64,7 @@ class BackupSender {
   uint32_t databases_ = 0;
   std::vector<MergeSource> sources_;
   MergePlan plan_;
-  IdSurvey ids_;
+  IdScan ids_;
   ParkedLogins logins_;
 };
 

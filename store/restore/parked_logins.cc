@@ -1,6 +1,6 @@
 #include "store/restore/parked_logins.h"
 
-#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/remote_login.h"
 
 namespace cloakroom {
 
@@ -9,8 +9,8 @@ void ParkedLogins::Observe(const SnapshotPiece& piece, const SlotSet& slots) {
   const TimeMs time = piece.header.time_ms;
   for (const SessionKey& key : piece.Tokens()) {
     const SessionSpace::Found found = sessions.Find(key, time);
-    if (slots[found.key.slot()] && IsLeaving(sessions, found, time))
-      logins_.try_emplace(found.key, Login{LeavingOf(sessions, found, time).next});
+    if (slots[found.key.slot()] && IsOutgoing(sessions, found, time))
+      logins_.try_emplace(found.key, Login{OutgoingOf(sessions, found, time).next});
   }
   for (auto& [parked, login] : logins_)
     if (slots[login.next.slot()] && (sessions.Find(login.next, time).entry != nullptr ||
@@ -24,11 +24,11 @@ void ParkedLogins::Resolve(const SnapshotPiece& piece) const {
   WriteBatch batch;
   for (const auto& [parked, login] : logins_) {
     const SessionSpace::Found found = sessions.Find(parked, time);
-    if (!IsLeaving(sessions, found, time)) continue;
+    if (!IsOutgoing(sessions, found, time)) continue;
     if (login.has_arrived)
-      EndLeaving(sessions, LeavingOf(sessions, found, time), time, batch);
+      EndOutgoing(sessions, OutgoingOf(sessions, found, time), time, batch);
     else
-      UndoLeaving(sessions, LeavingOf(sessions, found, time), time, batch);
+      UndoOutgoing(sessions, OutgoingOf(sessions, found, time), time, batch);
     piece.Apply(batch);
   }
 }

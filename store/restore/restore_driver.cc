@@ -5,7 +5,7 @@
 namespace cloakroom {
 namespace {
 
-using RestoreVerb = RestoreRequest::Verb;
+using RestoreOperation = RestoreRequest::Operation;
 
 /// Sends `request` to all shards that this run has marked. Only the last one gets the settings.
 Result<void> SendToMarked(TargetShards& target, const RestoreRequest& request) {
@@ -13,7 +13,8 @@ Result<void> SendToMarked(TargetShards& target, const RestoreRequest& request) {
   for (TargetShard& shard : target.all())
     if (target.IsOurs(shard)) marked.push_back(&shard);
   for (TargetShard* const shard : marked)
-    TRY_VOID(target.Send(*shard, shard == marked.back() ? request : RestoreRequest{request.verb}));
+    TRY_VOID(
+        target.Send(*shard, shard == marked.back() ? request : RestoreRequest{request.operation}));
   return {};
 }
 
@@ -21,7 +22,7 @@ Result<void> SendToMarked(TargetShards& target, const RestoreRequest& request) {
 Result<void> TakeOverMarks(TargetShards& target) {
   for (TargetShard& shard : target.all())
     if (const RestoreMark mark = shard.status.mark; mark.exists())
-      TRY_VOID(target.Send(shard, {.verb = RestoreVerb::kTakeOver, .body = mark.name}));
+      TRY_VOID(target.Send(shard, {.operation = RestoreOperation::kTakeOver, .body = mark.name}));
   return {};
 }
 
@@ -75,21 +76,21 @@ Result<RestoreReport> RestoreBackup(Disk& disk, const RestoreOptions& options,
   if (!IsFullyLoaded(target)) {
     const bool is_rerun = target.IsAnyMarked();
     const Result<void> marked = MarkAllShards(
-        target, {.verb = RestoreVerb::kBegin, .body = report.name, .settings = settings});
+        target, {.operation = RestoreOperation::kBegin, .body = report.name, .settings = settings});
     // A client may have written to a shard just before its mark.
     if (!marked && !is_rerun && target.Discover())
-      static_cast<void>(SendToMarked(target, {RestoreVerb::kOpen}));
+      static_cast<void>(SendToMarked(target, {RestoreOperation::kOpen}));
     TRY_VOID(marked);
-    TRY_VOID(SendToMarked(target, {RestoreVerb::kClear}));
+    TRY_VOID(SendToMarked(target, {RestoreOperation::kClear}));
     TRY_VOID(backup.Send(target));
     TRY_VOID(target.CheckOwners());
-    TRY_VOID(SendToMarked(target, {RestoreVerb::kSeal}));
+    TRY_VOID(SendToMarked(target, {RestoreOperation::kSeal}));
   }
-  TRY_VOID(SendToMarked(target, {RestoreVerb::kSettle}));
-  TRY_VOID(SendToMarked(target, {.verb = RestoreVerb::kPrepare, .settings = settings}));
+  TRY_VOID(SendToMarked(target, {RestoreOperation::kSettle}));
+  TRY_VOID(SendToMarked(target, {.operation = RestoreOperation::kPrepare, .settings = settings}));
   settings = backup.Settings();
   TRY_VOID(options.merge_accounts(settings));  // a password may have changed meanwhile
-  TRY_VOID(SendToMarked(target, {.verb = RestoreVerb::kOpen, .settings = settings}));
+  TRY_VOID(SendToMarked(target, {.operation = RestoreOperation::kOpen, .settings = settings}));
   for (const TargetShard& shard : target.all()) report.warning += shard.status.warning;
   return report;
 }
@@ -104,8 +105,8 @@ Result<RestoreReport> AbortRestore(TargetShards& target) {
   if (IsFullyLoaded(target) && target.CountAt(RestoreMark::Stage::kNone) > 0)
     report.warning = "The data was complete and in use, so it stays. The accounts may be missing";
   else
-    TRY_VOID(SendToMarked(target, {RestoreVerb::kClear}));
-  TRY_VOID(SendToMarked(target, {RestoreVerb::kOpen}));
+    TRY_VOID(SendToMarked(target, {RestoreOperation::kClear}));
+  TRY_VOID(SendToMarked(target, {RestoreOperation::kOpen}));
   return report;
 }
 

@@ -18,10 +18,10 @@ auto MalformedRestoreMessage() {
 std::string Encode(const RestoreRequest& request) {
   std::string out;
   AppendInt(out, kRestoreFormat);
-  AppendInt(out, static_cast<uint8_t>(request.verb));
+  AppendInt(out, static_cast<uint8_t>(request.operation));
   AppendInt(out, request.run);
   AppendVarint(out, request.step);
-  AppendInt(out, request.ahead_ms);
+  AppendInt(out, request.wall_offset_ms);
   AppendSized(out, request.body);
   for (const auto& [name, value] : request.settings) {
     AppendSized(out, name);
@@ -33,14 +33,14 @@ std::string Encode(const RestoreRequest& request) {
 Result<RestoreRequest> DecodeRestoreRequest(std::string_view bytes) {
   ByteReader in(bytes);
   if (in.Int<uint8_t>() != kRestoreFormat) return MalformedRestoreMessage();
-  RestoreRequest request{static_cast<RestoreRequest::Verb>(in.Int<uint8_t>()), in.Int<uint64_t>(),
-                         in.Varint(), in.Int<TimeMs>(), in.Sized()};
+  RestoreRequest request{static_cast<RestoreRequest::Operation>(in.Int<uint8_t>()),
+                         in.Int<uint64_t>(), in.Varint(), in.Int<TimeMs>(), in.Sized()};
   while (in.ok() && in.left() > 0) {
     const std::string name(in.Sized());
     request.settings[name] = in.Sized();
   }
-  if (!in.ok() || request.verb > RestoreRequest::Verb::kOpen || request.ahead_ms > kDeadlineMax ||
-      request.ahead_ms < -kDeadlineMax)
+  if (!in.ok() || request.operation > RestoreRequest::Operation::kOpen ||
+      request.wall_offset_ms > kDeadlineMax || request.wall_offset_ms < -kDeadlineMax)
     return MalformedRestoreMessage();
   return request;
 }

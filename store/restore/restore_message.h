@@ -14,7 +14,7 @@ namespace cloakroom {
 
 /// A request from the restore driver to one shard. README.md explains each kind.
 struct RestoreRequest {
-  enum class Verb : uint8_t {
+  enum class Operation : uint8_t {
     kStatus,
     kBegin,
     kTakeOver,
@@ -25,11 +25,11 @@ struct RestoreRequest {
     kPrepare,
     kOpen
   };
-  Verb verb = Verb::kStatus;
+  Operation operation = Operation::kStatus;
   uint64_t run = 0;
-  uint64_t step = 0;        // from kClear on: counts this run's requests to the shard, from 1
-  TimeMs ahead_ms = 0;      // kLoad: the wall clock minus the store time of the ops
-  std::string_view body{};  // kBegin, kTakeOver: the name in the mark; kLoad: ops
+  uint64_t step = 0;          // from kClear on: counts this run's requests to the shard, from 1
+  TimeMs wall_offset_ms = 0;  // kLoad: the wall clock minus the store time of the ops
+  std::string_view body{};    // kBegin, kTakeOver: the name in the mark; kLoad: ops
   /// As in a topology. kBegin validates the accounts, kOpen applies them, and kPrepare the rest.
   std::map<std::string, std::string> settings{};
 };

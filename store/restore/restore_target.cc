@@ -51,11 +51,11 @@ bool IsSnapshotOp(const Keyspace& keys, const Op& op, TimeMs now) {
 }  // namespace
 
 Result<bool> RestoreTarget::Admit(const RestoreRequest& request) const {
-  using enum RestoreRequest::Verb;
+  using enum RestoreRequest::Operation;
   using Stage = RestoreMark::Stage;
   const RestoreMark mark = RestoreMark::Of(shard_.keys());
-  if (request.verb == kStatus || (request.verb == kOpen && !mark.exists())) return false;
-  if (request.verb == kBegin && !mark.exists()) {
+  if (request.operation == kStatus || (request.operation == kOpen && !mark.exists())) return false;
+  if (request.operation == kBegin && !mark.exists()) {
     if (!IsEmpty()) return Fail(Code::kUnavailable, "the target is not empty");
     // The topology that gives held slots to another shard may already be proposed.
     if (context_.peers.held != nullptr && context_.peers.held->any())
@@ -64,54 +64,54 @@ Result<bool> RestoreTarget::Admit(const RestoreRequest& request) const {
   }
   if (!mark.exists())
     return Fail(Code::kUnavailable, "another run has ended the restore, or a shard lost its data");
-  if (request.verb == kTakeOver && request.body == mark.name) return request.run != mark.run;
+  if (request.operation == kTakeOver && request.body == mark.name) return request.run != mark.run;
   if (request.run != mark.run)
     return Fail(Code::kUnavailable, "another run is restoring {}", mark.name);
-  if (request.verb < kClear || request.step <= mark.step) return false;
+  if (request.operation < kClear || request.step <= mark.step) return false;
   if (request.step != mark.step + 1)
     return Fail(Code::kUnavailable, "a shard has lost a part of the restored data");
-  const Stage needed = request.verb >= kPrepare  ? Stage::kSettling
-                       : request.verb == kSettle ? Stage::kLoaded
-                                                 : Stage::kLoading;
-  if (mark.stage < needed && !(request.verb == kOpen && IsEmpty()))
+  const Stage needed = request.operation >= kPrepare  ? Stage::kSettling
+                       : request.operation == kSettle ? Stage::kLoaded
+                                                      : Stage::kLoading;
+  if (mark.stage < needed && !(request.operation == kOpen && IsEmpty()))
     return Fail(Code::kUnavailable, "the restored data is incomplete");
-  if (request.verb == kPrepare && !IsSettled())
+  if (request.operation == kPrepare && !IsSettled())
     return Fail(Code::kVerbatim, "TRYAGAIN changes between shards are still in flight");
   return true;
 }
 
 Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
-  using enum RestoreRequest::Verb;
+  using enum RestoreRequest::Operation;
   using Stage = RestoreMark::Stage;
   const uint64_t log_bytes = 2 * request.body.size() + (32 << 10);  // shifted times may be longer
   if (!shard_.durability().CanAccept(log_bytes) ||
-      (!shard_.HasLogRoom(log_bytes) &&
-       shard_.durability().MakeLogRoom(log_bytes) != LogRoom::kYes))
+      (!shard_.HasLogSpace(log_bytes) &&
+       shard_.durability().ReserveLogSpace(log_bytes) != LogSpace::kYes))
     return Fail(Code::kVerbatim, "TRYAGAIN the disk is full or too slow");
-  if (request.verb == kLoad) TRY_VOID(CheckMemory(request.body.size()));
+  if (request.operation == kLoad) TRY_VOID(CheckMemory(request.body.size()));
 
   const Keyspace& keys = shard_.keys();
   RestoreMark mark = RestoreMark::Of(keys);
   mark.run = request.run;
   mark.step = request.step;
   WriteBatch batch;
-  if (request.verb == kBegin) {
+  if (request.operation == kBegin) {
     mark.name = request.body;
     Log(LogLevel::kNotice, "A restore has started. Until it ends, clients get LOADING");
-  } else if (request.verb == kClear) {
+  } else if (request.operation == kClear) {
     batch.FlushAll();
     for (uint32_t db = kUsersDb; IsRowDb(db); ++db) batch.FlushDb(db);
-  } else if (request.verb == kOpen) {
+  } else if (request.operation == kOpen) {
     Log(LogLevel::kNotice, "The restore {}", mark.is_partial() ? "was aborted" : "is complete");
   }
-  if (request.verb != kTakeOver)
-    mark.stage = request.verb == kOpen     ? Stage::kNone
-                 : request.verb >= kSettle ? Stage::kSettling
-                 : request.verb == kSeal   ? Stage::kLoaded
-                                           : Stage::kLoading;
+  if (request.operation != kTakeOver)
+    mark.stage = request.operation == kOpen     ? Stage::kNone
+                 : request.operation >= kSettle ? Stage::kSettling
+                 : request.operation == kSeal   ? Stage::kLoaded
+                                                : Stage::kLoading;
   mark.Put(keys, batch);
   shard_.OpenRecord();
-  Result<void> applied = request.verb == kLoad ? Load(request) : Result<void>();
+  Result<void> applied = request.operation == kLoad ? Load(request) : Result<void>();
   if (applied) shard_.Commit(batch);
   shard_.CloseRecord();
   return applied;
@@ -120,7 +120,7 @@ Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
 Result<void> RestoreTarget::CheckMemory(size_t bytes) {
   if (shard_.keys().Detached() > 0)
     return Fail(Code::kVerbatim, "TRYAGAIN the data of an earlier run is being freed");
-  if (!shard_.budget().limited() || shard_.Measure().HasRoomFor(2 * bytes)) return {};
+  if (!shard_.budget().limited() || shard_.Measure().HasCapacityFor(2 * bytes)) return {};
   shard_.keys().compressor().Hurry();  // values arrive plain, and may fit only compressed
   return Fail(Code::kNoMemory, "the backup does not fit into a shard's memory limit of {} bytes",
               shard_.budget().limit());
@@ -129,7 +129,7 @@ Result<void> RestoreTarget::CheckMemory(size_t bytes) {
 Result<void> RestoreTarget::Load(const RestoreRequest& request) {
   const Keyspace& keys = shard_.keys();
   const SlotSet slots = OwnSlots();
-  const TimeMs shift = request.ahead_ms - shard_.wall_offset_ms();
+  const TimeMs shift = request.wall_offset_ms - shard_.wall_offset_ms();
   WriteBatch batch;
   OpReader reader(request.body);
   for (Op op; reader.Next(op);) {

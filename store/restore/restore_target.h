@@ -22,7 +22,7 @@ class RestoreTarget {
   [[nodiscard]] Result<void> Apply(const RestoreRequest& request);
   [[nodiscard]] RestoreStatus Status(bool with_slots) const;
   /// Expedites all changes to AckLevel::kSafe, for which every reply waits.
-  void Sync() const { shard_.HurryToSafe(shard_.last_change()); }
+  void Sync() const { shard_.ExpediteSafe(shard_.last_change()); }
 
  private:
   /// Whether no rename and no change of a row is in flight from this shard.

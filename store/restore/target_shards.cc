@@ -49,9 +49,9 @@ Result<void> TargetShards::Discover() {
 }
 
 Result<void> TargetShards::Send(TargetShard& shard, RestoreRequest request) {
-  using enum RestoreRequest::Verb;
+  using enum RestoreRequest::Operation;
   request.run = run_;
-  if (request.verb >= kClear) request.step = shard.status.mark.step + 1;
+  if (request.operation >= kClear) request.step = shard.status.mark.step + 1;
   const RestoreLink::Commands commands = {RestoreCommandOf(shard, request)};
   const TimeMs began_ms = NowMs();
   Result<std::string> reply = link_.call(commands);
@@ -62,7 +62,7 @@ Result<void> TargetShards::Send(TargetShard& shard, RestoreRequest request) {
     reply = link_.call(commands);
   }
   TRY(shard.status, DecodeRestoreStatus(*reply));
-  if (request.verb != kOpen) return {};
+  if (request.operation != kOpen) return {};
   if (is_first_try && !shard.status.mark.exists())
     return Fail(Code::kUnavailable, "another run has ended the restore");
   shard.status.mark = {};

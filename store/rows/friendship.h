@@ -37,10 +37,10 @@ struct FriendPair {
 
   [[nodiscard]] FriendPair Mirrored() const { return {ns, other, user}; }
   /// Whether `user` is the smaller id, whose slot owns the pair and decides its changes.
-  [[nodiscard]] bool IsAtHome() const {
+  [[nodiscard]] bool IsAtOwner() const {
     return user.size() != other.size() ? user.size() < other.size() : user < other;
   }
-  [[nodiscard]] FriendPair AtHome() const { return IsAtHome() ? *this : Mirrored(); }
+  [[nodiscard]] FriendPair AtOwner() const { return IsAtOwner() ? *this : Mirrored(); }
   [[nodiscard]] uint32_t slot() const { return SlotIn(kFriendsDb, SlotOf(user)); }
 };
 

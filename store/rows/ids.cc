@@ -29,15 +29,15 @@ void SkipIds(const Keyspace& keys, std::string_view sequence, int64_t last, Writ
 std::string UuidMaker::Next(TimeMs wall, Random& random) {
   constexpr unsigned kCounterBits = 42;
   constexpr unsigned kLowBits = 30;
-  std::array<uint64_t, 2> drawn{};
-  random.Fill(drawn.data(), sizeof drawn);
+  std::array<uint64_t, 2> random_bits{};
+  random.Fill(random_bits.data(), sizeof random_bits);
   if (wall > wall_ || ++counter_ >> kCounterBits != 0) {
     wall_ = std::max(wall, wall_ + 1);
-    counter_ = drawn[0] >> (64 - kCounterBits + 1);  // the highest bit leaves room to count
+    counter_ = random_bits[0] >> (64 - kCounterBits + 1);  // the highest bit leaves room to count
   }
   const uint64_t low = counter_ & ((uint64_t{1} << kLowBits) - 1);
   return fmt::format("{:08x}-{:04x}-7{:03x}-{:04x}-{:04x}{:08x}", wall_ >> 16, wall_ & 0xffff,
-                     counter_ >> kLowBits, 0x8000 | low >> 16, low & 0xffff, drawn[1] >> 32);
+                     counter_ >> kLowBits, 0x8000 | low >> 16, low & 0xffff, random_bits[1] >> 32);
 }
 
 }  // namespace cloakroom

@@ -8,8 +8,8 @@
 #include "store/op/session_key.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/value/field_names.h"
+#include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_value.h"
-#include "store/sessions/value/spent_token.h"
 #include "store/table/element.h"
 #include "store/table/entry.h"
 
@@ -19,8 +19,8 @@ struct CapturedSession {
   std::string_view value;  // of the session's entry, as SessionView describes it
   TimeMs deadline;
   const SessionView& view;
-  const FieldNames& names;            // of the session's namespace
-  std::span<const SpentToken> spent;  // one for each key in view.spent
+  const FieldNames& names;                // of the session's namespace
+  std::span<const RotatedToken> rotated;  // one for each key in view.spent
 };
 
 /// A string or collection whose value is emitted in parts.
@@ -50,7 +50,7 @@ class CaptureSink {
   /// The token of an ended session, which cannot be reused until `until`.
   virtual void OnTombstone(const SessionKey& key, TimeMs until) = 0;
   /// A token that was rotated to a client-chosen one, and whose session moved to another shard.
-  virtual void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) = 0;
+  virtual void OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) = 0;
   /// A history record (see EncodeEnded). A user's records may exceed the per-user limit.
   virtual void OnEnded(std::string_view record) = 0;
   /// All sessions of a user were revoked at `at`, which is remembered until `until`.

@@ -13,13 +13,13 @@ namespace {
 /// The earlier tokens of a session that lead to its record: those in its slot, since its login.
 std::string TokensOf(const Table& table, const SessionView& session) {
   std::string tokens;
-  for (size_t i = 0; i < session.spent_count(); ++i) {
-    const SessionKey token = session.spent_key(i);
+  for (size_t i = 0; i < session.rotated_count(); ++i) {
+    const SessionKey token = session.rotated_key(i);
     if (token.slot() != SessionKey::FromBytes(session.key).slot()) continue;
     const Entry* const entry = table.Find(token.ref());
     CHECK(entry != nullptr);
     if (session.abs_start == session.created ||
-        SpentToken::Read(*entry).rotated_at > session.abs_start)
+        RotatedToken::Read(*entry).rotated_at > session.abs_start)
       tokens += token.view();
   }
   return tokens;
@@ -108,7 +108,8 @@ std::vector<std::string> EndedOfToken(const SessionSpace& space, const SessionKe
   });
   const Entry* entry = space.table().Find(token.ref());
   if (entry != nullptr && entry->type() == ValueType::kTombstone)
-    entry = SpentToken::HasSession(*entry) ? space.At(SpentToken::Read(*entry).session) : nullptr;
+    entry =
+        RotatedToken::HasSession(*entry) ? space.At(RotatedToken::Read(*entry).session) : nullptr;
   if (entry != nullptr)
     if (auto record = RecordOfDead(space, *entry, now); record && ViewEnded(*record).Has(token))
       records.push_back(*std::move(record));

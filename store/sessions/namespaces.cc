@@ -100,12 +100,12 @@ const SessionPolicy& Namespaces::MostReplicas() const {
   return *most;
 }
 
-void Namespaces::CountStray(const SessionView& session, int change) {
+void Namespaces::CountScattered(const SessionView& session, int change) {
   if (session.anonymous() || SlotOf(session.user) == SessionKey::FromBytes(session.key).slot())
     return;
   Namespace& ns = At(session.ns);
-  if (change > 0 && ns.strays++ == 0) with_strays_.insert(ns.name);
-  if (change < 0 && --ns.strays == 0) with_strays_.erase(ns.name);
+  if (change > 0 && ns.scattered++ == 0) with_scattered_.insert(ns.name);
+  if (change < 0 && --ns.scattered == 0) with_scattered_.erase(ns.name);
 }
 
 TimeMs Namespaces::TombstoneAt(const Namespace& ns, TimeMs deadline) const {
@@ -131,7 +131,7 @@ std::unique_ptr<Namespaces> Namespaces::Flush() {
   std::swap(by_id_, old->by_id_);
   std::swap(free_, old->free_);
   std::swap(shapes_, old->shapes_);
-  with_strays_.clear();
+  with_scattered_.clear();
   std::swap(has_past_tombstones_, old->has_past_tombstones_);
   old->ForEach([this](Namespace& ns) {
     ns.counters.destroyed += ns.counts.live;

@@ -57,16 +57,16 @@ struct Revocation {
 };
 
 /// Per-process bookkeeping for a namespace's quota. It is not replicated or persisted.
-struct QuotaNotes {
-  bool has_ordered_visitors = false;  // the VisitorOrder has or had sessions of the namespace
+struct QuotaState {
+  bool has_anonymous_order = false;  // the AnonymousOrder has or had sessions of the namespace
   // How many more evictions of anonymous sessions may leave a tombstone before `tombstones_until`.
   uint64_t tombstones_left = 0;
   TimeMs tombstones_until = 0;
   // The tombstones that this process has created while the namespace had a quota.
-  TombstoneCount of_visitors;
+  TombstoneCount of_anonymous;
   TombstoneCount of_users;
   [[nodiscard]] TombstoneCount& TombstonesOf(bool anonymous) {
-    return anonymous ? of_visitors : of_users;
+    return anonymous ? of_anonymous : of_users;
   }
 };
 
@@ -81,7 +81,7 @@ struct Namespace {
   // Sessions in memory that no revocation covers, including expired ones.
   SessionCounts counts;
   mutable SessionCounters counters;
-  uint64_t strays = 0;  // scattered sessions: those in memory outside their user's slot
+  uint64_t scattered = 0;  // scattered sessions: those in memory outside their user's slot
 
   // Oldest first. `user_revocations` has only users who had many sessions.
   std::vector<Revocation> revocations;
@@ -95,7 +95,7 @@ struct Namespace {
   };
   std::vector<PastTombstone> past_tombstones;
 
-  mutable QuotaNotes quota_notes;
+  mutable QuotaState quota_state;
 
   /// The first revocation that covers a session of `user` with this serial, or nullptr.
   [[nodiscard]] const Revocation* Covering(std::string_view user, uint64_t serial) const;
@@ -128,9 +128,9 @@ class Namespaces {
   [[nodiscard]] const SessionPolicy& MostReplicas() const;
 
   /// Counts an added (+1) or freed (-1) session if it is scattered (outside its user's slot).
-  void CountStray(const SessionView& session, int change);
+  void CountScattered(const SessionView& session, int change);
   /// The names of the namespaces that have scattered sessions.
-  [[nodiscard]] const std::set<std::string>& with_strays() const { return with_strays_; }
+  [[nodiscard]] const std::set<std::string>& with_scattered() const { return with_scattered_; }
 
   /// How long a session of `ns` that expires at `deadline` stays a tombstone.
   [[nodiscard]] TimeMs TombstoneAt(const Namespace& ns, TimeMs deadline) const;
@@ -160,7 +160,7 @@ class Namespaces {
   std::vector<std::unique_ptr<Namespace>> by_id_;  // nullptr: free
   std::vector<uint32_t> free_;
   SessionShapes shapes_;
-  std::set<std::string> with_strays_;
+  std::set<std::string> with_scattered_;
   SessionCounters freed_counters_;
   bool has_past_tombstones_ = false;
   bool has_acks_ = false;

@@ -88,7 +88,7 @@ bool QuotaLedger::DrainCovered(size_t& budget) {
   return covered_.empty();
 }
 
-void QuotaLedger::NoteSlots() const {
+void QuotaLedger::RecordSlots() const {
   static const SlotSet kAll = ~SlotSet();
   if (sessions_.OwnsAll() && counted_ == nullptr) return;
   const SlotSet& own = sessions_.OwnsAll() ? kAll : *sessions_.own_slots();
@@ -152,7 +152,7 @@ SessionCounts QuotaLedger::CountsOf(const Namespace* ns, TimeMs now) const {
 }
 
 SessionCounts QuotaLedger::ForeignCountsOf(const Namespace* ns, TimeMs now) const {
-  NoteSlots();
+  RecordSlots();
   return counted_ == nullptr ? SessionCounts() : SumLive(counted_->foreign, ns, now);
 }
 
@@ -170,49 +170,49 @@ void QuotaLedger::SetPolicy(const SessionPolicyOp& op, TimeMs time) {
   sessions_.namespaces().SetPolicy(op.ns, op.policy, time);
   if (had_quota || !op.policy.quota.any()) return;
   if (op.ns != kDefaultNamespace && sessions_.FindNamespace(op.ns)->counts.anonymous == 0) return;
-  visitor_cursor_ = 0;
+  anonymous_cursor_ = 0;
 }
 
-void QuotaLedger::AddVisitor(const SessionView& session) const {
+void QuotaLedger::AddAnonymous(const SessionView& session) const {
   const Namespace& ns = sessions_.NamespaceOf(session);
   if (!sessions_.PolicyOf(&ns).quota.any()) [[likely]]
     return;
-  ns.quota_notes.has_ordered_visitors = true;
-  visitors_->Add(session);
+  ns.quota_state.has_anonymous_order = true;
+  anonymous_order_->Add(session);
 }
 
-void QuotaLedger::RemoveVisitor(const SessionView& session) {
-  if (sessions_.NamespaceOf(session).quota_notes.has_ordered_visitors) [[unlikely]]
-    visitors_->Remove(session);
+void QuotaLedger::RemoveAnonymous(const SessionView& session) {
+  if (sessions_.NamespaceOf(session).quota_state.has_anonymous_order) [[unlikely]]
+    anonymous_order_->Remove(session);
 }
 
-bool QuotaLedger::FindVisitors(size_t& budget) const {
-  for (; visitor_cursor_ && budget > 0; --budget) {
-    visitor_cursor_ = sessions_.table().Scan(*visitor_cursor_, [&](const Entry& entry) {
+bool QuotaLedger::FindAnonymous(size_t& budget) const {
+  for (; anonymous_cursor_ && budget > 0; --budget) {
+    anonymous_cursor_ = sessions_.table().Scan(*anonymous_cursor_, [&](const Entry& entry) {
       if (entry.type() != ValueType::kSession) return;
       const SessionView view = sessions_.View(entry);
-      if (view.anonymous()) AddVisitor(view);
+      if (view.anonymous()) AddAnonymous(view);
     });
-    if (*visitor_cursor_ == 0) visitor_cursor_.reset();
+    if (*anonymous_cursor_ == 0) anonymous_cursor_.reset();
   }
-  return !visitor_cursor_;
+  return !anonymous_cursor_;
 }
 
-void QuotaLedger::OldestVisitors(const Namespace& ns, TimeMs now,
-                                 FunctionRef<bool(const SessionKey&)> visit) const {
+void QuotaLedger::OldestAnonymous(const Namespace& ns, TimeMs now,
+                                  FunctionRef<bool(const SessionKey&)> visit) const {
   const auto find_more = [this] {
     size_t steps = kListedStepsEach;
-    if (visitor_cursor_ && sessions_.work().Spend(WorkLimit::kUnits / 2)) FindVisitors(steps);
+    if (anonymous_cursor_ && sessions_.work().Spend(WorkLimit::kUnits / 2)) FindAnonymous(steps);
   };
   const auto is_open = [this](uint32_t slot) { return sessions_.IsOpen(slot); };
   find_more();
   std::set<uint64_t> visited;  // their serials
-  VisitorOrder::Place after{.ns = ns.id};
-  std::optional<VisitorOrder::Visitor> oldest;  // of those met since the last visit
+  AnonymousOrder::Place after{.ns = ns.id};
+  std::optional<AnonymousOrder::Item> oldest;  // of those met since the last visit
   for (size_t moves_left = kFirstMovesMax; !sessions_.work().exceeded();) {
-    std::optional<VisitorOrder::Visitor> next = visitors_->Next(after, is_open);
+    std::optional<AnonymousOrder::Item> next = anonymous_order_->Next(after, is_open);
     if (!next) {
-      if (!visitor_cursor_) return;
+      if (!anonymous_cursor_) return;
       find_more();
       after = {.ns = ns.id};
       continue;
@@ -221,12 +221,12 @@ void QuotaLedger::OldestVisitors(const Namespace& ns, TimeMs now,
     if (visited.contains(after.serial)) continue;
     const Entry* const entry = sessions_.FindLive(next->key, now);
     if (entry == nullptr || !sessions_.View(*entry).anonymous()) {
-      if (sessions_.work().Spend(1)) visitors_->Remove(after);
+      if (sessions_.work().Spend(1)) anonymous_order_->Remove(after);
       continue;
     }
     const TimeMs used = sessions_.LastUse(*entry, sessions_.View(*entry), now);
     const bool is_in_place = used <= after.used;
-    if (!is_in_place) visitors_->Move(*next, used);
+    if (!is_in_place) anonymous_order_->Move(*next, used);
     if (is_in_place || !oldest || next->place < oldest->place) oldest = next;
     if (!is_in_place && --moves_left > 0) continue;
     visited.insert(oldest->place.serial);
@@ -236,7 +236,7 @@ void QuotaLedger::OldestVisitors(const Namespace& ns, TimeMs now,
   }
 }
 
-void QuotaLedger::NoteCrowded(const Namespace& ns, TimeMs now) const {
+void QuotaLedger::RecordCrowded(const Namespace& ns, TimeMs now) const {
   crowded_ = &ns;
   crowded_until_ = now + kCrowdedMs;
 }
@@ -246,24 +246,24 @@ const Namespace* QuotaLedger::Crowded(TimeMs now) const {
   return ns != nullptr && now < crowded_until_ && sessions_.PolicyOf(ns).quota.any() ? ns : nullptr;
 }
 
-std::unique_ptr<VisitorOrder> QuotaLedger::Flush() {
-  visitor_cursor_.reset();
+std::unique_ptr<AnonymousOrder> QuotaLedger::Flush() {
+  anonymous_cursor_.reset();
   crowded_ = nullptr;
   deadlines_.clear();
   covered_.clear();
   counted_.reset();
-  return std::exchange(visitors_, std::make_unique<VisitorOrder>());
+  return std::exchange(anonymous_order_, std::make_unique<AnonymousOrder>());
 }
 
 void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
   std::map<uint32_t, SessionCounts> sums;
   std::map<uint32_t, SessionCounts> foreign;
   std::map<std::pair<uint32_t, TimeMs>, SessionCounts> by_deadline;
-  size_t visitors = 0;
+  size_t anonymous = 0;
   sessions_.ForEachEntry([&](const Entry& entry) {
     if (entry.type() != ValueType::kSession) return;
     const SessionView view = sessions_.View(entry);
-    if (view.anonymous() && visitors_->Has(view)) ++visitors;
+    if (view.anonymous() && anonymous_order_->Has(view)) ++anonymous;
     if (sessions_.Covered(view)) return;
     SessionDraft draft;
     draft.Load(view, *sessions_.NamespaceOf(view).names);
@@ -289,8 +289,8 @@ void QuotaLedger::AddInconsistencies(std::vector<std::string>& wrong) const {
     if (counted_ != nullptr && foreign[ns.id] != SumLive(counted_->foreign, &ns, 0))
       wrong.push_back(ns.name + ": the counts of other shards' slots");
   });
-  if (visitors_->size() != visitors)
-    wrong.push_back(fmt::format("ordered visitors {} ({})", visitors_->size(), visitors));
+  if (anonymous_order_->size() != anonymous)
+    wrong.push_back(fmt::format("ordered visitors {} ({})", anonymous_order_->size(), anonymous));
 }
 
 }  // namespace cloakroom

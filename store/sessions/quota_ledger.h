@@ -15,11 +15,11 @@
 #include "store/op/session_key.h"
 #include "store/op/session_op.h"
 #include "store/op/session_policy.h"
+#include "store/sessions/anonymous_order.h"
 #include "store/sessions/deadline_counts.h"
 #include "store/sessions/many_sessions.h"
 #include "store/sessions/session_table.h"
 #include "store/sessions/value/session_counts.h"
-#include "store/sessions/visitor_order.h"
 
 namespace cloakroom {
 
@@ -40,16 +40,16 @@ class QuotaLedger {
   [[nodiscard]] SessionCounts ForeignCountsOf(const Namespace* ns, TimeMs now) const;
   /// Visits the live anonymous sessions in open slots while `visit` returns true, least recently
   /// used first. O(log n) each. Precondition: the namespace has a quota.
-  void OldestVisitors(const Namespace& ns, TimeMs now,
-                      FunctionRef<bool(const SessionKey&)> visit) const;
+  void OldestAnonymous(const Namespace& ns, TimeMs now,
+                       FunctionRef<bool(const SessionKey&)> visit) const;
   /// Records that a namespace has reached its quota.
-  void NoteCrowded(const Namespace& ns, TimeMs now) const;
-  /// The namespace last passed to NoteCrowded, or nullptr if that was over a minute ago.
+  void RecordCrowded(const Namespace& ns, TimeMs now) const;
+  /// The namespace last passed to RecordCrowded, or nullptr if that was over a minute ago.
   [[nodiscard]] const Namespace* Crowded(TimeMs now) const;
 
   // For the other parts of a SessionSpace.
 
-  /// Sets a policy. If it introduces a quota, schedules the scan of FindVisitors.
+  /// Sets a policy. If it introduces a quota, schedules the scan of FindAnonymous.
   void SetPolicy(const SessionPolicyOp& op, TimeMs time);
   /// Updates the counts for a session that is added, changed or removed.
   void Replace(const SessionView& session, const CountedSession& before,
@@ -61,14 +61,14 @@ class QuotaLedger {
   bool DrainCovered(size_t& budget);
 
   /// Maintain the LRU order of anonymous sessions. `session` must be anonymous.
-  void AddVisitor(const SessionView& session) const;
-  void RemoveVisitor(const SessionView& session);
+  void AddAnonymous(const SessionView& session) const;
+  void RemoveAnonymous(const SessionView& session);
   /// Indexes anonymous sessions that predate their quota. Returns false if work remains.
-  bool FindVisitors(size_t& budget) const;
+  bool FindAnonymous(size_t& budget) const;
   /// Approximate memory of the histograms and the LRU order. O(1).
-  [[nodiscard]] size_t bytes() const { return histogram_bytes_ + visitors_->bytes(); }
+  [[nodiscard]] size_t bytes() const { return histogram_bytes_ + anonymous_order_->bytes(); }
   /// Resets the ledger, and returns the old LRU order for incremental freeing.
-  [[nodiscard]] std::unique_ptr<VisitorOrder> Flush();
+  [[nodiscard]] std::unique_ptr<AnonymousOrder> Flush();
 
   /// Rebuilds the counts from the sessions and appends any differences to `wrong`. O(all).
   void AddInconsistencies(std::vector<std::string>& wrong) const;
@@ -84,7 +84,7 @@ class QuotaLedger {
   };
   [[nodiscard]] bool CountsAsForeign(const SessionView& session) const;
   /// Brings `counted_` up to date with the shard's slots, within the work limit.
-  void NoteSlots() const;
+  void RecordSlots() const;
   void BeginRecount(const SlotSet& own) const;
   /// Returns false if the work limit is exceeded.
   bool ContinueRecount() const;
@@ -96,10 +96,10 @@ class QuotaLedger {
   std::deque<DeadlineCounts> deadlines_;
   std::multimap<uint32_t, DeadlineCounts> covered_;
   // Local bookkeeping, which readers may modify.
-  std::unique_ptr<VisitorOrder> visitors_ = std::make_unique<VisitorOrder>();
-  mutable std::optional<uint64_t> visitor_cursor_;  // of FindVisitors; nullopt: scan complete
-  mutable std::unique_ptr<CountedSlots> counted_;   // nullptr: foreign sessions are not counted
-  mutable SlotSet part_slots_;                      // the own slots at the last PartOf
+  std::unique_ptr<AnonymousOrder> anonymous_order_ = std::make_unique<AnonymousOrder>();
+  mutable std::optional<uint64_t> anonymous_cursor_;  // of FindAnonymous; nullopt: scan complete
+  mutable std::unique_ptr<CountedSlots> counted_;     // nullptr: foreign sessions are not counted
+  mutable SlotSet part_slots_;                        // the own slots at the last PartOf
   mutable uint64_t part_slot_count_ = 0;
   mutable const Namespace* crowded_ = nullptr;
   mutable TimeMs crowded_until_ = 0;

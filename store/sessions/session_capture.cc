@@ -50,9 +50,9 @@ bool SessionCapture::Step(size_t& budget) {
 void SessionCapture::TakeEntry(const Entry& entry) {
   const SessionKey key = SessionKey::FromBytes(entry.key());
   if (entry.type() == ValueType::kTombstone) {
-    if (SpentToken::HasSession(entry) || !entry.LiveAt(time_)) return;
-    if (entry.value_size() > 0 && SpentToken::Read(entry).nonce.chosen())
-      return sink_.OnSpentToken(key, entry.deadline(), SpentToken::Read(entry));
+    if (RotatedToken::HasSession(entry) || !entry.LiveAt(time_)) return;
+    if (entry.value_size() > 0 && RotatedToken::Read(entry).nonce.chosen())
+      return sink_.OnRotatedToken(key, entry.deadline(), RotatedToken::Read(entry));
     return sink_.OnTombstone(key, entry.deadline());
   }
   const Namespaces& namespaces = space_.NamespacesOf(*table_);
@@ -63,21 +63,21 @@ void SessionCapture::TakeEntry(const Entry& entry) {
       sink_.OnEnded(*record);
     if (ending->tombstone_until <= time_ || InjectBug(Bug::kLosesTombstones)) return;
     sink_.OnTombstone(key, ending->tombstone_until);
-    for (size_t i = 0; i < view.spent_count(); ++i)
-      sink_.OnTombstone(view.spent_key(i), ending->tombstone_until);
+    for (size_t i = 0; i < view.rotated_count(); ++i)
+      sink_.OnTombstone(view.rotated_key(i), ending->tombstone_until);
     return;
   }
-  std::array<SpentToken, SpentToken::kMax> spent;
-  CHECK(view.spent_count() <= spent.size());
-  for (size_t i = 0; i < view.spent_count(); ++i) {
-    const Entry* const token = table_->Find(view.spent_key(i).ref());
+  std::array<RotatedToken, RotatedToken::kMax> rotated;
+  CHECK(view.rotated_count() <= rotated.size());
+  for (size_t i = 0; i < view.rotated_count(); ++i) {
+    const Entry* const token = table_->Find(view.rotated_key(i).ref());
     // Invariant: a rotated token is unchanged until its session has been emitted.
-    CHECK(token != nullptr && token->value_size() == SpentToken::kBytes);
-    spent[i] = SpentToken::Read(*token);
+    CHECK(token != nullptr && token->value_size() == RotatedToken::kBytes);
+    rotated[i] = RotatedToken::Read(*token);
   }
   const auto hand_out = [&](const Entry& plain, const SessionView& its_view) {
     sink_.OnSession({plain.value(), plain.deadline(), its_view, *namespaces.At(view.ns).names,
-                     std::span(spent).first(view.spent_count())});
+                     std::span(rotated).first(view.rotated_count())});
   };
   if (!entry.compressed()) return hand_out(entry, view);
   const Entry& copy = space_.compressed()->PlainCopy(entry, HeadBytes(view, entry));

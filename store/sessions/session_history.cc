@@ -72,9 +72,9 @@ void SessionHistory::Index(Number number, std::string_view bytes, bool adds) {
   }
   bytes_ = adds ? bytes_ + size : bytes_ - size;
   if (SlotOf(record.user) == record.key.slot()) return;
-  const auto strays = strays_.try_emplace(std::string(record.ns)).first;
-  strays->second = adds ? strays->second + 1 : strays->second - 1;
-  if (strays->second == 0) strays_.erase(strays);
+  const auto scattered = scattered_.try_emplace(std::string(record.ns)).first;
+  scattered->second = adds ? scattered->second + 1 : scattered->second - 1;
+  if (scattered->second == 0) scattered_.erase(scattered);
 }
 
 void SessionHistory::Erase(Number number) {
@@ -177,7 +177,7 @@ void HistoryCuts::AddForUser(uint32_t ns, std::string_view user, TimeMs time, ui
   of_users_[{ns, std::string(user)}] = Numbered({time, serial});
 }
 
-void HistoryCuts::NoteDeadline(const SessionKey& key, TimeMs deadline) {
+void HistoryCuts::RecordDeadline(const SessionKey& key, TimeMs deadline) {
   if (deadline <= newest_.time) exempt_[key] = newest_.number;
 }
 

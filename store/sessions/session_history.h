@@ -29,7 +29,7 @@ class SessionHistory {
   /// Approximate memory of the records.
   [[nodiscard]] size_t bytes() const { return bytes_; }
   /// The number of records outside their user's slot, by namespace. Has no zero counts.
-  [[nodiscard]] const std::map<std::string, size_t>& strays() const { return strays_; }
+  [[nodiscard]] const std::map<std::string, size_t>& scattered() const { return scattered_; }
   /// The earliest expiry time of a record, or kNoDeadline.
   [[nodiscard]] TimeMs NextDue() const { return empty() ? kNoDeadline : by_until_.begin()->first; }
   /// The record that expires first. Precondition: not empty.
@@ -88,7 +88,7 @@ class SessionHistory {
   std::set<std::pair<User, Number>> by_user_;
   std::set<std::pair<SessionKey, Number>> by_token_;
   std::set<std::pair<TimeMs, Number>> by_until_;
-  std::map<std::string, size_t> strays_;
+  std::map<std::string, size_t> scattered_;
   Number last_ = 0;
   size_t bytes_ = 0;
   Shortenings shortenings_;  // those that are not applied to all records yet, oldest first
@@ -117,12 +117,12 @@ class HistoryCuts {
   void AddForUser(uint32_t ns, std::string_view user, TimeMs time, uint64_t serial);
   /// Call this when an op sets a deadline. A deadline that is not after the cuts exempts the
   /// session from them, because the session was live when they were added.
-  void NoteDeadline(const SessionKey& key, TimeMs deadline);
+  void RecordDeadline(const SessionKey& key, TimeMs deadline);
   /// Call this when a session is removed from memory.
-  void NoteRemoved(const SessionKey& key) { exempt_.erase(key); }
+  void RecordRemoved(const SessionKey& key) { exempt_.erase(key); }
   void ForEachExempt(FunctionRef<void(const SessionKey&)> visit) const;
   /// Call this when all sessions that have ended by `now` are freed.
-  void NoteSwept(TimeMs now) {
+  void RecordSwept(TimeMs now) {
     if (!empty() && newest_.time <= now) *this = {};
   }
 

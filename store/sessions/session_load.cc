@@ -30,7 +30,7 @@ Result<void> SessionLoader::AddNamespace(uint32_t id, std::string_view name,
   if (!named_.insert(ns.id).second) return Fail(Code::kDamaged, "a namespace appears twice");
   namespaces_[id] = ns.id + 1;
   if (policy != nullptr) space_.namespaces().LoadPolicy(ns, *policy);
-  if (policy != nullptr && policy->history_ms != 0) space_.NoteStoreForm();
+  if (policy != nullptr && policy->history_ms != 0) space_.RecordStoreFeature();
   return {};
 }
 
@@ -105,10 +105,10 @@ Result<void> SessionLoader::Add(const Session& session) {
     return Fail(Code::kDamaged, "a session has the invalid expiry time {}", session.deadline);
   if (body->serial == 0 || body->serial > space_.serial())
     return Fail(Code::kDamaged, "a session has the serial {} of {}", body->serial, space_.serial());
-  if (body->spent.size() != session.spent.size() * SessionKey::kBytes)
+  if (body->rotated.size() != session.rotated.size() * SessionKey::kBytes)
     return Fail(Code::kDamaged, "a session lacks some of its spent tokens");
   TRY_VOID(CheckPlace(session.key));
-  if (body->is_logged_out) space_.NoteStoreForm();
+  if (body->is_logged_out) space_.RecordStoreFeature();
 
   value_.clear();
   value_ += static_cast<char>(flags);
@@ -117,8 +117,8 @@ Result<void> SessionLoader::Add(const Session& session) {
   if (shape.id == 0) AppendSized(value_, shape.description);
   value_ += session.body.substr(body->options_at);
   Entry* entry = space_.writer().Insert(session.key, value_, session.deadline);
-  if (!session.spent.empty()) {
-    TRY_VOID(AddSpent(session, body->spent));
+  if (!session.rotated.empty()) {
+    TRY_VOID(AddRotated(session, body->rotated));
     entry = space_.At(session.key);
   }
   if (!space_.writer().AddToIndex(session.key, entry))
@@ -126,36 +126,36 @@ Result<void> SessionLoader::Add(const Session& session) {
   return {};
 }
 
-Result<void> SessionLoader::AddSpent(const Session& session, std::string_view keys) {
-  for (const SpentToken& given : session.spent) {
+Result<void> SessionLoader::AddRotated(const Session& session, std::string_view keys) {
+  for (const RotatedToken& given : session.rotated) {
     const SessionKey key = SessionKey::FromBytes(keys);
     keys.remove_prefix(SessionKey::kBytes);
     TRY_VOID(CheckPlace(key));
     if (given.grace_until < 0 || given.grace_until > kDeadlineMax || given.rotated_at < 0 ||
         given.rotated_at > kDeadlineMax)
       return Fail(Code::kDamaged, "a spent token has an invalid time");
-    SpentToken spent = given;
-    spent.session = session.key;
-    space_.AddSpent(key, spent);
+    RotatedToken rotated = given;
+    rotated.session = session.key;
+    space_.AddRotated(key, rotated);
   }
   return {};
 }
 
 Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until,
-                                         const SpentToken* spent) {
+                                         const RotatedToken* rotated) {
   if (until <= time_ || until > kDeadlineMax)
     return Fail(Code::kDamaged, "a tombstone has the invalid expiry time {}", until);
   TRY_VOID(CheckPlace(key));
-  if (spent != nullptr && (spent->session.slot() >= kSlotCount || spent->session == key))
+  if (rotated != nullptr && (rotated->session.slot() >= kSlotCount || rotated->session == key))
     return Fail(Code::kDamaged, "a spent token refers to no session");
-  space_.AddTombstone(key, until, spent);
+  space_.AddTombstone(key, until, rotated);
   return {};
 }
 
 Result<void> SessionLoader::AddEnded(std::string_view record) {
   if (EndedSession read; !DecodeEnded(record, read) || read.until <= time_)
     return Fail(Code::kDamaged, "the record of an ended session is malformed");
-  space_.NoteStoreForm();
+  space_.RecordStoreFeature();
   space_.history().Add(std::string(record));
   return {};
 }
@@ -167,7 +167,7 @@ Result<void> SessionLoader::AddUserRevoked(uint32_t ns, std::string_view user, T
     return Fail(Code::kDamaged, "a user's sessions were revoked at {}, until {}", at, until);
   if (space_.users().index().Find(id, user).revoked_at != 0)
     return Fail(Code::kDamaged, "a user's sessions were revoked twice");
-  space_.users().index().NoteRevoked(id, user, at, until);
+  space_.users().index().RecordRevoked(id, user, at, until);
   return {};
 }
 

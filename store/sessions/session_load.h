@@ -12,8 +12,8 @@
 #include "store/op/session_key.h"
 #include "store/op/session_policy.h"
 #include "store/sessions/session_space.h"
+#include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_shape.h"
-#include "store/sessions/value/spent_token.h"
 
 namespace cloakroom {
 
@@ -49,15 +49,15 @@ class SessionLoader {
   struct Session {
     SessionKey key;
     TimeMs deadline = 0;
-    uint64_t shape = 0;                 // the number of its shape
-    uint8_t flags = 0;                  // those of SessionView
-    std::string_view body;              // see SessionBody
-    std::span<const SpentToken> spent;  // one for each key in the body; `session` is set by Add
+    uint64_t shape = 0;                     // the number of its shape
+    uint8_t flags = 0;                      // those of SessionView
+    std::string_view body;                  // see SessionBody
+    std::span<const RotatedToken> rotated;  // one for each key in the body; `session` is set by Add
   };
   /// Takes about 400 ns, mostly for cache misses in the index, and less if keys are in slot order.
   [[nodiscard]] Result<void> Add(const Session& session);
   [[nodiscard]] Result<void> AddTombstone(const SessionKey& key, TimeMs until,
-                                          const SpentToken* spent = nullptr);
+                                          const RotatedToken* rotated = nullptr);
   [[nodiscard]] Result<void> AddEnded(std::string_view record);
   [[nodiscard]] Result<void> AddUserRevoked(uint32_t ns, std::string_view user, TimeMs at,
                                             TimeMs until);
@@ -73,7 +73,7 @@ class SessionLoader {
 
   [[nodiscard]] Result<uint32_t> FindNamespace(uint32_t id) const;
   [[nodiscard]] Result<void> CheckPlace(const SessionKey& key) const;
-  [[nodiscard]] Result<void> AddSpent(const Session& session, std::string_view keys);
+  [[nodiscard]] Result<void> AddRotated(const Session& session, std::string_view keys);
   void AppendShape(const Loaded& shape);
   void Release(const Loaded& shape);
 

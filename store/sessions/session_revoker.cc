@@ -30,7 +30,7 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
     }
   } else {
     if (op.has_except) {
-      TakeOutOfOrder(op.except);
+      RemoveFromOrder(op.except);
       writer_.Renumber(op.except);
     }
     ns.counters.revoked += RevokeMany(
@@ -38,7 +38,7 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
         {serial, header.time_ms, op.tombstone_until, EndCause::kRevoked, std::string(op.by)});
     if (op.has_except) CHECK(writer_.AddToIndex(op.except, sessions_.At(op.except)));
   }
-  users_.index().NoteRevoked(ns.id, op.user, header.time_ms, op.until);
+  users_.index().RecordRevoked(ns.id, op.user, header.time_ms, op.until);
 }
 
 void SessionRevoker::TrimUser(const RecordHeader& header, const SessionTrimUserOp& op) {
@@ -65,12 +65,12 @@ void SessionRevoker::TrimUser(const RecordHeader& header, const SessionTrimUserO
     return true;
   });
   std::ranges::sort(revocation.spared);
-  for (const SessionKey& key : keys) TakeOutOfOrder(key);
+  for (const SessionKey& key : keys) RemoveFromOrder(key);
   ns.counters.evicted += RevokeMany(ns, op.user, revocation);
   for (const SessionKey& key : keys) CHECK(writer_.AddToIndex(key, sessions_.At(key)));
 }
 
-void SessionRevoker::TakeOutOfOrder(const SessionKey& key) {
+void SessionRevoker::RemoveFromOrder(const SessionKey& key) {
   const Entry& entry = *sessions_.At(key);
   const SessionView session = sessions_.View(entry);
   CHECK(users_.index().RemoveOrdered(session.ns, session.user, key, session.handle()));

@@ -40,7 +40,7 @@ class SessionRevoker {
   /// Detaches a user's ManySessions under `revocation`. Returns how many sessions ended.
   size_t RevokeMany(Namespace& ns, std::string_view user, const Revocation& revocation);
   /// Removes a spared session from its user's ManySessions. AddToIndex must follow.
-  void TakeOutOfOrder(const SessionKey& key);
+  void RemoveFromOrder(const SessionKey& key);
   bool Walk(TimeMs now, size_t& budget);
 
   SessionTable& sessions_;

@@ -24,7 +24,7 @@ std::string SessionLine(const SessionKey& key, const Entry& entry, const Session
       HexText(key.view()), view.serial, HexText(ns.name), HexText(view.user),
       HexText(view.handle().view()), view.created, view.seen, view.auth_at, view.idle_ms,
       view.abs_start, view.abs_ms, view.version, view.flags & SessionView::kByPut, entry.deadline(),
-      view.forgotten, HexText(view.spent));
+      view.forgotten, HexText(view.rotated));
   if (view.logged_out != 0) line += fmt::format(" (logged out by {})", view.logged_out);
   ForEachMeta(view, *ns.names, [&](const SessionItem& item) {
     line += fmt::format(" {}={}", HexText(item.name), HexText(item.value));
@@ -99,7 +99,7 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
     CHECK(op.kind == kOpSessionPolicy && Decode(op, policy));
     SetPolicy(header.time_ms, policy);
   }
-  EndSpentTokens(header.time_ms);
+  EndRotatedTokens(header.time_ms);
 }
 
 void SessionSpace::ApplyToHistory(TimeMs time, const Op& op) {
@@ -110,13 +110,13 @@ void SessionSpace::ApplyToHistory(TimeMs time, const Op& op) {
   }
   EndedSession record;
   CHECK(Decode(op, record));
-  NoteStoreForm();
+  RecordStoreFeature();
   FreeDeadOf(record.ns, record.user, time);
   history().Add(std::string(op.payload));
 }
 
 void SessionSpace::Place(TimeMs time, const SessionPlaceOp& op) {
-  const bool may_have_record = had_store_forms() && !op.user.empty();
+  const bool may_have_record = used_store_features() && !op.user.empty();
   if (may_have_record) FreeDeadOf(op.ns, op.user, time);
   writer_.Place(time, op);
   // An earlier copy of the session may have expired here, while the session was used elsewhere.
@@ -129,7 +129,7 @@ void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
   if (!ns.policy) history_cuts().Inherit(ns.id);
   quotas_.SetPolicy(op, time);
   if (op.policy.history_ms == before_ms) return;
-  NoteStoreForm();
+  RecordStoreFeature();
   if (op.policy.history_ms > before_ms)
     return history_cuts().AddForPolicy(ns.id, {time, serial(), before_ms});
   if (op.ns != kDefaultNamespace)
@@ -155,7 +155,7 @@ void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs
     CHECK(ending.has_value());
     writer_.Free(key.ref(), entry, *ending, now);
   }
-  EndSpentTokens(now);
+  EndRotatedTokens(now);
   // The sessions that DeadOf has left out must not take the place of a record that is erased.
   if (was_ordered) history_cuts().AddForUser(found->id, user, now, serial());
 }
@@ -189,7 +189,7 @@ bool SessionSpace::FreeDue(TimeMs now, size_t budget) {
     CHECK(ending.has_value());
     writer_.Free(key, entry, *ending, now);
   });
-  EndSpentTokens(now);
+  EndRotatedTokens(now);
   return fired;
 }
 
@@ -199,13 +199,13 @@ bool SessionSpace::Sweep(TimeMs now, size_t budget) {
   const bool forgotten = users_.index().Sweep(now, budget) && history().Sweep(now, budget);
   size_t left = budget;
   const bool done = quotas_.DrainCovered(left) && revoker_.Sweep(now, left) && SweepFlushed(left) &&
-                    quotas_.FindVisitors(left);
-  EndSpentTokens(now);
-  if (fired && !revoker_.busy()) history_cuts().NoteSwept(now);
+                    quotas_.FindAnonymous(left);
+  EndRotatedTokens(now);
+  if (fired && !revoker_.busy()) history_cuts().RecordSwept(now);
   if (!fired || !forgotten || !done) return false;
-  const bool packed_sessions = table().Compact(budget);
-  const bool packed_users = users_.index().Compact(budget);
-  return packed_sessions && packed_users;
+  const bool compacted_sessions = table().Compact(budget);
+  const bool compacted_users = users_.index().Compact(budget);
+  return compacted_sessions && compacted_users;
 }
 
 bool SessionSpace::SweepFlushed(size_t& budget) {
@@ -217,7 +217,7 @@ bool SessionSpace::SweepFlushed(size_t& budget) {
     FlushedSpace& old = *at;
     const size_t slice = budget;
     budget = 0;
-    if (!old.sessions.table->Drain(slice, [](Entry*) {}) || !old.visitors->Drain(slice) ||
+    if (!old.sessions.table->Drain(slice, [](Entry*) {}) || !old.anonymous_order->Drain(slice) ||
         !old.users.Drain(slice) || !old.sessions.history->Sweep(kDeadlineMax, slice))
       return false;
     flushed_.erase(at);
@@ -243,7 +243,7 @@ Table::Memory SessionSpace::memory() const {
   for (const FlushedSpace& old : flushed_) {
     sum += old.sessions.table->memory();
     sum += old.users.index->memory();
-    sum.index_bytes += old.visitors->bytes() + old.sessions.history->bytes();
+    sum.index_bytes += old.anonymous_order->bytes() + old.sessions.history->bytes();
   }
   sum.index_bytes += namespaces().bytes() + quotas_.bytes() + history().bytes();
   return sum;
@@ -259,7 +259,7 @@ MemoryUse SessionSpace::Use() const {
   MemoryUse use;
   for (const FlushedSpace& old : flushed_)
     use.freeing += old.sessions.table->memory().InUse() + old.users.index->memory().InUse() +
-                   old.visitors->bytes() + old.sessions.history->bytes();
+                   old.anonymous_order->bytes() + old.sessions.history->bytes();
   const Table::Memory sessions = table().memory();
   use.used = use.freeing + sessions.InUse() + users_.index().memory().InUse() + quotas_.bytes() +
              history().bytes();
@@ -275,13 +275,13 @@ size_t SessionSpace::StoredAnonymous() const {
   return anonymous;
 }
 
-bool SessionSpace::DrawAnonymous(TimeMs now, size_t count, DrawBits draw,
-                                 VisitAnonymous visit) const {
+bool SessionSpace::SampleAnonymous(TimeMs now, size_t count, RandomBits random,
+                                   VisitAnonymous visit) const {
   constexpr size_t kFew = 8;  // few: less than one session in so many
   if (StoredAnonymous() < table().size() / kFew) return false;
   size_t found = 0;
   for (size_t tries = 2 * kFew * count; tries > 0 && found < count; --tries) {
-    const Entry* const entry = table().Pick(draw);
+    const Entry* const entry = table().Pick(random);
     if (entry == nullptr || entry->type() != ValueType::kSession) continue;
     const SessionView view = View(*entry);
     if (!view.anonymous() || EndOf(*entry, view, now)) continue;
@@ -338,22 +338,22 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
     const SessionKey key = SessionKey::FromBytes(entry.key());
     const Entry* session = &entry;
     if (entry.type() == ValueType::kTombstone) {
-      if (!SpentToken::HasSession(entry)) {
+      if (!RotatedToken::HasSession(entry)) {
         if (entry.LiveAt(now))
           emit(fmt::format("ended {} until {}", HexText(key.view()), entry.deadline()));
         return;
       }
-      session = table().Find(SpentToken::Read(entry).session.ref());
+      session = table().Find(RotatedToken::Read(entry).session.ref());
     }
     const SessionView view = View(*session);
     if (const auto ending = EndOf(*session, view, now)) {
       if (now < ending->tombstone_until)
         emit(fmt::format("ended {} until {}", HexText(key.view()), ending->tombstone_until));
     } else if (session != &entry) {
-      const SpentToken spent = SpentToken::Read(entry);
+      const RotatedToken rotated = RotatedToken::Read(entry);
       emit(fmt::format("spent {} session={} nonce={} grace_until={} rotated_at={}",
-                       HexText(key.view()), HexText(spent.session.view()),
-                       HexText(spent.nonce.view()), spent.grace_until, spent.rotated_at));
+                       HexText(key.view()), HexText(rotated.session.view()),
+                       HexText(rotated.nonce.view()), rotated.grace_until, rotated.rotated_at));
     } else {
       emit(SessionLine(key, entry, view, namespaces().At(view.ns)));
     }
@@ -387,7 +387,7 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
 
 void SessionSpace::DescribeHistory(TimeMs now,
                                    FunctionRef<void(std::string_view line)> emit) const {
-  if (!had_store_forms()) return;
+  if (!used_store_features()) return;
   std::set<std::pair<std::string, std::string>> users;
   ForEachEntry([&](const Entry& entry) {
     if (entry.type() != ValueType::kSession) return;

@@ -72,7 +72,7 @@ class SessionSpace final : public SessionTable {
   [[nodiscard]] size_t StoredAnonymous() const;
   using VisitAnonymous = FunctionRef<void(const Entry&, TimeMs last_use)>;
   /// Visits about `count` random live anonymous sessions. Returns false if it finds too few.
-  bool DrawAnonymous(TimeMs now, size_t count, DrawBits draw, VisitAnonymous visit) const;
+  bool SampleAnonymous(TimeMs now, size_t count, RandomBits random, VisitAnonymous visit) const;
   /// Visits the live anonymous sessions in the next buckets after `cursor` and advances it. A
   /// scan begins and ends at 0.
   ///   steps    how many buckets at most
@@ -112,7 +112,7 @@ class SessionSpace final : public SessionTable {
   struct FlushedSpace {
     Flushed sessions;
     UserSessions::Flushed users;
-    std::unique_ptr<VisitorOrder> visitors;
+    std::unique_ptr<AnonymousOrder> anonymous_order;
     [[nodiscard]] bool captured() const {
       return sessions.table->captured() || users.index->captured() || sessions.history->captured();
     }

@@ -22,11 +22,11 @@ std::unique_ptr<Table> MakeSessionTable(CompressedValues* compressed) {
   return std::make_unique<Table>(options);
 }
 
-PlacedToken PlacedTokenOf(const SessionKey& key, const SpentToken& spent) {
+PlacedToken PlacedTokenOf(const SessionKey& key, const RotatedToken& rotated) {
   return {.key = key,
-          .nonce = spent.nonce,
-          .grace_until = spent.grace_until,
-          .rotated_at = spent.rotated_at};
+          .nonce = rotated.nonce,
+          .grace_until = rotated.grace_until,
+          .rotated_at = rotated.rotated_at};
 }
 
 }  // namespace
@@ -67,16 +67,16 @@ SessionTable::Found SessionTable::Find(const SessionKey& token, TimeMs now) cons
   const Entry* entry = table_->Find(token.ref());
   if (entry == nullptr) return found;
   found.key = token;
-  SpentToken spent;
+  RotatedToken rotated;
   const bool is_session = entry->type() == ValueType::kSession;
   if (!is_session) {
-    if (!SpentToken::HasSession(*entry)) {
+    if (!RotatedToken::HasSession(*entry)) {
       if (entry->LiveAt(now)) found.state = TokenState::kEnded;
-      if (entry->LiveAt(now) && entry->value_size() > 0) FollowSpent(*entry, now, found);
+      if (entry->LiveAt(now) && entry->value_size() > 0) FollowRotated(*entry, now, found);
       return found;
     }
-    spent = SpentToken::Read(*entry);
-    found.key = spent.session;
+    rotated = RotatedToken::Read(*entry);
+    found.key = rotated.session;
     entry = At(found.key);
   }
   found.view = View(*entry);
@@ -85,35 +85,35 @@ SessionTable::Found SessionTable::Find(const SessionKey& token, TimeMs now) cons
     return found;
   }
   found.entry = entry;
-  found.state = is_session || now < spent.grace_until ? TokenState::kLive : TokenState::kSpent;
+  found.state = is_session || now < rotated.grace_until ? TokenState::kLive : TokenState::kRotated;
   found.old_token = !is_session && found.state == TokenState::kLive;
-  found.nonce = spent.nonce;
+  found.nonce = rotated.nonce;
   return found;
 }
 
 /// Resolves a rotated token that its session does not list, because the session changed shards.
-void SessionTable::FollowSpent(const Entry& entry, TimeMs now, Found& found) const {
-  const SpentToken spent = SpentToken::Read(entry);
-  const Found session = Find(spent.session, now);
+void SessionTable::FollowRotated(const Entry& entry, TimeMs now, Found& found) const {
+  const RotatedToken rotated = RotatedToken::Read(entry);
+  const Found session = Find(rotated.session, now);
   if (session.entry == nullptr) {
-    found.elsewhere = spent.session;
-    found.reused_elsewhere = now >= spent.grace_until;
+    found.elsewhere = rotated.session;
+    found.reused_elsewhere = now >= rotated.grace_until;
     return;
   }
   found = session;
-  found.nonce = spent.nonce;
+  found.nonce = rotated.nonce;
   // A later login or logout could not end the grace of a token that the session does not list.
-  found.old_token = now < spent.grace_until && session.state == TokenState::kLive &&
-                    spent.rotated_at >= session.view.login_changed_at();
-  if (!found.old_token) found.state = TokenState::kSpent;
+  found.old_token = now < rotated.grace_until && session.state == TokenState::kLive &&
+                    rotated.rotated_at >= session.view.login_changed_at();
+  if (!found.old_token) found.state = TokenState::kRotated;
 }
 
-std::optional<SpentToken> SessionTable::SpentAt(const SessionKey& key, TimeMs now) const {
+std::optional<RotatedToken> SessionTable::RotatedTokenAt(const SessionKey& key, TimeMs now) const {
   const Entry* const entry = table_->Find(key.ref());
   if (entry == nullptr || entry->type() != ValueType::kTombstone || entry->value_size() == 0 ||
       !entry->LiveAt(now))
     return std::nullopt;
-  return SpentToken::Read(*entry);
+  return RotatedToken::Read(*entry);
 }
 
 const Entry* SessionTable::FindLive(const SessionKey& key, TimeMs now) const {
@@ -123,9 +123,9 @@ const Entry* SessionTable::FindLive(const SessionKey& key, TimeMs now) const {
   return lives ? entry : nullptr;
 }
 
-void SessionTable::NoteReuseElsewhere(const SessionKey& session, std::string_view only_ns) const {
-  constexpr size_t kNotedMax = 1000;  // whoever shows more tokens is noticed by the first ones
-  if (reused_elsewhere_.size() < kNotedMax && only_ns != kNoNamespace)
+void SessionTable::RecordRemoteReuse(const SessionKey& session, std::string_view only_ns) const {
+  constexpr size_t kRecordedMax = 1000;  // whoever shows more tokens is noticed by the first ones
+  if (reused_elsewhere_.size() < kRecordedMax && only_ns != kNoNamespace)
     reused_elsewhere_.insert({session, std::string(only_ns)});
 }
 
@@ -156,10 +156,10 @@ bool SessionTable::IsOpen(uint32_t slot) const {
   return Owns(slot) && (own_slots_ == nullptr || !(*held_slots_)[slot]);
 }
 
-std::optional<uint16_t> SessionTable::OpenSlot(uint16_t wanted, DrawBits draw) const {
-  constexpr int kDrawsMax = 1000;  // a shard with few slots is new, or about to leave
-  for (int draws = 0; draws < kDrawsMax && !IsOpen(wanted); ++draws)
-    wanted = static_cast<uint16_t>(draw() % kSlotCount);
+std::optional<uint16_t> SessionTable::OpenSlot(uint16_t wanted, RandomBits random) const {
+  constexpr int kTriesMax = 1000;  // a shard with few slots is new, or about to leave
+  for (int tries = 0; tries < kTriesMax && !IsOpen(wanted); ++tries)
+    wanted = static_cast<uint16_t>(random() % kSlotCount);
   for (uint32_t slot = 0; slot < kSlotCount && !IsOpen(wanted); ++slot)
     wanted = static_cast<uint16_t>(slot);
   return IsOpen(wanted) ? std::optional(wanted) : std::nullopt;
@@ -200,17 +200,17 @@ bool SessionTable::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slo
   const Entry* const entry = table_->Find(key.ref());
   if (entry == nullptr) return true;
   const Entry* session = entry;
-  SpentToken spent;
+  RotatedToken rotated;
   if (entry->type() == ValueType::kTombstone) {
-    if (entry->value_size() > 0) spent = SpentToken::Read(*entry);
-    if (!SpentToken::HasSession(*entry)) {
+    if (entry->value_size() > 0) rotated = RotatedToken::Read(*entry);
+    if (!RotatedToken::HasSession(*entry)) {
       if (!entry->LiveAt(now)) return true;
       out.op.until = entry->deadline();
-      out.op.form = entry->value_size() > 0 ? Form::kSpent : Form::kEnded;
-      if (entry->value_size() > 0) out.op.spent = PlacedTokenOf(spent.session, spent);
+      out.op.form = entry->value_size() > 0 ? Form::kRotated : Form::kEnded;
+      if (entry->value_size() > 0) out.op.rotated = PlacedTokenOf(rotated.session, rotated);
       return true;
     }
-    session = At(spent.session);
+    session = At(rotated.session);
   }
   const SessionView view = View(*session);
   if (const auto ending = EndOf(*session, view, now)) {
@@ -218,14 +218,14 @@ bool SessionTable::PlaceOf(const SessionKey& key, TimeMs now, const SlotSet& slo
     out.op.form = Form::kEnded;
     out.op.until = ending->tombstone_until;
   } else if (session != entry) {
-    if (slots[spent.session.slot()]) return false;
-    out.op.form = Form::kSpent;
-    out.op.until = std::max(OrphanDeadline(view, now), spent.grace_until);
+    if (slots[rotated.session.slot()]) return false;
+    out.op.form = Form::kRotated;
+    out.op.until = std::max(OrphanDeadline(view, now), rotated.grace_until);
     // The key of a parked session disappears. Its last token leads to it however the transit ends.
-    const SessionKey last = view.spent_key(view.spent_count() - 1);
-    const SessionNonce nonce = SpentAt(last, now)->nonce;
-    const bool is_parked = nonce.chosen() ? nonce.leaves() : nonce.slot() != spent.session.slot();
-    out.op.spent = PlacedTokenOf(is_parked && last != key ? last : spent.session, spent);
+    const SessionKey last = view.rotated_key(view.rotated_count() - 1);
+    const SessionNonce nonce = RotatedTokenAt(last, now)->nonce;
+    const bool is_parked = nonce.chosen() ? nonce.leaves() : nonce.slot() != rotated.session.slot();
+    out.op.rotated = PlacedTokenOf(is_parked && last != key ? last : rotated.session, rotated);
   } else {
     out.op.form = Form::kSession;
     PlaceOfSession(view, slots, out);
@@ -266,12 +266,12 @@ void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
     value.assign(item.deleted ? std::string_view() : item.value);
     out.parts.fields.push_back({item.name, value, item.version, item.deleted});
   });
-  for (size_t i = 0; i < view.spent_count(); ++i) {
-    const SessionKey token = view.spent_key(i);
+  for (size_t i = 0; i < view.rotated_count(); ++i) {
+    const SessionKey token = view.rotated_key(i);
     if (!slots[token.slot()]) continue;
-    const Entry* const spent = table_->Find(token.ref());
-    CHECK(spent != nullptr);
-    out.parts.tokens.push_back(PlacedTokenOf(token, SpentToken::Read(*spent)));
+    const Entry* const rotated = table_->Find(token.ref());
+    CHECK(rotated != nullptr);
+    out.parts.tokens.push_back(PlacedTokenOf(token, RotatedToken::Read(*rotated)));
   }
   out.op.meta = out.parts.meta;
   out.op.fields = out.parts.fields;
@@ -280,23 +280,23 @@ void SessionTable::PlaceOfSession(const SessionView& view, const SlotSet& slots,
 
 // Tombstones
 
-void SessionTable::AddSpent(const SessionKey& key, const SpentToken& spent) {
-  spent.Write(
-      *table_->Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain, SpentToken::kBytes));
-  NoteSpent(spent);
+void SessionTable::AddRotated(const SessionKey& key, const RotatedToken& rotated) {
+  rotated.Write(
+      *table_->Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain, RotatedToken::kBytes));
+  RecordRotated(rotated);
 }
 
-void SessionTable::NoteSpent(const SpentToken& spent) {
-  if (!spent.nonce.chosen()) return;
-  NoteStoreForm();
-  if (spent.nonce.leaves()) departing_.insert(spent.session);
+void SessionTable::RecordRotated(const RotatedToken& rotated) {
+  if (!rotated.nonce.chosen()) return;
+  RecordStoreFeature();
+  if (rotated.nonce.leaves()) departing_.insert(rotated.session);
 }
 
-void SessionTable::AddTombstone(const SessionKey& key, TimeMs until, const SpentToken* spent) {
+void SessionTable::AddTombstone(const SessionKey& key, TimeMs until, const RotatedToken* rotated) {
   Entry* const entry = table_->Insert(key.ref(), ValueType::kTombstone, Encoding::kPlain,
-                                      spent != nullptr ? SpentToken::kBytes : 0);
-  if (spent != nullptr) spent->Write(*entry);
-  if (spent != nullptr && spent->nonce.chosen()) NoteStoreForm();
+                                      rotated != nullptr ? RotatedToken::kBytes : 0);
+  if (rotated != nullptr) rotated->Write(*entry);
+  if (rotated != nullptr && rotated->nonce.chosen()) RecordStoreFeature();
   table_->SetDeadline(key.ref(), entry, until);
   ++tombstones_;
 }
@@ -310,7 +310,7 @@ void SessionTable::LeaveTombstone(const SessionKey& key, Entry* entry, TimeMs un
   ++tombstones_;
 }
 
-void SessionTable::OrphanSpent(const SessionKey& key, TimeMs until, TimeMs now) {
+void SessionTable::OrphanRotated(const SessionKey& key, TimeMs until, TimeMs now) {
   Entry* const entry = table_->Find(key.ref());
   CHECK(entry != nullptr);
   if (until <= now) return table_->Erase(key.ref(), entry);
@@ -319,14 +319,14 @@ void SessionTable::OrphanSpent(const SessionKey& key, TimeMs until, TimeMs now) 
 }
 
 void SessionTable::EraseTombstone(const KeyRef& key, Entry* entry) {
-  CHECK(entry->type() == ValueType::kTombstone && !SpentToken::HasSession(*entry));
+  CHECK(entry->type() == ValueType::kTombstone && !RotatedToken::HasSession(*entry));
   CHECK(tombstones_ > 0);
   --tombstones_;
   table_->Erase(key, entry);
 }
 
-void SessionTable::EndSpentTokens(TimeMs now) {
-  for (const auto& [key, until] : ended_spent_) {
+void SessionTable::EndRotatedTokens(TimeMs now) {
+  for (const auto& [key, until] : ended_rotated_) {
     Entry* entry = table_->Find(key.ref());
     CHECK(entry != nullptr && entry->type() == ValueType::kTombstone);
     if (until <= now) {
@@ -337,7 +337,7 @@ void SessionTable::EndSpentTokens(TimeMs now) {
     table_->SetDeadline(key.ref(), entry, until);
     ++tombstones_;
   }
-  ended_spent_.clear();
+  ended_rotated_.clear();
 }
 
 size_t SessionTable::TombstoneBytes() const {
@@ -348,13 +348,14 @@ size_t SessionTable::TombstoneBytes() const {
 void SessionTable::AddInconsistencies(std::vector<std::string>& wrong) const {
   size_t tombstones = 0;
   ForEachEntry([&](const Entry& entry) {
-    if (entry.type() == ValueType::kTombstone && !SpentToken::HasSession(entry)) ++tombstones;
+    if (entry.type() == ValueType::kTombstone && !RotatedToken::HasSession(entry)) ++tombstones;
     if (entry.type() != ValueType::kSession) return;
     const SessionKey key = SessionKey::FromBytes(entry.key());
     const SessionView view = View(entry);
-    for (size_t i = 0; i < view.spent_count(); ++i) {
-      const Entry* const spent = table_->Find(view.spent_key(i).ref());
-      if (spent == nullptr || spent->value_size() == 0 || SpentToken::Read(*spent).session != key)
+    for (size_t i = 0; i < view.rotated_count(); ++i) {
+      const Entry* const rotated = table_->Find(view.rotated_key(i).ref());
+      if (rotated == nullptr || rotated->value_size() == 0 ||
+          RotatedToken::Read(*rotated).session != key)
         wrong.push_back("a spent token that does not name its session: " + HexText(key.view()));
     }
   });

@@ -21,9 +21,9 @@
 #include "store/op/session_policy.h"
 #include "store/sessions/namespaces.h"
 #include "store/sessions/session_history.h"
+#include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_counts.h"
 #include "store/sessions/value/session_value.h"
-#include "store/sessions/value/spent_token.h"
 #include "store/sessions/work_limit.h"
 #include "store/table/table.h"
 
@@ -64,15 +64,15 @@ class SessionTable {
   enum class TokenState : uint8_t {
     kUnknown,  // the token was never seen, or its tombstone has expired
     kEnded,    // the session has ended, and a tombstone prevents reuse of the token
-    kSpent,    // the token was rotated, and its grace period is over
+    kRotated,  // the token was rotated, and its grace period is over
     kLive,     // the token gives access to its session
   };
   struct Found {
     TokenState state = TokenState::kUnknown;
     bool old_token = false;        // kLive: the token was rotated, but is in its grace period
-    SessionKey key;                // kLive, kSpent: the session's current key
-    const Entry* entry = nullptr;  // kLive, kSpent: the session's entry
-    SessionView view;              // kLive, kSpent: its contents
+    SessionKey key;                // kLive, kRotated: the session's current key
+    const Entry* entry = nullptr;  // kLive, kRotated: the session's entry
+    SessionView view;              // kLive, kRotated: its contents
     SessionNonce nonce;            // old_token: the nonce that derives the successor token
     /// kEnded: the last known key of a rotated token's session, which may be in another shard.
     std::optional<SessionKey> elsewhere{};
@@ -81,7 +81,7 @@ class SessionTable {
   /// Finds the session of a token. O(1): one lookup, or two for an old token.
   [[nodiscard]] Found Find(const SessionKey& token, TimeMs now) const;
   /// The rotated token at `key`, whether or not its session is in this shard.
-  [[nodiscard]] std::optional<SpentToken> SpentAt(const SessionKey& key, TimeMs now) const;
+  [[nodiscard]] std::optional<RotatedToken> RotatedTokenAt(const SessionKey& key, TimeMs now) const;
   /// The live session at `key`. Returns nullptr if there is none or another shard owns the slot.
   [[nodiscard]] const Entry* FindLive(const SessionKey& key, TimeMs now) const;
   /// The session at `key`, even if it has ended. Precondition: it is in memory.
@@ -102,7 +102,7 @@ class SessionTable {
       return a.session == b.session ? a.only_ns < b.only_ns : a.session < b.session;
     }
   };
-  void NoteReuseElsewhere(const SessionKey& session, std::string_view only_ns) const;
+  void RecordRemoteReuse(const SessionKey& session, std::string_view only_ns) const;
   /// Returns and clears the recorded reuses. The caller reports them to the sessions' shards.
   [[nodiscard]] std::set<Reuse> TakeReusedElsewhere() const;
 
@@ -167,7 +167,7 @@ class SessionTable {
   /// Whether this shard owns `slot` and is not holding it for a migration handover.
   [[nodiscard]] bool IsOpen(uint32_t slot) const;
   /// An open slot for a new session: `wanted`, or else a random one. nullopt if none is open.
-  [[nodiscard]] std::optional<uint16_t> OpenSlot(uint16_t wanted, DrawBits draw) const;
+  [[nodiscard]] std::optional<uint16_t> OpenSlot(uint16_t wanted, RandomBits random) const;
   /// The number of entries in `slot`, including ended ones.
   [[nodiscard]] uint32_t SlotSize(uint32_t slot) const { return table_->SlotSize(slot); }
 
@@ -225,32 +225,34 @@ class SessionTable {
 
   /// Whether a client-chosen token, a logged-out session or a history has existed since
   /// startup. Versions without kSessionStores cannot read these.
-  [[nodiscard]] bool had_store_forms() const { return had_store_forms_; }
-  void NoteStoreForm() { had_store_forms_ = true; }
+  [[nodiscard]] bool used_store_features() const { return used_store_features_; }
+  void RecordStoreFeature() { used_store_features_ = true; }
 
-  /// Call this for each rotated token that its session lists, unless AddSpent added it.
-  void NoteSpent(const SpentToken& spent);
+  /// Call this for each rotated token that its session lists, unless AddRotated added it.
+  void RecordRotated(const RotatedToken& rotated);
   /// Call this when the session at `key` is removed from memory or changes its key.
-  void NoteRemoved(const SessionKey& key) {
+  void RecordRemoved(const SessionKey& key) {
     if (!departing_.empty()) departing_.erase(key);
-    if (!history_cuts_.empty()) history_cuts_.NoteRemoved(key);
+    if (!history_cuts_.empty()) history_cuts_.RecordRemoved(key);
   }
 
   /// Adds a rotated token that its session lists. Precondition: `key` is absent.
-  void AddSpent(const SessionKey& key, const SpentToken& spent);
+  void AddRotated(const SessionKey& key, const RotatedToken& rotated);
   /// Adds a tombstone, which may point to a session in another shard. Precondition: `key` is
   /// absent.
-  void AddTombstone(const SessionKey& key, TimeMs until, const SpentToken* spent = nullptr);
+  void AddTombstone(const SessionKey& key, TimeMs until, const RotatedToken* rotated = nullptr);
   /// Replaces the session in `entry` by a tombstone, or erases it if `until` has passed.
   void LeaveTombstone(const SessionKey& key, Entry* entry, TimeMs until, TimeMs now);
   /// Keeps a rotated token until `until`, because its session has moved to another shard.
-  void OrphanSpent(const SessionKey& key, TimeMs until, TimeMs now);
+  void OrphanRotated(const SessionKey& key, TimeMs until, TimeMs now);
   /// Erases a tombstone that has expired or is being replaced by a new session.
   void EraseTombstone(const KeyRef& key, Entry* entry);
-  /// Queues a rotated token for EndSpentTokens to turn into a tombstone. This is deferred
+  /// Queues a rotated token for EndRotatedTokens to turn into a tombstone. This is deferred
   /// because sessions are freed inside Table::FireDue, where only the due entry may be erased.
-  void EndSpentLater(const SessionKey& key, TimeMs until) { ended_spent_.emplace_back(key, until); }
-  void EndSpentTokens(TimeMs now);
+  void EndRotatedLater(const SessionKey& key, TimeMs until) {
+    ended_rotated_.emplace_back(key, until);
+  }
+  void EndRotatedTokens(TimeMs now);
 
  protected:
   struct Flushed {
@@ -262,7 +264,7 @@ class SessionTable {
   [[nodiscard]] Flushed Flush();
 
  private:
-  void FollowSpent(const Entry& entry, TimeMs now, Found& found) const;
+  void FollowRotated(const Entry& entry, TimeMs now, Found& found) const;
   void PlaceOfSession(const SessionView& view, const SlotSet& slots, Placed& out) const;
 
   const uint64_t seed_;
@@ -270,10 +272,10 @@ class SessionTable {
   std::unique_ptr<Table> table_;
   size_t tombstones_ = 0;  // excludes rotated tokens of live sessions
   uint64_t serial_ = 0;
-  bool had_store_forms_ = false;
+  bool used_store_features_ = false;
   const SlotSet* own_slots_ = nullptr;
   const SlotSet* held_slots_ = nullptr;
-  std::vector<std::pair<SessionKey, TimeMs>> ended_spent_;  // key, tombstone's end
+  std::vector<std::pair<SessionKey, TimeMs>> ended_rotated_;  // key, tombstone's end
   Namespaces namespaces_;
   std::unique_ptr<SessionHistory> history_ = std::make_unique<SessionHistory>();
   HistoryCuts history_cuts_;

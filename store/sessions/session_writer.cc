@@ -8,14 +8,14 @@
 #include "store/base/check.h"
 #include "store/base/inject_bug.h"
 #include "store/sessions/ended_sessions.h"
-#include "store/sessions/value/spent_token.h"
+#include "store/sessions/value/rotated_token.h"
 #include "store/table/compressed_values.h"
 
 namespace cloakroom {
 namespace {
 
 // Replaces the nonces of earlier tokens where a session may come into yet another slot. The slot of
-// such a nonce would then tell that the session waits for another shard: see IsLeaving.
+// such a nonce would then tell that the session waits for another shard: see IsOutgoing.
 const SessionNonce kNoSuccessor = SessionNonce::Chosen({}, 0);
 
 SessionChange ChangeOf(SessionEnd reason) {
@@ -48,8 +48,8 @@ Entry* SessionWriter::ClearPlace(const SessionKey& key, TimeMs now) {
   Entry* entry = sessions_.table().Find(key.ref());
   if (entry == nullptr) return nullptr;
   SessionKey session = key;
-  if (entry->type() == ValueType::kTombstone && SpentToken::HasSession(*entry)) {
-    session = SpentToken::Read(*entry).session;
+  if (entry->type() == ValueType::kTombstone && RotatedToken::HasSession(*entry)) {
+    session = RotatedToken::Read(*entry).session;
     entry = sessions_.At(session);
   }
   if (entry->type() == ValueType::kSession) {
@@ -59,7 +59,7 @@ Entry* SessionWriter::ClearPlace(const SessionKey& key, TimeMs now) {
       return entry;
     }
     Free(session.ref(), entry, *ending, now);
-    sessions_.EndSpentTokens(now);
+    sessions_.EndRotatedTokens(now);
   }
   if ((entry = sessions_.table().Find(key.ref())) != nullptr)
     sessions_.EraseTombstone(key.ref(), entry);
@@ -73,7 +73,7 @@ Entry* SessionWriter::Insert(const SessionKey& key, std::string_view value, Time
   table.SetDeadline(key.ref(), entry, deadline);
   const SessionView session = sessions_.View(*entry);
   quotas_.Replace(session, {}, sessions_.Counted(*entry, session));
-  sessions_.namespaces().CountStray(session, +1);
+  sessions_.namespaces().CountScattered(session, +1);
   return entry;
 }
 
@@ -89,7 +89,7 @@ Entry* SessionWriter::Store(const SessionKey& key, Entry* entry) {
   }
   if (HistoryCuts& cuts = sessions_.history_cuts(); !cuts.empty()) [[unlikely]]
     if (entry == nullptr || entry->deadline() != draft_.head.deadline())
-      cuts.NoteDeadline(key, draft_.head.deadline());
+      cuts.RecordDeadline(key, draft_.head.deadline());
   value_.clear();
   const size_t head_bytes = draft_.Encode(sessions_.namespaces().shapes(), *ns.names, value_);
   if (entry == nullptr) return Insert(key, value_, draft_.head.deadline());
@@ -131,7 +131,7 @@ void SessionWriter::Recount(const Entry& entry, const SessionView& session,
 bool SessionWriter::AddToIndex(const SessionKey& key, Entry* entry) {
   const SessionView session = sessions_.View(*entry);
   if (!session.anonymous()) return users_.Add(key, *entry, session);
-  quotas_.AddVisitor(session);
+  quotas_.AddAnonymous(session);
   return true;
 }
 
@@ -139,10 +139,10 @@ bool SessionWriter::Withdraw(const SessionKey& key, const Entry& entry,
                              const SessionView& session) {
   const CountedSession counted = sessions_.Counted(entry, session);
   quotas_.Replace(session, counted, {});
-  sessions_.NoteRemoved(key);
-  sessions_.namespaces().CountStray(session, -1);
+  sessions_.RecordRemoved(key);
+  sessions_.namespaces().CountScattered(session, -1);
   if (session.anonymous())
-    quotas_.RemoveVisitor(session);
+    quotas_.RemoveAnonymous(session);
   else
     users_.Remove(key, session, counted);
   return !counted.empty();
@@ -192,7 +192,7 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
   ReportEnd(session, ending);
   if (changes_ != nullptr && ending.reason != SessionEnd::kExpired) [[unlikely]]
     changes_->SessionEnded(session_key);
-  if (!InjectBug(Bug::kMoveForgetsEarlierIds)) ReportTokens(session.spent);
+  if (!InjectBug(Bug::kMoveForgetsEarlierIds)) ReportTokens(session.rotated);
   Namespace& ns = sessions_.namespaces().At(session.ns);
   if (sessions_.PolicyOf(&ns).history_ms != 0) [[unlikely]]
     Remember(session, ending, now);
@@ -205,11 +205,11 @@ void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& e
     if (ending.reason == SessionEnd::kEvicted) ++ns.counters.evicted;
     if (ChangeOf(ending.reason) == SessionChange::kRevoked) ++ns.counters.revoked;
   }
-  for (size_t i = 0; i < session.spent_count(); ++i)
-    sessions_.EndSpentLater(session.spent_key(i), ending.tombstone_until);
+  for (size_t i = 0; i < session.rotated_count(); ++i)
+    sessions_.EndRotatedLater(session.rotated_key(i), ending.tombstone_until);
   if (sessions_.PolicyOf(&ns).quota.any()) [[unlikely]]
-    ns.quota_notes.TombstonesOf(session.anonymous())
-        .Add(1 + session.spent_count(), ending.tombstone_until, now);
+    ns.quota_state.TombstonesOf(session.anonymous())
+        .Add(1 + session.rotated_count(), ending.tombstone_until, now);
   ReleaseShape(session, sessions_.namespaces().shapes(), *ns.names);
   sessions_.LeaveTombstone(session_key, entry, ending.tombstone_until, now);
 }
@@ -224,22 +224,22 @@ void SessionWriter::Renumber(const SessionKey& key) {
 
 // Ops
 
-void SessionWriter::ChangeSpent(std::string_view keys, FunctionRef<void(SpentToken&)> change) {
+void SessionWriter::ChangeRotated(std::string_view keys, FunctionRef<void(RotatedToken&)> change) {
   ReportTokens(keys);
   for (; !keys.empty(); keys.remove_prefix(SessionKey::kBytes)) {
     Entry* const entry = sessions_.table().Find(SessionKey::FromBytes(keys).ref());
     CHECK(entry != nullptr);
-    SpentToken spent = SpentToken::Read(*entry);
-    change(spent);
-    spent.Write(*entry);
+    RotatedToken rotated = RotatedToken::Read(*entry);
+    change(rotated);
+    rotated.Write(*entry);
   }
 }
 
 void SessionWriter::EndGraces(const SessionKey& key, const SessionView& session, TimeMs now) {
   sessions_.table().WillChange(key.ref());  // its rotated tokens change with it
-  ChangeSpent(session.spent, [now](SpentToken& spent) {
-    spent.grace_until = std::min(spent.grace_until, now);
-    if (spent.nonce.chosen()) spent.nonce.set_ends_ms(0);
+  ChangeRotated(session.rotated, [now](RotatedToken& rotated) {
+    rotated.grace_until = std::min(rotated.grace_until, now);
+    if (rotated.nonce.chosen()) rotated.nonce.set_ends_ms(0);
   });
 }
 
@@ -264,7 +264,7 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
   if (new_owner) {
     if (entry != nullptr) {
       CHECK(old.anonymous());  // a session never goes from one user to another
-      quotas_.RemoveVisitor(old);
+      quotas_.RemoveAnonymous(old);
     }
     if (!op.user.empty()) ++ns.counters.logins;
     // Earlier revocations do not cover the session, as its owner is new.
@@ -288,7 +288,7 @@ void SessionWriter::Put(const RecordHeader& header, const SessionPutOp& op) {
                     (old.seen != op.seen || entry->deadline() != head.deadline());
   const bool gets_user = entry != nullptr && new_owner;
   entry = Store(op.key, entry);
-  if (gets_user) sessions_.namespaces().CountStray(sessions_.View(*entry), +1);
+  if (gets_user) sessions_.namespaces().CountScattered(sessions_.View(*entry), +1);
   if (new_owner) CHECK(AddToIndex(op.key, entry));
   if (slid) users_.index().SetTimes(ns.id, op.user, op.handle, op.seen, entry->deadline());
   if (is_event && observer_ != nullptr) [[unlikely]]
@@ -344,7 +344,7 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
 void SessionWriter::End(TimeMs time, const SessionEndOp& op) {
   Entry* const entry = sessions_.At(op.key);
   SessionEnding ending{op.reason, op.tombstone_until, CauseOf(op.reason), time, 0, op.by};
-  if (sessions_.had_store_forms() &&
+  if (sessions_.used_store_features() &&
       sessions_.PolicyOf(&sessions_.NamespaceOf(sessions_.View(*entry))).history_ms != 0)
     ending.serial = sessions_.NextSerial();
   Free(op.key.ref(), entry, ending, time);
@@ -362,24 +362,24 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   // newest at the latest. Otherwise the older token would give access when the newer one no
   // longer does.
   draft_.Load(old, *ns.names);
-  if (old.spent_count() >= SpentToken::kMax) {
-    const SessionKey oldest = old.spent_key(0);
+  if (old.rotated_count() >= RotatedToken::kMax) {
+    const SessionKey oldest = old.rotated_key(0);
     const Entry* const entry = sessions_.table().Find(oldest.ref());
     CHECK(entry != nullptr);
-    const TimeMs until = SpentToken::Read(*entry).rotated_at + op.tombstone_ms;
-    sessions_.EndSpentLater(oldest, until);
+    const TimeMs until = RotatedToken::Read(*entry).rotated_at + op.tombstone_ms;
+    sessions_.EndRotatedLater(oldest, until);
     ReportTokens(oldest.view());
     if (sessions_.PolicyOf(&ns).quota.any())
-      ns.quota_notes.TombstonesOf(op.user.empty()).Add(1, until, header.time_ms);
-    draft_.spent.erase(0, SessionKey::kBytes);
+      ns.quota_state.TombstonesOf(op.user.empty()).Add(1, until, header.time_ms);
+    draft_.rotated.erase(0, SessionKey::kBytes);
   }
-  ChangeSpent(draft_.spent, [&op](SpentToken& spent) {
-    spent.session = op.next;
-    spent.grace_until = std::min(spent.grace_until, op.grace_until);
-    if (op.nonce.chosen() && !spent.nonce.chosen()) spent.nonce = kNoSuccessor;
-    if (op.disarms && spent.nonce.chosen()) spent.nonce.set_ends_ms(0);
+  ChangeRotated(draft_.rotated, [&op](RotatedToken& rotated) {
+    rotated.session = op.next;
+    rotated.grace_until = std::min(rotated.grace_until, op.grace_until);
+    if (op.nonce.chosen() && !rotated.nonce.chosen()) rotated.nonce = kNoSuccessor;
+    if (op.disarms && rotated.nonce.chosen()) rotated.nonce.set_ends_ms(0);
   });
-  draft_.spent += op.key.view();
+  draft_.rotated += op.key.view();
   draft_.own_handle = old.handle();
 
   SessionView& head = draft_.head;
@@ -409,11 +409,11 @@ void SessionWriter::Rotate(const RecordHeader& header, const SessionRotateOp& op
   // The draft has taken over the use of the shape.
   old_entry = sessions_.At(op.key);
   sessions_.table().WillReplace(op.key.ref(), *old_entry);
-  old_entry = sessions_.table().Resize(op.key.ref(), old_entry, SpentToken::kBytes);
+  old_entry = sessions_.table().Resize(op.key.ref(), old_entry, RotatedToken::kBytes);
   old_entry->set_type(ValueType::kTombstone, Encoding::kPlain);
-  const SpentToken newest{op.next, op.nonce, op.grace_until, header.time_ms};
+  const RotatedToken newest{op.next, op.nonce, op.grace_until, header.time_ms};
   newest.Write(*old_entry);
-  sessions_.NoteSpent(newest);
+  sessions_.RecordRotated(newest);
   sessions_.table().SetDeadline(op.key.ref(), old_entry, kNoDeadline);
 }
 
@@ -422,8 +422,8 @@ void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
   const SessionView old = sessions_.View(*entry);
   Namespace& ns = sessions_.namespaces().At(old.ns);
   EndGraces(op.key, old, time);
-  ChangeSpent(old.spent, [](SpentToken& spent) { spent.nonce = kNoSuccessor; });
-  sessions_.NoteStoreForm();
+  ChangeRotated(old.rotated, [](RotatedToken& rotated) { rotated.nonce = kNoSuccessor; });
+  sessions_.RecordStoreFeature();
   const uint64_t serial = sessions_.NextSerial();
   const SessionEnding ending{SessionEnd::kDestroyed, time, EndCause::kLogout, time, serial};
   Remember(old, ending, time);
@@ -431,9 +431,9 @@ void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
   ++ns.counters.destroyed;
   ++ns.counters.created;
   if (!old.anonymous()) ++ns.counters.logouts;
-  sessions_.namespaces().CountStray(old, -1);
+  sessions_.namespaces().CountScattered(old, -1);
   if (old.anonymous())
-    quotas_.RemoveVisitor(old);
+    quotas_.RemoveAnonymous(old);
   else
     users_.Remove(op.key, old, sessions_.Counted(*entry, old));
 
@@ -460,9 +460,9 @@ void SessionWriter::Place(TimeMs time, const SessionPlaceOp& op) {
   Vacate(op.key, time, op.form == Form::kEmpty ? op.until : 0);
   if (op.form == Form::kSession) return PlaceSession(time, op);
   if (op.form == Form::kEmpty || op.until <= time) return;
-  const SpentToken spent = {op.spent.key, op.spent.nonce, op.spent.grace_until,
-                            op.spent.rotated_at};
-  sessions_.AddTombstone(op.key, op.until, op.form == Form::kSpent ? &spent : nullptr);
+  const RotatedToken rotated = {op.rotated.key, op.rotated.nonce, op.rotated.grace_until,
+                                op.rotated.rotated_at};
+  sessions_.AddTombstone(op.key, op.until, op.form == Form::kRotated ? &rotated : nullptr);
 }
 
 void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
@@ -470,14 +470,14 @@ void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
   Entry* entry = sessions_.table().Find(key.ref());
   if (entry == nullptr) return;
   if (entry->type() == ValueType::kTombstone) {
-    if (!SpentToken::HasSession(*entry)) return sessions_.EraseTombstone(key.ref(), entry);
-    RemoveSpent(key, SpentToken::Read(*entry).session);
+    if (!RotatedToken::HasSession(*entry)) return sessions_.EraseTombstone(key.ref(), entry);
+    RemoveRotated(key, RotatedToken::Read(*entry).session);
     return sessions_.table().Erase(key.ref(), sessions_.table().Find(key.ref()));
   }
   // Nodes differ in which ended sessions they have freed.
   if (const auto ending = sessions_.EndOf(*entry, sessions_.View(*entry), time)) {
     Free(key.ref(), entry, *ending, time);
-    sessions_.EndSpentTokens(time);
+    sessions_.EndRotatedTokens(time);
     if (Entry* const left = sessions_.table().Find(key.ref()))
       sessions_.EraseTombstone(key.ref(), left);
     return;
@@ -486,22 +486,22 @@ void SessionWriter::Vacate(const SessionKey& key, TimeMs time, TimeMs until) {
   const SessionView session = sessions_.View(*entry);
   Namespace& ns = sessions_.namespaces().At(session.ns);
   Withdraw(key, *entry, session);
-  ReportTokens(session.spent);
-  std::vector<SessionKey> spent;
-  spent.reserve(session.spent_count());
-  for (size_t i = 0; i < session.spent_count(); ++i) spent.push_back(session.spent_key(i));
+  ReportTokens(session.rotated);
+  std::vector<SessionKey> rotated;
+  rotated.reserve(session.rotated_count());
+  for (size_t i = 0; i < session.rotated_count(); ++i) rotated.push_back(session.rotated_key(i));
   ReleaseShape(session, sessions_.namespaces().shapes(), *ns.names);
   sessions_.table().Erase(key.ref(), entry);
-  for (const SessionKey& token : spent) sessions_.OrphanSpent(token, until, time);
+  for (const SessionKey& token : rotated) sessions_.OrphanRotated(token, until, time);
 }
 
-void SessionWriter::RemoveSpent(const SessionKey& token, const SessionKey& session) {
+void SessionWriter::RemoveRotated(const SessionKey& token, const SessionKey& session) {
   Entry* const entry = sessions_.At(session);
   const SessionView view = sessions_.View(*entry);
   draft_.Load(view, *sessions_.NamespaceOf(view).names);
-  for (size_t at = 0; at < draft_.spent.size(); at += SessionKey::kBytes)
-    if (std::string_view(draft_.spent).substr(at, SessionKey::kBytes) == token.view()) {
-      draft_.spent.erase(at, SessionKey::kBytes);
+  for (size_t at = 0; at < draft_.rotated.size(); at += SessionKey::kBytes)
+    if (std::string_view(draft_.rotated).substr(at, SessionKey::kBytes) == token.view()) {
+      draft_.rotated.erase(at, SessionKey::kBytes);
       break;
     }
   Store(session, entry);
@@ -509,7 +509,7 @@ void SessionWriter::RemoveSpent(const SessionKey& token, const SessionKey& sessi
 
 // A session that has been rotated several times since it was sent may come under a token that
 // this shard has never seen. A twin may also be the unswept copy of a session that has left.
-void SessionWriter::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
+void SessionWriter::EraseStaleCopies(TimeMs time, const SessionPlaceOp& op) {
   if (op.user.empty()) return;
   const Namespace& ns = sessions_.namespaces().Make(op.ns);
   for (const SessionKey& twin : users_.KeysOfHandle(ns, op.user, op.handle))
@@ -518,7 +518,7 @@ void SessionWriter::VacateTwins(TimeMs time, const SessionPlaceOp& op) {
 
 void SessionWriter::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
   for (const PlacedToken& token : op.tokens) Vacate(token.key, time, 0);
-  VacateTwins(time, op);
+  EraseStaleCopies(time, op);
   Namespace& ns = sessions_.namespaces().Make(op.ns);
   // A login from another shard begins its lifetime here. A session of a moving slot is older.
   if (!op.user.empty() && op.abs_start == time) ++ns.counters.logins;
@@ -537,13 +537,13 @@ void SessionWriter::PlaceSession(TimeMs time, const SessionPlaceOp& op) {
   head.version = op.version;
   head.forgotten = op.forgotten;
   head.logged_out = op.logged_out;
-  if (op.logged_out != 0) sessions_.NoteStoreForm();
+  if (op.logged_out != 0) sessions_.RecordStoreFeature();
   if (op.handle != DerivedHandle(op.key)) draft_.own_handle = op.handle;
   draft_.SetItems(op);
-  for (const PlacedToken& token : op.tokens) draft_.spent += token.key.view();
+  for (const PlacedToken& token : op.tokens) draft_.rotated += token.key.view();
   CHECK(AddToIndex(op.key, Store(op.key, nullptr)));
   for (const PlacedToken& token : op.tokens)
-    sessions_.AddSpent(token.key, {op.key, token.nonce, token.grace_until, token.rotated_at});
+    sessions_.AddRotated(token.key, {op.key, token.nonce, token.grace_until, token.rotated_at});
 }
 
 }  // namespace cloakroom

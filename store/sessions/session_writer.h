@@ -20,7 +20,8 @@
 namespace cloakroom {
 
 /// Creates, changes and frees single sessions, keeping the table, user index, counts and observers
-/// consistent. After calling a function that may end a session, call SessionTable::EndSpentTokens.
+/// consistent. After calling a function that may end a session, call
+/// SessionTable::EndRotatedTokens.
 class SessionWriter {
  public:
   SessionWriter(SessionTable& sessions, UserSessions& users, QuotaLedger& quotas)
@@ -78,16 +79,16 @@ class SessionWriter {
   /// tokens can end the session afterwards.
   void EndGraces(const SessionKey& key, const SessionView& session, TimeMs now);
   /// Calls `change` for each of `keys`, which are the rotated tokens of a session.
-  void ChangeSpent(std::string_view keys, FunctionRef<void(SpentToken&)> change);
+  void ChangeRotated(std::string_view keys, FunctionRef<void(RotatedToken&)> change);
 
   // Sessions that move between shards.
   void PlaceSession(TimeMs time, const SessionPlaceOp& op);
   /// Erases the entry at `key` without a tombstone. A session's rotated tokens stay until `until`.
   void Vacate(const SessionKey& key, TimeMs time, TimeMs until);
   /// Erases stale copies of the session in `op` that are stored under an older token.
-  void VacateTwins(TimeMs time, const SessionPlaceOp& op);
+  void EraseStaleCopies(TimeMs time, const SessionPlaceOp& op);
   /// Removes `token` from the session's list of rotated tokens.
-  void RemoveSpent(const SessionKey& token, const SessionKey& session);
+  void RemoveRotated(const SessionKey& token, const SessionKey& session);
 
   /// Reports a change to the observer. Call it before the change, while the view is still valid.
   void Report(const SessionView& session, SessionChange change) const {

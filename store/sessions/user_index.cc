@@ -194,7 +194,7 @@ void UserIndex::Recount(uint32_t ns, std::string_view user, const CountedSession
   many->counted().Replace(before, after);
 }
 
-void UserIndex::NoteRevoked(uint32_t ns, std::string_view user, TimeMs time, TimeMs until) {
+void UserIndex::RecordRevoked(uint32_t ns, std::string_view user, TimeMs time, TimeMs until) {
   const KeyRef key = Ref(ns, user);
   Entry* entry = table_.Find(key);
   Write(key, entry, time, entry == nullptr ? nullptr : ReadValue(*entry).many);
@@ -204,7 +204,7 @@ void UserIndex::NoteRevoked(uint32_t ns, std::string_view user, TimeMs time, Tim
 }
 
 void UserIndex::Remember(uint32_t ns, std::string_view user, TimeMs time, TimeMs until) {
-  if (time != 0) return NoteRevoked(ns, user, time, until);
+  if (time != 0) return RecordRevoked(ns, user, time, until);
   const KeyRef key = Ref(ns, user);
   Entry* const entry = table_.Find(key);
   if (entry == nullptr) return;

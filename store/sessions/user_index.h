@@ -97,7 +97,7 @@ class UserIndex {
   std::unique_ptr<ManySessions> Detach(uint32_t ns, std::string_view user);
 
   /// Records that all of the user's sessions were revoked at `time`. Kept until `until`.
-  void NoteRevoked(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);
+  void RecordRevoked(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);
 
   /// Stores a revocation from another shard, or erases the local one if `time` is 0.
   void Remember(uint32_t ns, std::string_view user, TimeMs time, TimeMs until);

@@ -11,10 +11,10 @@
 namespace cloakroom {
 namespace {
 
-constexpr uint16_t kFarBit = 1 << 15;
+constexpr uint16_t kRemoteBit = 1 << 15;
 constexpr size_t kNearBytes = 6;
-constexpr size_t kFarBytes = 8;
-constexpr size_t kPairBytesMax = kFarBytes;
+constexpr size_t kRemoteBytes = 8;
+constexpr size_t kPairBytesMax = kRemoteBytes;
 constexpr size_t kTagBytes = 2;
 constexpr size_t kSlotAt = 6;
 
@@ -52,8 +52,9 @@ uint32_t EndOfLeaf(uint32_t order, uint32_t leaves) {
 
 uint16_t TagAt(const char* pair) { return LoadInt<uint16_t>(pair); }
 
-BriefPosition PlaceInPair(const char* pair, uint16_t user_slot, bool far) {
-  return {far ? LoadInt<uint16_t>(pair + kSlotAt) : user_slot, LoadInt<uint32_t>(pair + kTagBytes)};
+BriefPosition PlaceInPair(const char* pair, uint16_t user_slot, bool remote) {
+  return {remote ? LoadInt<uint16_t>(pair + kSlotAt) : user_slot,
+          LoadInt<uint32_t>(pair + kTagBytes)};
 }
 
 /// The bytes of a pair. If the session is in its user's slot, only the first six are stored.
@@ -82,7 +83,7 @@ UserRefs::UserRefs(const uint64_t* seed)
       table_({.count_slots = false, .expires = false, .locate = &Locate, .context = seed}) {}
 
 Position UserRefs::Locate(const void* seed, std::string_view key) {
-  const auto slot = static_cast<uint16_t>(LoadInt<uint16_t>(key.data()) & ~kFarBit);
+  const auto slot = static_cast<uint16_t>(LoadInt<uint16_t>(key.data()) & ~kRemoteBit);
   return {slot, HashBytes(key, *static_cast<const uint64_t*>(seed))};
 }
 
@@ -93,11 +94,11 @@ KeyRef UserRefs::Ref(uint16_t group, uint32_t leaf) const {
   return {key, Locate(seed_, key)};
 }
 
-UserRefs::Group UserRefs::GroupOf(uint16_t slot, bool far) {
-  std::unique_ptr<Slot[]>& slots = far ? far_ : near_;
+UserRefs::Group UserRefs::GroupOf(uint16_t slot, bool remote) {
+  std::unique_ptr<Slot[]>& slots = remote ? remote_ : near_;
   if (!slots) slots = std::make_unique<Slot[]>(kSlotCount);
-  return {static_cast<uint16_t>(slot | (far ? kFarBit : 0)), far ? kFarBytes : kNearBytes,
-          slots[slot]};
+  return {static_cast<uint16_t>(slot | (remote ? kRemoteBit : 0)),
+          remote ? kRemoteBytes : kNearBytes, slots[slot]};
 }
 
 size_t UserRefs::Add(const Position& user, const Position& session) {
@@ -156,46 +157,46 @@ void UserRefs::Remove(const Position& user, const Position& session) {
     Shrink(group);
 }
 
-void UserRefs::FindIn(const Slot* slots, const Position& user, bool far,
+void UserRefs::FindIn(const Slot* slots, const Position& user, bool remote,
                       std::vector<BriefPosition>& out) const {
   if (slots == nullptr || slots[user.slot].pairs == 0) return;
   const uint16_t tag = TagOf(user);
-  const auto group = static_cast<uint16_t>(user.slot | (far ? kFarBit : 0));
+  const auto group = static_cast<uint16_t>(user.slot | (remote ? kRemoteBit : 0));
   const Entry* const leaf = table_.Find(Ref(group, LeafOf(tag, slots[user.slot].leaves)));
   if (leaf == nullptr) return;
-  const size_t pair_bytes = far ? kFarBytes : kNearBytes;
+  const size_t pair_bytes = remote ? kRemoteBytes : kNearBytes;
   const std::string_view pairs = leaf->value();
   for (const char* at = pairs.data(); at < pairs.end(); at += pair_bytes) {
     if (TagAt(at) != tag) continue;
     if (out.empty()) out.reserve(kPlacesExpected);
-    out.push_back(PlaceInPair(at, user.slot, far));
+    out.push_back(PlaceInPair(at, user.slot, remote));
   }
 }
 
 void UserRefs::Find(const Position& user, std::vector<BriefPosition>& out) const {
   FindIn(near_.get(), user, false, out);
-  FindIn(far_.get(), user, true, out);
+  FindIn(remote_.get(), user, true, out);
 }
 
 uint16_t UserRefs::OrderOf(const Position& user) { return ReversedTag(TagOf(user)); }
 
 uint32_t UserRefs::Scan(uint16_t slot, uint32_t from,
                         FunctionRef<void(uint16_t order, const BriefPosition& place)> visit) const {
-  const auto leaves_of = [&](bool far) {
-    const Slot* const slots = (far ? far_ : near_).get();
+  const auto leaves_of = [&](bool remote) {
+    const Slot* const slots = (remote ? remote_ : near_).get();
     return slots == nullptr || slots[slot].pairs == 0 ? 0 : slots[slot].leaves;
   };
   uint32_t end = kOrders;
-  for (const bool far : {false, true})
-    if (leaves_of(far) != 0) end = std::min(end, EndOfLeaf(from, leaves_of(far)));
-  for (const bool far : {false, true}) {
-    if (leaves_of(far) == 0) continue;
-    const auto group = static_cast<uint16_t>(slot | (far ? kFarBit : 0));
-    const Entry* const leaf = table_.Find(Ref(group, LeafOf(ReversedTag(from), leaves_of(far))));
+  for (const bool remote : {false, true})
+    if (leaves_of(remote) != 0) end = std::min(end, EndOfLeaf(from, leaves_of(remote)));
+  for (const bool remote : {false, true}) {
+    if (leaves_of(remote) == 0) continue;
+    const auto group = static_cast<uint16_t>(slot | (remote ? kRemoteBit : 0));
+    const Entry* const leaf = table_.Find(Ref(group, LeafOf(ReversedTag(from), leaves_of(remote))));
     const std::string_view pairs = leaf == nullptr ? std::string_view() : leaf->value();
-    for (const char* at = pairs.data(); at < pairs.end(); at += far ? kFarBytes : kNearBytes)
+    for (const char* at = pairs.data(); at < pairs.end(); at += remote ? kRemoteBytes : kNearBytes)
       if (const uint16_t order = ReversedTag(TagAt(at)); order != 0 && order >= from && order < end)
-        visit(order, PlaceInPair(at, slot, far));
+        visit(order, PlaceInPair(at, slot, remote));
   }
   return end;
 }
@@ -255,7 +256,7 @@ bool UserRefs::Drain(size_t budget) {
 
 Table::Memory UserRefs::memory() const {
   Table::Memory memory = table_.memory();
-  memory.index_bytes += ((near_ ? 1 : 0) + (far_ ? 1 : 0)) * kSlotCount * sizeof(Slot);
+  memory.index_bytes += ((near_ ? 1 : 0) + (remote_ ? 1 : 0)) * kSlotCount * sizeof(Slot);
   return memory;
 }
 

@@ -70,10 +70,10 @@ class UserRefs {
     Slot& slot;
   };
 
-  [[nodiscard]] Group GroupOf(uint16_t slot, bool far);
+  [[nodiscard]] Group GroupOf(uint16_t slot, bool remote);
   [[nodiscard]] KeyRef Ref(uint16_t group, uint32_t leaf) const;
   [[nodiscard]] static Position Locate(const void* seed, std::string_view key);
-  void FindIn(const Slot* slots, const Position& user, bool far,
+  void FindIn(const Slot* slots, const Position& user, bool remote,
               std::vector<BriefPosition>& out) const;
   [[nodiscard]] std::string PairsOf(const Group& group, uint32_t leaf) const;
   void Write(const Group& group, uint32_t leaf, std::string_view pairs);
@@ -83,7 +83,7 @@ class UserRefs {
   const uint64_t* seed_;
   Table table_;
   std::unique_ptr<Slot[]> near_;  // by slot; allocated with the first pair
-  std::unique_ptr<Slot[]> far_;
+  std::unique_ptr<Slot[]> remote_;
   size_t size_ = 0;
   mutable std::array<char, sizeof(uint16_t) + kVarintBytesMax> key_{};  // the key of the newest Ref
 };

@@ -66,7 +66,7 @@ std::vector<UserSessions::LiveSession> UserSessions::LiveFew(const Namespace& ns
 
 SessionFilter UserSessions::LiveFilter(const Namespace& ns, std::string_view user,
                                        TimeMs now) const {
-  const bool owns_all = ns.strays == 0 && sessions_.Owns(SlotOf(user));
+  const bool owns_all = ns.scattered == 0 && sessions_.Owns(SlotOf(user));
   return {now, owns_all ? nullptr : sessions_.own_slots()};
 }
 

@@ -38,8 +38,8 @@ Error Durability::refusal() const {
   return {Code::kRefused, journal_->refusal()};
 }
 
-LogRoom Durability::MakeLogRoom(uint64_t bytes) {
-  return journal_ == nullptr ? LogRoom::kYes : journal_->MakeRoom(bytes);
+LogSpace Durability::ReserveLogSpace(uint64_t bytes) {
+  return journal_ == nullptr ? LogSpace::kYes : journal_->ReserveSpace(bytes);
 }
 
 std::string Durability::log_denial() const {

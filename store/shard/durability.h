@@ -5,7 +5,7 @@
 
 #include "store/base/result.h"
 #include "store/op/ack_level.h"
-#include "store/op/log_room.h"
+#include "store/op/log_space.h"
 
 namespace cloakroom {
 
@@ -29,9 +29,9 @@ class Durability {
   [[nodiscard]] bool Refuses() const;
   /// Why CanAccept is false: kImagesFail, or kRefused with the log's message.
   [[nodiscard]] Error refusal() const;
-  /// Requests log space for `bytes` of ops. See GroupCommit::MakeRoom.
-  [[nodiscard]] LogRoom MakeLogRoom(uint64_t bytes);
-  /// Why MakeLogRoom has returned kNo.
+  /// Requests log space for `bytes` of ops. See GroupCommit::ReserveSpace.
+  [[nodiscard]] LogSpace ReserveLogSpace(uint64_t bytes);
+  /// Why ReserveLogSpace has returned kNo.
   [[nodiscard]] std::string log_denial() const;
   /// Whether the disk is lagging so much that commands should pause.
   [[nodiscard]] bool Congested() const;

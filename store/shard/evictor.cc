@@ -19,7 +19,7 @@ namespace {
 
 constexpr uint32_t kClockEach = 16;  // evictions between two readings of the clock
 constexpr size_t kDrainEach = 64;    // entries of detached tables that are freed for each eviction
-constexpr int kMissedDrawsMax = 64;  // samples without a candidate
+constexpr int kMissesMax = 64;       // samples without a candidate
 constexpr uint32_t kNoDatabase = std::numeric_limits<uint32_t>::max();  // stands for sessions
 constexpr size_t kWalkStepsEach = 64;  // buckets between two readings of the clock
 constexpr size_t kWalkStepsMin = 256;  // buckets for a full pool, unless the walk ends before
@@ -38,11 +38,11 @@ void Evictor::set_options(const Options& options) {
 }
 
 // It need not be secret which entries are evicted.
-uint64_t Evictor::Draw() { return SplitMix64(random_); }
+uint64_t Evictor::NextRandom() { return SplitMix64(random_); }
 
 // The time for eviction in one iteration, on Redis's scale. Up to 10, each step is 50 us. Then each
 // adds 15 %. 100 means no limit.
-int64_t Evictor::TurnUs() const {
+int64_t Evictor::IterationUs() const {
   constexpr double kStepUs = 50;
   const double tenacity = options_.tenacity;
   if (options_.tenacity >= 100) return std::numeric_limits<int64_t>::max();
@@ -50,7 +50,7 @@ int64_t Evictor::TurnUs() const {
   return static_cast<int64_t>(kStepUs * 10 * std::pow(1.15, tenacity - 10));
 }
 
-Evictor::Outcome Evictor::MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Commit commit) {
+Evictor::Outcome Evictor::FreeMemory(size_t bytes, TimeMs now, MayLog may_log, Commit commit) {
   budget_.Measured(keys_.Use());
   const size_t before = budget_.Counted();
   // One eviction may take long if sessions must be searched.
@@ -59,12 +59,12 @@ Evictor::Outcome Evictor::MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Com
   bool log_refuses = false;  // the log takes no eviction, so there may be candidates left
   Outcome outcome = Outcome::kAll;
   int64_t began_us = -1;
-  for (uint32_t ended = 0; !budget_.HasRoomFor(bytes); ++ended) {
+  for (uint32_t ended = 0; !budget_.HasCapacityFor(bytes); ++ended) {
     if (began_us < 0) began_us = clock_.MonotonicUs();
     // A command that needs memory also frees detached tables. Writers could outrun the sweep.
     keys_.DrainDetached(kDrainEach);
     if (ended % clock_each == clock_each - 1 &&
-        spent_us_ + (clock_.MonotonicUs() - began_us) >= TurnUs()) {
+        used_us_ + (clock_.MonotonicUs() - began_us) >= IterationUs()) {
       const size_t freed = before - std::min(before, budget_.Counted());
       outcome = freed >= bytes ? Outcome::kEnough : Outcome::kPart;
       break;
@@ -82,9 +82,9 @@ Evictor::Outcome Evictor::MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Com
     }
     budget_.Measured(keys_.Use());
   }
-  if (began_us >= 0) spent_us_ += clock_.MonotonicUs() - began_us;
+  if (began_us >= 0) used_us_ += clock_.MonotonicUs() - began_us;
   stuck_ = outcome == Outcome::kNothing && !log_refuses;
-  NoteExceeded(budget_.IsOver());
+  RecordExceeded(budget_.IsOver());
   return outcome;
 }
 
@@ -157,10 +157,10 @@ void Evictor::Consider(uint64_t score, uint32_t db, std::string_view key) {
 }
 
 void Evictor::FillPool(TimeMs now) {
-  const auto draw = [this] { return Draw(); };
+  const auto random = [this] { return NextRandom(); };
   keys_.ForEachDatabase([&](uint32_t db) {
     for (uint32_t i = 0; i < options_.samples; ++i) {
-      const Entry* const entry = keys_.Sample(db, NeedsDeadline(), draw);
+      const Entry* const entry = keys_.Sample(db, NeedsDeadline(), random);
       if (entry == nullptr) return;
       Consider(Score(*entry, now), db, entry->key());
     }
@@ -168,7 +168,7 @@ void Evictor::FillPool(TimeMs now) {
 }
 
 bool Evictor::EvictBest(TimeMs now, Commit commit) {
-  for (int round = 0; round < kMissedDrawsMax; ++round) {
+  for (int round = 0; round < kMissesMax; ++round) {
     FillPool(now);
     if (pool_.empty()) return false;
     while (!pool_.empty()) {
@@ -188,12 +188,12 @@ bool Evictor::EvictBest(TimeMs now, Commit commit) {
 }
 
 bool Evictor::EvictAny(TimeMs now, Commit commit) {
-  const auto draw = [this] { return Draw(); };
+  const auto random = [this] { return NextRandom(); };
   for (uint32_t tried = 0; tried < keys_.databases(); ++tried) {
     const uint32_t db = next_db_++ % keys_.databases();
     if (keys_.Size(db) == 0) continue;
-    for (int draws = 0; draws < kMissedDrawsMax; ++draws) {
-      const Entry* const entry = keys_.Sample(db, NeedsDeadline(), draw);
+    for (int tries = 0; tries < kMissesMax; ++tries) {
+      const Entry* const entry = keys_.Sample(db, NeedsDeadline(), random);
       if (entry == nullptr) break;
       const std::string name(entry->key());  // the entry is deleted before its name is logged
       const KeyRef key = keys_.Ref(name);
@@ -220,7 +220,7 @@ void Evictor::Evict(uint32_t db, const KeyRef& key, TimeMs now, Commit commit) {
 // walk over all sessions finds them. A small space is searched completely before the first
 // eviction.
 bool Evictor::EvictSession(TimeMs now, Commit commit) {
-  const auto draw = [this] { return Draw(); };
+  const auto random = [this] { return NextRandom(); };
   const SessionSpace& sessions = keys_.sessions();
   const size_t stored = sessions.StoredAnonymous();
   if (stored == 0) return false;
@@ -230,7 +230,7 @@ bool Evictor::EvictSession(TimeMs now, Commit commit) {
     Consider(static_cast<uint64_t>(kDeadlineMax - used), kNoDatabase, entry.key());
   };
   const size_t wanted = std::min<size_t>({options_.samples, kPoolMax, stored});
-  if (sessions.DrawAnonymous(now, options_.samples, draw, consider) && !pool_.empty()) {
+  if (sessions.SampleAnonymous(now, options_.samples, random, consider) && !pool_.empty()) {
     walk_.steps = 0;
   } else if (walk_.steps > 0 || pool_.size() < wanted) {
     walk_.steps += sessions.WalkAnonymous(now, kWalkStepsEach, walk_.cursor, consider);
@@ -263,13 +263,13 @@ bool Evictor::EvictCrowded(TimeMs now, Commit commit) {
   if (ns == nullptr || ns->counts.anonymous == 0) return false;
   std::optional<SessionKey> oldest;
   sessions.work().BeginSlice();
-  sessions.quotas().OldestVisitors(*ns, now, [&](const SessionKey& key) {
+  sessions.quotas().OldestAnonymous(*ns, now, [&](const SessionKey& key) {
     if (!IsProtected(key.position())) oldest = key;
     return !oldest;
   });
   if (!sessions.work().End() && !oldest) return true;  // the next call continues the search
   if (!oldest) return false;
-  sessions.quotas().NoteCrowded(*ns, now);  // only these evictions keep it below its quota
+  sessions.quotas().RecordCrowded(*ns, now);  // only these evictions keep it below its quota
   EndSession(*oldest, sessions.Find(*oldest, now).view, now, commit);
   return true;
 }
@@ -292,7 +292,7 @@ TimeMs Evictor::TombstoneMs(const SessionView& session) const {
   return sessions.PolicyOf(&sessions.NamespaceOf(session)).tombstone_ms;
 }
 
-void Evictor::NoteExceeded(bool over) {
+void Evictor::RecordExceeded(bool over) {
   if (over == (exceeded_since_us_ >= 0)) return;
   const int64_t now_us = clock_.MonotonicUs();
   if (!over) counters_.exceeded_us += now_us - exceeded_since_us_;

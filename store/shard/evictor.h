@@ -52,7 +52,7 @@ class Evictor {
   [[nodiscard]] const Options& options() const { return options_; }
 
   /// Resets the time budget for a new event-loop iteration.
-  void BeginTurn() { spent_us_ = 0; }
+  void BeginIteration() { used_us_ = 0; }
 
   enum class Outcome {
     kAll,      // `bytes` more fit
@@ -65,7 +65,7 @@ class Evictor {
   void Protect(std::span<const Position> positions);
   void ProtectNone() { protected_.clear(); }
   /// Evicts entries until `bytes` more fit, or the time budget is used up.
-  [[nodiscard]] Outcome MakeRoom(size_t bytes, TimeMs now, MayLog may_log, Commit commit);
+  [[nodiscard]] Outcome FreeMemory(size_t bytes, TimeMs now, MayLog may_log, Commit commit);
 
   /// Whether memory is over its limit, and the last attempt has found nothing to evict.
   [[nodiscard]] bool IsStuck() const {
@@ -79,9 +79,9 @@ class Evictor {
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
   /// Call after measuring memory, to detect that it is back within its limit.
-  void NoteMeasured() {
+  void RecordMeasured() {
     if (exceeded_since_us_ >= 0 && !budget_.IsOver()) [[unlikely]]
-      NoteExceeded(false);
+      RecordExceeded(false);
   }
   /// How long memory has been over its limit. 0 if it is within the limit.
   [[nodiscard]] int64_t ExceededUs() const;
@@ -96,7 +96,7 @@ class Evictor {
   };
   static constexpr size_t kPoolMax = 16;
 
-  [[nodiscard]] int64_t TurnUs() const;
+  [[nodiscard]] int64_t IterationUs() const;
   [[nodiscard]] bool EvictOne(TimeMs now, Commit commit);
   [[nodiscard]] bool EvictBest(TimeMs now, Commit commit);
   [[nodiscard]] bool EvictAny(TimeMs now, Commit commit);
@@ -111,8 +111,8 @@ class Evictor {
   [[nodiscard]] uint64_t Score(const Entry& entry, TimeMs now) const;
   [[nodiscard]] bool NeedsDeadline() const;
   [[nodiscard]] bool IsProtected(const Position& position) const;
-  void NoteExceeded(bool over);
-  uint64_t Draw();
+  void RecordExceeded(bool over);
+  uint64_t NextRandom();
 
   Keyspace& keys_;
   MemoryBudget& budget_;
@@ -130,7 +130,7 @@ class Evictor {
     bool found = false;  // whether this pass over the table has found any
   };
   Walk walk_;
-  int64_t spent_us_ = 0;  // in this iteration
+  int64_t used_us_ = 0;  // in this iteration
   int64_t exceeded_since_us_ = -1;
   bool stuck_ = false;
   Counters counters_;

@@ -7,7 +7,7 @@
 
 namespace cloakroom {
 
-void ReplicaAcks::Note(uint64_t epoch, std::vector<uint64_t>& applied) {
+void ReplicaAcks::Record(uint64_t epoch, std::vector<uint64_t>& applied) {
   if (epoch != epoch_) reached_.clear();
   epoch_ = epoch;
   std::sort(applied.begin(), applied.end(), std::greater<>());

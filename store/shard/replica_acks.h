@@ -16,7 +16,7 @@ class ReplicaAcks {
 
   /// Records the replicas' progress in `epoch`. `applied` holds each replica's newest applied
   /// record, in any order, and is sorted in place. O(n log n).
-  void Note(uint64_t epoch, std::vector<uint64_t>& applied);
+  void Record(uint64_t epoch, std::vector<uint64_t>& applied);
   /// How many replicas have acknowledged record `sequence` in `epoch`.
   [[nodiscard]] size_t CountAt(uint64_t epoch, uint64_t sequence) const;
   void ForgetCounts() { reached_.clear(); }

@@ -8,7 +8,7 @@
 #include "store/base/clear_buffer.h"
 #include "store/base/inject_bug.h"
 #include "store/keyspace/idle_compressor.h"
-#include "store/keyspace/room_plan.h"
+#include "store/keyspace/memory_plan.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_space.h"
 #include "store/wal/group_commit.h"
@@ -30,7 +30,7 @@ constexpr size_t kEndBytes = 256;
 // Values are expanded for good only while this part of the limit stays free for writes.
 constexpr uint64_t kLimitsAReserve = 32;
 
-uint64_t DrawSecret(Random& random) {
+uint64_t RandomSecret(Random& random) {
   uint64_t secret = 0;
   random.Fill(&secret, sizeof secret);
   return secret;
@@ -55,15 +55,15 @@ Shard::Shard(Clock& clock, Random& random, const Options& options)
     : machine_clock_(clock),
       clock_(clock),
       log_(options.backlog_bytes_max),
-      keys_(options.databases, DrawSecret(random)),
-      evictor_(keys_, budget_, clock, random.Draw()) {
-  BeginTurn();
+      keys_(options.databases, RandomSecret(random)),
+      evictor_(keys_, budget_, clock, random.Next()) {
+  BeginIteration();
 }
 Shard::~Shard() = default;
 
-void Shard::BeginTurn() {
+void Shard::BeginIteration() {
   CHECK(!open_);
-  evictor_.BeginTurn();
+  evictor_.BeginIteration();
   if (budget_.limited()) Measure();
   clock_.Read(log_.last_time());
 }
@@ -148,7 +148,7 @@ bool Shard::Sweep(size_t budget) {
   // If the log cannot take the evictions, all later replies would wait for them.
   if (durability_.Refuses()) return swept;
   evictor_.ProtectNone();
-  return !MakeRoom() || (swept && !budget_.IsOver());
+  return !FreeMemory() || (swept && !budget_.IsOver());
 }
 
 bool Shard::SweepDead(size_t budget) {
@@ -245,13 +245,13 @@ void Shard::SetJournal(GroupCommit* journal, AckLevel promised) {
   durability_.SetJournal(journal, promised);
 }
 
-void Shard::EndTurn() {
-  if (GroupCommit* const journal = durability_.journal()) journal->EndTurn();
+void Shard::EndIteration() {
+  if (GroupCommit* const journal = durability_.journal()) journal->EndIteration();
 }
 
-bool Shard::HasLogRoom(uint64_t bytes) const {
+bool Shard::HasLogSpace(uint64_t bytes) const {
   const GroupCommit* const journal = durability_.journal();
-  return journal == nullptr || journal->HasRoom(bytes + open_ops_.size(), /*kept=*/!open_);
+  return journal == nullptr || journal->HasSpace(bytes + open_ops_.size(), /*kept=*/!open_);
 }
 
 uint64_t Shard::Reached(AckLevel level) const {
@@ -265,7 +265,7 @@ uint64_t Shard::Reached(AckLevel level) const {
   return std::min({here, replica_acks_.commit_index().value_or(here), replica_acks_.read_index()});
 }
 
-void Shard::HurryToSafe(uint64_t sequence, SyncFor waiter) {
+void Shard::ExpediteSafe(uint64_t sequence, SyncFor waiter) {
   durability_.NeedDisk(sequence, waiter);
   replica_acks_.Await(sequence);
 }
@@ -287,35 +287,36 @@ void Shard::SetMemoryOptions(const MemoryOptions& options) {
 const MemoryBudget& Shard::Measure() {
   if (clock_.steady() >= promised_until_) budget_.set_promised(0);
   budget_.Measured(keys_.Use());
-  evictor_.NoteMeasured();
+  evictor_.RecordMeasured();
   return budget_;
 }
 
 // On a replica, an eviction would be a record that the primary lacks.
-bool Shard::MakeRoom() { return following_ || RunEvictor(0) != Evictor::Outcome::kNothing; }
+bool Shard::FreeMemory() { return following_ || RunEvictor(0) != Evictor::Outcome::kNothing; }
 
-Shard::Room Shard::Reserve(const WriteBatch& batch, size_t credit, size_t& reserved) {
+Shard::Reservation Shard::Reserve(const WriteBatch& batch, size_t credit, size_t& reserved) {
   Measure();
-  if (budget_.Fits(batch.reach())) return Room::kYes;
-  return Reserve(RoomFor(keys_, batch), batch.positions(), credit, reserved);
+  if (budget_.Fits(batch.reach())) return Reservation::kYes;
+  return Reserve(MemoryFor(keys_, batch), batch.positions(), credit, reserved);
 }
 
-Shard::Room Shard::Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
-                           size_t& reserved) {
+Shard::Reservation Shard::Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
+                                  size_t& reserved) {
   Measure();
-  const size_t room = bytes - std::min(bytes, credit);
-  if (room == 0 || room <= reserved || budget_.HasRoomFor(room)) return Room::kYes;
+  const size_t available = bytes - std::min(bytes, credit);
+  if (available == 0 || available <= reserved || budget_.HasCapacityFor(available))
+    return Reservation::kYes;
   // A command that would not even fit an empty shard is refused before it empties this one.
-  if (room + budget_.outside() > budget_.limit()) return Room::kNo;
+  if (available + budget_.outside() > budget_.limit()) return Reservation::kNo;
   const uint64_t before = log_.last() + open_ops_.size();
   evictor_.Protect(positions);
-  const Evictor::Outcome outcome = EvictFor(room);
-  reserved = outcome == Evictor::Outcome::kNothing ? 0 : room;
-  if (outcome == Evictor::Outcome::kPart) return Room::kLater;
+  const Evictor::Outcome outcome = EvictFor(available);
+  reserved = outcome == Evictor::Outcome::kNothing ? 0 : available;
+  if (outcome == Evictor::Outcome::kPart) return Reservation::kLater;
   // This holds even if there was too little to evict. The command's own key may be evicted, and
   // then it needs less memory.
-  if (log_.last() + open_ops_.size() != before) return Room::kAgain;
-  return outcome == Evictor::Outcome::kNothing ? Room::kNo : Room::kYes;
+  if (log_.last() + open_ops_.size() != before) return Reservation::kAgain;
+  return outcome == Evictor::Outcome::kNothing ? Reservation::kNo : Reservation::kYes;
 }
 
 bool Shard::ContinueEvictingFor(size_t bytes) { return EvictFor(bytes) == Evictor::Outcome::kPart; }
@@ -332,7 +333,7 @@ Evictor::Outcome Shard::EvictFor(size_t bytes) {
 }
 
 Evictor::Outcome Shard::RunEvictor(size_t bytes) {
-  return evictor_.MakeRoom(
+  return evictor_.FreeMemory(
       bytes, now(), [this] { return durability_.CanAccept(kEndBytes); },
       [this](WriteBatch& end) { Commit(end); });
 }
@@ -340,13 +341,13 @@ Evictor::Outcome Shard::RunEvictor(size_t bytes) {
 bool Shard::CompressIdle(size_t budget) {
   IdleCompressor& compressor = keys_.compressor();
   if (loading_ || !compressor.IsDue(now())) return true;
-  size_t room = SIZE_MAX;
+  size_t available = SIZE_MAX;
   if (budget_.limited()) {
-    room = Measure().headroom();
-    room -= std::min<size_t>(room, budget_.limit() / kLimitsAReserve);
+    available = Measure().headroom();
+    available -= std::min<size_t>(available, budget_.limit() / kLimitsAReserve);
   }
   const int64_t began_us = machine_clock_.MonotonicUs();
-  const bool done = compressor.Step(now(), 2 * budget, room);
+  const bool done = compressor.Step(now(), 2 * budget, available);
   compressing_us_ += machine_clock_.MonotonicUs() - began_us;
   if (budget_.limited()) Measure();
   return done;

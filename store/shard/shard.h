@@ -39,7 +39,7 @@ class Shard {
   // Time.
 
   /// Reads the clocks once per event-loop iteration. The accessors below return that reading.
-  void BeginTurn();
+  void BeginIteration();
   /// Store time, the clock of records and deadlines. Never less than the newest record's time.
   [[nodiscard]] TimeMs now() const { return clock_.now(); }
   /// Wall clock minus store time. Clients send and receive wall clock times.
@@ -64,7 +64,7 @@ class Shard {
   /// of the newest record, open or not.
   uint64_t Commit(WriteBatch& batch);
   /// The commits between OpenRecord and CloseRecord (one EXEC) become one record, or none if
-  /// there are no commits. The calls do not nest, and BeginTurn and Sweep must not run between
+  /// there are no commits. The calls do not nest, and BeginIteration and Sweep must not run between
   /// them.
   void OpenRecord();
   void CloseRecord();
@@ -131,18 +131,18 @@ class Shard {
   [[nodiscard]] Durability& durability() { return durability_; }
   [[nodiscard]] const Durability& durability() const { return durability_; }
   /// Starts writing this iteration's records. Costs a few microseconds if there are any.
-  void EndTurn();
+  void EndIteration();
   /// The newest record that has reached `level`. Without a journal, records reach kMemory only.
   [[nodiscard]] uint64_t Reached(AckLevel level) const;
   /// Whether a reply that waits for record `sequence` to reach `level` may be sent.
   [[nodiscard]] bool HasReached(AckLevel level, uint64_t sequence) const;
   /// Asks the disk and the replicas to bring record `sequence` to AckLevel::kSafe promptly.
-  void HurryToSafe(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
+  void ExpediteSafe(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
   /// Releases all replies that wait for the journal, because it has been closed permanently.
   void ReleaseReplies() { released_ = log_.last(); }
   /// Whether `bytes` of ops, plus those of the open record, fit in the log's reserved space. An
   /// open record may also use the part set aside for ops that cannot be refused. O(1).
-  [[nodiscard]] bool HasLogRoom(uint64_t bytes) const;
+  [[nodiscard]] bool HasLogSpace(uint64_t bytes) const;
 
   // Memory.
 
@@ -166,9 +166,9 @@ class Shard {
 
   /// Evicts until memory is within its limit or the iteration's time budget is used up. Call before
   /// a command that may need memory. If it returns false, the command must be refused.
-  [[nodiscard]] bool MakeRoom();
+  [[nodiscard]] bool FreeMemory();
 
-  enum class Room {
+  enum class Reservation {
     kYes,    // commit the batch
     kAgain,  // the handler may have read evicted entries: run it again
     kLater,  // eviction is unfinished: run the handler again in the next iteration
@@ -177,10 +177,10 @@ class Shard {
   /// Frees memory for a batch that failed budget().Fits. Call before committing it.
   ///   credit    bytes outside the tables that are freed when the command ends (its arguments)
   ///   reserved  0 on a command's first call; on later calls, the value set by the previous one
-  [[nodiscard]] Room Reserve(const WriteBatch& batch, size_t credit, size_t& reserved);
+  [[nodiscard]] Reservation Reserve(const WriteBatch& batch, size_t credit, size_t& reserved);
   /// Frees `bytes` of memory without evicting the keys at `positions`.
-  [[nodiscard]] Room Reserve(size_t bytes, std::span<const Position> positions, size_t credit,
-                             size_t& reserved);
+  [[nodiscard]] Reservation Reserve(size_t bytes, std::span<const Position> positions,
+                                    size_t credit, size_t& reserved);
   /// Continues evicting `bytes` for a command that got kLater. Returns true if the command must
   /// wait for another iteration.
   [[nodiscard]] bool ContinueEvictingFor(size_t bytes);

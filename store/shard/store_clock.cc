@@ -31,7 +31,7 @@ StoreClock::StoreClock(Clock& clock)
       boot_(clock.BootId()),
       steady_boot_offset_us_(clock.WallUs() - clock.BootUs()),
       boot_offset_us_(steady_boot_offset_us_),
-      noted_boot_offset_us_(boot_offset_us_) {
+      recorded_boot_offset_us_(boot_offset_us_) {
   Read(0);
 }
 
@@ -42,19 +42,20 @@ void StoreClock::Read(TimeMs newest) {
   const TimeMs read = std::max(
       InjectBug(Bug::kFollowsWallClock) ? wall_ : (boot_us + boot_offset_us_) / 1000, newest);
   if (read >= now_ || now_ - read > kStandStillMs) now_ = read;
-  const TimeMs ahead_ms = wall_ - now_;
-  const bool own_is_off = std::abs(ahead_ms - ahead_ms_) > kOffMaxMs;
-  const bool is_off = whose_ == Whose::kOwn && std::abs(ahead_ms - offsets_.newest()) > kOffMaxMs;
+  const TimeMs wall_offset_ms = wall_ - now_;
+  const bool own_is_off = std::abs(wall_offset_ms - wall_offset_ms_) > kOffMaxMs;
+  const bool is_off =
+      whose_ == Whose::kOwn && std::abs(wall_offset_ms - offsets_.newest()) > kOffMaxMs;
   if (!own_is_off && !is_off) return;
   // The thread may have been suspended between the readings of the two clocks.
   if (clock_.BootUs() - boot_us > kOffMaxMs * 1000 / 2) return;
   if (own_is_off) {
-    ahead_ms_ = ahead_ms;
+    wall_offset_ms_ = wall_offset_ms;
     ++version_;
   }
   if (!is_off) return;
   // Records of this millisecond have the old offset.
-  offsets_.Set({std::max({now_, newest + 1, offsets_.newest_since() + 1}), ahead_ms});
+  offsets_.Set({std::max({now_, newest + 1, offsets_.newest_since() + 1}), wall_offset_ms});
   ++version_;
 }
 
@@ -65,12 +66,12 @@ bool StoreClock::IsSameBoot(const State& kept, TimeMs newest) {
          (clock_.BootUs() + kept.boot_offset_us) / 1000 >= newest - kOffsetLagsMs;
 }
 
-bool StoreClock::IsUnsure() const {
+bool StoreClock::IsWallClockUnreliable() const {
   return clock_.BootUs() < kFreshBootUs && !clock_.IsSynchronised();
 }
 
 bool StoreClock::MustWait(const State& kept, TimeMs newest) {
-  return newest > 0 && !IsSameBoot(kept, newest) && IsUnsure();
+  return newest > 0 && !IsSameBoot(kept, newest) && IsWallClockUnreliable();
 }
 
 void StoreClock::Resume(const State& kept, TimeMs newest) {
@@ -80,11 +81,12 @@ void StoreClock::Resume(const State& kept, TimeMs newest) {
   } else {
     // A replica learns its time from messages, which are late. A small skew comes from that, and
     // must not shift the times that clients see.
-    const bool is_skewed = std::abs(kept.ahead_ms - offsets_.newest()) > 2 * kOffMaxMs;
-    const TimeMs ahead_ms = is_skewed ? kept.ahead_ms : offsets_.newest();
-    boot_offset_us_ = std::max(clock_.WallUs() - ahead_ms * 1000, newest * 1000) - clock_.BootUs();
+    const bool is_skewed = std::abs(kept.wall_offset_ms - offsets_.newest()) > 2 * kOffMaxMs;
+    const TimeMs wall_offset_ms = is_skewed ? kept.wall_offset_ms : offsets_.newest();
+    boot_offset_us_ =
+        std::max(clock_.WallUs() - wall_offset_ms * 1000, newest * 1000) - clock_.BootUs();
   }
-  noted_boot_offset_us_ = boot_offset_us_;
+  recorded_boot_offset_us_ = boot_offset_us_;
   ++version_;
   whose_ = Whose::kNotKnown;
   now_ = 0;
@@ -141,7 +143,7 @@ void StoreClock::OnPrimarySnapshot(TimeMs now) {
     }
   }
   // Messages arrive late, on a busy link by many seconds. So the largest time counts.
-  const int64_t drift_us = (boot_us - std::exchange(heard_us_, boot_us)) / kDriftPart;
+  const int64_t drift_us = (boot_us - std::exchange(last_contact_us_, boot_us)) / kDriftPart;
   SetBootOffset(anew ? boot_offset_us : std::max(boot_offset_us, boot_offset_us_ - drift_us));
 }
 
@@ -153,8 +155,8 @@ void StoreClock::OnPrimaryRecord(TimeMs time) {
 
 void StoreClock::SetBootOffset(int64_t boot_offset_us) {
   boot_offset_us_ = boot_offset_us;
-  if (std::abs(boot_offset_us_ - noted_boot_offset_us_) < kOffsetMovedUs) return;
-  noted_boot_offset_us_ = boot_offset_us_;
+  if (std::abs(boot_offset_us_ - recorded_boot_offset_us_) < kOffsetMovedUs) return;
+  recorded_boot_offset_us_ = boot_offset_us_;
   ++version_;
 }
 

@@ -25,13 +25,13 @@ class StoreClock {
   struct State {
     std::string boot;            // Clock::BootId
     int64_t boot_offset_us = 0;  // store time minus BootUs
-    TimeMs ahead_ms = 0;         // this machine's wall clock minus store time
+    TimeMs wall_offset_ms = 0;   // this machine's wall clock minus store time
     WallOffsets offsets;         // of the wall clock that clients see (the primary's)
 
     /// Falls back to a snapshot's offsets if none were saved.
     void Complete(const WallOffsets& of_snapshot, TimeMs clock_skew_ms) {
       if (!offsets.empty()) return;
-      ahead_ms = of_snapshot.newest() + clock_skew_ms;
+      wall_offset_ms = of_snapshot.newest() + clock_skew_ms;
       offsets = of_snapshot;
     }
   };
@@ -49,19 +49,19 @@ class StoreClock {
   [[nodiscard]] TimeMs steady() const { return steady_; }
   [[nodiscard]] const WallOffsets& offsets() const { return offsets_; }
   /// This machine's wall clock minus the one that clients see, which is the primary's on a replica.
-  [[nodiscard]] TimeMs clock_skew_ms() const { return ahead_ms_ - offsets_.newest(); }
+  [[nodiscard]] TimeMs clock_skew_ms() const { return wall_offset_ms_ - offsets_.newest(); }
 
   // Startup.
 
   /// Whether the wall clock may still be wrong, because the machine has just booted.
-  [[nodiscard]] bool IsUnsure() const;
+  [[nodiscard]] bool IsWallClockUnreliable() const;
   /// Whether startup must wait before calling Resume, because only the wall clock can measure the
   /// downtime since `newest`, and it may still be wrong.
   [[nodiscard]] bool MustWait(const State& kept, TimeMs newest);
   /// Resumes at `newest` plus the downtime, which is never negative. The downtime is measured with
   /// BootUs, or with the wall clock after a reboot.
   void Resume(const State& kept, TimeMs newest);
-  [[nodiscard]] State state() const { return {boot_, boot_offset_us_, ahead_ms_, offsets_}; }
+  [[nodiscard]] State state() const { return {boot_, boot_offset_us_, wall_offset_ms_, offsets_}; }
   /// Incremented whenever state() has changed enough to be worth saving.
   [[nodiscard]] uint64_t version() const { return version_; }
 
@@ -93,16 +93,16 @@ class StoreClock {
   TimeMs now_ = 0;
   TimeMs wall_ = 0;
   TimeMs steady_ = 0;
-  TimeMs ahead_ms_ = 0;  // this machine's wall clock minus now(), to within kOffMaxMs
+  TimeMs wall_offset_ms_ = 0;  // this machine's wall clock minus now(), to within kOffMaxMs
   WallOffsets offsets_{0};
   uint64_t version_ = 1;
-  int64_t noted_boot_offset_us_ = 0;  // boot_offset_us_ as of version_
+  int64_t recorded_boot_offset_us_ = 0;  // boot_offset_us_ as of version_
 
   enum class Whose : uint8_t { kOwn, kNotKnown, kPrimarys };
   Whose whose_ = Whose::kOwn;  // the source of the time and the offsets
   bool fresh_ = true;
   int64_t asked_us_ = 0;                // BootUs
-  int64_t heard_us_ = 0;                // BootUs
+  int64_t last_contact_us_ = 0;         // BootUs
   int64_t doubt_until_us_ = 0;          // BootUs; 0: boot_offset_us_ comes from this primary
   int64_t doubted_boot_offset_us_ = 0;  // the largest offset received from this primary
 };

@@ -76,7 +76,7 @@ Result<void> Recovery::OpenSnapshot() {
     }
     const SnapshotHeader& header = loader->header();
     if (options_.offsets.empty()) {
-      SetOffsets(WallOffsets(header.ahead_ms));
+      SetOffsets(WallOffsets(header.wall_offset_ms));
       clock_skew_ms_ = header.clock_skew_ms;
     }
     if (!Keeps({header.sequence, header.epoch, header.time_ms})) {

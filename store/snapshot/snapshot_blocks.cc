@@ -23,7 +23,7 @@ Result<std::optional<std::string_view>> SnapshotBlocks::Read(std::string_view wh
     return contents;
   }
   if (block.form != BlockForm::kZstd) return Fail(Code::kDamaged, "its encoding is unknown");
-  if (block.raw_bytes > kZstdRawMax || !unpacker_.Unpack(contents, block.raw_bytes, items_))
+  if (block.raw_bytes > kZstdRawMax || !decompressor_.Decompress(contents, block.raw_bytes, items_))
     return Fail(Code::kDamaged, "it cannot be decompressed");
   return items_;
 }

@@ -7,7 +7,7 @@
 
 #include "store/base/result.h"
 #include "store/snapshot/snapshot_format.h"
-#include "store/snapshot/zstd_pack.h"
+#include "store/snapshot/zstd_codec.h"
 
 namespace cloakroom {
 
@@ -29,7 +29,7 @@ class SnapshotBlocks {
   uint32_t blocks_ = 0;
   uint64_t raw_bytes_ = 0;
   SnapshotEnd end_;
-  ZstdUnpacker unpacker_;
+  ZstdDecompressor decompressor_;
   std::string items_;
 };
 

@@ -40,8 +40,8 @@ Result<void> SnapshotDecoder::Item(ItemKind kind) {
     case ItemKind::kLarge:
       return Entry(true);
     case ItemKind::kTombstone:
-    case ItemKind::kSpentToken:
-      return Tombstone(kind == ItemKind::kSpentToken);
+    case ItemKind::kRotatedToken:
+      return Tombstone(kind == ItemKind::kRotatedToken);
     case ItemKind::kEnded:
       return Ended();
     case ItemKind::kUserMark:
@@ -128,7 +128,7 @@ Result<void> SnapshotDecoder::Session(bool lone) {
   session.flags = in_.Int<uint8_t>();
   session.deadline = Deadline();
   session.body = in_.Sized();
-  if ((session.flags & SessionView::kSpent) != 0) session.spent = SpentTokens();
+  if ((session.flags & SessionView::kRotated) != 0) session.rotated = RotatedTokens();
   if (!in_.ok()) return NotWellFormed();
   session.key = SessionKey::FromBytes(key);
   ++entries_;
@@ -140,33 +140,33 @@ Result<void> SnapshotDecoder::Session(bool lone) {
   return {};
 }
 
-std::span<const SpentToken> SnapshotDecoder::SpentTokens() {
+std::span<const RotatedToken> SnapshotDecoder::RotatedTokens() {
   const auto count = in_.Int<uint8_t>();
-  if (count > spent_.size()) in_.Fail();
+  if (count > rotated_.size()) in_.Fail();
   for (size_t i = 0; i < count && in_.ok(); ++i) {
     const std::string_view nonce = in_.Bytes(SessionNonce::kBytes);
-    if (in_.ok()) spent_[i].nonce = SessionNonce::FromBytes(nonce);
-    spent_[i].grace_until = Time();
-    spent_[i].rotated_at = Time();
+    if (in_.ok()) rotated_[i].nonce = SessionNonce::FromBytes(nonce);
+    rotated_[i].grace_until = Time();
+    rotated_[i].rotated_at = Time();
   }
-  return in_.ok() ? std::span(spent_).first(count) : std::span<const SpentToken>();
+  return in_.ok() ? std::span(rotated_).first(count) : std::span<const RotatedToken>();
 }
 
-Result<void> SnapshotDecoder::Tombstone(bool is_spent) {
+Result<void> SnapshotDecoder::Tombstone(bool is_rotated) {
   const std::string_view key = in_.Bytes(SessionKey::kBytes);
   const TimeMs until = Deadline();
-  SpentToken spent;
-  if (is_spent) {
-    ReadFixed(in_, spent.session);
-    ReadFixed(in_, spent.nonce);
-    spent.grace_until = Time();
-    spent.rotated_at = Time();
+  RotatedToken rotated;
+  if (is_rotated) {
+    ReadFixed(in_, rotated.session);
+    ReadFixed(in_, rotated.nonce);
+    rotated.grace_until = Time();
+    rotated.rotated_at = Time();
   }
   if (!in_.ok()) return NotWellFormed();
   ++entries_;
   if (loader_ == nullptr) return {};
   return loader_->sessions().AddTombstone(SessionKey::FromBytes(key), until,
-                                          is_spent ? &spent : nullptr);
+                                          is_rotated ? &rotated : nullptr);
 }
 
 Result<void> SnapshotDecoder::Ended() {

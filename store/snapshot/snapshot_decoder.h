@@ -36,12 +36,12 @@ class SnapshotDecoder {
   [[nodiscard]] Result<void> Namespace();
   [[nodiscard]] Result<void> Shape();
   [[nodiscard]] Result<void> Session(bool lone);
-  [[nodiscard]] Result<void> Tombstone(bool is_spent);
+  [[nodiscard]] Result<void> Tombstone(bool is_rotated);
   [[nodiscard]] Result<void> Ended();
   [[nodiscard]] Result<void> UserMark();
   [[nodiscard]] Result<void> Entry(bool large);
   [[nodiscard]] Result<void> Part(ItemKind kind);
-  [[nodiscard]] std::span<const SpentToken> SpentTokens();
+  [[nodiscard]] std::span<const RotatedToken> RotatedTokens();
   [[nodiscard]] TimeMs Deadline();
   [[nodiscard]] TimeMs Time();
   [[nodiscard]] uint32_t U32();
@@ -54,7 +54,7 @@ class SnapshotDecoder {
   uint64_t expired_ = 0;
   uint64_t shapes_ = 0;
   std::vector<std::string_view> names_;
-  std::array<SpentToken, SpentToken::kMax> spent_;
+  std::array<RotatedToken, RotatedToken::kMax> rotated_;
 };
 
 }  // namespace cloakroom

@@ -18,8 +18,8 @@ namespace {
 constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have this size
 
 uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
-  if (keys.HasRows() || keys.sessions().had_store_forms()) return 5;
-  if (keys.HadSequences()) return 4;
+  if (keys.HasRows() || keys.sessions().used_store_features()) return 5;
+  if (keys.HadListsOrSortedSets()) return 4;
   if (!origin.empty()) return 3;
   return keys.AnyFieldHasDeadline(kBeforeAllDeadlines) || keys.sessions().quotas().any() ? 2 : 1;
 }
@@ -30,7 +30,7 @@ SnapshotEncoder::SnapshotEncoder(const SnapshotHeader& header, const Keyspace& k
                                  std::string_view origin, int zstd_level)
     : time_(header.time_ms), out_(EncodeSnapshotHeader(header, FormatFor(keys, origin))) {
   salt_ = SnapshotSalt(out_);
-  if (zstd_level != 0) packer_.emplace(zstd_level);
+  if (zstd_level != 0) compressor_.emplace(zstd_level);
   if (origin.empty()) return;
   Begin(ItemKind::kOrigin);
   AppendSized(items_, origin);
@@ -47,9 +47,10 @@ void SnapshotEncoder::CutBlock() {
   block.raw_bytes = static_cast<uint32_t>(items_.size());
   block.number = blocks_++;
   largest_ = std::max(largest_, items_.size());
-  const bool packed = packer_ && items_.size() <= kZstdRawMax && packer_->Pack(items_, packed_);
-  block.form = packed ? BlockForm::kZstd : BlockForm::kStored;
-  AppendBlock(out_, salt_, block, packed ? packed_ : items_);
+  const bool compressed =
+      compressor_ && items_.size() <= kZstdRawMax && compressor_->Compress(items_, compressed_);
+  block.form = compressed ? BlockForm::kZstd : BlockForm::kStored;
+  AppendBlock(out_, salt_, block, compressed ? compressed_ : items_);
   end_.raw_bytes += items_.size();
   const bool was_large = items_.size() > 2 * kBlockBytes;
   items_.clear();
@@ -133,11 +134,11 @@ void SnapshotEncoder::OnSession(const CapturedSession& session) {
   Number(body.size() + rest.size());
   items_ += body;
   items_ += rest;
-  if (!session.spent.empty()) items_ += static_cast<char>(session.spent.size());
-  for (const SpentToken& spent : session.spent) {
-    items_ += spent.nonce.view();
-    Number(static_cast<uint64_t>(spent.grace_until));
-    Number(static_cast<uint64_t>(spent.rotated_at));
+  if (!session.rotated.empty()) items_ += static_cast<char>(session.rotated.size());
+  for (const RotatedToken& rotated : session.rotated) {
+    items_ += rotated.nonce.view();
+    Number(static_cast<uint64_t>(rotated.grace_until));
+    Number(static_cast<uint64_t>(rotated.rotated_at));
   }
   ++end_.entries;
   EndItem();
@@ -151,14 +152,15 @@ void SnapshotEncoder::OnTombstone(const SessionKey& key, TimeMs until) {
   EndItem();
 }
 
-void SnapshotEncoder::OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) {
-  Begin(ItemKind::kSpentToken);
+void SnapshotEncoder::OnRotatedToken(const SessionKey& key, TimeMs until,
+                                     const RotatedToken& rotated) {
+  Begin(ItemKind::kRotatedToken);
   items_ += key.view();
   Deadline(until);
-  items_ += spent.session.view();
-  items_ += spent.nonce.view();
-  Number(static_cast<uint64_t>(spent.grace_until));
-  Number(static_cast<uint64_t>(spent.rotated_at));
+  items_ += rotated.session.view();
+  items_ += rotated.nonce.view();
+  Number(static_cast<uint64_t>(rotated.grace_until));
+  Number(static_cast<uint64_t>(rotated.rotated_at));
   ++end_.entries;
   EndItem();
 }

@@ -9,7 +9,7 @@
 
 #include "store/sessions/capture_sink.h"
 #include "store/snapshot/snapshot_format.h"
-#include "store/snapshot/zstd_pack.h"
+#include "store/snapshot/zstd_codec.h"
 
 namespace cloakroom {
 
@@ -29,7 +29,7 @@ class SnapshotEncoder final : public CaptureSink {
   [[nodiscard]] std::string Take();
   [[nodiscard]] size_t pending_bytes() const { return out_.size(); }
   [[nodiscard]] size_t memory_bytes() const {
-    return out_.capacity() + items_.capacity() + packed_.capacity();
+    return out_.capacity() + items_.capacity() + compressed_.capacity();
   }
   /// The size of the largest string or element so far. An element is never split.
   [[nodiscard]] size_t largest_bytes() const { return largest_; }
@@ -40,7 +40,7 @@ class SnapshotEncoder final : public CaptureSink {
   void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override;
   void OnSession(const CapturedSession& session) override;
   void OnTombstone(const SessionKey& key, TimeMs until) override;
-  void OnSpentToken(const SessionKey& key, TimeMs until, const SpentToken& spent) override;
+  void OnRotatedToken(const SessionKey& key, TimeMs until, const RotatedToken& rotated) override;
   void OnEnded(std::string_view record) override;
   void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override;
   void OnEntry(uint32_t db, const Entry& entry) override;
@@ -61,10 +61,10 @@ class SnapshotEncoder final : public CaptureSink {
 
   const TimeMs time_;
   uint32_t salt_;
-  std::optional<ZstdPacker> packer_;
+  std::optional<ZstdCompressor> compressor_;
   std::string out_;
-  std::string items_;   // items of the block that is being filled
-  std::string packed_;  // reusable compression buffer
+  std::string items_;       // items of the block that is being filled
+  std::string compressed_;  // reusable compression buffer
   uint32_t blocks_ = 0;
   SnapshotEnd end_;
   size_t largest_ = 0;

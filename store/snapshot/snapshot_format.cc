@@ -21,7 +21,7 @@ constexpr size_t kEpochAt = 40;
 constexpr size_t kTimeAt = 48;
 constexpr size_t kMadeByAt = 56;
 constexpr size_t kMadeByBytes = 24;
-constexpr size_t kAheadAt = 80;
+constexpr size_t kWallOffsetAt = 80;
 constexpr size_t kClockSkewAt = 88;
 constexpr size_t kHeaderSumAt = kSnapshotHeaderBytes - 4;
 // A later version may have a longer header, but not a longer one than this.
@@ -47,7 +47,7 @@ std::string EncodeSnapshotHeader(const SnapshotHeader& header, uint32_t format) 
   StoreInt(out.data() + kTimeAt, header.time_ms);
   const std::string made_by = fmt::format("cloakroom {}", kCloakroomVersion);
   std::memcpy(out.data() + kMadeByAt, made_by.data(), std::min(made_by.size(), kMadeByBytes));
-  StoreInt(out.data() + kAheadAt, header.ahead_ms);
+  StoreInt(out.data() + kWallOffsetAt, header.wall_offset_ms);
   // Even two correct clocks differ by a few milliseconds, which do not count as skew. A larger skew
   // is rounded up, so that a start does not overestimate the time since the snapshot.
   const bool same = std::abs(header.clock_skew_ms) <= kSameClockMs;
@@ -80,10 +80,10 @@ Result<SnapshotHeader> DecodeSnapshotHeader(std::string_view bytes) {
   header.sequence = LoadInt<uint64_t>(bytes.data() + kSequenceAt);
   header.epoch = LoadInt<uint64_t>(bytes.data() + kEpochAt);
   header.time_ms = LoadInt<TimeMs>(bytes.data() + kTimeAt);
-  header.ahead_ms = LoadInt<TimeMs>(bytes.data() + kAheadAt);
+  header.wall_offset_ms = LoadInt<TimeMs>(bytes.data() + kWallOffsetAt);
   header.clock_skew_ms = TimeMs{LoadInt<int32_t>(bytes.data() + kClockSkewAt)} * 1000;
-  if (header.time_ms < 0 || header.time_ms > kDeadlineMax || header.ahead_ms < -kDeadlineMax ||
-      header.ahead_ms > kDeadlineMax)
+  if (header.time_ms < 0 || header.time_ms > kDeadlineMax ||
+      header.wall_offset_ms < -kDeadlineMax || header.wall_offset_ms > kDeadlineMax)
     return Fail(Code::kDamaged, "its header has an invalid time");
   return header;
 }

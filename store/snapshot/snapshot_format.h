@@ -15,11 +15,11 @@ namespace cloakroom {
 
 struct SnapshotHeader {
   HistoryId history{};
-  uint64_t sequence = 0;     // the newest record included; 0: none
-  uint64_t epoch = 0;        // the epoch of that record
-  TimeMs time_ms = 0;        // entries that had expired by this store time are omitted
-  TimeMs ahead_ms = 0;       // the wall clock that clients see, minus time_ms
-  TimeMs clock_skew_ms = 0;  // this machine's wall clock minus the one that clients see
+  uint64_t sequence = 0;      // the newest record included; 0: none
+  uint64_t epoch = 0;         // the epoch of that record
+  TimeMs time_ms = 0;         // entries that had expired by this store time are omitted
+  TimeMs wall_offset_ms = 0;  // the wall clock that clients see, minus time_ms
+  TimeMs clock_skew_ms = 0;   // this machine's wall clock minus the one that clients see
 };
 
 /// The newest format. A snapshot uses the oldest format that fits, so older versions can read it.
@@ -92,7 +92,7 @@ enum class ItemKind : uint8_t {
   kMember = 12,
   kTimedField = 13,
   kOrigin = 14,
-  kSpentToken = 15,
+  kRotatedToken = 15,
   kEnded = 16,
 };
 

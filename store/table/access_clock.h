@@ -49,10 +49,10 @@ class AccessClock {
     return Minutes(now) << 8 | counter;
   }
   /// Records that a command uses `entry`.
-  void Touch(const Entry& entry, TimeMs now, DrawBits draw) const {
+  void Touch(const Entry& entry, TimeMs now, RandomBits random) const {
     if (!options_.counts_uses) [[likely]]
       return entry.set_clock(Seconds(now));
-    Count(entry, now, draw);
+    Count(entry, now, random);
   }
 
   /// Seconds since the last use.
@@ -80,10 +80,11 @@ class AccessClock {
     return static_cast<uint32_t>(now / 60'000) & 0xFFFF;
   }
 
-  void Count(const Entry& entry, TimeMs now, DrawBits draw) const {
+  void Count(const Entry& entry, TimeMs now, RandomBits random) const {
     uint32_t counter = Frequency(entry, now);
     const uint64_t steps = counter <= kNewCounter ? 0 : counter - kNewCounter;
-    if (counter < kCounterMax && ScaleBits(draw(), steps * options_.log_factor + 1) == 0) ++counter;
+    if (counter < kCounterMax && ScaleBits(random(), steps * options_.log_factor + 1) == 0)
+      ++counter;
     entry.set_clock(Minutes(now) << 8 | counter);
   }
 

@@ -161,8 +161,8 @@ size_t ExpiryWheel::Take(TimeMs now, std::span<WheelTimer> out) {
 }
 
 void ExpiryWheel::FindNextDue() {
-  constexpr TimeMs kFar = INT64_MAX;
-  TimeMs next = late_ != nullptr ? late_from_ : kFar;
+  constexpr TimeMs kNever = INT64_MAX;
+  TimeMs next = late_ != nullptr ? late_from_ : kNever;
   if (late_taken_ != nullptr) next = 0;
   if (checked_ != nullptr) next = std::min(next, checked_from_);
   for (uint32_t level = 0; level < kLevels; ++level) {
@@ -221,13 +221,13 @@ bool ExpiryWheel::Clear(size_t budget) {
   return size_ == 0;
 }
 
-ExpiryWheel::Bucket ExpiryWheel::PickBucket(DrawBits draw) {
+ExpiryWheel::Bucket ExpiryWheel::PickBucket(RandomBits random) {
   Chunk** const aside[] = {&late_, &late_taken_, &checked_};
   uint64_t count = 0;
   for (Chunk* const* const list : aside) count += *list != nullptr ? 1 : 0;
   for (const Level& level : levels_)
     for (const uint64_t word : level.used) count += static_cast<uint64_t>(std::popcount(word));
-  uint64_t skip = ScaleBits(draw(), count);
+  uint64_t skip = ScaleBits(random(), count);
   for (Chunk** const list : aside)
     if (*list != nullptr && skip-- == 0) return {list, nullptr, 0};
   for (Level& level : levels_) {
@@ -246,14 +246,14 @@ ExpiryWheel::Bucket ExpiryWheel::PickBucket(DrawBits draw) {
   CheckFailed("a timer is in some bucket", __FILE__, __LINE__);
 }
 
-WheelTimer ExpiryWheel::TakeAny(DrawBits draw) {
+WheelTimer ExpiryWheel::TakeAny(RandomBits random) {
   constexpr uint64_t kChunksMax = 8;  // how many chunks of a bucket are sampled
   CHECK(size_ > 0);
-  const Bucket bucket = PickBucket(draw);
+  const Bucket bucket = PickBucket(random);
   Chunk* chunk = *bucket.head;
-  for (uint64_t skip = ScaleBits(draw(), kChunksMax); skip > 0 && chunk->next != nullptr; --skip)
+  for (uint64_t skip = ScaleBits(random(), kChunksMax); skip > 0 && chunk->next != nullptr; --skip)
     chunk = chunk->next;
-  uint8_t* const place = chunk->At(ScaleBits(draw(), chunk->count));
+  uint8_t* const place = chunk->At(ScaleBits(random(), chunk->count));
   WheelTimer timer = 0;
   std::memcpy(&timer, place, kTimerBytes);
   // Only the first chunk may be partly filled, so its last timer fills the gap.

@@ -60,7 +60,7 @@ class ExpiryWheel {
 
   /// Removes a random timer: picks a bucket uniformly, then one of its most recently added timers.
   /// Precondition: size() > 0. O(1).
-  [[nodiscard]] WheelTimer TakeAny(DrawBits draw);
+  [[nodiscard]] WheelTimer TakeAny(RandomBits random);
 
   /// Whether Take(now) would return any timer.
   [[nodiscard]] bool HasDue(TimeMs now);
@@ -100,7 +100,7 @@ class ExpiryWheel {
     Level* level;  // nullptr for a list outside the levels
     uint32_t number;
   };
-  [[nodiscard]] Bucket PickBucket(DrawBits draw);
+  [[nodiscard]] Bucket PickBucket(RandomBits random);
   void Push(Chunk*& head, WheelTimer timer);
   size_t Pop(Chunk*& head, std::span<WheelTimer> out);
   /// The first bucket in use, as an absolute tick, or kNoTick.

@@ -40,8 +40,8 @@ class MemoryBudget {
   /// Recomputes the headroom from a new measurement of the tables.
   void Measured(const MemoryUse& use) {
     use_ = use;
-    constexpr uint64_t kFar = uint64_t{1} << 62;  // no limit, or one that nothing can reach
-    headroom_ = static_cast<int64_t>(limit_ == 0 || limit_ > kFar ? kFar : limit_) -
+    constexpr uint64_t kHuge = uint64_t{1} << 62;  // no limit, or one that nothing can reach
+    headroom_ = static_cast<int64_t>(limit_ == 0 || limit_ > kHuge ? kHuge : limit_) -
                 static_cast<int64_t>(Counted() + promised_);
   }
 
@@ -54,7 +54,7 @@ class MemoryBudget {
   [[nodiscard]] size_t Counted() const { return Used() - use_.freeing; }
   [[nodiscard]] bool IsOver() const { return headroom_ < 0; }
   /// Whether `bytes` fit in the headroom.
-  [[nodiscard]] bool HasRoomFor(size_t bytes) const {
+  [[nodiscard]] bool HasCapacityFor(size_t bytes) const {
     return headroom_ >= 0 && bytes <= static_cast<uint64_t>(headroom_);
   }
 

@@ -73,7 +73,7 @@ PageArena::Page PageArena::Allocate(size_t span) {
     reinterpret_cast<Head*>(chunk)->span = kChunkBytes;
     return {chunk + kWholeHeadBytes, kChunkBytes - kWholeHeadBytes};
   }
-  Head* const head = with_room_[span] != nullptr ? with_room_[span] : NewCutChunk(span);
+  Head* const head = with_space_[span] != nullptr ? with_space_[span] : NewCutChunk(span);
   const auto number = static_cast<size_t>(std::countr_one(head->used));
   head->used |= uint32_t{1} << number;
   ChunkArena::Get().TakeFreeParts(head->FreeBytes(number));
@@ -110,7 +110,7 @@ PageArena::Head* PageArena::NewCutChunk(size_t span) {
 }
 
 void PageArena::Link(Head* chunk) {
-  Head*& first = with_room_[chunk->Number()];
+  Head*& first = with_space_[chunk->Number()];
   chunk->previous = nullptr;
   chunk->next = first;
   if (first != nullptr) first->previous = chunk;
@@ -118,7 +118,7 @@ void PageArena::Link(Head* chunk) {
 }
 
 void PageArena::Unlink(Head* chunk) {
-  (chunk->previous != nullptr ? chunk->previous->next : with_room_[chunk->Number()]) = chunk->next;
+  (chunk->previous != nullptr ? chunk->previous->next : with_space_[chunk->Number()]) = chunk->next;
   if (chunk->next != nullptr) chunk->next->previous = chunk->previous;
 }
 

@@ -39,7 +39,7 @@ class PageArena {
   void Link(Head* chunk);
   void Unlink(Head* chunk);
 
-  std::array<Head*, 2> with_room_{};  // per span, the cut chunks with a free page
+  std::array<Head*, 2> with_space_{};  // per span, the cut chunks with a free page
 };
 
 }  // namespace cloakroom

@@ -40,16 +40,16 @@ bool Segment::PutInStash(uint32_t home, uint8_t tag, PlaceWord word) const {
 
 // Frees one place of a full bucket. An entry that is at home moves to the next bucket, or a
 // displaced one back home to the previous bucket. One step only, because longer paths gain little.
-bool Segment::MakeRoom(uint32_t bucket) const {
+bool Segment::EnsureCapacity(uint32_t bucket) const {
   uint8_t* line = Bucket(bucket);
   const uint32_t before = (bucket + mask_) & mask_;
-  const bool after_has_room = MatchBucket(Bucket((bucket + 1) & mask_), 0) != 0;
-  const bool before_has_room = MatchBucket(Bucket(before), 0) != 0;
-  if (!after_has_room && !before_has_room) return false;
+  const bool after_has_capacity = MatchBucket(Bucket((bucket + 1) & mask_), 0) != 0;
+  const bool before_has_capacity = MatchBucket(Bucket(before), 0) != 0;
+  if (!after_has_capacity && !before_has_capacity) return false;
   for (uint32_t i = 0; i < kBucketPlaces; ++i) {
     const PlaceWord word = Take(Place{line + i, BucketWord(line, i)});
     const bool displaced = (word & kDisplaced) != 0;
-    if (displaced ? !before_has_room : !after_has_room) continue;
+    if (displaced ? !before_has_capacity : !after_has_capacity) continue;
     if (displaced) {
       CHECK(PutInBucket(before, line[i], word & ~kDisplaced));
       Bucket(before)[kOver] -= 1;
@@ -69,10 +69,10 @@ bool Segment::Put(uint32_t home, uint8_t tag, PlaceWord word) {
     // The common case.
   } else if (PutInBucket(neighbour, tag, word | kDisplaced)) {
     Bucket(home)[kOver] += 1;
-  } else if (MakeRoom(neighbour)) {
+  } else if (EnsureCapacity(neighbour)) {
     CHECK(PutInBucket(neighbour, tag, word | kDisplaced));
     Bucket(home)[kOver] += 1;
-  } else if (MakeRoom(home)) {
+  } else if (EnsureCapacity(home)) {
     CHECK(PutInBucket(home, tag, word));
   } else if (!PutInStash(home, tag, word)) {
     return false;
@@ -103,7 +103,7 @@ Segment::Place Segment::PlaceAt(uint32_t number, uint32_t& home) const {
     if (line[i] == 0) return {};
     const bool displaced = (LoadWord(BucketWord(line, i)) & kDisplaced) != 0;
     home = displaced ? (bucket + mask_) & mask_ : bucket;
-    return {line + i, BucketWord(line, i), displaced ? Where::kNeighbour : Where::kHome};
+    return {line + i, BucketWord(line, i), displaced ? Where::kNeighbour : Where::kLocal};
   }
   number -= buckets() * kBucketPlaces;
   const uint32_t i = number % kStashPlaces;
@@ -119,7 +119,7 @@ void Segment::MoveAcross(const Place& place, uint32_t home, Segment other) const
   StoreWord(other.base_ + (place.word - base_), place.Load());
   if (place.where == Where::kStash)
     other.base_[place.tag + kStashPlaces - base_] = static_cast<uint8_t>(home);
-  const uint8_t counted = place.where == Where::kHome        ? 0
+  const uint8_t counted = place.where == Where::kLocal       ? 0
                           : place.where == Where::kNeighbour ? 1
                                                              : 16;
   other.Bucket(home)[kOver] += counted;
@@ -131,7 +131,7 @@ void Segment::MoveAcross(const Place& place, uint32_t home, Segment other) const
 
 void Segment::BringHome() const {
   ForAll([this](const Place& place, uint32_t home) {
-    if (place.where == Where::kHome) return;
+    if (place.where == Where::kLocal) return;
     if (!PutInBucket(home, *place.tag, Take(place) & ~kDisplaced)) return;
     Bucket(home)[kOver] -= place.where == Where::kNeighbour ? 1 : 16;
     *place.tag = 0;

@@ -66,12 +66,12 @@ class Segment {
     uint8_t sorted;   // `upper` is valid for home buckets below this
   };
 
-  enum class Where : uint8_t { kHome, kNeighbour, kStash };
+  enum class Where : uint8_t { kLocal, kNeighbour, kStash };
   /// Pointers to one place's tag and word. `tag` is nullptr for "not found".
   struct Place {
     uint8_t* tag = nullptr;
     uint8_t* word = nullptr;
-    Where where = Where::kHome;
+    Where where = Where::kLocal;
 
     explicit operator bool() const { return tag != nullptr; }
     [[nodiscard]] PlaceWord Load() const { return LoadWord(word); }
@@ -103,7 +103,7 @@ class Segment {
     const uint8_t over = line[kOver];
     if (over == 0) [[likely]]
       return {};
-    return SearchStrays(home, over, tag, wanted);
+    return SearchDisplaced(home, over, tag, wanted);
   }
 
   /// Adds an entry, possibly moving one other entry. Returns false if the segment must grow or
@@ -116,7 +116,7 @@ class Segment {
   /// Calls visit(const Place&) for each entry whose home is `home`.
   template <typename Visit>
   void ForHome(uint32_t home, Visit visit) const {
-    ForBucket(home, Where::kHome, visit);
+    ForBucket(home, Where::kLocal, visit);
     const uint8_t over = Bucket(home)[kOver];
     if (over & 15) ForBucket((home + 1) & mask_, Where::kNeighbour, visit);
     if (over >> 4) {
@@ -139,7 +139,7 @@ class Segment {
       for (uint32_t i = 0; i < kBucketPlaces; ++i) {
         if (line[i] == 0) continue;
         const bool displaced = (LoadWord(BucketWord(line, i)) & kDisplaced) != 0;
-        visit(Place{line + i, BucketWord(line, i), displaced ? Where::kNeighbour : Where::kHome},
+        visit(Place{line + i, BucketWord(line, i), displaced ? Where::kNeighbour : Where::kLocal},
               displaced ? (bucket + mask_) & mask_ : bucket);
       }
     }
@@ -227,14 +227,14 @@ class Segment {
       uint8_t* at = BucketWord(line, static_cast<uint32_t>(std::countr_zero(found)));
       if (wanted(EntryOf(LoadWord(at)))) {
         const bool displaced = (LoadWord(at) & kDisplaced) != 0;
-        return {line + std::countr_zero(found), at, displaced ? Where::kNeighbour : Where::kHome};
+        return {line + std::countr_zero(found), at, displaced ? Where::kNeighbour : Where::kLocal};
       }
     }
     return {};
   }
 
   template <typename Wanted>
-  Place SearchStrays(uint32_t home, uint8_t over, uint8_t tag, Wanted wanted) const {
+  Place SearchDisplaced(uint32_t home, uint8_t over, uint8_t tag, Wanted wanted) const {
     if (over & 15)
       if (const Place at = SearchBucket(Bucket((home + 1) & mask_), tag, wanted)) return at;
     if (over >> 4) {
@@ -248,7 +248,7 @@ class Segment {
     return {};
   }
 
-  /// Visits either the bucket's own entries (kHome) or those displaced into it (kNeighbour).
+  /// Visits either the bucket's own entries (kLocal) or those displaced into it (kNeighbour).
   template <typename Visit>
   void ForBucket(uint32_t bucket, Where where, Visit visit) const {
     uint8_t* line = Bucket(bucket);
@@ -278,7 +278,7 @@ class Segment {
 
   bool PutInBucket(uint32_t bucket, uint8_t tag, PlaceWord word) const;
   bool PutInStash(uint32_t home, uint8_t tag, PlaceWord word) const;
-  [[nodiscard]] bool MakeRoom(uint32_t bucket) const;
+  [[nodiscard]] bool EnsureCapacity(uint32_t bucket) const;
 
   uint8_t* base_ = nullptr;
   uint32_t mask_ = 0;

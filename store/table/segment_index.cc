@@ -241,7 +241,7 @@ PlaceWord SegmentIndex::Remove(const Position& position, const Entry* entry) {
     const PlaceWord taken = place.Load() & ~kDisplaced;
     segment.Remove(place, home);
     if (at.bits == word.bits)
-      NoteSparse(segment);
+      RecordSparse(segment);
     else if (segment.header().count == 0)
       Unchain(word, segment);
     return taken;
@@ -276,7 +276,7 @@ PlaceWord SegmentIndex::TakeAny(uint32_t& from) {
   return 0;
 }
 
-void SegmentIndex::NoteSparse(Segment segment) {
+void SegmentIndex::RecordSparse(Segment segment) {
   Segment::Header& header = segment.header();
   if (header.count % kLookEvery != 0 || header.count > kMergedMax || header.queued) return;
   header.queued = true;

@@ -243,7 +243,7 @@ class SegmentIndex {
   void Split(uint64_t prefix);
   void PutChain(IndexWord word, const Position& position, PlaceWord place);
   void Unchain(IndexWord word, Segment empty);
-  void NoteSparse(Segment segment);
+  void RecordSparse(Segment segment);
   bool MergeOnce(uint64_t prefix);
   Segment MergeSegments(Segment a, Segment b);
   [[nodiscard]] bool PutAll(Segment from, Segment to) const;

@@ -197,7 +197,7 @@ void SlabHeap::Free(Block block) {
   const std::unique_ptr<Class>& c = classes_->made[number];
   // A class keeps an empty page if it has no other free place. A class without blocks keeps none.
   while (c && c->live == 0) FreePage(EmptiestPage(*c));
-  if (c) NoteSparse(*c);
+  if (c) RecordSparse(*c);
 }
 
 size_t SlabHeap::FreeDeferred(size_t budget) {
@@ -234,9 +234,9 @@ size_t SlabHeap::SpanFor(const Class& c) {
   constexpr size_t kLargest = PageArena::kSpans.size() - 1;
   for (size_t span = 0; span < kLargest; ++span) {
     const size_t bytes = PageArena::kSpans[span];
-    const size_t room = bytes - kHeaderBytes;
-    if (c.block_bytes > room / 2) continue;
-    const bool tail_is_small = room % c.block_bytes <= room / 16;
+    const size_t available = bytes - kHeaderBytes;
+    if (c.block_bytes > available / 2) continue;
+    const bool tail_is_small = available % c.block_bytes <= available / 16;
     const bool larger_is_small_part = bytes * 4 <= size_t{c.live} * c.block_bytes / 8;
     if (tail_is_small && !larger_is_small_part) return span;
   }
@@ -332,7 +332,7 @@ bool SlabHeap::IsSparse(const Class& c) {
          (free >= CapacityOfPage(LargestSpan(c), c.block_bytes) || IsOversized(c));
 }
 
-void SlabHeap::NoteSparse(const Class& c) {
+void SlabHeap::RecordSparse(const Class& c) {
   if (!IsSparse(c)) return;
   uint64_t& word = classes_->sparse[c.number / 64];
   const uint64_t bit = uint64_t{1} << (c.number % 64);
@@ -346,7 +346,7 @@ void SlabHeap::MarkStablePages() {
     if (!c) continue;
     if (c->freed <= c->capacity / kStableShare) {
       c->emptying = true;
-      NoteSparse(*c);
+      RecordSparse(*c);
     }
     c->freed = 0;
   }

@@ -136,7 +136,7 @@ class SlabHeap {
   static void Link(Page* page, uint32_t bin);
   static void Unlink(Page* page);
   void Rebin(Page* page);
-  void NoteSparse(const Class& c);
+  void RecordSparse(const Class& c);
   [[nodiscard]] static size_t SpanFor(const Class& c);
   [[nodiscard]] static size_t LargestSpan(const Class& c);
   [[nodiscard]] static bool IsSparse(const Class& c);

@@ -67,7 +67,7 @@ void Table::PrefetchEntry(const Position& position) const {
 // Prefetches as many lines as the mean block takes, wherever it begins. A line that is missing when
 // the value is copied costs 70 ns and more. A line fetched for nothing costs about one
 // (bench/PROFILE.md).
-void Table::Impl::NoteBlockSize() {
+void Table::Impl::RecordBlockSize() {
   constexpr size_t kLinesMax = 10;
   const size_t blocks = size - heap.malloc_blocks();
   if (blocks == 0) return;
@@ -83,7 +83,7 @@ Entry* Table::Insert(const KeyRef& key, ValueType type, Encoding encoding, size_
   auto* entry = static_cast<Entry*>(block.at);
   entry->Init(key.bytes, type, encoding, static_cast<uint32_t>(value_bytes));
   impl_->index.Insert(key.position, MakePlaceWord(entry, block.kind));
-  if ((++impl_->size & 1023) == 0) impl_->NoteBlockSize();
+  if ((++impl_->size & 1023) == 0) impl_->RecordBlockSize();
   if (impl_->options.count_slots) {
     if (!impl_->slot_counts) impl_->slot_counts = std::make_unique<uint32_t[]>(kSlotCount);
     ++impl_->slot_counts[key.position.slot];

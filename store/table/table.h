@@ -126,11 +126,11 @@ class Table {
   [[nodiscard]] static uint64_t CursorAfterRun(const SlotSet& slots, uint64_t cursor);
 
   /// A nearly uniformly random entry, or nullptr if the table is empty.
-  [[nodiscard]] Entry* Pick(DrawBits draw) const;
+  [[nodiscard]] Entry* Pick(RandomBits random) const;
 
   /// A random entry with a deadline, or nullptr. If such entries are rare, it samples the expiry
   /// wheel, which is biased against entries in crowded time buckets.
-  [[nodiscard]] Entry* PickExpiring(DrawBits draw);
+  [[nodiscard]] Entry* PickExpiring(RandomBits random);
 
   /// Calls `expire` for each entry whose deadline is at or before `now`. `expire` must either Erase
   /// the entry or extend it with SetDeadline. Its key argument points into the entry. Call this in

@@ -39,7 +39,7 @@ struct Table::Impl {
 
   [[nodiscard]] Position Locate(const Entry& entry) const { return index.locator()(entry); }
 
-  void NoteBlockSize();
+  void RecordBlockSize();
   Block Lengthen(Block old, size_t value_bytes);
   [[nodiscard]] Block Successor(const Entry& entry, size_t kept, size_t value_bytes,
                                 ValueForm form);

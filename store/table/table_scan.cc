@@ -206,7 +206,7 @@ uint64_t Table::ScanSegment(const SlotSet& slots, uint64_t from,
   return PrefixRange::After(RangeStart(from, word.depth()), word.depth());
 }
 
-Entry* Table::Pick(DrawBits draw) const {
+Entry* Table::Pick(RandomBits random) const {
   if (impl_->size == 0) return nullptr;
   const auto& segments = impl_->index.segments();
   // If the place is empty, or a small segment lacks it, the segment is picked again too. So each
@@ -215,18 +215,18 @@ Entry* Table::Pick(DrawBits draw) const {
   const uint64_t places =
       segments.size() == 1 ? segments[0].segment().places() : Segment::kPlacesMax;
   for (int i = 0; i < kTries; ++i) {
-    const Segment segment = segments[ScaleBits(draw(), segments.size())].segment();
-    const auto number = static_cast<uint32_t>(ScaleBits(draw(), places));
+    const Segment segment = segments[ScaleBits(random(), segments.size())].segment();
+    const auto number = static_cast<uint32_t>(ScaleBits(random(), places));
     if (number >= segment.places()) continue;
     uint32_t home = 0;
     if (const Segment::Place place = segment.PlaceAt(number, home)) return EntryOf(place.Load());
   }
   // Most segments are empty. Take a random entry of the first one that has any, from a random
   // segment on.
-  size_t at = ScaleBits(draw(), segments.size());
+  size_t at = ScaleBits(random(), segments.size());
   while (segments[at].segment().header().count == 0) at = (at + 1) % segments.size();
   const Segment segment = segments[at].segment();
-  uint64_t skip = ScaleBits(draw(), segment.header().count);
+  uint64_t skip = ScaleBits(random(), segment.header().count);
   Entry* picked = nullptr;
   segment.ForAll([&](const Segment::Place& place, uint32_t) {
     if (skip-- == 0) picked = EntryOf(place.Load());
@@ -234,20 +234,20 @@ Entry* Table::Pick(DrawBits draw) const {
   return picked;
 }
 
-Entry* Table::PickExpiring(DrawBits draw) {
+Entry* Table::PickExpiring(RandomBits random) {
   constexpr size_t kFew = 16;  // few: less than one entry in so many
   constexpr int kPicks = 4 * kFew;
   Impl& t = *impl_;
   if (t.with_deadline == 0) return nullptr;
   if (t.with_deadline >= t.size / kFew) {
     for (int i = 0; i < kPicks; ++i) {
-      Entry* const entry = Pick(draw);
+      Entry* const entry = Pick(random);
       if (entry != nullptr && entry->deadline() != kNoDeadline) return entry;
     }
   }
   // Stale timers are dropped here, so the total cost of sampling is bounded by that of adding them.
   while (t.wheel->size() > 0) {
-    const WheelTimer timer = t.wheel->TakeAny(draw);
+    const WheelTimer timer = t.wheel->TakeAny(random);
     Entry* found = nullptr;
     t.ForTimer(timer, [&](Entry* entry) {
       if (!entry->armed() || TimerOf(t.Locate(*entry)) != timer) return false;

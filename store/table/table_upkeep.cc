@@ -7,7 +7,7 @@ namespace cloakroom {
 
 bool Table::Compact(size_t budget) {
   Impl& t = *impl_;
-  t.NoteBlockSize();
+  t.RecordBlockSize();
   budget = t.heap.FreeDeferred(budget);
   t.index.Merge(budget);
   budget = t.index.Gather(budget);

@@ -250,15 +250,15 @@ Result<void> InstallForServer(SSL_CTX* settings, const CertificateOptions& optio
   return {};
 }
 
-std::optional<CertificateFacts> OwnCertificateOf(const SSL_CTX* settings) {
+std::optional<CertificateInfo> OwnCertificateOf(const SSL_CTX* settings) {
   const X509* const certificate = SSL_CTX_get0_certificate(settings);
   if (certificate == nullptr) return std::nullopt;
-  CertificateFacts facts{"", UnixMs(X509_get0_notBefore(certificate)),
-                         UnixMs(X509_get0_notAfter(certificate))};
+  CertificateInfo info{"", UnixMs(X509_get0_notBefore(certificate)),
+                       UnixMs(X509_get0_notAfter(certificate))};
   const ASN1_INTEGER* const serial = X509_get0_serialNumber(certificate);
   for (int i = 0; i < ASN1_STRING_length(serial); ++i)
-    facts.serial += fmt::format("{:02X}", ASN1_STRING_get0_data(serial)[i]);
-  return facts;
+    info.serial += fmt::format("{:02X}", ASN1_STRING_get0_data(serial)[i]);
+  return info;
 }
 
 bool MayCoverHost(const SSL_CTX* settings, const std::string& host) {

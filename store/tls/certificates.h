@@ -52,7 +52,7 @@ struct CertificateOptions {
 };
 
 /// The serial number and validity period of a certificate.
-struct CertificateFacts {
+struct CertificateInfo {
   std::string serial;  // in hex digits
   TimeMs not_before_ms = 0;
   TimeMs not_after_ms = 0;
@@ -74,7 +74,7 @@ inline constexpr TimeMs kExpiryNoticeMs = TimeMs{7} * 86'400'000;
                                             const CertificateOptions& options);
 
 /// This endpoint's certificate, if it has one.
-[[nodiscard]] std::optional<CertificateFacts> OwnCertificateOf(const ssl_ctx_st* settings);
+[[nodiscard]] std::optional<CertificateInfo> OwnCertificateOf(const ssl_ctx_st* settings);
 /// Whether hostname verification might accept this endpoint's certificate for `host`. Also true if
 /// the certificate has no subject alternative name of that kind (DNS name or IP address).
 [[nodiscard]] bool MayCoverHost(const ssl_ctx_st* settings, const std::string& host);

@@ -33,18 +33,18 @@ constexpr intptr_t kFirstKey = 1;
 // 272 years. The clock of a machine may begin in 1970 and be set right later.
 constexpr long kTimeoutS = 1L << 33;
 
-int NoteSlot() {
+int MarkSlot() {
   static const int slot = SSL_get_ex_new_index(0, nullptr, nullptr, nullptr, nullptr);
   CHECK(slot >= 0);
   return slot;
 }
 
-void Note(SSL* connection, intptr_t key) {
-  CHECK(SSL_set_ex_data(connection, NoteSlot(), reinterpret_cast<void*>(key)) == 1);
+void SetMark(SSL* connection, intptr_t key) {
+  CHECK(SSL_set_ex_data(connection, MarkSlot(), reinterpret_cast<void*>(key)) == 1);
 }
 
-intptr_t Noted(const SSL* connection) {
-  return reinterpret_cast<intptr_t>(SSL_get_ex_data(connection, NoteSlot()));
+intptr_t GetMark(const SSL* connection) {
+  return reinterpret_cast<intptr_t>(SSL_get_ex_data(connection, MarkSlot()));
 }
 
 }  // namespace
@@ -91,13 +91,13 @@ const SharedKeys& SharedKeys::Of(const SSL* connection) {
 }
 
 std::optional<size_t> SharedKeys::UsedBy(const SSL* connection) {
-  const intptr_t noted = Noted(connection);
+  const intptr_t mark = GetMark(connection);
   // OpenSSL counts a connection by a shared key as one that continues a session.
-  if (noted < kFirstKey || SSL_session_reused(connection) != 1) return std::nullopt;
-  return static_cast<size_t>(noted - kFirstKey);
+  if (mark < kFirstKey || SSL_session_reused(connection) != 1) return std::nullopt;
+  return static_cast<size_t>(mark - kFirstKey);
 }
 
-bool SharedKeys::Unknown(const SSL* connection) { return Noted(connection) == kUnknownKey; }
+bool SharedKeys::Unknown(const SSL* connection) { return GetMark(connection) == kUnknownKey; }
 
 /// Gives OpenSSL the client's key. It takes over the session and writes to it, so each connection
 /// gets its own. `hash` is known if the server has already chosen the cipher suite.
@@ -109,7 +109,7 @@ int SharedKeys::Offer(SSL* connection, const EVP_MD* hash, const unsigned char**
   *name = key.name.data();
   *name_bytes = key.name.size();
   *session = SSL_SESSION_dup(key.session.get());
-  Note(connection, kFirstKey);
+  SetMark(connection, kFirstKey);
   return *session != nullptr ? 1 : 0;
 }
 
@@ -122,10 +122,10 @@ int SharedKeys::Find(SSL* connection, const unsigned char* name, size_t name_byt
   for (size_t i = 0; i < keys.size(); ++i) {
     if (!std::equal(name, name + name_bytes, keys[i].name.begin(), keys[i].name.end())) continue;
     *session = SSL_SESSION_dup(keys[i].session.get());
-    Note(connection, kFirstKey + static_cast<intptr_t>(i));
+    SetMark(connection, kFirstKey + static_cast<intptr_t>(i));
     return *session != nullptr ? 1 : 0;
   }
-  Note(connection, kUnknownKey);
+  SetMark(connection, kUnknownKey);
   return 1;
 }
 

@@ -63,7 +63,7 @@ class TlsContext {
   /// Whether peers are cluster nodes with a pre-shared key, rather than arbitrary programs.
   [[nodiscard]] bool has_keys() const { return proof_ == Proof::kKey; }
   /// This endpoint's certificate, if it has one.
-  [[nodiscard]] std::optional<CertificateFacts> certificate() const {
+  [[nodiscard]] std::optional<CertificateInfo> certificate() const {
     return OwnCertificateOf(settings_.get());
   }
   /// For the functions of certificates.h.

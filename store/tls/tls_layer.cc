@@ -28,7 +28,7 @@ void TlsLayer::Later(TlsStream& stream) {
   if (std::exchange(stream.resumes_, true)) return;
   if (later_.empty()) {
     timer_->Start(0);
-    scheduler_.RequestTurn();
+    scheduler_.RequestIteration();
   }
   later_.push_back(&stream);
 }
@@ -41,7 +41,7 @@ void TlsLayer::Forget(const TlsStream& stream) {
 }
 
 void TlsLayer::ResumeAll() {
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
   resuming_ = std::exchange(later_, {});
   for (size_t i = 0; i < resuming_.size(); ++i) {
     TlsStream* const stream = std::exchange(resuming_[i], nullptr);

@@ -75,7 +75,7 @@ void TlsStream::Resume() {
 
 void TlsStream::Received(size_t size_bytes) {
   const FromLoop from_loop(*this);
-  heard_ = true;
+  has_input_ = true;
   wire_.Offer({layer_.received_.data(), size_bytes});
   if (state_ == State::kUndecided) Decide(layer_.received_[0]);
   if (state_ == State::kHandshake) Handshake();
@@ -85,7 +85,7 @@ void TlsStream::Received(size_t size_bytes) {
 void TlsStream::Ended() {
   const FromLoop from_loop(*this);
   if (ended_) return;
-  if (!heard_) return Break(std::string(kTlsPeerSaidNothing));
+  if (!has_input_) return Break(std::string(kTlsPeerSaidNothing));
   if (state_ == State::kHandshake)
     return Break("the peer closed the connection during the TLS handshake");
   if (state_ != State::kOpen || between_nodes_)

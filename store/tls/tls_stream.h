@@ -99,7 +99,7 @@ class TlsStream final : public Stream, private StreamEvents {
   bool writing_ = false;     // the Written event is still due
   bool ended_ = false;       // the peer has closed its side
   bool ended_bare_ = false;  // it closed without close_notify
-  bool heard_ = false;       // the peer has sent a byte
+  bool has_input_ = false;   // the peer has sent a byte
 };
 
 }  // namespace cloakroom

@@ -30,12 +30,12 @@ class PollCoalescer {
     ++peers_;
   }
 
-  /// Whether AfterTurn must be called. Lets an idle iteration skip reading the clock.
-  [[nodiscard]] bool NeedsAfterTurn() const { return enabled() && received_ != 0; }
+  /// Whether AfterIteration must be called. Lets an idle iteration skip reading the clock.
+  [[nodiscard]] bool NeedsAfterIteration() const { return enabled() && received_ != 0; }
 
   /// Returns how many microseconds to pause before the next poll, usually 0. Call it when the
   /// requests of a poll have been answered and no immediate work remains. O(1).
-  [[nodiscard]] uint32_t AfterTurn(int64_t now_us) {
+  [[nodiscard]] uint32_t AfterIteration(int64_t now_us) {
     const uint64_t received = std::exchange(received_, 0);
     if (const int64_t elapsed_us = now_us - began_us_; elapsed_us >= kWindowUs) {
       peers_a_window_ = peers_ * kWindowUs / static_cast<uint64_t>(elapsed_us);
@@ -50,7 +50,7 @@ class PollCoalescer {
  private:
   uint32_t pause_us_ = 0;
   uint32_t window_ = 1;
-  uint64_t received_ = 0;        // reads since the last AfterTurn
+  uint64_t received_ = 0;        // reads since the last AfterIteration
   uint64_t peers_ = 0;           // peers that have sent something in this window
   uint64_t peers_a_window_ = 0;  // as measured in the last window
   int64_t began_us_ = 0;

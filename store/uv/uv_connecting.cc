@@ -59,7 +59,7 @@ class UvConnecting final : public Connecting {
   void Resolved(const Result<HostAddresses>& found) {
     ticket_ = 0;
     if (!found) return Complete(tl::unexpected(found.error()));
-    addresses_ = resolver_.InTurn(peer_.host, *found);
+    addresses_ = resolver_.RoundRobin(peer_.host, *found);
     for (size_t i = 0; i < addresses_.size(); ++i) attempts_.push_back({this, i});
     TryNext();
   }
@@ -93,7 +93,7 @@ class UvConnecting final : public Connecting {
       return self->TryNext();
     }
     if (self->attempts_.size() > 1)
-      self->resolver_.NoteUsed(self->peer_.host, self->addresses_, attempt.index);
+      self->resolver_.RecordUsed(self->peer_.host, self->addresses_, attempt.index);
     self->Complete(std::move(stream));
   }
 

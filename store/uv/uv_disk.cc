@@ -130,7 +130,7 @@ Result<DiskFilePtr> UvDisk::OpenNow(const std::string& path, Mode mode) {
   return OpenFile(loop_, path, mode);
 }
 
-void UvDisk::ShareLikeNow(const std::string& path, const std::string& model) {
+void UvDisk::CopyPermissionsNow(const std::string& path, const std::string& model) {
   struct stat wanted {};
   if (stat(model.c_str(), &wanted) != 0) return;
   // What the model's group may do is not given to another group.

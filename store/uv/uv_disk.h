@@ -28,7 +28,7 @@ class UvDisk final : public Disk {
   [[nodiscard]] Result<void> RenameNow(const std::string& from, const std::string& to) override;
   [[nodiscard]] Result<void> RemoveNow(const std::string& path) override;
   [[nodiscard]] Result<void> SyncDirectoryNow(const std::string& directory) override;
-  void ShareLikeNow(const std::string& path, const std::string& model) override;
+  void CopyPermissionsNow(const std::string& path, const std::string& model) override;
   [[nodiscard]] Result<void> MakeDirectoryNow(const std::string& directory) override;
   [[nodiscard]] Result<std::vector<std::string>> ListNow(const std::string& directory) override;
 

@@ -37,11 +37,11 @@ bool IsRefusal(int error) {
 
 }  // namespace
 
-tl::unexpected<Error> FileFailure(const char* verb, const std::string& path, int error) {
+tl::unexpected<Error> FileFailure(const char* operation, const std::string& path, int error) {
   Code code = Code::kIo;
   if (error == ENOSPC || error == EDQUOT || error == EFBIG) code = Code::kNoSpace;
   if (error == ENOENT || error == ENOTDIR) code = Code::kNotFound;
-  return Fail(code, "cannot {} {}: {}", verb, path, std::strerror(error));
+  return Fail(code, "cannot {} {}: {}", operation, path, std::strerror(error));
 }
 
 // Everything that matters was synced before.

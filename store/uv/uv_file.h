@@ -11,7 +11,7 @@
 namespace cloakroom {
 
 /// Builds an Error from the errno value of a failed operation on `path`.
-[[nodiscard]] tl::unexpected<Error> FileFailure(const char* verb, const std::string& path,
+[[nodiscard]] tl::unexpected<Error> FileFailure(const char* operation, const std::string& path,
                                                 int error);
 
 /// Implements DiskFile. Slow calls run on libuv's thread pool.

@@ -137,15 +137,15 @@ std::unique_ptr<Timer> UvLoop::MakeTimer(std::function<void()> fire) {
   return std::make_unique<UvTimer>(&loop_, std::move(fire));
 }
 
-void UvLoop::SetTurn(std::function<bool()> turn) {
-  turn_ = std::move(turn);
-  if (turn_)
+void UvLoop::SetIteration(std::function<bool()> iteration) {
+  iteration_ = std::move(iteration);
+  if (iteration_)
     uv_check_start(&check_, AfterPoll);
   else
     uv_check_stop(&check_);
 }
 
-void UvLoop::RequestTurn() { uv_idle_start(&awake_, KeepAwake); }
+void UvLoop::RequestIteration() { uv_idle_start(&awake_, KeepAwake); }
 
 void UvLoop::Offload(std::function<void()> work) {
   using Work = Owned<uv_work_t>;
@@ -160,9 +160,9 @@ void UvLoop::Offload(std::function<void()> work) {
 }
 
 void UvLoop::Submit(const Job& job, Length length) {
-  if (length == Length::kMicroseconds && takes_job_ && !own_job_ && turn_ && HasStandby()) {
+  if (length == Length::kMicroseconds && takes_job_ && !own_job_ && iteration_ && HasStandby()) {
     own_job_ = job;
-    RequestTurn();  // a poll in this iteration must not wait
+    RequestIteration();  // a poll in this iteration must not wait
   } else {
     CHECK(uv_queue_work(&loop_, job.request, job.work, job.done) == 0);
   }
@@ -183,7 +183,7 @@ void UvLoop::RunOwnJob(Job job) {
   standby_->Cover([&job] { job.work(job.request); });
   takes_job_ = true;
   job.done(job.request, 0);
-  if (turn_ && !stopped_) Turn();
+  if (iteration_ && !stopped_) RunIteration();
 }
 
 void UvLoop::OnSignal(int number, std::function<void()> handle) {
@@ -193,17 +193,17 @@ void UvLoop::OnSignal(int number, std::function<void()> handle) {
   CHECK(uv_signal_start(&owned->handle, fire, number) == 0);
 }
 
-void UvLoop::AfterPoll(uv_check_t* handle) { static_cast<UvLoop*>(handle->data)->Turn(); }
+void UvLoop::AfterPoll(uv_check_t* handle) { static_cast<UvLoop*>(handle->data)->RunIteration(); }
 
-void UvLoop::Turn() {
+void UvLoop::RunIteration() {
   if (lends_core_.load(std::memory_order_relaxed)) LendCore();
-  const bool more = turn_();
+  const bool more = iteration_();
   const bool awake = uv_is_active(reinterpret_cast<uv_handle_t*>(&awake_)) != 0;
   if (more && !awake) uv_idle_start(&awake_, KeepAwake);
   if (!more && awake) uv_idle_stop(&awake_);
-  if (coalescer_.NeedsAfterTurn() && !own_job_) {
+  if (coalescer_.NeedsAfterIteration() && !own_job_) {
     const auto now_us = static_cast<int64_t>(uv_hrtime() / 1000);
-    const uint32_t pause_us = coalescer_.AfterTurn(now_us);
+    const uint32_t pause_us = coalescer_.AfterIteration(now_us);
     if (pause_us != 0 && !more) SleepNs(long{pause_us} * 1000);
   }
 }

@@ -27,8 +27,8 @@ class UvLoop final : public Scheduler {
   UvLoop& operator=(const UvLoop&) = delete;
 
   [[nodiscard]] std::unique_ptr<Timer> MakeTimer(std::function<void()> fire) override;
-  void SetTurn(std::function<bool()> turn) override;
-  void RequestTurn() override;
+  void SetIteration(std::function<bool()> iteration) override;
+  void RequestIteration() override;
   void Offload(std::function<void()> work) override;
   void SetPollPause(uint32_t pause_us) override { coalescer_.set_pause_us(pause_us); }
 
@@ -76,7 +76,7 @@ class UvLoop final : public Scheduler {
 
  private:
   static void AfterPoll(uv_check_t* handle);
-  void Turn();
+  void RunIteration();
   [[nodiscard]] bool Iterate();
   [[nodiscard]] bool HasStandby();
   void RunOwnJob(Job job);
@@ -85,7 +85,7 @@ class UvLoop final : public Scheduler {
   uv_loop_t loop_{};
   uv_check_t check_{};
   uv_idle_t awake_{};  // while active, polls do not block
-  std::function<bool()> turn_;
+  std::function<bool()> iteration_;
   bool stopped_ = false;
   bool takes_job_ = false;      // whether the main thread is in Run, and not in a job
   std::optional<Job> own_job_;  // for the main thread, after this iteration

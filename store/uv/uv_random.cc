@@ -54,7 +54,7 @@ void UvRandom::Fill(void* out, size_t size_bytes) {
   }
 }
 
-uint64_t UvRandom::Draw() {
+uint64_t UvRandom::Next() {
   const uint64_t result = std::rotl(state_[1] * 5, 7) * 9;
   const uint64_t carried = state_[1] << 17;
   state_[2] ^= state_[0];

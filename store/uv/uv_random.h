@@ -18,7 +18,7 @@ class UvRandom final : public Random {
   void Fill(void* out, size_t size_bytes) override;
 
   /// xoshiro256** (Blackman and Vigna, 2018), seeded once from the kernel.
-  [[nodiscard]] uint64_t Draw() override;
+  [[nodiscard]] uint64_t Next() override;
 
  private:
   static constexpr size_t kBlockBytes = 4096;

@@ -130,7 +130,7 @@ Result<uint64_t> UvResolver::Resolve(const std::string& host, Done done) {
   return tickets_;
 }
 
-HostAddresses UvResolver::InTurn(const std::string& host, HostAddresses found) const {
+HostAddresses UvResolver::RoundRobin(const std::string& host, HostAddresses found) const {
   const auto used = used_.find(host);
   if (used == used_.end()) return found;
   const auto last = std::ranges::find(found, AddressBytes(used->second.last), AddressBytes);
@@ -138,7 +138,7 @@ HostAddresses UvResolver::InTurn(const std::string& host, HostAddresses found) c
   return found;
 }
 
-void UvResolver::NoteUsed(const std::string& host, const HostAddresses& tried, size_t winner) {
+void UvResolver::RecordUsed(const std::string& host, const HostAddresses& tried, size_t winner) {
   Used& used = used_[host];
   HostAddresses dead;
   for (size_t i = 0; i < tried.size(); ++i)

@@ -53,9 +53,9 @@ class UvResolver {
 
   /// Rotates the addresses of `host` so that the last one used comes last. A reconnecting caller
   /// thus skips a peer that accepts connections but is frozen or is the wrong one.
-  [[nodiscard]] HostAddresses InTurn(const std::string& host, HostAddresses found) const;
+  [[nodiscard]] HostAddresses RoundRobin(const std::string& host, HostAddresses found) const;
   /// Records that `tried[winner]` connected and the addresses before it did not.
-  void NoteUsed(const std::string& host, const HostAddresses& tried, size_t winner);
+  void RecordUsed(const std::string& host, const HostAddresses& tried, size_t winner);
   /// How long to try `address` before also trying the next one. An address that was dead last time
   /// gets a very short head start, but still wins if it has recovered.
   [[nodiscard]] TimeMs HeadStartMs(const std::string& host, const sockaddr_storage& address) const;

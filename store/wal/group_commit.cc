@@ -30,7 +30,7 @@ GroupCommit::GroupCommit(Clock& clock, Scheduler& scheduler, Disk& disk, Options
     : clock_(clock),
       options_(std::move(options)),
       events_(std::move(events)),
-      writer_(disk, options_.log, [this] { NoteRoom(); }),
+      writer_(disk, options_.log, [this] { OnSpaceChanged(); }),
       salt_(WalSalt(options_.log.history)),
       sync_timer_(scheduler.MakeTimer([this] {
         sync_is_timed_ = false;
@@ -48,7 +48,7 @@ Result<void> GroupCommit::StartNow(const WalEnd& end, uint64_t last) {
   appended_time_ = end.newest.time_ms;
   appended_epoch_ = end.newest.epoch;
   sync_began_us_ = clock_.MonotonicUs();
-  asked_ = kFramesBytes;  // makes the first EndTurn reserve space
+  asked_ = kFramesBytes;  // makes the first EndIteration reserve space
   return {};
 }
 
@@ -69,7 +69,7 @@ void GroupCommit::NeedDisk(uint64_t sequence, SyncFor waiter) {
   if (waiter == SyncFor::kReply) reply_wanted_ = std::max(reply_wanted_, sequence);
 }
 
-void GroupCommit::EndTurn() {
+void GroupCommit::EndIteration() {
   if (!pending_.empty() || disk_wanted_ > synced_ || asked_ != 0) Advance();
 }
 
@@ -137,7 +137,7 @@ void GroupCommit::WriteIfPossible() {
     return;
   }
   if (pending_.empty()) return;
-  if (pending_.size() + kWalFrameBytes > writer_.RoomBytes()) return;  // Reserve is getting more
+  if (pending_.size() + kWalFrameBytes > writer_.FreeBytes()) return;  // Reserve is getting more
   WritePending(joins && writer_.OnlyNewestUnsynced());
 }
 
@@ -249,23 +249,23 @@ void GroupCommit::Fail(Error error) {
 
 // When the disk refuses
 
-void GroupCommit::NoteRoom() {
+void GroupCommit::OnSpaceChanged() {
   if (writer_.full())
     Refuse(writer_.full_reason());
   else if (!write_failing_)
     Accept();
-  NoteAsked();
+  RecordAsked();
   Advance();
   events_.changed();
 }
 
 /// Decides for the record that waits for space: it can be written now, or there is no space for it.
-void GroupCommit::NoteAsked() {
+void GroupCommit::RecordAsked() {
   if (asked_ == 0) return;
   if (const uint64_t denied = writer_.denied(); denied != 0) {
     denied_ = denied;
     denied_until_us_ = clock_.MonotonicUs() + kSecondUs;
-  } else if (refusal_.empty() && !HasRoom(asked_ - kFramesBytes)) {
+  } else if (refusal_.empty() && !HasSpace(asked_ - kFramesBytes)) {
     return;  // asked for while a smaller reservation was running
   }
   asked_ = 0;
@@ -300,23 +300,23 @@ void GroupCommit::Retry() {
 bool GroupCommit::CanAccept(uint64_t bytes) const {
   if (refusal_.empty()) [[likely]]
     return true;
-  return !write_failing_ && HasRoom(bytes);
+  return !write_failing_ && HasSpace(bytes);
 }
 
-bool GroupCommit::HasRoom(uint64_t bytes, bool kept) const {
+bool GroupCommit::HasSpace(uint64_t bytes, bool kept) const {
   const uint64_t spare = kept ? options_.log.reserve_bytes / 4 : 0;
-  return PendingBytes() + bytes + kFramesBytes + spare <= writer_.RoomBytes();
+  return PendingBytes() + bytes + kFramesBytes + spare <= writer_.FreeBytes();
 }
 
-LogRoom GroupCommit::MakeRoom(uint64_t bytes) {
-  if (dead_) return LogRoom::kYes;  // no reply leaves any more
-  if (write_failing_) return LogRoom::kNo;
-  if (HasRoom(bytes)) return LogRoom::kYes;
-  if (!refusal_.empty()) return LogRoom::kNo;
+LogSpace GroupCommit::ReserveSpace(uint64_t bytes) {
+  if (dead_) return LogSpace::kYes;  // no reply leaves any more
+  if (write_failing_) return LogSpace::kNo;
+  if (HasSpace(bytes)) return LogSpace::kYes;
+  if (!refusal_.empty()) return LogSpace::kNo;
   const uint64_t record = bytes + kFramesBytes;
-  if (record >= denied_ && clock_.MonotonicUs() < denied_until_us_) return LogRoom::kNo;
+  if (record >= denied_ && clock_.MonotonicUs() < denied_until_us_) return LogSpace::kNo;
   asked_ = std::max(asked_, record);
-  return LogRoom::kLater;
+  return LogSpace::kLater;
 }
 
 const std::string& GroupCommit::denied_reason() const {
@@ -327,7 +327,7 @@ bool GroupCommit::Congested() const {
   // While writes are refused, no more records gather, and reads continue.
   if (!refusal_.empty()) return false;
   const uint64_t waiting = PendingBytes();
-  return waiting > options_.pending_bytes_max || waiting > writer_.RoomBytes();
+  return waiting > options_.pending_bytes_max || waiting > writer_.FreeBytes();
 }
 
 // The end
@@ -346,7 +346,7 @@ void GroupCommit::StopIfDone() {
     return Stopped(cloakroom::Fail(Code::kNoSpace, "{}", refusal_));
   }
   if (!pending_.empty() || written_ != synced_) return;
-  if (marked_ < synced_ && writer_.RoomBytes() >= kWalFrameBytes) {
+  if (marked_ < synced_ && writer_.FreeBytes() >= kWalFrameBytes) {
     // Writes a last marker, so that damage to the last records is recognised.
     WritePending(true);
     return;

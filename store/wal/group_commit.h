@@ -13,7 +13,7 @@
 #include "store/env/disk.h"
 #include "store/env/scheduler.h"
 #include "store/op/ack_level.h"
-#include "store/op/log_room.h"
+#include "store/op/log_space.h"
 #include "store/op/op.h"
 #include "store/wal/wal_writer.h"
 
@@ -29,7 +29,7 @@ enum class SyncPolicy : uint8_t {
 /// Writes all records of an event-loop iteration with one write and at most one sync, while the
 /// loop keeps running. Tracks which records have been written and synced.
 ///
-///     Append, Append, ... EndTurn   records accumulate in `pending_`
+///     Append, Append, ... EndIteration   records accumulate in `pending_`
 ///     -> write -> kOs               new records accumulate meanwhile
 ///     -> sync  -> kDisk             covers everything written before the sync began
 ///
@@ -45,7 +45,7 @@ class GroupCommit {
     uint64_t pending_bytes_max = uint64_t{64} << 20;
   };
   struct Events {
-    /// Called when Reached() has advanced, or Congested() or MakeRoom may give a different
+    /// Called when Reached() has advanced, or Congested() or ReserveSpace may give a different
     /// result.
     std::function<void()> changed;
     /// Called when a sync fails. Writes since the last successful sync may be lost, and Reached()
@@ -57,7 +57,7 @@ class GroupCommit {
   ~GroupCommit();
 
   /// Continues the recovered log at record `last` + 1. `last` is the log's newest record, or the
-  /// snapshot's if that is newer. No space is reserved before the first EndTurn, so the caller
+  /// snapshot's if that is newer. No space is reserved before the first EndIteration, so the caller
   /// can still write its own files to a nearly full disk. Blocks.
   [[nodiscard]] Result<void> StartNow(const WalEnd& end, uint64_t last);
 
@@ -68,7 +68,7 @@ class GroupCommit {
   /// write and the sync run as one job.
   void NeedDisk(uint64_t sequence, SyncFor waiter = SyncFor::kReply);
   /// Starts writing the appended records. Costs a few microseconds if there are any.
-  void EndTurn();
+  void EndIteration();
   /// Starts a new segment soon, even in an idle log, so that the existing records can be dropped.
   void EndSegment();
 
@@ -81,12 +81,12 @@ class GroupCommit {
   [[nodiscard]] bool CanAccept(uint64_t bytes) const;
   /// Whether a record of `bytes` fits in the reserved space, and so will never wait for space.
   /// `kept` excludes the part that is set aside for records that cannot be refused. O(1).
-  [[nodiscard]] bool HasRoom(uint64_t bytes, bool kept = true) const;
-  /// Requests space for a record of `bytes`. kYes: HasRoom(bytes). kLater: the next EndTurn
+  [[nodiscard]] bool HasSpace(uint64_t bytes, bool kept = true) const;
+  /// Requests space for a record of `bytes`. kYes: HasSpace(bytes). kLater: the next EndIteration
   /// reserves more space. kNo: the disk is full, and the reservation is not retried for a
   /// second.
-  [[nodiscard]] LogRoom MakeRoom(uint64_t bytes);
-  /// A message that explains why MakeRoom returned kNo.
+  [[nodiscard]] LogSpace ReserveSpace(uint64_t bytes);
+  /// A message that explains why ReserveSpace returned kNo.
   [[nodiscard]] const std::string& denied_reason() const;
   /// A message that explains why writes are refused. Empty while they are accepted.
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
@@ -128,8 +128,8 @@ class GroupCommit {
   void Synced(Result<void> result, uint64_t up_to);
   void StopIfDone();
   void Stopped(Result<void> result);
-  void NoteRoom();
-  void NoteAsked();
+  void OnSpaceChanged();
+  void RecordAsked();
   void Refuse(std::string reason);
   void Accept();
   void Retry();

@@ -33,13 +33,13 @@ Result<FoundFrames> Search(WalSegmentReader& reader, uint64_t offset, uint32_t s
     TRY(const std::string_view head, reader.Bytes(offset, kWalFrameBytes));
     const WalFrame frame = DecodeWalFrame(head);
     const uint64_t claims = frame.marker ? frame.synced : frame.header.sequence;
-    const uint64_t room = reader.size_bytes() - offset - kWalFrameBytes;
+    const uint64_t available = reader.size_bytes() - offset - kWalFrameBytes;
     // Read a few bytes too late, the header of a torn record looks like that of a huge one. Its
     // time gives it away before its checksum uses up the budget.
     const bool has_time = frame.header.time_ms > 0 && frame.header.time_ms <= kDeadlineMax;
     const bool likely =
         frame.marker ? claims > 0 && frame.size_bytes == 0 : claims >= sequence && has_time;
-    if (!likely || claims > sequence_max || frame.size_bytes > room) {
+    if (!likely || claims > sequence_max || frame.size_bytes > available) {
       ++offset;
       continue;
     }
@@ -86,7 +86,7 @@ uint32_t SaltOf(const std::vector<WalSegment>& segments, size_t index) {
   return WalSalt({});
 }
 
-void NoteRecord(const FoundFrames& frames, const std::string& path, WalBreak& found) {
+void AddRecord(const FoundFrames& frames, const std::string& path, WalBreak& found) {
   if (frames.record == 0 || found.next != 0) return;
   found.next = frames.record;
   found.next_path = path;
@@ -100,7 +100,7 @@ Result<void> ExamineWalBreak(Disk& disk, const std::vector<WalSegment>& segments
   const size_t index = found.segment;
   TRY(WalSegmentReader reader, WalSegmentReader::Open(disk, segments[index].path));
   TRY(const FoundFrames here, Search(reader, found.offset, SaltOf(segments, index), found.needed));
-  NoteRecord(here, segments[index].path, found);
+  AddRecord(here, segments[index].path, found);
   synced = std::max(synced, here.synced);
   bool behind = here.frame_at.has_value() || here.gave_up;
   found.damaged = here.gave_up;
@@ -112,7 +112,7 @@ Result<void> ExamineWalBreak(Disk& disk, const std::vector<WalSegment>& segments
     if (later > 1) break;
     TRY(WalSegmentReader next, WalSegmentReader::Open(disk, segments[i].path));
     TRY(const FoundFrames there, Search(next, 0, SaltOf(segments, i), found.needed));
-    NoteRecord(there, segments[i].path, found);
+    AddRecord(there, segments[i].path, found);
     synced = std::max(synced, there.synced);
     behind = behind || there.frame_at.has_value() || there.gave_up;
     found.damaged = found.damaged || there.gave_up;

@@ -44,8 +44,8 @@ struct WalWriter::SyncRun {
   Done done;
 };
 
-WalWriter::WalWriter(Disk& disk, Options options, std::function<void()> room_changed)
-    : disk_(disk), options_(std::move(options)), room_changed_(std::move(room_changed)) {}
+WalWriter::WalWriter(Disk& disk, Options options, std::function<void()> space_changed)
+    : disk_(disk), options_(std::move(options)), space_changed_(std::move(space_changed)) {}
 WalWriter::~WalWriter() = default;
 
 template <typename Call>
@@ -89,7 +89,7 @@ void WalWriter::Write(std::string batch, DiskFile::Then then, WriteDone done) {
                  [this, then, done = std::move(done)](Result<void> result, std::string bytes) {
                    busy_ = false;
                    if (result) offset_ += bytes.size();
-                   if (result && then == DiskFile::Then::kSync) NoteSynced(offset_);
+                   if (result && then == DiskFile::Then::kSync) RecordSynced(offset_);
                    allocated_ = std::max(allocated_, offset_);
                    done(std::move(result), std::move(bytes));
                  });
@@ -181,7 +181,7 @@ void WalWriter::Sync(Done done) {
       older_->Forget(0, segments_[segments_.size() - 2].bytes);
       older_.reset();
     }
-    if (run->result && run->segment == segments_.back().first) NoteSynced(run->end);
+    if (run->result && run->segment == segments_.back().first) RecordSynced(run->end);
     if (run->result && run->names) names_unsynced_ = false;
     run->done(std::move(run->result));
   };
@@ -191,7 +191,7 @@ void WalWriter::Sync(Done done) {
 }
 
 /// Records that the newest segment is durable up to `end`.
-void WalWriter::NoteSynced(uint64_t end) {
+void WalWriter::RecordSynced(uint64_t end) {
   if (end < forgotten_ + kForgetBytes) return;
   newest_->Forget(forgotten_, end);
   forgotten_ = end;
@@ -231,7 +231,7 @@ void WalWriter::ReserveTo(uint64_t end, const SpaceRequest& request) {
           result.error().message);
     }
     if (full_) return ReserveMinimum(options_.reserve_bytes / 4);
-    room_changed_();
+    space_changed_();
   });
 }
 
@@ -240,12 +240,12 @@ void WalWriter::ReserveTo(uint64_t end, const SpaceRequest& request) {
 void WalWriter::ReserveMinimum(uint64_t bytes) {
   const uint64_t end = offset_ + bytes;
   reserving_ = allocated_ < end && bytes >= options_.reserve_bytes / 256;
-  if (!reserving_) return room_changed_();
+  if (!reserving_) return space_changed_();
   newest_->Allocate(end, DiskFile::Fill::kNothing, [this, end, bytes](const Result<void>& result) {
     if (!result && result.error().code == Code::kNoSpace) return ReserveMinimum(bytes * 3 / 4);
     reserving_ = false;
     if (result) allocated_ = std::max(allocated_, end);
-    room_changed_();
+    space_changed_();
   });
 }
 
@@ -266,10 +266,10 @@ bool WalWriter::RetryWithLess(uint64_t end, const SpaceRequest& request, const E
   return true;
 }
 
-uint64_t WalWriter::RoomBytes() const {
+uint64_t WalWriter::FreeBytes() const {
   if (!can_reserve_) return UINT64_MAX - offset_;
-  const uint64_t room = allocated_ - offset_;
-  return making_ ? std::min(room, making_->end - kWalHeaderBytes) : room;
+  const uint64_t available = allocated_ - offset_;
+  return making_ ? std::min(available, making_->end - kWalHeaderBytes) : available;
 }
 
 // Old segments

@@ -36,8 +36,8 @@ class WalWriter {
   using Done = DiskFile::Done;
   using WriteDone = DiskFile::WriteDone;
 
-  /// Calls `room_changed` whenever a reservation succeeds or fails.
-  WalWriter(Disk& disk, Options options, std::function<void()> room_changed);
+  /// Calls `space_changed` whenever a reservation succeeds or fails.
+  WalWriter(Disk& disk, Options options, std::function<void()> space_changed);
   ~WalWriter();
   WalWriter(const WalWriter&) = delete;
   WalWriter& operator=(const WalWriter&) = delete;
@@ -77,7 +77,7 @@ class WalWriter {
   [[nodiscard]] const std::string& denied_reason() const { return denied_reason_; }
   /// Reserved space beyond the completed writes. While a new segment is being created, this is the
   /// space available in both the old and the new one.
-  [[nodiscard]] uint64_t RoomBytes() const;
+  [[nodiscard]] uint64_t FreeBytes() const;
   [[nodiscard]] bool reserving() const { return reserving_; }
   /// Whether the last Reserve failed. It is retried by the next call and after dropping a segment.
   [[nodiscard]] bool full() const { return full_; }
@@ -116,7 +116,7 @@ class WalWriter {
   [[nodiscard]] auto WhileAlive(Call call) const;
   [[nodiscard]] std::string PathOf(uint64_t first) const;
   struct SpaceRequest;
-  void NoteSynced(uint64_t end);
+  void RecordSynced(uint64_t end);
   void ReserveTo(uint64_t end, const SpaceRequest& request);
   [[nodiscard]] bool RetryWithLess(uint64_t end, const SpaceRequest& request, const Error& error);
   void ReserveMinimum(uint64_t bytes);
@@ -129,7 +129,7 @@ class WalWriter {
 
   Disk& disk_;
   Options options_;
-  std::function<void()> room_changed_;
+  std::function<void()> space_changed_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 
   std::deque<Segment> segments_;  // oldest first

@@ -34,7 +34,7 @@ Topology TwoNodes(const std::vector<int>& ports) {
     node.link_port = static_cast<uint16_t>(ports[2 * id - 1]);
     ShardReplica& copy = shard.replicas.emplace_back();
     copy.node = id;
-    copy.in_step = true;
+    copy.in_sync = true;
     topology.voters.push_back(id);
   }
   topology.voters_before = topology.voters;
@@ -46,7 +46,7 @@ int Main(const std::vector<int>& ports) {
   FakeClusterControl cluster;
   cluster.id = 1;
   cluster.known = TwoNodes(ports);
-  cluster.heard[2] = {.silent_ms = 10, .newest = 1};
+  cluster.heard[2] = {.since_contact_ms = 10, .newest = 1};
   for (const bool incoming : {false, true})
     cluster.links.push_back({.node = 2, .incoming = incoming, .created_ms = 1, .queued_bytes = 0});
   Harness harness({RegisterCluster});

@@ -44,14 +44,14 @@ class TwoTurns final : public Scheduler {
   [[nodiscard]] std::unique_ptr<Timer> MakeTimer(std::function<void()> fire) override {
     return scheduler_.MakeTimer(std::move(fire));
   }
-  void SetTurn(std::function<bool()> turn) override {
-    if (!turn) return scheduler_.SetTurn({});
-    scheduler_.SetTurn([this, turn = std::move(turn)] {
+  void SetIteration(std::function<bool()> turn) override {
+    if (!turn) return scheduler_.SetIteration({});
+    scheduler_.SetIteration([this, turn = std::move(turn)] {
       const bool more = first_ && first_();
       return turn() || more;
     });
   }
-  void RequestTurn() override { scheduler_.RequestTurn(); }
+  void RequestIteration() override { scheduler_.RequestIteration(); }
   void SetPollPause(uint32_t pause_us) override { scheduler_.SetPollPause(pause_us); }
 
   void SetFirst(std::function<bool()> first) { first_ = std::move(first); }
@@ -104,8 +104,8 @@ Result<void> Run(const std::vector<std::string>& words) {
   std::unique_ptr<FollowerLink> link;
   turns.SetFirst([&] {
     if (link == nullptr) return false;
-    shard.BeginTurn();
-    return link->Turn();
+    shard.BeginIteration();
+    return link->Iterate();
   });
   server->OnReady([&] {
     target = std::make_unique<ShardTarget>(shard, dispatcher,

@@ -15,7 +15,7 @@ void ApplyToSequences(std::string_view ops) {
   using namespace cloakroom;
   KeyspaceLog small(1);
   KeyspaceLog large(1);
-  large.keys.packed_limits().sorted_entries_max = 0;
+  large.keys.compact_limits().sorted_entries_max = 0;
   OpReader reader(ops);
   for (Op op; reader.Next(op);) {
     const std::optional<CollectionOp> known = CollectionOpOf(op.kind);

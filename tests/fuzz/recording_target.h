@@ -14,7 +14,7 @@ namespace cloakroom {
 class RecordingTarget final : public MigrationTarget {
  public:
   void SetPrimaryTime(TimeMs wall) override { text += "time " + std::to_string(wall) + "\n"; }
-  [[nodiscard]] TimeMs ahead_ms() const override { return 0; }
+  [[nodiscard]] TimeMs wall_offset_ms() const override { return 0; }
   [[nodiscard]] bool Ready() const override { return true; }
   [[nodiscard]] const Keyspace& keys() const override { return keys_; }
   void BeginFullSync() override { text += "begin\n"; }

@@ -21,7 +21,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   Shard shard(clock, random, {});
   const RpcContext context{clock, shard};
   static_cast<void>(
-      RestoreTarget(context).Apply({.verb = RestoreRequest::Verb::kLoad, .body = input}));
+      RestoreTarget(context).Apply({.operation = RestoreRequest::Operation::kLoad, .body = input}));
   while (!shard.keys().Sweep(kDeadlineMax, 1000)) {
   }
   return 0;

@@ -10,7 +10,7 @@
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static cloakroom::FakeServerControl server;
   cloakroom::ShardForecast forecast(server.control);
-  forecast.Hear(1, std::string_view(reinterpret_cast<const char*>(data), size));
+  forecast.Receive(1, std::string_view(reinterpret_cast<const char*>(data), size));
   for (const cloakroom::ShardForecast::Row& row : forecast.Rows())
     CHECK(!row.remedy.empty() && row.command.find_first_of("\r\n:") == std::string::npos);
   return 0;

@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "store/base/check.h"
-#include "store/cluster/failover/memory_survey.h"
+#include "store/cluster/failover/memory_scan.h"
 #include "store/cluster/logins/login_message.h"
 #include "store/cluster/logins/user_message.h"
 #include "store/cluster/rpc/row_message.h"

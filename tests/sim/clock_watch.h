@@ -29,7 +29,7 @@ class ClockWatch {
     if (power) machine.Reboot();
     const Result<StoreClock::State> kept = ClockFile::Load(disk, directory);
     counted_ = kept && kept->boot == machine.BootId();
-    known_ = known_ && (counted_ || (kept && std::abs(kept->ahead_ms - ahead_ms_) <= kOffMs));
+    known_ = known_ && (counted_ || (kept && std::abs(kept->wall_offset_ms - ahead_ms_) <= kOffMs));
   }
   /// Call this when the wall clock was set while there was no process.
   void NoteStep() { stepped_ = true; }

@@ -126,7 +126,7 @@ class ImageSimulation {
     const Result<SnapshotInfo> checked = CheckSnapshot(disk, kPath);
     if (!checked) return checked.error().message;
 
-    Keyspace loaded(KeyspacePlayer::kDatabases, dice_.Draw());
+    Keyspace loaded(KeyspacePlayer::kDatabases, dice_.Next());
     Result<SnapshotLoader> loader = SnapshotLoader::Open(disk, kPath);
     if (!loader) return loader.error().message;
     while (true) {

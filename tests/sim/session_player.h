@@ -144,12 +144,12 @@ class SessionPlayer {
   void LoseReply() {
     if (tokens_.empty()) return;
     const SessionKey key = KeyOfToken(tokens_.back());
-    const auto verb = Below(2) == 0 ? &EndUndeliveredSession : &NoteUndeliveredRotation;
+    const auto verb = Below(2) == 0 ? &EndUndeliveredSession : &RecordUndeliveredRotation;
     verb(space(), key, log_.now, log_.batch);
   }
   void Destroy() {
     const std::string token = AnyToken();
-    const ShownToken tokens[] = {token};
+    const PresentedToken tokens[] = {token};
     (void)DestroySessions(space(), tokens, log_.now, log_.batch);
   }
   void Revoke() {

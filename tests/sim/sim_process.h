@@ -34,13 +34,13 @@ class SimProcess {
         oracle_(oracle),
         dispatcher_(Registered(), shard, server_.control, machine.clock, random) {
     client_.auth.logged_in = true;
-    persistence.SetEvents({.changed = [this] { machine_.loop.RequestTurn(); },
+    persistence.SetEvents({.changed = [this] { machine_.loop.RequestIteration(); },
                            .job_done = [] {},
                            .failed = [this](const Error& error) { failure = error.message; }});
-    machine_.loop.SetTurn([this] { return Turn(); });
+    machine_.loop.SetIteration([this] { return Turn(); });
   }
   ~SimProcess() {
-    machine_.loop.SetTurn({});
+    machine_.loop.SetIteration({});
     dispatcher_.executor().Forget(client_);
   }
   SimProcess(const SimProcess&) = delete;
@@ -54,17 +54,17 @@ class SimProcess {
     std::string out;
     Dispatcher::Outcome outcome;
     do {
-      shard.BeginTurn();
+      shard.BeginIteration();
       const Dispatcher::Prepared prepared = dispatcher_.Prepare(client_, args);
       dispatcher_.PrefetchEntry(prepared);
       outcome = dispatcher_.Execute(client_, args, prepared, out);
-      if (outcome.postponed && client_.wait.room() == nullptr) {  // it waits for replicas
+      if (outcome.postponed && client_.wait.capacity() == nullptr) {  // it waits for replicas
         client_.wait.End();
         oracle_.Tap(shard);
         return "-NOREPLICAS\r\n";
       }
-      if (!outcome.postponed || client_.wait.room()->log_bytes == 0) continue;
-      shard.EndTurn();
+      if (!outcome.postponed || client_.wait.capacity()->log_bytes == 0) continue;
+      shard.EndIteration();
       machine_.clock.Advance(1);
       machine_.disk.Poll();
     } while (outcome.postponed && failure.empty());
@@ -87,10 +87,10 @@ class SimProcess {
   /// Runs a turn without commands.
   bool Turn() {
     if (!persistence.started() || !failure.empty()) return false;
-    shard.BeginTurn();
+    shard.BeginIteration();
     if (random_.Below(3) == 0) static_cast<void>(shard.Sweep(1 + random_.Below(20)));
     if (random_.Below(3) == 0) persistence.Step();
-    shard.EndTurn();
+    shard.EndIteration();
     oracle_.Tap(shard);
     Release();
     return false;

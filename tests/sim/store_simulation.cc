@@ -97,7 +97,7 @@ void StoreSimulator::Step() {
 /// Checks that the time of the store advances like the true time, although the clock is set and the
 /// process ends.
 void StoreSimulator::LookAtTime() {
-  process_->shard.BeginTurn();
+  process_->shard.BeginIteration();
   const TimeMs line = process_->shard.now() - machine_.clock.MonotonicUs() / 1000;
   if (!line_) line_ = line;
   if (std::abs(line - *line_) > ClockWatch::kOffMs)
@@ -176,7 +176,7 @@ void StoreSimulator::Execute() {
   const uint64_t compressed = compressor.figures().compressed;
   for (int i = 0; i < 4; ++i) (void)compressor.Step(process_->shard.now(), 50, SIZE_MAX);
   result_.counts.compressed += compressor.figures().compressed - compressed;
-  process_->shard.EndTurn();
+  process_->shard.EndIteration();
   process_->Release();
 }
 
@@ -231,7 +231,7 @@ void StoreSimulator::ComeBack() {
       return;
     }
     if (!written) written = process_->Run({"DEL", "nothing"}).find("MISCONF") == std::string::npos;
-    process_->shard.EndTurn();
+    process_->shard.EndIteration();
   }
   if (!good() || !process_->failure.empty()) return;
   if (!written)

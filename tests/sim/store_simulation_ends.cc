@@ -57,7 +57,7 @@ std::optional<Result<void>> StoreSimulator::TryToStart() {
 void StoreSimulator::AfterStart() {
   ++result_.lives;
   Shard& shard = process_->shard;
-  shard.BeginTurn();
+  shard.BeginIteration();
   const uint64_t executed = oracle_.last();
   if (flip_ && flip_->image) {
     ++result_.counts.fallbacks;
@@ -119,11 +119,11 @@ void StoreSimulator::End() {
 }
 
 bool StoreSimulator::StopCleanly() {
-  process_->shard.EndTurn();
+  process_->shard.EndIteration();
   const bool logged = process_->persistence.log_counts();
   std::optional<Result<void>> stopped;
   process_->persistence.Stop([&stopped](Result<void> result) { stopped = std::move(result); });
-  machine_.loop.SetTurn({});
+  machine_.loop.SetIteration({});
   for (int i = 0; i < 100 && !stopped; ++i) machine_.Pass(10);
   if (!stopped) Problem("it does not stop");
   if (!stopped || !*stopped) return false;

@@ -68,7 +68,7 @@ class Simulator {
       case 2:
         machine_.log->NeedDisk(random_.Below(machine_.last + 1),
                                machine_.last % 2 == 0 ? SyncFor::kReply : SyncFor::kBackground);
-        machine_.log->EndTurn();
+        machine_.log->EndIteration();
         break;
       case 3:
         StepRarely();
@@ -102,9 +102,9 @@ class Simulator {
   void Append() {
     const size_t size_bytes = Chance(3) ? random_.Below(6000) : 10 + random_.Below(200);
     const uint64_t count = 1 + random_.Below(4);
-    const LogRoom room = machine_.log->MakeRoom(count * (size_bytes + kWalFrameBytes));
-    if (room == LogRoom::kLater) machine_.log->EndTurn();
-    if (room != LogRoom::kYes) {
+    const LogSpace room = machine_.log->ReserveSpace(count * (size_bytes + kWalFrameBytes));
+    if (room == LogSpace::kLater) machine_.log->EndIteration();
+    if (room != LogSpace::kYes) {
       ++result_.refusals;
       return;
     }
@@ -114,7 +114,7 @@ class Simulator {
       appended_[machine_.last] = size_bytes;
       ++result_.records;
     }
-    machine_.log->EndTurn();
+    machine_.log->EndIteration();
     machine_.disk.Poll();
     result_.segments += machine_.log->writer().segments() > segments ? 1 : 0;
   }
@@ -125,7 +125,7 @@ class Simulator {
     if (os < promised_os_ || disk < promised_disk_) Problem("a level fell");
     if (disk > os || os > machine_.last) Problem("levels: disk {}, os {}", disk, os);
     // An accepted record has its space, even if the disk is full now.
-    const uint64_t room = machine_.log->writer().RoomBytes();
+    const uint64_t room = machine_.log->writer().FreeBytes();
     if (machine_.log->PendingBytes() > room)
       Problem("{} bytes for a room of {}", machine_.log->PendingBytes(), room);
     promised_os_ = os;

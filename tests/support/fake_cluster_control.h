@@ -23,9 +23,9 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
   [[nodiscard]] bool knows_newest_topology() const override { return is_current; }
   [[nodiscard]] CrossShardLogins* logins() override { return cross_shard; }
   [[nodiscard]] UserChecks* user_checks() override { return checks; }
-  [[nodiscard]] Heard HeardOf(NodeId node) const override {
+  [[nodiscard]] Contact LastContact(NodeId node) const override {
     const auto found = heard.find(node);
-    return found == heard.end() ? Heard{} : found->second;
+    return found == heard.end() ? Contact{} : found->second;
   }
   [[nodiscard]] std::vector<std::string> Warnings() const override { return warnings; }
   [[nodiscard]] ClusterHealth Health() override { return health; }
@@ -74,7 +74,7 @@ class FakeClusterControl final : public ClusterControl, private ClusterRequests 
   UserChecks* checks = nullptr;
   std::vector<std::string> warnings;
   ClusterHealth health;
-  std::map<NodeId, Heard> heard;
+  std::map<NodeId, Contact> heard;
   std::vector<Link> links;
   std::vector<std::string> asked;
   std::function<JobId()> begin_job = [] { return kNoJob; };  // called for each request

@@ -35,7 +35,7 @@ class FakePersistenceControl : public PersistenceControl {
     backups.emplace_back(name, keep);
     return BeginJob();
   }
-  [[nodiscard]] JobId NoteBackup(ClusterControl* /*cluster*/) override { return kNoJob; }
+  [[nodiscard]] JobId RecordBackup(ClusterControl* /*cluster*/) override { return kNoJob; }
   [[nodiscard]] JobId BeginDigest() override { return BeginJob(); }
 
   [[nodiscard]] JobId BeginJob() {
@@ -162,7 +162,7 @@ class FakeServerControl final : public OptionControl,
     users.Change({{"default", std::make_shared<const AclUser>(AclUser::Default(password))}},
                  *pubsub);
   }
-  void NoteFailedLogin(const ClientState& /*client*/) override { ++failed_logins; }
+  void RecordFailedLogin(const ClientState& /*client*/) override { ++failed_logins; }
 
   void ForEach(FunctionRef<void(ClientState&)> visit) override {
     for (ClientState* client : clients) visit(*client);
@@ -214,7 +214,7 @@ class FakeServerControl final : public OptionControl,
     return {};
   }
   [[nodiscard]] const ServerMetrics& metrics() const override { return counted; }
-  void ForEachFact(
+  void ForEachInfoField(
       FunctionRef<void(std::string_view name, std::string value)> visit) const override {
     for (const auto& [name, value] : facts) visit(name, value);
   }

@@ -65,7 +65,7 @@ class Harness {
   }
   std::string RunAs(ClientState& as, const std::vector<std::string_view>& words) {
     const Args args(words);
-    shard.BeginTurn();
+    shard.BeginIteration();
     const Dispatcher::Prepared prepared = dispatcher.Prepare(as, args);
     dispatcher.PrefetchEntry(prepared);
     std::string out;

@@ -82,11 +82,11 @@ class KeyspacePlayer {
   static constexpr uint32_t kDatabases = 4;
 
   explicit KeyspacePlayer(uint64_t seed) : log(kDatabases, seed), random_(seed) {
-    log.keys.packed_limits() = {.hash_entries_max = 6,
-                                .hash_value_bytes_max = 20,
-                                .set_intset_entries_max = 8,
-                                .sorted_entries_max = 10,
-                                .sorted_member_bytes_max = 6};
+    log.keys.compact_limits() = {.hash_entries_max = 6,
+                                 .hash_value_bytes_max = 20,
+                                 .set_intset_entries_max = 8,
+                                 .sorted_entries_max = 10,
+                                 .sorted_member_bytes_max = 6};
   }
 
   /// Applies one record of a few ops, after a random time.

@@ -51,10 +51,10 @@ class PersistentShard {
   /// Sets a key by a record of its own, and waits until that is on disk. Returns the record's
   /// number.
   uint64_t Put(std::string_view key, std::string_view value = "value") {
-    shard->BeginTurn();
+    shard->BeginIteration();
     batch_.PutString(0, shard->keys().Ref(key), value, kNoDeadline);
     const uint64_t sequence = shard->Commit(batch_);
-    shard->EndTurn();
+    shard->EndIteration();
     machine.Settle();
     return sequence;
   }
@@ -65,10 +65,10 @@ class PersistentShard {
   /// Advances time by `span_ms`, with the turns and the housekeeping of a server.
   void Pass(TimeMs span_ms) {
     for (; span_ms >= 0; span_ms -= 10) {
-      shard->BeginTurn();
+      shard->BeginIteration();
       persistence->Housekeep();
       persistence->Step();
-      shard->EndTurn();
+      shard->EndIteration();
       machine.Settle();
       machine.clock.Advance(10);
     }

@@ -16,7 +16,7 @@ class SeededRandom final : public Random {
     auto* bytes = static_cast<unsigned char*>(out);
     for (size_t i = 0; i < size_bytes; ++i) bytes[i] = static_cast<unsigned char>(engine_());
   }
-  [[nodiscard]] uint64_t Draw() override { return engine_(); }
+  [[nodiscard]] uint64_t Next() override { return engine_(); }
 
  private:
   std::mt19937_64 engine_;

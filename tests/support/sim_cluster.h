@@ -131,8 +131,8 @@ class SimCluster::Machine final : public Network, public Scheduler {
                                       std::function<void(Result<StreamPtr>)> done) override;
   // Scheduler
   [[nodiscard]] std::unique_ptr<Timer> MakeTimer(std::function<void()> fire) override;
-  void SetTurn(std::function<bool()> turn) override { turn_ = std::move(turn); }
-  void RequestTurn() override { WakeAt(0); }
+  void SetIteration(std::function<bool()> turn) override { turn_ = std::move(turn); }
+  void RequestIteration() override { WakeAt(0); }
   void SetPollPause(uint32_t /*pause_us*/) override {}
 
  private:

@@ -27,7 +27,7 @@ void SimDisk::Begin(std::function<void()> end, std::function<void()> kill, uint8
     ++counts_.slow;
   }
   calls_.push_back(
-      {next_number_++, due_us, random_.Draw(), kinds, std::move(end), std::move(kill)});
+      {next_number_++, due_us, random_.Next(), kinds, std::move(end), std::move(kill)});
 }
 
 bool SimDisk::Poll() {

@@ -153,8 +153,8 @@ class SimNetwork final : public Network, public Scheduler {
   [[nodiscard]] std::unique_ptr<Timer> MakeTimer(std::function<void()> fire) override {
     return std::make_unique<SimTimer>(*this, std::move(fire));
   }
-  void SetTurn(std::function<bool()> turn) override { turn_ = std::move(turn); }
-  void RequestTurn() override { requested_ = true; }
+  void SetIteration(std::function<bool()> turn) override { turn_ = std::move(turn); }
+  void RequestIteration() override { requested_ = true; }
   void SetPollPause(uint32_t /*pause_us*/) override {}  // all input arrives at once
 
  private:

@@ -101,7 +101,7 @@ MAY_INCLUDE = {
                                     "redis_compat/tracking", "redis_compat/modules/sessions",
                                     "redis_compat/script", "store/snapshot", "store/shard",
                                     "store/rows", "redis_compat/dispatch/script_runner.h",
-                                    "store/cluster/slots/slot_rest.h", "store/restore",
+                                    "store/cluster/slots/migration_pause.h", "store/restore",
                                     "store/cluster/logins", "store/cluster/topology"],
     "redis_compat/migrate": ["redis_compat/command", "redis_compat/dispatch", "redis_compat/resp",
                              "store/snapshot", "store/rdb", "store/keyspace", "store/op",

@@ -16,12 +16,12 @@
 namespace cloakroom {
 namespace {
 
-constexpr int kSurveyEachMs = 500;
-constexpr int kFailedSurveysMax = 12;  // in a row; a failover or a quick restart is over by then
+constexpr int kScanEachMs = 500;
+constexpr int kFailedScansMax = 12;  // in a row; a failover or a quick restart is over by then
 constexpr std::string_view kRemovedWarning = "This node was removed";
 
 /// What the wanted nodes tell at one moment.
-struct Survey {
+struct ClusterScan {
   Endpoint member;               // the one with the newest topology
   ClusterReport report;          // of `member`; without a cluster if there is no member
   std::vector<std::string> ids;  // of those that answer
@@ -39,7 +39,7 @@ struct Survey {
 };
 
 /// A part of the work. It returns what it waits for, or an empty text when it is done.
-using Stage = std::function<Result<std::string>(const Survey&)>;
+using Stage = std::function<Result<std::string>(const ClusterScan&)>;
 
 std::string AddressOf(const Endpoint& node) { return fmt::format("{}:{}", node.host, node.port); }
 
@@ -92,8 +92,8 @@ Result<std::vector<Endpoint>> EndpointsOf(const Endpoint& known, const WantedClu
 ///                         that is joining may not know the account yet
 ///           kWrongPass    all that answer deny access
 ///           kInvalid      two of them are the same node, or a TLS file is unusable
-Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
-  Survey survey;
+Result<ClusterScan> ScanCluster(const std::vector<Endpoint>& nodes) {
+  ClusterScan scan;
   std::string denial;
   for (const Endpoint& node : nodes) {
     Result<ClusterReport> report = ReportOf(node);
@@ -102,40 +102,37 @@ Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
       if (const std::string& why = report.error().message;
           denial.empty() && IsDenial(report.error()))
         denial = why.starts_with(node.Address()) ? why : node.Address() + ": " + why;
-      survey.trouble =
-          fmt::format("{} does not answer: {}", AddressOf(node), report.error().message);
+      scan.trouble = fmt::format("{} does not answer: {}", AddressOf(node), report.error().message);
       continue;
     }
-    if (std::ranges::count(survey.ids, report->self) > 0)
+    if (std::ranges::count(scan.ids, report->self) > 0)
       return Fail(Code::kInvalid, "{} is listed twice", AddressOf(node));
-    survey.ids.push_back(report->self);
+    scan.ids.push_back(report->self);
     if (report->cluster.empty() || report->Find(report->self) == nullptr) {
       const std::string why = report->warnings.empty() ? "" : report->warnings.front();
-      if (report->cluster.empty()) ++survey.clusterless;
-      if (why.starts_with(kRemovedWarning)) survey.removed.push_back(node);
-      if (survey.trouble.empty()) survey.trouble = fmt::format("{}: {}", AddressOf(node), why);
-    } else if (!survey.report.cluster.empty() && report->cluster != survey.report.cluster) {
+      if (report->cluster.empty()) ++scan.clusterless;
+      if (why.starts_with(kRemovedWarning)) scan.removed.push_back(node);
+      if (scan.trouble.empty()) scan.trouble = fmt::format("{}: {}", AddressOf(node), why);
+    } else if (!scan.report.cluster.empty() && report->cluster != scan.report.cluster) {
       return Fail(Code::kUnavailable, "{} and {} belong to different clusters",
-                  AddressOf(survey.member), AddressOf(node));
-    } else if (survey.report.cluster.empty() || report->version > survey.report.version) {
-      survey.member = node;
-      survey.report = std::move(*report);
+                  AddressOf(scan.member), AddressOf(node));
+    } else if (scan.report.cluster.empty() || report->version > scan.report.version) {
+      scan.member = node;
+      scan.report = std::move(*report);
     }
   }
   if (!denial.empty())
-    return Fail(survey.ids.empty() ? Code::kWrongPass : Code::kUnavailable, "{}", denial);
-  for (const ClusterReport::Node& node : survey.report.nodes) {
-    if (std::ranges::count(survey.ids, node.id) > 0) continue;
+    return Fail(scan.ids.empty() ? Code::kWrongPass : Code::kUnavailable, "{}", denial);
+  for (const ClusterReport::Node& node : scan.report.nodes) {
+    if (std::ranges::count(scan.ids, node.id) > 0) continue;
     const bool is_named = std::ranges::any_of(nodes, std::bind_front(IsAt, node));
-    (is_named ? survey.replaced : survey.further).push_back(node);
+    (is_named ? scan.replaced : scan.further).push_back(node);
   }
   // A node that just started from an old directory does not know yet that it was removed.
-  const auto is_listed = [&survey](const std::string& id) {
-    return survey.report.Find(id) != nullptr;
-  };
-  if (survey.trouble.empty() && !std::ranges::all_of(survey.ids, is_listed))
-    survey.trouble = "a node has not joined yet";
-  return survey;
+  const auto is_listed = [&scan](const std::string& id) { return scan.report.Find(id) != nullptr; };
+  if (scan.trouble.empty() && !std::ranges::all_of(scan.ids, is_listed))
+    scan.trouble = "a node has not joined yet";
+  return scan;
 }
 
 /// Runs each stage until it is done. No stage runs again after that: a command that still waits
@@ -143,15 +140,15 @@ Result<Survey> TakeSurvey(const std::vector<Endpoint>& nodes) {
 Result<void> RunStages(const std::vector<Endpoint>& nodes, std::initializer_list<Stage> stages) {
   Progress progress("the cluster");
   for (const Stage& stage : stages) {
-    for (int failed = 0;; poll(nullptr, 0, kSurveyEachMs)) {
-      const Result<Survey> survey = TakeSurvey(nodes);
+    for (int failed = 0;; poll(nullptr, 0, kScanEachMs)) {
+      const Result<ClusterScan> scan = ScanCluster(nodes);
       const Result<std::string> awaited =
-          survey ? stage(*survey) : Result<std::string>(tl::unexpected(survey.error()));
+          scan ? stage(*scan) : Result<std::string>(tl::unexpected(scan.error()));
       if (awaited && awaited->empty()) break;
       failed = awaited ? 0 : failed + 1;
       if (awaited)
         progress.Show(std::nullopt, "waiting: " + *awaited);
-      else if (failed == kFailedSurveysMax || awaited.error().code == Code::kInvalid ||
+      else if (failed == kFailedScansMax || awaited.error().code == Code::kInvalid ||
                awaited.error().code == Code::kWrongPass)
         return tl::unexpected(awaited.error());
     }
@@ -163,7 +160,7 @@ Result<void> RunStages(const std::vector<Endpoint>& nodes, std::initializer_list
 /// Whether each node stays down or outside of any cluster for several seconds. A node that rejects
 /// the login or the TLS handshake is not down.
 bool HasNoCluster(const std::vector<Endpoint>& nodes) {
-  for (int round = 0; round < kFailedSurveysMax; ++round, poll(nullptr, 0, kSurveyEachMs)) {
+  for (int round = 0; round < kFailedScansMax; ++round, poll(nullptr, 0, kScanEachMs)) {
     for (const Endpoint& node : nodes) {
       if (!Link::Connect({.host = node.host, .port = node.port})) continue;
       const Result<ClusterReport> report = ReportOf(node);
@@ -176,7 +173,7 @@ bool HasNoCluster(const std::vector<Endpoint>& nodes) {
 size_t ShardsOf(const WantedCluster& wanted) { return wanted.nodes.size() / (wanted.replicas + 1); }
 
 Result<void> SetNumber(const Endpoint& member, const char* noun, size_t number) {
-  TRY_VOID(AskPatiently(member, {"CLUSTER", "SET", noun, std::to_string(number)}));
+  TRY_VOID(CallWithProgress(member, {"CLUSTER", "SET", noun, std::to_string(number)}));
   return {};
 }
 
@@ -188,56 +185,56 @@ std::string WithState(std::string what, const ClusterReport& report) {
 
 /// Founds the cluster if there is none. Limits its shards, because nodes that are meant as replicas
 /// would make further ones.
-Result<std::string> FoundAndLimit(const Survey& survey, const std::vector<Endpoint>& nodes,
+Result<std::string> FoundAndLimit(const ClusterScan& scan, const std::vector<Endpoint>& nodes,
                                   size_t shards) {
-  const bool founds = survey.clusterless == nodes.size();
-  if (!founds && survey.report.cluster.empty()) return survey.trouble;
-  if (founds) TRY_VOID(AskPatiently(nodes.front(), {"CLUSTER", "CREATE"}));
-  if (survey.further.empty())
-    TRY_VOID(SetNumber(founds ? nodes.front() : survey.member, "SHARDS", shards));
+  const bool founds = scan.clusterless == nodes.size();
+  if (!founds && scan.report.cluster.empty()) return scan.trouble;
+  if (founds) TRY_VOID(CallWithProgress(nodes.front(), {"CLUSTER", "CREATE"}));
+  if (scan.further.empty())
+    TRY_VOID(SetNumber(founds ? nodes.front() : scan.member, "SHARDS", shards));
   return std::string();
 }
 
 /// Waits for all nodes. With fewer, more replicas would cost a shard.
-Result<std::string> Gather(const Survey& survey, const WantedCluster& wanted) {
-  if (survey.ids.size() == wanted.nodes.size()) {
-    for (const Endpoint& node : survey.removed) {
+Result<std::string> Gather(const ClusterScan& scan, const WantedCluster& wanted) {
+  if (scan.ids.size() == wanted.nodes.size()) {
+    for (const Endpoint& node : scan.removed) {
       fmt::print(stderr, "{} was removed, and is shut down: it joins when it starts again\n",
                  AddressOf(node));
-      static_cast<void>(AskPatiently(node, {"SHUTDOWN"}));  // which has no reply
+      static_cast<void>(CallWithProgress(node, {"SHUTDOWN"}));  // which has no reply
     }
   }
-  if (survey.trouble.empty() && survey.further.empty())
-    TRY_VOID(SetNumber(survey.member, "REPLICAS", wanted.replicas));
-  return survey.trouble;
+  if (scan.trouble.empty() && scan.further.empty())
+    TRY_VOID(SetNumber(scan.member, "REPLICAS", wanted.replicas));
+  return scan.trouble;
 }
 
 /// Forgets the nodes that were replaced, and sets the rules. Old versions refuse those, so this
 /// may have to wait for the end of a rollout.
-std::string ForgetAndSetRules(const Survey& survey, const ClusterRules& rules) {
-  if (!survey.trouble.empty()) return survey.trouble;
-  for (const ClusterReport::Node& node : survey.replaced) {
-    const auto gone = AskPatiently(survey.member, {"CLUSTER", "FORGET", node.id});
+std::string ForgetAndSetRules(const ClusterScan& scan, const ClusterRules& rules) {
+  if (!scan.trouble.empty()) return scan.trouble;
+  for (const ClusterReport::Node& node : scan.replaced) {
+    const auto gone = CallWithProgress(scan.member, {"CLUSTER", "FORGET", node.id});
     if (!gone) return gone.error().message;
     fmt::print(stderr, "the former node at {} is forgotten\n", NameOf(node));
   }
   if (rules.role.empty() && rules.multi.empty() && rules.events.empty()) return {};
-  const Result<std::string> set = SetRules(survey.member, rules);
+  const Result<std::string> set = SetRules(scan.member, rules);
   return set ? std::string() : set.error().message;
 }
 
 /// What the shards lack. Empty: nothing.
-std::string WhyNotSettled(const Survey& survey, const WantedCluster& wanted) {
-  if (!survey.trouble.empty()) return survey.trouble;
-  const ClusterReport& report = survey.report;
-  const bool has_size = survey.further.empty();
+std::string WhyNotSettled(const ClusterScan& scan, const WantedCluster& wanted) {
+  if (!scan.trouble.empty()) return scan.trouble;
+  const ClusterReport& report = scan.report;
+  const bool has_size = scan.further.empty();
   if (has_size && report.shards.size() != ShardsOf(wanted))
     return WithState(
         fmt::format("there are {} shards instead of {}", report.shards.size(), ShardsOf(wanted)),
         report);
   for (const ClusterReport::Shard& shard : report.shards) {
     const auto copies = std::ranges::count_if(report.nodes, [&shard](const auto& node) {
-      return node.shard == shard.id && node.in_step;
+      return node.shard == shard.id && node.in_sync;
     });
     if (shard.leaves) return WithState(fmt::format("shard {} is being removed", shard.id), report);
     if (shard.primary.empty() || (has_size && std::cmp_less_equal(copies, wanted.replicas)))
@@ -254,24 +251,24 @@ std::string WhyNotSettled(const Survey& survey, const WantedCluster& wanted) {
 Result<std::string> ApplyCluster(const Endpoint& known, const WantedCluster& wanted) {
   TRY(const std::vector<Endpoint> nodes, EndpointsOf(known, wanted));
   std::string text;
-  const Stage settle = [&](const Survey& survey) -> Result<std::string> {
-    if (std::string why = WhyNotSettled(survey, wanted); !why.empty()) return why;
-    text = fmt::format("the cluster has {} shards\n", survey.report.shards.size());
-    if (!survey.further.empty()) {
+  const Stage settle = [&](const ClusterScan& scan) -> Result<std::string> {
+    if (std::string why = WhyNotSettled(scan, wanted); !why.empty()) return why;
+    text = fmt::format("the cluster has {} shards\n", scan.report.shards.size());
+    if (!scan.further.empty()) {
       text += fmt::format("its size stays as it is, because it also has {}; see cluster shrink\n",
-                          NameOf(survey.further.front()));
+                          NameOf(scan.further.front()));
       return std::string();
     }
-    TRY_VOID(SetNumber(survey.member, "SHARDS", 0));  // nodes that are added make shards again
+    TRY_VOID(SetNumber(scan.member, "SHARDS", 0));  // nodes that are added make shards again
     // Without replicas, a single node is how a shard is added. Older versions lack the setting.
-    if (wanted.replicas > 0) static_cast<void>(SetNumber(survey.member, "NODES", nodes.size()));
+    if (wanted.replicas > 0) static_cast<void>(SetNumber(scan.member, "NODES", nodes.size()));
     return std::string();
   };
   TRY_VOID(RunStages(
       nodes,
-      {[&](const Survey& survey) { return FoundAndLimit(survey, nodes, ShardsOf(wanted)); },
-       [&](const Survey& survey) { return Gather(survey, wanted); },
-       [&](const Survey& survey) { return ForgetAndSetRules(survey, wanted.rules); }, settle}));
+      {[&](const ClusterScan& scan) { return FoundAndLimit(scan, nodes, ShardsOf(wanted)); },
+       [&](const ClusterScan& scan) { return Gather(scan, wanted); },
+       [&](const ClusterScan& scan) { return ForgetAndSetRules(scan, wanted.rules); }, settle}));
   return text;
 }
 
@@ -281,19 +278,19 @@ Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wa
   const size_t shards = ShardsOf(wanted);
   // Reduce the shard count first, so that the cluster checks capacity for all removed shards
   // together. Removing nodes first would check only one shard at a time.
-  const Stage limit = [&](const Survey& survey) -> Result<std::string> {
-    if (survey.IsWithin(nodes.size())) return std::string();
-    if (!survey.trouble.empty()) return Fail(Code::kUnavailable, "{}", survey.trouble);
-    if (survey.report.moves_stopped && survey.report.shards.size() > shards)
+  const Stage limit = [&](const ClusterScan& scan) -> Result<std::string> {
+    if (scan.IsWithin(nodes.size())) return std::string();
+    if (!scan.trouble.empty()) return Fail(Code::kUnavailable, "{}", scan.trouble);
+    if (scan.report.moves_stopped && scan.report.shards.size() > shards)
       return Fail(Code::kUnavailable, "slot migration is stopped: run cluster rebalance");
-    TRY_VOID(SetNumber(survey.member, "SHARDS", shards));
-    TRY_VOID(SetNumber(survey.member, "REPLICAS", wanted.replicas));
+    TRY_VOID(SetNumber(scan.member, "SHARDS", shards));
+    TRY_VOID(SetNumber(scan.member, "REPLICAS", wanted.replicas));
     return std::string();
   };
-  const Stage remove = [&](const Survey& survey) -> Result<std::string> {
-    const ClusterReport& report = survey.report;
-    if (survey.IsWithin(nodes.size())) return std::string();
-    if (!survey.trouble.empty()) return Fail(Code::kUnavailable, "{}", survey.trouble);
+  const Stage remove = [&](const ClusterScan& scan) -> Result<std::string> {
+    const ClusterReport& report = scan.report;
+    if (scan.IsWithin(nodes.size())) return std::string();
+    if (!scan.trouble.empty()) return Fail(Code::kUnavailable, "{}", scan.trouble);
     if (std::cmp_greater(std::ranges::count(report.shards, false, &ClusterReport::Shard::leaves),
                          shards))
       return Fail(Code::kUnavailable, "another client has raised the shard limit above {}", shards);
@@ -301,10 +298,10 @@ Result<std::string> ShrinkCluster(const Endpoint& known, const WantedCluster& wa
       return WithState("slots are migrating to the remaining shards", report);
     // Remove nodes without data first, so that they do not replace the replicas removed later.
     const ClusterReport::Node& next =
-        *std::ranges::min_element(survey.further, {}, &ClusterReport::Node::in_step);
-    TRY_VOID(AskPatiently(survey.member, {"CLUSTER", "FORGET", next.id}));
+        *std::ranges::min_element(scan.further, {}, &ClusterReport::Node::in_sync);
+    TRY_VOID(CallWithProgress(scan.member, {"CLUSTER", "FORGET", next.id}));
     fmt::print(stderr, "{} is no longer in the cluster\n", NameOf(next));
-    return survey.further.size() == 1 ? "" : "more nodes have to be removed";
+    return scan.further.size() == 1 ? "" : "more nodes have to be removed";
   };
   TRY_VOID(RunStages(nodes, {limit, remove}));
   return fmt::format("the cluster has no nodes besides these {}\n", nodes.size());

@@ -127,7 +127,7 @@ Result<void> AwaitShards(const LocalClusterOptions& options) {
 /// Whether the node has had contact with all others, and reports all replicas as in sync.
 bool IsWhole(const ClusterReport& report) {
   return std::all_of(report.nodes.begin(), report.nodes.end(), [](const ClusterReport::Node& node) {
-    return node.silent_ms && (!node.shard || node.in_step);
+    return node.since_contact_ms && (!node.shard || node.in_sync);
   });
 }
 
@@ -163,8 +163,9 @@ Result<void> Found(const LocalClusterOptions& options) {
               std::to_string(self == nullptr ? 0 : self->link_port)};
     }
     if (!report.cluster.empty()) continue;
-    TRY_VOID(AskPatiently(LocalEndpoint(port),
-                          i == 0 ? std::vector<std::string>{"CLUSTER", "CREATE"} : meet, kFormsMs));
+    TRY_VOID(CallWithProgress(LocalEndpoint(port),
+                              i == 0 ? std::vector<std::string>{"CLUSTER", "CREATE"} : meet,
+                              kFormsMs));
   }
   if (options.nodes >= 2 * (1 + options.replicas)) TRY_VOID(AwaitShards(options));
   return AwaitCalm(options);

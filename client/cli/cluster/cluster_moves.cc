@@ -54,7 +54,7 @@ Result<std::string> ChangeShare(const Endpoint& endpoint, const char* command,
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
   TRY(const ClusterReport::Shard shard, ShardNamed(report, name));
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", command, std::to_string(shard.id), value}));
+  TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", command, std::to_string(shard.id), value}));
   TRY_VOID(AwaitMoves(endpoint));
   TRY(const ClusterReport after, AskReport(link));
   TRY(const ClusterReport::Shard now, ShardNamed(after, std::to_string(shard.id)));
@@ -77,13 +77,13 @@ Result<std::string> Abandon(const Endpoint& endpoint, const std::string& name) {
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
   TRY(const ClusterReport::Shard shard, ShardNamed(report, name));
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "ABANDON", std::to_string(shard.id)}));
+  TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "ABANDON", std::to_string(shard.id)}));
   TRY_VOID(AwaitMoves(endpoint));
   return fmt::format("shard {} and its data are given up, and others have its slots\n", shard.id);
 }
 
 Result<std::string> Rebalance(const Endpoint& endpoint, bool stops) {
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", stops ? "NO" : "YES"}));
+  TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "SET", "MOVES", stops ? "NO" : "YES"}));
   if (stops) return std::string("no slot moves until cluster rebalance is called again\n");
   TRY_VOID(AwaitMoves(endpoint));
   return std::string("each shard has its share of the slots\n");
@@ -91,7 +91,7 @@ Result<std::string> Rebalance(const Endpoint& endpoint, bool stops) {
 
 /// Has no slot move from now on.
 Result<void> StopMoves(const Endpoint& endpoint, Link& link) {
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", "NO"}));
+  TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "SET", "MOVES", "NO"}));
   for (Progress progress("running slot migrations");;) {
     TRY(const ClusterReport report, AskReport(link));
     const bool any = std::any_of(report.shards.begin(), report.shards.end(),
@@ -105,17 +105,17 @@ Result<void> StopMoves(const Endpoint& endpoint, Link& link) {
 /// Saves a backup of the shard whose primary is `node`.
 Result<std::string> BackUpShard(const Endpoint& endpoint, const ClusterReport::Shard& shard,
                                 const ClusterReport::Node& node, const std::string& name) {
-  const auto saved = AskPatiently(EndpointOf(node, endpoint), {"BACKUP", name});
+  const auto saved = CallWithProgress(EndpointOf(node, endpoint), {"BACKUP", name});
   if (!saved) return Fail(saved.error().code, "{}: {}", NameOf(node), saved.error().message);
   return fmt::format("shard {}: {} in the backup-dir of {}\n", shard.id, name, NameOf(node));
 }
 
 /// Saves the shards one by one, for nodes that cannot take a consistent backup.
-Result<std::string> BackUpInTurn(const Endpoint& endpoint, Link& link, const std::string& name) {
+Result<std::string> BackUpOneByOne(const Endpoint& endpoint, Link& link, const std::string& name) {
   TRY(const ClusterReport report, AskReport(link));
   const auto is_down = [&report](const ClusterReport::Shard& shard) {
     const ClusterReport::Node* const primary = report.Find(shard.primary);
-    return primary == nullptr || primary->silent_ms > kDownPrimaryMs;
+    return primary == nullptr || primary->since_contact_ms > kDownPrimaryMs;
   };
   // A slot that moves between two backups would be in both, or in none. But the move of a shard
   // that is down never ends, and the backup is incomplete anyway.
@@ -134,7 +134,7 @@ Result<std::string> BackUpInTurn(const Endpoint& endpoint, Link& link, const std
       done = tl::unexpected(saved.error());
   }
   const bool had_moves = stops_moves && !report.moves_stopped;
-  if (had_moves) TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", "MOVES", "YES"}));
+  if (had_moves) TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "SET", "MOVES", "YES"}));
   if (done) return text;
   return Fail(done.error().code, "{}{}{}", done.error().message,
               text.empty() ? "" : ". These files were saved, but are not a complete backup:\n",
@@ -147,7 +147,7 @@ Result<std::string> SalvageShards(const Endpoint& endpoint, const std::string& n
                                   const std::string& cause) {
   fmt::print(stderr, "warning: {}, so the shards are saved one after the other\n", cause);
   TRY(Link link, Link::Open(endpoint));
-  TRY(std::string files, BackUpInTurn(endpoint, link, name));
+  TRY(std::string files, BackUpOneByOne(endpoint, link, name));
   if (std::ranges::count(files, '\n') == 1) return files;
   return Fail(Code::kUnavailable,
               "These files are not one consistent cut. Run table check after restoring them:\n{}",
@@ -158,13 +158,13 @@ Result<std::string> BackUp(const Endpoint& endpoint, const std::string& pattern)
   TRY(Link link, Link::Open(endpoint));
   TRY(const std::string name, NameWithDate(link, pattern));
   for (int attempt = 1;; ++attempt) {
-    Result<std::string> saved = AskPatiently(endpoint, {"BACKUP", name, "CLUSTER"});
+    Result<std::string> saved = CallWithProgress(endpoint, {"BACKUP", name, "CLUSTER"});
     const std::string error = saved ? "" : saved.error().message;
     if (error.starts_with("ERR unknown option") || error.starts_with("ERR A consistent backup")) {
       fmt::print(stderr,
                  "warning: a node has version 0.2.0 or older, so the backup is not one consistent "
                  "cut. Run table check after restoring it\n");
-      return BackUpInTurn(endpoint, link, name);
+      return BackUpOneByOne(endpoint, link, name);
     }
     if (error.ends_with("No consistent cut was possible"))
       return SalvageShards(endpoint, name, error);
@@ -187,7 +187,7 @@ Result<std::string> SetRules(const Endpoint& endpoint, const ClusterRules& rules
   std::string text;
   for (const auto& [arg, value] : labels) {
     if (value.empty()) continue;
-    TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "SET", std::string(arg), value}));
+    TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "SET", std::string(arg), value}));
     if (arg != "replicas" && arg != "shards") text += fmt::format("{} is {}\n", arg, value);
   }
   if (rules.replicas.empty() && rules.shards.empty()) return text;

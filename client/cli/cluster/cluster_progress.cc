@@ -87,8 +87,8 @@ void Progress::Show(const ClusterReport& report) {
   if (has_bar_) fmt::print(stderr, "\r{}\x1b[K", Bar(report, most_slots_, most_bytes_));
 }
 
-Result<std::string> AskPatiently(const Endpoint& endpoint, const std::vector<std::string>& args,
-                                 int quiet_ms) {
+Result<std::string> CallWithProgress(const Endpoint& endpoint, const std::vector<std::string>& args,
+                                     int quiet_ms) {
   TRY(Link link, Link::Open(endpoint));
   // What TLS sends after its handshake must not be taken for the beginning of the reply.
   if (endpoint.tls) TRY_VOID(link.Call(std::vector<std::string>{"PING"}));

@@ -50,8 +50,8 @@ class Progress {
 
 /// Sends a long-running command to `endpoint`, shows its progress, and returns the reply's text.
 ///   errors  see Link::Open and AskNode
-[[nodiscard]] Result<std::string> AskPatiently(const Endpoint& endpoint,
-                                               const std::vector<std::string>& args,
-                                               int quiet_ms = Progress::kQuietMs);
+[[nodiscard]] Result<std::string> CallWithProgress(const Endpoint& endpoint,
+                                                   const std::vector<std::string>& args,
+                                                   int quiet_ms = Progress::kQuietMs);
 
 }  // namespace cloakroom

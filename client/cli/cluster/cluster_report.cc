@@ -59,11 +59,11 @@ ClusterReport::Node ReadNode(const Json& object) {
   node.role = Text(object, "role");
   if (Member(object, "shard").is_number_unsigned()) node.shard = Number(object, "shard");
   node.votes = Flag(object, "voter");
-  node.in_step = Flag(object, "in_step");
+  node.in_sync = Flag(object, "in_step");
   node.reads = Flag(object, "reads");
   node.no_failover = Flag(object, "no_failover");
   if (Member(object, "silent_ms").is_number_unsigned())
-    node.silent_ms = static_cast<int64_t>(Number(object, "silent_ms"));
+    node.since_contact_ms = static_cast<int64_t>(Number(object, "silent_ms"));
   if (object.contains("newest") && object["newest"].is_number())
     node.newest = Number(object, "newest");
   node.newest_epoch = Number(object, "newest_epoch");
@@ -94,12 +94,12 @@ std::string InSmallLetters(std::string_view text) {
 }
 
 /// Formats the time since the last contact with a node, to fit a column.
-std::string Silence(const ClusterReport& report, const ClusterReport::Node& node) {
+std::string SinceContactText(const ClusterReport& report, const ClusterReport::Node& node) {
   if (node.id == report.self) return "-";
-  if (!node.silent_ms) return "never heard";
+  if (!node.since_contact_ms) return "never heard";
   constexpr int64_t kSecondsFromMs = 10'000;
-  if (*node.silent_ms < kSecondsFromMs) return fmt::format("{} ms", *node.silent_ms);
-  return fmt::format("{} s", *node.silent_ms / 1000);
+  if (*node.since_contact_ms < kSecondsFromMs) return fmt::format("{} ms", *node.since_contact_ms);
+  return fmt::format("{} s", *node.since_contact_ms / 1000);
 }
 
 std::string HoldingsOf(const ClusterReport::Shard& shard) {
@@ -206,9 +206,9 @@ std::string ClusterTables(const ClusterReport& report) {
       rows.push_back({NameOf(node), node.id.substr(0, kShownIdDigits), node.role,
                       node.shard ? std::to_string(*node.shard) : "-", node.votes ? "yes" : "no",
                       !has_data      ? "-"
-                      : node.in_step ? "yes"
+                      : node.in_sync ? "yes"
                                      : "no",
-                      Silence(report, node),
+                      SinceContactText(report, node),
                       has_data && node.newest ? std::to_string(*node.newest) : "-"});
     }
     if (std::ranges::any_of(report.nodes, &ClusterReport::Node::reads)) {

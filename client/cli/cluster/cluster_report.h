@@ -21,12 +21,12 @@ struct ClusterReport {
     std::string role;               // primary, replica, witness or spare
     std::optional<uint64_t> shard;  // the shard whose data the node stores
     bool votes = false;
-    bool in_step = false;
+    bool in_sync = false;
     bool reads = false;  // a replica that serves session reads
     bool no_failover = false;
-    std::optional<int64_t> silent_ms;  // time since the last contact; nullopt: never
-    std::optional<uint64_t> newest;    // the node's last log record; nullopt: unknown
-    uint64_t newest_epoch = 0;         // that record's epoch; set only for the reporting node
+    std::optional<int64_t> since_contact_ms;  // time since the last contact; nullopt: never
+    std::optional<uint64_t> newest;           // the node's last log record; nullopt: unknown
+    uint64_t newest_epoch = 0;  // that record's epoch; set only for the reporting node
   };
   struct Shard {
     uint64_t id = 0;

@@ -95,7 +95,7 @@ class NodeExam {
       return *std::move(report);
     }
     // A server for other machines needs no certificate for its loopback address.
-    if (!IsLoopbackOnly(endpoint.host) || IsLoopbackOnly(facts_["bind"]))
+    if (!IsLoopbackOnly(endpoint.host) || IsLoopbackOnly(fields_["bind"]))
       CheckName(endpoint, endpoint.host);
     if (report.error().message.ends_with("cluster support disabled"))
       CheckSingleServer(*link);
@@ -109,7 +109,7 @@ class NodeExam {
     if (endpoint.password.ends_with('\n') || endpoint.password.ends_with('\r'))
       Add("password", "The password that doctor was given ends with a newline",
           "Remove the newline from the file or Secret that it comes from");
-    if (!endpoint.tls || !facts_.contains("server_time_usec")) return;
+    if (!endpoint.tls || !fields_.contains("server_time_usec")) return;
     for (const std::string& path : {endpoint.tls->ca_file, endpoint.tls->cert_file}) {
       std::ifstream file(path);
       const auto expiry = FileExpiryOf({path, {std::istreambuf_iterator<char>(file), {}}});
@@ -130,7 +130,7 @@ class NodeExam {
       same->nodes.push_back(name_);
   }
 
-  [[nodiscard]] const std::string& version() { return facts_["cloakroom_version"]; }
+  [[nodiscard]] const std::string& version() { return fields_["cloakroom_version"]; }
 
  private:
   /// Turns the failure to check `subject` into a finding. Returns whether there was none.
@@ -147,7 +147,7 @@ class NodeExam {
     TRY(const std::string text, AskNode(link, {"INFO", "default", "warnings"}));
     for (const absl::string_view line : absl::StrSplit(text, "\r\n"))
       if (const size_t colon = line.find(':'); colon != line.npos)
-        facts_.emplace(line.substr(0, colon), line.substr(colon + 1));
+        fields_.emplace(line.substr(0, colon), line.substr(colon + 1));
     if (version().empty()) return Fail(Code::kUnavailable, "it is not a Cloakroom server");
     return {};
   }
@@ -156,14 +156,14 @@ class NodeExam {
   Result<void> ReadOptions(Link& link) {
     TRY(const auto pairs, AskStrings(link, {"CONFIG", "GET", "port", "tls-port", "bind", "admin-*",
                                             "cluster-*", "appendonly", "appendfsync"}));
-    for (size_t i = 0; i + 1 < pairs.size(); i += 2) facts_[pairs[i]] = pairs[i + 1];
+    for (size_t i = 0; i + 1 < pairs.size(); i += 2) fields_[pairs[i]] = pairs[i + 1];
     return {};
   }
 
   /// 0 if the node has not reported it.
   int64_t Number(const std::string& name) {
     int64_t number = 0;
-    return ParseInteger(facts_[name], number) ? number : 0;
+    return ParseInteger(fields_[name], number) ? number : 0;
   }
 
   void CheckTls() {
@@ -173,7 +173,7 @@ class NodeExam {
     // A node without warnings, as of version 0.3.0, reports only its own certificates.
     for (const char* const role : {"server", "client"}) {
       const std::string field = fmt::format("tls_{}_cert_expires_in_seconds", role);
-      if (!facts_.contains("warning_count") && facts_.contains(field) &&
+      if (!fields_.contains("warning_count") && fields_.contains(field) &&
           Number(field) < kExpiryNoticeMs / 1000)
         Add("tls", fmt::format("The {} certificate has expired, or will within a week", role),
             "Replace its files, and run CONFIG SET tls-auto-reload-interval 60");
@@ -197,21 +197,21 @@ class NodeExam {
 
   /// Adds what the node has found by itself.
   void CheckWarnings() {
-    if (!facts_.contains("warning_count"))
+    if (!fields_.contains("warning_count"))
       return Add("unchecked", "Cannot check certificates, secrets, copy-out and refusals",
                  "Upgrade the node, and use an account that is not limited to keys or namespaces");
     for (int64_t i = 0; i < Number("warning_count"); ++i) {
       const std::string field = fmt::format("warning_{}_", i);
-      if (!facts_.contains(field + "kind")) break;
-      const std::string kind = facts_[field + "kind"];
+      if (!fields_.contains(field + "kind")) break;
+      const std::string kind = fields_[field + "kind"];
       has_address_warning_ = has_address_warning_ || kind == "tls_address";
-      Add(kind.substr(0, kind.find('_')), facts_[field + "problem"], facts_[field + "remedy"]);
+      Add(kind.substr(0, kind.find('_')), fields_[field + "problem"], fields_[field + "remedy"]);
     }
   }
 
   /// Anonymous sessions are evicted to free space, so only user sessions can exhaust a quota.
   void CheckQuotas() {
-    for (const auto& [ns, text] : facts_) {
+    for (const auto& [ns, text] : fields_) {
       if (!text.starts_with("live=")) continue;
       std::map<std::string, std::string> figures =
           absl::StrSplit(absl::StrReplaceAll(text, {{"=", ","}}), ',');
@@ -233,7 +233,7 @@ class NodeExam {
   }
 
   void CheckMemory() {
-    if (facts_["cluster-witness"] == "yes") return;
+    if (fields_["cluster-witness"] == "yes") return;
     const int64_t limit = Number("maxmemory");
     int64_t available = Number("total_system_memory");
     if (const int64_t cgroup = Number("cgroup_memory_limit"))
@@ -243,11 +243,11 @@ class NodeExam {
           "Set maxmemory to at most 75 % of the memory of the machine or container");
     else if (Number("used_memory") > limit / 10 * 9)
       Add("memory", "Over 90 % of maxmemory is in use", "Raise maxmemory, or add a shard");
-    if (facts_["maxmemory_policy"] != "noeviction")
+    if (fields_["maxmemory_policy"] != "noeviction")
       Add("memory", "A full node evicts keys and sessions", "Set maxmemory-policy noeviction");
-    if (facts_["appendonly"] != "yes")
+    if (fields_["appendonly"] != "yes")
       Add("persistence", "The log is off, so a crash loses recent writes", "Set appendonly yes");
-    else if (facts_["appendfsync"] == "no")
+    else if (fields_["appendfsync"] == "no")
       Add("persistence", "The log is not synced to disk", "Set appendfsync everysec");
   }
 
@@ -256,8 +256,8 @@ class NodeExam {
       Add("persistence", "The node is loading its data", "Wait, and run doctor again");
     for (const char* const field :
          {"disk_status", "aof_last_write_status", "rdb_last_bgsave_status"})
-      if (facts_.contains(field) && facts_[field] != "ok")
-        Add("persistence", fmt::format("Writing to disk fails: {} is {}", field, facts_[field]),
+      if (fields_.contains(field) && fields_[field] != "ok")
+        Add("persistence", fmt::format("Writing to disk fails: {} is {}", field, fields_[field]),
             "Free space or repair the disk; the node's log has the error");
   }
 
@@ -265,7 +265,7 @@ class NodeExam {
     if (Number("admin-port") == 0)
       Add("monitoring", "The node serves no metrics",
           "Set admin-port 9121, restart, and have Prometheus scrape it");
-    else if (IsLoopbackOnly(facts_["admin-bind"]) && !IsLoopbackOnly(facts_["bind"]))
+    else if (IsLoopbackOnly(fields_["admin-bind"]) && !IsLoopbackOnly(fields_["bind"]))
       Add("monitoring", "Other machines cannot read the metrics",
           "Set admin-bind to the node's private address, and restart");
   }
@@ -315,7 +315,7 @@ class NodeExam {
     constexpr const char* kRemedy =
         "Run cloakroom-cli backup create DIR daily, by cloakroom-backup.timer or the chart's "
         "backup.enabled. If that is set up, read its log";
-    if (!facts_.contains("last_backup_time"))
+    if (!fields_.contains("last_backup_time"))
       return Add(
           "unchecked",
           fmt::format("Cannot check backups and disk: version {} does not report them", version()),
@@ -326,7 +326,7 @@ class NodeExam {
     else if (taken_s < Number("server_time_usec") / 1'000'000 - kBackupAgeHoursMax * 3600)
       Add("backups", fmt::format("The last backup is over {} hours old", kBackupAgeHoursMax),
           kRemedy);
-    if (facts_["last_backup_status"] != "ok")
+    if (fields_["last_backup_status"] != "ok")
       Add("backups", "The last BACKUP has failed",
           "Fix the error in the node's log, and repeat it");
   }
@@ -334,10 +334,10 @@ class NodeExam {
   void CheckSingleServer(Link& link) {
     if (const Result<std::string> size = AskNode(link, {"DBSIZE"}); !size)
       Checked("the data", tl::unexpected(size.error()));  // as during an unfinished restore
-    if (facts_["role"] == "master" && Number("connected_slaves") == 0)
+    if (fields_["role"] == "master" && Number("connected_slaves") == 0)
       Add("cluster", "This server has no replica, so nothing can take over",
           "Run a cluster of three nodes");
-    if (facts_["master_link_status"] == "down")
+    if (fields_["master_link_status"] == "down")
       Add("cluster", "This replica has lost its primary",
           "Fix what master_link_error in INFO replication reports");
   }
@@ -353,7 +353,7 @@ class NodeExam {
                                 "cluster set --replicas 1 or more");
     }
     if (report.moves_stopped) Add("cluster", "Slot migration is stopped", "Run cluster rebalance");
-    if (facts_.contains("cluster-secret-file") && facts_["cluster-secret-file"].empty())
+    if (fields_.contains("cluster-secret-file") && fields_["cluster-secret-file"].empty())
       Add("cluster", "Traffic between nodes is neither authenticated nor encrypted",
           "Set cluster-secret-file on all nodes; cluster secret prints a secret");
     const auto shares_machine = [&report](const ClusterReport::Node& node) {
@@ -365,7 +365,7 @@ class NodeExam {
 
   Diagnosis& diagnosis_;
   const std::string name_;
-  std::map<std::string, std::string> facts_;  // fields of INFO, and options
+  std::map<std::string, std::string> fields_;  // fields of INFO, and options
   bool has_address_warning_ = false;
 };
 

@@ -57,8 +57,8 @@ Result<void> RunBackupCreate(const Endpoint& endpoint, const std::string& direct
   progress.Say(TextTable({BackupHeadings(), BackupRow(backup, {})}) + "\nsaved in " + backup.path,
                stdout);
   std::fflush(stdout);
-  if (const Result<std::string> noted = ReportBackup(endpoint); !noted)
-    progress.Say("warning: the server has not recorded the backup: " + noted.error().message);
+  if (const Result<std::string> recorded = ReportBackup(endpoint); !recorded)
+    progress.Say("warning: the server has not recorded the backup: " + recorded.error().message);
   if (keep == 0) return {};
   return PruneBackups(directory, backup, keep,
                       [&progress](const std::string& line) { progress.Say(line); });

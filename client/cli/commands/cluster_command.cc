@@ -53,7 +53,7 @@ tl::unexpected<Error> NotInCluster(const Endpoint& endpoint, const ClusterReport
 
 Result<std::string> Create(const Endpoint& endpoint) {
   TRY(Link link, Link::Open(endpoint));
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "CREATE"}));
+  TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "CREATE"}));
   TRY(const ClusterReport report, AskReport(link));
   // Scripts may match the line that a pipe gets.
   return fmt::format("{} cluster {} with this node; cluster add adds others\n",
@@ -101,7 +101,7 @@ Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
   joins.host = split->host;
   joins.port = split->port;
   joins.socket.clear();
-  const auto joined = AskPatiently(
+  const auto joined = CallWithProgress(
       joins,
       {"CLUSTER", "MEET", self->host, std::to_string(self->port), std::to_string(self->link_port)});
   if (!joined) {
@@ -128,16 +128,16 @@ Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bo
                 "another one with -h and -p",
                 NameOf(node));
   // Without a value it may have joined a moment ago, or have been dead for long.
-  const bool is_heard = node.silent_ms && *node.silent_ms <= kDeadAfterMs;
-  if (is_dead && is_heard)
+  const bool is_reachable = node.since_contact_ms && *node.since_contact_ms <= kDeadAfterMs;
+  if (is_dead && is_reachable)
     return Fail(Code::kUnavailable, "{} is alive: use cluster remove, which moves its roles first",
                 NameOf(node));
-  if (!is_dead && node.silent_ms && !is_heard)
+  if (!is_dead && node.since_contact_ms && !is_reachable)
     return Fail(
         Code::kUnavailable,
         "{} is unreachable: start it again, or use cluster forget if it is permanently lost",
         NameOf(node));
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "FORGET", node.id}));
+  TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "FORGET", node.id}));
   TRY_VOID(AwaitMoves(endpoint));
   return fmt::format("{} is no longer in the cluster\n", NameOf(node));
 }
@@ -148,7 +148,7 @@ Result<ClusterReport::Node> BestReplica(const ClusterReport& report) {
   const ClusterReport::Node* best = nullptr;
   for (const ClusterReport::Node& node : report.nodes) {
     const bool is_near = self == nullptr || !self->shard || node.shard == self->shard;
-    const bool can = node.role == "replica" && node.in_step && node.silent_ms && is_near;
+    const bool can = node.role == "replica" && node.in_sync && node.since_contact_ms && is_near;
     if (can && (best == nullptr || std::pair(!node.no_failover, node.newest) >
                                        std::pair(!best->no_failover, best->newest)))
       best = &node;
@@ -164,7 +164,7 @@ Result<std::string> Failover(const Endpoint& endpoint, const std::string& name) 
   TRY(const ClusterReport report, AskReport(link));
   if (report.cluster.empty()) return NotInCluster(endpoint, report);
   TRY(const ClusterReport::Node node, name.empty() ? BestReplica(report) : NodeNamed(report, name));
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "FAILOVER", "TO", node.id}));
+  TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "FAILOVER", "TO", node.id}));
   return fmt::format("{} is the primary\n", NameOf(node));
 }
 
@@ -174,7 +174,7 @@ Result<std::string> Recover(const Endpoint& endpoint) {
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
   const ClusterReport::Node* const self = report.Find(report.self);
-  std::string silent;
+  std::string unreachable;
   for (const ClusterReport::Node& node : report.nodes) {
     if (report.shards.size() > 1) break;  // the node refuses, and says what to do instead
     if (self == nullptr || node.id == report.self || node.role == "witness") continue;
@@ -185,7 +185,7 @@ Result<std::string> Recover(const Endpoint& endpoint) {
     const ClusterReport::Node* const its_self =
         its_report ? its_report->Find(its_report->self) : nullptr;
     if (its_self == nullptr) {
-      silent += (silent.empty() ? "" : ", ") + NameOf(node);
+      unreachable += (unreachable.empty() ? "" : ", ") + NameOf(node);
     } else if (std::pair(its_self->newest_epoch, its_self->newest) >
                std::pair(self->newest_epoch, self->newest)) {
       return Fail(Code::kUnavailable,
@@ -193,11 +193,11 @@ Result<std::string> Recover(const Endpoint& endpoint) {
                   NameOf(node), NameOf(*self));
     }
   }
-  TRY_VOID(AskPatiently(endpoint, {"CLUSTER", "RECOVER"}));
+  TRY_VOID(CallWithProgress(endpoint, {"CLUSTER", "RECOVER"}));
   std::string text = "a new cluster has begun with this node and its data\n";
-  if (!silent.empty())
-    text +=
-        fmt::format("what only {} had is not in it, and may include confirmed writes\n", silent);
+  if (!unreachable.empty())
+    text += fmt::format("what only {} had is not in it, and may include confirmed writes\n",
+                        unreachable);
   return text + "start the other nodes with empty directories, and add them with cluster add\n";
 }
 

@@ -12,17 +12,17 @@ namespace cloakroom {
 namespace {
 
 console::Membership MembershipOf(std::string_view status, const Endpoint& known) {
-  constexpr int64_t kHeardMs = 1000;
+  constexpr int64_t kReachableMs = 1000;
   const Result<ClusterReport> report = ReadClusterReport(status);
   console::Membership membership;
   if (!report || report->cluster.empty()) return membership;
   int balance = 0;
   for (const ClusterReport::Node& node : report->nodes) {
     membership.nodes.push_back(EndpointOf(node, known));
-    if (node.votes) balance += node.silent_ms.value_or(kHeardMs) < kHeardMs ? 1 : -1;
+    if (node.votes) balance += node.since_contact_ms.value_or(kReachableMs) < kReachableMs ? 1 : -1;
   }
   membership.version = report->version;
-  membership.hears_quorum = balance > 0;
+  membership.reaches_quorum = balance > 0;
   return membership;
 }
 

@@ -93,7 +93,7 @@ Result<copy_in::TargetView> ViewOfTarget(std::string_view status) {
     view.addresses.emplace_back(node.host, node.port);
     if (node.role != "replica") continue;
     view.is_of_replica |= node.id == report.self;
-    if (node.in_step && node.shard) replicated.insert(*node.shard);
+    if (node.in_sync && node.shard) replicated.insert(*node.shard);
   }
   view.replicated_shards = replicated.size();
   return view;

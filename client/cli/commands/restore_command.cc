@@ -13,7 +13,7 @@
 #include "client/cli/cluster/cluster_progress.h"
 #include "client/cli/table/requests.h"
 #include "redis_compat/command/client_state.h"
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "store/base/text/utf8.h"
 #include "store/cluster/topology/topology.h"
 #include "store/restore/restore_driver.h"
@@ -207,7 +207,7 @@ Result<void> RunBackupRestore(Endpoint endpoint, const RestoreArguments& argumen
   const RestoreLink link{clock,
                          [&connection](const auto& commands) { return connection.Call(commands); },
                          [](TimeMs span_ms) { poll(nullptr, 0, static_cast<int>(span_ms)); }};
-  TargetShards target(link, std::make_unique<UvRandom>()->Draw());
+  TargetShards target(link, std::make_unique<UvRandom>()->Next());
   std::string accounts;
   Result<RestoreReport> report =
       arguments.abort ? AbortRestore(target)

@@ -156,7 +156,7 @@ Result<std::string> Simulate(const RingArguments& arguments) {
   TRY(RingSimulation simulation, RingSimulation::Make(strategies, change.before, change.after,
                                                       static_cast<uint32_t>(arguments.vnodes)));
   if (arguments.keys.empty()) {
-    AddDrawnKeys(simulation, static_cast<uint64_t>(arguments.count), arguments.seed);
+    AddRandomKeys(simulation, static_cast<uint64_t>(arguments.count), arguments.seed);
   } else {
     TRY_VOID(AddKeys(simulation, arguments.keys));
   }

@@ -125,16 +125,16 @@ Result<void> ReadMappings(const std::vector<std::string>& args, tables::FileOpti
   return {};
 }
 
-void NoteUnusedOptions(const CLI::App& command, const TableArguments& a) {
-  const auto note = [&command](std::initializer_list<const char*> names, const char* where) {
+void WarnOfUnusedOptions(const CLI::App& command, const TableArguments& a) {
+  const auto warn = [&command](std::initializer_list<const char*> names, const char* where) {
     for (const char* const name : names)
       if (const CLI::Option* option = command.get_option_no_throw(name); option && !option->empty())
         fmt::print(stderr, "cloakroom-cli: note: {} has no effect {}\n", name, where);
   };
   if (a.kind == "users")
-    note({"--default-state", "--dates", "--time-unit", "--zone", "--rows"}, "on users");
-  if (a.kind == "friends") note({"--keep-case"}, "on friends");
-  if (a.in.only_checks) note({"--refused", "--connections", "--retry-timeout"}, "with --dry-run");
+    warn({"--default-state", "--dates", "--time-unit", "--zone", "--rows"}, "on users");
+  if (a.kind == "friends") warn({"--keep-case"}, "on friends");
+  if (a.in.only_checks) warn({"--refused", "--connections", "--retry-timeout"}, "with --dry-run");
 }
 
 /// Sets the options whose values are given as text.
@@ -249,7 +249,7 @@ int RunTableCommand(const Endpoint& endpoint, const std::vector<std::string>& ar
   const CLI::App& command = *app.get_subcommands().front();
   a.in.file.has_no_header = command.get_name() == "import" && command.count("--header-line") > 0 &&
                             a.in.file.header_line == 0;
-  NoteUnusedOptions(command, a);
+  WarnOfUnusedOptions(command, a);
   const Result<tables::Outcome> outcome = RunOnTable(command.get_name(), kind, a);
   if (!outcome) {
     fmt::print(stderr, "cloakroom-cli: {}\n", outcome.error().message);

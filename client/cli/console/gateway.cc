@@ -136,7 +136,7 @@ void Gateway::LogIn(const HttpRequest& request, const RespondHttp& respond) {
 /// An account without a password takes any. So the node that has taken one must refuse another.
 void Gateway::AdmitIfProtected(NodeLinks& node, const Account& account,
                                const RespondHttp& respond) {
-  node.Ask({account.user, DrawSecret(env_.random)}, {},
+  node.Ask({account.user, RandomSecret(env_.random)}, {},
            [this, account, respond](const Replies& taken) {
              if (taken || account.password.empty())
                return respond(
@@ -148,7 +148,7 @@ void Gateway::AdmitIfProtected(NodeLinks& node, const Account& account,
 
 void Gateway::Admit(const Account& account, const RespondHttp& respond) {
   env_.nodes.Discover(account, [this, account, respond](bool discovers) {
-    const std::string ticket = "Bearer " + DrawSecret(env_.random);
+    const std::string ticket = "Bearer " + RandomSecret(env_.random);
     logins_.Add(ticket, {account, Now(), Now(), discovers});
     if (discovers) upkeep_->Start(kUpkeepMs);
     respond(Response(200, ticket));

@@ -41,7 +41,7 @@ class Gateway {
   const Reach reach_;
   std::optional<Account> own_;
   Logins logins_;
-  LoginBrake brake_;
+  LoginThrottle brake_;
   std::unique_ptr<Timer> upkeep_;
 };
 

@@ -19,7 +19,7 @@ constexpr size_t kAddressesMax = 10'000;  // further ones count as one
 
 }  // namespace
 
-std::string DrawSecret(Random& random) {
+std::string RandomSecret(Random& random) {
   std::string bytes(24, '\0');
   random.Fill(bytes.data(), bytes.size());
   return absl::WebSafeBase64Escape(bytes);
@@ -53,11 +53,11 @@ const Logins::Login* Logins::Discoverer() const {
   return best;
 }
 
-TimeMs LoginBrake::Attempt(const std::string& address, TimeMs now) {
+TimeMs LoginThrottle::Attempt(const std::string& address, TimeMs now) {
   std::erase_if(addresses_,
                 [now](const auto& each) { return now >= each.second.last + kForgetMs; });
-  const bool has_room = addresses_.size() < kAddressesMax || addresses_.contains(address);
-  Failures& failures = addresses_[has_room ? address : ""];
+  const bool has_capacity = addresses_.size() < kAddressesMax || addresses_.contains(address);
+  Failures& failures = addresses_[has_capacity ? address : ""];
   if (failures.count >= kFreeFailures) {
     const TimeMs pause =
         std::min(kMinuteMs, TimeMs{1000} << std::min(failures.count - kFreeFailures, 6));
@@ -67,7 +67,7 @@ TimeMs LoginBrake::Attempt(const std::string& address, TimeMs now) {
   return 0;
 }
 
-void LoginBrake::Forgive(const std::string& address) {
+void LoginThrottle::Forgive(const std::string& address) {
   const auto found = addresses_.find(address);
   if (found == addresses_.end()) return;
   found->second.last = found->second.before_last;

@@ -11,7 +11,7 @@
 namespace cloakroom::console {
 
 /// Returns 192 random bits, encoded as text.
-[[nodiscard]] std::string DrawSecret(Random& random);
+[[nodiscard]] std::string RandomSecret(Random& random);
 
 /// The active console logins, keyed by ticket. Times come from a monotonic clock.
 class Logins {
@@ -38,7 +38,7 @@ class Logins {
 
 /// Throttles password guessing per client address. An attempt counts as failed from the moment
 /// it starts, so parallel attempts gain nothing.
-class LoginBrake {
+class LoginThrottle {
  public:
   /// Counts an attempt and returns 0, or returns how long the address must still wait.
   [[nodiscard]] TimeMs Attempt(const std::string& address, TimeMs now);

@@ -92,7 +92,7 @@ void Nodes::Learn(const std::vector<Answer>& statuses) {
   List cut_off;
   for (const Answer& answer : statuses) {
     Membership told = read_(TextIn(*answer.replies.front()));
-    if (!told.hears_quorum) cut_off.push_back(answer.node);
+    if (!told.reaches_quorum) cut_off.push_back(answer.node);
     if (told.version > newest.version) newest = std::move(told);
   }
   if (newest.nodes.empty()) return;

@@ -14,7 +14,7 @@ namespace cloakroom::console {
 struct Membership {
   uint64_t version = 0;
   std::vector<Endpoint> nodes;
-  bool hears_quorum = false;
+  bool reaches_quorum = false;
 };
 /// Parses a CLUSTER STATUS reply.
 using ReadStatus = std::function<Membership(std::string_view text)>;

@@ -100,7 +100,7 @@ Result<void> KeyCopier::TakeOver(uint32_t db, const std::vector<std::string>& ke
     return Fail(Code::kInvalid,
                 "the target has a key {} (db {}) that this copy did not write; --replace "
                 "overwrites such keys",
-                ShownKey(keys.front()), db);
+                RedactedKey(keys.front()), db);
   for (const std::string& key : keys) ledger_.Add(db, key);
   return target_.Verify();
 }
@@ -127,7 +127,7 @@ Result<void> KeyCopier::Settle(uint32_t db, const ArgList& restored, const ArgLi
     if (reply) continue;
     const Error& error = reply.error();
     if (error.code == Code::kUnavailable) return tl::unexpected(error);
-    return Fail(error.code, "key {} (db {}) is refused by {}", ShownKey(key), db, error.message);
+    return Fail(error.code, "key {} (db {}) is refused by {}", RedactedKey(key), db, error.message);
   }
   TRY_VOID(peer.Drain());
   for (const std::string_view key : gone) ledger_.Remove(db, key);

@@ -18,7 +18,7 @@ namespace cloakroom::copy_in {
 namespace {
 
 constexpr TimeMs kRoundMs = 10;      // between two rounds that copy changes
-constexpr TimeMs kSurveyMs = 250;    // between two looks at the source's nodes and offsets
+constexpr TimeMs kScanMs = 250;      // between two looks at the source's nodes and offsets
 constexpr TimeMs kSliceMs = 250;     // of scanning, before changes are copied again
 constexpr TimeMs kRetryMs = 250;     // after an error
 constexpr TimeMs kStillMs = 1000;    // without a write, before the copy is finished
@@ -31,7 +31,7 @@ class LiveCopy {
  public:
   explicit LiveCopy(const Options& options)
       : options_(options),
-        changes_(registry_, {options.refuse_unsupported, UvRandom().Draw()}),
+        changes_(registry_, {options.refuse_unsupported, UvRandom().Next()}),
         streams_(loop_, changes_, options.source, options.refuse_unsupported),
         source_(options.source),
         target_(options.target, options.read_view),
@@ -63,7 +63,7 @@ class LiveCopy {
   }
 
  private:
-  enum class Stage : uint8_t { kDumps, kCopying, kInStep, kSealed, kDone };
+  enum class Stage : uint8_t { kDumps, kCopying, kInSync, kSealed, kDone };
   /// A scan of one database of a primary.
   struct Walk {
     PeerAddress primary;
@@ -91,7 +91,7 @@ class LiveCopy {
     if (failed_) TRY_VOID(Recover());
     if (stage_ == Stage::kSealed) return End();
     const TimeMs began_ms = Now();
-    TRY(const bool has_all, began_ms - surveyed_ms_ >= kSurveyMs ? Survey() : false);
+    TRY(const bool has_all, began_ms - scanned_ms_ >= kScanMs ? ScanNodes() : false);
     TRY_VOID(streams_.Check());
     if (stage_ == Stage::kDumps && streams_.CountWaiting() > 0) return Rest(kRoundMs);
     if (stage_ == Stage::kDumps) stage_ = Stage::kCopying;
@@ -99,14 +99,14 @@ class LiveCopy {
     opened_ids_ = source_.ids();
     TRY_VOID(CopyChanges());
     if (sweep_ || !walks_.empty() || !unwalked_.empty()) return Scan();
-    if (has_all) TRY_VOID(InStep(began_ms));
+    if (has_all) TRY_VOID(InSync(began_ms));
     // A large value that changes all the time must not keep the source busy with DUMP.
     const auto rest_ms = static_cast<TimeMs>(copier_.TakeLargest() / kRestBytesPerMs);
     return Rest(std::clamp(rest_ms, kRoundMs, finishing_ ? kStillMs : kRestMsMax));
   }
 
   /// Follows the current primaries. Returns whether all their writes so far have been recorded.
-  [[nodiscard]] Result<bool> Survey() {
+  [[nodiscard]] Result<bool> ScanNodes() {
     TRY_VOID(source_.Discover());
     const std::vector<PeerAddress>& primaries = source_.primaries();
     if (streams_.Follow(primaries)) SweepAgain();
@@ -115,16 +115,16 @@ class LiveCopy {
     };
     std::erase_if(unwalked_, is_gone);
     std::erase_if(walks_, [&](const Walk& walk) { return is_gone(walk.primary); });
-    TRY_VOID(target_.Survey());
+    TRY_VOID(target_.DiscoverNodes());
     TRY_VOID(target_.Verify());
     std::vector<Source::Offset> offsets;
     for (const PeerAddress& primary : primaries) {
       TRY(offsets.emplace_back(), source_.OffsetOf(primary));
     }
-    surveyed_ms_ = Now();
+    scanned_ms_ = Now();
     for (size_t i = 0; i < primaries.size(); ++i)
       while (!streams_.HasReached(primaries[i], offsets[i])) {
-        if (streams_.CountWaiting() > 0 || Now() - surveyed_ms_ > 4 * kSurveyMs) return false;
+        if (streams_.CountWaiting() > 0 || Now() - scanned_ms_ > 4 * kScanMs) return false;
         TRY_VOID(Rest(1));
       }
     return true;
@@ -132,7 +132,7 @@ class LiveCopy {
 
   void SweepAgain() {
     sweep_.emplace();
-    if (stage_ == Stage::kInStep) stage_ = Stage::kCopying;
+    if (stage_ == Stage::kInSync) stage_ = Stage::kCopying;
   }
 
   void WalkAgain(const std::vector<PeerAddress>& primaries) {
@@ -154,7 +154,7 @@ class LiveCopy {
       TRY(const bool any_written, CopyAll(db, keys));
       if (!any_written) continue;
       written_ms_ = Now();
-      if (finishing_ && stage_ == Stage::kInStep && !std::exchange(told_of_writes_, true))
+      if (finishing_ && stage_ == Stage::kInSync && !std::exchange(told_of_writes_, true))
         options_.display.print("The source still gets writes. The copy ends after the last one.");
     }
     changed_.clear();
@@ -211,9 +211,9 @@ class LiveCopy {
   }
 
   /// Called when all that the source had at `then_ms` has arrived.
-  [[nodiscard]] Result<void> InStep(TimeMs then_ms) {
+  [[nodiscard]] Result<void> InSync(TimeMs then_ms) {
     arrived_ms_ = then_ms;
-    if (std::exchange(stage_, Stage::kInStep) != Stage::kInStep) {
+    if (std::exchange(stage_, Stage::kInSync) != Stage::kInSync) {
       written_ms_ = Now();  // a scan does not tell writes from old keys
       // Scripts wait for the line that a pipe gets.
       options_.display.print(
@@ -246,7 +246,7 @@ class LiveCopy {
     for (const auto& [db, keys] : std::exchange(changed_, {}))
       for (const std::string& key : keys) changes_.Add(db, key);
     failed_ = true;
-    surveyed_ms_ = 0;
+    scanned_ms_ = 0;
     source_.Close();
     return Rest(target_.Close() ? kLingerMs : kRetryMs);
   }
@@ -288,7 +288,7 @@ class LiveCopy {
     if (sweep_)
       return show(static_cast<double>(sweep_->next_slot) / kSlotCount,
                   "looking for keys that the source has deleted");
-    if (stage_ < Stage::kInStep) {
+    if (stage_ < Stage::kInSync) {
       const uint64_t total = std::max<uint64_t>({keys_to_walk_, walked_keys_, 1});
       return show(static_cast<double>(walked_keys_) / static_cast<double>(total),
                   fmt::format("copying: {} of {} keys", walked_keys_, keys_to_walk_));
@@ -327,7 +327,7 @@ class LiveCopy {
   bool failed_ = false;  // the connections were dropped after an error
   std::string trouble_;  // the last error; empty: a round has succeeded since
   TimeMs trouble_since_ms_ = 0;
-  TimeMs surveyed_ms_ = 0;
+  TimeMs scanned_ms_ = 0;
   TimeMs arrived_ms_ = 0;  // all writes before this time have arrived
   TimeMs written_ms_ = 0;  // when the last write was copied
   TimeMs shown_ms_ = 0;

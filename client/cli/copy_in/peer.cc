@@ -120,7 +120,7 @@ tl::unexpected<Error> Peer::Refusal(const redisReply& reply) {
   failed_ = true;
   const std::string_view text = TextIn(reply);
   const bool passes = std::ranges::count(kPassingErrors, text.substr(0, text.find(' '))) > 0;
-  return Fail(passes ? Code::kUnavailable : Code::kVerbatim, "{}: {}", name(), ShownAnswer(text));
+  return Fail(passes ? Code::kUnavailable : Code::kVerbatim, "{}: {}", name(), RedactedReply(text));
 }
 
 Result<TimeMs> Peer::Time() {

@@ -34,16 +34,16 @@ Streams::Streams(UvLoop& loop, MigrationTarget& changes, const Endpoint& login,
   options_.user = login.user;
   options_.password = login.password;
   options_.refuse_unsupported = refuse_unsupported;
-  loop_.SetTurn([this] {
+  loop_.SetIteration([this] {
     bool more = false;
-    for (const Followed& each : followed_) more |= each.link->Turn();
+    for (const Followed& each : followed_) more |= each.link->Iterate();
     return more;
   });
 }
 
 Streams::~Streams() {
   followed_.clear();
-  loop_.SetTurn({});
+  loop_.SetIteration({});
 }
 
 Result<void> Streams::UseTls(const TlsOptions& options) {

@@ -33,7 +33,7 @@ Result<void> Target::Greet() {
   return Fail(Code::kInvalid, "{} is a replica: use its primary instead", peer_.name());
 }
 
-Result<void> Target::Survey() {
+Result<void> Target::DiscoverNodes() {
   if (!view_) return {};
   TRY(const std::string text, peer_.Text({"CLUSTER", "STATUS"}));
   TRY(TargetView view, read_view_(text));
@@ -49,7 +49,7 @@ Result<void> Target::Survey() {
 }
 
 Result<void> Target::Reconnect() {
-  if (!view_ || (!peer_.failed() && Survey())) return {};
+  if (!view_ || (!peer_.failed() && DiscoverNodes())) return {};
   std::vector<Endpoint> endpoints;
   for (const auto& [host, port] : view_->addresses) {
     Endpoint& endpoint = endpoints.emplace_back(first_);
@@ -66,7 +66,7 @@ Result<void> Target::Reconnect() {
   Result<void> done;
   for (const Endpoint& endpoint : endpoints) {
     peer_ = Peer(endpoint);
-    done = Survey();
+    done = DiscoverNodes();
     if (done) return {};
   }
   return Fail(Code::kUnavailable, "no node of the target answers: {}", done.error().message);
@@ -89,7 +89,7 @@ Result<void> Target::Verify() {
 
 // WAIT answers the least of all shards, so it tells nothing if one of them has no replica.
 Result<void> Target::AwaitReplicas() {
-  TRY_VOID(Survey());
+  TRY_VOID(DiscoverNodes());
   if (!view_) return {};
   if (view_->replicated_shards > 0) {
     TRY(const ReplyPtr count, peer_.Call({"WAIT", "1", "2000"}));

@@ -32,7 +32,7 @@ class Target {
   [[nodiscard]] Result<void> AwaitReplicas();
   /// Refreshes the list of the cluster's nodes.
   ///   errors  kUnavailable  another node must be used
-  [[nodiscard]] Result<void> Survey();
+  [[nodiscard]] Result<void> DiscoverNodes();
 
   [[nodiscard]] Peer& peer() { return peer_; }
 

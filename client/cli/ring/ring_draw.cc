@@ -37,8 +37,8 @@ std::string Colour(size_t index) {
   return fmt::format("hsl({:.0f}, {}%, {}%)", hue, 45 + index % 3 * 12, 42 + index % 4 * 8);
 }
 
-std::string At(double turn, double radius) {
-  const double angle = (turn - 0.25) * 2 * std::numbers::pi;
+std::string At(double fraction, double radius) {
+  const double angle = (fraction - 0.25) * 2 * std::numbers::pi;
   return fmt::format("{:.2f} {:.2f}", kCentreX + radius * std::cos(angle),
                      kCentreY + radius * std::sin(angle));
 }

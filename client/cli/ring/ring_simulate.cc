@@ -80,7 +80,7 @@ std::vector<ShardingOutcome> RingSimulation::Outcomes() const {
   return outcomes;
 }
 
-void AddDrawnKeys(RingSimulation& simulation, uint64_t count, uint64_t seed) {
+void AddRandomKeys(RingSimulation& simulation, uint64_t count, uint64_t seed) {
   constexpr char kDigits[] = "0123456789abcdef";
   char key[] = "session:0000000000000000";
   uint64_t state = seed;

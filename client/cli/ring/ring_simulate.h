@@ -64,7 +64,7 @@ class RingSimulation {
 
 /// Adds `count` distinct pseudorandom keys, each "session:" and 16 hex digits. The generator is
 /// SplitMix64 (Steele, Lea and Flood, 2014), which yields each 64-bit value once.
-void AddDrawnKeys(RingSimulation& simulation, uint64_t count, uint64_t seed);
+void AddRandomKeys(RingSimulation& simulation, uint64_t count, uint64_t seed);
 
 /// Formats three lines: `moved N of M`, `optimum N` and `largest A before, B after`.
 [[nodiscard]] std::string OutcomeText(const ShardingOutcome& outcome);

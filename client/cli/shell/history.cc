@@ -86,8 +86,8 @@ std::string HistoryLine(const Registry& registry, std::vector<std::string> args,
 HistoryFile::HistoryFile() {
   if (const char* const path = std::getenv("CLOAKROOM_HISTORY"))
     path_ = path;
-  else if (const char* const home = std::getenv("HOME"))
-    path_ = std::string(home) + "/.cloakroom_history";
+  else if (const char* const user_dir = std::getenv("HOME"))
+    path_ = std::string(user_dir) + "/.cloakroom_history";
 }
 
 std::vector<std::string> HistoryFile::Load() const {

@@ -61,7 +61,7 @@ bool Leaves(const ArgList& args) {
   return EqualsIgnoreCase(args[0], "quit") || EqualsIgnoreCase(args[0], "exit");
 }
 
-bool TurnsRepliesOff(const ArgList& args) {
+bool DisablesReplies(const ArgList& args) {
   return args.size() == 3 && EqualsIgnoreCase(args[0], "client") &&
          EqualsIgnoreCase(args[1], "reply") &&
          (EqualsIgnoreCase(args[2], "off") || EqualsIgnoreCase(args[2], "skip"));
@@ -83,7 +83,7 @@ class Shell {
     }
     if (const auto code = options_.run_own(server_, args, options_.form == ReplyForm::kJson))
       return *code;
-    if (TurnsRepliesOff(args)) return Complain("CLIENT REPLY: this tool waits for each reply");
+    if (DisablesReplies(args)) return Complain("CLIENT REPLY: this tool waits for each reply");
     bool owes_hint =
         options_.form == ReplyForm::kTerminal && IsEndless(args) && !server_.in_transaction();
     const auto show = [&](const ReplyTree& reply) {

@@ -48,13 +48,13 @@ Result<void> Duplicates::Add(const Row& row) {
 }
 
 Result<std::string> Duplicates::Compare() {
-  std::string note;
+  std::string remark;
   TRY_VOID(ids_.ForEach([&](std::span<const KeyGroups::Item> group) -> Result<void> {
     for (const KeyGroups::Item& item : group.subspan(1)) {
       if (item.hash != group.front().hash)
         Refuse(item.row, {group.front().line, ""});
-      else if (note.empty() && !has_pairs_)
-        note = fmt::format(
+      else if (remark.empty() && !has_pairs_)
+        remark = fmt::format(
             "line {} is a duplicate of line {}, with the id {}; such rows give one user", item.line,
             group.front().line, Quoted(item.key));
     }
@@ -70,7 +70,7 @@ Result<std::string> Duplicates::Compare() {
     }
     return {};
   }));
-  return note;
+  return remark;
 }
 
 void Duplicates::Refuse(uint64_t row, Conflict conflict) {

@@ -140,9 +140,9 @@ Result<uint64_t> ExportFriends(const Target& target, const ExportOptions& option
   meter.Begin("exporting");
   uint64_t count = 0;
   TRY_VOID(ScanFriendRows(target, [&](const ListedRow& row) -> Result<void> {
-    if (is_one && !row.IsAtHome()) return {};
+    if (is_one && !row.IsAtOwner()) return {};
     meter.Count();
-    count += row.IsAtHome() ? 1 : 0;
+    count += row.IsAtOwner() ? 1 : 0;
     const std::string since = IsoTime(row.since);
     const std::array<std::optional<std::string_view>, 4> cells = {row.user, row.other,
                                                                   NameOf(row.state), since};

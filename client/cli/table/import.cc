@@ -47,7 +47,7 @@ class Importer {
                   "escapes and keep its names, or --old-export no",
                   NameOfSource(options_));
     if (!file_.mapping().empty()) Say("columns", file_.mapping());
-    for (const std::string& note : file_.layout().notes) Say("note", note);
+    for (const std::string& remark : file_.layout().remarks) Say("note", remark);
     TRY(const std::string repeated, duplicates_.Compare());
     if (!repeated.empty()) Say("note", repeated);
     if (!options_.only_checks) TRY_VOID(RaiseSequence(target_, largest_id_));

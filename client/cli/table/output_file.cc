@@ -23,11 +23,11 @@ tl::unexpected<Error> OutputFile::Failed() const {
 }
 
 Result<void> OutputFile::Open() {
-  struct stat facts {};
+  struct stat info {};
   int fd = -1;
   if (path_ == "-") {
     fd = dup(STDOUT_FILENO);
-  } else if (lstat(path_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
+  } else if (lstat(path_.c_str(), &info) == 0 && !S_ISREG(info.st_mode)) {
     fd = open(path_.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600);
   } else {
     partial_path_ = path_ + ".partial";

@@ -66,7 +66,7 @@ Result<void> Pipeline::SendBatch(Lane& lane) {
     Result<Link> link = OpenForPipelining(target_.endpoint);
     if (!link && (!has_connected_ || link.error().code != Code::kUnavailable))
       return tl::unexpected(link.error());
-    if (!link) return NoteFailure(lane, lane.waiting.front(), link.error().message);
+    if (!link) return RecordFailure(lane, lane.waiting.front(), link.error().message);
     lane.link = *std::move(link);
     has_connected_ = true;
   }
@@ -91,7 +91,7 @@ Result<void> Pipeline::ReceiveBatch(Lane& lane) {
     if (!reply) return Lose(lane, i, reply.error());
     if (PassesByItself(**reply)) {
       jobs[i].is_retry = true;
-      TRY_VOID(NoteFailure(lane, jobs[i], TextIn(**reply)));
+      TRY_VOID(RecordFailure(lane, jobs[i], TextIn(**reply)));
     } else {
       jobs[i].failing_since = 0;
       TRY(const Then then, handler_(jobs[i], **reply));
@@ -114,10 +114,10 @@ Result<void> Pipeline::Lose(Lane& lane, size_t done, const Error& error) {
       Queue(lane, std::move(job));
     }
   for (Job& job : later) Queue(lane, std::move(job));
-  return NoteFailure(lane, lane.waiting.front(), error.message);
+  return RecordFailure(lane, lane.waiting.front(), error.message);
 }
 
-Result<void> Pipeline::NoteFailure(Lane& lane, Job& job, std::string_view reason) {
+Result<void> Pipeline::RecordFailure(Lane& lane, Job& job, std::string_view reason) {
   const TimeMs now = Now();
   if (job.failing_since == 0) job.failing_since = now;
   lane.not_before = now + kPauseMs;

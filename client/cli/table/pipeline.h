@@ -70,7 +70,7 @@ class Pipeline {
   [[nodiscard]] Result<void> ReceiveBatch(Lane& lane);
   /// Disconnects and requeues all sent jobs, except the first `done` of the oldest batch.
   [[nodiscard]] Result<void> Lose(Lane& lane, size_t done, const Error& error);
-  [[nodiscard]] Result<void> NoteFailure(Lane& lane, Job& job, std::string_view reason);
+  [[nodiscard]] Result<void> RecordFailure(Lane& lane, Job& job, std::string_view reason);
   static void Queue(Lane& lane, Job job);
   [[nodiscard]] TimeMs Now() { return clock_.MonotonicUs() / 1000 + 1; }
 

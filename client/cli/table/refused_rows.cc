@@ -16,8 +16,8 @@ constexpr uint64_t kToldRowsMax = 20;
 
 /// Whether an import has written the file.
 bool HasRefusedRows(const std::string& path) {
-  struct stat facts {};
-  if (lstat(path.c_str(), &facts) != 0 || !S_ISREG(facts.st_mode)) return false;
+  struct stat info {};
+  if (lstat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) return false;
   const FilePtr file(std::fopen(path.c_str(), "r"));
   std::string head(kReasonColumn.size(), '\0');
   return file != nullptr && std::fread(head.data(), head.size(), 1, file.get()) == 1 &&

@@ -48,7 +48,7 @@ Result<Outcome> RepairFriends(const Target& target, int64_t& largest_id, Meter& 
                      return Pipeline::Then::kDone;
                    });
   TRY_VOID(ScanFriendRows(target, [&](const ListedRow& row) {
-    pairs += row.IsAtHome() ? 1 : 0;
+    pairs += row.IsAtOwner() ? 1 : 0;
     largest_id = std::max({largest_id, SequenceValueOf(row.user), SequenceValueOf(row.other)});
     return repairs.Add(row.other, {Request({"FRIEND.REPAIR", target.ns, row.user, row.other})});
   }));

@@ -30,7 +30,7 @@ struct ListedRow {
   TimeMs since = 0;
 
   /// Whether `user` is the smaller id, comparing first by length and then bytewise.
-  [[nodiscard]] bool IsAtHome() const {
+  [[nodiscard]] bool IsAtOwner() const {
     return user.size() != other.size() ? user.size() < other.size() : user < other;
   }
 };

@@ -123,12 +123,12 @@ class ClusterControl {
   [[nodiscard]] virtual bool WereAcksDelayed(TimeMs /*span_ms*/) const { return false; }
 
   /// What this node last received from another node.
-  struct Heard {
-    TimeMs silent_ms = -1;  // time since the last contact; -1: never
-    uint64_t newest = 0;    // the newest record that it has reported; 0: unknown
-    uint64_t epoch = 0;     // the epoch of `newest`; only for the local node
+  struct Contact {
+    TimeMs since_contact_ms = -1;  // time since the last contact; -1: never
+    uint64_t newest = 0;           // the newest record that it has reported; 0: unknown
+    uint64_t epoch = 0;            // the epoch of `newest`; only for the local node
   };
-  [[nodiscard]] virtual Heard HeardOf(NodeId node) const = 0;
+  [[nodiscard]] virtual Contact LastContact(NodeId node) const = 0;
 
   /// Whether this node is ready for clients, and how degraded the cluster is.
   [[nodiscard]] virtual ClusterHealth Health() = 0;
@@ -141,7 +141,7 @@ class ClusterControl {
     size_t queued_bytes = 0;  // not sent yet
   };
   virtual void ForEachLink(FunctionRef<void(const Link& link)> visit) const = 0;
-  /// Warnings for operators that cannot be derived from the topology and HeardOf.
+  /// Warnings for operators that cannot be derived from the topology and LastContact.
   [[nodiscard]] virtual std::vector<std::string> Warnings() const = 0;
   [[nodiscard]] virtual ClusterRequests& requests() = 0;
 };

@@ -14,14 +14,14 @@ namespace cloakroom {
 struct ClusterHealth {
   struct Shard {
     ShardId id = kNoShard;
-    bool is_served = false;     // its primary is reachable for this node's clients
-    size_t copies_in_step = 0;  // includes the primary, excludes unreachable nodes
+    bool is_served = false;       // its primary is reachable for this node's clients
+    size_t replicas_in_sync = 0;  // includes the primary, excludes unreachable nodes
   };
 
   /// Why clients should go to other nodes, or a rollout should wait. Empty: the node is ready.
   std::string why_not_ready;
-  size_t silent_nodes = 0;
-  size_t voters_heard = 0;  // reachable voters, including this node if it votes
+  size_t unreachable_nodes = 0;
+  size_t voters_reachable = 0;  // reachable voters, including this node if it votes
   bool has_quorum = false;
   size_t copies_wanted = 0;   // per shard
   std::vector<Shard> shards;  // only shards that own slots

@@ -22,7 +22,7 @@ class SharedScripts {
   [[nodiscard]] virtual bool has_peers() const = 0;
   /// Called before a script runs. Announces it to the other nodes if that is due.
   ///   mark  per-script state, which must be 0 before its first run
-  virtual void NoteRun(std::string_view sha, std::string_view text, uint64_t& mark) = 0;
+  virtual void RecordRun(std::string_view sha, std::string_view text, uint64_t& mark) = 0;
   /// Announces a script to the other nodes, whether or not it has run here.
   ///   keep  whether it stays until Flush, as after SCRIPT LOAD
   virtual void Share(std::string_view text, bool keep) = 0;

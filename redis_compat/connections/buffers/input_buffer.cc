@@ -43,7 +43,7 @@ void InputBuffer::MoveToOwn(size_t capacity) {
 
 // Doubles the capacity, so that each byte of a large request is copied O(1) times. It grows only as
 // input arrives, and not beyond the end of a request whose length is known.
-void InputBuffer::MakeRoom(size_t needed) {
+void InputBuffer::EnsureCapacity(size_t needed) {
   if (capacity_ >= end_ + ReadArena::kSpaceMin && begin_ < size()) return;  // not worth a move
   if (capacity_ > 0 && begin_ > 0) {
     std::memmove(data_, data_ + begin_, size());
@@ -52,9 +52,9 @@ void InputBuffer::MakeRoom(size_t needed) {
   }
   const size_t unread_bytes = size();
   const bool known = needed > unread_bytes;
-  const size_t room_min =
+  const size_t free_min =
       known ? std::min(needed - unread_bytes, ReadArena::kSpaceMin) : ReadArena::kSpaceMin;
-  if (capacity_ > 0 && capacity_ - end_ >= room_min) return;
+  if (capacity_ > 0 && capacity_ - end_ >= free_min) return;
   size_t capacity = std::max(2 * unread_bytes, unread_bytes + ReadArena::kSpaceMax);
   if (known) capacity = std::min(capacity, needed);
   if (capacity_ == 0) {
@@ -87,8 +87,8 @@ std::span<char> InputBuffer::Space(ReadArena& arena, size_t needed) {
   }
   if (!arena.MayAllocate()) return {};
   const size_t before = capacity_;
-  MakeRoom(needed);
-  arena.NoteAllocation(capacity_ - before);
+  EnsureCapacity(needed);
+  arena.RecordAllocation(capacity_ - before);
   return {data_ + end_, capacity_ - end_};
 }
 

@@ -37,7 +37,7 @@ class InputBuffer {
   /// Moves unread bytes out of the arena, or frees an empty buffer. Called as an iteration ends.
   void LeaveArena();
   /// Allocates now what the next Space would allocate.
-  void MakeRoom(size_t needed);
+  void EnsureCapacity(size_t needed);
   /// Frees the memory of consumed bytes.
   void ShrinkToFit() { size() == 0 ? Free() : MoveToOwn(size()); }
 

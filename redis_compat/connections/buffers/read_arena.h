@@ -40,7 +40,7 @@ class ReadArena {
 
   /// Whether a read may allocate, here or in an InputBuffer. If not, it waits for the next Reset.
   [[nodiscard]] bool MayAllocate() const { return allowance_bytes_ > 0; }
-  void NoteAllocation(size_t bytes) { allowance_bytes_ -= std::min(allowance_bytes_, bytes); }
+  void RecordAllocation(size_t bytes) { allowance_bytes_ -= std::min(allowance_bytes_, bytes); }
 
  private:
   static constexpr size_t kBlockBytes = size_t{1} << 20;

@@ -49,7 +49,7 @@ void ReplicaHolds::Left(size_t bytes) {
 
 void ReplicaHolds::TakeUndelivered(std::vector<ReplicaHold>& into) {
   for (ReplicaHold& each : waiting_)
-    if (each.undelivered.verb != nullptr) into.push_back(std::move(each));
+    if (each.undelivered.operation != nullptr) into.push_back(std::move(each));
   waiting_.clear();
 }
 

@@ -9,7 +9,7 @@ constexpr size_t kListenersUsual = 3;  // kOwnFiles includes these
 
 }  // namespace
 
-Result<FileRoom> MakeFileRoom(Process& process, const Settings& settings) {
+Result<FileCapacity> ReserveFiles(Process& process, const Settings& settings) {
   const size_t ports = settings.port != 0 && settings.tls.port != 0 ? 2 : 1;
   const size_t listeners = ports * settings.bind.size() + (settings.unix_socket.empty() ? 0 : 1);
   const size_t admin = settings.admin_port == 0 && settings.admin_socket.empty()
@@ -20,7 +20,7 @@ Result<FileRoom> MakeFileRoom(Process& process, const Settings& settings) {
   const size_t wanted = own + settings.clients_max;
   const size_t files = process.RaiseFileLimit(wanted);
   if (files > own)
-    return FileRoom{static_cast<uint32_t>(std::min(files, wanted) - own), files, wanted};
+    return FileCapacity{static_cast<uint32_t>(std::min(files, wanted) - own), files, wanted};
   return Fail(Code::kUnavailable,
               "Your current 'ulimit -n' of {} is not enough for the server to start. Please "
               "increase your open file limit to at least {}. Exiting.",

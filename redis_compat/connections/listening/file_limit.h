@@ -20,7 +20,7 @@ inline constexpr size_t kReplicaFiles = 2;
 /// How many peers can connect to admin-port.
 inline constexpr size_t kAdminConnectionsMax = 16;
 
-struct FileRoom {
+struct FileCapacity {
   uint32_t clients = 0;  // how many clients can connect, at most maxclients
   size_t files = 0;      // how many files the system allows
   size_t wanted = 0;     // how many files maxclients clients would need
@@ -29,6 +29,6 @@ struct FileRoom {
 /// Raises the open file limit to what `settings` needs, or as far as possible. A replica counts as
 /// kReplicaFiles clients. An admin-port gets additional descriptors.
 ///   errors  kUnavailable  the limit is too low for a single client
-[[nodiscard]] Result<FileRoom> MakeFileRoom(Process& process, const Settings& settings);
+[[nodiscard]] Result<FileCapacity> ReserveFiles(Process& process, const Settings& settings);
 
 }  // namespace cloakroom

@@ -37,7 +37,8 @@ bool NeedsCertificates(const ServerTls::Loaded& loaded) {
 
 void FindExpiries(ServerTls::Loaded& loaded) {
   loaded.expiries.clear();
-  const auto note = [&loaded](std::string_view role, const std::optional<CertificateExpiry>& its) {
+  const auto describe = [&loaded](std::string_view role,
+                                  const std::optional<CertificateExpiry>& its) {
     if (!its) return;
     CertificateExpiry& first = loaded.expiries.try_emplace(role, *its).first->second;
     if (its->at_ms < first.at_ms) first = *its;
@@ -46,11 +47,11 @@ void FindExpiries(ServerTls::Loaded& loaded) {
     if (!context->has_value()) continue;
     const bool is_client =
         context == &loaded.connecting && !loaded.settings.as_client.cert_file.empty();
-    if (const std::optional<CertificateFacts> own = (*context)->certificate())
-      note(is_client ? "client" : "server", CertificateExpiry{"", own->not_after_ms});
-    note("chain", ChainExpiryOf((*context)->settings()));
+    if (const std::optional<CertificateInfo> own = (*context)->certificate())
+      describe(is_client ? "client" : "server", CertificateExpiry{"", own->not_after_ms});
+    describe("chain", ChainExpiryOf((*context)->settings()));
     if (!loaded.settings.ca_file.empty() || !loaded.settings.ca_folder.empty())
-      note("ca", AuthorityExpiryOf((*context)->settings()));
+      describe("ca", AuthorityExpiryOf((*context)->settings()));
   }
 }
 
@@ -71,11 +72,11 @@ Result<void> AddCertificates(ServerTls::Loaded& loaded) {
   return MakeContexts(files, loaded);
 }
 
-std::optional<CertificateFacts> CertificateOf(const std::optional<TlsContext>& context) {
+std::optional<CertificateInfo> CertificateOf(const std::optional<TlsContext>& context) {
   return context ? context->certificate() : std::nullopt;
 }
 
-Result<void> CheckValidAt(TimeMs now, const std::optional<CertificateFacts>& certificate,
+Result<void> CheckValidAt(TimeMs now, const std::optional<CertificateInfo>& certificate,
                           std::string_view option, const std::string& path) {
   if (!certificate || (certificate->not_before_ms <= now && now < certificate->not_after_ms))
     return {};
@@ -179,7 +180,7 @@ StreamPtr ServerTls::Accept(StreamPtr stream, TlsMode tls_mode,
   auto ended = [this, from = stream->info().peer,
                 secured = std::move(secured)](const Result<TlsPeer>& peer) {
     if (!peer) return LogFailure(from, peer.error().message);
-    NotePeer(*peer);
+    RecordPeer(*peer);
     secured(*peer);
   };
   return layer_.Secure(std::move(stream), choice.side, *choice.context, std::move(ended));
@@ -194,7 +195,7 @@ void ServerTls::LogFailure(const std::string& peer, const std::string& reason) {
   Log(aloud ? LogLevel::kWarning : LogLevel::kVerbose, "TLS failed with {}: {}", peer, reason);
 }
 
-void ServerTls::NotePeer(const TlsPeer& peer) {
+void ServerTls::RecordPeer(const TlsPeer& peer) {
   if (!peer.expiry) return;
   peers_.insert_or_assign(peer.common_name + JoinText(peer.uris, " "), *peer.expiry);
   if (peers_.size() <= kPeersMax) return;
@@ -215,11 +216,11 @@ std::map<std::string_view, CertificateExpiry> ServerTls::Expiries() const {
   return all;
 }
 
-void ServerTls::ForEachFact(
+void ServerTls::ForEachInfoField(
     FunctionRef<void(std::string_view name, std::string value)> visit) const {
-  if (const std::optional<CertificateFacts> own = CertificateOf(loaded_.accepting))
+  if (const std::optional<CertificateInfo> own = CertificateOf(loaded_.accepting))
     visit("tls_server_cert_serial", own->serial);
-  if (const std::optional<CertificateFacts> own = CertificateOf(loaded_.connecting);
+  if (const std::optional<CertificateInfo> own = CertificateOf(loaded_.connecting);
       own && !loaded_.settings.as_client.cert_file.empty())
     visit("tls_client_cert_serial", own->serial);
   for (const auto& [role, expiry] : Expiries()) {

@@ -76,7 +76,7 @@ class ServerTls {
   [[nodiscard]] Result<Network*> ForCopyOut();
 
   /// Calls `visit` for each INFO field about the certificates.
-  void ForEachFact(FunctionRef<void(std::string_view name, std::string value)> visit) const;
+  void ForEachInfoField(FunctionRef<void(std::string_view name, std::string value)> visit) const;
   /// Appends the warnings about certificates.
   ///   host  the address that the cluster announces to clients; empty without a cluster
   void Warn(const std::string& host, std::vector<ServerWarning>& warnings) const;
@@ -89,7 +89,7 @@ class ServerTls {
   [[nodiscard]] Result<void> ReloadIfChanged();
   void Reload();
   void LogFailure(const std::string& peer, const std::string& reason);
-  void NotePeer(const TlsPeer& peer);
+  void RecordPeer(const TlsPeer& peer);
   [[nodiscard]] std::map<std::string_view, CertificateExpiry> Expiries() const;
 
   Clock& clock_;

@@ -40,7 +40,7 @@ void BackupCoordinator::Tick() {
     return IsOverdue() ? Retry() : BeginAttempt();
   for (Source& source : sources_) {
     if (delivers && source.is_done) continue;
-    if (now_us - source.heard_us > (delivers ? kBackupTimeoutUs : kCutSilenceUs)) {
+    if (now_us - source.last_contact_us > (delivers ? kBackupTimeoutUs : kPauseTimeoutUs)) {
       obstacle_ = Blame(source, source.node == kNoNode ? "it has no primary" : "no answer");
       is_busy_ = false;
       return delivers ? Abort(obstacle_) : Retry();
@@ -51,7 +51,7 @@ void BackupCoordinator::Tick() {
 
 void BackupCoordinator::BeginAttempt() {
   ReleaseSources();
-  info_ = {.id = context_.env.random.Draw() | 1};
+  info_ = {.id = context_.env.random.Next() | 1};
   if (phase_ == Phase::kBackoff) attempt_us_ = context_.NowUs();
   version_ = context_.version();
   if (context_.cluster == nullptr) {
@@ -70,10 +70,10 @@ void BackupCoordinator::ChooseSources(const Topology& topology) {
   std::map<ShardId, NodeId> primaries;
   for (const TopologyShard& shard : topology.shards) {
     // A drained shard may have been stopped. One that receives slots may own them already.
-    const TimeMs silent_ms = context_.cluster->HeardOf(shard.primary).silent_ms;
+    const TimeMs since_contact_ms = context_.cluster->LastContact(shard.primary).since_contact_ms;
     const auto sends_here = [&](const TopologyShard& from) { return from.transfer.to == shard.id; };
-    if ((silent_ms >= 0 && silent_ms < kStoppedShardMs) || SlotsOwnedBy(topology, shard.id).any() ||
-        std::ranges::any_of(topology.shards, sends_here))
+    if ((since_contact_ms >= 0 && since_contact_ms < kStoppedShardMs) ||
+        SlotsOwnedBy(topology, shard.id).any() || std::ranges::any_of(topology.shards, sends_here))
       primaries[shard.id] = shard.primary;
   }
   for (const auto& [shard, primary] : primaries) {
@@ -89,7 +89,7 @@ void BackupCoordinator::Enter(Phase phase) {
   if (phase == Phase::kCapture) info_.wall_ms = context_.env.clock.WallMs();
   for (Source& source : sources_) {
     source.is_done = false;
-    source.heard_us = context_.NowUs();
+    source.last_contact_us = context_.NowUs();
     Ask(source);
   }
   if (phase != Phase::kDeliver) return;
@@ -97,17 +97,17 @@ void BackupCoordinator::Enter(Phase phase) {
   if (!file_) context_.jobs.End(std::exchange(job_, kNoJob), Result<void>());
 }
 
-BackupMessage::Verb BackupCoordinator::VerbFor(const Source& source) const {
-  if (phase_ == Phase::kPrepare) return file_ ? Verb::kPrepareFile : Verb::kPrepare;
-  if (phase_ == Phase::kPause) return Verb::kPause;
-  if (phase_ == Phase::kCapture) return Verb::kCapture;
-  return file_ || !source.chunk.empty() ? Verb::kPoll : Verb::kRead;
+BackupMessage::Operation BackupCoordinator::OperationFor(const Source& source) const {
+  if (phase_ == Phase::kPrepare) return file_ ? Operation::kPrepareFile : Operation::kPrepare;
+  if (phase_ == Phase::kPause) return Operation::kPause;
+  if (phase_ == Phase::kCapture) return Operation::kCapture;
+  return file_ || !source.chunk.empty() ? Operation::kPoll : Operation::kRead;
 }
 
 void BackupCoordinator::Ask(Source& source) {
   source.asked_us = context_.NowUs();
   context_.send(source.node, {.id = info_.id,
-                              .verb = VerbFor(source),
+                              .operation = OperationFor(source),
                               .version = version_,
                               .position = source.position,
                               .amount = std::min(kChunkBytesMax, kAllChunksBytes / sources_.size()),
@@ -116,8 +116,9 @@ void BackupCoordinator::Ask(Source& source) {
 
 void BackupCoordinator::OnReply(NodeId from, const BackupMessage& reply) {
   const auto source = std::ranges::find(sources_, from, &Source::node);
-  if (reply.id != info_.id || source == sources_.end() || reply.verb != VerbFor(*source)) return;
-  source->heard_us = context_.NowUs();
+  if (reply.id != info_.id || source == sources_.end() || reply.operation != OperationFor(*source))
+    return;
+  source->last_contact_us = context_.NowUs();
   if (phase_ == Phase::kDeliver) return OnDelivery(*source, reply);
   if (reply.status != Status::kOk) {
     // A source that waits in vain for another one is not the cause.
@@ -144,7 +145,8 @@ void BackupCoordinator::OnDelivery(Source& source, const BackupMessage& reply) {
   source.position += reply.text.size();
   source.percent = reply.amount;
   source.is_done = reply.status == Status::kComplete;
-  if (source.is_done) context_.send(source.node, {.id = info_.id, .verb = Verb::kRelease});
+  if (source.is_done)
+    context_.send(source.node, {.id = info_.id, .operation = Operation::kRelease});
   if (file_ && AllDone()) return End({});
   context_.waiters.Wake(await::RemoteCall{client_});
 }
@@ -180,12 +182,12 @@ void BackupCoordinator::Retry() {
   ReleaseSources();
   phase_ = Phase::kBackoff;
   attempt_us_ = context_.NowUs() + kCutBackoffUs +
-                static_cast<int64_t>(context_.env.random.Draw() % kCutBackoffUs);
+                static_cast<int64_t>(context_.env.random.Next() % kCutBackoffUs);
 }
 
 void BackupCoordinator::ReleaseSources() {
   for (const Source& source : std::exchange(sources_, {}))
-    context_.send(source.node, {.id = info_.id, .verb = Verb::kRelease});
+    context_.send(source.node, {.id = info_.id, .operation = Operation::kRelease});
 }
 
 void BackupCoordinator::Abort(std::string_view reason) {
@@ -213,7 +215,7 @@ bool BackupCoordinator::AllDone() const { return std::ranges::all_of(sources_, &
 
 /// Whether the prepared sources have waited for the others for so long that they need a break.
 bool BackupCoordinator::IsOverdue() const {
-  return phase_ == Phase::kPrepare && context_.NowUs() - attempt_us_ > kCutSilenceUs;
+  return phase_ == Phase::kPrepare && context_.NowUs() - attempt_us_ > kPauseTimeoutUs;
 }
 
 int64_t BackupCoordinator::ReadDeadlineUs() const {

@@ -28,7 +28,7 @@ class BackupCoordinator {
   [[nodiscard]] size_t MemoryBytes() const;
 
  private:
-  using Verb = BackupMessage::Verb;
+  using Operation = BackupMessage::Operation;
   using Status = BackupMessage::Status;
   enum class Phase : uint8_t { kBackoff, kPrepare, kPause, kCapture, kDeliver, kEnded };
   /// The primary that takes the snapshot with the same index in info_.
@@ -36,7 +36,7 @@ class BackupCoordinator {
     NodeId node = kNoNode;
     bool is_done = false;  // it has completed the current phase
     int64_t asked_us = 0;
-    int64_t heard_us = 0;
+    int64_t last_contact_us = 0;
     uint64_t position = 0;  // see BackupMessage
     uint64_t percent = 0;
     std::string chunk{};  // not yet read by the client
@@ -45,7 +45,7 @@ class BackupCoordinator {
   void BeginAttempt();
   void ChooseSources(const Topology& topology);
   void Enter(Phase phase);
-  [[nodiscard]] Verb VerbFor(const Source& source) const;
+  [[nodiscard]] Operation OperationFor(const Source& source) const;
   void Ask(Source& source);
   void OnDelivery(Source& source, const BackupMessage& reply);
   void Retry();

@@ -12,12 +12,20 @@ namespace cloakroom {
 
 /// How long coordinator and source wait without contact, before and after the capture. The first
 /// timeout is short because a retry is cheap and saves are waiting.
-inline constexpr int64_t kCutSilenceUs = 600'000;
+inline constexpr int64_t kPauseTimeoutUs = 600'000;
 inline constexpr int64_t kBackupTimeoutUs = 10'000'000;
 
 /// A request of a coordinator, or the reply of a source. README.md describes the protocol.
 struct BackupMessage {
-  enum class Verb : uint8_t { kPrepare, kPrepareFile, kPause, kCapture, kPoll, kRead, kRelease };
+  enum class Operation : uint8_t {
+    kPrepare,
+    kPrepareFile,
+    kPause,
+    kCapture,
+    kPoll,
+    kRead,
+    kRelease
+  };
   enum class Status : uint8_t {
     kRequest,
     kOk,
@@ -30,7 +38,7 @@ struct BackupMessage {
   };
 
   uint64_t id = 0;  // of the attempt
-  Verb verb{};
+  Operation operation{};
   Status status = Status::kRequest;
   uint64_t version = 0;   // of the topology
   uint64_t position = 0;  // kPause, kCapture: the shard's last change; kRead: an offset

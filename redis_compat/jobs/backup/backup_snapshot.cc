@@ -49,7 +49,8 @@ void BackupSnapshot::Capture(uint64_t backup_id) {
   }
   saver_ = std::make_unique<SnapshotSaver>(
       *env_.disk, shard_.keys(), header,
-      SnapshotSaver::Options{path_, options_.zstd_level, [this] { env_.scheduler.RequestTurn(); }},
+      SnapshotSaver::Options{path_, options_.zstd_level,
+                             [this] { env_.scheduler.RequestIteration(); }},
       [this](const Result<SnapshotInfo>& saved) { OnSaved(saved); });
 }
 
@@ -77,11 +78,11 @@ bool BackupSnapshot::Step() {
     return false;
   }
   if (saver_ != nullptr) return saver_->Step(kBackupUnits);
-  const bool has_room = unread_.size() < SpillQueue::kReadAheadBytes;
-  const bool is_scanned = has_room && scan_->Step(kBackupUnits);
+  const bool has_capacity = unread_.size() < SpillQueue::kReadAheadBytes;
+  const bool is_scanned = has_capacity && scan_->Step(kBackupUnits);
   unread_.Push(scan_->Take());
   if (is_scanned) End({});
-  return has_room && !is_scanned;
+  return has_capacity && !is_scanned;
 }
 
 uint64_t BackupSnapshot::percent() const {
@@ -98,7 +99,7 @@ void BackupSnapshot::End(Result<void> outcome) {
   if (!outcome) unread_.Clear();
   outcome_ = std::move(outcome);
   context_.waiters.Wake(await::Event::kSaveEnded);
-  env_.scheduler.RequestTurn();
+  env_.scheduler.RequestIteration();
 }
 
 void BackupSnapshot::EndCapture() {

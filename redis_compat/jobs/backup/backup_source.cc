@@ -33,42 +33,42 @@ void BackupSource::OnRequest(NodeId from, const BackupMessage& request) {
   std::optional<BackupMessage> reply = Answer(request);
   if (request.id == id_) {
     coordinator_ = from;
-    heard_us_ = context_.NowUs();
+    last_contact_us_ = context_.NowUs();
   }
   if (!reply) return;
   reply->id = request.id;
-  reply->verb = request.verb;
+  reply->operation = request.operation;
   context_.send(from, *std::move(reply));
 }
 
 std::optional<BackupMessage> BackupSource::Answer(const BackupMessage& request) {
   const bool is_current = !idle() && request.id == id_;
-  if (request.verb == Verb::kRelease) {
+  if (request.operation == Operation::kRelease) {
     if (is_current) Release();
     return std::nullopt;
   }
-  if (request.verb < Verb::kPause && request.id != id_) return Prepare(request);
+  if (request.operation < Operation::kPause && request.id != id_) return Prepare(request);
   if (!is_current)
-    return SourceReply(Status::kLost, request.verb == Verb::kCapture
+    return SourceReply(Status::kLost, request.operation == Operation::kCapture
                                           ? fmt::format("its pause of {} ms expired", kPauseMaxMs)
                                           : "it has restarted, or lost contact with this node");
   const auto& outcome = snapshot_->outcome();
   if (outcome && !*outcome)
     return SourceReply(state_ < State::kCaptured ? Status::kLost : Status::kFailed,
                        outcome->error().message);
-  if (request.verb < Verb::kPause) return SourceReply(Status::kOk);
-  if (request.verb == Verb::kPause) return Pause(request);
-  if (request.verb == Verb::kCapture) return Capture(request);
+  if (request.operation < Operation::kPause) return SourceReply(Status::kOk);
+  if (request.operation == Operation::kPause) return Pause(request);
+  if (request.operation == Operation::kCapture) return Capture(request);
   if (state_ < State::kCaptured) return SourceReply(Status::kLost, "it has no snapshot");
   state_ = State::kDelivering;
-  if (request.verb == Verb::kRead) return Read(request);
+  if (request.operation == Operation::kRead) return Read(request);
   return SourceReply(writes_file() && outcome ? Status::kComplete : Status::kWait);
 }
 
 /// Only the holder of the lease has every acknowledged write. Only primaries with the same topology
 /// agree on the owner of each slot.
 std::optional<BackupMessage> BackupSource::Refusal(const BackupMessage& request) const {
-  const Status status = request.verb < Verb::kPause ? Status::kWait : Status::kLost;
+  const Status status = request.operation < Operation::kPause ? Status::kWait : Status::kLost;
   if (context_.cluster != nullptr && !context_.cluster->serves())
     return SourceReply(status, "it does not hold the lease");
   if (context_.version() != request.version && !InjectBug(Bug::kBackupMixesTopologies))
@@ -89,7 +89,7 @@ BackupMessage BackupSource::Prepare(const BackupMessage& request) {
       (persistence != nullptr && (persistence->captures() || persistence->status().saving_backup)))
     return SourceReply(Status::kBusy, "it is saving or sending another snapshot");
   Result<std::string> path;
-  if (request.verb == Verb::kPrepareFile) {
+  if (request.operation == Operation::kPrepareFile) {
     if (persistence == nullptr) return SourceReply(Status::kFailed, "there is no disk");
     path = context_.prepare_file(request.text);
     if (!path) return SourceReply(Status::kFailed, path.error().message);
@@ -152,7 +152,7 @@ bool BackupSource::Step() {
   const bool is_last = outcome && unread.size() <= wanted_bytes_;
   const uint64_t sent = chunk_.position + chunk_.text.size();
   chunk_ = {.id = id_,
-            .verb = Verb::kRead,
+            .operation = Operation::kRead,
             .status = is_last ? Status::kComplete : Status::kOk,
             .position = sent,
             .amount = is_last ? 100 : snapshot_->percent() * sent / (sent + unread.size()),
@@ -162,13 +162,13 @@ bool BackupSource::Step() {
 }
 
 void BackupSource::Expire() {
-  const int64_t limit_us = state_ == State::kDelivering ? kBackupTimeoutUs : kCutSilenceUs;
-  if (!idle() && context_.NowUs() - heard_us_ > limit_us) Release();
+  const int64_t limit_us = state_ == State::kDelivering ? kBackupTimeoutUs : kPauseTimeoutUs;
+  if (!idle() && context_.NowUs() - last_contact_us_ > limit_us) Release();
 }
 
 void BackupSource::Release() {
   if (writes_file() && state_ >= State::kCaptured && snapshot_->outcome())
-    context_.persistence->NoteBackupFile(snapshot_->path(), snapshot_->outcome()->has_value());
+    context_.persistence->RecordBackupFile(snapshot_->path(), snapshot_->outcome()->has_value());
   pause_timer_->Stop();
   state_ = State::kIdle;
   snapshot_.reset();
@@ -176,7 +176,7 @@ void BackupSource::Release() {
   chunk_ = {};
   chunk_.text.shrink_to_fit();
   context_.waiters.Wake(await::Event::kSaveEnded);
-  context_.env.scheduler.RequestTurn();
+  context_.env.scheduler.RequestIteration();
 }
 
 }  // namespace cloakroom

@@ -34,7 +34,7 @@ class BackupSource {
   [[nodiscard]] size_t MemoryBytes() const { return idle() ? 0 : snapshot_->MemoryBytes(); }
 
  private:
-  using Verb = BackupMessage::Verb;
+  using Operation = BackupMessage::Operation;
   using Status = BackupMessage::Status;
   enum class State : uint8_t { kIdle, kPrepared, kPaused, kCaptured, kDelivering };
 
@@ -51,7 +51,7 @@ class BackupSource {
   State state_ = State::kIdle;
   uint64_t id_ = 0;  // of the current attempt, or the last one
   NodeId coordinator_ = kNoNode;
-  int64_t heard_us_ = 0;
+  int64_t last_contact_us_ = 0;
   std::optional<BackupSnapshot> snapshot_;  // unless idle
   BackupCounts counts_{};
   size_t wanted_bytes_ = 0;  // requested by a read that has no reply yet

@@ -31,7 +31,7 @@ void Backups::OnMessage(NodeId from, std::string_view payload) {
 
 void Backups::Enqueue(NodeId from, BackupMessage message) {
   inbox_.emplace_back(from, std::move(message));
-  context_.env.scheduler.RequestTurn();
+  context_.env.scheduler.RequestIteration();
 }
 
 // Also handles what this node sends to itself meanwhile. So a standalone server never pauses.
@@ -63,7 +63,7 @@ Result<JobId> Backups::Begin(uint64_t client, std::optional<std::string> file) {
   if (file && file->size() > kBackupPathMax)
     return Fail(Code::kInvalid, "a path has at most {} bytes", kBackupPathMax);
   Forget(client);
-  context_.env.scheduler.RequestTurn();
+  context_.env.scheduler.RequestIteration();
   return coordinators_.try_emplace(client, context_, client, std::move(file)).first->second.job();
 }
 

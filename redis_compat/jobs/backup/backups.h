@@ -24,7 +24,7 @@ class Backups final : public BackupControl {
   /// Queues a message from another node for the next iteration.
   void OnMessage(NodeId from, std::string_view payload);
   /// Called before each iteration. False: the shard is paused, and nothing may be executed.
-  [[nodiscard]] bool BeginTurn() {
+  [[nodiscard]] bool BeginIteration() {
     if (!inbox_.empty() || !coordinators_.empty() || !source_.idle()) [[unlikely]]
       Dispatch();
     return !source_.is_paused() || InjectBug(Bug::kBackupSkipsPause);

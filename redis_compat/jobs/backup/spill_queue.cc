@@ -37,7 +37,7 @@ void SpillQueue::Spill(Piece& piece) {
     else
       piece.bytes = std::move(bytes);
     ReadAhead();
-    env_.scheduler.RequestTurn();
+    env_.scheduler.RequestIteration();
   };
   file_->Write(piece.offset, std::exchange(piece.bytes, {}), DiskFile::Then::kNothing, on_written);
 }
@@ -56,7 +56,7 @@ void SpillQueue::ReadAhead() {
       else
         status_ = Fail(Code::kIo, "its temporary file cannot be read: {}",
                        bytes ? "it is too short" : bytes.error().message);
-      env_.scheduler.RequestTurn();
+      env_.scheduler.RequestIteration();
     });
   }
 }

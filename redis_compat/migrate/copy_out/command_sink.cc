@@ -12,9 +12,13 @@
 
 namespace cloakroom {
 
-CommandSink::CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms,
+CommandSink::CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs wall_offset_ms,
                          bool to_cluster)
-    : keys_(keys), first_db_(first_db), now_(now), ahead_ms_(ahead_ms), to_cluster_(to_cluster) {
+    : keys_(keys),
+      first_db_(first_db),
+      now_(now),
+      wall_offset_ms_(wall_offset_ms),
+      to_cluster_(to_cluster) {
   if (!to_cluster_) AppendCommand(text_, {"MULTI"});
 }
 
@@ -108,7 +112,7 @@ void CommandSink::EndElements(TimeMs deadline) {
   const std::string_view key = collection_->key();
   EndMany();
   Expire(key, deadline);
-  const TimeMs left_max = kRedisFieldDeadlineMax - ToWall(now_, ahead_ms_) - kClockSlackMs;
+  const TimeMs left_max = kRedisFieldDeadlineMax - ToWall(now_, wall_offset_ms_) - kClockSlackMs;
   for (const Element& field : timed_.View())
     Add({kExpireFieldCommand, key, std::to_string(std::min(field.deadline - now_, left_max)),
          "FIELDS", "1", field.name});
@@ -157,7 +161,7 @@ void CommandSink::PutSessionPart(const StatePart& part) {
   const SessionSpace::Found found = keys_.sessions().Find(session, now_);
   if (found.state != SessionSpace::TokenState::kLive || found.old_token) return;
   BeginMany("HSET", key);
-  ForEachColumn(found.view, keys_.sessions().NamespaceOf(found.view), ahead_ms_,
+  ForEachColumn(found.view, keys_.sessions().NamespaceOf(found.view), wall_offset_ms_,
                 [this](std::string_view name, std::string_view value) {
                   AddArg(name);
                   AddArg(value);

@@ -27,7 +27,7 @@ class CommandSink final : public CopySink {
   /// Local database `db` maps to remote database `first_db + db`.
   ///   to_cluster  the commands go to a cluster, which accepts no multi-slot transaction.
   ///               They are sent without MULTI and EXEC, and the last one is CLUSTER EPOCHS
-  CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs ahead_ms,
+  CommandSink(const Keyspace& keys, uint32_t first_db, TimeMs now, TimeMs wall_offset_ms,
               bool to_cluster);
 
   void Delete(uint32_t db, std::string_view key) override;
@@ -73,7 +73,7 @@ class CommandSink final : public CopySink {
   const Keyspace& keys_;
   const uint32_t first_db_;
   const TimeMs now_;
-  const TimeMs ahead_ms_;
+  const TimeMs wall_offset_ms_;
   const bool to_cluster_;
   std::string text_;
   uint32_t commands_ = 0;

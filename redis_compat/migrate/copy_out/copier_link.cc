@@ -29,7 +29,7 @@ CopierLink::CopierLink(Clock& clock, Scheduler& scheduler, Network& network, Key
           Connect();
         else
           timer_->Start(kCopyTickMs);
-        scheduler_.RequestTurn();
+        scheduler_.RequestIteration();
       })) {
   Connect();
 }
@@ -41,7 +41,7 @@ void CopierLink::Connect() {
   timer_->Start(kCopyTickMs);
   connecting_ = network_.Connect(options_.target, [this](Result<StreamPtr> stream) {
     connecting_.reset();
-    scheduler_.RequestTurn();
+    scheduler_.RequestIteration();
     if (!stream) return Gone(stream.error().message);
     stream_ = *std::move(stream);
     stream_->SetEvents(this);
@@ -53,18 +53,18 @@ void CopierLink::Connect() {
 
 void CopierLink::Received(size_t size_bytes) {
   input_.append(space_.data(), size_bytes);
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 void CopierLink::Gone(std::string reason) {
   gone_ = std::move(reason);
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
-bool CopierLink::Turn(TimeMs time, TimeMs ahead_ms) {
+bool CopierLink::Iterate(TimeMs time, TimeMs wall_offset_ms) {
   if (copier_ == nullptr) return false;
   const TimeMs now = NowMs();
-  Result<bool> more = Work(now, time, ahead_ms);
+  Result<bool> more = Work(now, time, wall_offset_ms);
   if (more && copier_->done()) {
     Log(LogLevel::kNotice, "Copying out to {} has ended: the target has all data", status().target);
     End(State::kStopped, "");
@@ -75,7 +75,7 @@ bool CopierLink::Turn(TimeMs time, TimeMs ahead_ms) {
   return more.value_or(false);
 }
 
-Result<bool> CopierLink::Work(TimeMs now, TimeMs time, TimeMs ahead_ms) {
+Result<bool> CopierLink::Work(TimeMs now, TimeMs time, TimeMs wall_offset_ms) {
   if (stream_ != nullptr) {
     TRY(const size_t used, copier_->Feed(input_, now));
     input_.erase(0, used);
@@ -90,7 +90,7 @@ Result<bool> CopierLink::Work(TimeMs now, TimeMs time, TimeMs ahead_ms) {
   const int64_t began_us = clock_.MonotonicUs();
   for (bool more = true; stream_->Send(copier_->output()) && more;) {
     if (clock_.MonotonicUs() - began_us >= kSliceUs) return true;
-    TRY(more, copier_->Fill(now, time, ahead_ms));
+    TRY(more, copier_->Fill(now, time, wall_offset_ms));
   }
   return false;
 }
@@ -122,7 +122,7 @@ void CopierLink::Finish() {
   if (!copier_->connected())
     return Abort(error_.empty() ? "there is no connection" : std::string(error_));
   copier_->Finish();
-  scheduler_.RequestTurn();
+  scheduler_.RequestIteration();
 }
 
 void CopierLink::Abort(const std::string& reason) {

@@ -16,9 +16,9 @@
 
 namespace cloakroom {
 
-/// Copies a keyspace to a Redis over the network, until it is stopped. The owner calls Turn in each
-/// iteration. After an error it reconnects a second later, but an error before a new (not resumed)
-/// copy has begun ends the job.
+/// Copies a keyspace to a Redis over the network, until it is stopped. The owner calls Iterate in
+/// each iteration. After an error it reconnects a second later, but an error before a new (not
+/// resumed) copy has begun ends the job.
 class CopierLink final : private StreamEvents {
  public:
   struct Options {
@@ -28,7 +28,7 @@ class CopierLink final : private StreamEvents {
     bool resumes = false;  // whether it continues a copy of an earlier process
   };
 
-  /// `changed` is called from Turn when status().state has changed.
+  /// `changed` is called from Iterate when status().state has changed.
   CopierLink(Clock& clock, Scheduler& scheduler, Network& network, Keyspace& keys, Options options,
              std::function<void()> changed);
   ~CopierLink() override;
@@ -36,10 +36,10 @@ class CopierLink final : private StreamEvents {
   CopierLink& operator=(const CopierLink&) = delete;
 
   /// Reads replies and sends changes, for about a millisecond.
-  ///   time      the shard's now()
-  ///   ahead_ms  the wall clock minus `time`
-  ///   returns   whether more work is ready
-  bool Turn(TimeMs time, TimeMs ahead_ms = 0);
+  ///   time            the shard's now()
+  ///   wall_offset_ms  the wall clock minus `time`
+  ///   returns         whether more work is ready
+  bool Iterate(TimeMs time, TimeMs wall_offset_ms = 0);
 
   /// Stops when all changes so far have arrived. Without a connection, it stops at once.
   void Finish();
@@ -55,11 +55,11 @@ class CopierLink final : private StreamEvents {
   void Received(size_t size_bytes) override;
   void Ended() override { Gone("it closed the connection"); }
   void Broken() override { Gone(stream_->failure()); }
-  void Written() override { scheduler_.RequestTurn(); }
+  void Written() override { scheduler_.RequestIteration(); }
 
   void Connect();
   void Gone(std::string reason);
-  [[nodiscard]] Result<bool> Work(TimeMs now, TimeMs time, TimeMs ahead_ms);
+  [[nodiscard]] Result<bool> Work(TimeMs now, TimeMs time, TimeMs wall_offset_ms);
   void Lose(const Error& error);
   void Close();
   void End(State state, std::string error);

@@ -23,14 +23,14 @@ constexpr size_t kChangesMax = 1024;
 constexpr size_t kWalkedMax = 256;
 // While there are fewer changes, they are collected until the last transaction has arrived.
 constexpr size_t kFewChanges = 256;
-constexpr TimeMs kSilenceMs = 1000;
+constexpr TimeMs kQuietMs = 1000;
 
 /// The text of an error that the Redis has answered, for the status.
 std::string_view RefusalText(std::string_view error) {
   if (error.starts_with("ERR unknown command") &&
       error.find(kExpireFieldCommand) != std::string_view::npos)
     return "it does not support expiry times on hash fields; use Redis 7.4 or Valkey 9";
-  return ShownAnswer(error);
+  return RedactedReply(error);
 }
 
 /// Removes `prefix` and a number from the front of `text`. Returns the number, or nullopt.
@@ -55,7 +55,7 @@ RedisCopier::RedisCopier(Keyspace& keys, Options options)
 void RedisCopier::Connected(TimeMs now) {
   CHECK(state_ == State::kDown);
   state_ = State::kHandshake;
-  heard_ms_ = now;
+  last_contact_ms_ = now;
   output_.clear();
   expected_.clear();
   if (!options_.password.empty()) {
@@ -94,7 +94,7 @@ Result<size_t> RedisCopier::Feed(std::string_view input, TimeMs now) {
     if (!token.ok())
       return Fail(Code::kInvalid, "invalid reply type '{}'",
                   rest.substr(0, rest.find_first_of("\r\n")).substr(0, 40));
-    heard_ms_ = now;
+    last_contact_ms_ = now;
     TRY_VOID(state_ == State::kHandshake ? TakeAnswer(token) : TakeReply(token));
   }
   return input.size() - rest.size();
@@ -110,8 +110,8 @@ Result<void> RedisCopier::TakeAnswer(const ReplyToken& token) {
   if (token.is_error() && answer == Answer::kLastDb)
     return Fail(Code::kUnavailable,
                 "database {} is in use here, and maps to the target's database {}: {}", last_db_,
-                options_.first_db + last_db_, ShownAnswer(token.text));
-  if (token.is_error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
+                options_.first_db + last_db_, RedactedReply(token.text));
+  if (token.is_error()) return Fail(Code::kUnavailable, "{}", RedactedReply(token.text));
   if (answer == Answer::kServer) return TakeServer(token.text);
   if (answer == Answer::kMarker) marker_ = token.text;
   if (answer != Answer::kKeyspace) return {};
@@ -160,7 +160,7 @@ Result<void> RedisCopier::TakeDatabase(Answer answer, const ReplyToken& token) {
     has_db_ = !token.is_error();
     return {};
   }
-  if (token.is_error()) return Fail(Code::kUnavailable, "{}", ShownAnswer(token.text));
+  if (token.is_error()) return Fail(Code::kUnavailable, "{}", RedactedReply(token.text));
   if (has_db_ && token.number > 0) remote_keys_[counted_db_] = static_cast<uint64_t>(token.number);
   ++counted_db_;
   return expected_.empty() ? Begin() : Result<void>();
@@ -245,10 +245,11 @@ bool RedisCopier::HasWork() const {
   return copier_.changes().any() || copier_.has_pieces() || copier_.walking();
 }
 
-Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs ahead_ms) {
+Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs wall_offset_ms) {
   if (state_ == State::kDown || done_) return false;
-  if (now - heard_ms_ > options_.timeout_ms)
-    return Fail(Code::kUnavailable, "it has sent nothing for {} s", (now - heard_ms_) / 1000);
+  if (now - last_contact_ms_ > options_.timeout_ms)
+    return Fail(Code::kUnavailable, "it has sent nothing for {} s",
+                (now - last_contact_ms_) / 1000);
   if (state_ != State::kCopying) return false;
   if (copier_.changes().overrun())
     return Fail(Code::kUnavailable, "the backlog of changes overflowed");
@@ -264,9 +265,9 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs ahead_ms) {
       !copier_.walking() && !copier_.has_pieces() && copier_.changes().size() < kFewChanges;
   if (few && !sent_.empty()) return false;
   // An empty transaction now and then shows that the Redis still accepts writes.
-  if (!work && !finishing_ && made_ms_ != 0 && now - made_ms_ < kSilenceMs) return false;
+  if (!work && !finishing_ && made_ms_ != 0 && now - made_ms_ < kQuietMs) return false;
 
-  CommandSink commands(keys_, options_.first_db, time, ahead_ms, !epochs_.empty());
+  CommandSink commands(keys_, options_.first_db, time, wall_offset_ms, !epochs_.empty());
   Transaction transaction;
   transaction.executed = !epochs_.empty();
   AddFlushes(commands, transaction);
@@ -285,7 +286,7 @@ Result<bool> RedisCopier::Fill(TimeMs now, TimeMs time, TimeMs ahead_ms) {
                                                  transaction.number));
   transaction.commands = commands.commands();
   output_ += commands.TakeText();
-  if (sent_.empty()) heard_ms_ = now;  // the Redis had nothing to answer
+  if (sent_.empty()) last_contact_ms_ = now;  // the Redis had nothing to answer
   sent_.push_back(std::move(transaction));
   return !few && sent_.size() < kUnderWayMax;
 }
@@ -351,7 +352,7 @@ Result<void> RedisCopier::TakeReply(const ReplyToken& token) {
   }
   if (token.kind != ReplyKind::kArray || token.number != transaction.commands)
     return Fail(Code::kUnavailable, "{}",
-                transaction.error.empty() ? ShownAnswer(token.text) : transaction.error);
+                transaction.error.empty() ? RedactedReply(token.text) : transaction.error);
   transaction.executed = true;
   transaction.replies = 0;
   return {};

@@ -56,11 +56,11 @@ class RedisCopier {
   ///   errors  close the connection. Before `begun()`, reconnecting does not help
   [[nodiscard]] Result<size_t> Feed(std::string_view input, TimeMs now);
   /// Adds a transaction to output() if one is due. Takes less than a millisecond.
-  ///   time      the shard's now()
-  ///   ahead_ms  the wall clock minus `time`
-  ///   returns   whether there is more to send at once
-  ///   errors    those of Feed
-  [[nodiscard]] Result<bool> Fill(TimeMs now, TimeMs time, TimeMs ahead_ms = 0);
+  ///   time            the shard's now()
+  ///   wall_offset_ms  the wall clock minus `time`
+  ///   returns         whether there is more to send at once
+  ///   errors          those of Feed
+  [[nodiscard]] Result<bool> Fill(TimeMs now, TimeMs time, TimeMs wall_offset_ms = 0);
   /// Bytes to send. The caller empties the string when it has sent them.
   [[nodiscard]] std::string& output() { return output_; }
 
@@ -141,7 +141,7 @@ class RedisCopier {
   LiveCopier copier_;
   State state_ = State::kDown;
   std::string output_;
-  TimeMs heard_ms_ = 0;
+  TimeMs last_contact_ms_ = 0;
 
   std::deque<Answer> expected_;
   uint32_t last_db_ = 0;                      // the last local database, whose existence is checked

@@ -30,14 +30,14 @@ std::vector<NodeId> ServersOf(const ClusterView& view, const TopologyShard& shar
   std::vector<NodeId> servers;
   if (shard.primary != kNoNode) servers.push_back(shard.primary);
   for (const ShardReplica& replica : shard.replicas)
-    if (replica.node != shard.primary && replica.in_step && view.IsOnline(replica.node))
+    if (replica.node != shard.primary && replica.in_sync && view.IsOnline(replica.node))
       servers.push_back(replica.node);
   return servers;
 }
 
 /// A node of a shard, as CLUSTER SHARDS shows it.
 void WriteShardNode(const ClusterView& view, const TopologyNode& node, bool is_primary,
-                    bool in_step, Reply& reply) {
+                    bool in_sync, Reply& reply) {
   reply.Map(7);
   reply.Pair("id", NodeIdText(node.id));
   reply.Bulk("port");
@@ -47,7 +47,7 @@ void WriteShardNode(const ClusterView& view, const TopologyNode& node, bool is_p
   reply.Pair("role", is_primary ? "master" : "replica");
   reply.Bulk("replication-offset");
   reply.Integer(static_cast<int64_t>(view.NewestOf(node.id)));
-  reply.Pair("health", !view.IsOnline(node.id) ? "fail" : in_step ? "online" : "loading");
+  reply.Pair("health", !view.IsOnline(node.id) ? "fail" : in_sync ? "online" : "loading");
 }
 
 void WriteShard(const ClusterView& view, const TopologyShard& shard, Reply& reply) {
@@ -66,7 +66,7 @@ void WriteShard(const ClusterView& view, const TopologyShard& shard, Reply& repl
   for (const bool of_primary : {true, false})
     for (const ShardReplica& replica : shard.replicas)
       if ((replica.node == shard.primary) == of_primary)
-        WriteShardNode(view, *view.topology().Find(replica.node), of_primary, replica.in_step,
+        WriteShardNode(view, *view.topology().Find(replica.node), of_primary, replica.in_sync,
                        reply);
 }
 
@@ -74,18 +74,19 @@ void WriteShard(const ClusterView& view, const TopologyShard& shard, Reply& repl
 std::string NodeLine(const ClusterView& view, const TopologyNode& node, TimeMs wall) {
   const TopologyShard* const shard = view.ShardOf(node.id);
   const bool is_replica = shard != nullptr && shard->primary != node.id;
-  const TimeMs silent_ms = view.SilentMs(node.id);
+  const TimeMs since_contact_ms = view.SinceContactMs(node.id);
   const bool is_online = view.IsOnline(node.id);
   const bool is_self = node.id == view.control().self();
-  const TimeMs heard_ms = is_self || silent_ms < 0 ? 0 : wall - silent_ms;
+  const TimeMs last_contact_ms = is_self || since_contact_ms < 0 ? 0 : wall - since_contact_ms;
   std::string line = NodeIdText(node.id);
   AppendFormat(line, " {}:{}@{} {}{}{} {} {} {} {} {}", node.host, view.ClientPortOf(node),
                node.link_port, is_self ? "myself," : "", is_replica ? "slave" : "master",
-               is_online       ? ""
-               : silent_ms < 0 ? ",fail?"
-                               : ",fail",
+               is_online              ? ""
+               : since_contact_ms < 0 ? ",fail?"
+                                      : ",fail",
                is_replica && shard->primary != kNoNode ? NodeIdText(shard->primary) : "-",
-               is_online ? 0 : heard_ms, heard_ms, shard != nullptr ? EpochNumber(shard->epoch) : 0,
+               is_online ? 0 : last_contact_ms, last_contact_ms,
+               shard != nullptr ? EpochNumber(shard->epoch) : 0,
                is_online ? "connected" : "disconnected");
   for (const SlotRange& range : view.slots()) {
     if (ShardWith(view.topology(), range.shard).primary != node.id) continue;

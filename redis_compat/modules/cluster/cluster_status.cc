@@ -68,13 +68,13 @@ std::string_view RoleOf(const ClusterView& view, const TopologyNode& node) {
 }
 
 /// Whether the node has at least one replica, and all of them are in sync.
-bool IsInStep(const Topology& topology, NodeId node) {
+bool IsInSync(const Topology& topology, NodeId node) {
   bool has_replica = false;
   for (const TopologyShard& shard : topology.shards) {
     for (const ShardReplica& replica : shard.replicas) {
       if (replica.node != node) continue;
       has_replica = true;
-      if (!replica.in_step) return false;
+      if (!replica.in_sync) return false;
     }
   }
   return has_replica;
@@ -83,7 +83,7 @@ bool IsInStep(const Topology& topology, NodeId node) {
 Json NodeJson(const ClusterView& view, const ClusterHealth& health, const TopologyNode& node) {
   const auto fault = health.disk_faults.find(node.id);
   const TopologyShard* const shard = view.ShardOf(node.id);
-  const TimeMs silent_ms = view.SilentMs(node.id);
+  const TimeMs since_contact_ms = view.SinceContactMs(node.id);
   const uint64_t newest = view.NewestOf(node.id);
   return {
       {"id", JsonId(node.id)},
@@ -94,12 +94,12 @@ Json NodeJson(const ClusterView& view, const ClusterHealth& health, const Topolo
       {"role", RoleOf(view, node)},
       {"shard", shard == nullptr ? Json() : Json(shard->id)},
       {"voter", HasNode(view.topology().voters, node.id)},
-      {"in_step", IsInStep(view.topology(), node.id)},
+      {"in_step", IsInSync(view.topology(), node.id)},
       {"reads", node.reads && shard != nullptr && shard->primary != node.id &&
-                    IsInStep(view.topology(), node.id) && view.IsOnline(node.id)},
-      {"silent_ms", silent_ms < 0 ? Json() : Json(silent_ms)},
+                    IsInSync(view.topology(), node.id) && view.IsOnline(node.id)},
+      {"silent_ms", since_contact_ms < 0 ? Json() : Json(since_contact_ms)},
       {"newest", newest == 0 && node.id != view.control().self() ? Json() : Json(newest)},
-      {"newest_epoch", view.control().HeardOf(node.id).epoch},
+      {"newest_epoch", view.control().LastContact(node.id).epoch},
       {"disk", DiskStateName(fault == health.disk_faults.end() ? DiskState::kOk : fault->second)},
       {"zone", JsonText(node.zone)},
       {"no_failover", node.no_failover}};
@@ -158,18 +158,18 @@ void WarnOfNodes(const ClusterView& view, std::vector<std::string>& warnings) {
   const bool can_change = 2 * VotersThere(view) > view.topology().voters.size();
   for (const TopologyNode& node : view.topology().nodes) {
     if (view.IsOnline(node.id)) continue;
-    const TimeMs silent_ms = view.SilentMs(node.id);
+    const TimeMs since_contact_ms = view.SinceContactMs(node.id);
     std::string text = "Node " + NodeName(node);
-    if (silent_ms < 0)
+    if (since_contact_ms < 0)
       text += " has been unreachable since this node started";
     else
-      AppendFormat(text, " has been unreachable for {} s", silent_ms / 1000);
+      AppendFormat(text, " has been unreachable for {} s", since_contact_ms / 1000);
     // The nodes of a shard that is dead have the only replicas of its data.
     const TopologyShard* const shard = view.ShardOf(node.id);
     const bool may_go = can_change && (shard == nullptr || view.IsServed(*shard));
     text += may_go ? ". Start it again, or remove it with `cluster forget`" : ". Start it again";
     const auto is_there = [&view](const ShardReplica& replica) {
-      return replica.in_step && view.IsOnline(replica.node);
+      return replica.in_sync && view.IsOnline(replica.node);
     };
     if (can_change && shard != nullptr && shard->primary == kNoNode &&
         std::ranges::any_of(shard->replicas, is_there))
@@ -195,13 +195,13 @@ void WarnOfDisks(const ClusterView& view, const ClusterHealth& health,
 void WarnOfShards(const ClusterView& view, const ClusterHealth& health,
                   std::vector<std::string>& warnings) {
   for (const TopologyShard& shard : view.topology().shards) {
-    const auto in_step = std::count_if(shard.replicas.begin(), shard.replicas.end(),
-                                       [](const ShardReplica& replica) { return replica.in_step; });
+    const auto in_sync = std::count_if(shard.replicas.begin(), shard.replicas.end(),
+                                       [](const ShardReplica& replica) { return replica.in_sync; });
     std::string text;
     const auto reached = std::ranges::find(health.shards, shard.id, &ClusterHealth::Shard::id);
     if (!view.IsServed(shard) && (reached == health.shards.end() || !reached->is_served))
       AppendFormat(text, "Shard {} has no primary at the moment", shard.id);
-    else if (in_step < 2)
+    else if (in_sync < 2)
       AppendFormat(text,
                    "Only the primary has all data of shard {}: without an in-sync replica, it "
                    "cannot fail over",
@@ -250,7 +250,7 @@ std::vector<std::string> Warnings(const ClusterView& view, const ClusterHealth& 
   // A node outside the cluster gets no messages, so it would report all others as unreachable.
   const NodeId self = view.control().self();
   if (view.topology().cluster == kNoCluster || view.topology().Find(self) == nullptr ||
-      view.control().HeardOf(self).silent_ms > 0)
+      view.control().LastContact(self).since_contact_ms > 0)
     return warnings;
   WarnOfVoters(view, warnings);
   WarnOfNodes(view, warnings);

@@ -55,17 +55,17 @@ ClusterView::ClusterView(CommandContext& ctx)
   }
 }
 
-TimeMs ClusterView::SilentMs(NodeId node) const {
-  return node == control_.self() ? 0 : control_.HeardOf(node).silent_ms;
+TimeMs ClusterView::SinceContactMs(NodeId node) const {
+  return node == control_.self() ? 0 : control_.LastContact(node).since_contact_ms;
 }
 
 bool ClusterView::IsOnline(NodeId node) const {
-  const TimeMs silent_ms = SilentMs(node);
-  return silent_ms >= 0 && silent_ms <= kSilentMsMax;
+  const TimeMs since_contact_ms = SinceContactMs(node);
+  return since_contact_ms >= 0 && since_contact_ms <= kUnreachableMsMax;
 }
 
 uint64_t ClusterView::NewestOf(NodeId node) const {
-  return node == control_.self() ? newest_ : control_.HeardOf(node).newest;
+  return node == control_.self() ? newest_ : control_.LastContact(node).newest;
 }
 
 const TopologyShard* ClusterView::ShardOf(NodeId node) const {

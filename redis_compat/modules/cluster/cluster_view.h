@@ -17,7 +17,7 @@ namespace cloakroom {
 class ClusterView {
  public:
   /// A node is unreachable after this long without contact. Nodes send several messages a second.
-  static constexpr TimeMs kSilentMsMax = 2000;
+  static constexpr TimeMs kUnreachableMsMax = 2000;
 
   /// Precondition: the server runs in cluster mode.
   explicit ClusterView(CommandContext& ctx);
@@ -35,7 +35,7 @@ class ClusterView {
     return node.ClientPort(has_tls_);
   }
   /// The time since the last contact: 0 for this node, -1 if there was none since startup.
-  [[nodiscard]] TimeMs SilentMs(NodeId node) const;
+  [[nodiscard]] TimeMs SinceContactMs(NodeId node) const;
   [[nodiscard]] bool IsOnline(NodeId node) const;
   /// The latest record that the node is known to have, or 0 if unknown.
   [[nodiscard]] uint64_t NewestOf(NodeId node) const;

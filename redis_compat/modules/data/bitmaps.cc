@@ -164,8 +164,8 @@ Result<void> BitOp(CommandContext& ctx, Args args, Reply& reply) {
 
 /// One GET, SET or INCRBY of BITFIELD.
 struct FieldStep {
-  enum class Verb : uint8_t { kGet, kSet, kAdd };
-  Verb verb = Verb::kGet;
+  enum class Operation : uint8_t { kGet, kSet, kAdd };
+  Operation operation = Operation::kGet;
   BitField field;
   int64_t number = 0;
   BitOverflow overflow = BitOverflow::kWrap;
@@ -205,16 +205,16 @@ Result<std::vector<FieldStep>> ParseFieldSteps(const CommandContext& ctx, Args a
       continue;
     }
     if (args.Is(i, "GET") && left >= 3)
-      step.verb = FieldStep::Verb::kGet;
+      step.operation = FieldStep::Operation::kGet;
     else if (args.Is(i, "SET") && left >= 4)
-      step.verb = FieldStep::Verb::kSet;
+      step.operation = FieldStep::Operation::kSet;
     else if (args.Is(i, "INCRBY") && left >= 4)
-      step.verb = FieldStep::Verb::kAdd;
+      step.operation = FieldStep::Operation::kAdd;
     else
       return Fail(Code::kInvalid, "syntax error");
     TRY(step.field, ParseBitField(ctx, args[i + 1], args[i + 2]));
     i += 3;
-    if (step.verb != FieldStep::Verb::kGet) {
+    if (step.operation != FieldStep::Operation::kGet) {
       TRY(step.number, args.Integer(i++));
       if (step.field.offset / 8 + sizeof(int64_t) >= kStringBytesMax)
         return Fail(Code::kTooLong, "");
@@ -225,9 +225,10 @@ Result<std::vector<FieldStep>> ParseFieldSteps(const CommandContext& ctx, Args a
 }
 
 std::optional<int64_t> Perform(const FieldStep& step, BitFields& fields) {
-  if (step.verb == FieldStep::Verb::kGet) return fields.Get(step.field);
-  return step.verb == FieldStep::Verb::kSet ? fields.Set(step.field, step.number, step.overflow)
-                                            : fields.Add(step.field, step.number, step.overflow);
+  if (step.operation == FieldStep::Operation::kGet) return fields.Get(step.field);
+  return step.operation == FieldStep::Operation::kSet
+             ? fields.Set(step.field, step.number, step.overflow)
+             : fields.Add(step.field, step.number, step.overflow);
 }
 
 /// BITFIELD key [GET ... | SET ... | INCRBY ... | OVERFLOW ...] ... -> a number or nil for each
@@ -235,7 +236,7 @@ std::optional<int64_t> Perform(const FieldStep& step, BitFields& fields) {
 Result<void> BitFieldCommand(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const std::vector<FieldStep> steps, ParseFieldSteps(ctx, args));
   const bool writes = std::any_of(steps.begin(), steps.end(), [](const FieldStep& step) {
-    return step.verb != FieldStep::Verb::kGet;
+    return step.operation != FieldStep::Operation::kGet;
   });
   if (writes && (ctx.command.spec->flags & kWrite) == 0)
     return Fail(Code::kInvalid, "BITFIELD_RO only supports the GET subcommand");

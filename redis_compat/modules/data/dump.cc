@@ -25,7 +25,7 @@ Result<void> Dump(CommandContext& ctx, Args args, Reply& reply) {
   if (entry == nullptr) return reply.Null();
   TRY_VOID(CheckScratch(ctx, 4 * ctx.keys.EntryBytes(*entry)));  // for compression and growth
   std::string payload;
-  const RdbTimes times{.now = ctx.now, .ahead_ms = ctx.ahead_ms};
+  const RdbTimes times{.now = ctx.now, .wall_offset_ms = ctx.wall_offset_ms};
   const bool is_timed = HasFieldDeadlines(*entry, ctx.now);
   AppendDump(payload, *entry, times,
              is_timed && ctx.server.options.Get("rdb-dialect") == "valkey" ? RdbDialect::kValkey
@@ -126,8 +126,8 @@ Result<RestoredValue> ReadPayload(CommandContext& ctx, Args args, const KeyRef& 
     return Fail(Code::kInvalid, "DUMP payload version or checksum are wrong");
   ++ctx.lookups.payloads_read;
   RestoredValue value(ctx);
-  const size_t room = std::max<size_t>(ctx.executor.buffers().ScratchRoom() / 8, 1 << 20);
-  auto read = ReadDump(args[3], value, ctx.client.origin.decides_expiry ? SIZE_MAX : room);
+  const size_t available = std::max<size_t>(ctx.executor.buffers().ScratchCapacity() / 8, 1 << 20);
+  auto read = ReadDump(args[3], value, ctx.client.origin.decides_expiry ? SIZE_MAX : available);
   if (!read && read.error().code != Code::kInvalid) return tl::unexpected(std::move(read).error());
   if (!read || value.HasRepeats(key.position.hash)) return Fail(Code::kInvalid, "Bad data format");
   return value;

@@ -150,8 +150,8 @@ Result<void> Move(CommandContext& ctx, Args args, Reply& reply) {
 
 /// RANDOMKEY -> a key, or nil if there is none.
 Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
-  constexpr int kDrawsMax = 100;
-  for (int draws = 0; draws < kDrawsMax; ++draws) {
+  constexpr int kTriesMax = 100;
+  for (int tries = 0; tries < kTriesMax; ++tries) {
     const Entry* const entry = ctx.keys.Pick(ctx.db(), ctx.now, ctx.random);
     if (entry == nullptr) return reply.Null();
     if (IsListed(ctx, args, entry->key())) return reply.Bulk(entry->key());
@@ -163,12 +163,12 @@ Result<void> RandomKey(CommandContext& ctx, Args args, Reply& reply) {
   const Entry* chosen = nullptr;
   uint64_t listed = 0;
   size_t work = 0;
-  const auto draw = [&](const Entry& entry) {
+  const auto pick = [&](const Entry& entry) {
     work += 1 + entry.key().size() / 64;
     if (IsListed(ctx, args, entry.key()) && ctx.random.Below(++listed) == 0) chosen = &entry;
   };
   while (ends < 2 && (work < kSliceKeys || (ctx.client.multi.in_exec && chosen == nullptr))) {
-    cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, draw);
+    cursor = ctx.keys.Scan(ctx.db(), cursor, ctx.now, pick);
     if (cursor == 0) ++ends;
   }
   if (chosen == nullptr && ends < 2) return ctx.RetryAfter(1);

@@ -34,11 +34,11 @@ template <typename WriteOne>
   const size_t start = reply.out().size();
   const size_t most =
       std::min(kRepeatedReplyBytesMax, reply.bytes_max() - std::min(start, reply.bytes_max()));
-  for (uint64_t drawn = 1; drawn <= count; ++drawn) {
+  for (uint64_t picked = 1; picked <= count; ++picked) {
     write_one();
     const size_t bytes = reply.out().size() - start;
     const double scale =
-        drawn % kSample == 0 ? static_cast<double>(count) / static_cast<double>(drawn) : 1;
+        picked % kSample == 0 ? static_cast<double>(count) / static_cast<double>(picked) : 1;
     if (static_cast<double>(bytes) * scale > static_cast<double>(most)) [[unlikely]]
       return Fail(Code::kOutOfRange, "value is out of range, the reply is larger than {} bytes",
                   most);

@@ -40,7 +40,7 @@ inline Result<void> StoreScored(CommandContext& ctx, Args args, std::span<const 
                                 Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   const Entry* const before = ctx.FindForWrite(key);
-  StoreScores({ctx.db(), key, before}, members, ctx.keys.packed_limits(), ctx.batch);
+  StoreScores({ctx.db(), key, before}, members, ctx.keys.compact_limits(), ctx.batch);
   if (!members.empty()) ctx.NotifyNew(key, before);
   reply.Integer(static_cast<int64_t>(members.size()));
   if (!members.empty())

@@ -19,12 +19,12 @@ namespace {
 constexpr TimeMs kSendRetryMs = 2;
 
 Result<Sent> AwaitSent(CommandContext& ctx) {
-  auto outcome = ctx.executor.rows().leaving().TakeOutcome(ctx.client.id);
+  auto outcome = ctx.executor.rows().outgoing().TakeOutcome(ctx.client.id);
   if (!outcome) return ctx.Suspend(await::RemoteCall{ctx.client.id});
   ctx.client.wait.End();
-  TRY(const LeavingValues::Outcome known, *std::move(outcome));
-  if (known == LeavingValues::Outcome::kAgain) return ctx.RetryAfter(kSendRetryMs);
-  return known == LeavingValues::Outcome::kDone ? Sent::kDone : Sent::kNotDone;
+  TRY(const OutgoingValues::Outcome known, *std::move(outcome));
+  if (known == OutgoingValues::Outcome::kAgain) return ctx.RetryAfter(kSendRetryMs);
+  return known == OutgoingValues::Outcome::kDone ? Sent::kDone : Sent::kNotDone;
 }
 
 /// See ValueOffer::ops.
@@ -69,15 +69,16 @@ Result<Sent> SendValue(CommandContext& ctx, Args args, ValueOffer offer) {
 
   ShardRows& rows = ctx.executor.rows();
   if (rows.Serves(slot)) return Sent::kHere;
-  LeavingValues::Source from{ctx.db(), std::string(args[1]), std::string(is_member ? args[3] : "")};
+  OutgoingValues::Source from{ctx.db(), std::string(args[1]),
+                              std::string(is_member ? args[3] : "")};
   if (rows.Owns(slot)) return ctx.Suspend(await::Slot{});
   if (cluster->logins() != nullptr && cluster->logins()->AwaitHandover(ctx.client.id))
     return ctx.Suspend(await::RemoteCall{ctx.client.id});
-  if (!rows.leaving().MayBegin(from)) return ctx.RetryAfter(kSendRetryMs);
+  if (!rows.outgoing().MayBegin(from)) return ctx.RetryAfter(kSendRetryMs);
   ctx.Touch(*source);
   offer.key = args[2];
   offer.ops = *std::move(ops);
-  rows.leaving().Begin(ctx.client.id, std::move(from), std::move(offer), ctx.random);
+  rows.outgoing().Begin(ctx.client.id, std::move(from), std::move(offer), ctx.random);
   ctx.client.wait.progress = Wait::Call{ctx.client.id};
   return AwaitSent(ctx);
 }

@@ -149,7 +149,7 @@ Result<void> ZRangeStore(CommandContext& ctx, Args args, Reply& reply) {
               [&](std::string_view item) { members.push_back(Scored::Of(item)); });
   // Redis adds them one by one, so the first ones lose the sign of a zero.
   for (Scored& each :
-       std::span(members).first(ListpackPrefix(nullptr, members, ctx.keys.packed_limits())))
+       std::span(members).first(ListpackPrefix(nullptr, members, ctx.keys.compact_limits())))
     if (each.score == 0) each.score = 0;
   if (query.backwards) std::reverse(members.begin(), members.end());
   return StoreScored(ctx, args, members, reply);

@@ -74,7 +74,7 @@ Result<void> ZAdd(CommandContext& ctx, Args args, Reply& reply) {
   const KeyRef key = ctx.Ref(args[1]);
   TRY(const Entry* entry, ctx.FindForWrite(key, ValueType::kSortedSet));
   TRY(const ScoresPut put, PutScores({ctx.db(), key, entry}, members, options.rules,
-                                     ctx.keys.packed_limits(), ctx.batch));
+                                     ctx.keys.compact_limits(), ctx.batch));
   if (put.added > 0) ctx.NotifyNew(key, entry);
   if (options.rules.increments)
     WriteScore(put.score, reply);
@@ -199,7 +199,7 @@ Result<void> ZRandMember(CommandContext& ctx, Args args, Reply& reply) {
   const ItemView set(entry);
   const Scores scores = ScoresIf(with_scores, reply);
   const auto write_one = [&] {
-    WriteScored(Scored::Of(set.At(ScaleBits(ctx.random.Draw(), set.size()))), scores, reply);
+    WriteScored(Scored::Of(set.At(ScaleBits(ctx.random.Next(), set.size()))), scores, reply);
   };
   if (args.size() == 2) {
     write_one();

@@ -97,15 +97,15 @@ Result<FriendPair> PairOf(Args args) {
 
 /// The row of a pair, as stored in its owner slot.
 FriendRow DecidingRow(const CommandContext& ctx, const FriendPair& pair) {
-  const FriendRow row = FindFriendRow(ctx.keys, pair.AtHome());
-  return pair.IsAtHome() ? row : row.Mirrored();
+  const FriendRow row = FindFriendRow(ctx.keys, pair.AtOwner());
+  return pair.IsAtOwner() ? row : row.Mirrored();
 }
 
 /// Gives a pair `row`, unless that has no value. The reply waits until both rows agree.
 void WritePair(CommandContext& ctx, const FriendPair& pair, const std::optional<FriendRow>& row) {
   Outbox& outbox = ctx.executor.rows().outbox();
-  if (row) outbox.PutPair(pair.AtHome(), pair.IsAtHome() ? *row : row->Mirrored(), ctx.batch);
-  outbox.Await(pair.AtHome());
+  if (row) outbox.PutPair(pair.AtOwner(), pair.IsAtOwner() ? *row : row->Mirrored(), ctx.batch);
+  outbox.Await(pair.AtOwner());
 }
 
 /// FRIEND.ADD ns a b [ASK] [NX] [SINCE ms] -> the new state, or nil.
@@ -155,11 +155,11 @@ Result<void> FriendClear(CommandContext& ctx, Args args, Reply& reply) {
     TRY(const FriendPage page, ListFriends(ctx.keys, list, "0", kClearedMax - cleared));
     cleared += page.users.size();
     for (const Scored& each : page.users) {
-      const FriendPair pair = FriendPair{args[1], args[2], each.member}.AtHome();
+      const FriendPair pair = FriendPair{args[1], args[2], each.member}.AtOwner();
       if (rows.Serves(pair.slot()))
         WritePair(ctx, pair, FriendRow());
       else
-        rows.outbox().RemoveAtHome(pair);
+        rows.outbox().RemoveAtOwner(pair);
     }
   }
   return reply.Integer(static_cast<int64_t>(all - cleared));
@@ -169,15 +169,15 @@ Result<void> FriendClear(CommandContext& ctx, Args args, Reply& reply) {
 
 RowKey FriendsOf(Args args) { return FriendListKey(args[1], args[2], FriendState::kFriends); }
 
-RowKey FriendsAtHomeOf(Args args) {
-  const FriendPair pair = FriendPair{args[1], args[2], args[3]}.AtHome();
+RowKey OwnerFriendsOf(Args args) {
+  const FriendPair pair = FriendPair{args[1], args[2], args[3]}.AtOwner();
   return FriendListKey(pair.ns, pair.user, FriendState::kFriends);
 }
 
 constexpr Routing kFriendScanRouting{
     .scope = Routing::Scope::kCursor,
     .locate = [](Args args) { return std::optional(kSlotCount + *LocateCursorOption(args)); },
-    .is_never_redirected = WhateverArgs};
+    .is_never_redirected = Always};
 
 /// A write also changes the other user's side of the friendship, which may be in another shard.
 constexpr CommandSpec FriendCommand(std::string_view name, int arity, uint64_t flags,
@@ -185,7 +185,7 @@ constexpr CommandSpec FriendCommand(std::string_view name, int arity, uint64_t f
                                     std::string_view summary, std::string_view syntax,
                                     Handler handler) {
   return RowCommand(name, arity, flags, categories, 2, row_key, summary, syntax, handler)
-      .With(Routing{.is_never_redirected = WhateverArgs, .delivers_later = (flags & kWrite) != 0});
+      .With(Routing{.is_never_redirected = Always, .delivers_later = (flags & kWrite) != 0});
 }
 
 // Writes of one pair have the same owner, and those of different pairs are independent.
@@ -194,11 +194,11 @@ constexpr auto kOfLists = FixedFootprint<Footprint::kFriendReads, Footprint::kFr
 constexpr auto kOfAllPairs = FixedFootprint<Footprint::kFriendWrites, Footprint::kFriendWrites>;
 
 constexpr CommandSpec kFriends[] = {
-    FriendCommand("friend.add", -4, kWrite | kDenyOom | kFast, "friend", FriendsAtHomeOf,
+    FriendCommand("friend.add", -4, kWrite | kDenyOom | kFast, "friend", OwnerFriendsOf,
                   "Creates a friendship or a friend request",
                   "ns user other [ASK] [NX] [SINCE unix-time-milliseconds]", FriendAdd)
         .With(kOfPair),
-    FriendCommand("friend.remove", 4, kWrite | kFast, "friend", FriendsAtHomeOf,
+    FriendCommand("friend.remove", 4, kWrite | kFast, "friend", OwnerFriendsOf,
                   "Removes a friendship or a friend request", "ns user other", FriendRemove)
         .With(kOfPair),
     FriendCommand("friend.check", -4, kReadonly | kFast, "friend", FriendsOf,
@@ -223,7 +223,7 @@ constexpr CommandSpec kFriends[] = {
                "ns [CURSOR cursor] [COUNT count]", FriendScan)
         .With(kFriendScanRouting)
         .With(kOfLists),
-    FriendCommand("friend.repair", 4, kWrite | kMayGrow, "friend dangerous", FriendsAtHomeOf,
+    FriendCommand("friend.repair", 4, kWrite | kMayGrow, "friend dangerous", OwnerFriendsOf,
                   "Repairs a friendship whose two sides differ", "ns user other", FriendRepair)
         .With(kOfPair),
 };

@@ -21,16 +21,17 @@ namespace cloakroom {
                                                std::string_view categories, int key,
                                                RowKey (*row_key)(Args), std::string_view summary,
                                                std::string_view syntax, Handler handler) {
-  CommandSpec spec{name,
-                   arity,
-                   flags | kOfRows | kNoScript | kNoMulti | (key != 0 ? uint64_t{kSessionKeys} : 0),
-                   {key, key, key != 0 ? 1 : 0},
-                   categories,
-                   categories.substr(0, categories.find(' ')),
-                   "0.2.0",
-                   summary,
-                   syntax,
-                   handler};
+  CommandSpec spec{
+      name,
+      arity,
+      flags | kTableCommand | kNoScript | kNoMulti | (key != 0 ? uint64_t{kSessionKeys} : 0),
+      {key, key, key != 0 ? 1 : 0},
+      categories,
+      categories.substr(0, categories.find(' ')),
+      "0.2.0",
+      summary,
+      syntax,
+      handler};
   spec.row_key = row_key;
   return spec;
 }

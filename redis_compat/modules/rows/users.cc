@@ -63,7 +63,7 @@ class WantedFields {
 UserRow ReadUser(const CommandContext& ctx, const RowKey& key) {
   const Entry* const entry = ctx.Touched(key.Find(ctx.keys));
   if (entry == nullptr) return {};
-  if (entry->compressed() && !ctx.client.options.no_touch) ctx.keys.NoteRead(kUsersDb, *entry);
+  if (entry->compressed() && !ctx.client.options.no_touch) ctx.keys.RecordRead(kUsersDb, *entry);
   return UserRow(ctx.keys.Plain(*entry).value());
 }
 
@@ -100,7 +100,7 @@ Result<void> ReplyWithHolder(CommandContext& ctx, Args args, Reply& reply, const
     return Fail(Code::kVerbatim, "TRYAGAIN A shard was just added to the cluster");
   const RowAnswer* const answer = rows.lookups().Find(ctx.client.id, name);
   if (answer == nullptr) return AwaitRows(ctx);
-  if (answer->verdict == RowAnswer::Verdict::kSilent) return OtherShardIsSilent();
+  if (answer->verdict == RowAnswer::Verdict::kTimedOut) return OtherShardUnreachable();
   if (answer->verdict != RowAnswer::Verdict::kDone) return reply.Null();
   return write_unless_stale(UserRow(answer->text), answer->wall);
 }
@@ -193,11 +193,11 @@ Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
       ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptNames | kSearch));
   if ((options.given & kSearch) != 0) TRY_VOID(CheckUserSearch(ctx, "a search for users needs"));
   std::any& progress = ctx.executor.rows().ScanOf(ctx.client.id);
-  const bool is_first_turn = ctx.client.wait.Progress<Wait::Job>().count++ == 0;
+  const bool is_first_run = ctx.client.wait.Progress<Wait::Job>().count++ == 0;
   auto* page = std::any_cast<UserPage>(&progress);
   // A row that has moved to another shard since the last iteration must not count as deleted.
   const auto is_here = [&ctx](const RowKey& key) { return ctx.keys.sessions().Owns(key.slot()); };
-  if (is_first_turn || page == nullptr || !std::ranges::all_of(page->keys, is_here)) {
+  if (is_first_run || page == nullptr || !std::ranges::all_of(page->keys, is_here)) {
     TRY(UserPage first, BeginUserPage(ctx, args[1], options));
     page = &progress.emplace<UserPage>(std::move(first));
   }
@@ -291,13 +291,13 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   if (IsLocked(ctx, key)) return AwaitRows(ctx);
   TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
   if (AsksToConfirm(ctx, args[1], args[2], reply)) return {};
-  const bool is_home = ctx.executor.rows().Owns(key.slot());
-  const UserRow old = is_home ? UserRow::At(ctx.keys, key) : UserRow();
+  const bool is_owner = ctx.executor.rows().Owns(key.slot());
+  const UserRow old = is_owner ? UserRow::At(ctx.keys, key) : UserRow();
   if (old.exists())
     TRY_VOID(ReplaceUser(ctx, key, old, {}));
   else
-    TRY_VOID(CheckRoomToRevoke(ctx, args[1]));
-  WaitAsPolicySays(ctx, args[1]);
+    TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
+  ApplyAckPolicy(ctx, args[1]);
   // A deleted row frees memory for the marker.
   const bool lacks_memory = !old.exists() && ctx.shard.evictor().IsStuck();
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);
@@ -366,10 +366,9 @@ constexpr CommandSpec WithSecrets(CommandSpec spec,
   return spec;
 }
 
-constexpr Routing kUserLookupRouting{.is_never_redirected = WhateverArgs, .asks_other_shard = true};
-constexpr Routing kUserScanRouting{.scope = Routing::Scope::kCursor,
-                                   .locate = LocateCursorOption,
-                                   .is_never_redirected = WhateverArgs};
+constexpr Routing kUserLookupRouting{.is_never_redirected = Always, .asks_other_shard = true};
+constexpr Routing kUserScanRouting{
+    .scope = Routing::Scope::kCursor, .locate = LocateCursorOption, .is_never_redirected = Always};
 constexpr Routing kUserDeleteRouting{.is_scattered = HistoryIsScattered,
                                      .on_transit = Routing::OnTransit::kUntilTimeout,
                                      .sums_attempts = true};
@@ -378,8 +377,7 @@ constexpr CommandSpec UserCountCommand() {
   CommandSpec spec = RowCommand("user.count", 2, kReadonly | kFast | kShowsKey, "user", 0, nullptr,
                                 "Counts the users of a namespace", "ns", UserCount);
   spec.since = "0.3.0";
-  return spec.With(
-      Routing{.scope = Routing::Scope::kAllShards, .is_never_redirected = WhateverArgs});
+  return spec.With(Routing{.scope = Routing::Scope::kAllShards, .is_never_redirected = Always});
 }
 
 constexpr CommandSpec kUsers[] = {

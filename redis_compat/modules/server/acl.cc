@@ -10,7 +10,7 @@
 #include "redis_compat/acl/account_file.h"
 #include "redis_compat/acl/accounts.h"
 #include "redis_compat/command/cluster/cluster_control.h"
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_args.h"
 #include "redis_compat/dispatch/executor.h"

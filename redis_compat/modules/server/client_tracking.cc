@@ -59,20 +59,20 @@ const std::string* OverlapOf(const TrackingMode::Prefixes& prefixes, std::string
 
 /// The mode after CLIENT TRACKING ON. `old` is nullptr if tracking was off.
 Result<TrackingMode> NextTrackingMode(const TrackingMode* old, TrackingRequest request) {
-  constexpr std::string_view kTurnOff =
+  constexpr std::string_view kDisableFirst =
       "before disabling tracking for this client, and then re-enabling it with a different mode.";
   constexpr std::string_view kNoOverlap = "Prefixes for a single client must not overlap.";
   TrackingMode mode = std::move(request.mode);
   if (!mode.bcast && !request.prefixes.empty())
     return Fail(Code::kInvalid, "PREFIX option requires BCAST mode to be enabled");
   if (old != nullptr && old->bcast != mode.bcast)
-    return Fail(Code::kInvalid, "You can't switch BCAST mode on/off {}", kTurnOff);
+    return Fail(Code::kInvalid, "You can't switch BCAST mode on/off {}", kDisableFirst);
   if (mode.bcast && (mode.optin || mode.optout))
     return Fail(Code::kInvalid, "OPTIN and OPTOUT are not compatible with BCAST");
   if (mode.optin && mode.optout)
     return Fail(Code::kInvalid, "You can't specify both OPTIN mode and OPTOUT mode");
   if (old != nullptr && ((mode.optin && old->optout) || (mode.optout && old->optin)))
-    return Fail(Code::kInvalid, "You can't switch OPTIN/OPTOUT mode {}", kTurnOff);
+    return Fail(Code::kInvalid, "You can't switch OPTIN/OPTOUT mode {}", kDisableFirst);
   for (const std::string_view prefix : request.prefixes) {
     if (const auto* const other = old == nullptr ? nullptr : OverlapOf(old->prefixes, prefix))
       return Fail(Code::kInvalid, "Prefix '{}' overlaps with an existing prefix '{}'. {}", prefix,

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_args.h"
 #include "redis_compat/dispatch/executor.h"

@@ -1,6 +1,6 @@
 #include <string>
 
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/modules/server/command.h"
 
 namespace cloakroom {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/server/command.h"

@@ -60,7 +60,7 @@ Result<void> Authenticate(CommandContext& ctx, std::string_view user, std::strin
 Result<void> Auth(CommandContext& ctx, Args args, Reply& reply) {
   if (args.size() > 3) return Fail(Code::kInvalid, "syntax error");
   if (args.size() == 2 && ctx.server.users.accounts().default_user().needs_no_password) {
-    ctx.server.users.NoteFailedLogin(ctx.client);
+    ctx.server.users.RecordFailedLogin(ctx.client);
     return Fail(Code::kInvalid,
                 "AUTH <password> called without any password configured for the default user. "
                 "Are you sure your configuration is correct?");

@@ -16,7 +16,7 @@ namespace {
 struct Section {
   std::string_view name;
   bool by_default;
-  void (*write)(CommandContext& ctx, const Facts& facts, InfoText& info);
+  void (*write)(CommandContext& ctx, const InfoFields& fields, InfoText& info);
 };
 
 constexpr Section kSections[] = {
@@ -63,14 +63,14 @@ Result<void> Info(CommandContext& ctx, Args args, Reply& reply) {
   };
   const bool all = asked("all") || asked("everything");
   const bool defaults = all || args.size() == 1 || asked("default");
-  Facts facts;
-  ctx.server.process.ForEachFact([&facts](std::string_view name, std::string value) {
-    facts.insert_or_assign(std::string(name), std::move(value));
+  InfoFields fields;
+  ctx.server.process.ForEachInfoField([&fields](std::string_view name, std::string value) {
+    fields.insert_or_assign(std::string(name), std::move(value));
   });
   InfoText info;
   for (const Section& section : kSections)
     if (all || (defaults && section.by_default) || asked(section.name))
-      section.write(ctx, facts, info);
+      section.write(ctx, fields, info);
   return reply.Verbatim(info.text());
 }
 

@@ -43,25 +43,25 @@ class InfoText {
 /// A size such as "1.02M", for the *_human fields.
 [[nodiscard]] std::string HumanBytes(uint64_t bytes);
 
-/// Information about the process by field name, from ServerControl::ForEachFact.
-using Facts = std::map<std::string, std::string, std::less<>>;
+/// Information about the process by field name, from ServerControl::ForEachInfoField.
+using InfoFields = std::map<std::string, std::string, std::less<>>;
 
 // Each function writes one section with its heading.
-void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoClients(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoPersistence(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoStats(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoCpu(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoModules(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoCommandStats(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoErrorStats(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoLatencyStats(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoCluster(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoKeyspace(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoSessions(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoTables(CommandContext& ctx, const Facts& facts, InfoText& info);
-void InfoWarnings(CommandContext& ctx, const Facts& facts, InfoText& info);
+void InfoServer(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoClients(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoMemory(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoPersistence(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoStats(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoReplication(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoCpu(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoModules(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoCommandStats(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoErrorStats(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoLatencyStats(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoCluster(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoKeyspace(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoSessions(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoTables(CommandContext& ctx, const InfoFields& fields, InfoText& info);
+void InfoWarnings(CommandContext& ctx, const InfoFields& fields, InfoText& info);
 
 }  // namespace cloakroom

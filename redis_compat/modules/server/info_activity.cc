@@ -43,12 +43,12 @@ void NoDefragmentation(InfoText& info) {
 
 /// Figures about the event loop, which explain how long clients may have waited.
 void InfoLoop(const CommandMeter::Counters& counters, const LoopMetrics& loop, InfoText& info) {
-  info.Field("eventloop_cycles", loop.turns);
-  info.Field("eventloop_duration_sum", loop.turn_sum_us);
-  info.Field("eventloop_duration_max_usec", loop.turn_max_us);
-  info.Field("eventloop_cpu_max_usec", loop.turn_max_cpu_us);
-  info.Field("eventloop_duration_max_commands", loop.turn_max_commands);
-  info.Field("eventloop_duration_max_upkeep_usec", loop.turn_max_upkeep_us);
+  info.Field("eventloop_cycles", loop.iterations);
+  info.Field("eventloop_duration_sum", loop.iteration_sum_us);
+  info.Field("eventloop_duration_max_usec", loop.iteration_max_us);
+  info.Field("eventloop_cpu_max_usec", loop.iteration_max_cpu_us);
+  info.Field("eventloop_duration_max_commands", loop.iteration_max_commands);
+  info.Field("eventloop_duration_max_upkeep_usec", loop.iteration_max_upkeep_us);
   info.Field("upkeep_duration_sum", loop.upkeep_sum_us);
   info.Field("upkeep_duration_max_usec", loop.upkeep_max_us);
   info.Field("slowest_command_usec", counters.longest_us);
@@ -57,7 +57,7 @@ void InfoLoop(const CommandMeter::Counters& counters, const LoopMetrics& loop, I
 
 }  // namespace
 
-void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   const ServerMetrics& metrics = ctx.server.process.metrics();
   const CommandMeter::Counters& counters = ctx.executor.meter().counters();
   const Evictor& evictor = ctx.shard.evictor();
@@ -129,18 +129,18 @@ void InfoStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   InfoLoop(counters, metrics.loop, info);
 }
 
-void InfoCommandStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoCommandStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Commandstats");
   for (const auto& command : ctx.executor.registry().commands()) WriteCommandStats(*command, info);
 }
 
-void InfoErrorStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoErrorStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Errorstats");
   for (const auto& [arg, count] : ctx.executor.meter().counters().errors)
     info.Field("errorstat_" + arg, fmt::format("count={}", count));
 }
 
-void InfoCluster(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoCluster(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Cluster");
   info.Field("cluster_enabled", ctx.server.cluster != nullptr ? 1 : 0);
   for (const ShardForecast::Row& row : ctx.executor.forecast().Rows())
@@ -148,7 +148,7 @@ void InfoCluster(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
                fmt::format("calls={},remedy={}", row.calls, row.remedy));
 }
 
-void InfoKeyspace(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoKeyspace(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Keyspace");
   for (uint32_t db = 0; db < ctx.keys.databases(); ++db) {
     const size_t size = ctx.keys.OwnSize(db);
@@ -162,7 +162,7 @@ void InfoKeyspace(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   }
 }
 
-void InfoTables(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoTables(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Tables");
   for (const RowCount& each : CountRows(ctx.keys)) info.Field(each.name, each.count);
 }

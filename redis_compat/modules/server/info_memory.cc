@@ -71,25 +71,25 @@ void Structures(const MemoryFigures& figures, InfoText& info) {
   info.Field("mem_shared_buffers", figures.process.shared_buffers);
 }
 
-void Packing(const MemoryFigures& figures, InfoText& info) {
-  const IdleCompressor::Figures& packing = figures.packing;
-  info.Field("packed_entries", packing.entries);
-  info.Field("packed_bytes", packing.stored_bytes);
-  info.Field("packed_original_bytes", packing.plain_bytes);
-  info.Field("packed_saved_bytes", packing.saved_bytes());
-  info.Field("pack_dictionaries", packing.dictionaries);
-  info.Field("pack_overhead_bytes", packing.overhead_bytes);
-  info.Field("pack_incompressible_kinds", packing.incompressible.size());
-  info.Field("pack_usec", figures.packing_us);
-  info.Field("pack_total_packed", packing.compressed);
-  info.Field("pack_total_incompressible", packing.refused);
-  info.Field("pack_total_unpacks", packing.expanded);
-  info.Field("pack_total_unpacked_for_good", packing.expanded_for_good);
+void CompressionFields(const MemoryFigures& figures, InfoText& info) {
+  const IdleCompressor::Figures& compression = figures.compression;
+  info.Field("packed_entries", compression.entries);
+  info.Field("packed_bytes", compression.stored_bytes);
+  info.Field("packed_original_bytes", compression.plain_bytes);
+  info.Field("packed_saved_bytes", compression.saved_bytes());
+  info.Field("pack_dictionaries", compression.dictionaries);
+  info.Field("pack_overhead_bytes", compression.overhead_bytes);
+  info.Field("pack_incompressible_kinds", compression.incompressible.size());
+  info.Field("pack_usec", figures.compression_us);
+  info.Field("pack_total_packed", compression.compressed);
+  info.Field("pack_total_incompressible", compression.refused);
+  info.Field("pack_total_unpacks", compression.expanded);
+  info.Field("pack_total_unpacked_for_good", compression.decompressed_hot);
 }
 
 }  // namespace
 
-void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info) {
+void InfoMemory(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   const MemoryFigures figures = MeasureMemory(ctx);
   const MemoryMetrics& process = figures.process;
   info.Section("Memory");
@@ -107,14 +107,14 @@ void InfoMemory(CommandContext& ctx, const Facts& facts, InfoText& info) {
   info.Field("mem_clients_normal", process.clients);
   info.Field("mem_cluster_links", 0);
   info.Field("mem_aof_buffer", persisted.log_buffer_bytes);
-  if (const auto name = facts.find("mem_allocator"); name != facts.end())
+  if (const auto name = fields.find("mem_allocator"); name != fields.end())
     info.Field("mem_allocator", name->second);
   info.Field("active_defrag_running", 0);
   info.Field("lazyfree_pending_objects", ctx.keys.Detached());
   info.Field("lazyfreed_objects",
              ctx.keys.counters().freed_detached - ctx.executor.meter().counters().freed_before);
   Structures(figures, info);
-  Packing(figures, info);
+  CompressionFields(figures, info);
 }
 
 }  // namespace cloakroom

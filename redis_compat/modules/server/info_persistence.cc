@@ -89,7 +89,7 @@ void WriteLog(const PersistenceStatus& status, InfoText& info) {
 
 }  // namespace
 
-void InfoPersistence(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoPersistence(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   const PersistenceStatus status = ctx.server.persistence.status();
   info.Section("Persistence");
   info.Field("loading", status.loading ? 1 : 0);

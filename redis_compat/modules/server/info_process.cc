@@ -15,8 +15,8 @@ namespace {
 
 constexpr int64_t kLruClockMask = 0xFFFFFF;
 
-void CopyFact(const Facts& facts, std::string_view name, InfoText& info) {
-  if (const auto it = facts.find(name); it != facts.end()) info.Field(name, it->second);
+void CopyField(const InfoFields& fields, std::string_view name, InfoText& info) {
+  if (const auto it = fields.find(name); it != fields.end()) info.Field(name, it->second);
 }
 
 double Seconds(const timeval& time) {
@@ -25,7 +25,7 @@ double Seconds(const timeval& time) {
 
 }  // namespace
 
-void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info) {
+void InfoServer(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   const Shard& shard = ctx.shard;
   const TimeMs up_s = (shard.steady() - ctx.server.process.metrics().started_ms) / 1000;
   const std::string hz = ctx.server.options.Get("hz").value_or("10");
@@ -36,30 +36,30 @@ void InfoServer(CommandContext& ctx, const Facts& facts, InfoText& info) {
   info.Field("redis_git_dirty", 0);
   info.Field("redis_build_id", 0);
   info.Field("redis_mode", ctx.client.origin.cluster_aware ? "cluster" : "standalone");
-  CopyFact(facts, "os", info);
+  CopyField(fields, "os", info);
   info.Field("arch_bits", sizeof(void*) * 8);
   info.Field("monotonic_clock", "POSIX clock_gettime");
   info.Field("multiplexing_api", "epoll");
   info.Field("atomicvar_api", "c11-builtin");
-  CopyFact(facts, "gcc_version", info);
-  CopyFact(facts, "process_id", info);
-  CopyFact(facts, "process_supervised", info);
-  CopyFact(facts, "run_id", info);
-  CopyFact(facts, "tcp_port", info);
+  CopyField(fields, "gcc_version", info);
+  CopyField(fields, "process_id", info);
+  CopyField(fields, "process_supervised", info);
+  CopyField(fields, "run_id", info);
+  CopyField(fields, "tcp_port", info);
   info.Field("server_time_usec", shard.wall() * 1000);
   info.Field("uptime_in_seconds", up_s);
   info.Field("uptime_in_days", up_s / (24 * 3600));
   info.Field("hz", hz);
   info.Field("configured_hz", hz);
   info.Field("lru_clock", ctx.now / 1000 & kLruClockMask);
-  CopyFact(facts, "executable", info);
-  CopyFact(facts, "config_file", info);
+  CopyField(fields, "executable", info);
+  CopyField(fields, "config_file", info);
   info.Field("io_threads_active", 0);
-  for (const auto& [name, value] : facts)
+  for (const auto& [name, value] : fields)
     if (name.starts_with("tls_")) info.Field(name, value);
 }
 
-void InfoClients(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoClients(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   size_t input_max = 0;
   size_t output_max = 0;
   size_t tracking = 0;
@@ -80,7 +80,7 @@ void InfoClients(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
   info.Field("clients_in_timeout_table", 0);
 }
 
-void InfoCpu(CommandContext& /*ctx*/, const Facts& /*facts*/, InfoText& info) {
+void InfoCpu(CommandContext& /*ctx*/, const InfoFields& /*fields*/, InfoText& info) {
   rusage self{};
   rusage children{};
   const rusage thread = MainThreadUsage();
@@ -95,11 +95,11 @@ void InfoCpu(CommandContext& /*ctx*/, const Facts& /*facts*/, InfoText& info) {
   info.Microseconds("used_cpu_user_main_thread", Seconds(thread.ru_utime));
 }
 
-void InfoModules(CommandContext& /*ctx*/, const Facts& /*facts*/, InfoText& info) {
+void InfoModules(CommandContext& /*ctx*/, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Modules");
 }
 
-void InfoWarnings(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoWarnings(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Warnings");
   if (ctx.server.warnings == nullptr || IsTenant(ctx.client)) return;  // they name accounts
   const std::vector<ServerWarning> warnings = ctx.server.warnings->Own();

@@ -36,7 +36,7 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
   info.Field("master_port", status.primary_port);
   const bool up = status.link == Link::kConnected;
   info.Field("master_link_status", up ? "up" : "down");
-  info.Field("master_last_io_seconds_ago", up ? status.heard_s : -1);
+  info.Field("master_last_io_seconds_ago", up ? status.since_contact_s : -1);
   info.Field("master_sync_in_progress", status.link == Link::kSync ? 1 : 0);
   const uint64_t offset = status.redis_offset != 0 ? status.redis_offset : status.newest;
   info.Field("slave_read_repl_offset", std::max(offset, status.received));
@@ -46,7 +46,7 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
     info.Field("master_sync_read_bytes", status.sync_bytes);
     info.Field("master_sync_left_bytes", 0);
     info.Field("master_sync_perc", "0.00");
-    info.Field("master_sync_last_io_seconds_ago", status.heard_s);
+    info.Field("master_sync_last_io_seconds_ago", status.since_contact_s);
   }
   if (!up) {
     info.Field("master_link_down_since_seconds", status.down_s);
@@ -70,7 +70,7 @@ void WritePrimary(const CommandContext& ctx, const ReplicationStatus& status, In
 
 }  // namespace
 
-void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info) {
+void InfoReplication(CommandContext& ctx, const InfoFields& fields, InfoText& info) {
   const ReplicationStatus status = ctx.server.replication.status();
   info.Section("Replication");
   const bool is_replica = status.is_replica && !PosesAsMaster(ctx);
@@ -85,7 +85,7 @@ void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info) {
                                                    : "send_bulk";
     info.Field(fmt::format("slave{}", i),
                fmt::format("ip={},port={},state={},offset={},lag={}", replica.host, replica.port,
-                           state, replica.applied, replica.silent_s));
+                           state, replica.applied, replica.since_contact_s));
   }
   info.Field("master_failover_state", FailoverStateName(status.failover));
   info.Field("master_replid", ReplicationId(status.history));
@@ -99,8 +99,8 @@ void InfoReplication(CommandContext& ctx, const Facts& facts, InfoText& info) {
   info.Field("repl_backlog_first_byte_offset", status.backlog_first);
   info.Field("repl_backlog_histlen", status.backlog_bytes);
   info.Field("replication_epoch", status.epoch);
-  if (const auto kept = facts.find("diverged_kept_in");
-      kept != facts.end() && !kept->second.empty())
+  if (const auto kept = fields.find("diverged_kept_in");
+      kept != fields.end() && !kept->second.empty())
     info.Field(kept->first, kept->second);
   const CopyStatus copy = ctx.server.copy_out.status();
   if (copy.state != CopyStatus::State::kNone)

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "redis_compat/acl/permission.h"
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/modules/server/info.h"
 #include "store/sessions/session_space.h"
 
@@ -64,7 +64,7 @@ std::string FieldNameOf(std::string_view name) {
 
 }  // namespace
 
-void InfoSessions(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoSessions(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   const SessionSpace& space = ctx.keys.sessions();
   const std::vector<SessionSpace::CountedNamespace> listed = space.CountByName(ctx.now, kListedMax);
   info.Section("Sessions");

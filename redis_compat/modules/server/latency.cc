@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/latency.h"
 #include "redis_compat/command/server_control.h"
@@ -196,7 +196,7 @@ constexpr CommandSpec kLatency[] = {
 
 }  // namespace
 
-void InfoLatencyStats(CommandContext& ctx, const Facts& /*facts*/, InfoText& info) {
+void InfoLatencyStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info) {
   info.Section("Latencystats");
   const std::string option =
       ctx.server.options.Get("latency-tracking-info-percentiles").value_or("");

@@ -84,13 +84,13 @@ void WriteStructures(const MemoryFigures& figures, MapWriter& map) {
   map.Bytes("sessions.dictionaries", figures.sessions.dictionary_bytes);
   map.Bytes("buffers.shared", figures.process.shared_buffers);
   map.Bytes("freeing.bytes", figures.freeing);
-  map.Bytes("packed.count", figures.packing.entries);
-  map.Bytes("packed.bytes", figures.packing.stored_bytes);
-  map.Bytes("packed.original-bytes", figures.packing.plain_bytes);
-  map.Bytes("packed.saved-bytes", figures.packing.saved_bytes());
-  map.Bytes("packed.dictionaries", figures.packing.dictionaries);
-  map.Bytes("packed.overhead-bytes", figures.packing.overhead_bytes);
-  map.Signed("packed.usec", figures.packing_us);
+  map.Bytes("packed.count", figures.compression.entries);
+  map.Bytes("packed.bytes", figures.compression.stored_bytes);
+  map.Bytes("packed.original-bytes", figures.compression.plain_bytes);
+  map.Bytes("packed.saved-bytes", figures.compression.saved_bytes());
+  map.Bytes("packed.dictionaries", figures.compression.dictionaries);
+  map.Bytes("packed.overhead-bytes", figures.compression.overhead_bytes);
+  map.Signed("packed.usec", figures.compression_us);
 }
 
 /// MEMORY STATS -> a map: Redis's fields, then our own.
@@ -144,7 +144,7 @@ Result<void> MemoryStats(CommandContext& ctx, Args, Reply& reply) {
 /// MEMORY DOCTOR -> a text with problems and remedies.
 Result<void> MemoryDoctor(CommandContext& ctx, Args, Reply& reply) {
   MemoryFigures figures = MeasureMemory(ctx);
-  if (IsTenant(ctx.client)) figures.packing.incompressible.clear();  // prefixes and namespaces
+  if (IsTenant(ctx.client)) figures.compression.incompressible.clear();  // prefixes and namespaces
   return reply.Verbatim(DiagnoseMemory(figures, ctx.server.process.metrics()));
 }
 

@@ -17,7 +17,7 @@ constexpr double kPeakRatio = 1.5;          // peak to used memory
 constexpr double kWasteRatio = 1.25;        // memory held to memory needed
 constexpr uint64_t kWasteMin = 10 * kMiB;   // smaller waste does not matter
 constexpr uint64_t kClientMax = 200 << 10;  // mean for each client
-constexpr uint64_t kManyUnpacked = 10'000;
+constexpr uint64_t kManyUncompressed = 10'000;
 constexpr double kNearLimit = 0.9;
 constexpr double kOverLimit = 1.01;      // eviction keeps memory near the limit
 constexpr double kManyTombstones = 0.1;  // part of maxmemory
@@ -32,7 +32,7 @@ bool Wastes(uint64_t held, uint64_t wanted) {
 
 void CheckPeak(const MemoryFigures& figures, std::string& findings) {
   const MemoryMetrics& process = figures.process;
-  if (Ratio(process.peak, process.used + figures.packing.saved_bytes()) <= kPeakRatio) return;
+  if (Ratio(process.peak, process.used + figures.compression.saved_bytes()) <= kPeakRatio) return;
   findings += fmt::format(
       " * Peak: {} were in use once, {} are now. If far more is resident, the peak is the cause; "
       "MEMORY PURGE releases free memory.\n\n",
@@ -80,28 +80,28 @@ void CheckClients(const MemoryFigures& figures, const ServerMetrics& metrics,
       clients, HumanBytes(figures.process.clients));
 }
 
-void CheckPacking(const IdleCompressor::Figures& packing, std::string& findings) {
-  if (!packing.incompressible.empty()) {
+void CheckCompression(const IdleCompressor::Figures& compression, std::string& findings) {
+  if (!compression.incompressible.empty()) {
     std::vector<std::string> names;
-    names.reserve(packing.incompressible.size());
-    for (const std::string& name : packing.incompressible)
+    names.reserve(compression.incompressible.size());
+    for (const std::string& name : compression.incompressible)
       names.push_back(name.empty() ? "those without a common prefix" : fmt::format("{:?}", name));
     findings += fmt::format(
         " * Compression is ineffective for some idle values, which do not shrink by a fifth: {}. "
         "Encrypted, signed and compressed values are like that. They stay uncompressed.\n\n",
         JoinText(names, ", "));
   }
-  if (packing.overhead_bytes > packing.saved_bytes() && packing.entries > 0)
+  if (compression.overhead_bytes > compression.saved_bytes() && compression.entries > 0)
     findings += fmt::format(
         " * Compression is ineffective: it saves {}, and its dictionaries and buffers take {}. "
         "Unless you expect more values, set pack-after to 0.\n\n",
-        HumanBytes(packing.saved_bytes()), HumanBytes(packing.overhead_bytes));
-  if (packing.expanded_for_good >= kManyUnpacked &&
-      packing.expanded_for_good > packing.compressed / 2)
+        HumanBytes(compression.saved_bytes()), HumanBytes(compression.overhead_bytes));
+  if (compression.decompressed_hot >= kManyUncompressed &&
+      compression.decompressed_hot > compression.compressed / 2)
     findings += fmt::format(
         " * Compression starts too early: of {} values that were compressed, {} came back into "
         "use. A longer pack-after saves that work.\n\n",
-        packing.compressed, packing.expanded_for_good);
+        compression.compressed, compression.decompressed_hot);
 }
 
 void CheckLimits(const MemoryFigures& figures, std::string& findings) {
@@ -143,7 +143,7 @@ void CheckLimits(const MemoryFigures& figures, std::string& findings) {
 std::string DiagnoseMemory(const MemoryFigures& figures, const ServerMetrics& metrics) {
   std::string findings;
   CheckLimits(figures, findings);
-  CheckPacking(figures.packing, findings);
+  CheckCompression(figures.compression, findings);
   if (figures.process.used < kTooLittle) {
     if (findings.empty())
       return "Less than 5 MB of memory is in use: too little for a diagnosis. Try again when there "

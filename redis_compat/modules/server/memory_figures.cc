@@ -14,8 +14,8 @@ MemoryFigures MeasureMemory(CommandContext& ctx) {
   const SessionSpace& sessions = ctx.keys.sessions();
   figures.sessions = sessions.MemoryParts();
   figures.sessions_live = sessions.CountsOf(nullptr, ctx.now).live;
-  figures.packing = ctx.keys.compressor().figures();
-  figures.packing_us = ctx.shard.compressing_us();
+  figures.compression = ctx.keys.compressor().figures();
+  figures.compression_us = ctx.shard.compressing_us();
   figures.tombstones = sessions.TombstoneBytes();
   const MemoryBudget& budget = ctx.shard.budget();
   figures.freeing = budget.Used() - budget.Counted();
@@ -26,7 +26,7 @@ MemoryFigures MeasureMemory(CommandContext& ctx) {
   figures.overhead = process.startup + process.clients + process.shared_buffers + process.log +
                      process.io_buffers + figures.index_bytes() + figures.wheel_bytes() +
                      figures.sessions.user_index.InUse() + figures.sessions.dictionary_bytes +
-                     figures.packing.overhead_bytes;
+                     figures.compression.overhead_bytes;
   figures.overhead = std::min(figures.overhead, process.used);
   figures.dataset = process.used - figures.overhead;
   return figures;

@@ -15,10 +15,10 @@ struct MemoryFigures {
   MemoryMetrics process;
   Table::Memory databases;  // including their collections
   SessionSpace::Parts sessions;
-  IdleCompressor::Figures packing;
-  int64_t packing_us = 0;   // see Shard::compressing_us
-  uint64_t tombstones = 0;  // in bytes
-  uint64_t freeing = 0;     // used memory that is being freed incrementally
+  IdleCompressor::Figures compression;
+  int64_t compression_us = 0;  // see Shard::compressing_us
+  uint64_t tombstones = 0;     // in bytes
+  uint64_t freeing = 0;        // used memory that is being freed incrementally
   uint64_t keys = 0;
   uint64_t sessions_live = 0;
   uint64_t overhead = 0;  // used memory other than keys, sessions and their values

@@ -75,7 +75,7 @@ std::string WhyNobodyTakesOver(const ReplicationStatus& status, const FailoverRe
     is_replica = true;
     is_online = is_online || replica.online;
     if (!replica.can_take_over || (!replica.online && request.target)) continue;
-    turned_away = replica.turns_away;
+    turned_away = replica.login_refusal;
     if (turned_away.empty()) return {};
   }
   if (!turned_away.empty())
@@ -190,11 +190,11 @@ Result<void> RefuseOnReplica(const CommandContext& ctx, std::string_view name) {
 bool HasWrites(const CommandContext& ctx) {
   ClientState& client = ctx.client;
   if (client.LossNow() != WriteLoss::kNone) {
-    client.reply.loss = WriteLoss::kTold;
+    client.reply.loss = WriteLoss::kReported;
     client.reply.written = 0;
     return false;
   }
-  if (client.origin.also_writes_here && client.wait.until_ms == kNoDeadline)
+  if (client.origin.is_loopback && client.wait.until_ms == kNoDeadline)
     client.reply.written = ctx.shard.last_change();
   return true;
 }

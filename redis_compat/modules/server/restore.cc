@@ -73,13 +73,13 @@ Result<JobId> RestoreSettings(const CommandContext& ctx, const RestoreRequest& r
 
 /// Whether all primaries know the namespaces in which this shard has sessions of their users.
 /// Until then, a logout could miss restored sessions.
-bool AreStraysAnnounced(const CommandContext& ctx) {
+bool AreScatteredAnnounced(const CommandContext& ctx) {
   ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->logins() == nullptr) return true;
   bool all = true;
-  for (const std::string& ns : ctx.keys.sessions().namespaces().with_strays())
+  for (const std::string& ns : ctx.keys.sessions().namespaces().with_scattered())
     if (!cluster->logins()->Admit(ns)) all = false;
-  for (const auto& [ns, records] : ctx.keys.sessions().history().strays())
+  for (const auto& [ns, records] : ctx.keys.sessions().history().scattered())
     if (!cluster->topology()->settings.contains(NamespaceSetting(kScatteredHistorySetting, ns)))
       all = false;
   return all;
@@ -88,18 +88,18 @@ bool AreStraysAnnounced(const CommandContext& ctx) {
 /// Begins the part of a request that concerns the server or the cluster, and not the shard.
 Result<JobId> BeginRestoreJob(const CommandContext& ctx, const RestoreRequest& request,
                               std::string& warning) {
-  using enum RestoreRequest::Verb;
-  if (request.verb == kBegin) TRY_VOID(RestoredAccounts(ctx, request));
-  if (request.verb == kOpen) return RestoreAccounts(ctx, request, warning);
-  if (request.verb != kPrepare) return kNoJob;
-  if (!AreStraysAnnounced(ctx))
+  using enum RestoreRequest::Operation;
+  if (request.operation == kBegin) TRY_VOID(RestoredAccounts(ctx, request));
+  if (request.operation == kOpen) return RestoreAccounts(ctx, request, warning);
+  if (request.operation != kPrepare) return kNoJob;
+  if (!AreScatteredAnnounced(ctx))
     return Fail(Code::kUnavailable, "other shards have yet to learn of the restored sessions");
   return RestoreSettings(ctx, request);
 }
 
 /// BACKUP.RESTORE slot request -> the RestoreStatus of the slot's shard, once its changes are safe.
 Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
-  using enum RestoreRequest::Verb;
+  using enum RestoreRequest::Operation;
   TRY(const RestoreRequest request, DecodeRestoreRequest(args[2]));
   const ClusterControl* const cluster = ctx.server.cluster;
   if (ctx.shard.following() || ctx.shard.time_held())
@@ -109,14 +109,14 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(CheckSupport(cluster->topology(), Feature::kBackups, "a restore needs"));
   RestoreTarget& target = ctx.executor.restore();
   TRY(const bool is_new, target.Admit(request));
-  RestoreStatus status = target.Status(/*with_slots=*/request.verb == kStatus);
+  RestoreStatus status = target.Status(/*with_slots=*/request.operation == kStatus);
   if (is_new) {
     const auto done = AwaitJob(ctx, [&] { return BeginRestoreJob(ctx, request, status.warning); });
     if (!done && !IsSuspended(done) && done.error().code != Code::kInvalid)
       return Fail(Code::kVerbatim, "TRYAGAIN {}", done.error().message);
     TRY_VOID(done);
     TRY_VOID(target.Apply(request));
-    if (request.verb != kOpen) status.mark = RestoreMark::Of(ctx.keys);
+    if (request.operation != kOpen) status.mark = RestoreMark::Of(ctx.keys);
   }
   status.is_rebalancing =
       cluster != nullptr && cluster->moves().slots > 0 && MayMoveSlots(*cluster->topology());
@@ -149,7 +149,7 @@ void RegisterRestore(Registry& registry) {
        .summary = "Applies a step of `cloakroom-cli backup restore` to the shard of a slot",
        .syntax = "slot request",
        .handler = BackupRestore,
-       .routing = {.locate = LocateRestoredSlot, .is_never_redirected = WhateverArgs},
+       .routing = {.locate = LocateRestoredSlot, .is_never_redirected = Always},
        .redact = RedactRestore}};
   registry.Add(kRestore);
 }

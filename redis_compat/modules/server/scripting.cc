@@ -65,7 +65,7 @@ Result<const Script*> LoadScript(CommandContext& ctx, std::string_view text, boo
   ScriptEngine& engine = ctx.executor.scripts().engine();
   if ((keep || text.size() > kShortBytes) &&
       engine.text_bytes() + engine.memory_bytes() + text.size() >
-          std::max(ctx.executor.buffers().HardRoom() / 4, BufferBudget::kReservedBytes)) {
+          std::max(ctx.executor.buffers().HardCapacity() / 4, BufferBudget::kReservedBytes)) {
     const Sha1Text sha = Sha1TextOf(text);
     if (engine.Find({sha.data(), sha.size()}) == nullptr)
       return Fail(Code::kNoMemory, "the script cache is full, use SCRIPT FLUSH");
@@ -76,7 +76,7 @@ Result<const Script*> LoadScript(CommandContext& ctx, std::string_view text, boo
 Result<void> RunScript(CommandContext& ctx, Args args, const Script& script, size_t keys,
                        bool reads_only, Reply& reply) {
   if (SharedScripts* const shared = SharedScriptsOf(ctx))
-    shared->NoteRun(script.sha, script.text, script.mark);
+    shared->RecordRun(script.sha, script.text, script.mark);
   return ctx.executor.scripts().Run(ctx,
                                     {.script = script,
                                      .keys = args.From(kKeysBegin).first(keys),

@@ -34,7 +34,7 @@ Result<void> Monitor(CommandContext& ctx, Args /*args*/, Reply& reply) {
 
 /// Saves a snapshot before SHUTDOWN if there is a log. The log must be on disk before the
 /// snapshot, so clients are served until the snapshot is durable.
-Result<void> SaveBehindLog(CommandContext& ctx, bool force) {
+Result<void> SaveAfterLog(CommandContext& ctx, bool force) {
   const PersistenceStatus status = ctx.server.persistence.status();
   if (ctx.client.wait.Progress<Wait::Job>().id == kNoJob && (status.saving || status.saving_backup))
     return ctx.Suspend(await::Event::kSaveEnded);  // that snapshot lacks the newest changes
@@ -72,7 +72,7 @@ Result<void> Shutdown(CommandContext& ctx, Args args, Reply& /*reply*/) {
   const ScriptRunner* const scripts = ctx.executor.started_scripts();
   if (scripts != nullptr && scripts->busy() && !no_save) return Fail(Code::kBusy, "");
   if (save && ctx.server.persistence.status().log) {
-    TRY_VOID(SaveBehindLog(ctx, force));
+    TRY_VOID(SaveAfterLog(ctx, force));
     return ctx.server.process.Shutdown(ShutdownSave::kNo, force);
   }
   return ctx.server.process.Shutdown(save      ? ShutdownSave::kYes

@@ -23,7 +23,7 @@ Result<BackupControl*> BackupsOf(CommandContext& ctx) {
 Result<void> RecordBackup(CommandContext& ctx) {
   ctx.client.wait.Progress<Wait::Job>().count = 1;
   return IgnoreFailure(AwaitJob(ctx, [&ctx] {
-    return Result<JobId>(ctx.server.persistence.NoteBackup(ctx.server.cluster));
+    return Result<JobId>(ctx.server.persistence.RecordBackup(ctx.server.cluster));
   }));
 }
 

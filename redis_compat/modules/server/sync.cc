@@ -11,7 +11,7 @@
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/modules/all_modules.h"
 #include "redis_compat/modules/await_job.h"
-#include "store/cluster/slots/slot_rest.h"
+#include "store/cluster/slots/migration_pause.h"
 #include "store/cluster/topology/features.h"
 
 namespace cloakroom {
@@ -48,12 +48,12 @@ Result<void> PSync(CommandContext& ctx, Args /*args*/, Reply& /*reply*/) {
 }
 
 /// Waits until slot migration is paused and a dump file can begin.
-Result<void> RestSlots(CommandContext& ctx) {
+Result<void> PauseMigration(CommandContext& ctx) {
   ClusterControl& cluster = *ctx.server.cluster;
   const TimeMs steady = ctx.shard.steady();
   // While the client waits for a snapshot, the value changes each second to extend the pause.
   TRY_VOID(AwaitJob(ctx, [&] {
-    return cluster.requests().Set(SlotRest::SettingOf(cluster.self()),
+    return cluster.requests().Set(MigrationPause::SettingOf(cluster.self()),
                                   fmt::format("{} {}", ctx.client.id, steady / 1000));
   }));
   if (!ctx.server.persistence.IsSaving()) return {};
@@ -81,7 +81,7 @@ Result<void> SyncForClusterBackup(CommandContext& ctx, Reply& reply) {
   if (topology != nullptr && !AllSupport(*topology, Feature::kSlotRest))
     return Fail(Code::kUnavailable,
                 "This backup needs all nodes upgraded. Use cloakroom-cli cluster backup");
-  TRY_VOID(RestSlots(ctx));
+  TRY_VOID(PauseMigration(ctx));
   const TopologyShard* const shard = topology->ShardWith(cluster.self());
   if (shard != nullptr && shard->primary != cluster.self())
     return Fail(Code::kUnavailable,

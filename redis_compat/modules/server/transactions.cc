@@ -41,7 +41,7 @@ Result<void> Exec(CommandContext& ctx, Args /*args*/, Reply& reply) {
   }
   TRY_VOID(AwaitQueuedScripts(ctx));
   // Eviction for the queue may remove a watched key.
-  if (!ctx.executor.watches().Broken(client)) TRY_VOID(ctx.executor.MakeRoomForQueue(ctx));
+  if (!ctx.executor.watches().Broken(client)) TRY_VOID(ctx.executor.EnsureQueueFits(ctx));
   if (ctx.executor.watches().Broken(client)) {
     ctx.executor.Forget(client);
     return reply.NullArray();

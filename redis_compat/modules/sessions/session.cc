@@ -55,7 +55,7 @@ constexpr CommandSpec SessionRow(std::string_view name, int arity, uint64_t flag
   row.redact = RedactSession;
   if (keys.first != 0) {
     row.flags |= kSessionKeys;
-    row.routing.is_never_redirected = WhateverArgs;
+    row.routing.is_never_redirected = Always;
   }
   if (routing.may_scatter()) row.footprint = FixedFootprint<Footprint::kLists>;
   return row;
@@ -186,7 +186,7 @@ constexpr CommandSpec kSession[] = {
     Dangerous(SessionRow("session.revokeall", 2, kEnd | kShowsKey, kNoKeys,
                          "Ends all sessions of a namespace", "ns", Limited<SessionRevokeAll>,
                          kRevokeAllRouting)),
-    SessionRow("session.policy", -2, kWrite | kShowsAlone | kFast | kShowsKey, kNoKeys,
+    SessionRow("session.policy", -2, kWrite | kReadsWithoutOptions | kFast | kShowsKey, kNoKeys,
                "Shows or sets the session policy of a namespace",
                "ns [SET name value [name value ...]]", SessionPolicyCommand, kPolicyRouting),
     SessionRow("session.namespaces", 1, kReadonly, kNoKeys,

@@ -369,11 +369,11 @@ SetSessionRequest ChangesOf(const SessionOptions& options) {
 
 std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx, const SessionOptions& options) {
   if (!options.has(kOptAuthAt)) return std::nullopt;
-  return AuthTime::OfWall(options.auth_at, ctx.ahead_ms, ctx.shard.largest_wall_offset_ms());
+  return AuthTime::OfWall(options.auth_at, ctx.wall_offset_ms, ctx.shard.largest_wall_offset_ms());
 }
 
-Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs,
-                            Feature feature) {
+Result<void> CheckNodesSupport(const CommandContext& ctx, std::string_view what_needs,
+                               Feature feature) {
   const ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr) return {};
   return CheckSupport(cluster->topology(), feature, what_needs);
@@ -436,7 +436,7 @@ Result<void> Refuse(CommandContext& ctx, const Error& error, Reply& reply) {
   return tl::unexpected<Error>(error);
 }
 
-void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy) {
+void ApplyAckPolicy(CommandContext& ctx, const SessionPolicy& policy) {
   if (policy.ack == PolicyAck::kServer) [[likely]]
     return;
   if (policy.ack == PolicyAck::kReplicas) {
@@ -450,21 +450,21 @@ void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy) {
   ctx.ack = std::max(ctx.ack.value_or(level), level);
 }
 
-void WaitAsPolicySays(CommandContext& ctx, std::string_view ns) {
+void ApplyAckPolicy(CommandContext& ctx, std::string_view ns) {
   const SessionSpace& space = ctx.keys.sessions();
-  WaitAsPolicySays(ctx, space.PolicyOf(space.FindNamespace(ns)));
+  ApplyAckPolicy(ctx, space.PolicyOf(space.FindNamespace(ns)));
 }
 
-void WaitAsPolicySays(CommandContext& ctx, const ShownToken& token) {
+void ApplyAckPolicy(CommandContext& ctx, const PresentedToken& token) {
   const SessionSpace& space = ctx.keys.sessions();
   if (!space.namespaces().has_acks()) [[likely]]
     return;
   const SessionSpace::Found found = space.Find(token.key, ctx.now);
-  if (found.entry != nullptr) WaitAsPolicySays(ctx, space.PolicyOf(&space.NamespaceOf(found.view)));
+  if (found.entry != nullptr) ApplyAckPolicy(ctx, space.PolicyOf(&space.NamespaceOf(found.view)));
   // The session has ended, and its namespace is not known. Replicas may not have its end yet, if an
   // earlier reply has failed to wait for them.
   else if (found.state == SessionSpace::TokenState::kEnded)
-    WaitAsPolicySays(ctx, space.namespaces().MostReplicas());
+    ApplyAckPolicy(ctx, space.namespaces().MostReplicas());
 }
 
 }  // namespace cloakroom

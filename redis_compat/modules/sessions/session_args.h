@@ -119,11 +119,11 @@ inline constexpr SessionOptions kNoOptions;
 [[nodiscard]] bool CheckMayUse(const CommandContext& ctx, std::string_view ns);
 /// Makes `token` behave as unknown if the client may not use its session's namespace.
 ///   precondition  the client's `rights` are set
-void ConfineToken(const CommandContext& ctx, ShownToken& token);
+void ConfineToken(const CommandContext& ctx, PresentedToken& token);
 
 /// Fails unless all cluster nodes, if any, support `feature`. The error starts with `what_needs`.
-[[nodiscard]] Result<void> CheckNodesKnow(const CommandContext& ctx, std::string_view what_needs,
-                                          Feature feature = Feature::kSessionStores);
+[[nodiscard]] Result<void> CheckNodesSupport(const CommandContext& ctx, std::string_view what_needs,
+                                             Feature feature = Feature::kSessionStores);
 
 /// The value of the AUTHAT option, if given.
 [[nodiscard]] std::optional<AuthTime> AuthTimeOf(const CommandContext& ctx,
@@ -137,14 +137,14 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token);
 
 /// Returns args[i] as a token, applying the options NS, NOREUSE and FOLLOW. Reuses the session key
 /// if the event loop has already computed it.
-[[nodiscard]] inline ShownToken TokenAt(const CommandContext& ctx, Args args, size_t i,
-                                        const SessionOptions& options = kNoOptions) {
+[[nodiscard]] inline PresentedToken TokenAt(const CommandContext& ctx, Args args, size_t i,
+                                            const SessionOptions& options = kNoOptions) {
   const std::string_view arg = args[i];
   const bool known = ctx.first_token != nullptr && arg.data() == ctx.first_key.bytes.data();
-  ShownToken token = known ? ShownToken(arg, *ctx.first_token) : ShownToken(arg);
+  PresentedToken token = known ? PresentedToken(arg, *ctx.first_token) : PresentedToken(arg);
   token.ns = options.ns;
-  if (options.has(kOptNoReuse)) token.if_spent = IfSpent::kRefuse;
-  if (options.has(kOptFollow)) token.if_spent = IfSpent::kFollow;
+  if (options.has(kOptNoReuse)) token.if_rotated = IfRotated::kRefuse;
+  if (options.has(kOptFollow)) token.if_rotated = IfRotated::kFollow;
   if (ctx.client.auth.rights != nullptr) [[unlikely]]
     ConfineToken(ctx, token);
   return token;
@@ -173,7 +173,7 @@ void RedactOptions(std::span<std::string> args, uint64_t shown);
 
 /// Checks that a revocation may create the namespace `ns`. Namespaces are never freed, so a shard
 /// that is out of memory accepts only a limited number.
-[[nodiscard]] Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns);
+[[nodiscard]] Result<void> CheckCapacityToRevoke(const CommandContext& ctx, std::string_view ns);
 
 /// Fails with `error`. If the command has ended the session of a reused token, it instead writes
 /// the error as a reply and succeeds, so that the batch is committed.
@@ -181,8 +181,8 @@ void RedactOptions(std::span<std::string> args, uint64_t shown);
 
 /// Holds the reply as the policy's `ack` setting requires. The overloads use the policy of `ns` or
 /// of the token's session. Call this before the command's batch ends that session.
-void WaitAsPolicySays(CommandContext& ctx, const SessionPolicy& policy);
-void WaitAsPolicySays(CommandContext& ctx, std::string_view ns);
-void WaitAsPolicySays(CommandContext& ctx, const ShownToken& token);
+void ApplyAckPolicy(CommandContext& ctx, const SessionPolicy& policy);
+void ApplyAckPolicy(CommandContext& ctx, std::string_view ns);
+void ApplyAckPolicy(CommandContext& ctx, const PresentedToken& token);
 
 }  // namespace cloakroom

@@ -15,10 +15,10 @@ namespace {
 
 /// The id of a command that begins with `ns id`.
 ///   what_needs  starts the error if a node of the cluster lacks the command
-Result<ShownToken> IdOf(const CommandContext& ctx, Args args, std::string_view what_needs) {
-  TRY_VOID(CheckNodesKnow(ctx, what_needs, Feature::kDropInStores));
+Result<PresentedToken> IdOf(const CommandContext& ctx, Args args, std::string_view what_needs) {
+  TRY_VOID(CheckNodesSupport(ctx, what_needs, Feature::kDropInStores));
   TRY_VOID(CheckNamespace(args[1]));
-  ShownToken id(args[2]);
+  PresentedToken id(args[2]);
   id.ns = args[1];
   return id;
 }
@@ -45,7 +45,7 @@ Result<SaveRequest> SaveRequestOf(const CommandContext& ctx, const SessionOption
 /// SESSION.LOAD ns id [JOINED] -> nil, or the id, the idle timeout in seconds, the milliseconds
 /// until a use would extend the session, the handle, the user, and the fields with their values.
 Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const ShownToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
+  TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.LOAD needs"));
   TRY(const SessionOptions& options, ParseSessionOptions(args, 3, kOptJoined));
   const SessionSpace& space = ctx.keys.sessions();
   const auto opened = OpenSession(space, TokenOfId(space, id, ctx.now), false,
@@ -58,7 +58,7 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
   const SessionView& session = opened->found.view;
   const Namespace& ns = space.NamespaceOf(session);
   if (session.compressed_entry != nullptr) [[unlikely]]
-    ctx.NoteRead(*session.compressed_entry);
+    ctx.RecordRead(*session.compressed_entry);
   const TimeMs idle_seconds = session.idle_ms / kSecondMs;
   const TimeMs quiet_ms =
       std::max<TimeMs>(UntilSlide(session, opened->deadline, space.PolicyOf(&ns), ctx.now), 0);
@@ -80,7 +80,7 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
 
 /// SESSION.SAVE ns id [options] -> the id and the handle; nil if a condition prevents it.
 Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
-  TRY(const ShownToken id, IdOf(ctx, args, "SESSION.SAVE needs"));
+  TRY(const PresentedToken id, IdOf(ctx, args, "SESSION.SAVE needs"));
   TRY(const SessionOptions& options, ParseSessionOptions(args, 3, kSaveOptions));
   TRY(const SaveRequest request, SaveRequestOf(ctx, options));
   const SessionSpace& space = ctx.keys.sessions();
@@ -96,7 +96,7 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
     if (others.NeedsEvictions()) others.Evict(TokenOfId(space, id, ctx.now).key);
   }
   if (saved->has_ended) ctx.ends_login = true;
-  if (saved->is_login || saved->has_ended) WaitAsPolicySays(ctx, id.ns);
+  if (saved->is_login || saved->has_ended) ApplyAckPolicy(ctx, id.ns);
   reply.Array(2);
   reply.Bulk(id.text);
   return reply.Bulk(HandleText(saved->handle));

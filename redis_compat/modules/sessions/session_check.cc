@@ -10,7 +10,7 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/cluster/topology/features.h"
-#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
@@ -57,8 +57,8 @@ Result<void> TouchAll(CommandContext& ctx, const std::set<SessionKey>& keys) {
       if (!ctx.client.multi.in_exec && !ctx.client.multi.is_open) return ctx.Suspend(await::Slot{});
       return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
     }
-    TRY_VOID(OpenSession(space, ShownToken({}, key), true, ctx.executor.gate().MayWrite(), ctx.now,
-                         ctx.batch));
+    TRY_VOID(OpenSession(space, PresentedToken({}, key), true, ctx.executor.gate().MayWrite(),
+                         ctx.now, ctx.batch));
   }
   return {};
 }
@@ -95,7 +95,8 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
       reply.Null();
       continue;
     }
-    if (!space.OwnsAll() && IsLeaving(space, found, ctx.now)) return AwaitDeparture(ctx, found.key);
+    if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now))
+      return AwaitDeparture(ctx, found.key);
     if (AwaitDistinctMark(ctx, found.view)) return {};
     if (options.has(kOptTouch)) touched.insert(found.key);
     reply.Integer(AuthMark(found.view));

@@ -41,13 +41,13 @@ Footprint ParseTokenFootprint(Args args, size_t options_at, uint64_t taken,
 /// A command that begins with `ns id`, and may give the session of that id to `user`.
 Footprint IdFootprint(Args args, std::string_view user, const FootprintContext& context) {
   const std::string_view ns = args[1];
-  const bool is_stray = !user.empty() && SlotOf(args[2]) != SlotOf(user);
-  const bool is_scattered = is_stray || (!user.empty() && IsScattered(context.settings, ns));
+  const bool is_remote = !user.empty() && SlotOf(args[2]) != SlotOf(user);
+  const bool is_scattered = is_remote || (!user.empty() && IsScattered(context.settings, ns));
   Footprint footprint = LoginFootprint(user, is_scattered && MayHaveCap(context, ns));
   if (user.empty()) footprint.kinds |= Footprint::kTokens;  // the id may be any user's
   footprint.AddName(args[2]);
   footprint.conflicts |= TokenFootprint(context, ns).conflicts;
-  if (is_stray) {
+  if (is_remote) {
     footprint.remote = true;
     footprint.scatters = ns;
   }

@@ -18,8 +18,8 @@
 #include "redis_compat/modules/sessions/session_waits.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
-#include "store/operations/sessions/far_login.h"
 #include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
 #include "store/operations/sessions/user.h"
@@ -47,7 +47,7 @@ Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
 void WaitUntilFinal(CommandContext& ctx, std::string_view ns) {
   const SessionSpace& space = ctx.keys.sessions();
   const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(ns));
-  WaitAsPolicySays(ctx, policy);
+  ApplyAckPolicy(ctx, policy);
   if (ctx.ack || !SyncsRevocations(policy) || !ctx.shard.durability().has_journal()) return;
   ctx.ack = AckLevel::kDisk;
   ctx.executor.acks().SyncInBackground();
@@ -75,9 +75,9 @@ std::string CursorSuffix(const CommandContext& ctx, std::string_view ns, std::st
   if (ctx.server.cluster == nullptr || ctx.keys.sessions().OwnsAll()) return {};
   const Topology& topology = *ctx.server.cluster->topology();
   if (!AllSupport(topology, Feature::kSessionTransits)) return {};
-  const TopologyShard* const home = topology.OwnerOf(SlotOf(user));
-  const bool is_scattered = home == nullptr || IsScattered(topology.settings, ns);
-  return fmt::format("@{:x}", is_scattered ? OwnersNumber(topology) : home->id);
+  const TopologyShard* const owner = topology.OwnerOf(SlotOf(user));
+  const bool is_scattered = owner == nullptr || IsScattered(topology.settings, ns);
+  return fmt::format("@{:x}", is_scattered ? OwnersNumber(topology) : owner->id);
 }
 
 /// Removes the suffix of a cursor. If the sessions have moved since, the list starts over.
@@ -96,8 +96,8 @@ NamedSession FindNamed(CommandContext& ctx, std::string_view ns, std::string_vie
   HoldForReuse(ctx);
   const SessionKey key = KeyOfToken(token);
   const FoundSession found = FindSession(space, key, ctx.now, ns);
-  if (space.Owns(key.slot()) && IsLeaving(space, found, ctx.now) && found.view.user == user &&
-      LeavingOf(space, found, ctx.now).before == key)
+  if (space.Owns(key.slot()) && IsOutgoing(space, found, ctx.now) && found.view.user == user &&
+      OutgoingOf(space, found, ctx.now).before == key)
     named.live = found.key;
   return named;
 }
@@ -121,7 +121,7 @@ void WriteListed(const CommandContext& ctx, const SessionView& session, const Se
 
 }  // namespace
 
-Result<void> CheckRoomToRevoke(const CommandContext& ctx, std::string_view ns) {
+Result<void> CheckCapacityToRevoke(const CommandContext& ctx, std::string_view ns) {
   constexpr size_t kNamespacesMax = 1024;
   if (!MemoryIsFull(ctx)) return {};
   const SessionSpace& space = ctx.keys.sessions();
@@ -221,7 +221,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   if (options.has(kOptAll) && AsksToConfirm(ctx, args[1], args[2], reply)) return {};
   const SessionSpace& space = ctx.keys.sessions();
   // The command frees memory by ending sessions, so its row has no kDenyOom.
-  if (options.has(kOptAll)) TRY_VOID(CheckRoomToRevoke(ctx, args[1]));
+  if (options.has(kOptAll)) TRY_VOID(CheckCapacityToRevoke(ctx, args[1]));
   NamedSession except;
   except.live = separated;
   if (options.has(kOptExceptHandle)) {
@@ -231,7 +231,7 @@ Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply) {
   }
   if (options.has(kOptExcept) && !separated)
     except = FindNamed(ctx, args[1], args[2], options.token, true);
-  options.has(kOptNoSync) ? WaitAsPolicySays(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
+  options.has(kOptNoSync) ? ApplyAckPolicy(ctx, args[1]) : WaitUntilFinal(ctx, args[1]);
   const size_t ended = options.has(kOptAll)
                            ? RevokeUser(space, args[1], args[2], except, ctx.now, ctx.batch,
                                         ctx.client.auth.user, ctx.shard.evictor().IsStuck())
@@ -281,7 +281,7 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
     TRY_VOID(SetPolicyItems(policy, items));
     if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
     if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
-    if (policy.history_ms != 0) TRY_VOID(CheckNodesKnow(ctx, "history needs"));
+    if (policy.history_ms != 0) TRY_VOID(CheckNodesSupport(ctx, "history needs"));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
     if (of_log && !ctx.shard.durability().has_journal())
       return Fail(

@@ -41,55 +41,55 @@ SessionRequest RequestOf(const CommandContext& ctx, std::string_view ns, std::st
   return request;
 }
 
-constexpr UndeliveredToken kMade = {.verb = &EndUndeliveredSession,
+constexpr UndeliveredToken kMade = {.operation = &EndUndeliveredSession,
                                     .outcome = "The session was created and then ended, because",
                                     .token = {}};
 constexpr UndeliveredToken kRotated = {
-    .verb = &NoteUndeliveredRotation,
+    .operation = &RecordUndeliveredRotation,
     .outcome = "The session has a new token, which repeating the ROTATE returns for a minute, but",
     .token = {}};
 // Used if another node becomes the primary. It has another login key, and cannot compute the token.
 constexpr UndeliveredToken kLost = {
-    .verb = &EndUndeliveredSession, .outcome = "The session has ended, because", .token = {}};
-constexpr UndeliveredToken kLoggedIn = {kRotated.verb, kRotated.outcome, {}, &kLost};
+    .operation = &EndUndeliveredSession, .outcome = "The session has ended, because", .token = {}};
+constexpr UndeliveredToken kLoggedIn = {kRotated.operation, kRotated.outcome, {}, &kLost};
 
-void WriteMinted(const MintedSession& minted, TimeMs ahead_ms, Reply& reply) {
+void WriteIssued(const IssuedSession& issued, TimeMs wall_offset_ms, Reply& reply) {
   reply.Map(6);
-  reply.Pair("token", minted.token);
-  WriteHandle(minted.handle, reply);
-  reply.NamedInteger("version", minted.version);
-  reply.NamedInteger("deadline", ToWall(minted.deadline, ahead_ms));
-  reply.NamedInteger("abs", ToWall(minted.abs, ahead_ms));
+  reply.Pair("token", issued.token);
+  WriteHandle(issued.handle, reply);
+  reply.NamedInteger("version", issued.version);
+  reply.NamedInteger("deadline", ToWall(issued.deadline, wall_offset_ms));
+  reply.NamedInteger("abs", ToWall(issued.abs, wall_offset_ms));
   reply.Bulk("evicted");
-  reply.Array(minted.evicted.size());
-  for (const SessionHandle& handle : minted.evicted) reply.Bulk(HandleText(handle));
+  reply.Array(issued.evicted.size());
+  for (const SessionHandle& handle : issued.evicted) reply.Bulk(HandleText(handle));
 }
 
 /// Replies with a new token and its session.
 ///   undelivered  what to do about the token if replicas do not acknowledge it in time
-Result<void> ReplyMinted(CommandContext& ctx, const MintedSession& minted,
+Result<void> ReplyIssued(CommandContext& ctx, const IssuedSession& issued,
                          UndeliveredToken undelivered, Reply& reply) {
   if (ctx.awaited != nullptr) [[unlikely]] {
-    undelivered.token = KeyOfToken(minted.token);
+    undelivered.token = KeyOfToken(issued.token);
     ctx.executor.acks().SetNewToken(undelivered);
   }
-  WriteMinted(minted, ctx.ahead_ms, reply);
+  WriteIssued(issued, ctx.wall_offset_ms, reply);
   return {};
 }
 
 /// Has the reply wait for the evictions in other shards, and list them too.
-void EvictElsewhere(const CommandContext& ctx, OtherShards& others, const MintedSession& minted) {
+void EvictElsewhere(const CommandContext& ctx, OtherShards& others, const IssuedSession& issued) {
   if (!others.NeedsEvictions()) [[likely]]
     return;
-  others.Evict(KeyOfToken(minted.token),
-               [minted, ahead_ms = ctx.ahead_ms,
+  others.Evict(KeyOfToken(issued.token),
+               [issued, wall_offset_ms = ctx.wall_offset_ms,
                 protocol = ctx.client.protocol](const std::vector<SessionHandle>& evicted) {
-                 MintedSession all = minted;
+                 IssuedSession all = issued;
                  all.evicted.insert(all.evicted.end(), evicted.begin(), evicted.end());
                  all.evicted.resize(std::min(all.evicted.size(), kEvictedListedMax));
                  std::string out;
                  Reply reply(out, protocol);
-                 WriteMinted(all, ahead_ms, reply);
+                 WriteIssued(all, wall_offset_ms, reply);
                  return reply.out();
                });
 }
@@ -102,16 +102,16 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckUser(args[2]));
   TRY(const SessionOptions options, ParseSessionOptions(args, 3, kCreateOptions));
   OtherShards others(ctx, options);
-  TRY(MintedSession minted,
+  TRY(IssuedSession issued,
       CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options), ctx.now,
                     ctx.random, ctx.batch));
   TRY_VOID(others.AgreeToCreate(args[1], args[2]));
-  if (!minted.evicted.empty() || others.NeedsEvictions()) [[unlikely]] {
+  if (!issued.evicted.empty() || others.NeedsEvictions()) [[unlikely]] {
     TRY_VOID(AwaitReplicasToEvict(ctx, args[1]));
-    EvictElsewhere(ctx, others, minted);
+    EvictElsewhere(ctx, others, issued);
   }
-  WaitAsPolicySays(ctx, args[1]);
-  return ReplyMinted(ctx, minted, kMade, reply);
+  ApplyAckPolicy(ctx, args[1]);
+  return ReplyIssued(ctx, issued, kMade, reply);
 }
 
 /// SESSION.ANON ns [options] -> the same fields as SESSION.CREATE.
@@ -119,11 +119,11 @@ Result<void> SessionAnon(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY(const SessionOptions options,
       ParseSessionOptions(args, 2, kOptIdle | kOptAbs | kOptMeta | kOptFields));
-  TRY(const MintedSession minted,
+  TRY(const IssuedSession issued,
       CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], {}, options), ctx.now, ctx.random,
                     ctx.batch));
-  WaitAsPolicySays(ctx, args[1]);
-  return ReplyMinted(ctx, minted, kMade, reply);
+  ApplyAckPolicy(ctx, args[1]);
+  return ReplyIssued(ctx, issued, kMade, reply);
 }
 
 /// SESSION.PUT ns token user|"" [options] -> version, deadline; nil if NX or XX prevents it.
@@ -147,7 +147,7 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   if (!put->done) return reply.Null();
   TRY_VOID(others.AgreeToPut(args[1], TokenAt(ctx, args, 2), args[3]));
   if (others.NeedsEvictions()) others.Evict(TokenAt(ctx, args, 2).key);
-  WaitAsPolicySays(ctx, args[1]);
+  ApplyAckPolicy(ctx, args[1]);
   reply.Map(2);
   reply.NamedInteger("version", put->version);
   reply.Bulk("deadline");
@@ -160,7 +160,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   RotateRequest request;
   if (options.has(kOptTo)) {
     TRY_VOID(CheckOwnToken("TO", options.token));
-    TRY_VOID(CheckNodesKnow(ctx, "TO needs"));
+    TRY_VOID(CheckNodesSupport(ctx, "TO needs"));
     request.to = options.token;
   }
   request.changes = ChangesOf(options);
@@ -172,12 +172,12 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   request.login_key = ctx.executor.login_key();
   OtherShards others(ctx, options);
   others.FindEarlierLogin(args[1]);
-  const ShownToken token = TokenAt(ctx, args, 1, options);
+  const PresentedToken token = TokenAt(ctx, args, 1, options);
   const UndeliveredToken& undelivered = request.IsLogin() && !request.to ? kLoggedIn : kRotated;
-  TRY(const std::optional<MintedSession> far, others.LogInFar(token, request));
-  if (far) {
-    EvictElsewhere(ctx, others, *far);
-    return ReplyMinted(ctx, *far, undelivered, reply);
+  TRY(const std::optional<IssuedSession> remote, others.LogInRemotely(token, request));
+  if (remote) {
+    EvictElsewhere(ctx, others, *remote);
+    return ReplyIssued(ctx, *remote, undelivered, reply);
   }
   auto rotated = RotateSession(ctx.keys.sessions(), token, request, ctx.now, ctx.random, ctx.batch);
   if (!rotated) return Refuse(ctx, rotated.error(), reply);
@@ -185,8 +185,8 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   EvictElsewhere(ctx, others, *rotated);
   if (ctx.client.multi.in_exec && SlotOf(rotated->token) != token.key.slot())
     static_cast<void>(ctx.executor.forecast().Refuses(ctx.command, Obstacle::kNested));
-  WaitAsPolicySays(ctx, TokenAt(ctx, args, 1));
-  return ReplyMinted(ctx, *rotated, undelivered, reply);
+  ApplyAckPolicy(ctx, TokenAt(ctx, args, 1));
+  return ReplyIssued(ctx, *rotated, undelivered, reply);
 }
 
 }  // namespace cloakroom

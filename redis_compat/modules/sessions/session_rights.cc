@@ -18,7 +18,7 @@ bool CheckMayUse(const CommandContext& ctx, std::string_view ns) {
   return false;
 }
 
-void ConfineToken(const CommandContext& ctx, ShownToken& token) {
+void ConfineToken(const CommandContext& ctx, PresentedToken& token) {
   const SessionSpace& space = ctx.keys.sessions();
   const SessionSpace::Found found = space.Find(token.key, ctx.now);
   if (found.entry != nullptr && !CheckMayUse(ctx, space.NamespaceOf(found.view).name))
@@ -27,12 +27,12 @@ void ConfineToken(const CommandContext& ctx, ShownToken& token) {
   const AclUser& rights = *ctx.client.auth.rights;
   if (!found.elsewhere || MayUseNamespace(rights, ctx.command, kNoNamespace)) return;
   const std::string_view only_ns = std::exchange(token.ns, kNoNamespace);
-  if (ctx.client.wait.has_call() || ctx.shard.following() || token.if_spent != IfSpent::kReuse)
+  if (ctx.client.wait.has_call() || ctx.shard.following() || token.if_rotated != IfRotated::kReuse)
     return;
   space.namespaces().ForEach([&](const Namespace& ns) {
     if (found.reused_elsewhere && (only_ns.empty() || only_ns == ns.name) &&
         MayUseNamespace(rights, ctx.command, ns.name))
-      space.NoteReuseElsewhere(*found.elsewhere, ns.name);
+      space.RecordRemoteReuse(*found.elsewhere, ns.name);
   });
 }
 

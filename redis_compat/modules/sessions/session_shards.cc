@@ -22,7 +22,7 @@
 namespace cloakroom {
 namespace {
 
-constexpr const char* kHeirIsSilent =
+constexpr const char* kNewShardUnreachable =
     "-UNCERTAIN The shard of the session's new id has not answered\r\n";
 
 /// Holds the reply to a command that has been executed: see Delivery::poll.
@@ -86,15 +86,15 @@ CrossShardLogins* OtherShards::logins() const {
 }
 
 /// Agrees that `user` gets a session.
-///   self      the session that is rotated, if the user has it already
-///   is_stray  it will be outside the user's slot. No client may learn of it before all primaries
-///             know that the namespace is scattered
+///   self          the session that is rotated, if the user has it already
+///   is_scattered  it will be outside the user's slot. No client may learn of it before all
+///                 primaries know that the namespace is scattered
 Result<void> OtherShards::Agree(std::string_view ns, std::string_view user,
-                                std::optional<SessionHandle> self, bool is_stray) {
-  const bool is_admitted = !is_stray || logins()->Admit(ns);
+                                std::optional<SessionHandle> self, bool is_scattered) {
+  const bool is_admitted = !is_scattered || logins()->Admit(ns);
   if (!is_admitted && !ctx_.client.multi.in_exec) return ctx_.Suspend(await::Event::kNodeAnswered);
-  TRY_VOID(CheckUserElsewhere(ns, user, self, is_stray));
-  if (!is_admitted && !InjectBug(Bug::kMissesFirstStray))
+  TRY_VOID(CheckUserElsewhere(ns, user, self, is_scattered));
+  if (!is_admitted && !InjectBug(Bug::kMissesFirstScattered))
     HoldReply(ctx_, [cluster = cluster_, name = std::string(ns)]() -> std::optional<std::string> {
       if (cluster->serves() && cluster->logins()->Admit(name)) return "";
       return std::nullopt;
@@ -104,19 +104,19 @@ Result<void> OtherShards::Agree(std::string_view ns, std::string_view user,
 
 /// Has other shards check the cap and AUTHAT, unless this one can do so alone.
 Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_view user,
-                                             std::optional<SessionHandle> self, bool is_stray) {
+                                             std::optional<SessionHandle> self, bool is_scattered) {
   if (checks_ == nullptr) return {};
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionPolicy& policy = sessions.PolicyOf(sessions.FindNamespace(ns));
   SessionCap cap = self ? SessionCap() : SessionCap{policy.max, policy.on_limit};
   if (options_.has(kOptMax)) cap = options_.cap;
-  if (cap.max != 0 && !is_stray && !IsScattered(cluster_->topology()->settings, ns)) {
+  if (cap.max != 0 && !is_scattered && !IsScattered(cluster_->topology()->settings, ns)) {
     TRY_VOID(AwaitCurrentTopology(ctx_, ns));
     cap = {};  // one shard has all sessions of the user
   }
   // Only the user's shard is sure to know of a REVOKE ALL.
   const bool may_be_revoked = options_.has(kOptAuthAt) && !sessions.IsOpen(SlotOf(user));
-  if (cap.max == 0 && (!may_be_revoked || goes_far_)) return {};
+  if (cap.max == 0 && (!may_be_revoked || is_remote_)) return {};
   if (ctx_.client.multi.in_exec)
     return Fail(Code::kVerbatim,
                 "CROSSSLOT Other shards must check {}, so this cannot be part of a transaction or "
@@ -136,7 +136,7 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
   return {};
 }
 
-Result<void> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& token,
+Result<void> OtherShards::AgreeToPut(std::string_view ns, const PresentedToken& token,
                                      std::string_view user) {
   if (logins() == nullptr || user.empty()) return {};
   const SessionSpace::Found found = ctx_.keys.sessions().Find(token.key, ctx_.now);
@@ -151,7 +151,7 @@ Result<void> OtherShards::AgreeToPut(std::string_view ns, const ShownToken& toke
   return Agree(ns, user, std::nullopt, token.key.slot() != SlotOf(user));
 }
 
-Result<void> OtherShards::AgreeToRotate(const ShownToken& token) {
+Result<void> OtherShards::AgreeToRotate(const PresentedToken& token) {
   if (logins() == nullptr) return {};
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionSpace::Found found = FindSession(sessions, token.key, ctx_.now, token.ns);
@@ -165,7 +165,7 @@ Result<void> OtherShards::AgreeToRotate(const ShownToken& token) {
 
 void OtherShards::Evict(const SessionKey& key, WriteEvicted write) {
   auto& evictions = ctx_.client.wait.Progress<Wait::Call>().evictions;
-  if (evictions == nullptr)  // otherwise StartFar has seen to it
+  if (evictions == nullptr)  // otherwise StartRemoteLogin has seen to it
     evictions = checks_->EvictAfter(
         ctx_.client.id,
         [&shard = ctx_.shard, key,
@@ -202,26 +202,28 @@ std::vector<std::string> OtherShards::AllowedNamespaces() const {
 
 void OtherShards::FindEarlierLogin(std::string_view token) {
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
-  const bool may_go_far = options_.has(kOptUser) || options_.has(kOptTo);
-  if (logins() == nullptr || !may_go_far || ctx_.client.multi.in_exec || job != 0) return;
+  const bool may_be_remote = options_.has(kOptUser) || options_.has(kOptTo);
+  if (logins() == nullptr || !may_be_remote || ctx_.client.multi.in_exec || job != 0) return;
   const std::string_view to = options_.token;
   job = logins()->Find(token, options_.user, to, [this](std::string_view ns) {
     return (options_.ns.empty() || options_.ns == ns) && CheckMayUse(ctx_, ns);
   });
   if (job != 0 || to.empty()) return;
   const SessionSpace& sessions = ctx_.keys.sessions();
-  const std::optional<SpentToken> spent = sessions.SpentAt(KeyOfToken(token), ctx_.now);
-  if (!spent || sessions.Owns(spent->session.slot()) || !spent->nonce.Names(KeyOfToken(to))) return;
+  const std::optional<RotatedToken> rotated = sessions.RotatedTokenAt(KeyOfToken(token), ctx_.now);
+  if (!rotated || sessions.Owns(rotated->session.slot()) || !rotated->nonce.Names(KeyOfToken(to)))
+    return;
   job = logins()->Repeat({.token = std::string(token),
                           .user = std::string(options_.user),
                           .to = std::string(to),
                           .namespaces = AllowedNamespaces()},
-                         spent->session);
+                         rotated->session);
 }
 
 /// Starts the job that moves the session to another shard. May suspend the command first.
-Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest& request,
-                                   const SessionSpace::Found& found) {
+Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
+                                           const RotateRequest& request,
+                                           const SessionSpace::Found& found) {
   const SessionSpace& sessions = ctx_.keys.sessions();
   const std::string& ns = sessions.NamespaceOf(found.view).name;
   const SetSessionRequest& changes = request.changes;
@@ -229,9 +231,9 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
   if (!changes.deleted.empty() || !changes.meta.empty() || !changes.fields.empty())
     Add(merge, SessionMergeOp{found.key, 0, changes.deleted, changes.meta, changes.fields});
   if (!merge.empty() || changes.idle_ms || changes.abs_ms)
-    TRY_VOID(CheckNodesKnow(ctx_, "a login that changes the session needs"));
+    TRY_VOID(CheckNodesSupport(ctx_, "a login that changes the session needs"));
   const std::string_view user = request.user.value_or(found.view.user);
-  goes_far_ = !request.to || request.to->key.slot() == SlotOf(user);
+  is_remote_ = !request.to || request.to->key.slot() == SlotOf(user);
   destination_ = request.to ? request.to->key : InSlot({}, SlotOf(user));
   // These refusals come before those of the cap, as within one shard.
   if (IsLive(found) && (IsScattered(cluster_->topology()->settings, ns) || request.to)) {
@@ -260,7 +262,7 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
     call.evictions = checks_->EvictAfter(
         ctx_.client.id,
         [cross_shard = logins(), job = call.id]() -> std::optional<Result<SessionHandle>> {
-          const std::optional<Result<MintedSession>> outcome = cross_shard->OutcomeOf(job, 0);
+          const std::optional<Result<IssuedSession>> outcome = cross_shard->OutcomeOf(job, 0);
           if (!outcome) return std::nullopt;
           if (!*outcome) return Result<SessionHandle>(NoSession());
           return Result<SessionHandle>((*outcome)->handle);
@@ -268,15 +270,15 @@ Result<void> OtherShards::StartFar(const ShownToken& token, const RotateRequest&
   return {};
 }
 
-Result<std::optional<MintedSession>> OtherShards::LogInFar(const ShownToken& token,
-                                                           const RotateRequest& request) {
+Result<std::optional<IssuedSession>> OtherShards::LogInRemotely(const PresentedToken& token,
+                                                                const RotateRequest& request) {
   if (logins() == nullptr || (!request.user && !request.to) || ctx_.client.multi.in_exec)
     return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   if (job == 0) {
     const std::string_view place = request.to ? options_.token : options_.user;
-    if (!logins()->IsFar(place)) {
+    if (!logins()->IsRemote(place)) {
       // While the slot is on its way, nobody can say whose it will be.
       if (sessions.IsOpen(SlotOf(place))) return std::nullopt;
       return ctx_.Suspend(await::Slot{});
@@ -287,9 +289,9 @@ Result<std::optional<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
     if (IsLive(found) && !found.view.anonymous() && !request.to) return std::nullopt;
     if (logins()->AwaitHandover(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
-    TRY_VOID(StartFar(token, request, found));
+    TRY_VOID(StartRemoteLogin(token, request, found));
   }
-  std::optional<Result<MintedSession>> outcome = logins()->OutcomeOf(job, ctx_.client.id);
+  std::optional<Result<IssuedSession>> outcome = logins()->OutcomeOf(job, ctx_.client.id);
   if (!outcome) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
   if (*outcome) {
     const Result<void> acked = AwaitReplicas(ctx_, *logins(), job, SlotOf((*outcome)->token));
@@ -298,36 +300,37 @@ Result<std::optional<MintedSession>> OtherShards::LogInFar(const ShownToken& tok
   }
   job = 0;
   needs_evictions_ = ctx_.client.wait.Progress<Wait::Call>().evictions != nullptr;
-  TRY(MintedSession login, *std::move(outcome));
+  TRY(IssuedSession login, *std::move(outcome));
   return login;
 }
 
-Result<size_t> OtherShards::EndHeirs(StringSpan tokens) {
+Result<size_t> OtherShards::EndSuccessors(StringSpan tokens) {
   if (logins() == nullptr) return 0;
   const SessionSpace& sessions = ctx_.keys.sessions();
   uint64_t& job = ctx_.client.wait.Progress<Wait::Call>().id;
   if (job == 0) {
-    std::vector<SessionKey> heirs;
+    std::vector<SessionKey> successors;
     std::vector<SessionKey> local;
     for (const std::string_view token : tokens) {
       const SessionKey key = KeyOfToken(token);
-      const std::optional<SessionKey> heir = HeirOf(sessions, key, ctx_.now);
-      if (heir && !sessions.IsOpen(heir->slot()))
-        heirs.push_back(*heir);
-      else if (tokens.size() > 1 && (heir || IsLive(sessions.Find(key, ctx_.now))))
+      const std::optional<SessionKey> successor = SuccessorSession(sessions, key, ctx_.now);
+      if (successor && !sessions.IsOpen(successor->slot()))
+        successors.push_back(*successor);
+      else if (tokens.size() > 1 && (successor || IsLive(sessions.Find(key, ctx_.now))))
         local.push_back(key);
     }
-    if (heirs.empty()) return 0;
+    if (successors.empty()) return 0;
     if (!ctx_.client.multi.in_exec && logins()->AwaitHandover(ctx_.client.id))
       return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
     // The tokens' slot may move while the command waits, so the job ends all their sessions.
-    if (!ctx_.client.multi.in_exec) heirs.insert(heirs.begin(), local.begin(), local.end());
+    if (!ctx_.client.multi.in_exec)
+      successors.insert(successors.begin(), local.begin(), local.end());
     if (ctx_.client.origin.is_script)
       return Fail(Code::kVerbatim,
                   "CROSSSLOT The session has moved to another shard, so a script cannot end it by "
                   "its old id");
-    (ctx_.client.multi.in_exec ? heirs_job_ : job) =
-        logins()->End(std::move(heirs), AllowedNamespaces());
+    (ctx_.client.multi.in_exec ? successors_job_ : job) =
+        logins()->End(std::move(successors), AllowedNamespaces());
     if (ctx_.client.multi.in_exec) return 0;
   }
   const std::optional<Result<size_t>> ended = logins()->EndedBy(job, ctx_.client.id);
@@ -336,28 +339,29 @@ Result<size_t> OtherShards::EndHeirs(StringSpan tokens) {
   return *ended;
 }
 
-void OtherShards::HoldForHeirs(size_t count) {
-  if (heirs_job_ == 0) return;
-  const auto poll = [cross_shard = logins(), job = heirs_job_, client = ctx_.client.id,
+void OtherShards::HoldForSuccessors(size_t count) {
+  if (successors_job_ == 0) return;
+  const auto poll = [cross_shard = logins(), job = successors_job_, client = ctx_.client.id,
                      count]() -> std::optional<std::string> {
     const std::optional<Result<size_t>> ended = cross_shard->EndedBy(job, client);
     if (!ended) return std::nullopt;
-    return *ended ? fmt::format(":{}\r\n", count + **ended) : kHeirIsSilent;
+    return *ended ? fmt::format(":{}\r\n", count + **ended) : kNewShardUnreachable;
   };
   if (!HoldForReuse(ctx_, poll)) HoldReply(ctx_, poll);
 }
 
-bool OtherShards::EndSeparated(const ShownToken& token) {
-  const std::optional<SpentToken> spent = ctx_.keys.sessions().SpentAt(token.key, ctx_.now);
-  if (logins() == nullptr || !spent || ctx_.now >= spent->grace_until ||
-      ctx_.keys.sessions().Owns(spent->session.slot()))
+bool OtherShards::EndSeparated(const PresentedToken& token) {
+  const std::optional<RotatedToken> rotated =
+      ctx_.keys.sessions().RotatedTokenAt(token.key, ctx_.now);
+  if (logins() == nullptr || !rotated || ctx_.now >= rotated->grace_until ||
+      ctx_.keys.sessions().Owns(rotated->session.slot()))
     return false;
   HoldReply(ctx_,
-            [cross_shard = logins(), job = logins()->End({spent->session}, AllowedNamespaces()),
+            [cross_shard = logins(), job = logins()->End({rotated->session}, AllowedNamespaces()),
              client = ctx_.client.id]() -> std::optional<std::string> {
               const std::optional<Result<size_t>> ended = cross_shard->EndedBy(job, client);
               if (!ended) return std::nullopt;
-              return *ended ? "" : kHeirIsSilent;
+              return *ended ? "" : kNewShardUnreachable;
             });
   return true;
 }
@@ -369,7 +373,8 @@ Result<std::optional<SessionKey>> OtherShards::FindSeparated(std::string_view ns
     return std::nullopt;
   const SessionSpace& sessions = ctx_.keys.sessions();
   const auto follow = [&](const SessionKey& key) {
-    return sessions.Owns(key.slot()) ? HeirOf(sessions, key, ctx_.now).value_or(key) : key;
+    return sessions.Owns(key.slot()) ? SuccessorSession(sessions, key, ctx_.now).value_or(key)
+                                     : key;
   };
   SessionKey token = follow(KeyOfToken(options_.token));
   const Namespace* const known = sessions.FindNamespace(ns);
@@ -403,7 +408,7 @@ bool HoldForReuse(CommandContext& ctx, const decltype(Delivery::poll)& then) {
     for (const uint64_t job : jobs) {
       const std::optional<bool> reported = cluster->logins()->WasReported(job, client);
       if (!reported) return std::nullopt;
-      if (!*reported) return kHeirIsSilent;
+      if (!*reported) return kNewShardUnreachable;
     }
     return then ? then() : "";
   });

@@ -39,9 +39,9 @@ class OtherShards {
     if (checks_ == nullptr) return {};
     return Agree(ns, user, std::nullopt, false);
   }
-  [[nodiscard]] Result<void> AgreeToPut(std::string_view ns, const ShownToken& token,
+  [[nodiscard]] Result<void> AgreeToPut(std::string_view ns, const PresentedToken& token,
                                         std::string_view user);
-  [[nodiscard]] Result<void> AgreeToRotate(const ShownToken& token);
+  [[nodiscard]] Result<void> AgreeToRotate(const PresentedToken& token);
   /// Whether the approved login requires other shards to evict sessions.
   [[nodiscard]] bool NeedsEvictions() const { return needs_evictions_; }
   /// Rebuilds the reply from the handles that other shards have evicted.
@@ -54,20 +54,20 @@ class OtherShards {
   /// Moves the session to another shard if the rotation requires it: the user of an anonymous
   /// session, or the token chosen with TO, belongs there. Suspends until the move is complete.
   ///   returns  no value if no move is needed: RotateSession then performs or rejects the rotation
-  [[nodiscard]] Result<std::optional<MintedSession>> LogInFar(const ShownToken& token,
-                                                              const RotateRequest& request);
+  [[nodiscard]] Result<std::optional<IssuedSession>> LogInRemotely(const PresentedToken& token,
+                                                                   const RotateRequest& request);
 
-  /// Ends the successors of `tokens` in other shards (see HeirOf), and returns how many sessions
-  /// ended. A transaction continues without waiting, and HoldForHeirs corrects its reply. A script
-  /// gets CROSSSLOT.
-  [[nodiscard]] Result<size_t> EndHeirs(StringSpan tokens);
+  /// Ends the successors of `tokens` in other shards (see SuccessorSession), and returns how many
+  /// sessions ended. A transaction continues without waiting, and HoldForSuccessors corrects its
+  /// reply. A script gets CROSSSLOT.
+  [[nodiscard]] Result<size_t> EndSuccessors(StringSpan tokens);
   /// In a transaction, holds the reply until the successors have ended, and adds them to `count`.
-  void HoldForHeirs(size_t count);
+  void HoldForSuccessors(size_t count);
   /// Ends the session of a rotated token in its grace period, if slot migration has moved the two
   /// to different shards. Returns true if it holds the reply; the handler must then succeed.
-  [[nodiscard]] bool EndSeparated(const ShownToken& token);
+  [[nodiscard]] bool EndSeparated(const PresentedToken& token);
   /// Finds the local session of `user` that the EXCEPT token names, following a rotated token
-  /// across shards (see HeirOf).
+  /// across shards (see SuccessorSession).
   ///   errors  kVerbatim  PARTIAL or CROSSSLOT: the token's shard cannot be asked
   [[nodiscard]] Result<std::optional<SessionKey>> FindSeparated(std::string_view ns,
                                                                 std::string_view user);
@@ -75,22 +75,24 @@ class OtherShards {
  private:
   [[nodiscard]] CrossShardLogins* logins() const;
   [[nodiscard]] std::vector<std::string> AllowedNamespaces() const;
-  [[nodiscard]] Result<void> StartFar(const ShownToken& token, const RotateRequest& request,
-                                      const SessionSpace::Found& found);
+  [[nodiscard]] Result<void> StartRemoteLogin(const PresentedToken& token,
+                                              const RotateRequest& request,
+                                              const SessionSpace::Found& found);
   [[nodiscard]] Result<void> Agree(std::string_view ns, std::string_view user,
-                                   std::optional<SessionHandle> self, bool is_stray);
+                                   std::optional<SessionHandle> self, bool is_scattered);
   [[nodiscard]] Result<void> CheckUserElsewhere(std::string_view ns, std::string_view user,
-                                                std::optional<SessionHandle> self, bool is_stray);
+                                                std::optional<SessionHandle> self,
+                                                bool is_scattered);
 
   CommandContext& ctx_;
   const SessionOptions& options_;
   ClusterControl* const cluster_;          // nullptr: there is no cluster, or EXEC is only probing
   UserChecks* const checks_;               // nullptr: no other shard can be asked
-  uint64_t heirs_job_ = 0;                 // started by EndHeirs in a transaction
+  uint64_t successors_job_ = 0;            // started by EndSuccessors in a transaction
   std::string_view user_;                  // of the login that other shards have checked
   std::optional<SessionKey> destination_;  // see UserChecks::Request
   bool needs_evictions_ = false;
-  bool goes_far_ = false;  // the session moves to the user's shard, which checks AUTHAT
+  bool is_remote_ = false;  // the session moves to the user's shard, which checks AUTHAT
 };
 
 /// If the command has reused a rotated token whose session is in another shard, holds the reply

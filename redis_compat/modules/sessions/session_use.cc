@@ -59,11 +59,11 @@ void WriteHead(const CommandContext& ctx, const OpenedSession& opened, const Nam
 }
 
 /// As TokenAt. With a namespace, args[i] may also be an id of SESSION.SAVE.
-ShownToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
-                       const SessionOptions& options) {
-  const ShownToken token = TokenAt(ctx, args, i, options);
+PresentedToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
+                           const SessionOptions& options) {
+  const PresentedToken token = TokenAt(ctx, args, i, options);
   if (options.ns.empty()) return token;
-  ShownToken id = token;
+  PresentedToken id = token;
   id.ns = options.ns;
   id = TokenOfId(ctx.keys.sessions(), id, ctx.now);
   if (id.key == token.key) return token;
@@ -72,14 +72,14 @@ ShownToken TokenOrIdAt(const CommandContext& ctx, Args args, size_t i,
 }
 
 /// Fails with REPLACED if `token` is rotated and its session lives on, here or in another shard.
-Result<void> CheckNotReplaced(const CommandContext& ctx, const ShownToken& token) {
+Result<void> CheckNotReplaced(const CommandContext& ctx, const PresentedToken& token) {
   const SessionSpace& space = ctx.keys.sessions();
   const FoundSession found = FindSession(space, token.key, ctx.now, token.ns);
-  if (found.state != SessionSpace::TokenState::kSpent && !found.reused_elsewhere) return {};
-  const std::optional<SpentToken> spent = space.SpentAt(token.key, ctx.now);
-  if (!spent) return {};
+  if (found.state != SessionSpace::TokenState::kRotated && !found.reused_elsewhere) return {};
+  const std::optional<RotatedToken> rotated = space.RotatedTokenAt(token.key, ctx.now);
+  if (!rotated) return {};
   return Fail(Code::kVerbatim, "REPLACED {} milliseconds ago, the session got another token",
-              std::max<TimeMs>(ctx.now - spent->rotated_at, 0));
+              std::max<TimeMs>(ctx.now - rotated->rotated_at, 0));
 }
 
 }  // namespace
@@ -95,13 +95,13 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
                               kOptNs | kOptBrief | kOptMark | kOptJoined | kOptNoReuse |
                               kOptFollow));
   const SessionSpace& space = ctx.keys.sessions();
-  const ShownToken token = TokenAt(ctx, args, 1, options);
+  const PresentedToken token = TokenAt(ctx, args, 1, options);
   const auto opened =
       OpenSession(space, token, !options.has(kOptNoTouch), ctx.executor.gate().MayWrite(), ctx.now,
                   ctx.batch, !ctx.client.options.no_touch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {
-    if (token.if_spent != IfSpent::kReuse) TRY_VOID(CheckNotReplaced(ctx, token));
+    if (token.if_rotated != IfRotated::kReuse) TRY_VOID(CheckNotReplaced(ctx, token));
     HoldForReuse(ctx);
     return reply.Null();
   }
@@ -115,7 +115,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
       options.has(kOptMaxAuthAge) && ctx.now - session.auth_at > options.max_auth_age_ms;
   const bool brief = options.has(kOptBrief);
   if (session.compressed_entry != nullptr && data && !options.has(kOptNoTouch)) [[unlikely]]
-    ctx.NoteRead(*session.compressed_entry);
+    ctx.RecordRead(*session.compressed_entry);
   if (options.has(kOptJoined)) {
     WriteJoined({session.user, std::to_string(session.version), HandleText(session.handle()),
                  std::to_string(data ? session.meta_count : 0)},
@@ -145,15 +145,15 @@ Result<void> SessionSet(CommandContext& ctx, Args args, Reply& reply) {
       ParseSessionOptions(args, 2,
                           kOptIfVer | kOptSince | kOptUnchanged | kOptDel | kOptMeta | kOptFields |
                               kOptNs | kOptIdle | kOptAbs | kOptLogout | kOptFollow));
-  const ShownToken token = TokenAt(ctx, args, 1, options);
-  if (options.has(kOptLogout)) TRY_VOID(CheckNodesKnow(ctx, "LOGOUT needs"));
+  const PresentedToken token = TokenAt(ctx, args, 1, options);
+  if (options.has(kOptLogout)) TRY_VOID(CheckNodesSupport(ctx, "LOGOUT needs"));
   const auto version =
       SetSession(ctx.keys.sessions(), token, ChangesOf(options), ctx.now, ctx.batch);
   if (!version && options.has(kOptLogout) && OtherShards(ctx, options).EndSeparated(token))
     return reply.Error(version.error());
   if (!version) return Refuse(ctx, version.error(), reply);
   ctx.ends_login = options.has(kOptLogout);
-  if (ctx.ends_login) WaitAsPolicySays(ctx, token);
+  if (ctx.ends_login) ApplyAckPolicy(ctx, token);
   return reply.Integer(*version);
 }
 
@@ -184,26 +184,26 @@ Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply) {
   bool is_complete = true;
   const bool has_waited = ctx.client.wait.has_call();
   std::optional<OtherShards> others;
-  if (ctx.keys.sessions().had_store_forms()) {
+  if (ctx.keys.sessions().used_store_features()) {
     const StringSpan argv = args.all().subspan(1, end - 1);
     TRY(is_complete, AwaitDepartures(ctx, argv));
-    TRY(elsewhere, others.emplace(ctx, options).EndHeirs(argv));
+    TRY(elsewhere, others.emplace(ctx, options).EndSuccessors(argv));
   }
-  std::vector<ShownToken> tokens;
+  std::vector<PresentedToken> tokens;
   tokens.reserve(end - 1);
   for (size_t i = 1; i < end; ++i) tokens.push_back(TokenOrIdAt(ctx, args, i, options));
   // The namespace of an ended token is not known. If the command names a namespace, all its tokens
   // wait alike. Otherwise the wait would tell something about tokens of other applications.
   if (options.has(kOptNs))
-    WaitAsPolicySays(ctx, options.ns);
+    ApplyAckPolicy(ctx, options.ns);
   else
-    for (const ShownToken& token : tokens) WaitAsPolicySays(ctx, token);
-  if (has_waited)  // EndHeirs has ended the sessions of a slot that has begun to move since
-    std::erase_if(tokens, [&ctx](const ShownToken& token) {
+    for (const PresentedToken& token : tokens) ApplyAckPolicy(ctx, token);
+  if (has_waited)  // EndSuccessors has ended the sessions of a slot that has begun to move since
+    std::erase_if(tokens, [&ctx](const PresentedToken& token) {
       return !ctx.keys.sessions().IsOpen(token.key.slot());
     });
   const size_t lived = DestroySessions(ctx.keys.sessions(), tokens, ctx.now, ctx.batch);
-  if (others) others->HoldForHeirs(lived);
+  if (others) others->HoldForSuccessors(lived);
   HoldForReuse(ctx);
   return ReplyEnded(lived + elsewhere, is_complete, reply);
 }

@@ -60,7 +60,7 @@ Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::stri
   if (ctx.client.origin.is_forwarded && !ctx.client.multi.in_exec &&
       ctx.server.cluster->takes_over_slots())
     TRY_VOID(AwaitOtherShard(ctx, kNewOwnerWaitMs));
-  if (!logins->IsLeaving(ns, user, ctx.client.id)) return true;
+  if (!logins->IsOutgoing(ns, user, ctx.client.id)) return true;
   TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
   if (!may_wait) return false;
   // The delay grows until it outlasts the departures in progress.
@@ -74,7 +74,7 @@ Result<bool> AwaitDepartures(CommandContext& ctx, StringSpan tokens) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr || logins->idle()) return true;
   for (const std::string_view token : tokens) {
-    if (!logins->IsLeaving(KeyOfToken(token), ctx.client.id)) continue;
+    if (!logins->IsOutgoing(KeyOfToken(token), ctx.client.id)) continue;
     TRY_VOID(AwaitOtherShard(ctx, kOtherShardMs));
     return false;
   }
@@ -92,7 +92,7 @@ Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns, std::strin
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   const UserChecks* const checks = logins == nullptr ? nullptr : ctx.server.cluster->user_checks();
   if (checks == nullptr || ctx.client.multi.in_exec || !checks->IsEvicting(ns, user)) return {};
-  logins->transits().Note(ns, user);  // other shards may have answered already
+  logins->transits().Record(ns, user);  // other shards may have answered already
   TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
   return may_wait ? ctx.RetryAfter(1) : Result<void>();
 }
@@ -115,7 +115,7 @@ Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns) {
 Result<void> AwaitDeparture(CommandContext& ctx, const SessionKey& key) {
   constexpr TimeMs kWaitMaxMs = 250;
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
-  if (logins != nullptr && logins->IsLeaving(key, ctx.client.id))
+  if (logins != nullptr && logins->IsOutgoing(key, ctx.client.id))
     TRY_VOID(AwaitOtherShard(ctx, kWaitMaxMs));
   return Fail(Code::kVerbatim, "TRYAGAIN A session is migrating to another shard");
 }

@@ -38,7 +38,7 @@ bool ParseMemory(std::string_view text, int64_t& bytes) {
   return ParseWithUnit(text, kUnits, bytes);
 }
 
-bool ParseSpan(std::string_view text, int64_t& span_ms) {
+bool ParseDuration(std::string_view text, int64_t& span_ms) {
   constexpr Unit kUnits[] = {
       {"s", 1000}, {"min", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}, {"w", 604'800'000}};
   return ParseWithUnit(text, kUnits, span_ms);

@@ -10,6 +10,6 @@ namespace cloakroom {
 [[nodiscard]] bool ParseMemory(std::string_view text, int64_t& bytes);
 
 /// Like ParseMemory, for a duration such as "12h". The units are s, min, h, d and w.
-[[nodiscard]] bool ParseSpan(std::string_view text, int64_t& span_ms);
+[[nodiscard]] bool ParseDuration(std::string_view text, int64_t& span_ms);
 
 }  // namespace cloakroom

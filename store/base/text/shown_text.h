@@ -11,9 +11,9 @@ namespace cloakroom {
 /// "...". At least one byte is always cut, because a whole key may be a session token. Bytes
 /// outside printable ASCII become '?'.
 ///   "sess:0f1e2d3c4b5a69788796a5b4c3d2e1f0" -> "sess:0f1e2d3..."
-[[nodiscard]] std::string ShownKey(std::string_view key);
+[[nodiscard]] std::string RedactedKey(std::string_view key);
 
 /// Strips the echoed command arguments, which may include a password, from a Redis error reply.
-[[nodiscard]] std::string_view ShownAnswer(std::string_view answer);
+[[nodiscard]] std::string_view RedactedReply(std::string_view answer);
 
 }  // namespace cloakroom

@@ -44,21 +44,24 @@ bool Attendance::is_growing() const {
   return joined_us_ && clock_.BootUs() - *joined_us_ < pause_ms * 1000;
 }
 
-std::optional<TimeMs> Attendance::SilentMs(NodeId node, std::optional<TimeMs> heard_ms) const {
+std::optional<TimeMs> Attendance::SinceContactMs(NodeId node,
+                                                 std::optional<TimeMs> last_contact_ms) const {
   const auto known = nodes_.find(node);
-  if (known == nodes_.end()) return heard_ms;
+  if (known == nodes_.end()) return last_contact_ms;
   const Entry& entry = known->second;
   const int64_t now_us = clock_.BootUs();
-  const int64_t since_us = heard_ms ? now_us - *heard_ms * 1000 : entry.listed_us;
-  const TimeMs silent_ms = (now_us - since_us) / 1000;
+  const int64_t since_us = last_contact_ms ? now_us - *last_contact_ms * 1000 : entry.listed_us;
+  const TimeMs since_contact_ms = (now_us - since_us) / 1000;
   const std::optional<int64_t> joined_us = expects_more() ? settled_us_ : joined_us_;
-  if (std::max(entry.ousted_us, joined_us) >= since_us) return std::max(silent_ms, kLostMs);
-  return heard_ms || silent_ms >= kAliveMs ? std::optional(silent_ms) : std::nullopt;
+  if (std::max(entry.ousted_us, joined_us) >= since_us) return std::max(since_contact_ms, kLostMs);
+  return last_contact_ms || since_contact_ms >= kAliveMs ? std::optional(since_contact_ms)
+                                                         : std::nullopt;
 }
 
-bool Attendance::IsInDoubt(NodeId node, std::optional<TimeMs> heard_ms) const {
-  const std::optional<TimeMs> silent_ms = SilentMs(node, heard_ms);
-  return expects_more() && IsAlive(silent_ms) && clock_.BootUs() - *silent_ms * 1000 < joined_us_;
+bool Attendance::IsInDoubt(NodeId node, std::optional<TimeMs> last_contact_ms) const {
+  const std::optional<TimeMs> since_contact_ms = SinceContactMs(node, last_contact_ms);
+  return expects_more() && IsAlive(since_contact_ms) &&
+         clock_.BootUs() - *since_contact_ms * 1000 < joined_us_;
 }
 
 }  // namespace cloakroom

@@ -12,22 +12,22 @@
 namespace cloakroom {
 
 /// Returns the time since the last contact with a node, or no value if that is not known yet.
-using SilenceOf = FunctionRef<std::optional<TimeMs>(NodeId node)>;
+using SinceContact = FunctionRef<std::optional<TimeMs>(NodeId node)>;
 
 inline constexpr TimeMs kAliveMs = 3000;  // each node makes contact about once a second
 inline constexpr TimeMs kLostMs = 60'000;
 
 /// Whether a node has made contact recently enough to be given a replica or a vote.
-[[nodiscard]] constexpr bool IsAlive(std::optional<TimeMs> silent_ms) {
-  return silent_ms && *silent_ms < kAliveMs;
+[[nodiscard]] constexpr bool IsAlive(std::optional<TimeMs> since_contact_ms) {
+  return since_contact_ms && *since_contact_ms < kAliveMs;
 }
 /// Whether a node is known to be unreachable.
-[[nodiscard]] constexpr bool IsSilent(std::optional<TimeMs> silent_ms) {
-  return silent_ms && *silent_ms >= kAliveMs;
+[[nodiscard]] constexpr bool IsUnreachable(std::optional<TimeMs> since_contact_ms) {
+  return since_contact_ms && *since_contact_ms >= kAliveMs;
 }
 /// Whether a node has been unreachable for so long that its replica and vote are reassigned.
-[[nodiscard]] constexpr bool IsLost(std::optional<TimeMs> silent_ms) {
-  return silent_ms && *silent_ms >= kLostMs;
+[[nodiscard]] constexpr bool IsLost(std::optional<TimeMs> since_contact_ms) {
+  return since_contact_ms && *since_contact_ms >= kLostMs;
 }
 
 /// Decides when an unreachable node counts as lost, taking into account when nodes have joined.
@@ -46,13 +46,14 @@ class Attendance {
   /// The pause that ends this grows with the cluster, as the cost of a rebalancing does.
   [[nodiscard]] bool is_growing() const;
 
-  /// The value for SilenceOf. A node that has never made contact counts from when this process
+  /// The value for SinceContact. A node that has never made contact counts from when this process
   /// first saw it listed. A replaced node is lost at once: another node has joined with its
   /// address, or any node has joined since its last contact and at least kJoinsMs ago.
-  ///   heard_ms  the time since the last contact. No value: there was none
-  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node, std::optional<TimeMs> heard_ms) const;
+  ///   last_contact_ms  the time since the last contact. No value: there was none
+  [[nodiscard]] std::optional<TimeMs> SinceContactMs(NodeId node,
+                                                     std::optional<TimeMs> last_contact_ms) const;
   /// Whether a node counts as alive, but may have died just before another one joined in its place.
-  [[nodiscard]] bool IsInDoubt(NodeId node, std::optional<TimeMs> heard_ms) const;
+  [[nodiscard]] bool IsInDoubt(NodeId node, std::optional<TimeMs> last_contact_ms) const;
 
  private:
   struct Entry {

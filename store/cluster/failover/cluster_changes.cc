@@ -32,7 +32,7 @@ constexpr TimeMs kDrainMs = 1000;  // how long a shard outlives its last slot
     if (old == nullptr) return true;
     if (shard.epoch != old->epoch || old->primary == kNoNode) return shard.epoch >= old->epoch;
     return shard.run == old->run &&
-           (shard.run == run || InStepOf(shard.replicas) == InStepOf(old->replicas));
+           (shard.run == run || InSyncOf(shard.replicas) == InSyncOf(old->replicas));
   });
 }
 
@@ -83,7 +83,7 @@ void ClusterMember::Tick() {
 /// Whether no failover or handover is imminent, so that ticks can be less frequent.
 bool ClusterMember::IsCalm() {
   const Topology* const newest = topology();
-  if (newest == nullptr || newest->shards.empty() || leaving_ != Leaving::kNo) return false;
+  if (newest == nullptr || newest->shards.empty() || handover_ != Handover::kNo) return false;
   if (!HasNode(newest->voters, node())) return true;  // only voters replace a primary
   return std::all_of(newest->shards.begin(), newest->shards.end(), [&](const auto& shard) {
     return shard.primary != kNoNode && leases_.QuietMs(shard.id) < Lease::kHoldMs - kCalmTickMs;
@@ -100,13 +100,13 @@ void ClusterMember::Propose(Topology next) {
       register_->Replace(version, std::move(next), [this](TopologyRegister::Outcome outcome) {
         proposing_ = false;
         // A later attempt does no harm if this one is chosen after all.
-        if (outcome != TopologyRegister::Outcome::kOk && leaving_ == Leaving::kProposed)
-          leaving_ = Leaving::kWaits;
+        if (outcome != TopologyRegister::Outcome::kOk && handover_ == Handover::kProposed)
+          handover_ = Handover::kWaits;
         tick_->Start(0);
       });
   if (begun) return;
   proposing_ = false;
-  if (leaving_ == Leaving::kProposed) leaving_ = Leaving::kWaits;
+  if (handover_ == Handover::kProposed) handover_ = Handover::kWaits;
   Log(LogLevel::kWarning, "The topology cannot be changed: {}", begun.error().message);
 }
 
@@ -120,20 +120,21 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
     replicas_->ResetLagTimer();
     return false;
   }
-  if (leaving_ == Leaving::kProposed) return false;
-  if (leaving_ == Leaving::kWaits) return Leave(next, *shard);
-  const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
-  const std::vector<NodeId> released = ReleasedReplicas(next, *shard, silent_ms);
+  if (handover_ == Handover::kProposed) return false;
+  if (handover_ == Handover::kWaits) return Leave(next, *shard);
+  const auto since_contact_ms = [this](NodeId id) { return AbsentMs(id); };
+  const std::vector<NodeId> released = ReleasedReplicas(next, *shard, since_contact_ms);
   const bool is_asked = shard->wanted != kNoNode && shard->wanted != node();
-  const bool wishes = (hands_over_ || HasNode(released, node())) && !FitHeirs(next, *shard).empty();
+  const bool wishes =
+      (hands_over_ || HasNode(released, node())) && !FitSuccessors(next, *shard).empty();
   const int64_t now_us = env_.clock.BootUs();
-  if ((is_asked || wishes) && now_us >= leaving_until_us_ && events_.wind_down()) {
+  if ((is_asked || wishes) && now_us >= handover_until_us_ && events_.wind_down()) {
     Log(LogLevel::kNotice, "Commands are paused until a replica has caught up and can take over");
-    leaving_ = Leaving::kWaits;
-    leaving_until_us_ = now_us + kHandOverMs * 1000;
+    handover_ = Handover::kWaits;
+    handover_until_us_ = now_us + kHandOverMs * 1000;
     return Leave(next, *shard);
   }
-  const bool added = AddReplicas(next, *shard, newest, silent_ms);
+  const bool added = AddReplicas(next, *shard, newest, since_contact_ms);
   std::vector<NodeId> delayed;
   for (const ShardReplica& replica : shard->replicas)
     if (next.Find(replica.node)->delayed) delayed.push_back(replica.node);
@@ -141,41 +142,42 @@ bool ClusterMember::ChangeReplicas(Topology& next) {
 }
 
 /// The preferred successors among the replicas that may take over.
-std::vector<NodeId> ClusterMember::FitHeirs(const Topology& next, TopologyShard shard) const {
+std::vector<NodeId> ClusterMember::FitSuccessors(const Topology& next, TopologyShard shard) const {
   for (ShardReplica& replica : shard.replicas)
-    replica.in_step = replica.in_step && events_.may_take_over(replica.node);
-  return HeirsOf(next, shard);
+    replica.in_sync = replica.in_sync && events_.may_take_over(replica.node);
+  return SuccessorsOf(next, shard);
 }
 
 /// Begins the next epoch if a replica has everything. If that takes too long, this node goes on.
 bool ClusterMember::Leave(const Topology& next, TopologyShard& shard) {
   const bool is_asked = shard.wanted != kNoNode && shard.wanted != node();
-  DCHECK(leaving_ == Leaving::kWaits && shard.epoch == led_epoch_ && !host_->IsBusy());
+  DCHECK(handover_ == Handover::kWaits && shard.epoch == led_epoch_ && !host_->IsBusy());
   const bool has_readers = !InjectBug(Bug::kHandsOverWithoutRecall) && !RecallReads();
-  bool has_live_heir = false;
-  for (const NodeId heir : is_asked ? std::vector{shard.wanted} : FitHeirs(next, shard)) {
-    if (!events_.may_take_over(heir)) continue;
-    has_live_heir = has_live_heir || IsAlive(AbsentMs(heir));
-    if (has_readers || !host_->HasAnswered() || !replicas_->Has(heir, host_->newest().sequence))
+  bool has_live_successor = false;
+  for (const NodeId successor : is_asked ? std::vector{shard.wanted} : FitSuccessors(next, shard)) {
+    if (!events_.may_take_over(successor)) continue;
+    has_live_successor = has_live_successor || IsAlive(AbsentMs(successor));
+    if (has_readers || !host_->HasAnswered() ||
+        !replicas_->Has(successor, host_->newest().sequence))
       continue;
     DCHECK(!Serves());  // otherwise the successor could lack a later record
-    DCHECK(heir != node() && HasNode(InStepOf(shard.replicas), heir));
+    DCHECK(successor != node() && HasNode(InSyncOf(shard.replicas), successor));
     ++shard.epoch;
     shard.primary = kNoNode;
     shard.run = 0;
-    shard.wanted = heir;
-    leaving_ = Leaving::kProposed;
+    shard.wanted = successor;
+    handover_ = Handover::kProposed;
     return true;
   }
   const int64_t now_us = env_.clock.BootUs();
-  const TimeMs limit_ms = !is_asked && events_.disk_hung_ms(node()) > 0 && has_live_heir
+  const TimeMs limit_ms = !is_asked && events_.disk_hung_ms(node()) > 0 && has_live_successor
                               ? kHungHandOverMs
                               : kHandOverMs;
-  if (now_us < leaving_until_us_ + (limit_ms - kHandOverMs) * 1000) return false;
+  if (now_us < handover_until_us_ + (limit_ms - kHandOverMs) * 1000) return false;
   Log(LogLevel::kWarning, "No replica caught up within {} ms, so this node remains the primary",
       limit_ms);
-  leaving_ = Leaving::kNo;
-  leaving_until_us_ = now_us + kHandOverAgainMs * 1000;
+  handover_ = Handover::kNo;
+  handover_until_us_ = now_us + kHandOverAgainMs * 1000;
   hands_over_ = false;
   host_->Wake();
   return std::exchange(shard.wanted, kNoNode) != kNoNode;
@@ -192,12 +194,12 @@ bool ClusterMember::ChangeMembers(Topology& next) {
   const bool joins = !is_member && !was_member_ && joins_ && may_vote;
   if (is_member) self.leaves = next.Find(self.id)->leaves;
   const bool entered = (is_member || joins) && EnterNode(next, self);
-  const auto silent_ms = [this](NodeId id) { return AbsentMs(id); };
+  const auto since_contact_ms = [this](NodeId id) { return AbsentMs(id); };
   plan_.expects_more = attendance_.expects_more();
   plan_.is_growing = attendance_.is_growing();
-  if (next.Find(self.id) == nullptr || !DecidesForAll(next, self.id, silent_ms)) {
+  if (next.Find(self.id) == nullptr || !DecidesForAll(next, self.id, since_contact_ms)) {
     const bool places = led_epoch_ != 0 && !AllSupport(next, Feature::kPlacement);
-    return (places && PlaceFreeNode(next, silent_ms, plan_)) || entered;
+    return (places && PlaceFreeNode(next, since_contact_ms, plan_)) || entered;
   }
   const int64_t now_us = env_.clock.BootUs();
   std::erase_if(plan_.draining_until_us,
@@ -207,10 +209,10 @@ bool ClusterMember::ChangeMembers(Topology& next) {
       plan_.draining_until_us[shard.id] = now_us + kDrainMs * 1000;
   // With a node that has just died, there would seem to be enough for a further shard.
   if (std::ranges::any_of(next.nodes, [this](const TopologyNode& other) {
-        return other.id != node() && attendance_.IsInDoubt(other.id, SilentMs(other.id));
+        return other.id != node() && attendance_.IsInDoubt(other.id, SinceContactMs(other.id));
       }))
     return entered;
-  const bool planned = PlanShards(next, silent_ms, plan_);
+  const bool planned = PlanShards(next, since_contact_ms, plan_);
   const bool removed = RemoveLeftNodes(next);
   // A node with a hung disk is reachable, but cannot vote.
   const auto unable_ms = [this](NodeId id) {
@@ -220,7 +222,7 @@ bool ClusterMember::ChangeMembers(Topology& next) {
 }
 
 std::optional<TimeMs> ClusterMember::AbsentMs(NodeId id) const {
-  return id == node() ? 0 : attendance_.SilentMs(id, SilentMs(id));
+  return id == node() ? 0 : attendance_.SinceContactMs(id, SinceContactMs(id));
 }
 
 }  // namespace cloakroom

@@ -76,8 +76,8 @@ Result<void> ClusterMember::StartRegister() {
 void ClusterMember::Begin(ShardHost& host, bool state_is_whole) {
   DCHECK(host_ == nullptr);
   host_ = &host;
-  const Topology* const heard = register_->newest_heard();
-  const TopologyShard* const has = heard == nullptr ? nullptr : heard->ShardWith(node());
+  const Topology* const received = register_->newest_received();
+  const TopologyShard* const has = received == nullptr ? nullptr : received->ShardWith(node());
   TakeShard(has != nullptr ? has->id : ShardOfEpoch(host.newest().epoch), state_is_whole);
   if (topology() != nullptr) Direct();
 }
@@ -91,7 +91,7 @@ void ClusterMember::TakeShard(ShardId shard, bool same_incarnation) {
   // The replica may have followed an epoch without having been fenced for it.
   mark_.fenced_epoch = std::max(mark_.fenced_epoch, PositionHere().epoch);
   same_incarnation = same_incarnation && known && known->boot == boot_;
-  if (!same_incarnation || mark_.incarnation == 0) mark_.incarnation = DrawId(env_.random);
+  if (!same_incarnation || mark_.incarnation == 0) mark_.incarnation = RandomId(env_.random);
   mark_.boot = boot_;
   new_incarnation_ = 0;
   KeepMark();
@@ -133,7 +133,7 @@ Topology ClusterMember::Alone(uint64_t epoch) const {
        .epoch = epoch,
        .primary = node(),
        .run = run(),
-       .replicas = {{.node = node(), .incarnation = mark_.incarnation, .in_step = true}}}};
+       .replicas = {{.node = node(), .incarnation = mark_.incarnation, .in_sync = true}}}};
   first.slots = {{.first = 0, .last = kSlotCount - 1, .shard = ShardOfEpoch(epoch)}};
   return first;
 }
@@ -153,20 +153,22 @@ Result<void> ClusterMember::Bootstrap() {
 Result<void> ClusterMember::Recover(int64_t id_margin) {
   if (host_ == nullptr) return Fail(Code::kLoading, "this node is loading its data");
   uint64_t epoch = std::max(mark_.fenced_epoch, host_->newest().epoch);
-  const Topology* const heard = register_->newest_heard();
-  if (const TopologyShard* const shard = heard == nullptr ? nullptr : heard->FindShard(shard_))
+  const Topology* const received = register_->newest_received();
+  if (const TopologyShard* const shard =
+          received == nullptr ? nullptr : received->FindShard(shard_))
     epoch = std::max(epoch, shard->epoch);
   Topology first = Alone(epoch + kRecoveredEpochs);
-  if (heard != nullptr) first.settings.insert(heard->settings.begin(), heard->settings.end());
+  if (received != nullptr)
+    first.settings.insert(received->settings.begin(), received->settings.end());
   const ShardId id = first.shards.front().id;
   SetIdSkip(first, id,
             IdSkip{id_margin, DueIdSkip(first, id).value_or(IdSkip()).needs_table_check});
   return register_->ForceNewCluster(std::move(first));
 }
 
-std::optional<TimeMs> ClusterMember::SilentMs(NodeId node) const {
-  const std::optional<TimeMs> direct_ms = liveness_.SilentMs(node);
-  const std::optional<TimeMs> reported_ms = register_->heartbeats().ReportedSilentMs(node);
+std::optional<TimeMs> ClusterMember::SinceContactMs(NodeId node) const {
+  const std::optional<TimeMs> direct_ms = liveness_.SinceContactMs(node);
+  const std::optional<TimeMs> reported_ms = register_->heartbeats().ReportedSinceContactMs(node);
   return !direct_ms || (reported_ms && reported_ms < direct_ms) ? reported_ms : direct_ms;
 }
 
@@ -181,11 +183,12 @@ void ClusterMember::DiscountStall() {
 }
 
 /// Whether the primary has just made contact and is not busy. No detour helps a busy one.
-bool ClusterMember::HearsPrimary(ShardId id) const {
+bool ClusterMember::ReachesPrimary(ShardId id) const {
   const Topology* const newest = topology();
   const TopologyShard* const shard = newest == nullptr ? nullptr : newest->FindShard(id);
   return shard != nullptr &&
-         liveness_.SilentMs(shard->primary).value_or(INT64_MAX) < DetourFinder::kHeardMs &&
+         liveness_.SinceContactMs(shard->primary).value_or(INT64_MAX) <
+             DetourFinder::kReachableMs &&
          !liveness_.WasBusy(shard->primary);
 }
 
@@ -202,8 +205,8 @@ void ClusterMember::FindDetours(const Topology& newest) {
               events_.detour(id, found->link_address());
           });
     if (events_.was_used(shard.id)) finder->OnUsed();
-    finder->Step(newest, shard, liveness_.SilentMs(shard.primary));
-    if (HearsPrimary(shard.id)) events_.direct(shard.id);
+    finder->Step(newest, shard, liveness_.SinceContactMs(shard.primary));
+    if (ReachesPrimary(shard.id)) events_.direct(shard.id);
   }
 }
 
@@ -233,7 +236,7 @@ void ClusterMember::Answer(NodeId to, const PeerAddress& address, const ShardMes
 void ClusterMember::OnMessage(const PeerAddress& from, const NodeMessage& message) {
   DiscountStall();
   if (message.kind != NodeMessageKind::kBusy) {
-    liveness_.OnHeard(message.from);
+    liveness_.OnContact(message.from);
     if (message.kind > NodeMessageKind::kFenced) return events_.received(from, message);
   }
   if (message.kind == NodeMessageKind::kNews) events_.answered();
@@ -248,8 +251,8 @@ void ClusterMember::OnMessage(const PeerAddress& from, const NodeMessage& messag
 void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMessage& message) {
   switch (message.kind) {
     case NodeMessageKind::kLease:
-      if (const Topology* const heard = register_->newest_heard())
-        Answer(from, address, leases_.Answer(message, *heard));
+      if (const Topology* const received = register_->newest_received())
+        Answer(from, address, leases_.Answer(message, *received));
       return;
     case NodeMessageKind::kGranted:
       lease_->Answered(from, message);
@@ -264,7 +267,7 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
       for (ShardEntry& entry : answer.shards) {
         entry.span_ms = leases_.QuietMs(entry.id);
         // After a stall of its own, this node cannot tell how old the primary's last message is.
-        entry.yes = HearsPrimary(entry.id) && !liveness_.HasStalled(DetourFinder::kHeardMs);
+        entry.yes = ReachesPrimary(entry.id) && !liveness_.HasStalled(DetourFinder::kReachableMs);
       }
       return Answer(from, address, answer);
     }
@@ -272,8 +275,8 @@ void ClusterMember::Take(NodeId from, const PeerAddress& address, const ShardMes
       election_->OnQuiet(from, message);
       for (const ShardEntry& entry : message.shards)
         if (const auto finder = detours_.find(entry.id);
-            finder != detours_.end() && entry.yes && !HearsPrimary(entry.id))
-          finder->second->OnPrimaryHeardBy(from);
+            finder != detours_.end() && entry.yes && !ReachesPrimary(entry.id))
+          finder->second->OnPrimaryReachedBy(from);
       if (topology() != nullptr && HasNode(topology()->voters, node())) tick_->Start(0);
       return;
     case NodeMessageKind::kFence:
@@ -306,7 +309,7 @@ void ClusterMember::CheckRole() const {
   DCHECK(followed_epoch_ == 0 || (!leads() && followed_epoch_ >= mark_.fenced_epoch));
   DCHECK(!leads() || (led_epoch_ >= mark_.fenced_epoch && led_epoch_ != ended_epoch_));
   // Only a primary holds a lease or hands over.
-  DCHECK(leads() || (!lease_->Holds(shard_) && leaving_ == Leaving::kNo && !hands_over_));
+  DCHECK(leads() || (!lease_->Holds(shard_) && handover_ == Handover::kNo && !hands_over_));
 }
 
 void ClusterMember::Changed() {
@@ -354,7 +357,7 @@ void ClusterMember::Direct() {
     }
     DCHECK(PositionHere().epoch <= shard->epoch);  // the epochs in a log never go back
     led_epoch_ = shard->epoch;
-    replicas_ = std::make_unique<ReplicasInStep>(env_.clock, *shard, PositionHere().sequence);
+    replicas_ = std::make_unique<InSyncReplicas>(env_.clock, *shard, PositionHere().sequence);
     Log(LogLevel::kNotice, "This node is the primary of shard {} from epoch {} on", shard_,
         EpochNumber(led_epoch_));
     return lease_->Begin(shard_, led_epoch_);
@@ -377,7 +380,7 @@ void ClusterMember::StopLeading() {
       shard_, EpochNumber(led_epoch_));
   ended_epoch_ = std::exchange(led_epoch_, 0);
   hands_over_ = false;
-  leaving_ = Leaving::kNo;
+  handover_ = Handover::kNo;
   replicas_.reset();
   host_->Rest();
   DCHECK(!MayAnswer());  // the voters may grant the lease to a successor at once
@@ -425,7 +428,7 @@ bool ClusterMember::BeginNewIncarnation() {
   DCHECK(!leads());  // a primary never gives up records
   if (InjectBug(Bug::kKeepsIncarnation)) return true;
   if (new_incarnation_ == 0) {
-    new_incarnation_ = mark_.incarnation = DrawId(env_.random);
+    new_incarnation_ = mark_.incarnation = RandomId(env_.random);
     KeepMark();
   }
   if (kept_incarnation_ != new_incarnation_) return false;
@@ -463,13 +466,13 @@ void ClusterMember::Await(uint64_t sequence) {
 void ClusterMember::Confirmed(NodeId node, uint64_t incarnation, uint64_t sequence) {
   if (!replicas_) return;
   replicas_->Confirmed(node, incarnation, sequence);
-  if (leaving_ == Leaving::kWaits || replicas_->IsJoinDue()) tick_->Start(0);
+  if (handover_ == Handover::kWaits || replicas_->IsJoinDue()) tick_->Start(0);
 }
 
 void ClusterMember::HandOver() {
   if (hands_over_ || led_epoch_ == 0) return;
   hands_over_ = true;
-  if (leaving_ == Leaving::kNo) leaving_until_us_ = 0;  // a former attempt may have failed
+  if (handover_ == Handover::kNo) handover_until_us_ = 0;  // a former attempt may have failed
   tick_->Start(0);
 }
 

@@ -15,10 +15,10 @@
 #include "store/cluster/failover/attendance.h"
 #include "store/cluster/failover/detour_finder.h"
 #include "store/cluster/failover/election.h"
+#include "store/cluster/failover/in_sync_replicas.h"
 #include "store/cluster/failover/lease.h"
 #include "store/cluster/failover/lease_voter.h"
 #include "store/cluster/failover/liveness.h"
-#include "store/cluster/failover/replicas_in_step.h"
 #include "store/cluster/failover/shard_host.h"
 #include "store/cluster/failover/shard_message.h"
 #include "store/cluster/failover/shard_plan.h"
@@ -93,15 +93,15 @@ class ClusterMember {
   [[nodiscard]] uint64_t run() const { return register_->run(); }
   /// Whether this node belongs to a cluster, or once did.
   [[nodiscard]] bool has_cluster() const { return register_->has_cluster(); }
-  /// See TopologyRegister::newest, `newest_heard` and AskIfPrimariesKnow.
+  /// See TopologyRegister::newest, `newest_received` and AskIfPrimariesKnow.
   [[nodiscard]] const Topology* topology() const { return register_->newest(); }
-  [[nodiscard]] const Topology* newest_heard() const { return register_->newest_heard(); }
+  [[nodiscard]] const Topology* newest_received() const { return register_->newest_received(); }
   [[nodiscard]] bool AskIfPrimariesKnow(uint64_t version) {
     return register_->AskIfPrimariesKnow(version);
   }
   /// The time since the last contact with `node`, direct or reported by voters, if there was any.
-  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
-  /// SilentMs as placement sees it: see Attendance::SilentMs. It is 0 for this node.
+  [[nodiscard]] std::optional<TimeMs> SinceContactMs(NodeId node) const;
+  /// SinceContactMs as placement sees it: see Attendance::SinceContactMs. It is 0 for this node.
   [[nodiscard]] std::optional<TimeMs> AbsentMs(NodeId node) const;
 
   /// Schedules a call of Events::change.
@@ -143,19 +143,19 @@ class ClusterMember {
   /// The epoch whose primary this replica follows. 0: none.
   [[nodiscard]] uint64_t followed_epoch() const { return followed_epoch_; }
   [[nodiscard]] Lease& lease() { return *lease_; }
-  [[nodiscard]] const ReplicasInStep& replicas() const {
+  [[nodiscard]] const InSyncReplicas& replicas() const {
     DCHECK(leads());
     return *replicas_;
   }
   [[nodiscard]] bool RecallReads() const { return events_.recall_reads(); }
   /// Whether commands may be executed now. Reads the clock: call it before each group of commands.
-  [[nodiscard]] bool Serves() const { return MayAnswer() && leaving_ == Leaving::kNo; }
+  [[nodiscard]] bool Serves() const { return MayAnswer() && handover_ == Handover::kNo; }
   /// Whether the replies to executed commands may be sent now. Reads the clock.
   [[nodiscard]] bool MayAnswer() const { return led_epoch_ != 0 && lease_->Holds(shard_); }
   /// Whether an expired lease may be renewed shortly. Meanwhile the node stays the primary, but
   /// must not execute commands or send replies.
   [[nodiscard]] bool RenewsLease() const {
-    return leads() && leaving_ == Leaving::kNo &&
+    return leads() && handover_ == Handover::kNo &&
            (lease_->WasHeld(shard_, Lease::kRenewMs) || IsLeaseDelayed());
   }
   [[nodiscard]] const Liveness& liveness() const { return liveness_; }
@@ -200,7 +200,7 @@ class ClusterMember {
   void Send(NodeId to, const ShardMessage& message);
   void Answer(NodeId to, const PeerAddress& address, const ShardMessage& message);
 
-  [[nodiscard]] bool HearsPrimary(ShardId shard) const;
+  [[nodiscard]] bool ReachesPrimary(ShardId shard) const;
   void FindDetours(const Topology& newest);
 
   void CheckRole() const;
@@ -219,7 +219,7 @@ class ClusterMember {
   [[nodiscard]] bool IsCalm();
   void Propose(Topology next);
   [[nodiscard]] bool ChangeReplicas(Topology& next);
-  [[nodiscard]] std::vector<NodeId> FitHeirs(const Topology& next, TopologyShard shard) const;
+  [[nodiscard]] std::vector<NodeId> FitSuccessors(const Topology& next, TopologyShard shard) const;
   [[nodiscard]] bool Leave(const Topology& next, TopologyShard& shard);
   [[nodiscard]] bool ChangeMembers(Topology& next);
 
@@ -258,11 +258,11 @@ class ClusterMember {
   bool role_is_due_ = false;       // Direct could not act, because the replica was busy
   bool has_withdrawn_ = false;
   PeerAddress followed_;
-  std::unique_ptr<ReplicasInStep> replicas_;  // while this process leads
-  enum class Leaving : uint8_t { kNo, kWaits, kProposed };
-  Leaving leaving_ = Leaving::kNo;  // the state of a handover
-  bool hands_over_ = false;         // HandOver was called
-  int64_t leaving_until_us_ = 0;    // the handover's deadline, then the earliest retry
+  std::unique_ptr<InSyncReplicas> replicas_;  // while this process leads
+  enum class Handover : uint8_t { kNo, kWaits, kProposed };
+  Handover handover_ = Handover::kNo;  // the state of a handover
+  bool hands_over_ = false;            // HandOver was called
+  int64_t handover_until_us_ = 0;      // the handover's deadline, then the earliest retry
 };
 
 }  // namespace cloakroom

@@ -10,49 +10,49 @@ namespace {
 
 constexpr int64_t kSearchAgainUs = 100'000;
 // One idle primary is probed in each period.
-constexpr int64_t kIdleTurnPerNodeUs = 15'000;
-constexpr int64_t kIdleTurnMinUs = 200'000;
-constexpr int64_t kIdleTurnMaxUs = 1'000'000;
+constexpr int64_t kIdleRoundPerNodeUs = 15'000;
+constexpr int64_t kIdleRoundMinUs = 200'000;
+constexpr int64_t kIdleRoundMaxUs = 1'000'000;
 constexpr size_t kAlwaysProbedMax = 8;
 constexpr int64_t kUsedUs = 2'000'000;  // how long after a request its reply may be outstanding
 
 }  // namespace
 
 void DetourFinder::Step(const Topology& newest, const TopologyShard& shard,
-                        std::optional<TimeMs> silent_ms) {
+                        std::optional<TimeMs> since_contact_ms) {
   const int64_t now_us = clock_.BootUs();
   DCHECK(newest.FindShard(shard.id) != nullptr);
   const bool is_new = std::exchange(primary_, shard.primary) != shard.primary;
   if (is_new || !watches_) watched_us_ = now_us;
   searches_ = false;
   if (primary_ == kNoNode || primary_ == self_) return;
-  const bool is_unanswered =
-      asked_us_ >= watched_us_ && (!silent_ms || now_us - *silent_ms * 1000 < asked_us_);
-  const bool is_used = now_us < used_until_us_ && !InjectBug(Bug::kProbesOnlyInTurn);
+  const bool is_unanswered = asked_us_ >= watched_us_ &&
+                             (!since_contact_ms || now_us - *since_contact_ms * 1000 < asked_us_);
+  const bool is_used = now_us < used_until_us_ && !InjectBug(Bug::kProbesOnlyInRotation);
   watches_ = HasNode(newest.voters, self_) || is_used || is_unanswered ||
-             HasIdleTurn(newest, shard.id, now_us);
+             IsIdleProbeDue(newest, shard.id, now_us);
   if (!watches_) return;
   const TimeMs watched_ms = (now_us - watched_us_) / 1000;
-  const TimeMs missed_ms = std::min(silent_ms.value_or(watched_ms), watched_ms);
-  searches_ = missed_ms > kSilentMs;
+  const TimeMs missed_ms = std::min(since_contact_ms.value_or(watched_ms), watched_ms);
+  searches_ = missed_ms > kUnreachableMs;
   if (now_us - asked_us_ < kSearchAgainUs) return;
   asked_us_ = now_us;
   // A primary talks to the voters by itself, but not while it waits for the leases of former voters
   // to end. Then they must ask it for a sign of life, as other nodes do.
-  if (!HasNode(newest.voters, self_) || missed_ms > kHeardMs) Ask(primary_, shard);
+  if (!HasNode(newest.voters, self_) || missed_ms > kReachableMs) Ask(primary_, shard);
   if (!searches_) return;
   for (const NodeId voter : newest.voters)
     if (voter != self_ && voter != primary_) Ask(voter, shard);
 }
 
-bool DetourFinder::HasIdleTurn(const Topology& newest, ShardId shard, int64_t now_us) const {
+bool DetourFinder::IsIdleProbeDue(const Topology& newest, ShardId shard, int64_t now_us) const {
   // A probe needs a connection, so among many shards only those that clients have used get one.
   if (used_until_us_ == 0 && newest.shards.size() > kAlwaysProbedMax) return false;
-  const int64_t turn_us = std::clamp<int64_t>(std::ssize(newest.nodes) * kIdleTurnPerNodeUs,
-                                              kIdleTurnMinUs, kIdleTurnMaxUs);
-  const uint64_t turn = static_cast<uint64_t>(now_us / turn_us) + self_;
-  return now_us / turn_us != asked_us_ / turn_us &&
-         newest.shards[turn % newest.shards.size()].id == shard;
+  const int64_t round_us = std::clamp<int64_t>(std::ssize(newest.nodes) * kIdleRoundPerNodeUs,
+                                               kIdleRoundMinUs, kIdleRoundMaxUs);
+  const uint64_t round = static_cast<uint64_t>(now_us / round_us) + self_;
+  return now_us / round_us != asked_us_ / round_us &&
+         newest.shards[round % newest.shards.size()].id == shard;
 }
 
 void DetourFinder::OnUsed() { used_until_us_ = clock_.BootUs() + kUsedUs; }
@@ -63,7 +63,7 @@ void DetourFinder::Ask(NodeId node, const TopologyShard& shard) {
   send_(node, question);
 }
 
-void DetourFinder::OnPrimaryHeardBy(NodeId node) {
+void DetourFinder::OnPrimaryReachedBy(NodeId node) {
   if (searches_ && node != self_ && node != primary_) found_(node);
 }
 

@@ -19,9 +19,9 @@ namespace cloakroom {
 class DetourFinder {
  public:
   /// After this time without contact with the primary, the voters are asked whether they reach it.
-  static constexpr TimeMs kSilentMs = 500;
+  static constexpr TimeMs kUnreachableMs = 500;
   /// A node whose last contact with the primary is this recent still reaches it.
-  static constexpr TimeMs kHeardMs = 250;
+  static constexpr TimeMs kReachableMs = 250;
 
   using Send = std::function<void(NodeId to, const ShardMessage& message)>;
   /// `found` is called repeatedly while the primary is reachable through `via` but not directly.
@@ -29,15 +29,17 @@ class DetourFinder {
       : clock_(clock), self_(self), send_(std::move(send)), found_(std::move(found)) {}
 
   /// Sends the probes that are due. Called several times a second.
-  ///   silent_ms  the time since the last contact with the primary of `shard`, if there was any
-  void Step(const Topology& newest, const TopologyShard& shard, std::optional<TimeMs> silent_ms);
+  ///   since_contact_ms  the time since the last contact with the primary of `shard`, if there was
+  ///                     any
+  void Step(const Topology& newest, const TopologyShard& shard,
+            std::optional<TimeMs> since_contact_ms);
   /// Records that clients of this node have sent requests to the shard.
   void OnUsed();
   /// Records that `node` has just been in contact with the primary.
-  void OnPrimaryHeardBy(NodeId node);
+  void OnPrimaryReachedBy(NodeId node);
 
  private:
-  [[nodiscard]] bool HasIdleTurn(const Topology& newest, ShardId shard, int64_t now_us) const;
+  [[nodiscard]] bool IsIdleProbeDue(const Topology& newest, ShardId shard, int64_t now_us) const;
   void Ask(NodeId node, const TopologyShard& shard);
 
   Clock& clock_;

@@ -38,7 +38,7 @@ TimeMs RankOf(const Topology& topology, NodeId self, NodeId primary) {
   };
   return reports.contains(shard.primary) && reports.at(shard.primary).run == shard.run &&
          std::ranges::all_of(shard.replicas, [&](const ShardReplica& replica) {
-           if (!replica.in_step) return replica.node != shard.primary;
+           if (!replica.in_sync) return replica.node != shard.primary;
            return reports.contains(replica.node) &&
                   position(replica.node) <= position(shard.primary);
          });
@@ -167,46 +167,46 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
   const Rollback rollback = RollbackOf(state);
   // An in-sync replica that has kept its incarnation has every promised record.
   bool sure = false;
-  bool lacks_in_step = false;
+  bool lacks_in_sync = false;
   TimeMs others_ms = INT32_MAX;  // how long those are awaited
-  ShardReplica* best_in_step = nullptr;
+  ShardReplica* best_in_sync = nullptr;
   ShardReplica* best = nullptr;
   for (ShardReplica& replica : shard.replicas) {
     const Report* const report = report_of(replica);
     if (report == nullptr) {
-      lacks_in_step = lacks_in_step || replica.in_step;
+      lacks_in_sync = lacks_in_sync || replica.in_sync;
       continue;
     }
     if (rollback == Rollback::kDone && report->rollback != rollback) continue;
     if (best == nullptr || rank_of(*best) < rank_of(replica)) best = &replica;
     if (rollback != Rollback::kNone) continue;  // the promises are withdrawn
-    if (!replica.in_step && !InjectBug(Bug::kAppointsStruckOut)) continue;
+    if (!replica.in_sync && !InjectBug(Bug::kAppointsStruckOut)) continue;
     if (report->incarnation == replica.incarnation || InjectBug(Bug::kCountsLostLog)) {
       sure = true;
       others_ms = std::min(others_ms, std::max(report->doubt_ms, kOthersMs));
     }
-    if (best_in_step == nullptr || rank_of(*best_in_step) < rank_of(replica))
-      best_in_step = &replica;
+    if (best_in_sync == nullptr || rank_of(*best_in_sync) < rank_of(replica))
+      best_in_sync = &replica;
   }
   if (best == nullptr) return false;
   // If only a replica that avoids failover has the newest records, it brings them to this one.
-  NodeId heir = kNoNode;
+  NodeId successor = kNoNode;
   if (sure) {
-    if (lacks_in_step && waited_ms < others_ms) return false;
+    if (lacks_in_sync && waited_ms < others_ms) return false;
     // The requested replica is alive, so it gets more time.
     const auto wanted = state.reports.find(shard.wanted);
     bool waits = shard.wanted != kNoNode && wanted == state.reports.end();
     // So does one that can stand in for a replica that avoids failover.
     for (const ShardReplica& replica : shard.replicas) {
-      if (!avoids(*best_in_step) || !replica.in_step || avoids(replica)) continue;
+      if (!avoids(*best_in_sync) || !replica.in_sync || avoids(replica)) continue;
       const Report* const report = report_of(replica);
       if (report == nullptr && replica.node != state.former) waits = true;
       if (report != nullptr && report->incarnation == replica.incarnation && !report->led)
-        heir = replica.node;
+        successor = replica.node;
     }
-    waits = waits && heir == kNoNode;
+    waits = waits && successor == kNoNode;
     if (waits && clock_.BootUs() - state.since_us < kQuietMs * 1000) return false;
-    best = best_in_step;
+    best = best_in_sync;
   } else {
     // Any replica may have promised records that the others have lost, unless it left the in-sync
     // set and the best one has all records up to that moment. An operator ends the wait for a lost
@@ -222,22 +222,22 @@ bool Election::Appoint(const Topology& topology, TopologyShard& shard, TimeMs wa
       if (report_of(replica) == nullptr && needed && !is_forgotten) return false;
     }
   }
-  DCHECK(!sure || (best->in_step && rollback == Rollback::kNone));
+  DCHECK(!sure || (best->in_sync && rollback == Rollback::kNone));
   const Report& chosen = *report_of(*best);
   DCHECK(rollback != Rollback::kDone || chosen.rollback == Rollback::kDone);
   for (ShardReplica& replica : shard.replicas) {
-    const bool stays = replica.in_step && sure && report_of(replica) != nullptr;
-    if (&replica == best || !replica.in_step || stays || InjectBug(Bug::kKeepsSilentInStep))
+    const bool stays = replica.in_sync && sure && report_of(replica) != nullptr;
+    if (&replica == best || !replica.in_sync || stays || InjectBug(Bug::kKeepsUnreachableInSync))
       continue;
-    replica.in_step = false;
+    replica.in_sync = false;
     replica.out_epoch = std::max<uint64_t>(chosen.last_epoch, 1);
     replica.out_sequence = chosen.last_sequence;
   }
   shard.primary = best->node;
   shard.run = chosen.run;
-  shard.wanted = heir;
+  shard.wanted = successor;
   best->incarnation = chosen.incarnation;
-  best->in_step = true;
+  best->in_sync = true;
   best->out_epoch = best->out_sequence = 0;
   Log(LogLevel::kNotice, "Shard {}: node {:016x} becomes the primary of epoch {} after record {}",
       shard.id, shard.primary, EpochNumber(shard.epoch), chosen.last_sequence);

@@ -29,20 +29,20 @@ void LeaseVoter::OnTopologyChanged(const Topology& newest) {
   }
 }
 
-ShardMessage LeaseVoter::Answer(const ShardMessage& request, const Topology& heard) {
+ShardMessage LeaseVoter::Answer(const ShardMessage& request, const Topology& received) {
   const int64_t now_us = clock_.BootUs();
   ShardMessage answer{.kind = NodeMessageKind::kGranted,
                       .run = request.run,
                       .round = request.round,
-                      .version = heard.version};
+                      .version = received.version};
   for (const ShardEntry& asked : request.shards) {
     ShardEntry& entry = answer.shards.emplace_back();
     entry.id = asked.id;
     entry.epoch = asked.epoch;
-    const TopologyShard* const shard = heard.FindShard(asked.id);
+    const TopologyShard* const shard = received.FindShard(asked.id);
     if (shard == nullptr || shard->epoch != asked.epoch) continue;
     // Voters that were removed could keep a deposed primary alive.
-    if (heard.list != request.version && !InjectBug(Bug::kIgnoresList)) continue;
+    if (received.list != request.version && !InjectBug(Bug::kIgnoresList)) continue;
     Grant& grant = Of(asked.id);
     if (asked.epoch < grant.epoch && !InjectBug(Bug::kGrantsOldEpochs)) continue;
     if (grant.run != request.run && now_us < grant.until_us && !InjectBug(Bug::kGrantsTwice))

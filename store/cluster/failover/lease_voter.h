@@ -24,8 +24,9 @@ class LeaseVoter {
 
   void OnTopologyChanged(const Topology& newest);
 
-  /// Answers a kLease. `heard` is the newest topology that this node has received, chosen or not.
-  [[nodiscard]] ShardMessage Answer(const ShardMessage& request, const Topology& heard);
+  /// Answers a kLease. `received` is the newest topology that this node has received, chosen or
+  /// not.
+  [[nodiscard]] ShardMessage Answer(const ShardMessage& request, const Topology& received);
   /// Handles a kEnded, which releases a grant early.
   void Ended(const ShardMessage& message);
   /// Handles a kBusy. One from the current primary restarts QuietMs. It grants nothing.

@@ -20,15 +20,15 @@ int64_t Liveness::OnRunning() {
   ran_us_ = now_us;
   if (stall_us == 0) return 0;
   resumed_us_ = now_us;
-  for (auto& [node, peer] : peers_) peer.heard_us += stall_us;
+  for (auto& [node, peer] : peers_) peer.last_contact_us += stall_us;
   return stall_us;
 }
 
-std::optional<TimeMs> Liveness::SilentMs(NodeId node) const {
+std::optional<TimeMs> Liveness::SinceContactMs(NodeId node) const {
   const auto peer = peers_.find(node);
   if (peer == peers_.end()) return std::nullopt;
   const int64_t now_us = clock_.BootUs();
-  return (now_us - StallUs(now_us) - peer->second.heard_us) / 1000;
+  return (now_us - StallUs(now_us) - peer->second.last_contact_us) / 1000;
 }
 
 bool Liveness::WasBusy(NodeId node, TimeMs span_ms) const {
@@ -47,7 +47,7 @@ bool Liveness::IsQuorumBusy(const std::vector<NodeId>& voters, NodeId self) cons
   for (const NodeId voter : voters) {
     if (WasBusy(voter))
       ++busy;
-    else if (voter == self || SilentMs(voter).value_or(kNoticeMs) < kNoticeMs)
+    else if (voter == self || SinceContactMs(voter).value_or(kNoticeMs) < kNoticeMs)
       ++responsive;
   }
   return 2 * (responsive + busy) > voters.size() && busy > 0;

@@ -24,16 +24,16 @@ class Liveness {
 
   explicit Liveness(Clock& clock) : clock_(clock), ran_us_(clock.BootUs()) {}
 
-  /// Records that this node's loop runs. Call it every 100 ms, and before OnHeard and OnBusy.
+  /// Records that this node's loop runs. Call it every 100 ms, and before OnContact and OnBusy.
   ///   returns  how many microseconds the loop has stalled since the last call, or 0
   int64_t OnRunning();
   /// Records a message from the event loop of `node`.
-  void OnHeard(NodeId node) { peers_[node].heard_us = ran_us_; }
+  void OnContact(NodeId node) { peers_[node].last_contact_us = ran_us_; }
   /// Records a busy notice from `node`, which also counts as contact.
-  void OnBusy(NodeId node) { peers_[node] = {.heard_us = ran_us_, .busy_us = ran_us_}; }
+  void OnBusy(NodeId node) { peers_[node] = {.last_contact_us = ran_us_, .busy_us = ran_us_}; }
 
   /// The time since the last contact with `node`. No value: there was none.
-  [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId node) const;
+  [[nodiscard]] std::optional<TimeMs> SinceContactMs(NodeId node) const;
   /// Whether `node` has sent a busy notice within `span_ms`.
   [[nodiscard]] bool WasBusy(NodeId node, TimeMs span_ms = kNoticeMs) const;
   /// Whether this node's own loop has stalled within `span_ms`.
@@ -43,7 +43,7 @@ class Liveness {
 
  private:
   struct Peer {
-    int64_t heard_us = 0;
+    int64_t last_contact_us = 0;
     std::optional<int64_t> busy_us{};  // when its last notice arrived
   };
   [[nodiscard]] int64_t StallUs(int64_t now_us) const;

@@ -18,14 +18,15 @@ bool Goes(const TopologyNode& node, const TopologyShard& shard) {
 
 /// How many nodes that stay have a replica of `shard` that counts, or can get one at once.
 ///   hurries  whether an operator is waiting, so that unreachable nodes do not count
-size_t ReplicasInSight(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms,
-                       bool hurries) {
+size_t ReplicasInSight(const Topology& topology, const TopologyShard& shard,
+                       SinceContact since_contact_ms, bool hurries) {
   return static_cast<size_t>(std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
     if (!Serves(node) || Goes(node, shard)) return false;
     if (std::ranges::binary_search(shard.replicas, node.id, {}, &ShardReplica::node))
-      return !(hurries ? IsSilent : IsLost)(silent_ms(node.id));
+      return !(hurries ? IsUnreachable : IsLost)(since_contact_ms(node.id));
     const bool may_come = node.shard == shard.id || topology.shards.size() == 1;
-    return may_come && topology.ShardWith(node.id) == nullptr && !IsSilent(silent_ms(node.id));
+    return may_come && topology.ShardWith(node.id) == nullptr &&
+           !IsUnreachable(since_contact_ms(node.id));
   }));
 }
 
@@ -56,11 +57,11 @@ bool RemoveLeftNodes(Topology& next) {
 }
 
 bool AddReplicas(const Topology& topology, TopologyShard& shard, uint64_t newest,
-                 SilenceOf silent_ms) {
+                 SinceContact since_contact_ms) {
   const size_t before = shard.replicas.size();
   for (const TopologyNode& node : topology.nodes) {
     if (node.shard != shard.id || shard.leaves || node.leaves || node.witness) continue;
-    if (topology.ShardWith(node.id) != nullptr || !IsAlive(silent_ms(node.id))) continue;
+    if (topology.ShardWith(node.id) != nullptr || !IsAlive(since_contact_ms(node.id))) continue;
     // The new replica has none of the records promised so far.
     shard.replicas.insert(
         std::ranges::lower_bound(shard.replicas, node.id, {}, &ShardReplica::node),
@@ -70,11 +71,11 @@ bool AddReplicas(const Topology& topology, TopologyShard& shard, uint64_t newest
 }
 
 std::vector<NodeId> ReleasedReplicas(const Topology& topology, const TopologyShard& shard,
-                                     SilenceOf silent_ms) {
+                                     SinceContact since_contact_ms) {
   const auto ready =
       static_cast<size_t>(std::ranges::count_if(shard.replicas, [&](const auto& replica) {
-        return replica.in_step && !Goes(*topology.Find(replica.node), shard) &&
-               !IsSilent(silent_ms(replica.node));
+        return replica.in_sync && !Goes(*topology.Find(replica.node), shard) &&
+               !IsUnreachable(since_contact_ms(replica.node));
       }));
   std::vector<NodeId> released;
   for (const ShardReplica& replica : shard.replicas) {
@@ -83,25 +84,26 @@ std::vector<NodeId> ReleasedReplicas(const Topology& topology, const TopologySha
     size_t needed = ShardRules::Of(topology).replication_factor();
     // With several shards, an outgoing node is replaced, or else its shard is removed.
     if (!node.leaves || topology.shards.size() == 1)
-      needed =
-          std::clamp<size_t>(ReplicasInSight(topology, shard, silent_ms, node.leaves), 1, needed);
-    if (node.delayed || IsSilent(silent_ms(node.id)) || (!shard.leaves && ready >= needed))
+      needed = std::clamp<size_t>(ReplicasInSight(topology, shard, since_contact_ms, node.leaves),
+                                  1, needed);
+    if (node.delayed || IsUnreachable(since_contact_ms(node.id)) ||
+        (!shard.leaves && ready >= needed))
       released.push_back(node.id);
   }
   return released;
 }
 
-std::vector<NodeId> HeirsOf(const Topology& topology, const TopologyShard& shard) {
-  std::vector<NodeId> heirs;
+std::vector<NodeId> SuccessorsOf(const Topology& topology, const TopologyShard& shard) {
+  std::vector<NodeId> successors;
   std::pair best(true, true);
   for (const ShardReplica& replica : shard.replicas) {
     const TopologyNode& node = *topology.Find(replica.node);
     const std::pair flaws(Goes(node, shard), node.no_failover);
-    if (!replica.in_step || replica.node == shard.primary || flaws > best) continue;
-    if (std::exchange(best, flaws) != flaws) heirs.clear();
-    heirs.push_back(replica.node);
+    if (!replica.in_sync || replica.node == shard.primary || flaws > best) continue;
+    if (std::exchange(best, flaws) != flaws) successors.clear();
+    successors.push_back(replica.node);
   }
-  return heirs;
+  return successors;
 }
 
 }  // namespace cloakroom

@@ -20,16 +20,18 @@ namespace cloakroom {
 ///   newest   the newest record of the shard
 ///   returns  whether `shard` has changed
 [[nodiscard]] bool AddReplicas(const Topology& topology, TopologyShard& shard, uint64_t newest,
-                               SilenceOf silent_ms);
+                               SinceContact since_contact_ms);
 
 /// The nodes whose replica of `shard` can be removed now, because they are outgoing or assigned to
 /// another shard. A reachable node keeps its replica until the remaining nodes have as many
 /// in-sync replicas as the shard needs or can get. In an outgoing shard, it keeps it to the end.
 [[nodiscard]] std::vector<NodeId> ReleasedReplicas(const Topology& topology,
-                                                   const TopologyShard& shard, SilenceOf silent_ms);
+                                                   const TopologyShard& shard,
+                                                   SinceContact since_contact_ms);
 
 /// The in-sync replicas that are the best successors of the primary. Replicas that avoid failover
 /// or are about to be removed are included only if there are no others.
-[[nodiscard]] std::vector<NodeId> HeirsOf(const Topology& topology, const TopologyShard& shard);
+[[nodiscard]] std::vector<NodeId> SuccessorsOf(const Topology& topology,
+                                               const TopologyShard& shard);
 
 }  // namespace cloakroom

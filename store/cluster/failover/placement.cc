@@ -51,7 +51,7 @@ struct Group;
 /// A node that stays, is not lost, and can have a replica that counts.
 struct Member {
   /// What is given up if it goes to another shard, the least first.
-  enum class Role : uint8_t { kFree, kBehind, kInStep, kPrimary };
+  enum class Role : uint8_t { kFree, kBehind, kInSync, kPrimary };
   TopologyNode* node = nullptr;
   Place place{};
   Group* group = nullptr;  // that it is meant for
@@ -79,9 +79,9 @@ struct Move {
 
 class Placer {
  public:
-  Placer(Topology& next, SilenceOf silent_ms, const PlacementOptions& options)
+  Placer(Topology& next, SinceContact since_contact_ms, const PlacementOptions& options)
       : next_(next),
-        silent_ms_(silent_ms),
+        since_contact_ms_(since_contact_ms),
         options_(options),
         rules_(ShardRules::Of(next)),
         is_modern_(!options.only_free && AllSupport(next, Feature::kPlacement)),
@@ -89,7 +89,7 @@ class Placer {
     Gather();
   }
 
-  Placing Step(size_t& turn) {
+  Placing Step(size_t& rotation) {
     if (groups_.empty()) return Placing::kRests;
     const size_t count = std::clamp<size_t>(kLooksMax / (members_.size() + 1), 1, groups_.size());
     std::vector<Group*> chosen;
@@ -98,7 +98,7 @@ class Placer {
       if (group.is_served && (is_urgent || group.shard == nullptr)) chosen.push_back(&group);
     }
     for (size_t i = 0; i < count; ++i)
-      if (Group& group = groups_[(turn + i) % groups_.size()]; group.is_served)
+      if (Group& group = groups_[(rotation + i) % groups_.size()]; group.is_served)
         chosen.push_back(&group);
 
     std::optional<Move> move = BestMove(chosen, kFurther);
@@ -108,7 +108,7 @@ class Placer {
     DCHECK(!move || IsAllowed(*move));
     if (move) return Make(*move);
     if (PlaceDelayed() || (is_modern_ && MakeSpare())) return Placing::kMoved;
-    turn += count;
+    rotation += count;
     return Placing::kRests;
   }
 
@@ -149,30 +149,31 @@ class Placer {
 
   /// `has` and `replica` are those of the node now, or nullptr.
   void Enter(TopologyNode& node, const TopologyShard* has, const ShardReplica* replica) {
-    const std::optional<TimeMs> silent = silent_ms_(node.id);
+    const std::optional<TimeMs> since_contact = since_contact_ms_(node.id);
     Group* const group = GroupOf(node.shard == kNoShard && has != nullptr ? has->id : node.shard);
     if (node.witness || node.leaves || (group == nullptr && has != nullptr)) return;
-    if (IsLost(silent)) {
+    if (IsLost(since_contact)) {
       if (group != nullptr) lost_.emplace_back(&node, group);
       return;
     }
     if (node.delayed) return delayed_.push_back({&node, group});
-    Member& member = members_.emplace_back(
-        Member{.node = &node, .place = PlaceOf(node), .group = group, .is_alive = IsAlive(silent)});
+    Member& member = members_.emplace_back(Member{
+        .node = &node, .place = PlaceOf(node), .group = group, .is_alive = IsAlive(since_contact)});
     if (has != nullptr)
-      member.role = replica->in_step ? Member::Role::kInStep : Member::Role::kBehind;
+      member.role = replica->in_sync ? Member::Role::kInSync : Member::Role::kBehind;
     member.may_move = member.is_alive && (group == nullptr || group->is_served);
     if (options_.only_free && (has != nullptr || node.shard != kNoShard)) member.may_move = false;
     if (has != nullptr && has->primary == node.id) {
       member.role = Member::Role::kPrimary;
-      const std::vector<NodeId> heirs = HeirsOf(next_, *has);
-      if (heirs.empty() || next_.Find(heirs.front())->no_failover) member.may_move = false;
+      const std::vector<NodeId> successors = SuccessorsOf(next_, *has);
+      if (successors.empty() || next_.Find(successors.front())->no_failover)
+        member.may_move = false;
     }
     if (group == nullptr) return;
     group->members.push_back(&member);
     if (member.is_alive) ++group->alive;
     if (has != nullptr && has != group->shard) group->awaits = true;
-    if (!member.is_alive || has == nullptr || has != group->shard || !replica->in_step)
+    if (!member.is_alive || has == nullptr || has != group->shard || !replica->in_sync)
       group->is_whole = false;
   }
 
@@ -219,9 +220,9 @@ class Placer {
   [[nodiscard]] std::optional<Move> BestMove(const std::vector<Group*>& chosen, Part end) {
     std::optional<Move> best;
     std::tuple<Cost, bool, Member::Role, Cost> best_rank;
-    const auto consider = [&](Member& member, const Cost& leaving, Group& to) {
+    const auto consider = [&](Member& member, const Cost& outgoing, Group& to) {
       if (member.group == &to || !to.is_served) return;
-      const Cost change = Sum(leaving, ChangeOf(&to, nullptr, &member));
+      const Cost change = Sum(outgoing, ChangeOf(&to, nullptr, &member));
       const bool is_cheap = member.group == nullptr;
       if (!IsGain(Before(repairs_ || is_cheap ? end : kZonePairs, change))) return;
       if (member.role == Member::Role::kPrimary && !IsGain(Before(kFurther, change))) return;
@@ -231,11 +232,11 @@ class Placer {
       best_rank = rank;
     };
     for (Member* const member : spares_) {
-      const Cost leaving = ChangeOf(member->group, member, nullptr);
+      const Cost outgoing = ChangeOf(member->group, member, nullptr);
       if (std::ranges::find(chosen, member->group) == chosen.end())
-        for (Group* const to : chosen) consider(*member, leaving, *to);
+        for (Group* const to : chosen) consider(*member, outgoing, *to);
       else
-        for (Group& to : groups_) consider(*member, leaving, to);
+        for (Group& to : groups_) consider(*member, outgoing, to);
     }
     return best;
   }
@@ -308,7 +309,8 @@ class Placer {
       return shard.leaves || to == group.id || (to != kNoShard && shard.id == group.id);
     });
     return are_whole && !is_busy && options_.further_replicas &&
-           std::ranges::all_of(next_.voters, [this](NodeId id) { return IsAlive(silent_ms_(id)); });
+           std::ranges::all_of(next_.voters,
+                               [this](NodeId id) { return IsAlive(since_contact_ms_(id)); });
   }
 
   /// Whether `move` follows the rules of PLACEMENT.md. Only a crowded shard in a healthy cluster
@@ -341,7 +343,7 @@ class Placer {
   /// Gives a free delayed node to the shard with the fewest of them.
   bool PlaceDelayed() {
     for (const auto& [node, group] : delayed_) {
-      if (group != nullptr || !IsAlive(silent_ms_(node->id))) continue;
+      if (group != nullptr || !IsAlive(since_contact_ms_(node->id))) continue;
       std::vector<size_t> counts(groups_.size());
       for (const auto& [other, its_group] : delayed_)
         if (its_group != nullptr) ++counts[static_cast<size_t>(its_group - groups_.data())];
@@ -382,7 +384,7 @@ class Placer {
   };
 
   Topology& next_;
-  const SilenceOf silent_ms_;
+  const SinceContact since_contact_ms_;
   const PlacementOptions options_;
   const ShardRules rules_;
   const bool is_modern_;  // whether all nodes know kSpare
@@ -403,9 +405,9 @@ Place PlaceOf(const TopologyNode& node) {
   return {.zone = node.zone.empty() ? machine : zone, .machine = machine};
 }
 
-Placing PlaceNodes(Topology& next, SilenceOf silent_ms, const PlacementOptions& options,
-                   size_t& turn) {
-  return Placer(next, silent_ms, options).Step(turn);
+Placing PlaceNodes(Topology& next, SinceContact since_contact_ms, const PlacementOptions& options,
+                   size_t& rotation) {
+  return Placer(next, since_contact_ms, options).Step(rotation);
 }
 
 }  // namespace cloakroom

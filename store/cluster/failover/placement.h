@@ -43,10 +43,10 @@ enum class Placing : uint8_t {
 
 /// Takes one step towards the best assignment of nodes to shards (see PLACEMENT.md), by setting
 /// TopologyNode::shard. The primaries then add and release replicas: see membership.h.
-///   turn  a cursor, kept between calls. In a large cluster, a call examines only the shards that
-///         lack nodes and a few others, round robin
-///   cost  about linear in the number of nodes
-[[nodiscard]] Placing PlaceNodes(Topology& next, SilenceOf silent_ms,
-                                 const PlacementOptions& options, size_t& turn);
+///   rotation  a cursor, kept between calls. In a large cluster, a call examines only the shards
+///             that lack nodes and a few others, round robin
+///   cost      about linear in the number of nodes
+[[nodiscard]] Placing PlaceNodes(Topology& next, SinceContact since_contact_ms,
+                                 const PlacementOptions& options, size_t& rotation);
 
 }  // namespace cloakroom

@@ -27,9 +27,9 @@ using Domains = std::map<uint64_t, Domain>;
 /// Collects the warnings for either machines or zones.
 class Review {
  public:
-  Review(const Topology& topology, SilenceOf silent_ms, bool of_zones)
+  Review(const Topology& topology, SinceContact since_contact_ms, bool of_zones)
       : topology_(topology),
-        silent_ms_(silent_ms),
+        since_contact_ms_(since_contact_ms),
         of_zones_(of_zones),
         kind_(of_zones ? "zone" : "machine"),
         replicas_(ShardRules::Of(topology).replication_factor()) {
@@ -55,7 +55,7 @@ class Review {
 
  private:
   [[nodiscard]] bool Counts(const TopologyNode& node) const {
-    return !node.leaves && !IsLost(silent_ms_(node.id));
+    return !node.leaves && !IsLost(since_contact_ms_(node.id));
   }
   [[nodiscard]] uint64_t KeyOf(const TopologyNode& node) const {
     return of_zones_ ? PlaceOf(node).zone : PlaceOf(node).machine;
@@ -119,7 +119,7 @@ class Review {
   }
 
   const Topology& topology_;
-  const SilenceOf silent_ms_;
+  const SinceContact since_contact_ms_;
   const bool of_zones_;
   const std::string_view kind_;
   const size_t replicas_;
@@ -128,7 +128,7 @@ class Review {
 };
 
 /// Operators drain a shard to stop its nodes, and dedicate one so that logins do not need it.
-void WarnOfDrained(const Topology& topology, SilenceOf silent_ms, bool or_dedicated,
+void WarnOfDrained(const Topology& topology, SinceContact since_contact_ms, bool or_dedicated,
                    std::vector<std::string>& warnings) {
   std::vector<NodeId> drained;
   for (const TopologyShard& shard : topology.shards)
@@ -136,11 +136,11 @@ void WarnOfDrained(const Topology& topology, SilenceOf silent_ms, bool or_dedica
       if (shard.weight == 0 || (or_dedicated && shard.dedicated)) drained.push_back(replica.node);
   if (!IsQuorum(drained, topology.voters)) return;
   const auto others = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
-    return !node.leaves && !IsSilent(silent_ms(node.id)) && !HasNode(drained, node.id);
+    return !node.leaves && !IsUnreachable(since_contact_ms(node.id)) && !HasNode(drained, node.id);
   });
   const bool can_move = static_cast<size_t>(others) >= std::min<size_t>(topology.voters.size(), 2);
   const bool all_vote = std::ranges::none_of(topology.voters, [&](NodeId voter) {
-    return IsSilent(silent_ms(voter)) && !IsLost(silent_ms(voter));
+    return IsUnreachable(since_contact_ms(voter)) && !IsLost(since_contact_ms(voter));
   });
   if (can_move && all_vote && AllSupport(topology, Feature::kPlacement)) return;
   warnings.push_back(fmt::format(
@@ -159,12 +159,15 @@ std::string SizeWarning(const Topology& topology) {
       topology.nodes.size(), kTestedNodesMax);
 }
 
-std::vector<std::string> PlacementWarnings(const Topology& topology, SilenceOf silent_ms) {
+std::vector<std::string> PlacementWarnings(const Topology& topology,
+                                           SinceContact since_contact_ms) {
   std::vector<std::string> warnings;
-  for (const bool of_zones : {false, true}) Review(topology, silent_ms, of_zones).Warn(warnings);
-  WarnOfDrained(topology, silent_ms,
+  for (const bool of_zones : {false, true})
+    Review(topology, since_contact_ms, of_zones).Warn(warnings);
+  WarnOfDrained(topology, since_contact_ms,
                 std::ranges::any_of(topology.shards, &TopologyShard::dedicated), warnings);
-  for (const std::string& text : {SizeWarning(topology), SingleShardWarning(topology, silent_ms)})
+  for (const std::string& text :
+       {SizeWarning(topology), SingleShardWarning(topology, since_contact_ms)})
     if (!text.empty()) warnings.push_back(text);
   return warnings;
 }

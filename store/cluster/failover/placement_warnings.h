@@ -18,6 +18,6 @@ inline constexpr size_t kTestedNodesMax = 256;
 /// Warns of replicas and votes that would be lost together, and that the cluster cannot spread by
 /// itself. The only machine or zone of a cluster is a known risk, and causes no warning.
 [[nodiscard]] std::vector<std::string> PlacementWarnings(const Topology& topology,
-                                                         SilenceOf silent_ms);
+                                                         SinceContact since_contact_ms);
 
 }  // namespace cloakroom

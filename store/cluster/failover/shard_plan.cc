@@ -39,12 +39,12 @@ size_t Staying(const Topology& topology) {
 }
 
 /// Whether the rules allow one shard more than those that stay, and enough nodes are alive for it.
-bool HasNodesForAnother(const Topology& topology, SilenceOf silent_ms) {
+bool HasNodesForAnother(const Topology& topology, SinceContact since_contact_ms) {
   const ShardRules rules = ShardRules::Of(topology);
   const size_t shards = Staying(topology);
   if (HasOldNode(topology) || (rules.shards_max != 0 && shards >= rules.shards_max)) return false;
   const auto nodes = std::ranges::count_if(topology.nodes, [&](const TopologyNode& node) {
-    return Serves(node) && IsAlive(silent_ms(node.id));
+    return Serves(node) && IsAlive(since_contact_ms(node.id));
   });
   return static_cast<size_t>(nodes) >= (shards + 1) * rules.replication_factor();
 }
@@ -61,26 +61,28 @@ std::string SplitObstacles(const Topology& topology) {
 }
 
 /// Whether there is exactly one node more than intended.
-bool HasReplacement(const Topology& topology, SilenceOf silent_ms) {
+bool HasReplacement(const Topology& topology, SinceContact since_contact_ms) {
   const size_t intended = NumberIn(topology, ShardRules::kNodesSetting, 0);
   if (intended == 0 || InjectBug(Bug::kSplitsForReplacement)) return false;
   return std::cmp_equal(intended + 1, std::ranges::count_if(topology.nodes, [&](const auto& node) {
-                          return !node.leaves && IsAlive(silent_ms(node.id));
+                          return !node.leaves && IsAlive(since_contact_ms(node.id));
                         }));
 }
 
-bool MayAddShard(const Topology& topology, SilenceOf silent_ms) {
-  return HasNodesForAnother(topology, silent_ms) && !HasReplacement(topology, silent_ms) &&
+bool MayAddShard(const Topology& topology, SinceContact since_contact_ms) {
+  return HasNodesForAnother(topology, since_contact_ms) &&
+         !HasReplacement(topology, since_contact_ms) &&
          (SplitObstacles(topology).empty() || InjectBug(Bug::kSplitsDespiteRefusals));
 }
 
 /// How many replicas of a shard are on nodes that stay there and are not lost.
-size_t NodesOf(const Topology& topology, const TopologyShard& shard, SilenceOf silent_ms) {
+size_t NodesOf(const Topology& topology, const TopologyShard& shard,
+               SinceContact since_contact_ms) {
   return static_cast<size_t>(
       std::ranges::count_if(shard.replicas, [&](const ShardReplica& replica) {
         const TopologyNode& node = *topology.Find(replica.node);
         const bool is_meant = node.shard == kNoShard || node.shard == shard.id;
-        return Serves(node) && is_meant && !IsLost(silent_ms(node.id));
+        return Serves(node) && is_meant && !IsLost(since_contact_ms(node.id));
       }));
 }
 
@@ -92,13 +94,13 @@ bool IsUsed(const Topology& topology, ShardId shard) {
 }
 
 /// Has a shard without slots leave that would wait in vain for a primary.
-bool GiveUpEmpty(Topology& next, SilenceOf silent_ms) {
+bool GiveUpEmpty(Topology& next, SinceContact since_contact_ms) {
   for (TopologyShard& shard : next.shards) {
     if (shard.leaves || shard.primary != kNoNode || HasSlots(next, shard.id)) continue;
     const bool is_vain = std::ranges::any_of(shard.replicas, [&](const ShardReplica& replica) {
-      const std::optional<TimeMs> silent = silent_ms(replica.node);
-      if (next.Find(replica.node)->leaves) return !IsAlive(silent);
-      return shard.epoch == FirstEpochOf(shard.id) && IsLost(silent);  // it never had one
+      const std::optional<TimeMs> since_contact = since_contact_ms(replica.node);
+      if (next.Find(replica.node)->leaves) return !IsAlive(since_contact);
+      return shard.epoch == FirstEpochOf(shard.id) && IsLost(since_contact);  // it never had one
     });
     if (is_vain) return shard.leaves = true;
   }
@@ -108,14 +110,15 @@ bool GiveUpEmpty(Topology& next, SilenceOf silent_ms) {
 /// Keeps an outgoing shard if nodes have joined for it, or if no other shard can take its slots.
 /// An empty shard gets slots only once it has all its replicas, and may be waiting for the nodes
 /// of the outgoing one. In that case the empty shards are removed instead.
-bool Reprieve(Topology& next, SilenceOf silent_ms) {
+bool Reprieve(Topology& next, SinceContact since_contact_ms) {
   if (Staying(next) == next.shards.size()) return false;
-  if (AllSupport(next, Feature::kPlacement) && MayAddShard(next, silent_ms))
+  if (AllSupport(next, Feature::kPlacement) && MayAddShard(next, since_contact_ms))
     for (TopologyShard& shard : next.shards)
       if (shard.primary != kNoNode && std::exchange(shard.leaves, false)) return true;
   const size_t replicas = ShardRules::Of(next).replication_factor();
   const bool is_stuck = std::ranges::none_of(next.shards, [&](const TopologyShard& shard) {
-    return !shard.leaves && (IsUsed(next, shard.id) || NodesOf(next, shard, silent_ms) >= replicas);
+    return !shard.leaves &&
+           (IsUsed(next, shard.id) || NodesOf(next, shard, since_contact_ms) >= replicas);
   });
   if (!is_stuck) return false;
   for (TopologyShard& shard : next.shards) shard.leaves = !HasSlots(next, shard.id);
@@ -123,7 +126,7 @@ bool Reprieve(Topology& next, SilenceOf silent_ms) {
 }
 
 /// Has shards leave until there are enough nodes for the others.
-bool Shrink(Topology& next, SilenceOf silent_ms) {
+bool Shrink(Topology& next, SinceContact since_contact_ms) {
   const ShardRules rules = ShardRules::Of(next);
   // A death alone ends no shard. But a node that leaves cannot wait for a lost one to replace it.
   const bool is_asked = std::ranges::any_of(next.nodes, [&next](const TopologyNode& node) {
@@ -131,7 +134,7 @@ bool Shrink(Topology& next, SilenceOf silent_ms) {
   });
   const auto nodes = std::ranges::count_if(next.nodes, [&](const TopologyNode& node) {
     if (!Serves(node)) return false;
-    return !IsLost(silent_ms(node.id)) || (!is_asked && next.ShardWith(node.id) != nullptr);
+    return !IsLost(since_contact_ms(node.id)) || (!is_asked && next.ShardWith(node.id) != nullptr);
   });
   size_t allowed = std::max<size_t>(static_cast<size_t>(nodes) / rules.replication_factor(), 1);
   if (rules.shards_max != 0) allowed = std::min(allowed, rules.shards_max);
@@ -143,10 +146,11 @@ bool Shrink(Topology& next, SilenceOf silent_ms) {
       const bool is_last_taker = takers == 1 && shard.weight > 0;
       const bool is_dead = shard.primary == kNoNode && HasSlots(next, shard.id) &&
                            std::ranges::all_of(shard.replicas, [&](const ShardReplica& replica) {
-                             return IsSilent(silent_ms(replica.node));
+                             return IsUnreachable(since_contact_ms(replica.node));
                            });
-      return std::tuple(shard.leaves, is_last_taker, is_dead, NodesOf(next, shard, silent_ms),
-                        shard.weight > 0, kNoShard - shard.id);
+      return std::tuple(shard.leaves, is_last_taker, is_dead,
+                        NodesOf(next, shard, since_contact_ms), shard.weight > 0,
+                        kNoShard - shard.id);
     };
     std::ranges::min_element(next.shards, {}, rank_of)->leaves = true;
   }
@@ -166,11 +170,11 @@ bool RemoveEmpty(Topology& next, const PlanState& state) {
 }
 
 /// Unassigns new spares, and the nodes assigned to a shard that neither exists nor is `coming`.
-bool FreeNodes(Topology& next, ShardId coming, SilenceOf silent_ms) {
+bool FreeNodes(Topology& next, ShardId coming, SinceContact since_contact_ms) {
   bool changes = false;
   for (TopologyNode& node : next.nodes) {
     if (node.shard == kNoShard || next.FindShard(node.shard) != nullptr) continue;
-    if (node.shard == coming && Serves(node) && !IsSilent(silent_ms(node.id))) continue;
+    if (node.shard == coming && Serves(node) && !IsUnreachable(since_contact_ms(node.id))) continue;
     if (node.shard == kSpare && next.ShardWith(node.id) != nullptr) continue;
     node.shard = kNoShard;
     changes = true;
@@ -179,19 +183,19 @@ bool FreeNodes(Topology& next, ShardId coming, SilenceOf silent_ms) {
 }
 
 /// The id of the next shard, if there are nodes for one. Otherwise kNoShard.
-ShardId ComingShard(const Topology& topology, SilenceOf silent_ms) {
-  if (Staying(topology) < topology.shards.size() || !MayAddShard(topology, silent_ms))
+ShardId ComingShard(const Topology& topology, SinceContact since_contact_ms) {
+  if (Staying(topology) < topology.shards.size() || !MayAddShard(topology, since_contact_ms))
     return kNoShard;
   return NextShardId(topology);
 }
 
 /// Makes the shard `id`, once the nodes that are meant for it are free.
-bool MakeShard(Topology& next, ShardId id, SilenceOf silent_ms) {
+bool MakeShard(Topology& next, ShardId id, SinceContact since_contact_ms) {
   DCHECK(id == NextShardId(next));  // a reused id would reuse epochs
   TopologyShard shard{.id = id, .epoch = FirstEpochOf(id)};
   for (const TopologyNode& node : next.nodes) {
     if (node.shard != id) continue;
-    if (next.ShardWith(node.id) != nullptr || !IsAlive(silent_ms(node.id))) return false;
+    if (next.ShardWith(node.id) != nullptr || !IsAlive(since_contact_ms(node.id))) return false;
     shard.replicas.push_back({.node = node.id});
   }
   if (shard.replicas.size() < ShardRules::Of(next).replication_factor()) return false;
@@ -203,8 +207,9 @@ bool MakeShard(Topology& next, ShardId id, SilenceOf silent_ms) {
 
 /// Whether a node that is left over should get a replica. In a cluster of several shards, one that
 /// has just joined may be the first of a new shard.
-bool WantsFurtherReplicas(const Topology& next, SilenceOf silent_ms, const PlanState& state) {
-  return !(state.expects_more && next.shards.size() > 1) && !MayAddShard(next, silent_ms);
+bool WantsFurtherReplicas(const Topology& next, SinceContact since_contact_ms,
+                          const PlanState& state) {
+  return !(state.expects_more && next.shards.size() > 1) && !MayAddShard(next, since_contact_ms);
 }
 
 }  // namespace
@@ -235,9 +240,9 @@ ShardId NextShardId(const Topology& topology) {
       std::max<size_t>(NumberIn(topology, kMadeSetting, 0), topology.shards.back().id + size_t{1}));
 }
 
-std::string SingleShardWarning(const Topology& topology, SilenceOf silent_ms) {
-  if (!HasNodesForAnother(topology, silent_ms)) return {};
-  if (HasReplacement(topology, silent_ms))
+std::string SingleShardWarning(const Topology& topology, SinceContact since_contact_ms) {
+  if (!HasNodesForAnother(topology, since_contact_ms)) return {};
+  if (HasReplacement(topology, since_contact_ms))
     return "The cluster has one node more than intended, and takes it for a replacement. Remove "
            "the "
            "old node with `cluster remove`, or add a shard with `cluster apply` or `cluster set "
@@ -251,42 +256,43 @@ std::string SingleShardWarning(const Topology& topology, SilenceOf silent_ms) {
       commands);
 }
 
-bool ChooseLeavingShards(Topology& next, SilenceOf silent_ms) {
-  return GiveUpEmpty(next, silent_ms) || Reprieve(next, silent_ms) || Shrink(next, silent_ms);
+bool ChooseOutgoingShards(Topology& next, SinceContact since_contact_ms) {
+  return GiveUpEmpty(next, since_contact_ms) || Reprieve(next, since_contact_ms) ||
+         Shrink(next, since_contact_ms);
 }
 
-bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state) {
+bool PlanShards(Topology& next, SinceContact since_contact_ms, PlanState& state) {
   if (next.shards.empty()) return false;
-  if (ChooseLeavingShards(next, silent_ms)) {
+  if (ChooseOutgoingShards(next, since_contact_ms)) {
     Log(LogLevel::kNotice, "{} of {} shards stay, and any others migrate their slots",
         Staying(next), next.shards.size());
     return true;
   }
   const bool has_removed = RemoveEmpty(next, state);
-  ShardId coming = ComingShard(next, silent_ms);
-  if (FreeNodes(next, coming, silent_ms) || has_removed) return true;
+  ShardId coming = ComingShard(next, since_contact_ms);
+  if (FreeNodes(next, coming, since_contact_ms) || has_removed) return true;
   if (state.is_growing && std::ranges::count(next.nodes, coming, &TopologyNode::shard) == 0)
     coming = kNoShard;
   const bool are_served = std::ranges::count(next.shards, kNoNode, &TopologyShard::primary) == 0;
   for (size_t step = 0; step < kGrowthStepsMax; ++step) {
     const Placing placing = PlaceNodes(
-        next, silent_ms,
-        {.coming = coming, .further_replicas = WantsFurtherReplicas(next, silent_ms, state)},
-        state.turn);
+        next, since_contact_ms,
+        {.coming = coming, .further_replicas = WantsFurtherReplicas(next, since_contact_ms, state)},
+        state.rotation);
     if (placing != Placing::kMoved) {
       const bool is_due = placing == Placing::kRests && coming != kNoShard && are_served;
-      if (!is_due || !MakeShard(next, coming, silent_ms)) return step > 0;
-      coming = ComingShard(next, silent_ms);
+      if (!is_due || !MakeShard(next, coming, since_contact_ms)) return step > 0;
+      coming = ComingShard(next, since_contact_ms);
     }
     if (coming == kNoShard) break;
   }
   return true;
 }
 
-bool PlaceFreeNode(Topology& next, SilenceOf silent_ms, PlanState& state) {
-  const PlacementOptions options{.further_replicas = WantsFurtherReplicas(next, silent_ms, state),
-                                 .only_free = true};
-  return PlaceNodes(next, silent_ms, options, state.turn) == Placing::kMoved;
+bool PlaceFreeNode(Topology& next, SinceContact since_contact_ms, PlanState& state) {
+  const PlacementOptions options{
+      .further_replicas = WantsFurtherReplicas(next, since_contact_ms, state), .only_free = true};
+  return PlaceNodes(next, since_contact_ms, options, state.rotation) == Placing::kMoved;
 }
 
 }  // namespace cloakroom

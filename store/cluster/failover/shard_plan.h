@@ -42,12 +42,13 @@ struct ShardRules {
 [[nodiscard]] ShardId NextShardId(const Topology& topology);
 
 /// Explains why the cluster adds no shard although it has enough nodes. Otherwise empty.
-[[nodiscard]] std::string SingleShardWarning(const Topology& topology, SilenceOf silent_ms);
+[[nodiscard]] std::string SingleShardWarning(const Topology& topology,
+                                             SinceContact since_contact_ms);
 
 // The functions below return whether they have changed `next`.
 
 /// Marks or unmarks shards as outgoing, so that the rest fit the nodes and the rules.
-[[nodiscard]] bool ChooseLeavingShards(Topology& next, SilenceOf silent_ms);
+[[nodiscard]] bool ChooseOutgoingShards(Topology& next, SinceContact since_contact_ms);
 
 /// What PlanShards keeps between calls.
 struct PlanState {
@@ -56,14 +57,14 @@ struct PlanState {
   std::map<ShardId, int64_t> draining_until_us{};
   bool expects_more = false;  // see Attendance::expects_more
   bool is_growing = false;    // see Attendance::is_growing
-  size_t turn = 0;            // see PlaceNodes
+  size_t rotation = 0;        // see PlaceNodes
 };
 
 /// Creates a shard, removes one, or places a node, as the number of nodes demands. While shards
 /// are being added, it takes many such steps at once. Precondition: DecidesForAll.
-[[nodiscard]] bool PlanShards(Topology& next, SilenceOf silent_ms, PlanState& state);
+[[nodiscard]] bool PlanShards(Topology& next, SinceContact since_contact_ms, PlanState& state);
 
 /// Assigns a free node to a shard. Voters before build 4 leave this to the primaries.
-[[nodiscard]] bool PlaceFreeNode(Topology& next, SilenceOf silent_ms, PlanState& state);
+[[nodiscard]] bool PlaceFreeNode(Topology& next, SinceContact since_contact_ms, PlanState& state);
 
 }  // namespace cloakroom

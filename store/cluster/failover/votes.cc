@@ -22,7 +22,7 @@ enum Tie : uint8_t { kZone, kMachine, kShard, kTies };
 
 struct Seat {
   const TopologyNode* node = nullptr;
-  std::optional<TimeMs> silent_ms{};
+  std::optional<TimeMs> since_contact_ms{};
   std::array<uint64_t, kTies> ties{};
   bool is_drained = false;
 };
@@ -30,10 +30,10 @@ using Seats = std::vector<const Seat*>;
 
 /// What is wrong with a list of voters. Earlier flaws outweigh later ones.
 enum Flaw : uint8_t {
-  kLeaving,
+  kOutgoing,
   kAlone,
   kLost,
-  kUnheard,
+  kNoContact,
   kDrainedMajority,
   kMajority,  // one for each tie
   kMiscount = kMajority + static_cast<int>(kTies),
@@ -52,13 +52,13 @@ bool IsDrained(const TopologyShard& shard) {
 
 class VoterChoice {
  public:
-  VoterChoice(const Topology& topology, NodeId self, SilenceOf silent_ms)
+  VoterChoice(const Topology& topology, NodeId self, SinceContact since_contact_ms)
       : self_(self),
         wanted_(topology.shards.size() > 1 ? kVotersOfMany : kVotersWanted),
         spreads_(AllSupport(topology, Feature::kPlacement)) {
     for (const TopologyNode& node : topology.nodes) {
       const Place place = PlaceOf(node);
-      all_.push_back({&node, silent_ms(node.id), {place.zone, place.machine, node.id}});
+      all_.push_back({&node, since_contact_ms(node.id), {place.zone, place.machine, node.id}});
     }
     const auto first = std::ranges::find_if(
         topology.shards, [this](const auto& shard) { return !spreads_ || !IsDrained(shard); });
@@ -74,7 +74,7 @@ class VoterChoice {
     for (const Seat& seat : all_) {
       if (HasNode(topology.voters, seat.node->id))
         voters_.push_back(&seat);
-      else if (!seat.node->leaves && IsAlive(seat.silent_ms))
+      else if (!seat.node->leaves && IsAlive(seat.since_contact_ms))
         others_.push_back(&seat);
     }
   }
@@ -83,8 +83,8 @@ class VoterChoice {
   [[nodiscard]] std::optional<std::vector<NodeId>> Step() {
     best_flaws_ = FlawsOf(voters_);
     // An unreachable voter may only be restarting.
-    const bool must = best_flaws_[kLeaving] > 0 || best_flaws_[kLost] > 0;
-    if (best_flaws_[kUnheard] > 0 && !must) return std::nullopt;
+    const bool must = best_flaws_[kOutgoing] > 0 || best_flaws_[kLost] > 0;
+    if (best_flaws_[kNoContact] > 0 && !must) return std::nullopt;
     std::stable_partition(voters_.begin(), voters_.end(),
                           [this](const Seat* at) { return at->node->id != self_; });
     TrySwaps();
@@ -109,8 +109,9 @@ class VoterChoice {
     flaws[kAloneAndReplica] = count == 1 && seats.front()->node->id != leader_ ? 1 : 0;
     for (size_t i = 0; i < count; ++i) {
       const Seat& seat = *seats[i];
-      if (seat.node->leaves) ++flaws[kLeaving];
-      if (!IsAlive(seat.silent_ms)) ++flaws[IsLost(seat.silent_ms) ? kLost : kUnheard];
+      if (seat.node->leaves) ++flaws[kOutgoing];
+      if (!IsAlive(seat.since_contact_ms))
+        ++flaws[IsLost(seat.since_contact_ms) ? kLost : kNoContact];
       if (!spreads_) continue;
       if (seat.is_drained) ++flaws[kDrained];
       for (size_t tie = 0; tie < kTies; ++tie) {
@@ -128,8 +129,8 @@ class VoterChoice {
   void Try(const Seats& seats) {
     const Flaws flaws = FlawsOf(seats);
     // If most of the new voters were unreachable, no later change could be chosen.
-    if (flaws >= best_flaws_ || 2 * (flaws[kLost] + flaws[kUnheard]) >= seats.size()) return;
-    if (seats.size() == 1 && seats.front()->silent_ms >= kSurelyAliveMs) return;
+    if (flaws >= best_flaws_ || 2 * (flaws[kLost] + flaws[kNoContact]) >= seats.size()) return;
+    if (seats.size() == 1 && seats.front()->since_contact_ms >= kSurelyAliveMs) return;
     if (seats.size() == 1 && voters_.size() > 1 && seats.front()->node->id != self_) return;
     best_ = seats;
     best_flaws_ = flaws;
@@ -184,8 +185,8 @@ class VoterChoice {
 
 }  // namespace
 
-bool DecidesForAll(const Topology& topology, NodeId self, SilenceOf silent_ms) {
-  const auto alive = [&](NodeId node) { return node == self || IsAlive(silent_ms(node)); };
+bool DecidesForAll(const Topology& topology, NodeId self, SinceContact since_contact_ms) {
+  const auto alive = [&](NodeId node) { return node == self || IsAlive(since_contact_ms(node)); };
   const auto stays = [&](NodeId node) { return alive(node) && !topology.Find(node)->leaves; };
   auto first = std::find_if(topology.voters.begin(), topology.voters.end(), stays);
   if (first == topology.voters.end())
@@ -193,12 +194,12 @@ bool DecidesForAll(const Topology& topology, NodeId self, SilenceOf silent_ms) {
   return first != topology.voters.end() && *first == self && topology.IsSettled();
 }
 
-bool MendVoters(Topology& next, NodeId self, SilenceOf silent_ms) {
+bool MendVoters(Topology& next, NodeId self, SinceContact since_contact_ms) {
   DCHECK(HasNode(next.voters, self) && next.IsSettled());
-  const auto silence = [&](NodeId node) {
-    return node == self && !IsLost(silent_ms(node)) ? 0 : silent_ms(node);
+  const auto since_contact = [&](NodeId node) {
+    return node == self && !IsLost(since_contact_ms(node)) ? 0 : since_contact_ms(node);
   };
-  std::optional<std::vector<NodeId>> better = VoterChoice(next, self, silence).Step();
+  std::optional<std::vector<NodeId>> better = VoterChoice(next, self, since_contact).Step();
   if (!better) return false;
   next.voters = *std::move(better);
   return true;

@@ -40,7 +40,7 @@ void ChannelCarrier::Flush() {
   if (later_.empty()) timer_->Stop();
 }
 
-bool ChannelCarrier::HasRoom() {
+bool ChannelCarrier::HasCapacity() {
   if (out_.size() >= kGatheredBytesMax) Flush();
   return out_.size() < kGatheredBytesMax;
 }

@@ -35,15 +35,15 @@ class ChannelCarrier {
   /// Whether a data frame was buffered since the last call.
   [[nodiscard]] bool TakeUsed() { return std::exchange(used_, false); }
   /// Whether the buffer has space for more data. Flushes it first if it is full.
-  [[nodiscard]] bool HasRoom();
+  [[nodiscard]] bool HasCapacity();
 
   /// Schedules a callback for a channel from the event loop.
   void Later(uint32_t number);
-  /// Schedules a callback for a channel when HasRoom may have become true.
-  void AwaitRoom(uint32_t number) { blocked_.push_back(number); }
+  /// Schedules a callback for a channel when HasCapacity may have become true.
+  void AwaitCapacity(uint32_t number) { blocked_.push_back(number); }
   /// Moves the channels scheduled by Later to `numbers`, which must be empty.
   void TakeLater(std::vector<uint32_t>& numbers) { numbers.swap(later_); }
-  /// Moves the channels scheduled by AwaitRoom to `numbers`, which must be empty.
+  /// Moves the channels scheduled by AwaitCapacity to `numbers`, which must be empty.
   void TakeBlocked(std::vector<uint32_t>& numbers) { numbers.swap(blocked_); }
 
  private:

@@ -48,8 +48,8 @@ void LinkChannel::Resume() {
   Step();
 }
 
-void LinkChannel::GotRoom() {
-  awaits_room_ = false;
+void LinkChannel::OnCapacity() {
+  awaits_capacity_ = false;
   Step();
 }
 
@@ -109,7 +109,7 @@ void LinkChannel::ReturnCredit(size_t size_bytes) {
 size_t LinkChannel::Put(std::string_view bytes) {
   if (peer_ != Peer::kOpen || carrier_.broken()) return 0;
   size_t taken = 0;
-  while (taken < bytes.size() && credit_bytes_ > 0 && carrier_.HasRoom()) {
+  while (taken < bytes.size() && credit_bytes_ > 0 && carrier_.HasCapacity()) {
     const std::string_view part =
         bytes.substr(taken, std::min(credit_bytes_, kChannelDataBytesMax));
     carrier_.Put(ChannelFrameKind::kData, number_, part);
@@ -138,7 +138,8 @@ void LinkChannel::WriteOn() {
   written_bytes_ += Put(std::string_view(write_).substr(written_bytes_));
   if (written_bytes_ < write_.size()) {
     // Without credit it waits for the peer.
-    if (credit_bytes_ > 0 && !std::exchange(awaits_room_, true)) carrier_.AwaitRoom(number_);
+    if (credit_bytes_ > 0 && !std::exchange(awaits_capacity_, true))
+      carrier_.AwaitCapacity(number_);
     return;
   }
   std::string().swap(write_);
@@ -166,8 +167,8 @@ void LinkChannel::TellEnd() {
   if (peer_ == Peer::kEnded && all_read && !std::exchange(end_told_, true)) events_->Ended();
   if (closed_) return;
   const bool cut = peer_ == Peer::kCut && all_read;
-  const bool unheard = peer_ != Peer::kOpen && writing_;
-  if (!cut && !unheard && !carrier_.broken()) return;
+  const bool no_contact = peer_ != Peer::kOpen && writing_;
+  if (!cut && !no_contact && !carrier_.broken()) return;
   broken_ = true;
   events_->Broken();  // it asks Unwritten() what has not left
 }

@@ -64,8 +64,8 @@ class LinkChannel final : public Stream {
   void Step();
   /// Runs the Step scheduled by ChannelCarrier::Later.
   void Resume();
-  /// Runs the Step scheduled by ChannelCarrier::AwaitRoom.
-  void GotRoom();
+  /// Runs the Step scheduled by ChannelCarrier::AwaitCapacity.
+  void OnCapacity();
 
  private:
   class FromLoop;
@@ -93,12 +93,12 @@ class LinkChannel final : public Stream {
 
   Peer peer_ = Peer::kOpen;
   bool reading_ = false;
-  bool writing_ = false;      // the Written event is pending
-  bool end_told_ = false;     // the Ended event was delivered
-  bool broken_ = false;       // the Broken event was delivered
-  bool resumes_ = false;      // the multiplexer will call Resume soon
-  bool awaits_room_ = false;  // the multiplexer will call GotRoom
-  bool from_loop_ = false;    // inside a call from the multiplexer
+  bool writing_ = false;          // the Written event is pending
+  bool end_told_ = false;         // the Ended event was delivered
+  bool broken_ = false;           // the Broken event was delivered
+  bool resumes_ = false;          // the multiplexer will call Resume soon
+  bool awaits_capacity_ = false;  // the multiplexer will call OnCapacity
+  bool from_loop_ = false;        // inside a call from the multiplexer
   bool closed_ = false;
 };
 using LinkChannelPtr = std::unique_ptr<LinkChannel, Closer>;

@@ -89,7 +89,7 @@ void LinkHandshake::Received(size_t size_bytes) {
   if (failure_) return;  // the peer reads the refusal
   filled_bytes_ += size_bytes;
   if (filled_bytes_ < in_.size()) return;
-  if (in_.size() > kLinkGreetingHeadBytes) return Hear();
+  if (in_.size() > kLinkGreetingHeadBytes) return Receive();
   const Result<size_t> size = LinkGreetingBytes(in_);
   if (size)
     in_.resize(*size);
@@ -100,7 +100,7 @@ void LinkHandshake::Received(size_t size_bytes) {
 }
 
 /// The peer has introduced itself.
-void LinkHandshake::Hear() {
+void LinkHandshake::Receive() {
   stream_->StopReading();
   if (side_ == TlsSide::kServer) return Answer(DecodeLinkHello(in_));
   const Result<LinkAnswer> answer = DecodeLinkAnswer(in_);
@@ -138,7 +138,7 @@ Result<void> LinkHandshake::CheckHello(const LinkHello& hello) {
 
 Result<void> LinkHandshake::CheckAnswer(const LinkAnswer& answer) {
   TRY_VOID(CheckPeer(answer.node, answer.run));
-  self_.namesakes->NoteRefusal(answer.refusal);
+  self_.namesakes->RecordRefusal(answer.refusal);
   if (!answer.refusal.empty())
     return Fail(Code::kUnavailable, "node {:016x} refuses: {}", answer.node, answer.refusal);
   TRY_VOID(CheckLinkVersions(answer.version, answer.oldest));

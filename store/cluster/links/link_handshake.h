@@ -10,8 +10,8 @@
 
 #include "store/base/result.h"
 #include "store/base/time.h"
+#include "store/cluster/links/duplicate_node_guard.h"
 #include "store/cluster/links/link_greeting.h"
-#include "store/cluster/links/namesakes.h"
 #include "store/env/network.h"
 #include "store/env/scheduler.h"
 #include "store/tls/tls_context.h"
@@ -26,7 +26,7 @@ struct LinkIdentity {
   uint64_t cluster = 0;  // 0: none yet
   PeerAddress address{};
   std::optional<TlsContext> tls{};  // no value: plain TCP, within this machine only
-  std::shared_ptr<Namesakes> namesakes{};
+  std::shared_ptr<DuplicateNodeGuard> namesakes{};
 };
 
 /// A connection that has completed its handshake.
@@ -76,7 +76,7 @@ class LinkHandshake final : private StreamEvents {
 
   void Begin(StreamPtr plain);
   void SendHello();
-  void Hear();
+  void Receive();
   [[nodiscard]] Result<void> CheckPeer(NodeId node, uint64_t run);
   [[nodiscard]] Result<void> CheckHello(const LinkHello& hello);
   [[nodiscard]] Result<void> CheckAnswer(const LinkAnswer& answer);

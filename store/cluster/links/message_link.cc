@@ -12,10 +12,10 @@ constexpr size_t kHeadBytes = 5;
 constexpr size_t kMessageKindAt = 4;
 constexpr size_t kRestBytesKept = size_t{64} << 10;
 
-constexpr int64_t kStuckUs = 1'000'000;    // no byte has left, though some wait
-constexpr int64_t kAskUs = 1'000'000;      // without input for this long, send a ping
-constexpr int64_t kSilentUs = 3'000'000;   // without input for this long, the peer is dead
-constexpr int64_t kUnusedUs = 60'000'000;  // no message: the connection is closed
+constexpr int64_t kStuckUs = 1'000'000;        // no byte has left, though some wait
+constexpr int64_t kAskUs = 1'000'000;          // without input for this long, send a ping
+constexpr int64_t kUnreachableUs = 3'000'000;  // without input for this long, the peer is dead
+constexpr int64_t kUnusedUs = 60'000'000;      // no message: the connection is closed
 
 }  // namespace
 
@@ -68,7 +68,7 @@ void MessageLink::Written() {
 
 void MessageLink::Received(size_t size_bytes) {
   if (process_->is_displaced) return events_.Lost(*this, "another process has the id of its node");
-  process_->heard_us = clock_.MonotonicUs();
+  process_->last_contact_us = clock_.MonotonicUs();
   unanswered_us_ = 0;
   asked_ = false;
   std::string_view bytes(space_.data(), size_bytes);
@@ -111,16 +111,16 @@ std::string_view MessageLink::FindFault() {
   unwritten_bytes_ = unwritten_bytes;
   if (now_us - progress_us_ > kStuckUs) return "the peer is not reading from the connection";
   if (unanswered_us_ == 0) return {};
-  const int64_t silent_us = now_us - unanswered_us_;
-  if (silent_us > kSilentUs) return "the peer does not answer";
-  if (silent_us > kAskUs && ready() && !std::exchange(asked_, true)) {
+  const int64_t since_contact_us = now_us - unanswered_us_;
+  if (since_contact_us > kUnreachableUs) return "the peer does not answer";
+  if (since_contact_us > kAskUs && ready() && !std::exchange(asked_, true)) {
     Append(Kind::kPing, {});
     Flush();
   }
   return {};
 }
 
-void MessageLink::ExcuseSilence() {
+void MessageLink::RestartTimeouts() {
   progress_us_ = clock_.MonotonicUs();
   if (unanswered_us_ != 0) unanswered_us_ = progress_us_;
 }

@@ -51,7 +51,7 @@ class MessageLink final : private StreamEvents {
   /// empty string if it is healthy. Call it about four times a second.
   [[nodiscard]] std::string_view FindFault();
   /// Restarts the timeouts of FindFault, because this node or the peer has been busy.
-  void ExcuseSilence();
+  void RestartTimeouts();
   /// Whether the link has carried no message for long enough to be closed.
   [[nodiscard]] bool unused() const;
 

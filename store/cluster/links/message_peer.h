@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "store/base/result.h"
+#include "store/cluster/links/link_failure_log.h"
 #include "store/cluster/links/link_handshake.h"
-#include "store/cluster/links/link_troubles.h"
 #include "store/cluster/links/message_link.h"
 #include "store/env/clock.h"
 #include "store/env/scheduler.h"
@@ -29,7 +29,7 @@ class MessagePeer final : private MessageLinkEvents {
     LinkHandshake::Env env;
     LinkIdentity self;
     std::span<char> space;  // the shared read buffer
-    LinkTroubles troubles;
+    LinkFailureLog troubles;
     std::function<void(const PeerAddress& from, std::string_view message)> received;
   };
 
@@ -48,9 +48,9 @@ class MessagePeer final : private MessageLinkEvents {
   void Adopt(NodeConnection connection, bool outgoing);
   /// Drops failed connections. Call it about four times a second.
   void Maintain();
-  /// See MessageLink::ExcuseSilence.
-  void ExcuseSilence() {
-    for (const auto& link : links_) link->ExcuseSilence();
+  /// See MessageLink::RestartTimeouts.
+  void RestartTimeouts() {
+    for (const auto& link : links_) link->RestartTimeouts();
   }
 
   /// Why there is no connection. Empty: there is one, or none was attempted.
@@ -79,7 +79,7 @@ class MessagePeer final : private MessageLinkEvents {
 
   Shared& shared_;
   const PeerAddress address_;
-  const std::string name_;  // for log lines, and for LinkTroubles
+  const std::string name_;  // for log lines, and for LinkFailureLog
   std::deque<Waiting> waiting_;
   size_t waiting_bytes_ = 0;
   std::vector<std::unique_ptr<MessageLink>> links_;  // the newest last

@@ -11,7 +11,7 @@ namespace cloakroom {
 namespace {
 
 constexpr TimeMs kMaintainMs = 200;
-constexpr int64_t kCallHomeUs = 1'000'000;
+constexpr int64_t kSelfCallUs = 1'000'000;
 // With more peers that have not introduced themselves, the one that has waited longest must go.
 constexpr size_t kHandshakesMax = 256;
 
@@ -47,7 +47,7 @@ class NodeLinks::NoticeReceiver final : private MessageLinkEvents {
 
  private:
   void Received(std::string_view message) override {
-    links_.PeerAt(address_).ExcuseSilence();
+    links_.PeerAt(address_).RestartTimeouts();
     links_.shared_.received(address_, message);
   }
   void Ready(MessageLink& /*link*/) override {}
@@ -67,12 +67,12 @@ NodeLinks::NodeLinks(const Env& env, Options options, Events events)
       shared_{.clock = env.clock,
               .env = {env.scheduler, env.network, env.tls},
               .self = {.node = options.node,
-                       .run = env.random.Draw(),
+                       .run = env.random.Next(),
                        .address = std::move(options.address),
                        .tls = std::move(options.tls),
-                       .namesakes = std::make_shared<Namesakes>(env.clock, options.node)},
+                       .namesakes = std::make_shared<DuplicateNodeGuard>(env.clock, options.node)},
               .space = space_,
-              .troubles = LinkTroubles(env.clock),
+              .troubles = LinkFailureLog(env.clock),
               .received =
                   [this](const PeerAddress& from, std::string_view message) {
                     in_event_ = true;
@@ -165,9 +165,9 @@ void NodeLinks::Maintain() {
   timer_->StartRound(kMaintainMs);
   const int64_t now_us = env_.clock.MonotonicUs();
   const bool has_stalled = now_us - std::exchange(maintained_us_, now_us) > 4 * kMaintainMs * 1000;
-  CallHome(now_us);
+  CallOwnAddress(now_us);
   for (auto each = peers_.begin(); each != peers_.end();) {
-    if (has_stalled) each->second->ExcuseSilence();
+    if (has_stalled) each->second->RestartTimeouts();
     each->second->Maintain();
     each = each->second->unused() ? peers_.erase(each) : std::next(each);
   }
@@ -175,23 +175,25 @@ void NodeLinks::Maintain() {
 
 /// Looks whether another process with this node's id is where the topology has the node. Once is
 /// enough if that is this process's own address.
-void NodeLinks::CallHome(int64_t now_us) {
-  const std::optional<PeerAddress> home = namesakes().home();
-  const bool is_settled = home == shared_.self.address && !namesakes().is_second();
-  if (!home) return;
-  if (*home == called_home_) {
-    if (is_settled || now_us - called_home_us_ < kCallHomeUs) return;
-    vacant_home_ = called_home_;
+void NodeLinks::CallOwnAddress(int64_t now_us) {
+  const std::optional<PeerAddress> own_address = namesakes().own_address();
+  const bool is_settled = own_address == shared_.self.address && !namesakes().is_second();
+  if (!own_address) return;
+  if (*own_address == called_address_) {
+    if (is_settled || now_us - self_call_us_ < kSelfCallUs) return;
+    vacant_address_ = called_address_;
   }
-  called_home_ = *home;
-  called_home_us_ = now_us;
-  calling_home_ = Open(*home, shared_.self.node, LinkUse::kCommands,
-                       [this](const Result<StreamPtr>& /*never*/) { vacant_home_ = called_home_; });
+  called_address_ = *own_address;
+  self_call_us_ = now_us;
+  self_call_ =
+      Open(*own_address, shared_.self.node, LinkUse::kCommands,
+           [this](const Result<StreamPtr>& /*never*/) { vacant_address_ = called_address_; });
 }
 
-bool NodeLinks::MayBeSecond() const {
-  const std::optional<PeerAddress> home = namesakes().home();
-  return namesakes().is_second() || (home && home != shared_.self.address && home != vacant_home_);
+bool NodeLinks::MayBeDuplicate() const {
+  const std::optional<PeerAddress> own_address = namesakes().own_address();
+  return namesakes().is_second() ||
+         (own_address && own_address != shared_.self.address && own_address != vacant_address_);
 }
 
 std::string NodeLinks::TroubleWith(const PeerAddress& to) const {

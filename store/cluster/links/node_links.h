@@ -15,9 +15,9 @@
 
 #include "store/base/result.h"
 #include "store/base/time.h"
+#include "store/cluster/links/link_failure_log.h"
 #include "store/cluster/links/link_greeting.h"
 #include "store/cluster/links/link_handshake.h"
-#include "store/cluster/links/link_troubles.h"
 #include "store/cluster/links/message_peer.h"
 #include "store/env/clock.h"
 #include "store/env/network.h"
@@ -95,13 +95,13 @@ class NodeLinks {
   /// Changes the advertised address.
   void SetAddress(const PeerAddress& address) {
     if (address != shared_.self.address)
-      vacant_home_ = std::exchange(shared_.self.address, address);
+      vacant_address_ = std::exchange(shared_.self.address, address);
   }
   /// Whether another process may have this node's id: one was detected, or the topology lists the
   /// node at a different address that has not been probed yet.
-  [[nodiscard]] bool MayBeSecond() const;
+  [[nodiscard]] bool MayBeDuplicate() const;
   [[nodiscard]] const LinkIdentity& identity() const { return shared_.self; }
-  [[nodiscard]] Namesakes& namesakes() const { return *shared_.self.namesakes; }
+  [[nodiscard]] DuplicateNodeGuard& namesakes() const { return *shared_.self.namesakes; }
   /// Replaces the secret. Existing connections keep the old one.
   void SetTls(TlsContext tls) { shared_.self.tls = std::move(tls); }
 
@@ -121,24 +121,24 @@ class NodeLinks {
   void Accepted(const std::string& host, Result<NodeConnection> made);
   [[nodiscard]] MessagePeer& PeerAt(const PeerAddress& address);
   void Maintain();
-  void CallHome(int64_t now_us);
+  void CallOwnAddress(int64_t now_us);
 
   Env env_;
   std::vector<ListenAddress> listen_;
   Events events_;
   std::array<char, size_t{64} << 10> space_;
   MessagePeer::Shared shared_;
-  LinkTroubles refusals_;  // logs refused incoming connections
+  LinkFailureLog refusals_;  // logs refused incoming connections
   std::vector<ListenerPtr> listeners_;
   std::list<std::unique_ptr<LinkHandshake>> handshakes_;  // incoming
   std::map<PeerAddress, std::unique_ptr<MessagePeer>, ByAddress> peers_;
   std::map<NodeId, std::unique_ptr<NoticeReceiver>> notices_;
   std::unique_ptr<Timer> timer_;
   int64_t maintained_us_ = 0;
-  ConnectingPtr calling_home_;
-  PeerAddress called_home_;
-  int64_t called_home_us_ = 0;
-  PeerAddress vacant_home_;  // an address of this node that needs no further probe
+  ConnectingPtr self_call_;
+  PeerAddress called_address_;
+  int64_t self_call_us_ = 0;
+  PeerAddress vacant_address_;  // an address of this node that needs no further probe
   bool in_event_ = false;
 };
 

@@ -110,13 +110,13 @@ void StreamMultiplexer::Written() {
   const FromLoop from_loop(*this);
   Flush();
   carrier_.TakeBlocked(resuming_);
-  StepAll(&LinkChannel::GotRoom);
+  StepAll(&LinkChannel::OnCapacity);
 }
 
 void StreamMultiplexer::Resume() {
   const FromLoop from_loop(*this);
   carrier_.TakeLater(resuming_);
-  if (!resuming_.empty()) scheduler_.RequestTurn();  // it processes what the channels hand out
+  if (!resuming_.empty()) scheduler_.RequestIteration();  // it processes what the channels hand out
   StepAll(&LinkChannel::Resume);
   Flush();
 }
@@ -138,15 +138,15 @@ void StreamMultiplexer::Watch() {
   const FromLoop from_loop(*this);
   if (carrier_.broken()) return;
   watch_->Start(kAskMs);
-  if (silent_asks_ * kAskMs >= kGoneMs) return Break("the peer does not answer");
+  if (unanswered_asks_ * kAskMs >= kGoneMs) return Break("the peer does not answer");
   // The side that has accepted channels waits longer, so that the two do not ping at once.
   const int patience = places_[1].empty() ? 1 : 2;
-  if (++silent_asks_ > patience) carrier_.Put(ChannelFrameKind::kPing, 0, {});
+  if (++unanswered_asks_ > patience) carrier_.Put(ChannelFrameKind::kPing, 0, {});
 }
 
 void StreamMultiplexer::Received(size_t size_bytes) {
   const FromLoop from_loop(*this);
-  silent_asks_ = 0;
+  unanswered_asks_ = 0;
   std::string_view bytes(space_.data(), kept_bytes_ + size_bytes);
   while (!carrier_.broken() && TakeFrame(bytes)) {
   }

@@ -115,7 +115,7 @@ class StreamMultiplexer final : private StreamEvents {
   Events events_;
   LinkLabel label_;               // the last one that was sent
   std::unique_ptr<Timer> watch_;  // fires every kAskMs
-  int silent_asks_ = 0;           // firings of watch_ since the last contact
+  int unanswered_asks_ = 0;       // firings of watch_ since the last contact
 
   // The channel tables, by number: one for each side that opens channels.
   std::array<std::vector<Place>, 2> places_;

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "store/base/inject_bug.h"
-#include "store/cluster/failover/replicas_in_step.h"
+#include "store/cluster/failover/in_sync_replicas.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
 #include "store/operations/sessions/session_rules.h"
@@ -17,7 +17,7 @@ constexpr int64_t kRememberedUs = 60'000'000;
 constexpr int64_t kWindDownUs = 1'000'000;  // how long a handover waits for jobs
 constexpr int64_t kAbandonedUs = 300'000;   // a handover that stops asking was called off
 
-Result<MintedSession> TryAgain(std::string_view why) {
+Result<IssuedSession> TryAgain(std::string_view why) {
   return Fail(Code::kVerbatim, "TRYAGAIN {}", why);
 }
 
@@ -40,7 +40,7 @@ void CrossShardLogins::Begin(const SlotSet& slots) {
   began_ = shard_.now();
   unsearched_ |= slots;
   cursor_ = 0;
-  transits_.NoteAll();
+  transits_.RecordAll();
 }
 
 void CrossShardLogins::Stop() {
@@ -102,26 +102,29 @@ uint64_t CrossShardLogins::Start(Request request) {
 
 uint64_t CrossShardLogins::Repeat(Request request, const SessionKey& next) {
   Job& job = AddJob(Stage::kAsks, std::move(request));
-  Call(job, {.verb = LoginMessage::Verb::kRepeat, .next = next}, [this, &job](const auto& answer) {
-    if (answer.refusal) return Finish(job, tl::unexpected(*answer.refusal));
-    Finish(job, MintedOf(answer, job.request.to));
-  });
+  Call(job, {.operation = LoginMessage::Operation::kRepeat, .next = next},
+       [this, &job](const auto& answer) {
+         if (answer.refusal) return Finish(job, tl::unexpected(*answer.refusal));
+         Finish(job, IssuedOf(answer, job.request.to));
+       });
   return job.number;
 }
 
-uint64_t CrossShardLogins::End(std::vector<SessionKey> heirs, std::vector<std::string> namespaces) {
-  EndNext(AddJob(Stage::kAsks, {.namespaces = std::move(namespaces)}), std::move(heirs), 0);
+uint64_t CrossShardLogins::End(std::vector<SessionKey> successors,
+                               std::vector<std::string> namespaces) {
+  EndNext(AddJob(Stage::kAsks, {.namespaces = std::move(namespaces)}), std::move(successors), 0);
   return last_;
 }
 
 /// The outcome has an element of `evicted` for each session that has ended.
-void CrossShardLogins::EndNext(Job& job, std::vector<SessionKey> heirs, size_t ended) {
-  if (heirs.empty()) return Finish(job, MintedSession{{}, {}, 0, 0, 0, {ended, SessionHandle()}});
-  Call(job, {.verb = LoginMessage::Verb::kEnd, .next = heirs.back()},
-       [this, &job, heirs, ended](const LoginAnswer& answer) mutable {
-         heirs.pop_back();
-         if (answer.heir) heirs.push_back(*answer.heir);
-         EndNext(job, std::move(heirs), ended + (answer.has_ended ? 1 : 0));
+void CrossShardLogins::EndNext(Job& job, std::vector<SessionKey> successors, size_t ended) {
+  if (successors.empty())
+    return Finish(job, IssuedSession{{}, {}, 0, 0, 0, {ended, SessionHandle()}});
+  Call(job, {.operation = LoginMessage::Operation::kEnd, .next = successors.back()},
+       [this, &job, successors, ended](const LoginAnswer& answer) mutable {
+         successors.pop_back();
+         if (answer.successor) successors.push_back(*answer.successor);
+         EndNext(job, std::move(successors), ended + (answer.has_ended ? 1 : 0));
        });
 }
 
@@ -131,7 +134,7 @@ std::vector<uint64_t> CrossShardLogins::ReportReuses() {
   for (const auto& [session, ns] : sessions.TakeReusedElsewhere()) {
     const bool has_ns = AllSupport(rpc_.peers.topology(), Feature::kNamespaceInLogin);
     Job& job = AddJob(Stage::kAsks, {.ns = has_ns ? ns : ""});
-    ReportReuse(job, session, 2 * SpentToken::kMax);
+    ReportReuse(job, session, 2 * RotatedToken::kMax);
     if (MayRevokeOnReuse(rpc_.peers.topology().settings, ns)) revoking.push_back(job.number);
   }
   return revoking;
@@ -139,9 +142,10 @@ std::vector<uint64_t> CrossShardLogins::ReportReuses() {
 
 /// Follows the session for up to `hops` further shards. The job has an outcome only if it fails.
 void CrossShardLogins::ReportReuse(Job& job, const SessionKey& session, size_t hops) {
-  Call(job, {.verb = LoginMessage::Verb::kReuse, .next = session, .only_ns = job.request.ns},
+  Call(job,
+       {.operation = LoginMessage::Operation::kReuse, .next = session, .only_ns = job.request.ns},
        [this, &job, hops](const LoginAnswer& answer) {
-         if (answer.heir && hops > 0) return ReportReuse(job, *answer.heir, hops - 1);
+         if (answer.successor && hops > 0) return ReportReuse(job, *answer.successor, hops - 1);
          job.stage = Stage::kOver;
          rpc_.woken.merge(job.waiters);
        });
@@ -156,7 +160,7 @@ std::optional<bool> CrossShardLogins::WasReported(uint64_t number, uint64_t clie
 }
 
 std::optional<Result<size_t>> CrossShardLogins::EndedBy(uint64_t number, uint64_t client) {
-  const std::optional<Result<MintedSession>> outcome = OutcomeOf(number, client);
+  const std::optional<Result<IssuedSession>> outcome = OutcomeOf(number, client);
   if (!outcome) return std::nullopt;
   if (!*outcome) return tl::unexpected(outcome->error());
   return (*outcome)->evicted.size();
@@ -177,7 +181,7 @@ uint64_t CrossShardLogins::Find(std::string_view token, std::string_view user, s
   return found != succeeded_.end() && may_use(ended_.at(found->second).ns) ? found->second : 0;
 }
 
-std::optional<Result<MintedSession>> CrossShardLogins::OutcomeOf(uint64_t number, uint64_t client) {
+std::optional<Result<IssuedSession>> CrossShardLogins::OutcomeOf(uint64_t number, uint64_t client) {
   if (const auto job = jobs_.find(number); job != jobs_.end()) {
     job->second.waiters.insert(client);
     return job->second.outcome;
@@ -196,7 +200,7 @@ const SessionPolicy* CrossShardLogins::UnmetAckPolicy(uint64_t number, uint32_t 
   const std::string& ns = is_kept ? job->second.request.ns : ended_.at(number).ns;
   const SessionPolicy& policy = rpc_.sessions().PolicyOf(rpc_.sessions().FindNamespace(ns));
   const auto has_enough = [&policy](const TopologyShard* shard) {
-    return shard != nullptr && InStepOf(shard->replicas).size() > policy.ack_replicas;
+    return shard != nullptr && InSyncOf(shard->replicas).size() > policy.ack_replicas;
   };
   const Topology& topology = rpc_.peers.topology();
   const bool is_met = topology.version >= version && has_enough(topology.OwnerOf(slot)) &&
@@ -227,13 +231,13 @@ void CrossShardLogins::PutAway() {
   }
 }
 
-void CrossShardLogins::Settle(Job& job, Result<MintedSession> outcome) {
+void CrossShardLogins::Settle(Job& job, Result<IssuedSession> outcome) {
   if (job.outcome) return;
   job.outcome = std::move(outcome);
   rpc_.woken.merge(job.waiters);
 }
 
-void CrossShardLogins::Finish(Job& job, Result<MintedSession> outcome) {
+void CrossShardLogins::Finish(Job& job, Result<IssuedSession> outcome) {
   Settle(job, std::move(outcome));
   rpc_.calls.Cancel(LoginCallOf(job.number));
   job.stage = Stage::kOver;
@@ -293,7 +297,7 @@ void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) 
        .send_after = waits ? CrossShardLevel(rpc_.sessions(), job.request.ns, !job.owner.empty())
                            : AckLevel::kMemory,
        .on_reply = on_reply,
-       .home = job.stage == Stage::kAsks ? std::nullopt : std::optional(job.slot()),
+       .owner_slot = job.stage == Stage::kAsks ? std::nullopt : std::optional(job.slot()),
        .until_us = job.stage == Stage::kRefuses ? std::nullopt : std::optional(job.until_us),
        .on_timeout = [this, &job](bool /*was_sent*/) { OnTimeout(job); },
        .retry_max_us = 1'000'000});
@@ -309,7 +313,7 @@ void CrossShardLogins::OnTimeout(Job& job) {
 
 /// Makes the session inaccessible, and offers it to the other shard.
 void CrossShardLogins::Park(Job& job) {
-  const ShownToken token = job.request.token;
+  const PresentedToken token = job.request.token;
   if (Result<void> fits = CheckSize(token.key, job.request.merge.size()); !fits)
     return Finish(job, tl::unexpected(std::move(fits).error()));
   // A command may have changed the session's user, or revoked the login, since the job began.
@@ -321,7 +325,7 @@ void CrossShardLogins::Park(Job& job) {
                                              job.user(), job.request.auth_at, 0, shard_.now());
   if (!checked && !InjectBug(Bug::kLoginOutlivesRevocation))
     return Finish(job, tl::unexpected(checked.error()));
-  ShownToken shown(token.text, token.key);
+  PresentedToken shown(token.text, token.key);
   shown.ns = job.request.ns;
   RotateRequest request;
   if (!job.request.user.empty()) request.user = job.request.user;
@@ -337,28 +341,28 @@ void CrossShardLogins::Park(Job& job) {
     request.changes.fields = merge.fields;
   }
   request.login_key = job.request.login_key;
-  Result<LeavingSession> leaving =
-      BeginLeaving(sessions, shown, request, shard_.now(), random_, job.new_token, batch_);
+  Result<OutgoingSession> outgoing =
+      BeginOutgoing(sessions, shown, request, shard_.now(), random_, job.new_token, batch_);
   const AckLevel required = batch_.required();  // the token may have counted as reuse
   shard_.Commit(batch_);
-  if (!leaving) return FinishAfter(required, job, tl::unexpected(std::move(leaving).error()));
-  job.leaving = *leaving;
+  if (!outgoing) return FinishAfter(required, job, tl::unexpected(std::move(outgoing).error()));
+  job.outgoing = *outgoing;
   job.stage = Stage::kArrives;
   job.until_us = rpc_.DeadlineUs();
-  Call(job, {.next = leaving->next}, [this, &job](const auto& answer) { OnArrived(job, answer); });
+  Call(job, {.next = outgoing->next}, [this, &job](const auto& answer) { OnArrived(job, answer); });
 }
 
 /// The request to make the session, or to refuse it if it has ended meanwhile.
 std::string CrossShardLogins::EncodeArrival(const Job& job, LoginMessage message) const {
   const SessionSpace& sessions = rpc_.sessions();
   SessionSpace::Placed described;
-  message.verb = LoginMessage::Verb::kRefuse;
-  if (!DescribeLeaving(sessions, job.leaving, shard_.now(), described)) return Encode(message);
+  message.operation = LoginMessage::Operation::kRefuse;
+  if (!DescribeOutgoing(sessions, job.outgoing, shard_.now(), described)) return Encode(message);
   WriteBatch op;
   Add(op, described.op);
   const std::string ops = op.bytes() + job.request.merge;
   message.op = ops;
-  message.verb = LoginMessage::Verb::kArrive;
+  message.operation = LoginMessage::Operation::kArrive;
   message.now = shard_.now();
   message.auth = job.request.auth_at;
   message.auth_wall = job.request.auth_wall;
@@ -373,18 +377,18 @@ std::string CrossShardLogins::EncodeArrival(const Job& job, LoginMessage message
   return Encode(message);
 }
 
-MintedSession CrossShardLogins::MintedOf(const LoginAnswer& answer,
+IssuedSession CrossShardLogins::IssuedOf(const LoginAnswer& answer,
                                          const std::string& token) const {
-  MintedSession minted = answer.made;
-  minted.token = token;
-  minted.deadline += shard_.now();
-  minted.abs += shard_.now();
-  return minted;
+  IssuedSession issued = answer.made;
+  issued.token = token;
+  issued.deadline += shard_.now();
+  issued.abs += shard_.now();
+  return issued;
 }
 
 void CrossShardLogins::OnArrived(Job& job, const LoginAnswer& answer) {
   if (answer.state == LoginAnswer::State::kMade)
-    return Complete(job, MintedOf(answer, job.new_token));
+    return Complete(job, IssuedOf(answer, job.new_token));
   // NOSESSION may answer a retry, after the session has arrived and ended.
   if (!answer.refusal || answer.refusal->code == Code::kNoSession) return Refuse(job);
   Settle(job, tl::unexpected(*answer.refusal));
@@ -392,17 +396,17 @@ void CrossShardLogins::OnArrived(Job& job, const LoginAnswer& answer) {
 }
 
 /// Removes the parked session, because the other shard has taken it for good.
-void CrossShardLogins::Complete(Job& job, const Result<MintedSession>& outcome) {
+void CrossShardLogins::Complete(Job& job, const Result<IssuedSession>& outcome) {
   DCHECK(job.is_parked() && rpc_.Serves(job.slot()));
-  EndLeaving(rpc_.sessions(), job.leaving, shard_.now(), batch_);
+  EndOutgoing(rpc_.sessions(), job.outgoing, shard_.now(), batch_);
   if (batch_.empty()) return Refuse(job);  // it has ended here
   shard_.Commit(batch_);
-  transits_.Note(job.request.ns, job.user());
+  transits_.Record(job.request.ns, job.user());
   // If a power loss undoes this record, the session is parked again, and still exists once.
   FinishAfter(CrossShardLevel(rpc_.sessions(), job.request.ns, false), job, outcome);
 }
 
-void CrossShardLogins::FinishAfter(AckLevel level, Job& job, const Result<MintedSession>& outcome) {
+void CrossShardLogins::FinishAfter(AckLevel level, Job& job, const Result<IssuedSession>& outcome) {
   if (level == AckLevel::kMemory) return Finish(job, outcome);
   job.stage = Stage::kEnding;
   rpc_.transport.After(level, [this, number = job.number, outcome] {
@@ -413,12 +417,14 @@ void CrossShardLogins::FinishAfter(AckLevel level, Job& job, const Result<Minted
 /// Has the other shard refuse the session for good, and then undoes the login. If the session lives
 /// here, that shard may instead declare its arrival final.
 void CrossShardLogins::Refuse(Job& job) {
-  using Verb = LoginMessage::Verb;
+  using Operation = LoginMessage::Operation;
   Settle(job, Fail(Code::kNoSession, "the session has ended"));
   job.stage = Stage::kRefuses;
-  const bool may_stay = rpc_.sessions().FindLive(job.leaving.parked, shard_.now()) != nullptr &&
+  const bool may_stay = rpc_.sessions().FindLive(job.outgoing.parked, shard_.now()) != nullptr &&
                         AllSupport(rpc_.peers.topology(), Feature::kSessionTransits);
-  Call(job, {.verb = may_stay ? Verb::kWithdraw : Verb::kRefuse, .next = job.leaving.next},
+  Call(job,
+       {.operation = may_stay ? Operation::kWithdraw : Operation::kRefuse,
+        .next = job.outgoing.next},
        [this, &job](const LoginAnswer& answer) {
          answer.state == LoginAnswer::State::kFinal ? Complete(job, NoSession()) : Undo(job);
        });
@@ -427,13 +433,13 @@ void CrossShardLogins::Refuse(Job& job) {
 /// Makes the old token valid again.
 void CrossShardLogins::Undo(Job& job) {
   DCHECK(job.is_parked() && rpc_.Serves(job.slot()));
-  transits_.Note(job.request.ns, job.user());
-  UndoLeaving(rpc_.sessions(), job.leaving, shard_.now(), batch_);
+  transits_.Record(job.request.ns, job.user());
+  UndoOutgoing(rpc_.sessions(), job.outgoing, shard_.now(), batch_);
   shard_.replica_acks().Await(shard_.Commit(batch_));
   job.stage = Stage::kOver;
 }
 
-bool CrossShardLogins::IsLeaving(std::string_view ns, std::string_view user, uint64_t client) {
+bool CrossShardLogins::IsOutgoing(std::string_view ns, std::string_view user, uint64_t client) {
   // The search may not have reached the user's sessions yet.
   if (cursor_ && !user.empty())
     for (const SessionKey& key : rpc_.sessions().departing())
@@ -443,12 +449,12 @@ bool CrossShardLogins::IsLeaving(std::string_view ns, std::string_view user, uin
   });
 }
 
-bool CrossShardLogins::IsLeaving(const SessionKey& token, uint64_t client) {
+bool CrossShardLogins::IsOutgoing(const SessionKey& token, uint64_t client) {
   const bool is_parked = IsParked(token);
   const SessionKey key = rpc_.sessions().Find(token, shard_.now()).key;
   return AwaitOldestParked(client, [&](const Job& job) {
-    return is_parked ? job.leaving.parked == key
-                     : !job.owner.empty() && job.leaving.before == token;
+    return is_parked ? job.outgoing.parked == key
+                     : !job.owner.empty() && job.outgoing.before == token;
   });
 }
 
@@ -456,17 +462,17 @@ std::optional<bool> CrossShardLogins::HasArrived(const SessionKey& key, bool ask
                                                  uint64_t client) {
   if (!IsParked(key) || !AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) return false;
   for (auto& [number, job] : jobs_) {
-    if (!job.is_parked() || job.leaving.parked != key) continue;
+    if (!job.is_parked() || job.outgoing.parked != key) continue;
     if (asks) {
       Job& probe = AddJob(Stage::kAsks, {});
       job.probe = probe.number;
-      Call(probe, {.verb = LoginMessage::Verb::kFind, .next = job.leaving.next},
+      Call(probe, {.operation = LoginMessage::Operation::kFind, .next = job.outgoing.next},
            [this, &probe](const LoginAnswer& answer) {
-             answer.state == LoginAnswer::State::kMade ? Finish(probe, MintedSession())
+             answer.state == LoginAnswer::State::kMade ? Finish(probe, IssuedSession())
                                                        : Finish(probe, NoSession());
            });
     }
-    const std::optional<Result<MintedSession>> outcome = OutcomeOf(job.probe, client);
+    const std::optional<Result<IssuedSession>> outcome = OutcomeOf(job.probe, client);
     return outcome ? std::optional(outcome->has_value()) : std::nullopt;
   }
   return false;
@@ -495,15 +501,15 @@ bool CrossShardLogins::IsAboutToLogIn(std::string_view ns, std::string_view user
 bool CrossShardLogins::IsParked(const SessionKey& token) {
   const SessionSpace& sessions = rpc_.sessions();
   const SessionSpace::Found found = sessions.Find(token, shard_.now());
-  if (!cloakroom::IsLeaving(sessions, found, shard_.now()) || !rpc_.Owns(found.key.slot()))
+  if (!cloakroom::IsOutgoing(sessions, found, shard_.now()) || !rpc_.Owns(found.key.slot()))
     return false;
   const auto is_its = [&found](const auto& each) {
-    return each.second.is_parked() && each.second.leaving.parked == found.key;
+    return each.second.is_parked() && each.second.outgoing.parked == found.key;
   };
   if (!cursor_ || std::ranges::any_of(jobs_, is_its)) return true;
   Job& job = AddJob(Stage::kRefuses, {.ns = sessions.NamespaceOf(found.view).name});
   job.owner = found.view.user;
-  job.leaving = LeavingOf(sessions, found, shard_.now());
+  job.outgoing = OutgoingOf(sessions, found, shard_.now());
   Refuse(job);
   return true;
 }

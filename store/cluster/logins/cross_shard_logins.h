@@ -17,7 +17,7 @@
 #include "store/cluster/logins/session_transits.h"
 #include "store/cluster/rpc/remote_calls.h"
 #include "store/env/random.h"
-#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/remote_login.h"
 
 namespace cloakroom {
 
@@ -74,7 +74,7 @@ class CrossShardLogins {
   /// See ScatteredNamespaces::Admit.
   [[nodiscard]] bool Admit(std::string_view ns) const { return events_.admit(ns); }
   /// Whether another shard owns the slot of `name`, which is a chosen token or a user.
-  [[nodiscard]] bool IsFar(std::string_view name) const { return !rpc_.Owns(SlotOf(name)); }
+  [[nodiscard]] bool IsRemote(std::string_view name) const { return !rpc_.Owns(SlotOf(name)); }
   /// Fails with kTooBig unless the session at `key`, plus `more_bytes`, fits into a message.
   [[nodiscard]] Result<void> CheckSize(const SessionKey& key, size_t more_bytes) const;
   /// Starts a job and returns its number, which is never 0.
@@ -82,8 +82,9 @@ class CrossShardLogins {
   /// Starts a job that fetches the result of an earlier rotation to `request.to`, whose old token
   /// points to `next`.
   [[nodiscard]] uint64_t Repeat(Request request, const SessionKey& next);
-  /// Starts a job that ends sessions in other shards. The keys come from HeirOf.
-  [[nodiscard]] uint64_t End(std::vector<SessionKey> heirs, std::vector<std::string> namespaces);
+  /// Starts a job that ends sessions in other shards. The keys come from SuccessorSession.
+  [[nodiscard]] uint64_t End(std::vector<SessionKey> successors,
+                             std::vector<std::string> namespaces);
   /// Starts a job for each entry of TakeReusedElsewhere. Returns the jobs that may end a session.
   std::vector<uint64_t> ReportReuses();
   /// Whether a ReportReuses job reached the session's shard. No value: the client is woken later.
@@ -97,7 +98,7 @@ class CrossShardLogins {
                               FunctionRef<bool(std::string_view ns)> may_use) const;
   /// The job's new session, in this shard's store time. No value: the client is woken later.
   ///   errors  those of RotateSession
-  [[nodiscard]] std::optional<Result<MintedSession>> OutcomeOf(uint64_t number, uint64_t client);
+  [[nodiscard]] std::optional<Result<IssuedSession>> OutcomeOf(uint64_t number, uint64_t client);
   /// For a job that has just returned a session in `slot`: the session's policy if it requires more
   /// in-sync replicas than either shard has, and otherwise nullptr.
   [[nodiscard]] const SessionPolicy* UnmetAckPolicy(uint64_t number, uint32_t slot) const;
@@ -107,14 +108,14 @@ class CrossShardLogins {
   [[nodiscard]] SessionTransits& transits() { return transits_; }
   /// Whether a session of `user`, or one logging in as `user`, is parked here. Another shard may
   /// have it too, so counting or ending sessions must wait. The oldest such job wakes `client`.
-  [[nodiscard]] bool IsLeaving(std::string_view ns, std::string_view user, uint64_t client = 0);
+  [[nodiscard]] bool IsOutgoing(std::string_view ns, std::string_view user, uint64_t client = 0);
   /// Whether the session at `key` is parked and its destination has confirmed its arrival.
   ///   asks     whether to query the destination again
   ///   returns  no value: the answer wakes `client`
   [[nodiscard]] std::optional<bool> HasArrived(const SessionKey& key, bool asks, uint64_t client);
   /// Whether the session of `token` is parked. A user's session that has ended here still counts
   /// until the destination has ended its copy.
-  [[nodiscard]] bool IsLeaving(const SessionKey& token, uint64_t client);
+  [[nodiscard]] bool IsOutgoing(const SessionKey& token, uint64_t client);
   /// Whether `token` points to a parked session. Starts to withdraw one left by another node.
   bool IsParked(const SessionKey& token);
   /// Whether an anonymous session's login has passed the session limit but is not parked yet.
@@ -144,9 +145,9 @@ class CrossShardLogins {
     int64_t until_us = 0;
     std::string owner{};  // the session's user before the job; empty if anonymous
     std::string new_token{};
-    LeavingSession leaving{};
+    OutgoingSession outgoing{};
     std::set<uint64_t> waiters{};  // clients
-    std::optional<Result<MintedSession>> outcome{};
+    std::optional<Result<IssuedSession>> outcome{};
     uint64_t probe = 0;     // the last job that HasArrived started for this one
     uint64_t topology = 0;  // see LoginAnswer
 
@@ -156,14 +157,14 @@ class CrossShardLogins {
     }
     /// The source slot.
     [[nodiscard]] uint32_t slot() const {
-      return stage == Stage::kNew ? SlotOf(request.token) : leaving.parked.slot();
+      return stage == Stage::kNew ? SlotOf(request.token) : outgoing.parked.slot();
     }
   };
   /// A finished job, kept for a client that asks late or retries its command.
   struct Ended {
     std::string name;  // see NameOf
     std::string ns;
-    std::optional<Result<MintedSession>> outcome;
+    std::optional<Result<IssuedSession>> outcome;
     int64_t ended_us = 0;
     uint64_t topology = 0;
   };
@@ -175,17 +176,17 @@ class CrossShardLogins {
   Job& AddJob(Stage stage, Request request);
   void Call(Job& job, LoginMessage message, OnAnswer on_answer);
   void OnTimeout(Job& job);
-  void EndNext(Job& job, std::vector<SessionKey> heirs, size_t ended);
+  void EndNext(Job& job, std::vector<SessionKey> successors, size_t ended);
   void ReportReuse(Job& job, const SessionKey& session, size_t hops);
   void Park(Job& job);
   [[nodiscard]] std::string EncodeArrival(const Job& job, LoginMessage message) const;
   void OnArrived(Job& job, const LoginAnswer& answer);
-  void Complete(Job& job, const Result<MintedSession>& outcome);
+  void Complete(Job& job, const Result<IssuedSession>& outcome);
   void Refuse(Job& job);
-  [[nodiscard]] MintedSession MintedOf(const LoginAnswer& answer, const std::string& token) const;
-  void Settle(Job& job, Result<MintedSession> outcome);
-  void FinishAfter(AckLevel level, Job& job, const Result<MintedSession>& outcome);
-  void Finish(Job& job, Result<MintedSession> outcome);
+  [[nodiscard]] IssuedSession IssuedOf(const LoginAnswer& answer, const std::string& token) const;
+  void Settle(Job& job, Result<IssuedSession> outcome);
+  void FinishAfter(AckLevel level, Job& job, const Result<IssuedSession>& outcome);
+  void Finish(Job& job, Result<IssuedSession> outcome);
   void Undo(Job& job);
   void Search();
 

@@ -7,7 +7,7 @@
 #include "store/base/inject_bug.h"
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
-#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
 
 namespace cloakroom {
@@ -45,7 +45,7 @@ LoginArrivals::LoginArrivals(ShardRpc& rpc, CrossShardLogins& logins) : rpc_(rpc
 bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   Result<LoginMessage> message = DecodeLoginMessage(asked.payload);
   if (!message) return true;
-  if (message->verb == LoginMessage::Verb::kFind && rpc_.Owns(message->next.slot())) {
+  if (message->operation == LoginMessage::Operation::kFind && rpc_.Owns(message->next.slot())) {
     LoginAnswer answer{message->epoch, message->number, LoginAnswer::State::kRefused};
     if (rpc_.sessions().Find(message->next, shard_.now()).entry != nullptr ||
         HasReceipt(rpc_.sessions(), message->next, shard_.now()))
@@ -57,10 +57,10 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   if (!rpc_.Serves(message->next.slot()) || !rpc_.MayLog(2 * asked.payload.size())) return false;
   message->now += (rpc_.NowUs() - asked.received_us) / 1000;  // waiting here prolongs no session
   batch_.Clear();
-  const bool only_counts = message->verb == LoginMessage::Verb::kReuse &&
+  const bool only_counts = message->operation == LoginMessage::Operation::kReuse &&
                            !MayRevokeOnReuse(rpc_.peers.topology().settings, "");
   level_ = only_counts ? AckLevel::kReplicas : AckLevel::kSafe;
-  auto answer = Do(*message, shard_.budget().limited() && !shard_.MakeRoom());
+  auto answer = Do(*message, shard_.budget().limited() && !shard_.FreeMemory());
   if (!answer) return false;
   level_ = std::max(level_, batch_.required());
   shard_.Commit(batch_);
@@ -76,25 +76,25 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
 std::optional<LoginAnswer> LoginArrivals::Do(const LoginMessage& message, bool is_full) {
   const SessionSpace& sessions = rpc_.sessions();
   LoginAnswer answer{message.epoch, message.number, LoginAnswer::State::kRefused};
-  const bool withdraws = message.verb == LoginMessage::Verb::kWithdraw;
+  const bool withdraws = message.operation == LoginMessage::Operation::kWithdraw;
   if (withdraws && IsArrivalFinal(sessions, message.next, logins_.began(), shard_.now())) {
     answer.state = LoginAnswer::State::kFinal;
-  } else if (withdraws || message.verb == LoginMessage::Verb::kRefuse) {
+  } else if (withdraws || message.operation == LoginMessage::Operation::kRefuse) {
     if (!InjectBug(Bug::kForgetsRefusedLogin))
       RefuseArrival(sessions, message.next, shard_.now(), batch_);
-  } else if (message.verb == LoginMessage::Verb::kReuse) {
+  } else if (message.operation == LoginMessage::Operation::kReuse) {
     if (!Reuse(message, answer)) return std::nullopt;
-  } else if (message.verb == LoginMessage::Verb::kEnd) {
+  } else if (message.operation == LoginMessage::Operation::kEnd) {
     if (!End(message, answer)) return std::nullopt;
   } else {
-    const bool arrives = message.verb == LoginMessage::Verb::kArrive;
+    const bool arrives = message.operation == LoginMessage::Operation::kArrive;
     const bool is_new = sessions.Find(message.next, shard_.now()).entry == nullptr &&
                         !HasReceipt(sessions, message.next, shard_.now());
-    Result<MintedSession> made = Fail(Code::kNoMemory, "");
+    Result<IssuedSession> made = Fail(Code::kNoMemory, "");
     if (!arrives) {
       made = Repeat(message);
     } else if (!is_full || !is_new) {
-      std::optional<Result<MintedSession>> arrived = Arrive(message);
+      std::optional<Result<IssuedSession>> arrived = Arrive(message);
       if (!arrived) return std::nullopt;
       made = *std::move(arrived);
     }
@@ -119,13 +119,13 @@ bool LoginArrivals::Reuse(const LoginMessage& message, LoginAnswer& answer) {
   if (found.entry == nullptr || !rpc_.Owns(found.key.slot())) {
     if (!AllSupport(rpc_.peers.topology(), Feature::kSessionTransits)) return true;
     answer.state = LoginAnswer::State::kEnded;
-    answer.heir = found.entry == nullptr ? found.elsewhere : found.key;
+    answer.successor = found.entry == nullptr ? found.elsewhere : found.key;
     return true;
   }
   if (!rpc_.Serves(found.key.slot()) || logins_.IsParked(found.key)) return false;
   const Namespace& ns = sessions.NamespaceOf(found.view);
   level_ = CrossShardLevel(sessions, ns.name, false);
-  if (NoteReuse(sessions, found, message.only_ns))
+  if (RecordReuse(sessions, found, message.only_ns))
     AddEnd(sessions, ns, found.key, SessionEnd::kReused, shard_.now(), batch_);
   return true;
 }
@@ -134,34 +134,35 @@ bool LoginArrivals::End(const LoginMessage& message, LoginAnswer& answer) {
   const SessionSpace& sessions = rpc_.sessions();
   answer.state = LoginAnswer::State::kEnded;
   answer.asked = message.next;
-  const std::optional<SessionKey> heir = HeirOf(sessions, message.next, shard_.now());
-  if (heir && !rpc_.Owns(heir->slot())) {
-    answer.heir = heir;
+  const std::optional<SessionKey> successor =
+      SuccessorSession(sessions, message.next, shard_.now());
+  if (successor && !rpc_.Owns(successor->slot())) {
+    answer.successor = successor;
   } else if (const FoundSession found = FindAllowed(sessions, message, shard_.now());
              found.entry != nullptr) {
     if (!rpc_.Serves(found.key.slot()) || logins_.IsParked(found.key)) return false;
     level_ = CrossShardLevel(sessions, sessions.NamespaceOf(found.view).name, false);
-    const ShownToken token({}, message.next);
+    const PresentedToken token({}, message.next);
     answer.has_ended = DestroySessions(sessions, {&token, 1}, shard_.now(), batch_) > 0;
-  } else if (found.reused_elsewhere && !heir) {
-    if (message.namespaces.empty()) sessions.NoteReuseElsewhere(*found.elsewhere, "");
+  } else if (found.reused_elsewhere && !successor) {
+    if (message.namespaces.empty()) sessions.RecordRemoteReuse(*found.elsewhere, "");
     for (const std::string& ns : message.namespaces)
-      sessions.NoteReuseElsewhere(*found.elsewhere, ns);
+      sessions.RecordRemoteReuse(*found.elsewhere, ns);
   }
   return true;
 }
 
-Result<MintedSession> LoginArrivals::Repeat(const LoginMessage& message) const {
+Result<IssuedSession> LoginArrivals::Repeat(const LoginMessage& message) const {
   const FoundSession found = FindAllowed(rpc_.sessions(), message, shard_.now());
   const SessionView& view = found.view;
   if (found.entry == nullptr || found.key != message.to ||
       (found.key != message.next && !found.nonce.Names(found.key)) ||
       (!message.user.empty() && message.user != view.user))
     return NoSession();
-  return MintedSession{{}, view.handle(), view.version, view.deadline(), view.abs(), {}};
+  return IssuedSession{{}, view.handle(), view.version, view.deadline(), view.abs(), {}};
 }
 
-std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& message) {
+std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& message) {
   OpReader reader(message.op);
   Op op;
   SessionPlaceOp described;
@@ -178,7 +179,7 @@ std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& m
   if (!user.empty() && SlotOf(user) != message.next.slot() && !logins_.Admit(described.ns))
     return std::nullopt;
   level_ = CrossShardLevel(rpc_.sessions(), described.ns, !described.user.empty());
-  logins_.transits().Note(described.ns, user);
+  logins_.transits().Record(described.ns, user);
   const TimeMs shift = shard_.now() - message.now;
   ShiftTimes(described, shift);
   described.tokens = {};
@@ -199,7 +200,7 @@ std::optional<Result<MintedSession>> LoginArrivals::Arrive(const LoginMessage& m
         AuthTime(ShiftedTime(message.auth->at, shift), ShiftedTime(message.auth->earliest, shift));
   WorkLimit& work = rpc_.sessions().work();
   work.Begin(shard_.now());
-  Result<MintedSession> made =
+  Result<IssuedSession> made =
       AddArrived(rpc_.sessions(), described, request, shard_.now(), batch_);
   if (!work.End()) return std::nullopt;
   // The op is also that of a renewal or a moving slot, so applying it reports nothing.

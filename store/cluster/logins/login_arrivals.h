@@ -19,8 +19,8 @@ class LoginArrivals {
   [[nodiscard]] bool Handle(const RpcTransport::Message& asked);
   [[nodiscard]] std::optional<LoginAnswer> Do(const LoginMessage& message, bool is_full);
   /// No value: the session cannot be accepted yet.
-  [[nodiscard]] std::optional<Result<MintedSession>> Arrive(const LoginMessage& message);
-  [[nodiscard]] Result<MintedSession> Repeat(const LoginMessage& message) const;
+  [[nodiscard]] std::optional<Result<IssuedSession>> Arrive(const LoginMessage& message);
+  [[nodiscard]] Result<IssuedSession> Repeat(const LoginMessage& message) const;
   /// Both return false if the session cannot be ended yet.
   [[nodiscard]] bool Reuse(const LoginMessage& message, LoginAnswer& answer);
   [[nodiscard]] bool End(const LoginMessage& message, LoginAnswer& answer);

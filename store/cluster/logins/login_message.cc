@@ -33,18 +33,18 @@ uint64_t NumberOf(Code code) {
 }  // namespace
 
 std::string Encode(const LoginMessage& message) {
-  std::string out(1, static_cast<char>(message.verb));
+  std::string out(1, static_cast<char>(message.operation));
   AppendVarint(out, message.from);
   AppendVarint(out, message.epoch);
   AppendVarint(out, message.number);
   out += message.next.view();
   if (!message.only_ns.empty()) AppendSized(out, message.only_ns);
-  if (message.verb == LoginMessage::Verb::kRepeat) {
+  if (message.operation == LoginMessage::Operation::kRepeat) {
     out += message.to.value_or(SessionKey()).view();
     AppendSized(out, message.user);
   }
   for (const std::string& ns : message.namespaces) AppendSized(out, ns);
-  if (message.verb != LoginMessage::Verb::kArrive) return out;
+  if (message.operation != LoginMessage::Operation::kArrive) return out;
   AppendSized(out, message.user);
   AppendVarint(out, static_cast<uint64_t>(message.now));
   AppendVarint(out, (message.auth ? kHasAuth : 0) | (message.cap ? kHasCap : 0) |
@@ -81,7 +81,7 @@ std::string Encode(const LoginAnswer& answer) {
   if (answer.state == LoginAnswer::State::kEnded) {
     out += answer.asked.view();
     AppendVarint(out, answer.has_ended ? 1 : 0);
-    if (answer.heir) out += answer.heir->view();
+    if (answer.successor) out += answer.successor->view();
     return out;
   }
   out += answer.made.handle.view();
@@ -98,25 +98,26 @@ std::string Encode(const LoginAnswer& answer) {
 Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
   ByteReader in(bytes);
   LoginMessage message;
-  const std::string_view verb = in.Bytes(1);
+  const std::string_view operation = in.Bytes(1);
   const uint64_t from = in.Varint();
   message.epoch = in.Varint();
   message.number = in.Varint();
   const std::string_view next = in.Bytes(SessionKey::kBytes);
-  if (!in.ok() || from >= kNoShard || verb[0] < 1 || verb[0] > 7)
+  if (!in.ok() || from >= kNoShard || operation[0] < 1 || operation[0] > 7)
     return Fail(Code::kDamaged, "a malformed message about a login");
-  message.verb = static_cast<LoginMessage::Verb>(verb[0]);
+  message.operation = static_cast<LoginMessage::Operation>(operation[0]);
   message.from = static_cast<ShardId>(from);
   message.next = SessionKey::FromBytes(next);
   if (message.next.slot() >= kSlotCount) in.Fail();
-  if (message.verb == LoginMessage::Verb::kReuse && in.left() > 0) message.only_ns = in.Sized();
-  if (message.verb == LoginMessage::Verb::kRepeat) {
+  if (message.operation == LoginMessage::Operation::kReuse && in.left() > 0)
+    message.only_ns = in.Sized();
+  if (message.operation == LoginMessage::Operation::kRepeat) {
     message.to = ReadKey(in);
     message.user = in.Sized();
   }
-  while (message.verb >= LoginMessage::Verb::kEnd && in.ok() && in.left() > 0)
+  while (message.operation >= LoginMessage::Operation::kEnd && in.ok() && in.left() > 0)
     message.namespaces.emplace_back(in.Sized());
-  if (message.verb == LoginMessage::Verb::kArrive) {
+  if (message.operation == LoginMessage::Operation::kArrive) {
     message.user = in.Sized();
     message.now = ReadTime(in);
     const uint64_t parts = in.Varint();
@@ -171,7 +172,7 @@ Result<LoginAnswer> DecodeLoginAnswer(std::string_view bytes) {
     answer.state = LoginAnswer::State::kEnded;
     answer.asked = ReadKey(in);
     answer.has_ended = in.Varint() != 0;
-    if (in.left() > 0) answer.heir = ReadKey(in);
+    if (in.left() > 0) answer.successor = ReadKey(in);
   } else if (in.ok() && state[0] == static_cast<char>(LoginAnswer::State::kFinal)) {
     answer.state = LoginAnswer::State::kFinal;
   } else {

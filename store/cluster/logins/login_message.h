@@ -17,18 +17,18 @@ namespace cloakroom {
 // The messages between the source and the destination of a cross-shard login. See README.md.
 
 struct LoginMessage {
-  enum class Verb : uint8_t {
+  enum class Operation : uint8_t {
     kArrive = 1,  // create the session
     kRefuse = 2,  // end the session, and refuse its token from now on
     kReuse = 3,   // a client has presented one of the session's rotated tokens
     // With Feature::kSessionStores.
-    kEnd = 4,     // a DESTROY named a token whose successor is `next`: see HeirOf
+    kEnd = 4,     // a DESTROY named a token whose successor is `next`: see SuccessorSession
     kRepeat = 5,  // return the session, if `next` was rotated to `to`
     // With Feature::kSessionTransits.
     kWithdraw = 6,  // kRefuse, unless IsArrivalFinal
     kFind = 7,      // read-only: kMade if the session has arrived, else kRefused; not final
   };
-  Verb verb{};
+  Operation operation{};
   ShardId from = kNoShard;
   uint64_t epoch = 0;   // of the sending primary
   uint64_t number = 0;  // the sender's call number
@@ -68,7 +68,7 @@ struct LoginAnswer {
   State state{};
   /// kMade: the session, with times relative to the answer. `refusal` is empty if the sender asked
   /// for kRefuse or kReuse.
-  MintedSession made{};
+  IssuedSession made{};
   std::optional<Error> refusal{};
 
   // kMade under `ack replicas`, with Feature::kSessionTransits.
@@ -76,9 +76,9 @@ struct LoginAnswer {
   uint64_t topology = 0;  // from this version on, each in-sync replica has the session
 
   // kEnded.
-  SessionKey asked{};                // LoginMessage::next
-  bool has_ended = false;            // this message ended a session
-  std::optional<SessionKey> heir{};  // set if the session has moved on to a third shard
+  SessionKey asked{};                     // LoginMessage::next
+  bool has_ended = false;                 // this message ended a session
+  std::optional<SessionKey> successor{};  // set if the session has moved on to a third shard
 };
 
 [[nodiscard]] std::string Encode(const LoginMessage& message);

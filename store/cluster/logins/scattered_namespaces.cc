@@ -107,9 +107,9 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
   const bool all_know = AllSupport(next, Feature::kSessionStores);
   std::set<std::string> needed;
   for (const auto& [name, since_us] : wanted_us_) needed.insert(name);
-  for (const std::string& ns : sessions.namespaces().with_strays())
+  for (const std::string& ns : sessions.namespaces().with_scattered())
     needed.insert(NamespaceSetting(kScatteredSetting, ns));
-  for (const auto& [ns, records] : sessions.history().strays())
+  for (const auto& [ns, records] : sessions.history().scattered())
     needed.insert(NamespaceSetting(kScatteredHistorySetting, ns));
   bool changes = ChangeReuse(next, self);
   // A later version voids the proposal, even one that changes nothing.

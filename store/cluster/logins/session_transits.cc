@@ -12,7 +12,7 @@ std::array<size_t, 3> SessionTransits::BucketsOf(std::string_view ns, std::strin
   return {0, of_ns, user.empty() ? of_ns : of_user};
 }
 
-void SessionTransits::Note(std::string_view ns, std::string_view user) {
+void SessionTransits::Record(std::string_view ns, std::string_view user) {
   const int64_t now_us = clock_.MonotonicUs();
   for (const size_t bucket : BucketsOf(ns, user)) buckets_[bucket].transit_us = now_us;
 }

@@ -33,9 +33,9 @@ class SessionTransits {
   }
 
   /// Records that a session has arrived, or that its departure was completed or undone.
-  void Note(std::string_view ns, std::string_view user);
+  void Record(std::string_view ns, std::string_view user);
   /// Assumes a transit of every session, because another node has served some slots until now.
-  void NoteAll() { all_us_ = clock_.MonotonicUs(); }
+  void RecordAll() { all_us_ = clock_.MonotonicUs(); }
   /// The time since the last matching transit.
   [[nodiscard]] int64_t QuietUs(std::string_view ns, std::string_view user) const;
 

@@ -34,15 +34,15 @@ void UserAnswers::Step() {
 }
 
 bool UserAnswers::Handle(const RpcTransport::Message& asked) {
-  using Verb = UserMessage::Verb;
+  using Operation = UserMessage::Operation;
   const Result<UserMessage> message = DecodeUserMessage(asked.payload);
   if (!message) return true;
-  if (message->verb == Verb::kEvict) return Evict(asked.from, *message);
-  if (message->verb == Verb::kCount) return Count(asked.from, *message);
-  if (message->verb == Verb::kResolve) return Resolve(asked.from, *message);
+  if (message->operation == Operation::kEvict) return Evict(asked.from, *message);
+  if (message->operation == Operation::kCount) return Count(asked.from, *message);
+  if (message->operation == Operation::kResolve) return Resolve(asked.from, *message);
   // A held slot may already have a new owner, with revocations that this shard lacks.
   if (!rpc_.Serves(SlotOf(message->user))) return false;
-  if (message->verb == Verb::kCheck)
+  if (message->operation == Operation::kCheck)
     Reply(asked.from, Check(*message));
   else
     TakeForLock(asked, *message);
@@ -60,7 +60,7 @@ void UserAnswers::TakeForLock(const RpcTransport::Message& asked, const UserMess
   Lock& lock = locks_[{std::string(message.ns), std::string(message.user)}];
   const JobId job(asked.from, message.epoch, message.number);
   const auto known = std::ranges::find(lock.logins, job, &Login::job);
-  if (message.verb == UserMessage::Verb::kUnlock) {
+  if (message.operation == UserMessage::Operation::kUnlock) {
     if (known == lock.logins.end()) return;
     if (known == lock.logins.begin()) lock.free_from_us = rpc_.NowUs() + kBetweenUs;
     lock.logins.erase(known);
@@ -105,7 +105,7 @@ UserAnswer UserAnswers::Check(const UserMessage& message) const {
 /// Whether the user has an outgoing session. If so, delays further departures for this message.
 bool UserAnswers::AwaitsDeparture(const UserMessage& message) {
   constexpr TimeMs kDelayMs = 10;
-  if (!logins_.IsLeaving(message.ns, message.user) || InjectBug(Bug::kCapMissesSession))
+  if (!logins_.IsOutgoing(message.ns, message.user) || InjectBug(Bug::kCapMissesSession))
     return false;
   logins_.transits().DelayDepartures(message.ns, message.user, kDelayMs);
   return true;
@@ -131,7 +131,7 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
     answer.quiet_us = static_cast<uint32_t>(
         std::min<int64_t>(transits.QuietUs(message.ns, message.user), UINT32_MAX));
     if (message.destination && rpc_.Serves(message.destination->slot())) {
-      if (shard_.budget().limited() && rpc_.MayLog() && !shard_.MakeRoom())
+      if (shard_.budget().limited() && rpc_.MayLog() && !shard_.FreeMemory())
         answer.obstacle = UserAnswer::Obstacle::kNoMemory;
       else if (!CheckUnused(rpc_.sessions(), *message.destination, shard_.now()))
         answer.obstacle = UserAnswer::Obstacle::kExists;
@@ -157,10 +157,10 @@ bool UserAnswers::Count(NodeId from, const UserMessage& message) {
 /// Replies with the session of an old token. Returns false if that is not possible now.
 bool UserAnswers::Resolve(NodeId from, const UserMessage& message) {
   if (!message.destination) return true;
-  if (!rpc_.Owns(message.destination->slot()) || logins_.IsLeaving(*message.destination, 0))
+  if (!rpc_.Owns(message.destination->slot()) || logins_.IsOutgoing(*message.destination, 0))
     return false;
   UserAnswer answer = AnswerTo(message);
-  answer.successor = HeirOf(rpc_.sessions(), *message.destination, shard_.now());
+  answer.successor = SuccessorSession(rpc_.sessions(), *message.destination, shard_.now());
   Reply(from, answer);
   return true;
 }

@@ -108,7 +108,7 @@ std::optional<Result<SessionKey>> UserChecks::Resolve(uint64_t client, std::stri
 }
 
 void UserChecks::AskToResolve(Job& job, const SessionKey& token) {
-  UserMessage message = MessageOf(job, UserMessage::Verb::kResolve);
+  UserMessage message = MessageOf(job, UserMessage::Operation::kResolve);
   message.destination = token;
   Call(job, kNoShard, std::move(message), &UserChecks::OnResolved);
 }
@@ -116,7 +116,7 @@ void UserChecks::AskToResolve(Job& job, const SessionKey& token) {
 /// The session may have got further tokens in other shards.
 CallStatus UserChecks::OnResolved(Job& job, const UserAnswer& answer) {
   if (answer.successor) job.resolved = answer.successor;
-  if (answer.successor && !rpc_.Owns(answer.successor->slot()) && ++job.count < SpentToken::kMax)
+  if (answer.successor && !rpc_.Owns(answer.successor->slot()) && ++job.count < RotatedToken::kMax)
     AskToResolve(job, *answer.successor);
   else
     Settle(job, {});
@@ -131,7 +131,7 @@ void UserChecks::End(uint64_t client) {
   rpc_.calls.Cancel(CheckCallOf(client, kNoShard));
   if (job.request.cap.max != 0)
     rpc_.transport.Send(rpc_.PrimaryOf(SlotOf(job.request.user)), NodeMessageKind::kUser,
-                        Encode(MessageOf(job, UserMessage::Verb::kUnlock)), AckLevel::kMemory);
+                        Encode(MessageOf(job, UserMessage::Operation::kUnlock)), AckLevel::kMemory);
   if (job.evictions == nullptr) return;
   if (job.login || !job.outcome || !*job.outcome)
     job.evictions->outcome = Fail(Code::kUnavailable, "the evictions were interrupted");
@@ -176,13 +176,13 @@ void UserChecks::Step() {
   }
 }
 
-UserMessage UserChecks::MessageOf(const Job& job, UserMessage::Verb verb) const {
-  return {verb, rpc_.epoch, job.number, 0, job.request.ns, job.request.user};
+UserMessage UserChecks::MessageOf(const Job& job, UserMessage::Operation operation) const {
+  return {operation, rpc_.epoch, job.number, 0, job.request.ns, job.request.user};
 }
 
 void UserChecks::Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_answer) {
   uint32_t slot = shard == kNoShard ? SlotOf(job.request.user) : slots_.at(shard);
-  if (message.verb == UserMessage::Verb::kResolve) slot = message.destination->slot();
+  if (message.operation == UserMessage::Operation::kResolve) slot = message.destination->slot();
   if (shard != kNoShard) job.waiting.insert(shard);
   const auto payload = [request = std::move(message)](uint64_t number) mutable {
     request.round = number;
@@ -214,8 +214,9 @@ void UserChecks::CancelRound(Job& job) {
 }
 
 void UserChecks::Lock(Job& job) {
-  using Verb = UserMessage::Verb;
-  UserMessage message = MessageOf(job, job.request.cap.max == 0 ? Verb::kCheck : Verb::kLock);
+  using Operation = UserMessage::Operation;
+  UserMessage message =
+      MessageOf(job, job.request.cap.max == 0 ? Operation::kCheck : Operation::kLock);
   message.auth_wall = job.request.auth_wall;
   Call(job, kNoShard, std::move(message), &UserChecks::OnLocked);
 }
@@ -237,7 +238,7 @@ void UserChecks::Count(Job& job, TimeMs delay_ms) {
   job.counts_again = false;
   job.count = 0;
   job.counted.clear();
-  UserMessage message = MessageOf(job, UserMessage::Verb::kCount);
+  UserMessage message = MessageOf(job, UserMessage::Operation::kCount);
   if (AllSupport(rpc_.peers.topology(), Feature::kSessionTransits))
     message.delay_ms = static_cast<uint16_t>(delay_ms);
   for (const auto& [shard, slot] : slots_) Call(job, shard, message, &UserChecks::OnCounted);
@@ -285,7 +286,7 @@ void UserChecks::Decide(Job& job) {
 
 void UserChecks::Evict(Job& job) {
   for (const auto& [shard, slot] : slots_) {
-    UserMessage message = MessageOf(job, UserMessage::Verb::kEvict);
+    UserMessage message = MessageOf(job, UserMessage::Operation::kEvict);
     for (const Counted& each : job.counted)
       if (each.shard == shard) message.handles.push_back(each.handle);
     if (!message.handles.empty()) Call(job, shard, std::move(message), &UserChecks::OnEvicted);

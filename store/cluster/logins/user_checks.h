@@ -107,7 +107,7 @@ class UserChecks {
   };
   using OnAnswer = CallStatus (UserChecks::*)(Job& job, const UserAnswer& answer);
 
-  [[nodiscard]] UserMessage MessageOf(const Job& job, UserMessage::Verb verb) const;
+  [[nodiscard]] UserMessage MessageOf(const Job& job, UserMessage::Operation operation) const;
   void Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_answer);
   void CancelRound(Job& job);
   [[nodiscard]] ShardId DestinationOf(const Job& job) const;

@@ -7,7 +7,7 @@ namespace cloakroom {
 
 std::string Encode(const UserMessage& message) {
   std::string out;
-  AppendVarint(out, static_cast<uint64_t>(message.verb));
+  AppendVarint(out, static_cast<uint64_t>(message.operation));
   for (const uint64_t number : {message.epoch, message.number, message.round})
     AppendVarint(out, number);
   AppendSized(out, message.ns);
@@ -42,20 +42,21 @@ std::string Encode(const UserAnswer& answer) {
 Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
   ByteReader in(bytes);
   UserMessage message;
-  const uint64_t verb = in.Varint();
-  if (verb == 0 || verb > static_cast<uint64_t>(UserMessage::Verb::kResolve)) in.Fail();
-  message.verb = static_cast<UserMessage::Verb>(verb);
+  const uint64_t operation = in.Varint();
+  if (operation == 0 || operation > static_cast<uint64_t>(UserMessage::Operation::kResolve))
+    in.Fail();
+  message.operation = static_cast<UserMessage::Operation>(operation);
   for (uint64_t* const number : {&message.epoch, &message.number, &message.round})
     *number = in.Varint();
   message.ns = in.Sized();
   message.user = in.Sized();
   if (in.Varint() != 0) message.auth_wall = ReadTime(in);
   message.handles = ReadHandles(in);
-  if (in.left() > 0 && message.verb == UserMessage::Verb::kEvict)
+  if (in.left() > 0 && message.operation == UserMessage::Operation::kEvict)
     message.added_bytes = in.Int<uint64_t>();
-  if (in.left() > 0 && message.verb == UserMessage::Verb::kCount)
+  if (in.left() > 0 && message.operation == UserMessage::Operation::kCount)
     message.delay_ms = in.Int<uint16_t>();
-  if (in.left() > 0 && (message.delay_ms || message.verb == UserMessage::Verb::kResolve))
+  if (in.left() > 0 && (message.delay_ms || message.operation == UserMessage::Operation::kResolve))
     message.destination = ReadKey(in);
   if (!in.ok() || in.left() > 0 || message.user.empty())
     return Fail(Code::kDamaged, "a malformed message about a user");

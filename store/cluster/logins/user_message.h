@@ -17,15 +17,15 @@ namespace cloakroom {
 // The messages about a user who has sessions in several shards. See README.md for the rules.
 
 struct UserMessage {
-  enum class Verb : uint8_t {
+  enum class Operation : uint8_t {
     kCheck = 1,    // report whether the login is revoked
     kLock = 2,     // like kCheck, but wait until no other login of the user is being counted
     kUnlock = 3,   // the login has ended
     kCount = 4,    // count the user's sessions, and list the least recently seen ones
     kEvict = 5,    // end the sessions with these handles
-    kResolve = 6,  // return the successor of the old token `destination`: see HeirOf
+    kResolve = 6,  // return the successor of the old token `destination`: see SuccessorSession
   };
-  Verb verb{};
+  Operation operation{};
   uint64_t epoch = 0;   // of the requesting primary
   uint64_t number = 0;  // the requester's job
   uint64_t round = 0;   // of the call

@@ -40,7 +40,7 @@ void BusySender::SetPlan(Plan plan) {
            (target->second.mode == Mode::kLongGrant) != (old.mode == Mode::kLongGrant);
   });
   plan_ = std::move(plan);
-  plan_.self.namesakes = std::make_shared<Namesakes>(clock_, plan_.self.node);
+  plan_.self.namesakes = std::make_shared<DuplicateNodeGuard>(clock_, plan_.self.node);
   Check();
 }
 

@@ -60,13 +60,13 @@ TimeMs DiskReports::HungMs(NodeId node) const {
   return report.state == DiskState::kHung ? report.stall_ms : 0;
 }
 
-bool DiskReports::AreOthersImpaired(const Topology& topology, SilenceOf silent_ms) const {
+bool DiskReports::AreOthersImpaired(const Topology& topology, SinceContact since_contact_ms) const {
   bool any = false;
   for (const TopologyNode& node : topology.nodes) {
     if (node.id == self_ || node.witness) continue;
     if (Of(node.id) != Report())
       any = true;
-    else if (IsAlive(silent_ms(node.id)))
+    else if (IsAlive(since_contact_ms(node.id)))
       return false;
   }
   return any;
@@ -96,7 +96,7 @@ bool DiskReports::TakeHandOver(const Topology& topology) {
   const int64_t now_us = clock_.MonotonicUs();
   const TopologyShard* const shard = topology.ShardWith(self_);
   const auto is_fit = [&](const ShardReplica& replica) {
-    return replica.in_step && MayTakeOver(topology, replica.node);
+    return replica.in_sync && MayTakeOver(topology, replica.node);
   };
   if (now_us < next_attempt_us_ || shard == nullptr ||
       std::ranges::none_of(shard->replicas, is_fit))

@@ -42,7 +42,8 @@ class DiskReports {
   /// How long the disk of `node` has been hung, or 0.
   [[nodiscard]] TimeMs HungMs(NodeId node) const;
   /// Whether there are other live nodes with data, and each has a slow, hung or full disk.
-  [[nodiscard]] bool AreOthersImpaired(const Topology& topology, SilenceOf silent_ms) const;
+  [[nodiscard]] bool AreOthersImpaired(const Topology& topology,
+                                       SinceContact since_contact_ms) const;
   /// Whether the disks allow this primary to hand its role to `node`.
   [[nodiscard]] bool MayTakeOver(const Topology& topology, NodeId node) const;
   /// Whether this primary should try a handover because of its disk. Spaces out the attempts.

@@ -15,7 +15,7 @@ struct Delivery {
   /// A local record that contains such a row, and must also be safe.
   uint64_t record = 0;
   /// Whether some changes were delegated to the pairs' owning slots, and may not have arrived.
-  bool asks_homes = false;
+  bool asks_owners = false;
   /// Whether another shard has refused a row for lack of memory.
   bool met_full_shard = false;
   /// If set, replaces the conditions above, for a command in a transaction or script. Returns no

@@ -39,8 +39,8 @@ bool IdSkipper::Step(bool serves) {
   if (!serves || !due_) return false;
   if (!run_) run_ = Run();
   if (run_->stage == Run::Stage::kScanning) {
-    if (run_->survey.Step(context_.keys(), shard.now())) return true;
-    run_->unwritten = run_->survey.Skipped(due_->margin);
+    if (run_->scan.Step(context_.keys(), shard.now())) return true;
+    run_->unwritten = run_->scan.Skipped(due_->margin);
     run_->stage = Run::Stage::kWriting;
   }
   if (run_->stage != Run::Stage::kWriting || !context_.MayLog()) return false;
@@ -75,9 +75,9 @@ bool IdSkipper::Change(Topology& next) {
       !context_.shard.HasReached(AckLevel::kSafe, run_->record))
     return false;
   DCHECK(due_.has_value());
-  RaiseIdFloor(next, run_->survey.Floor(due_->margin));
+  RaiseIdFloor(next, run_->scan.Floor(due_->margin));
   if (due_->needs_table_check)
-    for (const std::string& table : run_->survey.tables()) RequireTableCheck(next.settings, table);
+    for (const std::string& table : run_->scan.tables()) RequireTableCheck(next.settings, table);
   SetIdSkip(next, shard_, std::nullopt);
   return true;
 }

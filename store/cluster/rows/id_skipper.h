@@ -7,7 +7,7 @@
 
 #include "store/cluster/rpc/rpc_context.h"
 #include "store/cluster/topology/recovery_settings.h"
-#include "store/rows/id_survey.h"
+#include "store/rows/id_scan.h"
 
 namespace cloakroom {
 
@@ -24,7 +24,7 @@ class IdSkipper {
 
   /// Records that this node discarded acknowledged records at startup. If it becomes the primary
   /// with that state, it skips `margin` ids.
-  void NoteRollback(int64_t margin) { rollback_ = {margin, context_.shard.newest().sequence}; }
+  void RecordRollback(int64_t margin) { rollback_ = {margin, context_.shard.newest().sequence}; }
   void OnTopologyChanged(const Topology& newest);
   /// Discards the progress, because this node has stopped serving.
   void Stop() { run_.reset(); }
@@ -46,8 +46,8 @@ class IdSkipper {
   struct Run {
     enum class Stage : uint8_t { kScanning, kWriting, kSyncing };
     Stage stage = Stage::kScanning;
-    IdSurvey survey{};
-    IdSurvey::Values unwritten{};
+    IdScan scan{};
+    IdScan::Values unwritten{};
     uint64_t record = 0;  // the last record that the run wrote
   };
 

@@ -25,12 +25,12 @@ void Outbox::PutPair(const FriendPair& pair, const FriendRow& row, WriteBatch& b
   RowKey key = KeyOf(pair);
   if (!context_.Serves(pair.Mirrored().slot())) {
     key.Put(keys, {}, batch);
-    return Note(std::move(key));
+    return Enqueue(std::move(key));
   }
   PutFriendRow(keys, pair.Mirrored(), row.Mirrored(), batch);
   if (key.Find(keys) == nullptr) return;
   key.Delete(keys, batch);
-  Note(std::move(key));
+  Enqueue(std::move(key));
 }
 
 void Outbox::Release(const RowName& name, WriteBatch& batch) {
@@ -42,12 +42,12 @@ void Outbox::Release(const RowName& name, WriteBatch& batch) {
 void Outbox::ReleaseUnlessUsed(const RowName& name, WriteBatch& batch) {
   RowKey key = RowKey::Of(kUserOutboxDb, name);
   key.Put(context_.keys(), {}, batch);
-  Note(std::move(key));
+  Enqueue(std::move(key));
 }
 
-void Outbox::Note(RowKey key) {
+void Outbox::Enqueue(RowKey key) {
   calls_.Cancel(DeliveryCallOf(key));
-  noted_.push_back(std::move(key));
+  queued_.push_back(std::move(key));
 }
 
 // Replies that wait
@@ -59,8 +59,8 @@ Delivery& Outbox::CurrentDelivery() {
 
 void Outbox::Await(const FriendPair& pair) {
   RowKey key = KeyOf(pair);
-  const bool is_noted = !noted_.empty() && noted_.back() == key;  // its batch may be open
-  if (!is_noted && key.Find(context_.keys()) == nullptr) return;
+  const bool is_queued = !queued_.empty() && queued_.back() == key;  // its batch may be open
+  if (!is_queued && key.Find(context_.keys()) == nullptr) return;
   ++CurrentDelivery().pairs_left;
   AddWaiter(std::move(key), delivery_);
 }
@@ -73,23 +73,23 @@ void Outbox::AddWaiter(RowKey key, std::weak_ptr<Delivery> delivery) {
   waiters_.emplace(std::move(key.bytes), std::move(delivery));
 }
 
-void Outbox::RemoveAtHome(const FriendPair& pair) {
+void Outbox::RemoveAtOwner(const FriendPair& pair) {
   Delivery& delivery = CurrentDelivery();
   ++delivery.pairs_left;
-  delivery.asks_homes = true;
+  delivery.asks_owners = true;
   ++removals_;
   const auto answered = [this, key = KeyOf(pair),
                          waiter = std::weak_ptr(delivery_)](const RowAnswer& answer) {
     --removals_;
     if (answer.verdict != RowAnswer::Verdict::kDone) return;
     AddWaiter(key, waiter);
-    Note(key);
+    Enqueue(key);
   };
-  calls_.Begin(
-      fmt::format("r{}", ++last_removal_),
-      {.request = RowRequest::Of(RowRequest::Verb::kRemovePair, {pair.ns, pair.user, pair.other}),
-       .answered = answered,
-       .until_us = context_.DeadlineUs()});
+  calls_.Begin(fmt::format("r{}", ++last_removal_),
+               {.request = RowRequest::Of(RowRequest::Operation::kRemovePair,
+                                          {pair.ns, pair.user, pair.other}),
+                .answered = answered,
+                .until_us = context_.DeadlineUs()});
 }
 
 void Outbox::Settle(const RowKey& key, bool by_own_record) {
@@ -101,7 +101,7 @@ void Outbox::Settle(const RowKey& key, bool by_own_record) {
     has_settled_ = --delivery->pairs_left == 0 || has_settled_;
     if (!by_own_record) continue;
     delivery->record = context_.shard.last_change();
-    context_.shard.HurryToSafe(delivery->record);
+    context_.shard.ExpediteSafe(delivery->record);
   }
   waiters_.erase(first, end);
 }
@@ -115,14 +115,14 @@ void Outbox::TellOfFullShard(const RowKey& key) {
 }
 
 /// Asks the owner of an entry's slot when the entry is gone, if a reply waits for that here.
-void Outbox::AskHome(const RowKey& key) {
+void Outbox::AskOwner(const RowKey& key) {
   if (key.db != kFriendOutboxDb || !waiters_.contains(key.bytes)) return;
   const auto answered = [this, key](const RowAnswer& answer) {
     if (answer.verdict == RowAnswer::Verdict::kDone) Settle(key, context_.Owns(key.slot()));
     waiters_.erase(key.bytes);
   };
   calls_.Begin(DeliveryCallOf(key),
-               {.request = RowRequest::Of(RowRequest::Verb::kIsDelivered, key.name()),
+               {.request = RowRequest::Of(RowRequest::Operation::kIsDelivered, key.name()),
                 .answered = answered,
                 .until_us = context_.DeadlineUs()});
 }
@@ -131,33 +131,33 @@ void Outbox::AskHome(const RowKey& key) {
 
 void Outbox::Rescan() {
   std::erase_if(waiters_, [](const auto& each) { return each.second.expired(); });
-  for (const auto& [key, delivery] : waiters_) Note({kFriendOutboxDb, key});
+  for (const auto& [key, delivery] : waiters_) Enqueue({kFriendOutboxDb, key});
   for (const uint32_t db : {kUserOutboxDb, kFriendOutboxDb})
     if (context_.keys().Size(db) > 0) scans_[db] = 0;
 }
 
 void Outbox::Stop() {
-  noted_.clear();
+  queued_.clear();
   scans_.clear();
   removals_ = 0;
 }
 
 bool Outbox::Step() {
-  if (!scans_.empty() && noted_.size() < kEntriesAStep) {
+  if (!scans_.empty() && queued_.size() < kEntriesAStep) {
     const auto scan = scans_.begin();
     scan->second = context_.keys().Scan(scan->first, scan->second, 0, [&](const Entry& entry) {
-      Note({scan->first, std::string(entry.key())});
+      Enqueue({scan->first, std::string(entry.key())});
     });
     if (scan->second == 0) scans_.erase(scan);
   }
-  bool any_done = noted_.empty();
-  for (size_t left = std::min(noted_.size(), kEntriesAStep); left > 0; --left) {
-    RowKey key = std::move(noted_.front());
-    noted_.pop_front();
+  bool any_done = queued_.empty();
+  for (size_t left = std::min(queued_.size(), kEntriesAStep); left > 0; --left) {
+    RowKey key = std::move(queued_.front());
+    queued_.pop_front();
     if (Deliver(key))
       any_done = true;
     else
-      noted_.push_back(std::move(key));
+      queued_.push_back(std::move(key));
   }
   return std::exchange(has_settled_, false) || (any_done && !idle());
 }
@@ -165,20 +165,20 @@ bool Outbox::Step() {
 /// Does what an entry needs as things are. False: that is not possible now.
 bool Outbox::Deliver(const RowKey& key) {
   const Keyspace& keys = context_.keys();
-  const uint32_t home = key.slot();
-  if (!context_.Owns(home)) {
-    AskHome(key);
+  const uint32_t owner_slot = key.slot();
+  if (!context_.Owns(owner_slot)) {
+    AskOwner(key);
     return true;
   }
-  if (!context_.Serves(home)) return false;
+  if (!context_.Serves(owner_slot)) return false;
   if (key.Find(keys) == nullptr) {
     Settle(key, true);
     return true;
   }
   const RowName name = key.name();
-  RowRequest request = RowRequest::Of(RowRequest::Verb::kRelease, name);
+  RowRequest request = RowRequest::Of(RowRequest::Operation::kRelease, name);
   if (key.db == kFriendOutboxDb) {
-    request = RowRequest::Of(RowRequest::Verb::kPutRow, {name.ns, name.rest, name.user});
+    request = RowRequest::Of(RowRequest::Operation::kPutRow, {name.ns, name.rest, name.user});
     request.row = FindFriendRow(keys, {name.ns, name.user, name.rest}).Mirrored();
   } else if (is_claimed_(name) && !InjectBug(Bug::kFreesWhileClaiming)) {
     return true;  // the claim queues the entry again when it ends
@@ -187,13 +187,13 @@ bool Outbox::Deliver(const RowKey& key) {
     Erase(key);
     return true;
   }
-  const auto answered = [this, key, far = request.slot()](const RowAnswer& answer) {
+  const auto answered = [this, key, remote = request.slot()](const RowAnswer& answer) {
     if (answer.verdict == RowAnswer::Verdict::kFull) return TellOfFullShard(key);
     Erase(key);
-    Settle(key, context_.Owns(far));
+    Settle(key, context_.Owns(remote));
   };
   calls_.Begin(DeliveryCallOf(key),
-               {.request = std::move(request), .answered = answered, .home = home});
+               {.request = std::move(request), .answered = answered, .owner_slot = owner_slot});
   return true;
 }
 

@@ -43,14 +43,14 @@ class Outbox {
   ///   precondition  this shard serves the user
   void ReleaseUnlessUsed(const RowName& name, WriteBatch& batch);
   /// Queues an entry for the next Step. Answers to its earlier requests are ignored.
-  void Note(RowKey key);
+  void Enqueue(RowKey key);
 
   // The reply to the current command.
 
   /// Makes the reply wait until a pair has no outbox entry. Precondition: as for PutPair.
   void Await(const FriendPair& pair);
   /// Asks a pair's owning slot to remove it, and makes the reply wait until both rows are gone.
-  void RemoveAtHome(const FriendPair& pair);
+  void RemoveAtOwner(const FriendPair& pair);
   /// Returns what the reply must wait for, or nullptr.
   [[nodiscard]] DeliveryPtr TakeDelivery() { return std::move(delivery_); }
   /// Whether any reply waits.
@@ -62,13 +62,13 @@ class Outbox {
   void Stop();
   /// Starts the calls for some entries. Returns whether more work is ready or a reply can be sent.
   bool Step();
-  [[nodiscard]] bool idle() const { return noted_.empty() && scans_.empty() && !has_settled_; }
+  [[nodiscard]] bool idle() const { return queued_.empty() && scans_.empty() && !has_settled_; }
 
  private:
   [[nodiscard]] Delivery& CurrentDelivery();
   void AddWaiter(RowKey key, std::weak_ptr<Delivery> delivery);
   [[nodiscard]] bool Deliver(const RowKey& key);
-  void AskHome(const RowKey& key);
+  void AskOwner(const RowKey& key);
   void Erase(const RowKey& key);
   void TellOfFullShard(const RowKey& key);
   void Settle(const RowKey& key, bool by_own_record);
@@ -76,11 +76,11 @@ class Outbox {
   RpcContext& context_;
   RowCalls& calls_;
   const IsClaimed is_claimed_;
-  std::deque<RowKey> noted_;
+  std::deque<RowKey> queued_;
   std::map<uint32_t, uint64_t> scans_;  // the cursors, by database
   DeliveryPtr delivery_;
   std::multimap<std::string, std::weak_ptr<Delivery>> waiters_;  // by the keys of entries
-  size_t removals_ = 0;                                          // open calls of RemoveAtHome
+  size_t removals_ = 0;                                          // open calls of RemoveAtOwner
   uint64_t last_removal_ = 0;
   bool has_settled_ = false;
 };

@@ -9,8 +9,8 @@
 
 namespace cloakroom {
 
-RowInbox::RowInbox(ShardRpc& context, Outbox& outbox, ArrivingValues& arriving)
-    : context_(context), outbox_(outbox), arriving_(arriving) {
+RowInbox::RowInbox(ShardRpc& context, Outbox& outbox, IncomingValues& incoming)
+    : context_(context), outbox_(outbox), incoming_(incoming) {
   context.transport.SetHandler(NodeMessageKind::kRowRequests, [this](const auto& message) {
     if (const auto requests = DecodeRowRequests(message.payload))
       for (const RowRequest& request : *requests) Answer(message.from, request);
@@ -22,7 +22,7 @@ void RowInbox::Answer(NodeId from, const RowRequest& request) {
   if (!request.only_asks() && !PassesFence(from, request.stamp)) return;
   RowAnswer answer = Execute(request);
   answer.stamp = request.stamp;
-  const bool promises = request.verb != RowRequest::Verb::kLookUp &&
+  const bool promises = request.operation != RowRequest::Operation::kLookUp &&
                         answer.verdict == RowAnswer::Verdict::kDone &&
                         !InjectBug(Bug::kAnswersBeforeSafe);
   context_.transport.Send(from, NodeMessageKind::kRowAnswers, Encode(answer),
@@ -49,15 +49,15 @@ RowAnswer RowInbox::Execute(const RowRequest& request) {
 }
 
 bool RowInbox::IsFull() const {
-  return context_.shard.budget().limited() && !context_.shard.MakeRoom();
+  return context_.shard.budget().limited() && !context_.shard.FreeMemory();
 }
 
 RowAnswer RowInbox::Fill(const RowRequest& request) {
   using Verdict = RowAnswer::Verdict;
   const Keyspace& keys = context_.keys();
   const FriendPair pair{request.ns, request.user, request.other};
-  switch (request.verb) {
-    case RowRequest::Verb::kClaim: {
+  switch (request.operation) {
+    case RowRequest::Operation::kClaim: {
       const RowKey index{kUniqueDb, request.other};
       const std::string_view holder = HolderOf(keys, index);
       if (holder == request.user) break;
@@ -66,25 +66,25 @@ RowAnswer RowInbox::Fill(const RowRequest& request) {
       index.Put(keys, request.user, batch_);
       break;
     }
-    case RowRequest::Verb::kRelease:
+    case RowRequest::Operation::kRelease:
       outbox_.Release(request.name(), batch_);
       break;
-    case RowRequest::Verb::kLookUp:
+    case RowRequest::Operation::kLookUp:
       return LookUp(request.name());
-    case RowRequest::Verb::kTakeValue:
-    case RowRequest::Verb::kHasReceipt:
-    case RowRequest::Verb::kDropReceipt:
-      return arriving_.Execute(request);
-    case RowRequest::Verb::kPutRow:
+    case RowRequest::Operation::kTakeValue:
+    case RowRequest::Operation::kHasReceipt:
+    case RowRequest::Operation::kDropReceipt:
+      return incoming_.Execute(request);
+    case RowRequest::Operation::kPutRow:
       if (request.row.state != FriendState::kNone && IsFull() &&
           FindFriendRow(keys, pair).state == FriendState::kNone)
         return {Verdict::kFull};
       PutFriendRow(keys, pair, request.row, batch_);
       break;
-    case RowRequest::Verb::kRemovePair:
+    case RowRequest::Operation::kRemovePair:
       outbox_.PutPair(pair, {}, batch_);
       break;
-    case RowRequest::Verb::kIsDelivered:
+    case RowRequest::Operation::kIsDelivered:
       if (Outbox::KeyOf(pair).Find(keys) != nullptr) return {Verdict::kLater};
       break;
   }

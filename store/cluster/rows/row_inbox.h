@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <map>
 
-#include "store/cluster/renames/arriving_values.h"
+#include "store/cluster/renames/incoming_values.h"
 #include "store/cluster/rows/outbox.h"
 #include "store/cluster/rpc/remote_calls.h"
 #include "store/cluster/rpc/row_message.h"
@@ -13,7 +13,7 @@ namespace cloakroom {
 /// Executes the requests of other shards, and drops those that a newer one may have overtaken.
 class RowInbox {
  public:
-  RowInbox(ShardRpc& context, Outbox& outbox, ArrivingValues& arriving);
+  RowInbox(ShardRpc& context, Outbox& outbox, IncomingValues& incoming);
 
   /// Called when this node has founded a new cluster, whose topology versions start over.
   void ForgetFence() { seen_version_ = 0; }
@@ -30,7 +30,7 @@ class RowInbox {
 
   ShardRpc& context_;
   Outbox& outbox_;
-  ArrivingValues& arriving_;
+  IncomingValues& incoming_;
   uint64_t seen_version_ = 0;         // the highest of any request
   std::map<NodeId, uint64_t> taken_;  // the highest number of each sender in that version
   WriteBatch batch_;

@@ -14,7 +14,7 @@ ShardRows::ShardRows(ShardRpc& rpc)
 void ShardRows::EndCommand(uint64_t client) {
   claims_.EndCommand(client);
   lookups_.EndCommand(client);
-  leaving_.EndCommand(client);
+  outgoing_.EndCommand(client);
   skipper_.EndCommand(client);
   scans_.erase(client);
   static_cast<void>(outbox_.TakeDelivery());  // a command that has failed leaves one
@@ -31,19 +31,19 @@ void ShardRows::OnTopologyChanged(const Topology& newest) {
   lookups_.OnTopologyChanged();
   context_.calls.OnTopologyChanged();
   outbox_.Rescan();
-  leaving_.Rescan();
+  outgoing_.Rescan();
 }
 
 void ShardRows::SetServing(bool serves) {
   if (std::exchange(serves_, serves) == serves) return;
   if (serves) {
     outbox_.Rescan();
-    return leaving_.Rescan();
+    return outgoing_.Rescan();
   }
   context_.calls.Clear();
   context_.transport.Clear();
   outbox_.Stop();
-  leaving_.Stop();
+  outgoing_.Stop();
   skipper_.Stop();
   claims_.Clear();
   lookups_.Clear();
@@ -59,7 +59,7 @@ bool ShardRows::Step(bool may_write) {
   claims_.Step();
   const bool delivers = outbox_.Step();
   const bool more = context_.Flush();
-  return arriving_.TakeNews() || delivers || skips || more;
+  return incoming_.TakeNews() || delivers || skips || more;
 }
 
 }  // namespace cloakroom

@@ -5,8 +5,8 @@
 #include <map>
 #include <optional>
 
-#include "store/cluster/renames/arriving_values.h"
-#include "store/cluster/renames/leaving_values.h"
+#include "store/cluster/renames/incoming_values.h"
+#include "store/cluster/renames/outgoing_values.h"
 #include "store/cluster/rows/id_skipper.h"
 #include "store/cluster/rows/outbox.h"
 #include "store/cluster/rows/row_inbox.h"
@@ -40,7 +40,7 @@ class ShardRows {
   [[nodiscard]] Outbox& outbox() { return outbox_; }
   [[nodiscard]] UniqueClaims& claims() { return claims_; }
   [[nodiscard]] UserLookups& lookups() { return lookups_; }
-  [[nodiscard]] LeavingValues& leaving() { return leaving_; }
+  [[nodiscard]] OutgoingValues& outgoing() { return outgoing_; }
   [[nodiscard]] IdSkipper& skipper() { return skipper_; }
   [[nodiscard]] UuidMaker& uuids() { return uuids_; }
   /// A client's scan state, kept across iterations until EndCommand. The handler defines the type.
@@ -51,7 +51,7 @@ class ShardRows {
   // For the server.
 
   /// Whether a reply waits for another shard, so that this node should stay the primary.
-  [[nodiscard]] bool is_awaited() const { return outbox_.is_awaited() || leaving_.is_awaited(); }
+  [[nodiscard]] bool is_awaited() const { return outbox_.is_awaited() || outgoing_.is_awaited(); }
   /// Called after RpcPeers has been updated to the slots of `newest`.
   void OnTopologyChanged(const Topology& newest);
   /// Sets whether this node is a primary that may change the state.
@@ -71,9 +71,9 @@ class ShardRows {
   ShardRpc& context_;
   RowCalls calls_;
   Outbox outbox_;
-  LeavingValues leaving_{context_, calls_};
-  ArrivingValues arriving_{context_, leaving_};
-  RowInbox inbox_{context_, outbox_, arriving_};
+  OutgoingValues outgoing_{context_, calls_};
+  IncomingValues incoming_{context_, outgoing_};
+  RowInbox inbox_{context_, outbox_, incoming_};
   UniqueClaims claims_{context_, calls_, outbox_};
   UserLookups lookups_{context_, calls_};
   IdSkipper skipper_{context_};

@@ -56,13 +56,13 @@ Result<bool> UniqueClaims::ClaimHere(const RowKey& user, std::span<const UniqueV
     if (other.user.empty() || other.user == name.user) continue;
     const RowKey holder = UserKey(other.ns, other.user);
     if (!context_.Serves(holder.slot())) return false;
-    if (IsClaimed(other) && !InjectBug(Bug::kAskerFrees)) return false;
+    if (IsClaimed(other) && !InjectBug(Bug::kStealsClaimedValue)) return false;
     if (UserRow::At(keys, holder).MayHave(other.ns, other.rest)) return Taken(value, other.user);
   }
   for (const UniqueValue& value : values) {
     if (HolderOf(keys, value.index) != name.user) value.index.Put(keys, name.user, batch);
     if (keys.Size(kUserOutboxDb) > 0)  // the value may have been given up a moment ago
-      outbox_.Note(RowKey::Of(kUserOutboxDb, {name.ns, name.user, value.index.bytes}));
+      outbox_.Enqueue(RowKey::Of(kUserOutboxDb, {name.ns, name.user, value.index.bytes}));
   }
   return true;
 }
@@ -71,42 +71,42 @@ void UniqueClaims::ClaimNext(Lock& lock) {
   DCHECK(context_.Owns(lock.user.slot()));  // the next owner does not know of the lock
   if (lock.asked == lock.values.size()) return End(lock, {});
   const RowName name = lock.NameOf(lock.asked++);
-  outbox_.Note(RowKey::Of(kUserOutboxDb, name));
-  Ask(lock, RowRequest::Of(RowRequest::Verb::kClaim, name));
+  outbox_.Enqueue(RowKey::Of(kUserOutboxDb, name));
+  Ask(lock, RowRequest::Of(RowRequest::Operation::kClaim, name));
 }
 
 void UniqueClaims::Ask(Lock& lock, RowRequest request, bool pauses_first) {
   auto answered = [this, &lock, request](const RowAnswer& answer) {
     OnAnswer(lock, request, answer);
   };
-  calls_.Begin(
-      ClaimCallOf(lock.user),
-      {.request = std::move(request),
-       .answered = std::move(answered),
-       .home = InjectBug(Bug::kClaimSurvivesMove) ? std::nullopt : std::optional(lock.user.slot()),
-       .until_us = lock.until_us,
-       .pauses_first = pauses_first});
+  calls_.Begin(ClaimCallOf(lock.user),
+               {.request = std::move(request),
+                .answered = std::move(answered),
+                .owner_slot = InjectBug(Bug::kClaimSurvivesMove) ? std::nullopt
+                                                                 : std::optional(lock.user.slot()),
+                .until_us = lock.until_us,
+                .pauses_first = pauses_first});
 }
 
 void UniqueClaims::OnAnswer(Lock& lock, const RowRequest& request, const RowAnswer& answer) {
-  using Verb = RowRequest::Verb;
+  using Operation = RowRequest::Operation;
   const RowName name = lock.NameOf(lock.asked - 1);
   switch (answer.verdict) {
     case RowAnswer::Verdict::kDone:
-      if (request.verb == Verb::kClaim) return ClaimNext(lock);
+      if (request.operation == Operation::kClaim) return ClaimNext(lock);
       return End(lock, Taken(lock.values[lock.asked - 1], request.user));
     case RowAnswer::Verdict::kTaken:
-      return Ask(lock, RowRequest::Of(Verb::kLookUp, {name.ns, answer.text, name.rest}));
+      return Ask(lock, RowRequest::Of(Operation::kLookUp, {name.ns, answer.text, name.rest}));
     case RowAnswer::Verdict::kLacks:  // the holder's shard frees the entry
-      return Ask(lock, RowRequest::Of(Verb::kClaim, name), true);
+      return Ask(lock, RowRequest::Of(Operation::kClaim, name), true);
     case RowAnswer::Verdict::kFull:
       return End(lock, Fail(Code::kNoMemory, ""));
     case RowAnswer::Verdict::kLater:
     case RowAnswer::Verdict::kRefused:
     case RowAnswer::Verdict::kLocked:
-    case RowAnswer::Verdict::kSilent:
+    case RowAnswer::Verdict::kTimedOut:
     case RowAnswer::Verdict::kUnsent:
-      return End(lock, OtherShardIsSilent());
+      return End(lock, OtherShardUnreachable());
   }
 }
 
@@ -148,9 +148,9 @@ bool UniqueClaims::LogOpenClaims() {
 void UniqueClaims::Step() {
   std::erase_if(ended_, [this](const std::string& user) {
     const auto lock = locks_.find(user);
-    const uint32_t home = lock->second.user.slot();
-    if (context_.Owns(home) != context_.Serves(home)) return false;
-    if (context_.Owns(home)) Unlock(lock->second);
+    const uint32_t owner_slot = lock->second.user.slot();
+    if (context_.Owns(owner_slot) != context_.Serves(owner_slot)) return false;
+    if (context_.Owns(owner_slot)) Unlock(lock->second);
     locks_.erase(lock);
     return true;
   });
@@ -166,7 +166,7 @@ void UniqueClaims::Unlock(Lock& lock) {
     if (!row.Has(name.ns, name.rest) && context_.MayLog())
       outbox_.ReleaseUnlessUsed(name, batch);
     else
-      outbox_.Note(RowKey::Of(kUserOutboxDb, name));
+      outbox_.Enqueue(RowKey::Of(kUserOutboxDb, name));
   }
   context_.shard.Commit(batch);
   context_.woken.insert(lock.waiting.begin(), lock.waiting.end());

@@ -11,7 +11,7 @@ std::string LookupCallOf(uint64_t client) { return 'f' + std::to_string(client);
 }  // namespace
 
 const RowAnswer* UserLookups::Find(uint64_t client, const RowName& name) {
-  RowRequest request = RowRequest::Of(RowRequest::Verb::kLookUp, name);
+  RowRequest request = RowRequest::Of(RowRequest::Operation::kLookUp, name);
   Lookup& lookup = lookups_[client];
   if (lookup.request == request) return lookup.answer ? &*lookup.answer : nullptr;
   lookup = {request};

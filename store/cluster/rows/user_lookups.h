@@ -14,7 +14,7 @@ class UserLookups {
   UserLookups(RpcContext& context, RowCalls& calls) : context_(context), calls_(calls) {}
 
   /// Requests a user's row from its shard, provided that it has the indexed value `name.rest`.
-  ///   returns  kDone, kLacks or kSilent. nullptr: the client is woken, and calls this again
+  ///   returns  kDone, kLacks or kTimedOut. nullptr: the client is woken, and calls this again
   [[nodiscard]] const RowAnswer* Find(uint64_t client, const RowName& name);
   /// Called when a client's command ends for any reason.
   void EndCommand(uint64_t client);

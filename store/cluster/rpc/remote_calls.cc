@@ -58,7 +58,7 @@ void RemoteCalls::OnTopologyChanged() {
     its.pause_us = 0;
     if (its.call.execute_here) Renumber(open);
     Schedule(open, 0);
-    if (its.call.home && !context_.Owns(*its.call.home)) Extract(open);
+    if (its.call.owner_slot && !context_.Owns(*its.call.owner_slot)) Extract(open);
   }
 }
 
@@ -97,7 +97,7 @@ void RemoteCalls::Step() {
 void RemoteCalls::Advance(Calls::iterator open) {
   Open& its = open->second;
   const Call& call = its.call;
-  const bool may_act = !call.home || (context_.Serves(*call.home) && context_.MayLog());
+  const bool may_act = !call.owner_slot || (context_.Serves(*call.owner_slot) && context_.MayLog());
   if (its.reply && may_act) return Deliver(open, *its.reply);
   if (call.until_us.value_or(INT64_MAX) <= context_.NowUs())
     return Extract(open).mapped().call.on_timeout(its.was_sent);

@@ -31,7 +31,7 @@ class RemoteCalls {
     std::function<CallStatus(std::string_view reply)> on_reply;
     /// The local slot on whose behalf the call is made. The call pauses while that slot is not
     /// writable, so `on_reply` may write to it. If the slot moves away, no callback runs.
-    std::optional<uint32_t> home{};
+    std::optional<uint32_t> owner_slot{};
     /// The deadline, at which `on_timeout` is called. No value: retry forever.
     std::optional<int64_t> until_us{};
     std::function<void(bool was_sent)> on_timeout{};
@@ -72,7 +72,7 @@ class RemoteCalls {
     int64_t retry_us = kRetryFirstUs;  // how long the next attempt waits for its reply
     int64_t pause_us = 0;              // the length of the last pause
     bool was_sent = false;
-    std::optional<std::string> reply{};  // kept while `call.home` is not writable
+    std::optional<std::string> reply{};  // kept while `call.owner_slot` is not writable
   };
   using Calls = std::map<std::string, Open>;
 

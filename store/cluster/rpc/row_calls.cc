@@ -32,7 +32,9 @@ void RowCalls::Begin(const std::string& name, Call call) {
     return answer.verdict == kFull && !its->until_us ? CallStatus::kPending : CallStatus::kDone;
   };
   const auto on_timeout = [its](bool sent) {
-    its->answered({!sent && its->request.verb == RowRequest::Verb::kTakeValue ? kUnsent : kSilent});
+    its->answered({!sent && its->request.operation == RowRequest::Operation::kTakeValue
+                       ? kUnsent
+                       : kTimedOut});
   };
   const bool writes = !its->request.only_asks() && !InjectBug(Bug::kSendsBeforeSafe);
   rpc_.calls.Start(name, {.slot = its->request.slot(),
@@ -40,7 +42,7 @@ void RowCalls::Begin(const std::string& name, Call call) {
                           .payload = payload,
                           .send_after = writes ? AckLevel::kSafe : AckLevel::kMemory,
                           .on_reply = on_reply,
-                          .home = its->home,
+                          .owner_slot = its->owner_slot,
                           .until_us = its->until_us,
                           .on_timeout = on_timeout,
                           .pauses_first = its->pauses_first,

@@ -18,7 +18,7 @@ class RowCalls {
     RowRequest request;
     /// Never receives kLater. An answer ends the call, except for kFull without `until_us`.
     std::function<void(const RowAnswer& answer)> answered;
-    std::optional<uint32_t> home{};
+    std::optional<uint32_t> owner_slot{};
     std::optional<int64_t> until_us{};
     bool pauses_first = false;
   };

@@ -50,17 +50,18 @@ ValueOffer ReadOffer(ByteReader& in) {
 }  // namespace
 
 uint32_t RowRequest::slot() const {
-  if (verb == Verb::kClaim || verb == Verb::kRelease || is_of_value()) return SlotOf(other);
-  return SlotIn(verb == Verb::kLookUp ? kUsersDb : kFriendsDb, SlotOf(user));
+  if (operation == Operation::kClaim || operation == Operation::kRelease || is_of_value())
+    return SlotOf(other);
+  return SlotIn(operation == Operation::kLookUp ? kUsersDb : kFriendsDb, SlotOf(user));
 }
 
 std::string Encode(const RowRequest& request) {
   std::string out =
-      BeginRowItem(request.stamp, static_cast<uint8_t>(request.verb), request.row.since);
+      BeginRowItem(request.stamp, static_cast<uint8_t>(request.operation), request.row.since);
   AppendVarint(out, static_cast<uint64_t>(request.row.state));
   for (const std::string* const text : {&request.ns, &request.user, &request.other})
     AppendSized(out, *text);
-  if (request.verb == RowRequest::Verb::kTakeValue) AppendOffer(out, request.offer);
+  if (request.operation == RowRequest::Operation::kTakeValue) AppendOffer(out, request.offer);
   return out;
 }
 
@@ -75,14 +76,15 @@ Result<std::vector<RowRequest>> DecodeRowRequests(std::string_view bytes) {
   for (ByteReader in(bytes); in.left() > 0;) {
     RowRequest& request = requests.emplace_back();
     request.stamp = {in.Varint(), in.Varint()};
-    request.verb = ReadBetween(in, RowRequest::Verb::kClaim, RowRequest::Verb::kDropReceipt);
+    request.operation =
+        ReadBetween(in, RowRequest::Operation::kClaim, RowRequest::Operation::kDropReceipt);
     request.row.since = ReadBetween<TimeMs>(in, 0, kDeadlineMax);
     request.row.state = ReadBetween(in, FriendState::kNone, FriendState::kReceived);
     for (std::string* const text : {&request.ns, &request.user, &request.other}) {
       *text = in.Sized();
       if (text->empty() != (request.is_of_value() && text != &request.other)) in.Fail();
     }
-    if (request.verb == RowRequest::Verb::kTakeValue) request.offer = ReadOffer(in);
+    if (request.operation == RowRequest::Operation::kTakeValue) request.offer = ReadOffer(in);
     if (!in.ok()) return Fail(Code::kDamaged, "a malformed request about rows");
   }
   return requests;

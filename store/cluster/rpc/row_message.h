@@ -45,7 +45,7 @@ struct ValueOffer {
 };
 
 struct RowRequest {
-  enum class Verb : uint8_t {
+  enum class Operation : uint8_t {
     // `other` is the key of an index entry.
     kClaim = 1,    // point the entry at the user, unless another user has it
     kRelease = 2,  // delete the entry if it points at the user
@@ -60,7 +60,7 @@ struct RowRequest {
     kDropReceipt = 9,  // delete the receipt
   };
 
-  Verb verb{};
+  Operation operation{};
   std::string ns{};
   std::string user{};
   std::string other{};
@@ -68,16 +68,16 @@ struct RowRequest {
   RowStamp stamp{};
   ValueOffer offer{};  // kTakeValue
 
-  [[nodiscard]] static RowRequest Of(Verb verb, const RowName& name) {
-    return {verb, std::string(name.ns), std::string(name.user), std::string(name.rest)};
+  [[nodiscard]] static RowRequest Of(Operation kind, const RowName& name) {
+    return {kind, std::string(name.ns), std::string(name.user), std::string(name.rest)};
   }
   [[nodiscard]] RowName name() const { return {ns, user, other}; }
   /// The slot whose owner executes the request.
   [[nodiscard]] uint32_t slot() const;
-  [[nodiscard]] bool is_of_value() const { return verb >= Verb::kTakeValue; }
+  [[nodiscard]] bool is_of_value() const { return operation >= Operation::kTakeValue; }
   /// Whether the request is a query, which is safe to execute late or out of order.
   [[nodiscard]] bool only_asks() const {
-    return verb == Verb::kLookUp || verb == Verb::kIsDelivered;
+    return operation == Operation::kLookUp || operation == Operation::kIsDelivered;
   }
 
   friend bool operator==(const RowRequest&, const RowRequest&) = default;
@@ -93,8 +93,8 @@ struct RowAnswer {
     kRefused = 5,  // kTakeValue: `text` is the error for the client
     kLocked = 6,   // kTakeValue: the target is the locked source of another rename
     // Local outcomes, which are never sent.
-    kSilent = 7,  // timed out
-    kUnsent = 8,  // kTakeValue: timed out before any request was sent
+    kTimedOut = 7,  // timed out
+    kUnsent = 8,    // kTakeValue: timed out before any request was sent
   };
 
   Verdict verdict{};

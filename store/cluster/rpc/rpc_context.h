@@ -59,11 +59,12 @@ struct RpcContext {
   [[nodiscard]] bool MayLog(uint64_t value_bytes = 0) const {
     const uint64_t bytes = value_bytes + (32 << 10);
     return (may_write || InjectBug(Bug::kLogsWhilePaused)) && shard.durability().CanAccept(bytes) &&
-           (shard.HasLogRoom(bytes) || shard.durability().MakeLogRoom(bytes) == LogRoom::kYes);
+           (shard.HasLogSpace(bytes) ||
+            shard.durability().ReserveLogSpace(bytes) == LogSpace::kYes);
   }
   /// Expedites all changes so far to `level`. Returns the record to pass to Shard::HasReached.
   [[nodiscard]] uint64_t Await(AckLevel level, SyncFor waiter = SyncFor::kReply) const {
-    if (level == AckLevel::kSafe) shard.HurryToSafe(shard.last_change(), waiter);
+    if (level == AckLevel::kSafe) shard.ExpediteSafe(shard.last_change(), waiter);
     if (level == AckLevel::kReplicas) shard.replica_acks().Await(shard.last_change());
     return shard.last_change();
   }
@@ -78,7 +79,7 @@ struct RpcContext {
 };
 
 /// The error for a command that timed out on another shard and changed nothing.
-[[nodiscard]] inline tl::unexpected<Error> OtherShardIsSilent() {
+[[nodiscard]] inline tl::unexpected<Error> OtherShardUnreachable() {
   return Fail(Code::kVerbatim,
               "TRYAGAIN Another shard has not answered within 5 seconds: nothing was changed");
 }

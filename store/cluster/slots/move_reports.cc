@@ -23,8 +23,8 @@ uint64_t MoveReports::RateBy(uint64_t sent_bytes) {
 
 std::vector<SlotsReport> MoveReports::Newest() const {
   std::vector<SlotsReport> reports;
-  for (const auto& [shard, heard] : heard_)
-    if (clock_.MonotonicUs() - heard.first <= kLatelyUs) reports.push_back(heard.second);
+  for (const auto& [shard, received] : received_)
+    if (clock_.MonotonicUs() - received.first <= kLatelyUs) reports.push_back(received.second);
   return reports;
 }
 

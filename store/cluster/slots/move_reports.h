@@ -21,14 +21,14 @@ class MoveReports {
   /// The recent rate in bytes per second, given the total sent since the process started.
   [[nodiscard]] uint64_t RateBy(uint64_t sent_bytes);
 
-  void Take(const SlotsReport& report) { heard_[report.from] = {clock_.MonotonicUs(), report}; }
+  void Take(const SlotsReport& report) { received_[report.from] = {clock_.MonotonicUs(), report}; }
   /// The newest report of each shard that has reported recently.
   [[nodiscard]] std::vector<SlotsReport> Newest() const;
 
  private:
   Clock& clock_;
   std::deque<std::pair<int64_t, uint64_t>> sent_;  // report times, and the bytes sent until then
-  std::map<ShardId, std::pair<int64_t, SlotsReport>> heard_;
+  std::map<ShardId, std::pair<int64_t, SlotsReport>> received_;
 };
 
 }  // namespace cloakroom

@@ -71,7 +71,7 @@ void OpSink::PutSessionPart(const StatePart& part) {
 }
 
 void OpSink::PutSession(const SessionKey& key) {
-  if (keys_.sessions().had_store_forms())
+  if (keys_.sessions().used_store_features())
     for (const std::string& bytes : EndedOfToken(keys_.sessions(), key, now_))
       if (const EndedSession record = ViewEnded(bytes); record.key == key) Add(out_, record);
   if (!keys_.sessions().PlaceOf(key, now_, slots_, placed_)) return;
@@ -82,8 +82,8 @@ void OpSink::PutSession(const SessionKey& key) {
   const Entry& entry = *keys_.sessions().table().Find(key.ref());
   if (entry.type() != ValueType::kSession) return;
   const SessionView session = keys_.sessions().View(entry);
-  for (size_t i = 0; i < session.spent_count(); ++i) {
-    placed_.op.key = session.spent_key(i);
+  for (size_t i = 0; i < session.rotated_count(); ++i) {
+    placed_.op.key = session.rotated_key(i);
     if (slots_[placed_.op.key.slot()]) Add(out_, placed_.op);
   }
 }

@@ -26,7 +26,7 @@ bool NeedsOrigin(const Topology& topology) {
 }
 
 /// What a recovery takes from the origin of shard `self`.
-auto FactsOfOrigin(const Topology& origin, ShardId self) {
+auto OriginInfo(const Topology& origin, ShardId self) {
   SlotSet arrived;
   for (const TopologyShard& shard : origin.shards)
     if (shard.transfer.to != kNoShard) arrived |= SlotsOf(origin, shard.transfer);
@@ -59,7 +59,7 @@ void WriteOrigin(Shard& shard, ShardId self, const Topology& newest,
   for (TopologyShard& each : origin.shards)
     if (each.transfer.to != self || !is_whole(each.id)) each.transfer = {};
   const Result<TopologyDocumentPtr> written = DecodeTopology(std::string(shard.keys().origin()));
-  if (written && FactsOfOrigin((*written)->topology, self) == FactsOfOrigin(origin, self) &&
+  if (written && OriginInfo((*written)->topology, self) == OriginInfo(origin, self) &&
       !LacksEndedMoves((*written)->topology, newest))
     return;
   const Result<TopologyDocumentPtr> document = EncodeTopology(std::move(origin));

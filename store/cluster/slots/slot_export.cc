@@ -32,12 +32,12 @@ SlotExport::SlotExport(const RpcContext& context, const Options& options, Send s
       sender_(shard_.keys(), options_.slots, options.hash_seed, options.with_policies),
       first_repeat_us_(kFirstRepeatUs),
       hold_max_us_(kHoldFirstUs),
-      heard_us_(clock_.MonotonicUs()) {}
+      last_contact_us_(clock_.MonotonicUs()) {}
 
 bool SlotExport::Step(int64_t slice_us, FunctionRef<bool()> may_hold, MovePace& pace) {
   const int64_t began_us = clock_.MonotonicUs();
-  if (!sent_.empty() && began_us - heard_us_ > kRepeatUs) SendAgain();
-  if (!sent_.empty() && first_repeat_us_ != 0 && began_us - heard_us_ > first_repeat_us_) {
+  if (!sent_.empty() && began_us - last_contact_us_ > kRepeatUs) SendAgain();
+  if (!sent_.empty() && first_repeat_us_ != 0 && began_us - last_contact_us_ > first_repeat_us_) {
     first_repeat_us_ *= 2;
     send_(sent_.front().payload);
   }
@@ -61,7 +61,7 @@ void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
   const int64_t now_us = clock_.MonotonicUs();
   if (!holds_) {
     // If the other shard lacked its replicas, clients would wait in vain.
-    const bool keeps_up = IsSafeSoFar() && last_ > 0 && unsent_.empty();
+    const bool keeps_up = IsStillSafe() && last_ > 0 && unsent_.empty();
     const bool few = sender_.walked() && sender_.waiting() <= FewChanges();
     if (!few || !keeps_up || now_us < held_us_ || shard_.keys().sessions().IsFreeingRevoked() ||
         !may_hold())
@@ -82,20 +82,20 @@ void SlotExport::HoldOrRelease(FunctionRef<bool()> may_hold) {
 
 /// Whether neither shard can lose what was sent. One record may change two slots, as a login does.
 /// If this shard lost it after one of them has left, half of it would stay.
-bool SlotExport::IsSafeSoFar() const {
+bool SlotExport::IsStillSafe() const {
   return safe_ >= awaited_ && shard_.HasReached(AckLevel::kSafe, record_);
 }
 
 bool SlotExport::is_safe() const {
-  return holds_ && IsSafeSoFar() && unsent_.empty() &&
-         (sender_.IsLevel() || InjectBug(Bug::kDropsLastChanges));
+  return holds_ && IsStillSafe() && unsent_.empty() &&
+         (sender_.IsCaughtUp() || InjectBug(Bug::kDropsLastChanges));
 }
 
 bool SlotExport::SendNext(MovePace& pace) {
   if (unsent_.empty()) {
     if (sender_.is_void() || (holds_ && InjectBug(Bug::kDropsLastChanges))) return false;
     // Few changes gather until the other shard has all the rest. Then the slots can be held.
-    const size_t gathered = !holds_ && !IsSafeSoFar() ? FewChanges() : 0;
+    const size_t gathered = !holds_ && !IsStillSafe() ? FewChanges() : 0;
     if (sender_.walked() && sender_.waiting() <= gathered && last_ > 0) return false;
     batch_.Clear();
     filled_ = shard_.now();
@@ -111,14 +111,15 @@ void SlotExport::SendPiece() {
   const std::string_view piece = unsent_.substr(0, kPieceBytesMax);
   unsent_.remove_prefix(piece.size());
   sent_bytes_ += piece.size();
-  if (sent_.empty()) heard_us_ = clock_.MonotonicUs();  // the other shard had nothing to answer
+  if (sent_.empty())
+    last_contact_us_ = clock_.MonotonicUs();  // the other shard had nothing to answer
   ++last_;
   // Expiry and eviction go on in held slots, and would keep the hold from ever ending.
   if (!is_complete_) {
     awaited_ = last_;
     const SyncFor waiter = holds_ ? SyncFor::kReply : SyncFor::kBackground;
     record_ = sender_.walked() ? context_.Await(AckLevel::kSafe, waiter) : shard_.last_change();
-    is_complete_ = holds_ && unsent_.empty() && sender_.IsLevel();
+    is_complete_ = holds_ && unsent_.empty() && sender_.IsCaughtUp();
   }
   sent_.push_back({last_, Encode(SlotsMessage{.attempt = options_.attempt,
                                               .sequence = last_,
@@ -132,7 +133,7 @@ void SlotExport::SendPiece() {
 }
 
 void SlotExport::SendAgain() {
-  heard_us_ = clock_.MonotonicUs();
+  last_contact_us_ = clock_.MonotonicUs();
   for (const Sent& each : sent_) send_(each.payload);
 }
 
@@ -141,13 +142,13 @@ void SlotExport::Answered(const SlotsAnswer& answer) {
   first_repeat_us_ = 0;
   full_ = answer.state == SlotsAnswer::State::kFull;
   if (answer.state == SlotsAnswer::State::kAnew) failed_ = true;
-  if (answer.safe > safe_) heard_us_ = clock_.MonotonicUs();
+  if (answer.safe > safe_) last_contact_us_ = clock_.MonotonicUs();
   safe_ = std::max(safe_, InjectBug(Bug::kMovesBeforeCopiesHaveIt) ? answer.taken : answer.safe);
   // The answer that tells what is safe may be lost. So the newest message is repeated until then.
   const uint64_t done = safe_ < last_ ? std::min(answer.taken, last_ - 1) : answer.taken;
   while (!sent_.empty() && sent_.front().sequence <= done) {
     sent_.pop_front();
-    heard_us_ = clock_.MonotonicUs();
+    last_contact_us_ = clock_.MonotonicUs();
   }
 }
 

@@ -65,7 +65,7 @@ class SlotExport {
     std::string payload;
   };
   [[nodiscard]] bool SendNext(MovePace& pace);
-  [[nodiscard]] bool IsSafeSoFar() const;
+  [[nodiscard]] bool IsStillSafe() const;
   [[nodiscard]] size_t FewChanges() const;
   void SendPiece();
   void SendAgain();
@@ -88,7 +88,7 @@ class SlotExport {
   uint64_t record_ = 0;               // the last change of this shard when that message was sent
   int64_t first_repeat_us_;           // the delay before resending message 1; 0: it was answered
   int64_t hold_max_us_;               // how long the next hold may last
-  int64_t heard_us_ = 0;              // when the receiver last made progress
+  int64_t last_contact_us_ = 0;       // when the receiver last made progress
   int64_t held_us_ = 0;               // when the hold began, or when the next one may begin
   std::optional<int64_t> behind_us_;  // since when only new writes have delayed completion
   int haste_ = 0;

@@ -76,11 +76,12 @@ bool SlotImports::HasMemoryFor(size_t bytes) {
     recent_us_ += span_us;
   }
   const uint64_t unmeasured = recent_bytes_[0] + recent_bytes_[1];
-  const bool has_room =
-      shard_.Measure().HasRoomFor(2 * bytes + unmeasured + shard_.budget().limit() / kFreePart);
+  const bool has_capacity =
+      shard_.Measure().HasCapacityFor(2 * bytes + unmeasured + shard_.budget().limit() / kFreePart);
   // Values arrive plain, and may fit only compressed.
-  if (std::exchange(had_room_, has_room) && !has_room) shard_.keys().compressor().Hurry();
-  return has_room;
+  if (std::exchange(had_capacity_, has_capacity) && !has_capacity)
+    shard_.keys().compressor().Hurry();
+  return has_capacity;
 }
 
 void SlotImports::Take(NodeId from, const SlotsMessage& message) {
@@ -130,7 +131,7 @@ bool SlotImports::Step(std::optional<int64_t> until_us, bool has_replicas) {
     }
     if (!import.queue.empty() && ready && import.state != SlotsAnswer::State::kFull) more = true;
     // The nodes of a shard that leaves may be the replicas that this one lacks.
-    if (has_replicas || topology_.FindShard(shard)->leaves) NoteSafe(import);
+    if (has_replicas || topology_.FindShard(shard)->leaves) RecordSafe(import);
     if (!std::exchange(import.answers, false)) continue;
     DCHECK(import.safe <= import.taken);
     answer_(import.from,
@@ -167,7 +168,7 @@ void SlotImports::SetWhole(Import& import, bool is_whole) {
   if (std::exchange(import.is_whole, is_whole) != is_whole) whole_changed_();
 }
 
-void SlotImports::NoteSafe(Import& import) {
+void SlotImports::RecordSafe(Import& import) {
   const uint64_t safe = shard_.Reached(ImportLevel());
   while (!import.records.empty() && import.records.front().second <= safe) {
     import.safe = import.records.front().first;

@@ -91,7 +91,7 @@ class SlotImports final : public ChangeObserver {
   [[nodiscard]] bool ApplyOp(const Import& import, const Op& op, TimeMs shift);
   [[nodiscard]] bool WaitsForAnother(ShardId from) const;
   void SetWhole(Import& import, bool is_whole);
-  void NoteSafe(Import& import);
+  void RecordSafe(Import& import);
   void Spoil(uint32_t slot);
   void SpoilAll();
   void CountSlots();
@@ -112,7 +112,7 @@ class SlotImports final : public ChangeObserver {
   WriteBatch batch_;
   std::array<uint64_t, 2> recent_bytes_{};  // applied since recent_us_, and in the span before it
   int64_t recent_us_ = 0;
-  bool had_room_ = true;  // the last result of HasMemoryFor
+  bool had_capacity_ = true;  // the last result of HasMemoryFor
 };
 
 }  // namespace cloakroom

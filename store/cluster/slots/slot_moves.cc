@@ -113,7 +113,7 @@ bool SlotMoves::ChangeTransfer(Topology& next) {
   bool changes = false;
   SlotTransfer& transfer = own->transfer;
   // An earlier proposal to hand the slots over has lost against the topology that began the rest.
-  if (SlotRest::IsOn(next) ||
+  if (MigrationPause::IsOn(next) ||
       (HasRestoreMark(shard_.keys()) && !InjectBug(Bug::kRestoreLetsSlotsMove))) {
     transfer.slots.clear();
     return std::exchange(transfer.to, kNoShard) != kNoShard;

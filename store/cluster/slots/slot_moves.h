@@ -10,12 +10,12 @@
 #include "store/base/slot_set.h"
 #include "store/cluster/failover/cluster_member.h"
 #include "store/cluster/rpc/rpc_context.h"
+#include "store/cluster/slots/migration_pause.h"
 #include "store/cluster/slots/move_pace.h"
 #include "store/cluster/slots/move_reports.h"
 #include "store/cluster/slots/slot_export.h"
 #include "store/cluster/slots/slot_imports.h"
 #include "store/cluster/slots/slot_plan.h"
-#include "store/cluster/slots/slot_rest.h"
 #include "store/cluster/slots/slot_sweeper.h"
 
 namespace cloakroom {
@@ -98,7 +98,7 @@ class SlotMoves {
   };
   MovePace pace_;
   MoveReports reports_;
-  SlotRest rest_;
+  MigrationPause rest_;
   SlotSweeper sweeper_;
   SlotImports imports_;
   SlotPlan plan_;

@@ -36,10 +36,10 @@ uint64_t MemoryOf(const Topology& topology, const TopologyShard& shard) {
 
 bool GetsSlots(const Topology& topology, const TopologyShard& shard, bool has_slots) {
   if (shard.leaves || shard.weight == 0) return false;
-  const auto in_step =
+  const auto in_sync =
       static_cast<size_t>(std::count_if(shard.replicas.begin(), shard.replicas.end(),
-                                        [](const ShardReplica& copy) { return copy.in_step; }));
-  return has_slots || in_step >= ShardRules::Of(topology).replication_factor();
+                                        [](const ShardReplica& copy) { return copy.in_sync; }));
+  return has_slots || in_sync >= ShardRules::Of(topology).replication_factor();
 }
 
 /// Gives `shard` those of `slots` that are among the kSlotCount from `first` on.
@@ -152,7 +152,7 @@ Topology ForecastGrowth(Topology topology, size_t count) {
     // New nodes first cancel the removal of departing shards.
     if (count > 0 && std::exchange(shard.leaves, false)) --count;
     // Every shard counts as ready for slots.
-    for (ShardReplica& replica : shard.replicas) replica.in_step = true;
+    for (ShardReplica& replica : shard.replicas) replica.in_sync = true;
     while (!shard.replicas.empty() && shard.replicas.size() < replicas)
       shard.replicas.push_back(shard.replicas.front());
     if (shard.transfer.to != kNoShard)
@@ -167,7 +167,7 @@ Topology ForecastGrowth(Topology topology, size_t count) {
   return topology;
 }
 
-Result<void> CheckRoom(const Topology& topology, const std::map<ShardId, NodeMemory>& memory) {
+Result<void> CheckCapacity(const Topology& topology, const std::map<ShardId, NodeMemory>& memory) {
   constexpr double kMib = 1 << 20;
   const auto memory_of = [&memory](ShardId shard) {
     const auto found = memory.find(shard);
@@ -185,12 +185,12 @@ Result<void> CheckRoom(const Topology& topology, const std::map<ShardId, NodeMem
   for (const auto& [shard, gain_mib] : gains_mib) {
     const auto limit_mib = static_cast<double>(MemoryOf(topology, *topology.FindShard(shard)));
     const double used_mib = static_cast<double>(memory_of(shard).used_bytes) / kMib;
-    const double room_mib = std::max(limit_mib - limit_mib / kFreePart - used_mib, 0.0);
-    if (limit_mib > 0 && gain_mib > room_mib)
+    const double free_mib = std::max(limit_mib - limit_mib / kFreePart - used_mib, 0.0);
+    if (limit_mib > 0 && gain_mib > free_mib)
       return Fail(Code::kUnavailable,
                   "the data does not fit: shard {} would get {:.1f} MiB, and has memory for {:.1f} "
                   "MiB more. Add nodes or raise maxmemory first",
-                  shard, gain_mib, room_mib);
+                  shard, gain_mib, free_mib);
   }
   return {};
 }

@@ -7,7 +7,7 @@
 
 #include "store/base/function_ref.h"
 #include "store/base/result.h"
-#include "store/cluster/failover/memory_survey.h"
+#include "store/cluster/failover/memory_scan.h"
 #include "store/cluster/ring/rebalance_plan.h"
 #include "store/cluster/topology/topology.h"
 
@@ -42,8 +42,8 @@ inline constexpr uint64_t kFreePart = 10;
 /// equally large.
 ///   memory  the usage of each primary. An unlisted shard counts as empty
 ///   errors  kUnavailable  the message names a shard, its incoming size, and its capacity
-[[nodiscard]] Result<void> CheckRoom(const Topology& topology,
-                                     const std::map<ShardId, NodeMemory>& memory);
+[[nodiscard]] Result<void> CheckCapacity(const Topology& topology,
+                                         const std::map<ShardId, NodeMemory>& memory);
 
 /// Chooses the slots that a shard hands over, according to the cluster's SlotPlacement.
 class SlotPlan {

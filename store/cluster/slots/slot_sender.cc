@@ -78,7 +78,7 @@ void SlotSender::SendDeadline(const std::string& name, TimeMs now, CopySink& sin
   out.SetDeadline(part.db, key, finishing_ ? entry->deadline() : kNoDeadline);
 }
 
-bool SlotSender::IsLevel() const {
+bool SlotSender::IsCaughtUp() const {
   return walked() && waiting() == 0 && !keys_.sessions().IsFreeingRevoked();
 }
 

@@ -33,7 +33,7 @@ class SlotSender {
   [[nodiscard]] bool walked() const { return !copier_.walking(); }
   /// Whether there is nothing to send at the moment. Revoked sessions are sent as their memory is
   /// freed.
-  [[nodiscard]] bool IsLevel() const;
+  [[nodiscard]] bool IsCaughtUp() const;
   /// Whether the copy must start over, as after a flush or too many changes.
   [[nodiscard]] bool is_void() const;
   /// Called when the slots stop changing. Fill then also sends the expiry times of large values.

@@ -31,7 +31,8 @@ bool HasDistinctTokens(const SessionPlaceOp& place) {
     return token.key != place.key &&
            std::ranges::count(place.tokens, token.key, &PlacedToken::key) == 1;
   };
-  return place.tokens.size() <= SpentToken::kMax && std::ranges::all_of(place.tokens, is_distinct);
+  return place.tokens.size() <= RotatedToken::kMax &&
+         std::ranges::all_of(place.tokens, is_distinct);
 }
 
 /// If this clock is behind, a rotation seems to lie in the future. That must not extend its grace.
@@ -49,7 +50,7 @@ bool TakeSessionOp(const SessionSpace& sessions, TimeMs now, const SlotSet& slot
     if (!Decode(op, place, parts) || !slots[place.key.slot()] || !HasDistinctTokens(place))
       return false;
     ShiftTimes(place, shift);
-    CapGrace(place.spent, now);
+    CapGrace(place.rotated, now);
     for (PlacedToken& token : place.tokens) CapGrace(token, now);
     Add(out, place);
     return true;
@@ -102,7 +103,7 @@ bool DisplacesTwin(const SessionSpace& sessions, TimeMs now, const SlotSet& impo
   SessionPlaceOp place;
   PlacedParts parts;
   if (op.kind != kOpSessionPlace || sessions.OwnsAll() || !Decode(op, place, parts) ||
-      place.user.empty() || !(place.by_put || sessions.had_store_forms()))
+      place.user.empty() || !(place.by_put || sessions.used_store_features()))
     return false;
   const auto is_kept = [&](const SessionKey& key) {
     return sessions.Owns(key.slot()) || imported[key.slot()];

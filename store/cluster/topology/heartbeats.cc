@@ -12,7 +12,7 @@ namespace {
 
 constexpr int64_t kReportUnitUs = 10'000;
 constexpr int64_t kReportLateUs = (Heartbeats::kRoundMs + 150) * 1000;
-constexpr int64_t kNotHeardLately = UINT8_MAX;
+constexpr int64_t kNoRecentContact = UINT8_MAX;
 constexpr int64_t kConnectedUs = 50'000'000;  // a connection outlasts its last message by that
 
 /// Identifies the list of nodes, whose ids are random.
@@ -47,19 +47,21 @@ Heartbeats::Round Heartbeats::NextRound(const Topology& topology) {
     Peer& peer = peers_[node.id];
     if (!peer.listed_us) peer.listed_us = now_us;
     // A new voter lets the others connect. If both sides did, it would have twice the handshakes.
-    if (!peer.heard_us && peer.reported_us >= overdue_us && !HasNode(topology.voters, node.id) &&
-        HasNode(topology.voters, self_))
+    if (!peer.last_contact_us && peer.reported_us >= overdue_us &&
+        !HasNode(topology.voters, node.id) && HasNode(topology.voters, self_))
       continue;
     if (IsNeighbour(topology, own, node.id))
       round.neighbours.push_back(node.id);
-    else if (std::max({peer.heard_us, peer.reported_us, peer.listed_us}) < overdue_us)
-      (peer.heard_us > now_us - kConnectedUs ? round.overdue : unconnected).push_back(node.id);
-    if (HasNode(topology.voters, node.id) && peer.heard_us >= overdue_us) round.hears_voter = true;
+    else if (std::max({peer.last_contact_us, peer.reported_us, peer.listed_us}) < overdue_us)
+      (peer.last_contact_us > now_us - kConnectedUs ? round.overdue : unconnected)
+          .push_back(node.id);
+    if (HasNode(topology.voters, node.id) && peer.last_contact_us >= overdue_us)
+      round.reaches_voter = true;
   }
   // Reports are also late under overload, which TLS handshakes between all nodes would prolong.
-  const uint64_t turn = static_cast<uint64_t>(now_us / 1000 / kRoundMs) + self_;
-  if (!round.hears_voter && !unconnected.empty())
-    round.overdue.push_back(unconnected[turn % unconnected.size()]);
+  const uint64_t rotation = static_cast<uint64_t>(now_us / 1000 / kRoundMs) + self_;
+  if (!round.reaches_voter && !unconnected.empty())
+    round.overdue.push_back(unconnected[rotation % unconnected.size()]);
   return round;
 }
 
@@ -69,10 +71,11 @@ std::string Heartbeats::Report(const Topology& topology) const {
   AppendInt(report, SumOfNodeIds(topology));
   for (const TopologyNode& node : topology.nodes) {
     const auto peer = peers_.find(node.id);
-    const auto heard_us = peer == peers_.end() ? std::nullopt : peer->second.heard_us;
-    const int64_t units = heard_us ? (now_us - *heard_us) / kReportUnitUs : kNotHeardLately;
+    const auto last_contact_us = peer == peers_.end() ? std::nullopt : peer->second.last_contact_us;
+    const int64_t units =
+        last_contact_us ? (now_us - *last_contact_us) / kReportUnitUs : kNoRecentContact;
     DCHECK(units >= 0);
-    AppendInt(report, static_cast<uint8_t>(std::min(units, kNotHeardLately)));
+    AppendInt(report, static_cast<uint8_t>(std::min(units, kNoRecentContact)));
   }
   return report;
 }
@@ -86,7 +89,7 @@ void Heartbeats::TakeReport(const Topology& topology, std::string_view report) {
   const TopologyShard* const own = topology.ShardWith(self_);
   for (const TopologyNode& node : topology.nodes) {
     const int64_t units = in.Int<uint8_t>();
-    if (units == kNotHeardLately || IsNeighbour(topology, own, node.id)) continue;
+    if (units == kNoRecentContact || IsNeighbour(topology, own, node.id)) continue;
     std::optional<int64_t>& reported_us = peers_[node.id].reported_us;
     reported_us = std::max(reported_us, std::optional(now_us - units * kReportUnitUs));
   }
@@ -106,7 +109,7 @@ void Heartbeats::DiscountStall(int64_t stall_us) {
     if (peer.reported_us) *peer.reported_us += pause_us;
 }
 
-std::optional<TimeMs> Heartbeats::ReportedSilentMs(NodeId node) const {
+std::optional<TimeMs> Heartbeats::ReportedSinceContactMs(NodeId node) const {
   const auto peer = peers_.find(node);
   const auto reported_us = peer == peers_.end() ? std::nullopt : peer->second.reported_us;
   if (!reported_us) return std::nullopt;

@@ -30,12 +30,12 @@ class Heartbeats {
 
   Heartbeats(Clock& clock, NodeId self) : clock_(clock), self_(self) {}
 
-  void Heard(NodeId node) { peers_[node].heard_us = clock_.BootUs(); }
+  void RecordContact(NodeId node) { peers_[node].last_contact_us = clock_.BootUs(); }
 
   struct Round {
     std::vector<NodeId> neighbours{};
     std::vector<NodeId> overdue{};  // other nodes that must be probed
-    bool hears_voter = false;
+    bool reaches_voter = false;
   };
   /// Returns the nodes to contact now. Called every kRoundMs.
   [[nodiscard]] Round NextRound(const Topology& topology);
@@ -49,11 +49,11 @@ class Heartbeats {
   /// Excludes `stall_us`, in which no report could be received, from the age of the reports.
   void DiscountStall(int64_t stall_us);
   /// The time since a voter's last contact with `node`. Reports on neighbours are ignored.
-  [[nodiscard]] std::optional<TimeMs> ReportedSilentMs(NodeId node) const;
+  [[nodiscard]] std::optional<TimeMs> ReportedSinceContactMs(NodeId node) const;
 
  private:
   struct Peer {
-    std::optional<int64_t> heard_us{};
+    std::optional<int64_t> last_contact_us{};
     std::optional<int64_t> reported_us{};
     std::optional<int64_t> listed_us{};  // the time of its first round
   };

@@ -50,7 +50,7 @@ enum class NodeMessageKind : uint8_t {
   // Users with sessions in several shards: see store/cluster/logins/user_message.h.
   kUser = 21,
   kUserAnswer = 22,
-  // How much memory a node uses: see store/cluster/failover/memory_survey.h.
+  // How much memory a node uses: see store/cluster/failover/memory_scan.h.
   kMemory = 28,
   // Rows that concern several shards: see store/cluster/rpc/row_message.h.
   kRowRequests = 29,

@@ -89,7 +89,7 @@ Result<void> CheckShard(const Topology& topology, const TopologyShard& shard) {
       return Fail(Code::kInvalid,
                   "shard {} has a replica on {:016x}, which is not one of the nodes", shard.id,
                   replica.node);
-    has_primary = has_primary || (replica.node == shard.primary && replica.in_step);
+    has_primary = has_primary || (replica.node == shard.primary && replica.in_sync);
   }
   if (!has_primary)
     return Fail(Code::kInvalid, "the primary of shard {}, {:016x}, is not an in-sync replica",

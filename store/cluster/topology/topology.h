@@ -72,7 +72,7 @@ struct ShardReplica {
   /// Random, and changed whenever the replica may have lost confirmed records. 0: unknown.
   uint64_t incarnation = 0;
   /// Whether the replica has every acknowledged synchronous write.
-  bool in_step = false;
+  bool in_sync = false;
   /// The shard's newest record when this replica left the in-sync set. 0: it has not left.
   uint64_t out_epoch = 0;
   uint64_t out_sequence = 0;

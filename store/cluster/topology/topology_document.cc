@@ -79,7 +79,7 @@ void AppendNode(std::string& out, const TopologyNode& node) {
 void AppendReplica(std::string& out, const ShardReplica& replica) {
   AppendInt(out, replica.node);
   AppendInt(out, replica.incarnation);
-  AppendVarint(out, replica.in_step ? 1 : 0);
+  AppendVarint(out, replica.in_sync ? 1 : 0);
   AppendVarint(out, replica.out_epoch);
   AppendVarint(out, replica.out_sequence);
 }
@@ -194,7 +194,7 @@ ShardReplica ReadReplica(ByteReader& in) {
   ShardReplica replica;
   replica.node = in.Int<NodeId>();
   replica.incarnation = in.Int<uint64_t>();
-  replica.in_step = in.Varint() != 0;
+  replica.in_sync = in.Varint() != 0;
   replica.out_epoch = in.Varint();
   replica.out_sequence = in.Varint();
   return replica;

@@ -16,16 +16,16 @@ constexpr int64_t kLeaderUs = 1'000'000;  // for so long, the last proposer is t
 constexpr TimeMs kLeaderTimeoutMs = 100;  // up to as much, and 4 ms a node, are added at random
 constexpr int64_t kAskPrimariesUs = 10'000;
 // How long a node that has just started waits for others to tell it the newest document, before it
-// asks the voters itself. Up to kHearMs are added at random.
-constexpr TimeMs kHearMs = 300;
-constexpr TimeMs kHearOthersMs = 3000;  // if it is no voter
+// asks the voters itself. Up to kListenMs are added at random.
+constexpr TimeMs kListenMs = 300;
+constexpr TimeMs kListenOthersMs = 3000;  // if it is no voter
 // For a sole voter whose files may be an older copy: the cluster may have grown since.
-constexpr TimeMs kHearGrownMs = 4000;
+constexpr TimeMs kListenGrownMs = 4000;
 // How long voters leave it to the author of a change of voters to confirm it.
 constexpr TimeMs kSettleMs = 50;
 constexpr TimeMs kSettleSpreadMs = 200;
 // How long a voter waits to learn that a document it has accepted is chosen, before it finishes
-// that document itself. Up to kHearMs are added at random.
+// that document itself. Up to kListenMs are added at random.
 constexpr TimeMs kFinishMs = 500;
 constexpr uint64_t kAboveAllVersions = UINT64_MAX;  // so each node answers with its own
 constexpr uint64_t kPleaseRelay = 1;                // as the version of a Chosen
@@ -51,7 +51,7 @@ TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& r
       random_(random),
       options_(std::move(options)),
       events_(std::move(events)),
-      run_(InjectBug(Bug::kReusesBallots) ? file->found().node : DrawId(random)),
+      run_(InjectBug(Bug::kReusesBallots) ? file->found().node : RandomId(random)),
       voter_(clock, scheduler, std::move(file),
              [this](const Error& error) { events_.failed(error); }),
       proposer_(
@@ -73,7 +73,7 @@ TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& r
            .disk_delay_ms = [this] { return DiskDelayMs(); }}),
       batch_(scheduler,
              [this](Topology merged) {
-               const auto document = SuccessorOf(*newest(), std::move(merged), DrawId(random_));
+               const auto document = SuccessorOf(*newest(), std::move(merged), RandomId(random_));
                if (document) Enqueue({.document = *document, .done = [](Outcome /*outcome*/) {}});
              }),
       heartbeats_(clock, node()),
@@ -103,11 +103,11 @@ TopologyRegister::TopologyRegister(Clock& clock, Scheduler& scheduler, Random& r
       return replica.boot == options_.boot;
     };
     const bool is_sure = vote.replicas.empty() || std::ranges::any_of(vote.replicas, is_current);
-    upkeep_->Start(is_sure ? 0 : kHearGrownMs);
+    upkeep_->Start(is_sure ? 0 : kListenGrownMs);
     return;
   }
-  const TimeMs wait_ms = HasNode(topology.voters, vote.node) ? kHearMs : kHearOthersMs;
-  upkeep_->Start(wait_ms + static_cast<TimeMs>(random_.Below(kHearMs)));
+  const TimeMs wait_ms = HasNode(topology.voters, vote.node) ? kListenMs : kListenOthersMs;
+  upkeep_->Start(wait_ms + static_cast<TimeMs>(random_.Below(kListenMs)));
 }
 
 TopologyRegister::~TopologyRegister() = default;
@@ -125,8 +125,8 @@ void TopologyRegister::Send(NodeId to, const PeerAddress& address, const Registe
 void TopologyRegister::Post(NodeId to, const PeerAddress& address, NodeMessageKind kind,
                             std::string_view payload) {
   // A node may have moved since the document was written.
-  const auto heard_at = addresses_.find(to);
-  events_.send(heard_at == addresses_.end() ? address : heard_at->second,
+  const auto known_address = addresses_.find(to);
+  events_.send(known_address == addresses_.end() ? address : known_address->second,
                EncodeNodeMessage({.kind = kind,
                                   .cluster = voter_.vote().cluster,
                                   .from = node(),
@@ -157,7 +157,7 @@ Result<void> TopologyRegister::Receive(const PeerAddress& from, std::string_view
                 "a message from cluster {:016x}; this node belongs to cluster {:016x}",
                 frame.cluster, cluster);
   addresses_.insert_or_assign(frame.from, from);
-  if (!asks) heartbeats_.Heard(frame.from);
+  if (!asks) heartbeats_.RecordContact(frame.from);
   if (frame.kind == NodeMessageKind::kBusy && newest_ && HasNode(newest()->voters, frame.from))
     heartbeats_.OnVoterBusy();
   if (events_.received && !asks && !joins) events_.received(from, frame);
@@ -229,7 +229,7 @@ void TopologyRegister::OnAccept(NodeId from, const PeerAddress& address,
   if (refused)
     return Send(from, address,
                 {.kind = NodeMessageKind::kRefused, .ballot = message.ballot, .other = *refused});
-  if (HasNewerVote()) upkeep_->Start(kFinishMs + static_cast<TimeMs>(random_.Below(kHearMs)));
+  if (HasNewerVote()) upkeep_->Start(kFinishMs + static_cast<TimeMs>(random_.Below(kListenMs)));
 }
 
 /// Whether this node has accepted a document that is newer than its newest chosen one.
@@ -286,15 +286,15 @@ RegisterMessage TopologyRegister::News() const {
 /// Tells a node that has moved where the others are that have moved, too. Without a quorum of
 /// the voters it cannot enter its new address in the document.
 void TopologyRegister::TellAddresses(NodeId to, const PeerAddress& address) {
-  const Topology* const known = newest_heard();
-  const auto has_moved = [known](NodeId id, const PeerAddress& heard_at) {
+  const Topology* const known = newest_received();
+  const auto has_moved = [known](NodeId id, const PeerAddress& known_address) {
     const TopologyNode* const entry = known == nullptr ? nullptr : known->Find(id);
-    return entry != nullptr && entry->link_address() != heard_at;
+    return entry != nullptr && entry->link_address() != known_address;
   };
   if (!has_moved(to, address)) return;
   NodeAddresses others;
-  for (const auto& [id, heard_at] : addresses_)
-    if (id != to && has_moved(id, heard_at)) others.emplace(id, heard_at);
+  for (const auto& [id, known_address] : addresses_)
+    if (id != to && has_moved(id, known_address)) others.emplace(id, known_address);
   if (!others.empty()) Post(to, address, NodeMessageKind::kAddresses, EncodeAddresses(others));
 }
 
@@ -338,7 +338,7 @@ void TopologyRegister::AskForNews() {
 void TopologyRegister::SendHeartbeats(const Topology& topology) {
   const Heartbeats::Round round = heartbeats_.NextRound(topology);
   RegisterMessage news = News();
-  if (!round.hears_voter)
+  if (!round.reaches_voter)
     for (const PeerAddress& seed : options_.seeds) Send(kNoNode, seed, news);
   if (HasNode(topology.voters, node())) news.report = heartbeats_.Report(topology);
   for (const NodeId id : round.neighbours) Send(id, topology.Find(id)->link_address(), news);
@@ -349,7 +349,7 @@ void TopologyRegister::SendHeartbeats(const Topology& topology) {
 
 // The newest document
 
-const Topology* TopologyRegister::newest_heard() const {
+const Topology* TopologyRegister::newest_received() const {
   return HasNewerVote() ? &voter_.vote().document->topology : newest();
 }
 
@@ -417,15 +417,15 @@ Result<void> TopologyRegister::Bootstrap(Topology first) {
 }
 
 Result<void> TopologyRegister::ForceNewCluster(Topology first) {
-  const Topology* const heard = newest_heard();
-  return Write(std::move(first), heard == nullptr ? 1 : heard->version + 1);
+  const Topology* const received = newest_received();
+  return Write(std::move(first), received == nullptr ? 1 : received->version + 1);
 }
 
 /// Makes this node the only voter of a new cluster.
 Result<void> TopologyRegister::Write(Topology first, uint64_t version) {
-  if (first.cluster == kNoCluster) first.cluster = DrawId(random_);
+  if (first.cluster == kNoCluster) first.cluster = RandomId(random_);
   first.version = first.list = version;
-  first.author = DrawId(random_);
+  first.author = RandomId(random_);
   first.voters = first.voters_before = {node()};
   TRY(const TopologyDocumentPtr document, EncodeTopology(std::move(first)));
   const Ballot ballot{.counter = voter_.vote().promised.counter + 1, .run = run_};
@@ -445,7 +445,7 @@ Result<void> TopologyRegister::Replace(uint64_t version, Topology next, Done don
   CHECK(version <= newest_->topology.version);
   TopologyDocumentPtr document;
   if (version == newest_->topology.version) {
-    TRY(document, SuccessorOf(newest_->topology, std::move(next), DrawId(random_)));
+    TRY(document, SuccessorOf(newest_->topology, std::move(next), RandomId(random_)));
   }
   const bool submitted = document && Submit(document);
   Enqueue({.document = std::move(document), .done = std::move(done), .submitted = submitted});
@@ -528,7 +528,7 @@ void TopologyRegister::Advance() {
   } else if (std::ranges::all_of(changes_, waits) && !upkeep_due_) {
     return proposer_.Rest();
   } else if (newest_ && !newest_->topology.IsSettled()) {
-    const auto same = SuccessorOf(newest_->topology, newest_->topology, DrawId(random_));
+    const auto same = SuccessorOf(newest_->topology, newest_->topology, RandomId(random_));
     if (same) next = *same;
   }
   if (const TimeMs left_ms = RivalLeftMs(); left_ms > 0) return rival_timeout_->Start(left_ms);

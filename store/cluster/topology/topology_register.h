@@ -110,7 +110,7 @@ class TopologyRegister {
   void Refresh();
 
   /// The newest document that this node has received, chosen or not. nullptr: none.
-  [[nodiscard]] const Topology* newest_heard() const;
+  [[nodiscard]] const Topology* newest_received() const;
 
   [[nodiscard]] Heartbeats& heartbeats() { return heartbeats_; }
 

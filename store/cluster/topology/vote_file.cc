@@ -60,7 +60,7 @@ tl::unexpected<Error> Lost(const std::string& directory, std::string_view why) {
 
 }  // namespace
 
-uint64_t DrawId(Random& random) {
+uint64_t RandomId(Random& random) {
   uint64_t id = 0;
   while (id == 0) random.Fill(&id, sizeof id);
   return id;
@@ -168,7 +168,7 @@ Result<std::unique_ptr<VoteFile>> VoteFile::Open(Disk& disk, const std::string& 
     } else {
       TRY(self->files_[1], Make(disk, directory, paths[1], {}));
     }
-    const std::string first = EncodeVote({.node = DrawId(random)}, 0);
+    const std::string first = EncodeVote({.node = RandomId(random)}, 0);
     TRY(self->files_[0], Make(disk, directory, paths[0], first));
   }
   std::optional<StoredVote> newest;

@@ -84,6 +84,6 @@ struct StoredVote {
 [[nodiscard]] Result<StoredVote> DecodeVote(std::string_view bytes);
 
 /// A random id, never 0.
-[[nodiscard]] uint64_t DrawId(Random& random);
+[[nodiscard]] uint64_t RandomId(Random& random);
 
 }  // namespace cloakroom

@@ -101,7 +101,8 @@ Result<std::string> IncrementFieldFloat(const LocatedKey& at, std::string_view f
   return sum;
 }
 
-std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now, DrawBits draw) {
+std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now,
+                                  RandomBits random) {
   std::vector<Element> sample;
   if (at.entry == nullptr) return sample;
   const Entry& entry = *at.entry;
@@ -109,10 +110,10 @@ std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now
   sample.reserve(std::min(count, size));
 
   // Picking from a compact hash walks it each time. One walk for all is better.
-  if (!HashIsPacked(entry) && IsSmallPart(count, size)) {
+  if (!HashIsCompact(entry) && IsSmallPart(count, size)) {
     Distinct seen(at.key.position.hash);
     const bool done = PickDistinct(count, [&] {
-      const Element pair = HashPick(entry, now, draw);
+      const Element pair = HashPick(entry, now, random);
       if (!seen.Insert(pair.name)) return false;
       sample.push_back(pair);
       return true;
@@ -122,7 +123,7 @@ std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now
   }
   SelectionSampler sampler(count, size);
   HashForEach(entry, now, [&](const Element& field) {
-    if (sampler.Take(draw)) sample.push_back(field);
+    if (sampler.Take(random)) sample.push_back(field);
   });
   return sample;
 }

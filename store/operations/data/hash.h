@@ -57,6 +57,6 @@ size_t DeleteFields(const LocatedKey& at, std::span<const std::string_view> fiel
 /// hash yields them in stored order. The views are valid until the next Apply.
 ///   cost  O(count) for a small part of a large hash, else O(size)
 [[nodiscard]] std::vector<Element> SampleFields(const LocatedKey& at, size_t count, TimeMs now,
-                                                DrawBits draw);
+                                                RandomBits random);
 
 }  // namespace cloakroom

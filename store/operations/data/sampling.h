@@ -32,9 +32,9 @@ class SelectionSampler {
  public:
   SelectionSampler(size_t count, size_t size) : wanted_(count < size ? count : size), left_(size) {}
 
-  [[nodiscard]] bool Take(DrawBits draw) {
+  [[nodiscard]] bool Take(RandomBits random) {
     DCHECK(left_ > 0);
-    const bool take = wanted_ == left_ || (wanted_ > 0 && ScaleBits(draw(), left_) < wanted_);
+    const bool take = wanted_ == left_ || (wanted_ > 0 && ScaleBits(random(), left_) < wanted_);
     --left_;
     if (take) --wanted_;
     return take;

@@ -67,7 +67,7 @@ bool MoveMember(const LocatedKey& from, const LocatedKey& to, std::string_view m
   return true;
 }
 
-MemberList SampleMembers(const LocatedKey& at, size_t count, DrawBits draw) {
+MemberList SampleMembers(const LocatedKey& at, size_t count, RandomBits random) {
   MemberList sample;
   if (at.entry == nullptr) return sample;
   const Entry& entry = *at.entry;
@@ -78,7 +78,7 @@ MemberList SampleMembers(const LocatedKey& at, size_t count, DrawBits draw) {
     Distinct seen(at.key.position.hash);
     const bool done = PickDistinct(count, [&] {
       bool added = false;
-      SetPick(entry, draw, [&](std::string_view member) {
+      SetPick(entry, random, [&](std::string_view member) {
         if (seen.Contains(member)) return;
         sample.Add(entry, member);
         added = seen.Insert(sample.views().back());
@@ -90,13 +90,13 @@ MemberList SampleMembers(const LocatedKey& at, size_t count, DrawBits draw) {
   }
   SelectionSampler sampler(count, size);
   SetForEach(entry, [&](std::string_view member) {
-    if (sampler.Take(draw)) sample.Add(entry, member);
+    if (sampler.Take(random)) sample.Add(entry, member);
   });
   return sample;
 }
 
-MemberList PopMembers(const LocatedKey& at, size_t count, DrawBits draw, WriteBatch& batch) {
-  MemberList popped = SampleMembers(at, count, draw);
+MemberList PopMembers(const LocatedKey& at, size_t count, RandomBits random, WriteBatch& batch) {
+  MemberList popped = SampleMembers(at, count, random);
   if (!popped.empty()) RemovePresent(at, popped.views(), batch);
   return popped;
 }

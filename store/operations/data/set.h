@@ -30,10 +30,10 @@ bool MoveMember(const LocatedKey& from, const LocatedKey& to, std::string_view m
 
 /// `count` distinct random members, or all in stored order if the set has no more.
 ///   cost  O(count) for a small part of the set, else O(size)
-[[nodiscard]] MemberList SampleMembers(const LocatedKey& at, size_t count, DrawBits draw);
+[[nodiscard]] MemberList SampleMembers(const LocatedKey& at, size_t count, RandomBits random);
 
 /// Removes `count` distinct random members and returns them. Deletes a set that is left empty.
-[[nodiscard]] MemberList PopMembers(const LocatedKey& at, size_t count, DrawBits draw,
+[[nodiscard]] MemberList PopMembers(const LocatedKey& at, size_t count, RandomBits random,
                                     WriteBatch& batch);
 
 /// Replaces the entry of the key, of any type, with a set of `members`. Without members the key is

@@ -47,10 +47,10 @@ double Weighted(double score, const WeightedSet& set, Aggregate aggregate) {
   return aggregate == Aggregate::kCount ? set.weight : score * set.weight;
 }
 
-double Aggregated(double so_far, double score, Aggregate aggregate) {
-  if (aggregate == Aggregate::kMin) return score < so_far ? score : so_far;
-  if (aggregate == Aggregate::kMax) return score > so_far ? score : so_far;
-  return ZeroIfNan(so_far + score);
+double Aggregated(double total, double score, Aggregate aggregate) {
+  if (aggregate == Aggregate::kMin) return score < total ? score : total;
+  if (aggregate == Aggregate::kMax) return score > total ? score : total;
+  return ZeroIfNan(total + score);
 }
 
 /// Sums depend on their order. This one is Redis's.

@@ -62,7 +62,7 @@ ItemRange FromTo(size_t first, size_t end) { return {first, end - std::min(first
 }  // namespace
 
 size_t ListpackPrefix(const Entry* set, std::span<const Scored> members,
-                      const PackedLimits& limits) {
+                      const CompactLimits& limits) {
   if (set != nullptr && set->encoding() != Encoding::kPlain) return 0;
   size_t count = 0;
   while (count < members.size() && count < limits.sorted_entries_max &&
@@ -72,7 +72,7 @@ size_t ListpackPrefix(const Entry* set, std::span<const Scored> members,
 }
 
 Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> members,
-                            const ScoreRules& rules, const PackedLimits& limits,
+                            const ScoreRules& rules, const CompactLimits& limits,
                             WriteBatch& batch) {
   ScoresPut put;
   if (members.size() == 1) {
@@ -113,7 +113,7 @@ size_t RemoveScores(const LocatedKey& at, std::span<const std::string_view> memb
   return present.size();
 }
 
-void StoreScores(const LocatedKey& at, std::span<const Scored> members, const PackedLimits& limits,
+void StoreScores(const LocatedKey& at, std::span<const Scored> members, const CompactLimits& limits,
                  WriteBatch& batch) {
   if (at.entry != nullptr) batch.Delete(at.db, at.key);
   const bool is_listpack = ListpackPrefix(nullptr, members, limits) == members.size();
@@ -129,11 +129,11 @@ ItemRange RanksBetween(const ItemView& set, MemberBound min, MemberBound max) {
                 CountBelow(set, max, max.kind == MemberBound::Kind::kIncluded));
 }
 
-std::vector<Scored> SampleScores(const ItemView& set, size_t count, DrawBits draw) {
+std::vector<Scored> SampleScores(const ItemView& set, size_t count, RandomBits random) {
   std::vector<Scored> sample;
   std::unordered_set<size_t> ranks;
   const auto pick = [&] {
-    const size_t rank = ScaleBits(draw(), set.size());
+    const size_t rank = ScaleBits(random(), set.size());
     const bool is_new = ranks.insert(rank).second;
     if (is_new) sample.push_back(Scored::Of(set.At(rank)));
     return is_new;
@@ -142,7 +142,7 @@ std::vector<Scored> SampleScores(const ItemView& set, size_t count, DrawBits dra
   sample.clear();
   SelectionSampler sampler(count, set.size());
   set.ForEach(set.all(), true, [&](std::string_view item) {
-    if (sampler.Take(draw)) sample.push_back(Scored::Of(item));
+    if (sampler.Take(random)) sample.push_back(Scored::Of(item));
   });
   return sample;
 }

@@ -9,7 +9,7 @@
 
 #include "store/base/random_bits.h"
 #include "store/base/result.h"
-#include "store/collections/packed_limits.h"
+#include "store/collections/compact_limits.h"
 #include "store/collections/sorted_value.h"
 #include "store/op/write_batch.h"
 #include "store/operations/data/key.h"
@@ -34,7 +34,7 @@ struct ScoresPut {
 /// Adds members or changes their scores, one after the other. Creates the set if absent.
 ///   errors  kInvalid  an increment produced NaN
 [[nodiscard]] Result<ScoresPut> PutScores(const LocatedKey& at, std::span<const Scored> members,
-                                          const ScoreRules& rules, const PackedLimits& limits,
+                                          const ScoreRules& rules, const CompactLimits& limits,
                                           WriteBatch& batch);
 
 /// Removes members, and the whole set if none is left. Returns how many of them existed.
@@ -43,7 +43,7 @@ size_t RemoveScores(const LocatedKey& at, std::span<const std::string_view> memb
 
 /// Replaces the entry of the key, of any type, with a sorted set of distinct `members`. Without
 /// members the key is deleted.
-void StoreScores(const LocatedKey& at, std::span<const Scored> members, const PackedLimits& limits,
+void StoreScores(const LocatedKey& at, std::span<const Scored> members, const CompactLimits& limits,
                  WriteBatch& batch);
 
 /// An end of a range of scores.
@@ -63,11 +63,12 @@ struct MemberBound {
 
 /// `count` distinct random members, or all in reverse order if the set has no more.
 ///   cost  O(count log size) for a small part of the set, else O(size)
-[[nodiscard]] std::vector<Scored> SampleScores(const ItemView& set, size_t count, DrawBits draw);
+[[nodiscard]] std::vector<Scored> SampleScores(const ItemView& set, size_t count,
+                                               RandomBits random);
 
 /// How many of `members` Redis would add to `set` (may be nullptr) before converting to a
 /// skiplist.
 [[nodiscard]] size_t ListpackPrefix(const Entry* set, std::span<const Scored> members,
-                                    const PackedLimits& limits);
+                                    const CompactLimits& limits);
 
 }  // namespace cloakroom

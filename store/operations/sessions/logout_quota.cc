@@ -24,7 +24,7 @@ uint64_t TombstonesMax(const SessionSpace& space, const Namespace& ns) {
 
 Result<void> FitTombstones(const SessionSpace& space, const Namespace& ns, bool anonymous,
                            TimeMs now, WriteBatch& batch) {
-  const uint64_t count = ns.quota_notes.TombstonesOf(anonymous).At(now);
+  const uint64_t count = ns.quota_state.TombstonesOf(anonymous).At(now);
   if (count < kTombstonesLeast || count < TombstonesMax(space, ns)) [[likely]]
     return {};
   ++ns.counters.refused;
@@ -38,7 +38,7 @@ Result<void> FitTombstones(const SessionSpace& space, const Namespace& ns, bool 
 
 bool SparesTombstone(const SessionSpace& space, const Namespace& ns, TimeMs now) {
   return space.PolicyOf(&ns).quota.any() &&
-         ns.quota_notes.of_visitors.At(now) >= TombstonesMax(space, ns) / 2;
+         ns.quota_state.of_anonymous.At(now) >= TombstonesMax(space, ns) / 2;
 }
 
 bool SharesRevocation(const SessionSpace& space, const Namespace& ns, std::string_view user,

@@ -160,7 +160,7 @@ Result<int64_t> ReadNumber(const NumberItem& item, std::string_view value) {
   if (item.kind == Kind::kBytes)
     return Fail(Code::kInvalid, "{} must be a number of bytes or a size such as 100mb, {} to {}",
                 item.name, item.min, item.max);
-  if (item.kind != Kind::kCount && ParseSpan(value, number))
+  if (item.kind != Kind::kCount && ParseDuration(value, number))
     return item.kind == Kind::kSeconds ? number / kSecondMs : number;
   return Fail(Code::kInvalid, "{} is not an integer or out of range, must be {} to {}{}", item.name,
               item.min, item.max,

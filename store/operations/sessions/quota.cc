@@ -5,16 +5,16 @@
 #include <vector>
 
 #include <type_traits>
-#include "store/operations/sessions/far_login.h"
 #include "store/operations/sessions/logout_quota.h"
+#include "store/operations/sessions/remote_login.h"
+#include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_draft.h"
-#include "store/sessions/value/spent_token.h"
 
 namespace cloakroom {
 namespace {
 
 // After a quota is lowered, a command evicts this many anonymous sessions, or more if it needs to.
-constexpr uint64_t kVisitorsAtOnceMax = 256;
+constexpr uint64_t kAnonymousAtOnceMax = 256;
 
 /// Sessions and bytes that are wanted. 0 or less: none.
 struct Amount {
@@ -42,33 +42,33 @@ Amount Excess(const SessionQuota& quota, uint64_t sessions, uint64_t bytes, cons
 TimeMs TombstoneMs(const Namespace& ns, const SessionPolicy& policy, TimeMs now) {
   constexpr uint64_t kSessionsForEach = 8;
   constexpr uint64_t kLeast = 100;
-  QuotaNotes& notes = ns.quota_notes;
-  if (now >= notes.tombstones_until) {
-    notes.tombstones_until = now + policy.tombstone_ms;
-    notes.tombstones_left = std::max(ns.counts.live / kSessionsForEach, kLeast);
+  QuotaState& state = ns.quota_state;
+  if (now >= state.tombstones_until) {
+    state.tombstones_until = now + policy.tombstone_ms;
+    state.tombstones_left = std::max(ns.counts.live / kSessionsForEach, kLeast);
   }
-  if (notes.tombstones_left == 0) return 0;
-  --notes.tombstones_left;
+  if (state.tombstones_left == 0) return 0;
+  --state.tombstones_left;
   return policy.tombstone_ms;
 }
 
 /// Evicts anonymous sessions until the excess is gone, sparing those that are moving to another
 /// shard. If there are no others, the quota is temporarily exceeded.
-void EndVisitors(const SessionSpace& space, const QuotaChange& change, Amount need, Amount excess,
-                 TimeMs now, WriteBatch& batch) {
+void EndAnonymous(const SessionSpace& space, const QuotaChange& change, Amount need, Amount excess,
+                  TimeMs now, WriteBatch& batch) {
   const Namespace& ns = *change.ns;
   if (excess.sessions <= 0) need.sessions = 0;
   if (excess.bytes <= 0) need.bytes = 0;
   std::vector<SessionKey> ended;
-  space.quotas().OldestVisitors(ns, now, [&](const SessionKey& key) {
+  space.quotas().OldestAnonymous(ns, now, [&](const SessionKey& key) {
     if (change.old != nullptr && key == change.old->key) return true;
     const SessionSpace::Found found = space.Find(key, now);
-    if (IsLeaving(space, found, now)) return true;
+    if (IsOutgoing(space, found, now)) return true;
     ended.push_back(key);
     const uint64_t bytes = space.BytesOf(*found.entry);
     need.TakeOff(bytes);
     excess.TakeOff(bytes);
-    return excess.any() && (ended.size() < kVisitorsAtOnceMax || need.any());
+    return excess.any() && (ended.size() < kAnonymousAtOnceMax || need.any());
   });
   if (space.work().exceeded()) return;  // a discarded attempt must not use up tombstones
   for (const SessionKey& key : ended)
@@ -125,17 +125,17 @@ Result<void> Fit(const SessionSpace& space, const QuotaChange& change, std::stri
   TRY_VOID(CheckWork(space));
   const Amount excess = Excess(quota, counts.live, counts.bytes, need);
   if (!excess.any()) return {};
-  space.quotas().NoteCrowded(*ns, now);
-  const bool is_visitor = change.old != nullptr && change.old->view.anonymous();
+  space.quotas().RecordCrowded(*ns, now);
+  const bool is_anonymous = change.old != nullptr && change.old->view.anonymous();
   const Amount lacking =
       Excess(quota, counts.live - counts.anonymous,
-             counts.bytes - counts.anonymous_bytes + (is_visitor ? old_bytes : 0), need);
+             counts.bytes - counts.anonymous_bytes + (is_anonymous ? old_bytes : 0), need);
   if (lacking.any()) {
     ++ns->counters.refused;
     batch.Clear();
     return Refusal(whole, quota, lacking);
   }
-  EndVisitors(space, change, need, excess, now, batch);
+  EndAnonymous(space, change, need, excess, now, batch);
   return CheckWork(space);
 }
 
@@ -149,7 +149,7 @@ Result<void> FitItems(const SessionSpace& space, const QuotaChange& change, std:
     draft.head.user = user;
     draft.SetItems(op);
     if constexpr (std::is_same_v<ItemsOp, SessionPlaceOp>)
-      for (const PlacedToken& token : op.tokens) draft.spent += token.key.view();
+      for (const PlacedToken& token : op.tokens) draft.rotated += token.key.view();
     if (change.merge != nullptr) draft.SetItems(*change.merge);
     return draft.CountedBytes();
   };
@@ -172,11 +172,11 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
 
 Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
                       const SessionRotateOp& op, TimeMs now, WriteBatch& batch) {
-  if (change.old->view.spent_count() >= SpentToken::kMax)
+  if (change.old->view.rotated_count() >= RotatedToken::kMax)
     TRY_VOID(FitTombstones(space, *change.ns, op.user.empty(), now, batch));
   const auto bytes = [&] {
     const SessionView& old = change.old->view;
-    const size_t spent = std::min<size_t>(old.spent_count() + 1, SpentToken::kMax);
+    const size_t rotated = std::min<size_t>(old.rotated_count() + 1, RotatedToken::kMax);
     uint64_t whole = space.BytesOf(*change.old->entry);
     if (change.merge != nullptr) {
       SessionDraft draft;
@@ -184,8 +184,8 @@ Result<void> FitQuota(const SessionSpace& space, const QuotaChange& change,
       draft.SetItems(*change.merge);
       whole = draft.CountedBytes();
     }
-    return whole + CountedHeadBytes(op.user.size(), spent) -
-           CountedHeadBytes(old.user.size(), old.spent_count());
+    return whole + CountedHeadBytes(op.user.size(), rotated) -
+           CountedHeadBytes(old.user.size(), old.rotated_count());
   };
   return Fit(space, change, op.user, bytes, now, batch);
 }

@@ -48,10 +48,10 @@ struct AuthTime {
   AuthTime(TimeMs time) : at(time), earliest(time) {}  // NOLINT
   AuthTime(TimeMs time, TimeMs its_earliest) : at(time), earliest(its_earliest) {}
   /// Converts a client's wall-clock time. If that clock was set back, a login before a REVOKE
-  /// ALL must not appear to be after it. `earliest` therefore uses `largest_ahead`, the largest
+  /// ALL must not appear to be after it. `earliest` therefore uses `largest_offset`, the largest
   /// wall clock offset of the last minute.
-  [[nodiscard]] static AuthTime OfWall(TimeMs wall, TimeMs ahead, TimeMs largest_ahead) {
-    return {FromWall(wall, ahead), FromWall(wall, largest_ahead)};
+  [[nodiscard]] static AuthTime OfWall(TimeMs wall, TimeMs wall_offset, TimeMs largest_offset) {
+    return {FromWall(wall, wall_offset), FromWall(wall, largest_offset)};
   }
 };
 
@@ -69,7 +69,7 @@ struct SessionRequest {
 };
 
 /// A session with a newly issued token, for the reply.
-struct MintedSession {
+struct IssuedSession {
   std::string token;
   SessionHandle handle;
   uint32_t version = 0;
@@ -82,7 +82,7 @@ struct MintedSession {
 ///   errors  kRevoked       auth_at is not after the user's last REVOKE ... ALL
 ///           kSessionLimit  the user is at the session limit, and `on_limit` is kReject
 ///           kTooBig        fields and meta exceed the policy's max-bytes
-[[nodiscard]] Result<MintedSession> CreateSession(const SessionSpace& space,
+[[nodiscard]] Result<IssuedSession> CreateSession(const SessionSpace& space,
                                                   const SessionRequest& request, TimeMs now,
                                                   Random& random, WriteBatch& batch);
 
@@ -103,7 +103,7 @@ struct PutSessionResult {
 ///                             forbids giving an anonymous session its user without a new token
 ///           kVersionConflict  the session does not have the wanted version
 [[nodiscard]] Result<PutSessionResult> PutSession(const SessionSpace& space,
-                                                  const ShownToken& token,
+                                                  const PresentedToken& token,
                                                   const SessionRequest& request,
                                                   const PutCondition& condition, TimeMs now,
                                                   Random& random, WriteBatch& batch);
@@ -122,13 +122,15 @@ struct OpenedSession {
 };
 /// Finds the live session of a token, and may record its use, which extends ("slides") its
 /// deadline.
-///   slide      record the use, if that moves the deadline by at least min(quantum-ms, 5 % of idle)
-///   may_write  false: add nothing to `batch`, not even a revocation for token reuse
-///   note_use   with `slide`, also update the access clock that eviction uses
-///   errors     kNoSession
-[[nodiscard]] Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& token,
-                                                bool slide, bool may_write, TimeMs now,
-                                                WriteBatch& batch, bool note_use = true);
+///   slide       record the use, if that moves the deadline by at least min(quantum-ms, 5 % of
+///               idle)
+///   may_write   false: add nothing to `batch`, not even a revocation for token reuse
+///   record_use  with `slide`, also update the access clock that eviction uses
+///   errors      kNoSession
+[[nodiscard]] Result<OpenedSession> OpenSession(const SessionSpace& space,
+                                                const PresentedToken& token, bool slide,
+                                                bool may_write, TimeMs now, WriteBatch& batch,
+                                                bool record_use = true);
 
 struct SetSessionRequest {
   std::optional<int64_t> if_version{};
@@ -145,19 +147,19 @@ struct SetSessionRequest {
 /// logout, this function, PutSession and RotateSession require a version that is not older than
 /// the logout.
 ///   errors  kNoSession, kVersionConflict, kTooBig
-[[nodiscard]] Result<uint32_t> SetSession(const SessionSpace& space, const ShownToken& token,
+[[nodiscard]] Result<uint32_t> SetSession(const SessionSpace& space, const PresentedToken& token,
                                           const SetSessionRequest& request, TimeMs now,
                                           WriteBatch& batch);
 
 /// Adds to an integer field, which counts as 0 if absent. Records the use. Returns the sum.
 ///   errors  kNoSession, kTooBig, kInvalid (not an integer, overflow)
-[[nodiscard]] Result<int64_t> IncrementSession(const SessionSpace& space, const ShownToken& token,
-                                               std::string_view field, int64_t increment,
-                                               TimeMs now, WriteBatch& batch);
+[[nodiscard]] Result<int64_t> IncrementSession(const SessionSpace& space,
+                                               const PresentedToken& token, std::string_view field,
+                                               int64_t increment, TimeMs now, WriteBatch& batch);
 
 /// Records a session's use, sets its idle timeout if given, and returns the milliseconds left.
 ///   errors  kNoSession
-[[nodiscard]] Result<TimeMs> TouchSession(const SessionSpace& space, const ShownToken& token,
+[[nodiscard]] Result<TimeMs> TouchSession(const SessionSpace& space, const PresentedToken& token,
                                           std::optional<TimeMs> idle_ms, TimeMs now,
                                           WriteBatch& batch);
 
@@ -167,20 +169,20 @@ struct RotateRequest {
   std::optional<AuthTime> auth_at;  // implies `reauth`
   std::optional<TimeMs> grace_ms;   // in [0, kGraceMsMax]; 0 after a login
   std::optional<SessionCap> cap;
-  std::string_view login_key;      // this node's key for LoginToken
-  std::optional<ShownToken> to{};  // the new token, if the caller chooses it
-  SetSessionRequest changes{};     // without `since` and `logout`
+  std::string_view login_key;          // this node's key for LoginToken
+  std::optional<PresentedToken> to{};  // the new token, if the caller chooses it
+  SetSessionRequest changes{};         // without `since` and `logout`
 
   /// Whether a password was checked for this rotation.
   [[nodiscard]] bool IsLogin() const { return user || reauth || auth_at; }
 };
 /// Gives the session a new token. Repeating the rotation with the old token returns the same
 /// new token during the grace period, if the new token was never delivered (see
-/// NoteUndeliveredRotation), or if the client chooses the same token again.
+/// RecordUndeliveredRotation), or if the client chooses the same token again.
 ///   errors  kNoSession, kUserMismatch, kRevoked, kSessionLimit, kVersionConflict, kTooBig
 ///           kVerbatim  EXISTS: the chosen token is known already
-[[nodiscard]] Result<MintedSession> RotateSession(const SessionSpace& space,
-                                                  const ShownToken& token,
+[[nodiscard]] Result<IssuedSession> RotateSession(const SessionSpace& space,
+                                                  const PresentedToken& token,
                                                   const RotateRequest& request, TimeMs now,
                                                   Random& random, WriteBatch& batch);
 
@@ -189,7 +191,7 @@ struct RotateRequest {
 /// is too short for that, or the token was in use, the session is stored under the id's ScopedKey.
 
 /// Returns `id` with the key under which its session is stored.
-[[nodiscard]] ShownToken TokenOfId(const SessionSpace& space, ShownToken id, TimeMs now);
+[[nodiscard]] PresentedToken TokenOfId(const SessionSpace& space, PresentedToken id, TimeMs now);
 
 struct SaveRequest {
   bool only_new = false;  // also rejects an id that has just ended
@@ -218,7 +220,7 @@ struct SavedSession {
 ///   errors   those of CreateSession, and
 ///            kUserMismatch  strict-login forbids giving the session a user
 [[nodiscard]] Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space,
-                                                              const ShownToken& id,
+                                                              const PresentedToken& id,
                                                               const SaveRequest& request,
                                                               TimeMs now, Random& random,
                                                               WriteBatch& batch);
@@ -226,11 +228,12 @@ struct SavedSession {
 /// The key of the successor session that a DESTROY of the rotated `token` must end, if any.
 /// This applies during the grace period, and after a recent rotation to a chosen token with no
 /// login since. The key may belong to another shard, and may have been rotated there.
-[[nodiscard]] std::optional<SessionKey> HeirOf(const SessionSpace& space, const SessionKey& token,
-                                               TimeMs now);
+[[nodiscard]] std::optional<SessionKey> SuccessorSession(const SessionSpace& space,
+                                                         const SessionKey& token, TimeMs now);
 
 /// Ends the sessions of `tokens`. Returns how many were live.
-[[nodiscard]] size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> tokens,
-                                     TimeMs now, WriteBatch& batch);
+[[nodiscard]] size_t DestroySessions(const SessionSpace& space,
+                                     std::span<const PresentedToken> tokens, TimeMs now,
+                                     WriteBatch& batch);
 
 }  // namespace cloakroom

@@ -93,12 +93,12 @@ Result<SessionPutOp> Replacement(const SessionSpace& space, const SessionSpace::
 
 }  // namespace
 
-Result<MintedSession> CreateSession(const SessionSpace& space, const SessionRequest& request,
+Result<IssuedSession> CreateSession(const SessionSpace& space, const SessionRequest& request,
                                     TimeMs now, Random& random, WriteBatch& batch) {
   const Namespace* const ns = space.FindNamespace(request.ns);
   TRY(SessionPutOp op, Draft(space, ns, request, now));
-  MintedSession minted;
-  TRY(minted.evicted, MakeRoom(space, ns, request.user, request.cap, nullptr, now, batch));
+  IssuedSession issued;
+  TRY(issued.evicted, EnforceLimit(space, ns, request.user, request.cap, nullptr, now, batch));
   uint16_t slot = 0;
   if (request.user.empty()) {
     random.Fill(&slot, sizeof slot);
@@ -109,28 +109,28 @@ Result<MintedSession> CreateSession(const SessionSpace& space, const SessionRequ
     slot = SlotOf(request.user);
   }
   if (space.PolicyOf(ns).quota.any()) [[unlikely]]
-    TRY_VOID(FitQuota(space, {ns, nullptr, minted.evicted}, op, now, batch));
-  minted.token = MintToken(slot, random);
-  op.key = KeyOfToken(minted.token);
+    TRY_VOID(FitQuota(space, {ns, nullptr, issued.evicted}, op, now, batch));
+  issued.token = IssueToken(slot, random);
+  op.key = KeyOfToken(issued.token);
   space.PrefetchBucket(op.key);  // the op will add the session there
-  op.handle = minted.handle = DerivedHandle(op.key);
-  minted.version = op.version;
-  minted.deadline = DeadlineOfPut(op);
-  minted.abs = op.abs_start + op.abs_ms;
+  op.handle = issued.handle = DerivedHandle(op.key);
+  issued.version = op.version;
+  issued.deadline = DeadlineOfPut(op);
+  issued.abs = op.abs_start + op.abs_ms;
   Add(batch, op);
-  return minted;
+  return issued;
 }
 
-Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken& token,
+Result<PutSessionResult> PutSession(const SessionSpace& space, const PresentedToken& token,
                                     const SessionRequest& request, const PutCondition& condition,
                                     TimeMs now, Random& random, WriteBatch& batch) {
   FoundSession found = FindSession(space, token.key, now);
   // If a session has ended or was rotated, only its own namespace may learn that, and act on it.
   if (found.state != TokenState::kLive && found.entry != nullptr &&
       space.NamespaceOf(found.view).name == request.ns)
-    found = LookUp(space, ShownToken(token.text, token.key), true, now, batch);
-  if (found.reused_elsewhere) space.NoteReuseElsewhere(*found.elsewhere, request.ns);
-  if (found.state == TokenState::kEnded || found.state == TokenState::kSpent) return NoSession();
+    found = LookUp(space, PresentedToken(token.text, token.key), true, now, batch);
+  if (found.reused_elsewhere) space.RecordRemoteReuse(*found.elsewhere, request.ns);
+  if (found.state == TokenState::kEnded || found.state == TokenState::kRotated) return NoSession();
   const bool exists = found.state == TokenState::kLive;
   if (exists ? condition.only_new : condition.only_existing) return PutSessionResult{};
   if (exists && space.NamespaceOf(found.view).name != request.ns)
@@ -144,7 +144,7 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken&
       exists ? Replacement(space, found, request, now) : Draft(space, ns, request, now));
   std::vector<SessionHandle> evicted;
   if (!exists || found.view.user != request.user) {
-    TRY(evicted, MakeRoom(space, ns, request.user, request.cap, nullptr, now, batch));
+    TRY(evicted, EnforceLimit(space, ns, request.user, request.cap, nullptr, now, batch));
   }
   if (space.PolicyOf(ns).quota.any()) [[unlikely]]
     TRY_VOID(FitQuota(space, {ns, exists ? &found : nullptr, evicted}, op, now, batch));
@@ -152,7 +152,7 @@ Result<PutSessionResult> PutSession(const SessionSpace& space, const ShownToken&
     op.key = token.key;
     // The handle is random and not derived from the key. If the token can be guessed, so can the
     // key, and a derived handle would confirm the guess.
-    op.handle = MintHandle(random);
+    op.handle = IssueHandle(random);
     op.by_put = true;
   } else if (found.view.user != op.user || op.auth_at > found.view.auth_at) {
     ForgetUndeliveredRotation(space, found, now, batch);

@@ -20,7 +20,7 @@ uint16_t SlotFor(const SessionSpace& space, std::string_view user, const Session
   return user.empty() || !space.Owns(SlotOf(user)) ? token.slot() : SlotOf(user);
 }
 
-std::string Successor(const ShownToken& token, const SessionNonce& nonce,
+std::string Successor(const PresentedToken& token, const SessionNonce& nonce,
                       const RotateRequest& request) {
   if (!request.IsLogin()) return SuccessorToken(token.text, nonce);
   return LoginToken(request.login_key, token.text, nonce, request.user.value_or(""));
@@ -28,32 +28,33 @@ std::string Successor(const ShownToken& token, const SessionNonce& nonce,
 
 /// The new token that an earlier call of this rotation has made, if it never reached a client and
 /// still leads to the session. Otherwise no value.
-std::optional<std::string> UndeliveredSuccessor(const SessionSpace& space, const ShownToken& token,
+std::optional<std::string> UndeliveredSuccessor(const SessionSpace& space,
+                                                const PresentedToken& token,
                                                 const RotateRequest& request, TimeMs now) {
   const FoundSession found = FindSession(space, token.key, now, token.ns);
   if (!HasUndeliveredToken(space, found, now)) [[likely]]
     return std::nullopt;
-  const SessionKey before = found.view.spent_key(found.view.spent_count() - 1);
+  const SessionKey before = found.view.rotated_key(found.view.rotated_count() - 1);
   std::string successor = Successor(token, space.Find(before, now).nonce, request);
   if (KeyOfToken(successor) != found.key) return std::nullopt;
   return successor;
 }
 
 /// The reply to a repeated rotation: `successor`, which an earlier call has made.
-MintedSession SameAnswer(std::string successor, const OpenedSession& opened) {
+IssuedSession SameAnswer(std::string successor, const OpenedSession& opened) {
   const SessionView& view = opened.found.view;
-  MintedSession minted;
-  minted.token = std::move(successor);
-  minted.handle = view.handle();
-  minted.version = view.version;
-  minted.deadline = opened.deadline;
-  minted.abs = view.abs();
-  return minted;
+  IssuedSession issued;
+  issued.token = std::move(successor);
+  issued.handle = view.handle();
+  issued.version = view.version;
+  issued.deadline = opened.deadline;
+  issued.abs = view.abs();
+  return issued;
 }
 
 /// The token that an earlier call of this rotation has given to the session, if the caller may have
 /// it again. Otherwise no value.
-std::optional<std::string> EarlierSuccessor(const SessionSpace& space, const ShownToken& token,
+std::optional<std::string> EarlierSuccessor(const SessionSpace& space, const PresentedToken& token,
                                             const RotateRequest& request, TimeMs now) {
   if (!request.to) return UndeliveredSuccessor(space, token, request, now);
   const FoundSession found = FindSession(space, token.key, now, token.ns);
@@ -63,7 +64,7 @@ std::optional<std::string> EarlierSuccessor(const SessionSpace& space, const Sho
 }
 
 /// The reply to a rotation of a token in its grace. What it changes is not lost.
-Result<MintedSession> RotateInGrace(const SessionSpace& space, const ShownToken& token,
+Result<IssuedSession> RotateInGrace(const SessionSpace& space, const PresentedToken& token,
                                     OpenedSession opened, const SetSessionRequest& changes,
                                     TimeMs now, WriteBatch& batch) {
   SessionView& view = opened.found.view;
@@ -110,11 +111,11 @@ Result<void> CheckRotation(const SessionSpace::Found& found, const RotateRequest
   return CheckVersion(found.view, request.changes.if_version);
 }
 
-bool Disarms(const SessionSpace& space, const SessionView& session, const RotateRequest& request,
-             TimeMs now) {
-  if (!space.had_store_forms() || !request.IsLogin()) return false;
-  for (size_t i = 0; i < session.spent_count(); ++i)
-    if (space.Find(session.spent_key(i), now).nonce.ends_ms() != 0) return true;
+bool RevokesOldTokens(const SessionSpace& space, const SessionView& session,
+                      const RotateRequest& request, TimeMs now) {
+  if (!space.used_store_features() || !request.IsLogin()) return false;
+  for (size_t i = 0; i < session.rotated_count(); ++i)
+    if (space.Find(session.rotated_key(i), now).nonce.ends_ms() != 0) return true;
   return false;
 }
 
@@ -123,7 +124,7 @@ Result<void> CheckUnused(const SessionSpace& space, const SessionKey& id, TimeMs
   return IdExists();
 }
 
-Result<MintedSession> RotateSession(const SessionSpace& space, const ShownToken& token,
+Result<IssuedSession> RotateSession(const SessionSpace& space, const PresentedToken& token,
                                     const RotateRequest& request, TimeMs now, Random& random,
                                     WriteBatch& batch) {
   if (std::optional<std::string> earlier = EarlierSuccessor(space, token, request, now)) {
@@ -146,9 +147,10 @@ Result<MintedSession> RotateSession(const SessionSpace& space, const ShownToken&
   SessionRotateOp op;
   op.key = opened.found.key;
   op.nonce = request.to ? SessionNonce::Chosen(request.to->key, EndsMs(checked, policy))
-                        : MintNonce(SlotFor(space, user, token.key), random);
+                        : IssueNonce(SlotFor(space, user, token.key), random);
   // Nothing else in the op shows a password check in the same millisecond as the last one.
-  op.disarms = Disarms(space, view, request, now) || (checked && space.writer().reports_logins());
+  op.disarms =
+      RevokesOldTokens(space, view, request, now) || (checked && space.writer().reports_logins());
   op.grace_until = checked ? now : now + request.grace_ms.value_or(policy.grace_ms);
   op.tombstone_ms = policy.tombstone_ms;
   op.user = user;
@@ -161,27 +163,27 @@ Result<MintedSession> RotateSession(const SessionSpace& space, const ShownToken&
   SetLifetimes(request.changes, policy, now, op);
   op.version = view.version + (login || merge ? 1 : 0);
 
-  MintedSession minted;
+  IssuedSession issued;
   if (login || request.cap) {
     const SessionKey* const self = login ? nullptr : &opened.found.key;
-    TRY(minted.evicted, MakeRoom(space, &ns, user, request.cap, self, now, batch));
+    TRY(issued.evicted, EnforceLimit(space, &ns, user, request.cap, self, now, batch));
   }
   if (policy.quota.any()) [[unlikely]]
-    TRY_VOID(FitQuota(space, {&ns, &opened.found, minted.evicted, merge ? &*merge : nullptr}, op,
+    TRY_VOID(FitQuota(space, {&ns, &opened.found, issued.evicted, merge ? &*merge : nullptr}, op,
                       now, batch));
-  minted.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
-  op.next = KeyOfToken(minted.token);
+  issued.token = request.to ? std::string(request.to->text) : Successor(token, op.nonce, request);
+  op.next = KeyOfToken(issued.token);
   space.PrefetchBucket(op.next);  // the op will add the session there
-  minted.handle = view.handle();
-  minted.version = op.version;
-  minted.abs = op.abs_start + op.abs_ms;
-  minted.deadline = std::min(now + op.idle_ms, minted.abs);
+  issued.handle = view.handle();
+  issued.version = op.version;
+  issued.abs = op.abs_start + op.abs_ms;
+  issued.deadline = std::min(now + op.idle_ms, issued.abs);
   Add(batch, op);
   if (merge) {
     merge->key = op.next;
     Add(batch, *merge);
   }
-  return minted;
+  return issued;
 }
 
 }  // namespace cloakroom

@@ -4,9 +4,9 @@
 #include <set>
 
 #include "store/base/inject_bug.h"
-#include "store/operations/sessions/far_login.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/undelivered.h"
 #include "store/sessions/value/session_draft.h"
@@ -87,10 +87,10 @@ Result<void> CheckSlotIsOpen(const SessionSpace& space, const SessionKey& token,
   return Fail(Code::kVerbatim, "TRYAGAIN The session is migrating to another shard");
 }
 
-bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
-               std::string_view only_ns) {
+bool RecordReuse(const SessionSpace& space, const SessionSpace::Found& found,
+                 std::string_view only_ns) {
   if (!space.IsOpen(found.key.slot())) {
-    space.NoteReuseElsewhere(found.key, only_ns);
+    space.RecordRemoteReuse(found.key, only_ns);
     return false;
   }
   const Namespace& ns = space.NamespaceOf(found.view);
@@ -98,40 +98,42 @@ bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
   return space.PolicyOf(&ns).on_reuse == OnReuse::kRevoke;
 }
 
-bool Follows(const SessionSpace& space, const ShownToken& token, const SessionSpace::Found& found,
-             TimeMs now) {
+bool Follows(const SessionSpace& space, const PresentedToken& token,
+             const SessionSpace::Found& found, TimeMs now) {
   const SessionView& session = found.view;
-  if (token.if_spent != IfSpent::kFollow || session.anonymous() || IsLeaving(space, found, now))
+  if (token.if_rotated != IfRotated::kFollow || session.anonymous() ||
+      IsOutgoing(space, found, now))
     return false;
   // A rotation without a grace period may have granted rights that older tokens must not get.
-  for (size_t i = session.spent_count(); i-- > 0;) {
-    const std::optional<SpentToken> spent = space.SpentAt(session.spent_key(i), now);
-    if (!spent || spent->grace_until <= spent->rotated_at) return false;
-    if (session.spent_key(i) == token.key) return spent->rotated_at >= session.login_changed_at();
+  for (size_t i = session.rotated_count(); i-- > 0;) {
+    const std::optional<RotatedToken> rotated = space.RotatedTokenAt(session.rotated_key(i), now);
+    if (!rotated || rotated->grace_until <= rotated->rotated_at) return false;
+    if (session.rotated_key(i) == token.key)
+      return rotated->rotated_at >= session.login_changed_at();
   }
   return false;
 }
 
-FoundSession LookUp(const SessionSpace& space, const ShownToken& token, bool may_write, TimeMs now,
-                    WriteBatch& batch) {
+FoundSession LookUp(const SessionSpace& space, const PresentedToken& token, bool may_write,
+                    TimeMs now, WriteBatch& batch) {
   FoundSession found = FindSession(space, token.key, now, token.ns);
   if (found.state == SessionSpace::TokenState::kLive) [[likely]]
     return found;
   if (found.state == SessionSpace::TokenState::kEnded && found.cut && may_write)
     AddCut(space, found, now, batch);
-  if (found.state == SessionSpace::TokenState::kSpent && Follows(space, token, found, now)) {
+  if (found.state == SessionSpace::TokenState::kRotated && Follows(space, token, found, now)) {
     found.state = SessionSpace::TokenState::kLive;
     found.old_token = true;
   }
-  if (token.if_spent != IfSpent::kReuse) return found;
-  if (found.reused_elsewhere && may_write) space.NoteReuseElsewhere(*found.elsewhere, token.ns);
-  if (found.state != SessionSpace::TokenState::kSpent || HasUndeliveredToken(space, found, now) ||
-      IsLeaving(space, found, now))
+  if (token.if_rotated != IfRotated::kReuse) return found;
+  if (found.reused_elsewhere && may_write) space.RecordRemoteReuse(*found.elsewhere, token.ns);
+  if (found.state != SessionSpace::TokenState::kRotated || HasUndeliveredToken(space, found, now) ||
+      IsOutgoing(space, found, now))
     return found;
   const Namespace& ns = space.NamespaceOf(found.view);
   if (!may_write)
     space.CountReuse(ns);
-  else if (NoteReuse(space, found, token.ns))
+  else if (RecordReuse(space, found, token.ns))
     AddEnd(space, ns, found.key, SessionEnd::kReused, now, batch);
   return found;
 }
@@ -232,9 +234,11 @@ std::set<SessionKey> EndOverByPreset(const SessionSpace& space, const Namespace&
 
 }  // namespace
 
-Result<std::vector<SessionHandle>> MakeRoom(const SessionSpace& space, const Namespace* ns,
-                                            std::string_view user, std::optional<SessionCap> cap,
-                                            const SessionKey* self, TimeMs now, WriteBatch& batch) {
+Result<std::vector<SessionHandle>> EnforceLimit(const SessionSpace& space, const Namespace* ns,
+                                                std::string_view user,
+                                                std::optional<SessionCap> cap,
+                                                const SessionKey* self, TimeMs now,
+                                                WriteBatch& batch) {
   std::vector<SessionHandle> evicted;
   const SessionPolicy& policy = space.PolicyOf(ns);
   if (!cap) cap = SessionCap{policy.max, policy.on_limit};

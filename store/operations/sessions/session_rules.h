@@ -39,13 +39,13 @@ namespace cloakroom {
 ///   precondition  found.cut
 void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, WriteBatch& batch);
 
-/// Whether the rotated `token` still gives access to its session: see IfSpent::kFollow.
-[[nodiscard]] bool Follows(const SessionSpace& space, const ShownToken& token,
+/// Whether the rotated `token` still gives access to its session: see IfRotated::kFollow.
+[[nodiscard]] bool Follows(const SessionSpace& space, const PresentedToken& token,
                            const SessionSpace::Found& found, TimeMs now);
 
 /// Looks up a token. If `may_write`, adds an op that ends the session when the policy revokes
 /// on reuse of a rotated token, or when the session has expired under a preset.
-[[nodiscard]] FoundSession LookUp(const SessionSpace& space, const ShownToken& token,
+[[nodiscard]] FoundSession LookUp(const SessionSpace& space, const PresentedToken& token,
                                   bool may_write, TimeMs now, WriteBatch& batch);
 
 /// Checks that `token`, which is in its grace period, may use its session. The session may be
@@ -55,8 +55,8 @@ void AddCut(const SessionSpace& space, const FoundSession& found, TimeMs now, Wr
 
 /// Counts the reuse of a rotated token, or defers it to the owner if the session is migrating.
 ///   returns  whether the caller must end the session
-[[nodiscard]] bool NoteReuse(const SessionSpace& space, const SessionSpace::Found& found,
-                             std::string_view only_ns);
+[[nodiscard]] bool RecordReuse(const SessionSpace& space, const SessionSpace::Found& found,
+                               std::string_view only_ns);
 
 /// Whether a revocation waits for fsync. It does unless `ack` names a lower level.
 [[nodiscard]] bool SyncsRevocations(const SessionPolicy& policy);
@@ -90,7 +90,7 @@ void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& ke
 /// kEvictedListedMax evicted handles, least recently seen first. The cost is bounded: if the
 /// limit is above 256, one call evicts at most 256 sessions.
 ///   errors  kSessionLimit
-[[nodiscard]] Result<std::vector<SessionHandle>> MakeRoom(
+[[nodiscard]] Result<std::vector<SessionHandle>> EnforceLimit(
     const SessionSpace& space, const Namespace* ns, std::string_view user,
     std::optional<SessionCap> cap, const SessionKey* self, TimeMs now, WriteBatch& batch);
 
@@ -130,8 +130,8 @@ void SetLifetimes(const SetSessionRequest& request, const SessionPolicy& policy,
   return is_login ? 0 : policy.tombstone_ms;
 }
 /// Whether a rotation must revoke the ability of earlier tokens to end the session.
-[[nodiscard]] bool Disarms(const SessionSpace& space, const SessionView& session,
-                           const RotateRequest& request, TimeMs now);
+[[nodiscard]] bool RevokesOldTokens(const SessionSpace& space, const SessionView& session,
+                                    const RotateRequest& request, TimeMs now);
 /// Checks that no session has or had the client-chosen token `id`.
 ///   errors  kVerbatim  EXISTS
 [[nodiscard]] Result<void> CheckUnused(const SessionSpace& space, const SessionKey& id, TimeMs now);

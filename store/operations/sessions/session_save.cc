@@ -87,13 +87,13 @@ bool RepeatsEnd(const SessionSpace& space, const SessionSpace::Found& found,
 }
 
 /// Whether `id` has had a session a short while ago, in this namespace or perhaps in another.
-bool HasTombstone(const SessionSpace& space, const ShownToken& id, TimeMs now) {
+bool HasTombstone(const SessionSpace& space, const PresentedToken& id, TimeMs now) {
   return FindSession(space, id.key, now, id.ns).state != TokenState::kUnknown ||
          FindSession(space, ScopedKey(id.key, id.ns), now, id.ns).state != TokenState::kUnknown;
 }
 
 /// The key at which `id` gets a new session.
-SessionKey FreeKey(const SessionSpace& space, const ShownToken& id, TimeMs now) {
+SessionKey FreeKey(const SessionSpace& space, const PresentedToken& id, TimeMs now) {
   const SessionSpace::Found found = space.Find(id.key, now);
   const bool is_free = found.entry == nullptr && !found.elsewhere;
   return is_free && id.text.size() >= kForeignTokenCharsMin ? id.key : ScopedKey(id.key, id.ns);
@@ -101,7 +101,7 @@ SessionKey FreeKey(const SessionSpace& space, const ShownToken& id, TimeMs now) 
 
 /// Stores a session as a whole, under the lifetimes of a new one if it is new or has a new login.
 ///   old  the live session of the id, or nullptr
-Result<SavedSession> Rewrite(const SessionSpace& space, const ShownToken& id,
+Result<SavedSession> Rewrite(const SessionSpace& space, const PresentedToken& id,
                              const FoundSession* old, const SaveRequest& request, StringSpan fields,
                              TimeMs now, Random& random, WriteBatch& batch) {
   const Namespace* const ns = space.FindNamespace(id.ns);
@@ -115,7 +115,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const ShownToken& id,
   SessionPutOp op = old == nullptr ? SessionPutOp() : UnchangedPut(space, *old);
   if (old == nullptr) {
     op.key = FreeKey(space, id, now);
-    op.handle = MintHandle(random);
+    op.handle = IssueHandle(random);
   } else if (ends) {
     op.handle = HandleAfterEnd(op.key, op.handle);
   }
@@ -138,7 +138,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const ShownToken& id,
   std::vector<SessionHandle> evicted;
   if (is_login) {
     const SessionKey* const self = user == old_user ? &op.key : nullptr;
-    TRY(evicted, MakeRoom(space, ns, user, std::nullopt, self, now, batch));
+    TRY(evicted, EnforceLimit(space, ns, user, std::nullopt, self, now, batch));
   }
   // The quota must not refuse a logout as it would a new anonymous session.
   op.user = user.empty() ? old_user : user;
@@ -159,7 +159,7 @@ Result<SavedSession> Rewrite(const SessionSpace& space, const ShownToken& id,
 }
 
 /// Changes a live session that keeps its user, or loses it.
-Result<SavedSession> Merge(const SessionSpace& space, const ShownToken& id,
+Result<SavedSession> Merge(const SessionSpace& space, const PresentedToken& id,
                            const SessionSpace::Found& found, const SaveRequest& request, TimeMs now,
                            WriteBatch& batch) {
   const SessionView& old = found.view;
@@ -179,7 +179,7 @@ Result<SavedSession> Merge(const SessionSpace& space, const ShownToken& id,
 
 }  // namespace
 
-ShownToken TokenOfId(const SessionSpace& space, ShownToken id, TimeMs now) {
+PresentedToken TokenOfId(const SessionSpace& space, PresentedToken id, TimeMs now) {
   if (FindSession(space, id.key, now, id.ns).state == TokenState::kLive) [[likely]]
     return id;
   const SessionKey scoped = ScopedKey(id.key, id.ns);
@@ -187,10 +187,10 @@ ShownToken TokenOfId(const SessionSpace& space, ShownToken id, TimeMs now) {
   return id;
 }
 
-Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const ShownToken& id,
+Result<std::optional<SavedSession>> SaveSession(const SessionSpace& space, const PresentedToken& id,
                                                 const SaveRequest& request, TimeMs now,
                                                 Random& random, WriteBatch& batch) {
-  const ShownToken token = TokenOfId(space, id, now);
+  const PresentedToken token = TokenOfId(space, id, now);
   const Result<OpenedSession> opened = OpenSession(space, token, false, true, now, batch);
   if (!opened && opened.error().code != Code::kNoSession) return tl::unexpected(opened.error());
   if (!opened) {

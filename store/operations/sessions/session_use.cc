@@ -3,10 +3,10 @@
 #include <string>
 
 #include "store/base/number.h"
-#include "store/operations/sessions/far_login.h"
 #include "store/operations/sessions/logout_quota.h"
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/operations/sessions/token.h"
@@ -20,7 +20,7 @@ namespace {
 using TokenState = SessionSpace::TokenState;
 
 /// Records a use for eviction. Between slides it is stored only in the entry's local access clock.
-void NoteUse(const OpenedSession& opened, TimeMs now) {
+void RecordUseInMemory(const OpenedSession& opened, TimeMs now) {
   opened.found.entry->set_clock(AccessClock::Idle(0, now));
 }
 
@@ -37,7 +37,7 @@ void RecordUse(const SessionSpace& space, OpenedSession& opened, TimeMs now, Wri
 }
 
 void Slide(const SessionSpace& space, OpenedSession& opened, TimeMs now, WriteBatch& batch) {
-  NoteUse(opened, now);
+  RecordUseInMemory(opened, now);
   RecordUse(space, opened, now, batch);
 }
 
@@ -125,7 +125,7 @@ void SlideWith(const SessionSpace& space, OpenedSession& opened, const SetSessio
   SetLifetimes(request, space.PolicyOf(&space.NamespaceOf(view)), now, op);
   if (op.idle_ms == view.idle_ms && op.abs_ms == view.abs_ms)
     return Slide(space, opened, now, batch);
-  NoteUse(opened, now);
+  RecordUseInMemory(opened, now);
   op.seen = now;
   Add(batch, op);
 }
@@ -145,11 +145,12 @@ Result<std::optional<SessionMergeOp>> MergeOf(const SessionSpace& space,
   return op;
 }
 
-Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& token, bool slide,
-                                  bool may_write, TimeMs now, WriteBatch& batch, bool note_use) {
+Result<OpenedSession> OpenSession(const SessionSpace& space, const PresentedToken& token,
+                                  bool slide, bool may_write, TimeMs now, WriteBatch& batch,
+                                  bool record_use) {
   OpenedSession opened{LookUp(space, token, may_write, now, batch), 0, 0};
   if (opened.found.state != TokenState::kLive) {
-    if (IsLeaving(space, opened.found, now))
+    if (IsOutgoing(space, opened.found, now))
       return Fail(Code::kVerbatim, "TRYAGAIN The session is migrating to another shard");
     return NoSession();
   }
@@ -158,12 +159,12 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const ShownToken& t
   opened.seen = opened.found.view.seen;
   opened.deadline =
       opened.found.cut ? opened.found.view.deadline() : opened.found.entry->deadline();
-  if (slide && note_use) NoteUse(opened, now);
+  if (slide && record_use) RecordUseInMemory(opened, now);
   if (slide && may_write) RecordUse(space, opened, now, batch);
   return opened;
 }
 
-Result<uint32_t> SetSession(const SessionSpace& space, const ShownToken& token,
+Result<uint32_t> SetSession(const SessionSpace& space, const PresentedToken& token,
                             const SetSessionRequest& request, TimeMs now, WriteBatch& batch) {
   TRY(OpenedSession opened, OpenSession(space, token, false, true, now, batch));
   const SessionView& view = opened.found.view;
@@ -183,7 +184,7 @@ Result<uint32_t> SetSession(const SessionSpace& space, const ShownToken& token,
   return view.version + (merge || request.logout ? 1 : 0);
 }
 
-Result<int64_t> IncrementSession(const SessionSpace& space, const ShownToken& token,
+Result<int64_t> IncrementSession(const SessionSpace& space, const PresentedToken& token,
                                  std::string_view field, int64_t increment, TimeMs now,
                                  WriteBatch& batch) {
   TRY(OpenedSession opened, OpenSession(space, token, false, true, now, batch));
@@ -204,13 +205,13 @@ Result<int64_t> IncrementSession(const SessionSpace& space, const ShownToken& to
   return value;
 }
 
-Result<TimeMs> TouchSession(const SessionSpace& space, const ShownToken& token,
+Result<TimeMs> TouchSession(const SessionSpace& space, const PresentedToken& token,
                             std::optional<TimeMs> idle_ms, TimeMs now, WriteBatch& batch) {
   TRY(OpenedSession opened, OpenSession(space, token, !idle_ms, true, now, batch));
   SessionView& view = opened.found.view;
   if (idle_ms) CutToPreset(space.PolicyOf(&space.NamespaceOf(view)), *idle_ms, view.abs_ms);
   if (idle_ms && *idle_ms != view.idle_ms) {
-    NoteUse(opened, now);
+    RecordUseInMemory(opened, now);
     if (opened.found.cut) AddCut(space, opened.found, now, batch);
     view.idle_ms = *idle_ms;
     Add(batch, SessionSlideOp{opened.found.key, now, view.idle_ms});
@@ -221,48 +222,50 @@ Result<TimeMs> TouchSession(const SessionSpace& space, const ShownToken& token,
   return opened.deadline - now;
 }
 
-std::optional<SessionKey> HeirOf(const SessionSpace& space, const SessionKey& token, TimeMs now) {
-  std::optional<SessionKey> heir;
+std::optional<SessionKey> SuccessorSession(const SessionSpace& space, const SessionKey& token,
+                                           TimeMs now) {
+  std::optional<SessionKey> successor;
   // Tokens may be used again when they are forgotten, so the way might be a circle.
-  for (size_t steps = 0; steps < 2 * SpentToken::kMax; ++steps) {
-    const std::optional<SpentToken> spent = space.SpentAt(heir.value_or(token), now);
-    if (!spent) return heir;
+  for (size_t steps = 0; steps < 2 * RotatedToken::kMax; ++steps) {
+    const std::optional<RotatedToken> rotated =
+        space.RotatedTokenAt(successor.value_or(token), now);
+    if (!rotated) return successor;
     const bool may_end =
-        spent->nonce.ends_ms() != 0 && now < spent->rotated_at + spent->nonce.ends_ms();
-    if (!may_end && now >= spent->grace_until) break;
-    heir = spent->session;
-    if (!space.Owns(heir->slot())) return heir;
+        rotated->nonce.ends_ms() != 0 && now < rotated->rotated_at + rotated->nonce.ends_ms();
+    if (!may_end && now >= rotated->grace_until) break;
+    successor = rotated->session;
+    if (!space.Owns(successor->slot())) return successor;
   }
   return std::nullopt;
 }
 
-size_t DestroySessions(const SessionSpace& space, std::span<const ShownToken> tokens, TimeMs now,
-                       WriteBatch& batch) {
+size_t DestroySessions(const SessionSpace& space, std::span<const PresentedToken> tokens,
+                       TimeMs now, WriteBatch& batch) {
   // An old and a new token may name one session, and a token may be given twice.
   std::set<SessionKey> ended;
   size_t lived = 0;
-  for (const ShownToken& token : tokens) {
+  for (const PresentedToken& token : tokens) {
     const FoundSession found = FindSession(space, token.key, now, token.ns);
-    const std::optional<SessionKey> heir = found.state == TokenState::kLive && !found.old_token
-                                               ? std::nullopt
-                                               : HeirOf(space, token.key, now);
-    const bool may_reuse = token.if_spent == IfSpent::kReuse;
-    if (found.reused_elsewhere && !heir && may_reuse)
-      space.NoteReuseElsewhere(*found.elsewhere, token.ns);
+    const std::optional<SessionKey> successor = found.state == TokenState::kLive && !found.old_token
+                                                    ? std::nullopt
+                                                    : SuccessorSession(space, token.key, now);
+    const bool may_reuse = token.if_rotated == IfRotated::kReuse;
+    if (found.reused_elsewhere && !successor && may_reuse)
+      space.RecordRemoteReuse(*found.elsewhere, token.ns);
     // The owner of the successor's slot ends the session. The local entry may be a migrating copy.
-    if (found.entry == nullptr || (heir && !space.IsOpen(heir->slot()))) continue;
+    if (found.entry == nullptr || (successor && !space.IsOpen(successor->slot()))) continue;
     // An anonymous session may be what the caller's own SET ... LOGOUT has left.
-    const bool is_followed = found.state == TokenState::kSpent && !may_reuse &&
+    const bool is_followed = found.state == TokenState::kRotated && !may_reuse &&
                              space.IsOpen(found.key.slot()) &&
                              (found.view.anonymous() || Follows(space, token, found, now));
     const bool live = found.state == TokenState::kLive || HasUndeliveredToken(space, found, now) ||
-                      IsLeaving(space, found, now) || is_followed ||
-                      (found.state == TokenState::kSpent && heir == found.key);
-    const bool spent = !live && found.state == TokenState::kSpent;
+                      IsOutgoing(space, found, now) || is_followed ||
+                      (found.state == TokenState::kRotated && successor == found.key);
+    const bool rotated = !live && found.state == TokenState::kRotated;
     const Namespace& ns = space.NamespaceOf(found.view);
-    if (spent && !(may_reuse && NoteReuse(space, found, token.ns))) continue;
+    if (rotated && !(may_reuse && RecordReuse(space, found, token.ns))) continue;
     if (tokens.size() > 1 && !ended.insert(found.key).second) continue;
-    if (!live && !spent) {
+    if (!live && !rotated) {
       AddCut(space, found, now, batch);
       continue;
     }

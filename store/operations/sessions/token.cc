@@ -93,7 +93,7 @@ SessionKey ScopedKey(const SessionKey& key, std::string_view ns) {
   return scoped;
 }
 
-std::string MintToken(uint16_t slot, Random& random) {
+std::string IssueToken(uint16_t slot, Random& random) {
   unsigned char bytes[kTokenRandomBytes];
   random.Fill(bytes, sizeof bytes);
   std::string token = TokenOf(bytes, slot);
@@ -125,13 +125,13 @@ std::string NameInSlot(const SessionKey& session) {
   return TokenOf(bytes.data(), session.slot());
 }
 
-SessionHandle MintHandle(Random& random) {
+SessionHandle IssueHandle(Random& random) {
   SessionHandle handle;
   random.Fill(handle.bytes.data(), handle.bytes.size());
   return handle;
 }
 
-SessionNonce MintNonce(uint16_t slot, Random& random) {
+SessionNonce IssueNonce(uint16_t slot, Random& random) {
   SessionNonce nonce;
   random.Fill(nonce.bytes.data(), nonce.bytes.size());
   StoreInt(nonce.bytes.data(), slot);

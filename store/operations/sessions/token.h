@@ -25,28 +25,28 @@ inline constexpr size_t kForeignTokenCharsMin = 22;
 [[nodiscard]] SessionKey ScopedKey(const SessionKey& key, std::string_view ns);
 
 /// How a command treats a rotated token.
-enum class IfSpent : uint8_t {
+enum class IfRotated : uint8_t {
   kReuse,   // as reuse: the token may have been stolen
   kRefuse,  // as invalid, but not as reuse
   kFollow,  // like kRefuse, but follows a user session's renewals that had a grace period
 };
 
 /// A token that a client has presented, with its key, which is computed only once.
-struct ShownToken {
+struct PresentedToken {
   std::string_view text;
   SessionKey key;
   /// If not empty, tokens of sessions in other namespaces are treated as unknown.
   std::string_view ns{};
-  IfSpent if_spent = IfSpent::kReuse;
+  IfRotated if_rotated = IfRotated::kReuse;
 
-  ShownToken(std::string_view token) : text(token), key(KeyOfToken(token)) {}    // NOLINT
-  ShownToken(const std::string& token) : ShownToken(std::string_view(token)) {}  // NOLINT
-  ShownToken(std::string_view token, const SessionKey& its_key) : text(token), key(its_key) {}
+  PresentedToken(std::string_view token) : text(token), key(KeyOfToken(token)) {}        // NOLINT
+  PresentedToken(const std::string& token) : PresentedToken(std::string_view(token)) {}  // NOLINT
+  PresentedToken(std::string_view token, const SessionKey& its_key) : text(token), key(its_key) {}
 };
 
 /// A new token whose Redis Cluster slot is `slot`. It is valid in cookies, URLs and Bearer
 /// headers.
-[[nodiscard]] std::string MintToken(uint16_t slot, Random& random);
+[[nodiscard]] std::string IssueToken(uint16_t slot, Random& random);
 
 /// The successor of `token` under `nonce`: the HMAC-SHA256 of the nonce, keyed with the token. So
 /// only a holder of the old token can obtain the new one. The result is always the same, and in the
@@ -62,9 +62,9 @@ struct ShownToken {
 [[nodiscard]] std::string NameInSlot(const SessionKey& session);
 
 /// A random handle for a session whose token was generated externally.
-[[nodiscard]] SessionHandle MintHandle(Random& random);
+[[nodiscard]] SessionHandle IssueHandle(Random& random);
 /// A nonce: the slot that the successor will have, then 112 random bits.
-[[nodiscard]] SessionNonce MintNonce(uint16_t slot, Random& random);
+[[nodiscard]] SessionNonce IssueNonce(uint16_t slot, Random& random);
 
 /// Parses the output of HandleText. Returns nullopt if `text` is not a handle.
 [[nodiscard]] std::optional<SessionHandle> ParseHandle(std::string_view text);

@@ -22,8 +22,8 @@ void EndUndeliveredSession(const SessionSpace& space, const SessionKey& token, T
 
 // A user's revocation survives replication and restarts until it expires. The undelivered marker
 // is therefore stored as a revocation of a fictitious user, named after the session's key.
-void NoteUndeliveredRotation(const SessionSpace& space, const SessionKey& token, TimeMs now,
-                             WriteBatch& batch) {
+void RecordUndeliveredRotation(const SessionSpace& space, const SessionKey& token, TimeMs now,
+                               WriteBatch& batch) {
   const SessionSpace::Found found = space.Find(token, now);
   if (!IsCurrent(found)) return;
   const std::string name = NameInSlot(token);
@@ -37,7 +37,7 @@ void NoteUndeliveredRotation(const SessionSpace& space, const SessionKey& token,
 
 void ForgetUndeliveredRotation(const SessionSpace& space, const SessionSpace::Found& found,
                                TimeMs now, WriteBatch& batch) {
-  if (found.view.spent_count() == 0) return;
+  if (found.view.rotated_count() == 0) return;
   const Namespace& ns = space.NamespaceOf(found.view);
   const std::string name = NameInSlot(found.key);
   if (space.users().RevokedAt(ns, name, now) != 0)
@@ -45,11 +45,11 @@ void ForgetUndeliveredRotation(const SessionSpace& space, const SessionSpace::Fo
 }
 
 bool HasUndeliveredToken(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
-  if (found.state != SessionSpace::TokenState::kSpent) return false;
-  const TimeMs noted =
+  if (found.state != SessionSpace::TokenState::kRotated) return false;
+  const TimeMs recorded =
       space.users().RevokedAt(space.NamespaceOf(found.view), NameInSlot(found.key), now);
   // Slot migration never erases a revocation, so a marker cleared during one may still exist.
-  return noted != 0 && noted >= found.view.login_changed_at();
+  return recorded != 0 && recorded >= found.view.login_changed_at();
 }
 
 }  // namespace cloakroom

@@ -21,8 +21,8 @@ void EndUndeliveredSession(const SessionSpace& space, const SessionKey& token, T
 
 /// Records that `token`, the new token of a rotated session, never reached a client. For
 /// kUndeliveredMs, the holder of the old token can repeat the rotation to get the new one.
-void NoteUndeliveredRotation(const SessionSpace& space, const SessionKey& token, TimeMs now,
-                             WriteBatch& batch);
+void RecordUndeliveredRotation(const SessionSpace& space, const SessionKey& token, TimeMs now,
+                               WriteBatch& batch);
 
 /// Whether `found` was reached by a rotated token whose session's newest token was never
 /// delivered. The client then has only the rotated token, so presenting it is not reuse.

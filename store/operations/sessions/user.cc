@@ -102,7 +102,7 @@ class SessionScanner {
   }
 
   uint64_t ByToken(uint64_t at, uint64_t users_at) {
-    if (ns_.counts.anonymous == 0 && (scope_ != ScanScope::kOwnRun || ns_.strays == 0))
+    if (ns_.counts.anonymous == 0 && (scope_ != ScanScope::kOwnRun || ns_.scattered == 0))
       return users_at;
     if (at >= segment_end_) {
       static const SlotSet kAll = SlotSet().set();
@@ -301,7 +301,7 @@ NamedSession FindNamedSession(const SessionSpace& space, std::string_view ns, st
                               WriteBatch& batch) {
   NamedSession named;
   const bool was_empty = batch.empty();
-  ShownToken id(token);
+  PresentedToken id(token);
   id.ns = ns;
   const SessionSpace::Found found = LookUp(space, TokenOfId(space, id, now), may_write, now, batch);
   if (was_empty && !batch.empty()) named.ended = found.key;

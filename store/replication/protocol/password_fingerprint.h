@@ -28,8 +28,8 @@ inline constexpr uint64_t kFirstPasswordFingerprint = 3;
 /// Why a replica with the fingerprint `asked` would reject this node. Empty if the fingerprints
 /// show no reason.
 ///   user, given  the node's masteruser, and the fingerprint of its masterauth
-[[nodiscard]] inline std::string_view WhyTurnedAway(std::string_view user, uint64_t given,
-                                                    uint64_t asked) {
+[[nodiscard]] inline std::string_view AuthFailureReason(std::string_view user, uint64_t given,
+                                                        uint64_t asked) {
   if (asked == kPasswordUnknown) return {};
   if (given == kNoPassword)
     return asked == kNoPassword ? "" : "the replica requires a password, and masterauth is not set";

@@ -71,7 +71,7 @@ Result<bool> ReplicaSession::ReadLine(std::string& out) {
     is_redis_ = state_ == State::kCommand && line.starts_with("-ERR unknown command");
     // Uses Redis's wording, which operators search logs for.
     const char* const step = state_ == State::kAuth ? "Unable to AUTH to MASTER: " : "";
-    return Fail(Code::kUnavailable, "{}{}", step, ShownAnswer(line));
+    return Fail(Code::kUnavailable, "{}{}", step, RedactedReply(line));
   }
   if (state_ == State::kAuth) {
     state_ = State::kCommand;

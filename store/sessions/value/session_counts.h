@@ -10,10 +10,10 @@ namespace cloakroom {
 /// The bytes charged to a session in addition to the names and stored values of its fields and
 /// meta. The charge ignores what sessions share in this process, so it is the same on replicas,
 /// after a restart and in another shard.
-[[nodiscard]] constexpr uint64_t CountedHeadBytes(size_t user_bytes, size_t spent_tokens) {
-  constexpr uint64_t kSessionBytes = 80;  // its entry, index entries and timer
-  constexpr uint64_t kSpentBytes = 100;   // a rotated token's entry, and its key in the session
-  return kSessionBytes + user_bytes + spent_tokens * kSpentBytes;
+[[nodiscard]] constexpr uint64_t CountedHeadBytes(size_t user_bytes, size_t rotated_tokens) {
+  constexpr uint64_t kSessionBytes = 80;   // its entry, index entries and timer
+  constexpr uint64_t kRotatedBytes = 100;  // a rotated token's entry, and its key in the session
+  return kSessionBytes + user_bytes + rotated_tokens * kRotatedBytes;
 }
 
 /// Numbers of sessions, and the bytes charged to them.

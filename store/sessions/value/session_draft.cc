@@ -18,8 +18,8 @@ void AppendTime(std::string& out, TimeMs time, size_t size) {
 }
 
 /// The most bytes that PutValue writes, with a version before them.
-size_t ValueRoom(const SessionItem& item) {
-  return kVarintBytesMax + item.stored_value.size() + TextRoom(item.value.size());
+size_t ValueBytesMax(const SessionItem& item) {
+  return kVarintBytesMax + item.stored_value.size() + TextBytesMax(item.value.size());
 }
 
 char* PutValue(char* out, const SessionItem& item) {
@@ -102,7 +102,7 @@ uint64_t SessionItems::Bytes() const {
 void SessionDraft::Clear() {
   head = {};
   own_handle.reset();
-  spent.clear();
+  rotated.clear();
   meta.Clear();
   fields.Clear();
   loaded_.reset();
@@ -112,7 +112,7 @@ void SessionDraft::Load(const SessionView& session, const FieldNames& names) {
   Clear();
   head = session;
   if (session.own_handle != nullptr) own_handle = session.handle();
-  spent = session.spent;
+  rotated = session.rotated;
   ForEachStoredMeta(session, names, [&](const SessionItem& item) { meta.Append(item); });
   ForEachStoredField(session, names, [&](const SessionItem& item) { fields.Append(item); });
   loaded_ = session;
@@ -159,7 +159,7 @@ void SessionDraft::SetItems(const SessionPlaceOp& op) {
 }
 
 uint64_t SessionDraft::CountedBytes() const {
-  uint64_t bytes = CountedHeadBytes(head.user.size(), spent.size() / SessionKey::kBytes);
+  uint64_t bytes = CountedHeadBytes(head.user.size(), rotated.size() / SessionKey::kBytes);
   for (const SessionItem& item : meta.all()) bytes += item.name.size() + ValueBytes(item);
   for (const SessionItem& item : fields.all())
     bytes += item.name.size() + ValueBytes(item) + VarintBytes(item.version) - 1;
@@ -247,7 +247,7 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
   if (head.seen + head.idle_ms != deadline) flags |= SessionView::kSeen;
   if (head.abs_start != head.created) flags |= SessionView::kAbsStart;
   if (head.auth_at != usual_auth_at) flags |= SessionView::kAuthAt;
-  if (!spent.empty()) flags |= SessionView::kSpent;
+  if (!rotated.empty()) flags |= SessionView::kRotated;
   if (versions) flags |= SessionView::kVersions;
 
   out += static_cast<char>(flags);
@@ -262,16 +262,16 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
   if ((flags & SessionView::kSeen) != 0) AppendTime(out, head.seen, kU48);
   if ((flags & SessionView::kAbsStart) != 0) AppendTime(out, head.abs_start, kU48);
   if ((flags & SessionView::kAuthAt) != 0) AppendTime(out, head.auth_at, kU48);
-  if (!spent.empty()) {
-    out += static_cast<char>(spent.size() / SessionKey::kBytes);
-    out += spent;
+  if (!rotated.empty()) {
+    out += static_cast<char>(rotated.size() / SessionKey::kBytes);
+    out += rotated;
   }
   if (versions) AppendVarint(out, uint64_t{head.logged_out} << 32 | head.forgotten);
   const size_t head_bytes = out.size();
-  size_t room = 0;
-  for (const SessionItem& item : meta.all()) room += ValueRoom(item);
-  for (const SessionItem& item : fields.all()) room += ValueRoom(item);
-  out.resize(head_bytes + room);
+  size_t bytes_max = 0;
+  for (const SessionItem& item : meta.all()) bytes_max += ValueBytesMax(item);
+  for (const SessionItem& item : fields.all()) bytes_max += ValueBytesMax(item);
+  out.resize(head_bytes + bytes_max);
   char* end = out.data() + head_bytes;
   for (const SessionItem& item : meta.all()) end = PutValue(end, item);
   for (const SessionItem& item : fields.all()) {
@@ -285,9 +285,9 @@ size_t SessionDraft::Encode(SessionShapes& shapes, FieldNames& names, std::strin
 bool ReplaceFields(const Entry& entry, const SessionView& session, const FieldNames& names,
                    uint32_t version, StringSpan pairs, std::string& out) {
   const bool versions = session.may_have_deleted();
-  size_t room = entry.value_size() + kVarintBytesMax * (size_t{3} + session.field_count);
-  for (size_t i = 1; i < pairs.size(); i += 2) room += TextRoom(pairs[i].size());
-  out.resize(room);
+  size_t bytes_max = entry.value_size() + kVarintBytesMax * (size_t{3} + session.field_count);
+  for (size_t i = 1; i < pairs.size(); i += 2) bytes_max += TextBytesMax(pairs[i].size());
+  out.resize(bytes_max);
   char* end = out.data();
   const auto copy = [&end](const char* from, const char* to) {
     end = PutBytes(end, {from, static_cast<size_t>(to - from)});

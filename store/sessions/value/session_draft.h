@@ -43,7 +43,7 @@ class SessionItems {
 struct SessionDraft {
   SessionView head;                         // without its meta, fields, rotated keys and handle
   std::optional<SessionHandle> own_handle;  // nullopt: derived from the key
-  std::string spent;
+  std::string rotated;
   SessionItems meta;  // stored items have `stored_value` instead of `value`
   SessionItems fields;
 

@@ -24,8 +24,8 @@ constexpr uint8_t kLongHexCode = 221;
 constexpr uint8_t kLongCode = 255;
 
 // Encoding shorter texts compactly saves nothing.
-constexpr uint32_t kPackedCharsMin = 4;
-constexpr size_t kPackedCharsMax = std::tuple_size_v<SessionText>;
+constexpr uint32_t kEncodedCharsMin = 4;
+constexpr size_t kEncodedCharsMax = std::tuple_size_v<SessionText>;
 constexpr size_t kUuidBytes = 16;
 constexpr size_t kUuidChars = 36;
 
@@ -178,9 +178,9 @@ constexpr Extent ExtentOf(uint8_t code) {
     return Extent{static_cast<uint8_t>(bytes), static_cast<uint8_t>(bytes)};
   };
   if (code < kWordCode) return plain(code);
-  if (code < kHexCode) return six_bits(code - kWordCode + kPackedCharsMin);
+  if (code < kHexCode) return six_bits(code - kWordCode + kEncodedCharsMin);
   if (code < kLineCode) return plain(code - kHexCode + size_t{1});
-  if (code < kIntegerCode) return six_bits(code - kLineCode + kPackedCharsMin);
+  if (code < kIntegerCode) return six_bits(code - kLineCode + kEncodedCharsMin);
   if (code < kNegativeCode) return plain(code - kIntegerCode);
   if (code < kUuidCode) return plain(code - kNegativeCode);
   return code == kUuidCode ? plain(kUuidBytes) : Extent{};
@@ -212,7 +212,7 @@ std::string_view UuidText(const char* bytes, SessionText& buffer) {
   return {buffer.data(), kUuidChars};
 }
 
-char* Pack(char* out, std::string_view text) {
+char* Encode(char* out, std::string_view text) {
   const size_t size = text.size();
   const bool digit = kHex.BitsOf(text[0]) != kNotInAlphabet;
   // An integer is never longer than its digits encoded as hex, which are shorter than six bits
@@ -222,13 +222,13 @@ char* Pack(char* out, std::string_view text) {
   if (digit && size % 2 == 0 && kHex.Has(text)) return PutHex(out, text);
   if (digit && size == kUuidChars)
     if (char* const end = PutUuid(out, text)) return end;
-  if (size < kPackedCharsMin) return nullptr;
+  if (size < kEncodedCharsMin) return nullptr;
   if (kWord.Has(text)) {
-    out = PutCode(out, kWordCode, kHexCode, kLongWordCode, kPackedCharsMin, size);
+    out = PutCode(out, kWordCode, kHexCode, kLongWordCode, kEncodedCharsMin, size);
     return PutSixBits(out, text, kWord);
   }
   if (kLine.Has(text)) {
-    out = PutCode(out, kLineCode, kIntegerCode, kLongLineCode, kPackedCharsMin, size);
+    out = PutCode(out, kLineCode, kIntegerCode, kLongLineCode, kEncodedCharsMin, size);
     return PutSixBits(out, text, kLine);
   }
   return nullptr;
@@ -237,14 +237,14 @@ char* Pack(char* out, std::string_view text) {
 }  // namespace
 
 char* PutText(char* out, std::string_view text) {
-  if (text.size() > 1 && text.size() <= kPackedCharsMax)
-    if (char* const end = Pack(out, text)) return end;
+  if (text.size() > 1 && text.size() <= kEncodedCharsMax)
+    if (char* const end = Encode(out, text)) return end;
   return PutBytes(PutCode(out, 0, kWordCode, kLongCode, 0, text.size()), text);
 }
 
 size_t StoredSize(std::string_view text) {
-  if (text.size() > kPackedCharsMax) return 1 + VarintBytes(text.size()) + text.size();
-  std::array<char, TextRoom(kPackedCharsMax)> stored;
+  if (text.size() > kEncodedCharsMax) return 1 + VarintBytes(text.size()) + text.size();
+  std::array<char, TextBytesMax(kEncodedCharsMax)> stored;
   return static_cast<size_t>(PutText(stored.data(), text) - stored.data());
 }
 
@@ -276,10 +276,10 @@ size_t StoredText::CheckedSize(const char* at, const char* end) {
   uint64_t count = 0;
   if (GetVarint(at + 1, end, &count) == nullptr) return 0;
   const uint64_t count_max = code == kLongCode      ? left
-                             : code == kLongHexCode ? kPackedCharsMax / 2
-                                                    : kPackedCharsMax;
+                             : code == kLongHexCode ? kEncodedCharsMax / 2
+                                                    : kEncodedCharsMax;
   const bool six_bits = code == kLongWordCode || code == kLongLineCode;
-  if (count > count_max || (six_bits && count < kPackedCharsMin)) return 0;
+  if (count > count_max || (six_bits && count < kEncodedCharsMin)) return 0;
   const size_t size = StoredText(at).bytes().size();
   return size <= left ? size : 0;
 }

@@ -32,9 +32,9 @@ inline constexpr size_t kTextPerStoredMax = 3;
 /// A buffer for decoding a compact value. Longer texts are stored verbatim.
 using SessionText = std::array<char, 256>;
 
-/// Encodes `text` at `out`, which needs TextRoom(size) bytes, and returns the end.
+/// Encodes `text` at `out`, which needs TextBytesMax(size) bytes, and returns the end.
 [[nodiscard]] char* PutText(char* out, std::string_view text);
-[[nodiscard]] constexpr size_t TextRoom(size_t chars) {
+[[nodiscard]] constexpr size_t TextBytesMax(size_t chars) {
   return 1 + kVarintBytesMax + chars + sizeof(uint64_t);  // the last bytes are written as a word
 }
 

@@ -6,9 +6,9 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/prefetch.h"
+#include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_counts.h"
 #include "store/sessions/value/session_text.h"
-#include "store/sessions/value/spent_token.h"
 #include "store/table/compressed_values.h"
 
 namespace cloakroom {
@@ -154,7 +154,8 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
   session.abs_start = (flags & SessionView::kAbsStart) != 0 ? in.Time() : session.created;
   session.auth_at = session.anonymous() ? 0 : session.abs_start;
   if ((flags & SessionView::kAuthAt) != 0) session.auth_at = in.Time();
-  if ((flags & SessionView::kSpent) != 0) session.spent = in.Bytes(in.Bits(1) * SessionKey::kBytes);
+  if ((flags & SessionView::kRotated) != 0)
+    session.rotated = in.Bytes(in.Bits(1) * SessionKey::kBytes);
   if ((flags & SessionView::kVersions) != 0) {
     const uint64_t both = in.Varint();
     session.forgotten = static_cast<uint32_t>(both);
@@ -181,10 +182,10 @@ std::optional<SessionBody> CheckSessionBody(uint8_t flags, std::string_view body
   if (has(SessionView::kHandle)) (void)in.Bytes(SessionHandle::kBytes);
   for (const uint8_t flag : {SessionView::kSeen, SessionView::kAbsStart, SessionView::kAuthAt})
     if (has(flag)) (void)in.Bytes(kU48);
-  if (has(SessionView::kSpent)) {
+  if (has(SessionView::kRotated)) {
     const auto count = in.Int<uint8_t>();
-    well_formed = well_formed && count > 0 && count <= SpentToken::kMax;
-    out.spent = in.Bytes(count * SessionKey::kBytes);
+    well_formed = well_formed && count > 0 && count <= RotatedToken::kMax;
+    out.rotated = in.Bytes(count * SessionKey::kBytes);
   }
   if (has(SessionView::kVersions)) out.is_logged_out = in.Varint() > UINT32_MAX;
   for (uint64_t left = uint64_t{meta_count} + field_count; left > 0 && in.ok(); --left) {
@@ -227,7 +228,7 @@ uint64_t CountedBytes(const SessionView& session, const Entry& entry, const Sess
                                   : NameBytes(SessionShape::Read(session.description), names);
   const uint64_t value_bytes = entry.plain_size() - HeadBytes(session, entry);
   const uint64_t free_bytes = session.may_have_deleted() ? session.field_count : 0;
-  return CountedHeadBytes(session.user.size(), session.spent_count()) + name_bytes + value_bytes -
+  return CountedHeadBytes(session.user.size(), session.rotated_count()) + name_bytes + value_bytes -
          free_bytes;
 }
 

@@ -38,7 +38,7 @@ using SeenSerial = std::pair<TimeMs, uint64_t>;
 ///   kSeen      seen u48                  else: deadline - idle
 ///   kAbsStart  abs_start u48             else: created
 ///   kAuthAt    auth_at u48               else: abs_start, or 0 if the session is anonymous
-///   kSpent     count u8, 18 B a key      the rotated tokens
+///   kRotated   count u8, 18 B a key      the rotated tokens
 ///   kVersions  varint                    else: each field has version 1, and none is deleted
 ///
 /// The varint of kVersions is `forgotten` + 2^32 * `logged_out`. With kVersions, the value of each
@@ -56,7 +56,7 @@ struct SessionView {
   static constexpr uint8_t kSeen = 8;
   static constexpr uint8_t kAbsStart = 16;
   static constexpr uint8_t kAuthAt = 32;
-  static constexpr uint8_t kSpent = 64;
+  static constexpr uint8_t kRotated = 64;
   static constexpr uint8_t kVersions = 128;
 
   uint8_t flags = 0;
@@ -74,9 +74,9 @@ struct SessionView {
   const char* own_handle = nullptr;  // nullptr: derived from the key
   TimeMs abs_start = 0;
   TimeMs auth_at = 0;
-  uint32_t forgotten = 0;   // the latest version among deletions that were dropped
-  uint32_t logged_out = 0;  // the version that ended its login; 0: none since the last login
-  std::string_view spent;   // rotated tokens' keys, SessionKey::kBytes each, oldest first
+  uint32_t forgotten = 0;    // the latest version among deletions that were dropped
+  uint32_t logged_out = 0;   // the version that ended its login; 0: none since the last login
+  std::string_view rotated;  // rotated tokens' keys, SessionKey::kBytes each, oldest first
   uint32_t meta_count = 0;
   uint32_t field_count = 0;      // including deleted ones
   std::string_view description;  // of the shape
@@ -96,9 +96,9 @@ struct SessionView {
   [[nodiscard]] TimeMs deadline() const { return seen + idle_ms < abs() ? seen + idle_ms : abs(); }
   /// If false, no field is deleted.
   [[nodiscard]] bool may_have_deleted() const { return (flags & kVersions) != 0; }
-  [[nodiscard]] size_t spent_count() const { return spent.size() / SessionKey::kBytes; }
-  [[nodiscard]] SessionKey spent_key(size_t i) const {
-    return SessionKey::FromBytes(spent.substr(i * SessionKey::kBytes));
+  [[nodiscard]] size_t rotated_count() const { return rotated.size() / SessionKey::kBytes; }
+  [[nodiscard]] SessionKey rotated_key(size_t i) const {
+    return SessionKey::FromBytes(rotated.substr(i * SessionKey::kBytes));
   }
 };
 
@@ -117,8 +117,8 @@ struct SessionView {
 struct SessionBody {
   uint64_t serial = 0;
   std::string_view user;
-  std::string_view spent;  // as in SessionView
-  size_t options_at = 0;   // where a description would be
+  std::string_view rotated;  // as in SessionView
+  size_t options_at = 0;     // where a description would be
   bool is_logged_out = false;
 };
 /// Validates a session body with these flags and item counts. nullopt if malformed. O(items).

@@ -66,10 +66,10 @@ class BusyNodes {
     }
   }
 
-  void ExpectSilentNodes(size_t expected) {
+  void ExpectUnreachableNodes(size_t expected) {
     for (Host* const host : others_) {
       if (host->is_busy) continue;
-      const size_t silent = host->server().control().cluster->Health().silent_nodes;
+      const size_t silent = host->server().control().cluster->Health().unreachable_nodes;
       if (silent != expected) world_.Problem("host {} misses {} nodes", host->number, silent);
     }
   }
@@ -80,7 +80,7 @@ class BusyNodes {
       host->is_busy = true;
     }
     world_.SleepUpTo(world_.Chance(30) ? 900 : kToleratedMs);
-    if (scenario_ == Scenario::kVoters) ExpectSilentNodes(0);
+    if (scenario_ == Scenario::kVoters) ExpectUnreachableNodes(0);
     for (Host* const host : hosts) host->is_busy = false;
   }
 
@@ -163,7 +163,7 @@ class BusyNodes {
       for (const Host* const other : others_) world_.Cut(*primary_, *other, 10'000);
     ExpectSuccessor(1000);
     world_.Sleep(2000);
-    ExpectSilentNodes(1);
+    ExpectUnreachableNodes(1);
   }
 
   void StallSuccessor() {
@@ -210,8 +210,8 @@ class BusyNodes {
     world_.Spawn([&] {
       RespClient client(world_);
       client.GoTo(replica);
-      const auto heard = client.Listen({"SUBSCRIBE", "news"}, 1000);
-      if (heard && heard->find("hello") == heard->npos)
+      const auto received = client.Listen({"SUBSCRIBE", "news"}, 1000);
+      if (received && received->find("hello") == received->npos)
         world_.Problem("a subscriber of the replica stays connected, and hears nothing");
     });
     world_.Sleep(50);

@@ -62,14 +62,14 @@ void Host::CutPower() {
 void Host::Configure(const std::string& name, const std::string& value) {
   if (!runs()) return;
   CHECK(server().control().options.Set({{name, value}}).has_value());
-  machine.RequestTurn();
+  machine.RequestIteration();
 }
 
 const Shard& Host::shard() { return server().dispatcher().shard(); }
 
 void Host::ReplaceDirectory(const SimDisk::Files& files) {
   disk.Replace(files);
-  directory_stamp_ = random_.Draw();
+  directory_stamp_ = random_.Next();
 }
 
 bool Host::Poll() {

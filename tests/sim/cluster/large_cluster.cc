@@ -63,8 +63,8 @@ class LargeCluster {
     const std::vector<Host*> running = world_.Hosts(&Host::runs);
     for (Host* const host : running) {
       const ClusterHealth health = ControlOf(*host).Health();
-      if (health.silent_nodes != topology().nodes.size() - running.size())
-        world_.Problem("host {} misses {} nodes", host->number, health.silent_nodes);
+      if (health.unreachable_nodes != topology().nodes.size() - running.size())
+        world_.Problem("host {} misses {} nodes", host->number, health.unreachable_nodes);
       if (!health.why_not_ready.empty())
         world_.Problem("host {} is not ready: {}", host->number, health.why_not_ready);
     }

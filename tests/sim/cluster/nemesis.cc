@@ -191,7 +191,7 @@ class Nemesis {
   void Split(Host& host) {
     Note("split", host);
     const int64_t span_ms = Span();
-    const uint64_t sides = world_.random().Draw();
+    const uint64_t sides = world_.random().Next();
     for (const Host* const from : world_.Members())
       for (const Host* const to : world_.Members())
         if ((sides >> from->number & 1) != (sides >> to->number & 1))

@@ -25,7 +25,7 @@ std::string_view FaultFor(Bug bug) {
   switch (bug) {
     case Bug::kTrustsCopiedDirectory:
       return "put back";
-    case Bug::kFeedsUnappointed:
+    case Bug::kServesUnappointed:
     case Bug::kHurriesAfterRestart:
       return "tail";
     case Bug::kWaitsForLostWrite:
@@ -67,7 +67,7 @@ const auto kName = [](const auto& param_info) { return std::string(param_info.pa
 
 INSTANTIATE_TEST_SUITE_P(
     Nodes, ClusterPlantedTest,
-    testing::Values(std::pair(Bug::kFeedsUnappointed, "FeedsUnappointed"),
+    testing::Values(std::pair(Bug::kServesUnappointed, "FeedsUnappointed"),
                     std::pair(Bug::kTrustsCopiedDirectory, "TrustsCopiedDirectory"),
                     std::pair(Bug::kHurriesAfterRestart, "HurriesAfterRestart"),
                     std::pair(Bug::kAdmitsClone, "AdmitsClone"),
@@ -117,7 +117,7 @@ INSTANTIATE_TEST_SUITE_P(ManyNodes, ManyNodesPlantedTest,
                          testing::Values(std::pair(Bug::kIgnoresVoterReports,
                                                    "IgnoresVoterReports"),
                                          std::pair(Bug::kBatchesNoChanges, "BatchesNoChanges"),
-                                         std::pair(Bug::kProbesOnlyInTurn, "ProbesOnlyInTurn")),
+                                         std::pair(Bug::kProbesOnlyInRotation, "ProbesOnlyInTurn")),
                          kName);
 
 using WorkloadPlantedTest = PlantSearch;
@@ -133,7 +133,7 @@ TEST_P(WorkloadPlantedTest, IsFound) {
 INSTANTIATE_TEST_SUITE_P(Renames, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kKeepsNoReceipt, "KeepsNoReceipt"),
                                          std::pair(Bug::kUnlocksUnasked, "UnlocksUnasked"),
-                                         std::pair(Bug::kReadsLeavingValue, "ReadsLeavingValue"),
+                                         std::pair(Bug::kReadsOutgoingValue, "ReadsLeavingValue"),
                                          std::pair(Bug::kSendsBeforeSafe, "SendsBeforeSafe"),
                                          std::pair(Bug::kAnswersBeforeSafe, "AnswersBeforeSafe"),
                                          std::pair(Bug::kIgnoresNumbers, "IgnoresNumbers")),
@@ -161,7 +161,7 @@ INSTANTIATE_TEST_SUITE_P(Rows, WorkloadPlantedTest,
                                          std::pair(Bug::kFreesWhileClaiming, "FreesWhileClaiming"),
                                          std::pair(Bug::kClaimSurvivesMove, "ClaimSurvivesMove"),
                                          std::pair(Bug::kCountsForeignRows, "CountsForeignRows"),
-                                         std::pair(Bug::kAskerFrees, "AskerFrees")),
+                                         std::pair(Bug::kStealsClaimedValue, "AskerFrees")),
                          kName);
 
 INSTANTIATE_TEST_SUITE_P(Outages, WorkloadPlantedTest,
@@ -210,7 +210,7 @@ INSTANTIATE_TEST_SUITE_P(Atomic, WorkloadPlantedTest,
                                                    "ScriptLeavesShardOut")),
                          kName);
 INSTANTIATE_TEST_SUITE_P(FirstStray, WorkloadPlantedTest,
-                         testing::Values(std::pair(Bug::kMissesFirstStray, "MissesFirstStray")),
+                         testing::Values(std::pair(Bug::kMissesFirstScattered, "MissesFirstStray")),
                          kName);
 INSTANTIATE_TEST_SUITE_P(Pipelines, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kPipelineOvertakes, "PipelineOvertakes")),

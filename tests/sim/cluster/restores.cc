@@ -19,8 +19,8 @@ namespace {
 struct Chain {
   enum Kind : uint8_t { kRename, kRotation, kLogin, kEmail, kFriend, kKinds };
   size_t number = 0;
-  size_t confirmed = 0;   // steps; the next one may be in flight
-  std::string visitor{};  // the token that is logging in
+  size_t confirmed = 0;             // steps; the next one may be in flight
+  std::string anonymous_session{};  // the token that is logging in
 
   [[nodiscard]] Kind kind() const { return static_cast<Kind>(number % kKinds); }
   [[nodiscard]] std::string user() const { return fmt::format("user{}", number); }
@@ -40,9 +40,9 @@ struct Chain {
     if (kind() == kRotation) return {"SESSION.ROTATE", Name(confirmed), "TO", next};
     if (kind() == kEmail) return {"USER.SET", "web", user(), "FIELDS", "1", "email", next};
     if (kind() == kFriend) return {"FRIEND.ADD", "web", user(), next};
-    visitor.clear();
-    visitor = client.Insist({"SESSION.ANON", "app"}).At(1).text;
-    return {"SESSION.ROTATE", visitor, "USER", next};
+    anonymous_session.clear();
+    anonymous_session = client.Insist({"SESSION.ANON", "app"}).At(1).text;
+    return {"SESSION.ROTATE", anonymous_session, "USER", next};
   }
 
   /// Whether the restored cluster has the state before or after the step in flight.
@@ -59,8 +59,8 @@ struct Chain {
     if (kind() == kFriend)
       return client.Insist({"FRIEND.CHECK", "web", user(), next}).Shown() ==
              client.Insist({"FRIEND.CHECK", "web", next, user()}).Shown();
-    return visitor.empty() ||
-           has({"SESSION.GET", visitor}) ==
+    return anonymous_session.empty() ||
+           has({"SESSION.GET", anonymous_session}) ==
                client.Insist({"SESSION.LIST", "app", next}).At(1).elements.empty();
   }
 };
@@ -173,14 +173,15 @@ class RestoreSimulator {
   bool RunTool(World& world) {
     RespClient client(world);
     const bool is_doomed = world.storms() && world.Chance(60);
-    const auto fatal_verb = static_cast<RestoreRequest::Verb>(world.random().Below(9));
+    const auto fatal_operation = static_cast<RestoreRequest::Operation>(world.random().Below(9));
     bool is_killed = false;
     bool is_retry = false;
     const auto call = [&](const RestoreLink::Commands& commands) -> Result<std::string> {
-      const RestoreRequest::Verb verb = DecodeRestoreRequest(commands[0][2])->verb;
-      if (is_doomed && verb == fatal_verb && !is_retry && world.Chance(50)) is_killed = true;
+      const RestoreRequest::Operation operation = DecodeRestoreRequest(commands[0][2])->operation;
+      if (is_doomed && operation == fatal_operation && !is_retry && world.Chance(50))
+        is_killed = true;
       if (is_killed || !world.good()) return Fail(Code::kVerbatim, "killed");
-      if (verb == RestoreRequest::Verb::kClear && !std::exchange(has_faults_, true))
+      if (operation == RestoreRequest::Operation::kClear && !std::exchange(has_faults_, true))
         StartFaults(world);
       if (world.storms()) world.SleepUpTo(40);
       RespValue reply = client.AskAll(commands).back();
@@ -190,7 +191,7 @@ class RestoreSimulator {
       return Fail(reply.Says("") ? Code::kVerbatim : Code::kUnavailable, "{}", reply.text);
     };
     const RestoreLink link{world.outside().clock, call, [&world](TimeMs ms) { world.Sleep(ms); }};
-    TargetShards target(link, world.random().Draw());
+    TargetShards target(link, world.random().Next());
     const Result<RestoreReport> report = RestoreBackup(disk_, options_, target);
     if (!report && !is_killed) world.Problem("the restore fails: {}", report.error().message);
     return report.has_value();

@@ -51,7 +51,7 @@ void DisturbRowMessages(World& world) {
       if (host == nullptr || !host->runs()) continue;
       host->server().dispatcher().rpc().transport.OnMessage(
           {.kind = message.kind, .from = message.from, .payload = message.payload});
-      host->machine.RequestTurn();
+      host->machine.RequestIteration();
     }
   }
 }

@@ -28,17 +28,17 @@ std::string WantCount(int64_t found, int64_t wanted) {
 }  // namespace
 
 std::string SessionModel::Apply(const Words& args, const RespValue& reply) {
-  const std::string verb = args[0].substr(args[0].find('.') + 1);
-  if (verb == "CREATE") return Make(reply["token"].text, args[2], reply);
-  if (verb == "ANON") return Make(reply["token"].text, "", reply);
-  if (verb == "PUT") {
+  const std::string operation = args[0].substr(args[0].find('.') + 1);
+  if (operation == "CREATE") return Make(reply["token"].text, args[2], reply);
+  if (operation == "ANON") return Make(reply["token"].text, "", reply);
+  if (operation == "PUT") {
     if (!HasName(used_ids_, args[2])) return Make(args[2], args[3], reply);
     return Find(args[2]) ? Unless(reply.elements.empty(), "nil") : WantError(reply, "NOSESSION");
   }
-  if (HasName({"GET", "SET", "INCR", "TOUCH", "ROTATE"}, verb)) return UseToken(args, reply);
+  if (HasName({"GET", "SET", "INCR", "TOUCH", "ROTATE"}, operation)) return UseToken(args, reply);
   if (!reply.ok()) return "no error";
-  if (HasName({"DESTROY", "REVOKE", "REVOKEALL", "DELETE"}, verb)) return End(args, reply);
-  if (verb != "POLICY") return Report(args, reply);
+  if (HasName({"DESTROY", "REVOKE", "REVOKEALL", "DELETE"}, operation)) return End(args, reply);
+  if (operation != "POLICY") return Report(args, reply);
   if (HasName(args, "SET")) idle_ = args.back();
   return Unless(reply["idle"].text == idle_, "idle " + idle_);
 }

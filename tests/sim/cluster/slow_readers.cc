@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/connections/turn.h"
+#include "redis_compat/connections/iteration.h"
 #include "tests/sim/cluster/clients.h"
 #include "tests/sim/cluster/resp_client.h"
 
@@ -35,7 +35,8 @@ void WatchBuffers(World& world) {
     for (Host* const host : world.Hosts(&Host::runs)) {
       if (!host->shard().budget().limited())
         host->Configure("maxmemory", std::to_string(kSlowMaxmemory));
-      if (const size_t bytes = host->server().turn().client_memory().bytes(); bytes > kSlowBudget)
+      if (const size_t bytes = host->server().iteration().client_memory().bytes();
+          bytes > kSlowBudget)
         world.Problem("the clients of host {} hold {} bytes", host->number, bytes);
     }
   }

@@ -47,14 +47,14 @@ World::World(uint64_t seed, Weather its_weather, Outages its_outages, bool trace
       outages(its_outages),
       has_log(Chance(75) || outages != Outages::kNone),
       replicas(Chance(80) ? 1 : 2),
-      network_(random_.Draw(), layout.hosts + 1, kBufferBytes),
+      network_(random_.Next(), layout.hosts + 1, kBufferBytes),
       cut_until_ms_(layout.hosts * layout.hosts),
       has_names_(Chance(3) && layout.hosts == WorldLayout().hosts),
       zones_(layout.zones == 0 && Chance(25) ? 2 + random_.Below(2) : layout.zones) {
   network_.all_loopback = true;
   for (size_t i = 0; i < layout.hosts; ++i) {
     Host& host =
-        *hosts_.emplace_back(std::make_unique<Host>(network_.machine(i), i, random_.Draw()));
+        *hosts_.emplace_back(std::make_unique<Host>(network_.machine(i), i, random_.Next()));
     GiveAddress(host);
     // The store times of two shards have nothing in common. But after an outage only the wall
     // clocks tell how long it has lasted, so they must agree.
@@ -186,7 +186,7 @@ void World::Watch(const Topology& newest) {
     for (const ShardReplica& copy : shard.replicas) {
       const Host* const host = HostOf(copy.node);
       text += fmt::format(" {}{}", host == nullptr ? "lost" : std::to_string(host->number),
-                          copy.node == shard.primary ? "*" : (copy.in_step ? "" : "-"));
+                          copy.node == shard.primary ? "*" : (copy.in_sync ? "" : "-"));
     }
     if (shard.transfer.to != kNoShard) text += fmt::format(" sends to {}", shard.transfer.to);
     if (shard.leaves) text += " leaves";
@@ -285,7 +285,7 @@ bool World::IsWhole() {
   const auto is_safe = [this](const TopologyShard& shard) {
     Host* const primary = HostOf(shard.primary);
     return primary != nullptr && primary->serves() &&
-           std::ranges::all_of(shard.replicas, &ShardReplica::in_step);
+           std::ranges::all_of(shard.replicas, &ShardReplica::in_sync);
   };
   return cuts_ == 0 && members.size() == topology_.nodes.size() && topology_.IsSettled() &&
          std::ranges::all_of(members, is_there) && std::ranges::all_of(topology_.shards, is_safe);

@@ -52,7 +52,7 @@ INSTANTIATE_TEST_SUITE_P(
                   "ReplicasInStepTest.ALateReplicaIsStruckOutAndStillAwaited"),
         std::pair(Bug::kPromisesWithoutLastingReplica,
                   "ReplicasInStepTest.NothingIsPromisedWhileNoReplicaStays"),
-        std::pair(Bug::kKeepsSilentInStep,
+        std::pair(Bug::kKeepsUnreachableInSync,
                   "ElectionTest.ASilentReplicaIsAwaitedForAMomentAndStruckOut"),
         std::pair(Bug::kForgetsFence, "ClusterMemberTest.AFenceOutlastsTheProcess"),
         std::pair(Bug::kIgnoresFence, "ClusterMemberTest.AFenceOutlastsTheProcess"),

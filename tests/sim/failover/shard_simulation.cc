@@ -22,7 +22,7 @@ class ShardSimulator : public SimRun {
     if (calm) cables_.Calm();
     const size_t count = calm ? 3 : 3 + random_.Below(3);
     for (size_t i = 0; i < count; ++i) {
-      nodes_.push_back(std::make_unique<ShardNode>(records_, random_.Draw()));
+      nodes_.push_back(std::make_unique<ShardNode>(records_, random_.Next()));
       ShardNode& node = *nodes_[i];
       node.pace = calm ? 0.995 + Part() * 0.01 : 0.92 + Part() * 0.16;
       MakeDirectory(node);
@@ -68,7 +68,7 @@ class ShardSimulator : public SimRun {
   static size_t InStep(const TopologyShard& shard) {
     return static_cast<size_t>(
         std::count_if(shard.replicas.begin(), shard.replicas.end(),
-                      [](const ShardReplica& copy) { return copy.in_step; }));
+                      [](const ShardReplica& copy) { return copy.in_sync; }));
   }
 
   // Processes
@@ -136,7 +136,7 @@ class ShardSimulator : public SimRun {
       if (!node->member || !node->member->topology()) continue;
       if (newest == nullptr || node->member->topology()->version > newest->version)
         newest = node->member->topology();
-      heard = std::max(heard, node->member->newest_heard()->version);
+      heard = std::max(heard, node->member->newest_received()->version);
     }
     // The next topology may strike out the copy that has everything.
     if (newest == nullptr || heard > newest->version || !newest->IsSettled()) return false;
@@ -148,7 +148,7 @@ class ShardSimulator : public SimRun {
       voters += HasNode(newest->voters, member->node()) ? 1 : 0;
       for (const ShardReplica& copy : shard.replicas)
         whole +=
-            copy.node == member->node() && copy.in_step && copy.incarnation == member->incarnation()
+            copy.node == member->node() && copy.in_sync && copy.incarnation == member->incarnation()
                 ? 1
                 : 0;
     }

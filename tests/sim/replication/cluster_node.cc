@@ -48,9 +48,9 @@ class ClusterProcess::Loop final : public Scheduler {
   [[nodiscard]] std::unique_ptr<Timer> MakeTimer(std::function<void()> fire) override {
     return process_.machine_.MakeTimer(std::move(fire));
   }
-  void SetTurn(std::function<bool()> turn) override {
-    if (!turn) return process_.machine_.SetTurn({});
-    process_.machine_.SetTurn([this, turn = std::move(turn)] {
+  void SetIteration(std::function<bool()> turn) override {
+    if (!turn) return process_.machine_.SetIteration({});
+    process_.machine_.SetIteration([this, turn = std::move(turn)] {
       if (!process_.failure.empty()) return false;
       OpLog& log = process_.shard.log();
       const uint64_t backlog_bytes = process_.options_.backlog_bytes;
@@ -61,7 +61,7 @@ class ClusterProcess::Loop final : public Scheduler {
       return more;
     });
   }
-  void RequestTurn() override { process_.machine_.RequestTurn(); }
+  void RequestIteration() override { process_.machine_.RequestIteration(); }
   void SetPollPause(uint32_t /*pause_us*/) override {}
 
  private:

@@ -30,7 +30,7 @@ void ReplicationSimulator::Observe(Node& node) {
   if (!good()) return;
   LookAtRole(node);
   if (!good()) return;
-  const auto& counters = replication.feeds().counters();
+  const auto& counters = replication.streams().counters();
   result_.counts.full_syncs += counters.full - node.full_syncs;
   result_.counts.partial += counters.partial - node.partial;
   node.full_syncs = counters.full;
@@ -245,8 +245,8 @@ void ReplicationSimulator::LookAtReply(const Node& node, const ClusterClient::Wo
 /// A replica must have applied every record that it acknowledges, now or in an earlier state.
 void ReplicationSimulator::LookAtAcks(Node& primary) {
   const Replication& replication = primary.process->replication;
-  replication.feeds().ForEach([&](const ReplicationFeeds::Replica& replica) {
-    if (replica.state != PrimaryFeed::State::kRecords) return;
+  replication.streams().ForEach([&](const ReplicationStreams::Replica& replica) {
+    if (replica.state != PrimaryStream::State::kRecords) return;
     uint64_t& seen = primary.acks[replica.address];
     if (seen == replica.ack.applied) return;
     seen = replica.ack.applied;
@@ -263,7 +263,7 @@ void ReplicationSimulator::LookAtAcks(Node& primary) {
   const uint64_t sequence = newest - random_.Below(std::min<uint64_t>(newest, 10));
   const At at = oracle_.Before(primary.at, sequence);
   const size_t holders = Holders(primary, at);
-  const size_t counted = replication.feeds().CountAt(sequence, false);
+  const size_t counted = replication.streams().CountAt(sequence, false);
   if (counted > holders)
     Problem("node {} counts {} replicas that have record {}, there are {}", primary.index, counted,
             sequence, holders);

@@ -16,7 +16,7 @@ constexpr TimeMs kUnderWayMs = 300;  // longer than every delay of the network
 bool ReplicationSimulator::FailOver(Node& node, const FailoverRequest& request) {
   Replication& replication = node.process->replication;
   if (replication.is_replica() || node.process->failover() != FailoverState::kNone ||
-      replication.feeds().size() == 0)
+      replication.streams().size() == 0)
     return false;
   Trace("node {} is to hand over to {}{}{}", node.index,
         request.target ? request.target->host : "anybody",
@@ -192,7 +192,7 @@ void ReplicationSimulator::LookAtHandOver(Node& successor) {
   ++result_.counts.taken_over;
   // The former primary is the only node that may be connected now.
   const Node* asker = nullptr;
-  successor.process->replication.feeds().ForEach([&](const ReplicationFeeds::Replica& replica) {
+  successor.process->replication.streams().ForEach([&](const ReplicationStreams::Replica& replica) {
     asker = nodes_[replica.port - SimCluster::AddressOf(0).port].get();
   });
   Trace("node {} has taken over at {}", successor.index, Where(successor.at));

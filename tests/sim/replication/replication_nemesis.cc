@@ -230,7 +230,7 @@ void ReplicationSimulator::Configure(Node& node) {
   node.configured = node.follows;
   std::optional<PeerAddress> primary;
   if (node.configured) primary = SimCluster::AddressOf(*node.configured);
-  const Result<void> noted = node.process->role().NoteConfigured(primary);
+  const Result<void> noted = node.process->role().RecordConfigured(primary);
   node.unnoted = !noted;
 }
 

@@ -37,7 +37,7 @@ INSTANTIATE_TEST_SUITE_P(
                     std::pair(Bug::kSkipsDivergedSnapshot, "SkipsDivergedImage"),
                     std::pair(Bug::kSavesSnapshotDuringSync, "SavesImageDuringSync"),
                     std::pair(Bug::kCountsVoidDisk, "CountsVoidDisk"),
-                    std::pair(Bug::kKeepsFeedsOverSync, "KeepsFeedsOverSync"),
+                    std::pair(Bug::kKeepsStreamsOverSync, "KeepsFeedsOverSync"),
                     std::pair(Bug::kCountsReplicaTwice, "CountsReplicaTwice"),
                     std::pair(Bug::kLeavesOutDeadByOwnClock, "LeavesOutDeadByOwnClock"),
                     std::pair(Bug::kTakesReservedForDamage, "TakesReservedForDamage"),

@@ -168,7 +168,7 @@ void ReplicationSimulator::Start(Node& node) {
     time_lost_ms_ = cluster_->now_us() / 1000;
     for (const auto& each : nodes_) each->time_is_known = false;
   }
-  node.process->shard.BeginTurn();
+  node.process->shard.BeginIteration();
   LookAtRecovered(node, marked);
   std::optional<PeerAddress> primary;
   if (node.configured) primary = SimCluster::AddressOf(*node.configured);

@@ -11,7 +11,7 @@ namespace {
 ShardingOutcome Simulate(Strategy strategy, const ShardList& before, const ShardList& after,
                          uint64_t count = 50'000) {
   auto simulation = RingSimulation::Make({&strategy, 1}, before, after, kVirtualNodes).value();
-  AddDrawnKeys(simulation, count, 1);
+  AddRandomKeys(simulation, count, 1);
   return simulation.Outcomes().front();
 }
 
@@ -68,7 +68,7 @@ TEST(RingSimulateTest, DrawnKeysDependOnTheSeedAlone) {
   for (const uint64_t seed : {1, 2, 1}) {
     auto simulation =
         RingSimulation::Make({&strategy, 1}, EqualShards(10), EqualShards(11), 16).value();
-    AddDrawnKeys(simulation, 1000, seed);
+    AddRandomKeys(simulation, 1000, seed);
     const uint64_t now = simulation.Outcomes().front().moved;
     EXPECT_EQ(moved.emplace(seed, now).first->second, now);
   }

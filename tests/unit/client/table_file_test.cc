@@ -125,9 +125,9 @@ TEST(TableFileTest, WhatCannotBeToldNamesLineAndColumn) {
 
 TEST(TableFileTest, OnlyDamagedIdsAreDoubted) {
   for (const char* const id : {"1,2E+15", "1e+15", "12.0", "1,234", "1 234 567", "#REF!", "Total"})
-    EXPECT_NE(DoubtOfId(id, true), "") << id;
+    EXPECT_NE(WhyIdLooksDamaged(id, true), "") << id;
   for (const char* const id : {"007", "12e34", "ana", "1.2.3", "-5", "u.1"})
-    EXPECT_EQ(DoubtOfId(id, true), "") << id;
+    EXPECT_EQ(WhyIdLooksDamaged(id, true), "") << id;
 }
 
 TEST(TableFileTest, TheWholeColumnDecidesDayAndMonth) {

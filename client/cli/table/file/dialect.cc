@@ -16,7 +16,7 @@ struct Place {
   size_t column = 0;
 
   explicit operator bool() const { return line != 0; }
-  void Note(const Place& here) {
+  void SetIfFirst(const Place& here) {
     if (line == 0) *this = here;
   }
 };
@@ -62,22 +62,22 @@ Place& KindOfBackslash(std::string_view text, size_t at, char separator, Evidenc
 
 void WeighCell(const Cell& cell, char separator, const Place& here, Evidence& found) {
   const std::string& text = cell.text;
-  if (cell.form == Cell::Form::kNull) found.null_mark.Note(here);
+  if (cell.form == Cell::Form::kNull) found.null_mark.SetIfFirst(here);
   if (cell.form == Cell::Form::kBadlyQuoted || cell.form == Cell::Form::kUnclosed) ++found.faults;
   if (cell.form == Cell::Form::kQuoted) {
-    found.quoted.Note(here);
-    if (separator == '\t' && text.find(',') != text.npos) found.quoted_comma.Note(here);
+    found.quoted.SetIfFirst(here);
+    if (separator == '\t' && text.find(',') != text.npos) found.quoted_comma.SetIfFirst(here);
     if (text.empty() || text.find_first_of({'"', '\r', '\n', separator}) != text.npos)
-      found.needed_quotes.Note(here);
+      found.needed_quotes.SetIfFirst(here);
   } else if (text == "NULL") {
-    found.null_word.Note(here);
+    found.null_word.SetIfFirst(here);
   } else if (!text.empty()) {
-    found.bare_value.Note(here);
-    if (text.find('"') != text.npos) found.stray_quote.Note(here);
+    found.bare_value.SetIfFirst(here);
+    if (text.find('"') != text.npos) found.stray_quote.SetIfFirst(here);
   }
   for (size_t at = text.find('\\'); at < text.size(); at = text.find('\\', at + 2)) {
-    KindOfBackslash(text, at, separator, found).Note(here);
-    if (cell.form != Cell::Form::kQuoted) found.bare_backslash.Note(here);
+    KindOfBackslash(text, at, separator, found).SetIfFirst(here);
+    if (cell.form != Cell::Form::kQuoted) found.bare_backslash.SetIfFirst(here);
   }
 }
 
@@ -205,7 +205,7 @@ class Judge {
     return fmt::format("line {}, {}", place.line, layout_.columns.Describe(place.column));
   }
   void Tell(const Place& place, std::string_view what) {
-    layout_.notes.push_back(fmt::format("{}: {}", Describe(place), what));
+    layout_.remarks.push_back(fmt::format("{}: {}", Describe(place), what));
   }
 
   TextFile& file_;
@@ -248,7 +248,7 @@ Result<void> SettleModel(TextFile& file, const FileOptions& options, Layout& lay
   }
   layout.model = *fitting.begin();
   if (models.size() > 1)
-    layout.notes.push_back(
+    layout.remarks.push_back(
         fmt::format("objects of other models than {} are skipped; --model selects another",
                     Quoted(layout.model)));
   return {};

@@ -205,7 +205,7 @@ void ReadHead(std::string_view head, bool is_all, Layout& layout, std::string& s
                    text.starts_with(fmt::format("{} line ", kReasonColumn));
   if (text.empty() && is_all) {  // as the export of an empty table is
     layout.is_json = true;
-    layout.notes.emplace_back("it is empty");
+    layout.remarks.emplace_back("it is empty");
   }
   const std::string_view line = head.substr(0, end).substr(head.starts_with('"') ? 1 : 0);
   if (line.size() > 4 && Folded(line.substr(0, 4)) == "sep=") {
@@ -285,14 +285,14 @@ void UseHeader(const Reading& reading, const FileOptions& options, Layout& layou
   });
   if (&header != &reading.sample->records.front() || !layout.columns.is_sure ||
       !options.columns.empty())
-    layout.notes.push_back(fmt::format("line {} is read as the header", header.line));
+    layout.remarks.push_back(fmt::format("line {} is read as the header", header.line));
   if (IsExportHeader(header)) {
     layout.apostrophes = Apostrophes::kOurs;
   } else if (options.is_old_export == true) {
     layout.apostrophes = Apostrophes::kOldExport;
   } else if (options.kind == Kind::kUsers && HasAuth0Ids(reading, layout.columns)) {
     layout.apostrophes = Apostrophes::kAuth0;
-    layout.notes.emplace_back("it is an Auth0 export, so the ' before each text is removed");
+    layout.remarks.emplace_back("it is an Auth0 export, so the ' before each text is removed");
   }
   layout.is_plain_csv =
       layout.apostrophes != Apostrophes::kNone || layout.columns.names.front() == kReasonColumn;
@@ -302,7 +302,7 @@ void UseHeader(const Reading& reading, const FileOptions& options, Layout& layou
   if (usual <= layout.cells_max || layout.columns.names.front() == kReasonColumn) return;
   layout.cells_max = usual;
   if (usual > layout.columns.names.size())
-    layout.notes.emplace_back("the rows have more cells than the header; these must be empty");
+    layout.remarks.emplace_back("the rows have more cells than the header; these must be empty");
 }
 
 Result<void> UseNoHeader(const std::vector<Record>& records, const FileOptions& options,
@@ -312,9 +312,9 @@ Result<void> UseNoHeader(const std::vector<Record>& records, const FileOptions& 
   const uint64_t line = records.front().line;
   if (!options.has_no_header && !options.columns.empty() && MayBeHeader(records, layout.columns))
     return HeaderOrRow(line);
-  layout.notes.push_back(fmt::format("there is no header; line {} is the first row", line));
+  layout.remarks.push_back(fmt::format("there is no header; line {} is the first row", line));
   if (options.columns.empty() && options.kind == Kind::kUsers) {
-    layout.notes.emplace_back("it is read as a Firebase export; --columns names other columns");
+    layout.remarks.emplace_back("it is read as a Firebase export; --columns names other columns");
     layout.is_plain_csv = layout.is_firebase = true;
     layout.cells_max = CellsOfFirebase(records);
     layout.dialect.padded = records.front().cells[2].text.starts_with(' ');
@@ -322,17 +322,17 @@ Result<void> UseNoHeader(const std::vector<Record>& records, const FileOptions& 
   return {};
 }
 
-void NoteOptionsForCsv(const FileOptions& options, Layout& layout) {
-  const auto note = [&layout](bool is_given, const char* name) {
-    if (is_given) layout.notes.push_back(fmt::format("{} has no effect on JSON", name));
+void WarnOfCsvOptions(const FileOptions& options, Layout& layout) {
+  const auto warn = [&layout](bool is_given, const char* name) {
+    if (is_given) layout.remarks.push_back(fmt::format("{} has no effect on JSON", name));
   };
-  note(options.header_line != 0 || options.has_no_header, "--header-line");
-  note(options.separator.has_value(), "--separator");
-  note(options.quotes.has_value(), "--quotes");
-  note(options.escapes.has_value(), "--escapes");
-  note(options.null_word.has_value(), "--null");
-  note(options.is_old_export.has_value(), "--old-export");
-  note(!options.columns.empty(), "unlike --map, --columns");
+  warn(options.header_line != 0 || options.has_no_header, "--header-line");
+  warn(options.separator.has_value(), "--separator");
+  warn(options.quotes.has_value(), "--quotes");
+  warn(options.escapes.has_value(), "--escapes");
+  warn(options.null_word.has_value(), "--null");
+  warn(options.is_old_export.has_value(), "--old-export");
+  warn(!options.columns.empty(), "unlike --map, --columns");
 }
 
 }  // namespace
@@ -348,7 +348,7 @@ Result<Layout> FindHeader(TextFile& file, const FileOptions& options) {
   if (layout.is_json) {
     layout.dialect = {.quotes = false, .cr_ends_line = layout.has_only_cr, .whole_lines = true};
     FindJsonRows(head, layout.dialect);
-    if (!Trimmed(head).empty()) NoteOptionsForCsv(options, layout);
+    if (!Trimmed(head).empty()) WarnOfCsvOptions(options, layout);
     return layout;
   }
   if (options.separator) separators = *options.separator;

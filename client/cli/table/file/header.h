@@ -28,7 +28,7 @@ struct Layout {
   bool has_quoted_header = false;
   bool has_crlf = false;
   bool has_only_cr = false;
-  std::vector<std::string> notes;  // assumptions to report to the user
+  std::vector<std::string> remarks;  // assumptions to report to the user
 };
 
 /// Detects the separator and the header from the first records. SettleDialect detects the rest.
@@ -37,7 +37,7 @@ struct Layout {
 
 /// Infers whether the file uses backslash escapes, quoting, and NULL for missing values.
 /// Exporters differ in these, and telling them apart takes the whole file. Adds to
-/// `layout.notes` if another reading is also plausible. For a Django dump, chooses the model.
+/// `layout.remarks` if another reading is also plausible. For a Django dump, chooses the model.
 ///   errors  kInvalid  neither the file nor `options` determine the dialect
 [[nodiscard]] Result<void> SettleDialect(TextFile& file, const FileOptions& options,
                                          Layout& layout);

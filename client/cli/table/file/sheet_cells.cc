@@ -38,7 +38,8 @@ std::string EscapeCell(std::string_view text, bool is_id) {
   if (int64_t number = 0; !is_id && ParseInteger(text, number)) return std::string(text);
   std::string cell;
   if (text.empty() || text.starts_with('\r') || NeedsApostrophe(text) ||
-      (is_id && (Trimmed(text) != text || Folded(text) == "id" || !DoubtOfId(text, true).empty())))
+      (is_id &&
+       (Trimmed(text) != text || Folded(text) == "id" || !WhyIdLooksDamaged(text, true).empty())))
     cell = "'";
   for (size_t i = 0; i < text.size(); ++i) {
     cell += text[i];

@@ -28,22 +28,22 @@ Result<TableFile> TableFile::Open(TextFile text, FileOptions options) {
   TRY(Layout layout, FindHeader(text, options));
   TRY_VOID(SettleDialect(text, options, layout));
   if (options.encoding.empty() && text.encoding() == "WINDOWS-1252")
-    layout.notes.emplace_back(
+    layout.remarks.emplace_back(
         "it is not UTF-8, and is read as Windows-1252; --encoding selects another");
   return TableFile(std::move(text), std::move(options), std::move(layout));
 }
 
 Result<void> TableFile::Check(Take take) {
-  NoteColumns();
+  RecordColumns();
   TRY_VOID(Read([&](const Row& row) {
-    if (row.fault.empty()) NoteValues(row);
+    if (row.fault.empty()) RecordValues(row);
     return take(row);
   }));
   for (size_t i = 0; i < options_.map.size() && !sources_.empty(); ++i)
     if (!used_mappings_.contains(i))
       return Fail(Code::kInvalid, "{}: there is no such column among {}",
                   MapOption(options_.map[i].source, options_.map[i].field), mapping_);
-  if (has_rows_) AddNotes();
+  if (has_rows_) AddRemarks();
   TRY_VOID(SettleMissingStates());
   return options_.times.order == DateOrder::kUnknown ? SettleDateOrder() : Result<void>();
 }
@@ -58,7 +58,7 @@ bool TableFile::MayMisreadOldExport() const {
   return !first_apostrophe_.empty() || (options_.map.empty() && columns.sources != columns.names);
 }
 
-void TableFile::NoteColumns() {
+void TableFile::RecordColumns() {
   constexpr size_t kShownColumnsMax = 200;
   const Columns& columns = layout_.columns;
   used_mappings_.insert(columns.used_mappings.begin(), columns.used_mappings.end());
@@ -80,7 +80,7 @@ void TableFile::NoteColumns() {
   }
 }
 
-void TableFile::NoteValues(const Row& row) {
+void TableFile::RecordValues(const Row& row) {
   has_rows_ = true;
   has_since_ |= row.since.has_value();
   for (const auto& [name, value] : row.fields) {
@@ -94,20 +94,20 @@ void TableFile::NoteValues(const Row& row) {
   }
 }
 
-void TableFile::AddNotes() {
-  const auto note = [this](bool applies, std::string_view text) {
-    if (applies) layout_.notes.emplace_back(text);
+void TableFile::AddRemarks() {
+  const auto warn = [this](bool applies, std::string_view text) {
+    if (applies) layout_.remarks.emplace_back(text);
   };
   for (const auto& [meant, text] : nearly_unique_)
-    note(meant == "email" ? !has_email_ : !has_username_, text);
-  note(options_.kind == Kind::kUsers && !has_email_ && !has_username_,
+    warn(meant == "email" ? !has_email_ : !has_username_, text);
+  warn(options_.kind == Kind::kUsers && !has_email_ && !has_username_,
        "no column is a unique field with emails or usernames, so nobody can be found by them; name "
        "one with --map COLUMN=email or --map COLUMN=username");
-  note(!first_apostrophe_.empty() && !layout_.is_json && !layout_.is_plain_csv, first_apostrophe_);
-  note(words_ > 0 && words_ < numbers_ && !options_.any_ids,
+  warn(!first_apostrophe_.empty() && !layout_.is_json && !layout_.is_plain_csv, first_apostrophe_);
+  warn(words_ > 0 && words_ < numbers_ && !options_.any_ids,
        first_word_ + " is read as an id, though most ids are numbers");
   const TimeOptions& times = options_.times;
-  note(
+  warn(
       options_.kind == Kind::kFriends && !has_since_ &&
           (times.order != DateOrder::kUnknown || times.unit != TimeUnit::kBySize || times.is_local),
       "no row has a time, so --dates, --time-unit and --zone have no effect");
@@ -116,7 +116,7 @@ void TableFile::AddNotes() {
 /// A request that is read as a friendship shows private data to somebody who was never accepted.
 Result<void> TableFile::SettleMissingStates() {
   if (options_.default_state && first_stateless_line_ == 0 && has_rows_)
-    layout_.notes.emplace_back("no row lacks a state, so --default-state has no effect");
+    layout_.remarks.emplace_back("no row lacks a state, so --default-state has no effect");
   if (options_.default_state || first_stateless_line_ == 0) return {};
   std::string doubt = has_stated_friends_ ? "other rows say that they are friendships" : "";
   std::vector<std::string_view> names(sources_.begin(), sources_.end());
@@ -128,7 +128,7 @@ Result<void> TableFile::SettleMissingStates() {
                 "line {} has no state, and {}; specify what such rows are with --default-state "
                 "sent or --default-state friends",
                 first_stateless_line_, doubt);
-  layout_.notes.push_back(
+  layout_.remarks.push_back(
       fmt::format("rows without a state, such as line {}, are read as accepted friendships; for "
                   "open requests, use --default-state sent",
                   first_stateless_line_));
@@ -148,7 +148,7 @@ Result<void> TableFile::SettleDateOrder() {
     options_.times.order = day.empty() ? DateOrder::kMonthFirst : DateOrder::kDayFirst;
     // Dates with dots among those with the month first come from another program.
     if (day.empty() && !dotted.empty())
-      layout_.notes.push_back(dotted + " is read with the month first, as other dates have it");
+      layout_.remarks.push_back(dotted + " is read with the month first, as other dates have it");
     return {};
   }
   if (!ambiguous.empty())
@@ -156,7 +156,8 @@ Result<void> TableFile::SettleDateOrder() {
                 day.empty() ? "no other date decides it" : "the file has dates of both kinds",
                 kAdvice);
   if (!dotted.empty())
-    layout_.notes.push_back(dotted + " is read with the day first; --dates month-first changes it");
+    layout_.remarks.push_back(dotted +
+                              " is read with the day first; --dates month-first changes it");
   return {};
 }
 
@@ -234,7 +235,7 @@ Result<bool> TableFile::ReadJsonCells(Record& record) {
     layout_.columns = *std::move(read);
     json_names_ = std::move(json->names);
     json_writer_ = json->writer;
-    NoteColumns();
+    RecordColumns();
   }
   record.cells = std::move(json->cells);
   return true;
@@ -274,7 +275,7 @@ Result<std::string_view> TableFile::ReadId(const Record& record, size_t column) 
     return Fault(column,
                  "an object or array is not an id; --map takes paths such as user.id or user.0");
   if (is_exact || options_.any_ids) return id;
-  if (const std::string_view doubt = DoubtOfId(id, numbers_ >= words_); !doubt.empty())
+  if (const std::string_view doubt = WhyIdLooksDamaged(id, numbers_ >= words_); !doubt.empty())
     return Fault(column,
                  fmt::format("{} {}; export the ids as text, or take it as it is with --any-ids",
                              Quoted(id), doubt));

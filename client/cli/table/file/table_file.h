@@ -70,9 +70,9 @@ class TableFile {
   [[nodiscard]] bool RepeatsHeader(const Record& record) const;
   [[nodiscard]] Result<void> SettleMissingStates();
   [[nodiscard]] Result<void> SettleDateOrder();
-  void NoteColumns();
-  void NoteValues(const Row& row);
-  void AddNotes();
+  void RecordColumns();
+  void RecordValues(const Row& row);
+  void AddRemarks();
 
   TextFile text_;
   FileOptions options_;

@@ -60,10 +60,10 @@ Result<FilePtr> TemporaryFile() {
 
 Result<FilePtr> OpenForPasses(const std::string& path) {
   FilePtr file(path == "-" ? fdopen(dup(STDIN_FILENO), "r") : std::fopen(path.c_str(), "r"));
-  struct stat facts {};
-  if (file == nullptr || fstat(fileno(file.get()), &facts) != 0)
+  struct stat info {};
+  if (file == nullptr || fstat(fileno(file.get()), &info) != 0)
     return Fail(Code::kIo, "cannot open it: {}", std::strerror(errno));
-  if (S_ISREG(facts.st_mode)) return file;
+  if (S_ISREG(info.st_mode)) return file;
   TRY(FilePtr copy, TemporaryFile());
   std::string piece(kPieceBytes, '\0');
   while (const size_t size = std::fread(piece.data(), 1, piece.size(), file.get()))
@@ -88,7 +88,7 @@ Result<TextFile> TextFile::Open(FilePtr file, const std::string& encoding) {
   text.encoding_ = encoding.empty() ? EncodingOfHead(std::string_view(head).substr(0, 4096))
                                     : absl::AsciiStrToUpper(encoding);
   if (text.encoding_.empty()) {
-    TRY(text.encoding_, text.Survey());
+    TRY(text.encoding_, text.Scan());
     if (head.starts_with(kUtf8Mark)) text.encoding_ = "UTF-8";
   }
   if (text.encoding_ != "UTF-8") {
@@ -102,7 +102,7 @@ Result<TextFile> TextFile::Open(FilePtr file, const std::string& encoding) {
   return text;
 }
 
-Result<std::string> TextFile::Survey() {
+Result<std::string> TextFile::Scan() {
   Rewind();
   marks_ = {false, false, false, false};
   uint64_t valid = 0;  // characters beyond ASCII
@@ -175,8 +175,8 @@ void TextFile::Convert(bool is_last, std::string& out) {
   std::array<char, 16 << 10> part;
   while (left > 0) {
     char* to = part.data();
-    size_t room = part.size();
-    const bool has_failed = iconv(converter_.get(), &from, &left, &to, &room) == SIZE_MAX;
+    size_t available = part.size();
+    const bool has_failed = iconv(converter_.get(), &from, &left, &to, &available) == SIZE_MAX;
     const int reason = has_failed ? errno : 0;
     out.append(part.data(), to);
     if (reason == EINVAL && !is_last) break;  // the next piece has the rest of the character

@@ -56,7 +56,7 @@ class TextFile {
   };
   [[nodiscard]] Result<bool> ReadBytes(std::string& out);
   /// Scans the file to set `marks_` and to distinguish UTF-8 from Windows-1252.
-  [[nodiscard]] Result<std::string> Survey();
+  [[nodiscard]] Result<std::string> Scan();
   void Convert(bool is_last, std::string& out);
 
   FilePtr file_;

@@ -79,7 +79,7 @@ int64_t SequenceValueOf(std::string_view id) {
   return ParseInteger(id, value) && value > 0 && value <= kSequenceMax ? value : 0;
 }
 
-std::string_view DoubtOfId(std::string_view id, bool among_numbers) {
+std::string_view WhyIdLooksDamaged(std::string_view id, bool among_numbers) {
   if (IsDigits(id)) return "";
   if (IsScientific(id)) return "is a number that a spreadsheet has rounded";
   if (HasZeroFraction(id) || HasThousands(id))

@@ -20,6 +20,6 @@ namespace cloakroom::tables {
 
 /// Explains why `id` looks damaged, completing a sentence whose subject is the id. Returns an
 /// empty string if it looks intact. `among_numbers` means that most ids so far are numeric.
-[[nodiscard]] std::string_view DoubtOfId(std::string_view id, bool among_numbers);
+[[nodiscard]] std::string_view WhyIdLooksDamaged(std::string_view id, bool among_numbers);
 
 }  // namespace cloakroom::tables

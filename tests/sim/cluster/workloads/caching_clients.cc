@@ -92,7 +92,7 @@ class CachingClient final : private StreamEvents {
         Send({"GET", key}, {key});
         // Its invalidation follows the read at once, while other shards may still be asked.
         if (mode_ != "NOLOOP" && world_.is_open() && world_.Chance(10))
-          Send({"SET", key, std::to_string(world_.random().Draw())});
+          Send({"SET", key, std::to_string(world_.random().Next())});
       }
     }
     Written();
@@ -175,7 +175,7 @@ void ChangeCachedKeys(World& world) {
   client.pause_ms = 30;
   while (world.is_open()) {
     const std::string key = CachedKey(world.random().Below(kCachedKeys));
-    const std::string value = std::to_string(world.random().Draw());
+    const std::string value = std::to_string(world.random().Next());
     const std::vector<Words> writes = {
         {"SET", key, value}, {"SET", key, value, "PX", "100"}, {"DEL", key}};
     client.Use(world.Any(writes));

@@ -75,9 +75,9 @@ void Subscribe(Episode& episode) {
   World& world = episode.world;
   const std::string& name = episode.user;
   if (!episode.client.Ask({"CONFIG", "SET", "notify-keyspace-events", "Ks"}).ok()) return;
-  std::optional<std::string> heard;
+  std::optional<std::string> received;
   const auto listen = [&](RespClient& client) {
-    heard = client.Listen({"SUBSCRIBE", name, "__keyspace@0__:" + name}, 700);
+    received = client.Listen({"SUBSCRIBE", name, "__keyspace@0__:" + name}, 700);
   };
   bool is_in_time = false;
   const auto send = [&, until_ms = world.now_ms() + 600](RespClient& client) {
@@ -89,11 +89,11 @@ void Subscribe(Episode& episode) {
   };
   const bool was_whole = world.IsWhole();
   episode.Race({}, {listen, send});
-  if (!heard) return;
+  if (!received) return;
   const bool must_arrive = is_in_time && was_whole && world.IsWhole() && episode.failovers() == 0 &&
                            world.weather == World::Weather::kCalm;
   for (const char* const text : {"sadd", "hello"}) {
-    const size_t count = Occurrences(*heard, text);
+    const size_t count = Occurrences(*received, text);
     if (count == 1) world.Count("messages heard");
     episode.Expect(count == 1 || (count == 0 && !must_arrive) || episode.MayHaveLostWrites(),
                    "a subscriber hears '{}' {} times", text, count);
@@ -104,9 +104,9 @@ void HearLogins(Episode& episode) {
   World& world = episode.world;
   const std::string& user = episode.user;
   const Words ids = {episode.NewId(), episode.NewId(user), episode.NewId(), episode.NewId()};
-  std::optional<std::string> heard;
+  std::optional<std::string> received;
   const auto listen = [&](RespClient& client) {
-    heard = client.Listen({"SUBSCRIBE", "__sessions__:" + episode.ns}, 1500);
+    received = client.Listen({"SUBSCRIBE", "__sessions__:" + episode.ns}, 1500);
   };
   bool is_in_time = false;
   const auto send = [&, until_ms = world.now_ms() + 1400](RespClient& client) {
@@ -123,11 +123,11 @@ void HearLogins(Episode& episode) {
   };
   const bool was_whole = world.IsWhole();
   episode.Race({}, {send, listen});
-  if (!heard || episode.MayHaveLostWrites()) return;
+  if (!received || episode.MayHaveLostWrites()) return;
   const bool must_arrive = is_in_time && was_whole && world.IsWhole() && episode.failovers() == 0 &&
                            world.weather == World::Weather::kCalm;
   for (const char* const event : {"login", "reauth", "end"}) {
-    const size_t count = Occurrences(*heard, fmt::format(R"("{}","user":"{}")", event, user));
+    const size_t count = Occurrences(*received, fmt::format(R"("{}","user":"{}")", event, user));
     episode.Expect(count == 1 || (count == 0 && !must_arrive), "'{}' is reported {} times", event,
                    count);
   }

@@ -301,7 +301,7 @@ void UseLargeValues(World& world) {
   Words set = {"SADD", name + ":set"};
   std::string text;
   for (size_t i = 0; i < kElements; ++i) {
-    const std::string element = fmt::format("{:x>1000}", world.random().Draw());
+    const std::string element = fmt::format("{:x>1000}", world.random().Next());
     hash.insert(hash.end(), {std::to_string(i), element});
     set.push_back(element);
     text += element;

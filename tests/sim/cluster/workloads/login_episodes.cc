@@ -16,12 +16,12 @@ RespValue LogInUnderCap(Episode& episode, RespClient& client, Words& ids) {
   World& world = episode.world;
   std::string id = ids.emplace_back(episode.NewId());
   Words login = {"SESSION.PUT", episode.ns, id, episode.user};
-  const uint64_t draw = world.random().Below(8);
-  if (draw < 4 && !episode.Send(client, {"SESSION.PUT", episode.ns, id, ""}).ok()) return {};
-  if (draw < 3) login = {"SESSION.ROTATE", id, "USER", episode.user};
-  if (draw < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
-  if (draw == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
-  if (draw == 5) login = {"SESSION.SAVE", episode.ns, id, "USER", episode.user};
+  const uint64_t random = world.random().Below(8);
+  if (random < 4 && !episode.Send(client, {"SESSION.PUT", episode.ns, id, ""}).ok()) return {};
+  if (random < 3) login = {"SESSION.ROTATE", id, "USER", episode.user};
+  if (random < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
+  if (random == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
+  if (random == 5) login = {"SESSION.SAVE", episode.ns, id, "USER", episode.user};
   RespValue reply = episode.Send(client, login, episode.AnyForm());
   if (!reply.ok()) return reply;
   if (!reply["token"].text.empty()) id = reply["token"].text;
@@ -95,17 +95,17 @@ void EvictFinally(Episode& episode) {
 
 void RefuseLogin(Episode& episode) {
   const std::string device = episode.NewId();
-  const std::string visitor = episode.NewId();
+  const std::string anonymous_session = episode.NewId();
   const std::string wanted = episode.NewId();
   if (!episode.Prepare({{"SESSION.PUT", episode.ns, device, episode.user},
-                        {"SESSION.PUT", episode.ns, visitor, ""}}))
+                        {"SESSION.PUT", episode.ns, anonymous_session, ""}}))
     return;
   bool is_refused = false;
-  episode.Race({visitor, wanted},
+  episode.Race({anonymous_session, wanted},
                {[&](RespClient& client) {
                   is_refused = episode
-                                   .Send(client, {"SESSION.ROTATE", visitor, "TO", wanted, "USER",
-                                                  episode.user, "MAX", "1", "EVICT"})
+                                   .Send(client, {"SESSION.ROTATE", anonymous_session, "TO", wanted,
+                                                  "USER", episode.user, "MAX", "1", "EVICT"})
                                    .Says("EXISTS");
                 },
                 [&](RespClient& client) {

@@ -115,11 +115,11 @@ class Device {
 
  private:
   [[nodiscard]] Words AnyLogout() {
-    const uint64_t draw = world_.random().Below(10);
-    if (draw < 3) return {"SESSION.REVOKE", episode_.ns, episode_.user, "HANDLE", "1", handle_};
-    if (draw < 5) return {"SESSION.DESTROY", ids_[world_.random().Below(confirmed_)]};
+    const uint64_t random = world_.random().Below(10);
+    if (random < 3) return {"SESSION.REVOKE", episode_.ns, episode_.user, "HANDLE", "1", handle_};
+    if (random < 5) return {"SESSION.DESTROY", ids_[world_.random().Below(confirmed_)]};
     // `ack disk` does not apply to SET.
-    if (draw < 6 && world_.outages != World::Outages::kSyncEverySecond)
+    if (random < 6 && world_.outages != World::Outages::kSyncEverySecond)
       return {"SESSION.SET", id(), "LOGOUT"};
     if (other_.empty()) return AnyRevocation(episode_);
     return {"SESSION.REVOKE", episode_.ns, episode_.user, "ALL", "EXCEPT", other_};
@@ -239,12 +239,13 @@ void RaceStaleLogin(Episode& episode) {
   for (int i = 0; i < 3; ++i) {
     const std::string id = ids.emplace_back(episode.NewId());
     Words login = {"SESSION.PUT", episode.ns, id, episode.user};
-    const uint64_t draw = world.random().Below(8);
-    if (draw < 4 && !episode.Send(episode.client, {"SESSION.PUT", episode.ns, id, ""}).ok()) return;
-    if (draw < 3) login = {"SESSION.ROTATE", id, "USER", episode.user};
-    if (draw < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
-    if (draw == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
-    if (draw == 5) login = {"SESSION.SAVE", episode.ns, id, "USER", episode.user};
+    const uint64_t random = world.random().Below(8);
+    if (random < 4 && !episode.Send(episode.client, {"SESSION.PUT", episode.ns, id, ""}).ok())
+      return;
+    if (random < 3) login = {"SESSION.ROTATE", id, "USER", episode.user};
+    if (random < 2) login.insert(login.end(), {"TO", ids.emplace_back(episode.NewId())});
+    if (random == 4) login = {"SESSION.CREATE", episode.ns, episode.user};
+    if (random == 5) login = {"SESSION.SAVE", episode.ns, id, "USER", episode.user};
     login.insert(login.end(), {"AUTHAT", kLongAgo});
     lanes.emplace_back([&, login](RespClient& client) {
       const RespValue reply = episode.Send(client, login, episode.AnyForm());
@@ -269,9 +270,9 @@ void ScatterNamespace(Episode& episode) {
   const std::string id = episode.NewId();
   Words login = {"SESSION.PUT", episode.ns, id, episode.user};
   if (world.Chance(40)) {
-    const std::string visitor = episode.NewId(world.Chance(70) ? id : "");
-    if (!episode.Prepare({{"SESSION.PUT", episode.ns, visitor, ""}})) return;
-    login = {"SESSION.ROTATE", visitor, "TO", id, "USER", episode.user};
+    const std::string anonymous_session = episode.NewId(world.Chance(70) ? id : "");
+    if (!episode.Prepare({{"SESSION.PUT", episode.ns, anonymous_session, ""}})) return;
+    login = {"SESSION.ROTATE", anonymous_session, "TO", id, "USER", episode.user};
   }
   const auto log_in_and_out = [&](RespClient& client) {
     const auto form = static_cast<Form>(world.random().Below(3));

@@ -148,14 +148,14 @@ class ReadRace {
   }
 
   void MissHandOver(Host& primary) {
-    std::vector<Host*> heirs = ReplicasOf(world_, id_);
-    std::erase(heirs, victim_);
+    std::vector<Host*> successors = ReplicasOf(world_, id_);
+    std::erase(successors, victim_);
     RespClient client(world_);
     client.GoTo(primary);
-    client.Listen(
-        {"CLUSTER", "FAILOVER", "TO", NodeIdText((heirs.empty() ? victim_ : heirs.front())->id)},
-        2);
-    if (Poll(100, [&] { return !primary.serves(); }) && !heirs.empty()) CutOffVictim();
+    client.Listen({"CLUSTER", "FAILOVER", "TO",
+                   NodeIdText((successors.empty() ? victim_ : successors.front())->id)},
+                  2);
+    if (Poll(100, [&] { return !primary.serves(); }) && !successors.empty()) CutOffVictim();
     AwaitSuccessorOf(primary);
   }
 

@@ -205,7 +205,7 @@ class RowSite {
   void DeleteUser() {
     const std::string id = NewName();
     if (!Note(id, id, Use(client_, Creation(id, id)))) return;
-    std::string token = fmt::format("a-framework-id-{:016x}", world_.random().Draw());
+    std::string token = fmt::format("a-framework-id-{:016x}", world_.random().Next());
     const bool puts = world_.Chance(30);
     const RespValue login = Use(client_, puts ? Words{"SESSION.PUT", kRowsNs, token, id}
                                               : Words{"SESSION.CREATE", kRowsNs, id});
@@ -215,8 +215,8 @@ class RowSite {
     if (!Note(id, "", Use(client_, {"USER.DELETE", kRowsNs, id}))) return;
     users_[id].ended_token = token;
     world_.Count("deleted users");
-    const std::string heir = NewName();
-    Note(heir, id, Use(client_, Creation(heir, id)));
+    const std::string successor = NewName();
+    Note(successor, id, Use(client_, Creation(successor, id)));
   }
 
   void ScanUsers() {

@@ -26,13 +26,13 @@ class ScriptCaller {
 
   void Run() {
     while (world_.is_open()) {
-      const uint64_t draw = world_.random().Below(40);
-      if (known_.empty() || draw < 8)
+      const uint64_t random = world_.random().Below(40);
+      if (known_.empty() || random < 8)
         Send();
-      else if (draw == 8)
+      else if (random == 8)
         Flush();
       else
-        Call(world_.Any(draw < 14 && !flushed_.empty() ? flushed_ : known_));
+        Call(world_.Any(random < 14 && !flushed_.empty() ? flushed_ : known_));
     }
     std::erase_if(known_, [this](const std::string& sha) { return !is_strict_ && !AnyHas(sha); });
     is_strict_ = true;  // the cluster is whole

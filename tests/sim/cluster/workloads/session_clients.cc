@@ -107,7 +107,7 @@ class Site {
   /// Makes a session. Returns false if that has not surely succeeded.
   bool Make(Session& session) {
     if (session.ns == "put" && !session.user.empty()) {
-      session.token = fmt::format("a-framework-id-{:016x}", world_.random().Draw());
+      session.token = fmt::format("a-framework-id-{:016x}", world_.random().Next());
       if (!client_.Use({"SESSION.PUT", "put", session.token, session.user}).ok()) return false;
     } else {
       const RespValue made =
@@ -164,7 +164,7 @@ class Site {
     else if (!Make(session))
       return;
     if (session.ns != "put") return live_.push_back(std::move(session));
-    const std::string id = fmt::format("a-chosen-session-id-{:016x}", world_.random().Draw());
+    const std::string id = fmt::format("a-chosen-session-id-{:016x}", world_.random().Next());
     Words words = {"SESSION.ROTATE", session.token, "TO", id};
     const bool logs_in = session.user.empty() && world_.Chance(60);
     if (logs_in) {

@@ -88,7 +88,7 @@ class TransactionClient {
     }
     const uint64_t connection = client_.connections();
     const RespValue reply = client_.Ask({"EXEC"});
-    if (!reply.ok()) return NoteFailure(pairs, reply);
+    if (!reply.ok()) return RecordFailure(pairs, reply);
     ++pairs.sent;
     if (world_.topology().shards.size() > 1) world_.Count("split transactions");
     if (reply.elements.size() != 2 * kPairs + 5 || reply.elements[2 * kPairs + 2].number() != 4) {
@@ -110,7 +110,7 @@ class TransactionClient {
   }
 
   /// Returns whether the error says that nothing was executed.
-  bool NoteFailure(CounterPairs& pairs, const RespValue& reply) {
+  bool RecordFailure(CounterPairs& pairs, const RespValue& reply) {
     const auto has = [&](std::string_view arg) {
       return reply.text.find(arg) != std::string::npos;
     };

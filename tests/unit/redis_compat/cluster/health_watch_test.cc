@@ -27,17 +27,17 @@ class HealthWatchTest : public testing::Test {
     topology.slots = {{0, 99, 0}, {100, 16383, 1}};
   }
   ClusterHealth Look() {
-    return watch.Look(
-        {.topology = topology,
-         .is_chosen = is_chosen,
-         .self = self,
-         .is_new = is_new,
-         .serves = serves,
-         .incarnation = incarnation,
-         .has_fresh_copy = is_fresh,
-         .silent_ms = [this](NodeId id) { return silent.contains(id) ? 60'000 : TimeMs{10}; },
-         .disk_state = [](NodeId) { return DiskState::kOk; },
-         .has_link = [this](ShardId) { return has_links; }});
+    return watch.Look({.topology = topology,
+                       .is_chosen = is_chosen,
+                       .self = self,
+                       .is_new = is_new,
+                       .serves = serves,
+                       .incarnation = incarnation,
+                       .has_fresh_copy = is_fresh,
+                       .since_contact_ms =
+                           [this](NodeId id) { return silent.contains(id) ? 60'000 : TimeMs{10}; },
+                       .disk_state = [](NodeId) { return DiskState::kOk; },
+                       .has_link = [this](ShardId) { return has_links; }});
   }
   /// Why the node is not ready after that time.
   std::string WhyAfter(TimeMs span_ms = 0) {
@@ -80,9 +80,9 @@ TEST_F(HealthWatchTest, ADeadShardLeavesTheOthersInService) {
   silent = {3, 4};
   EXPECT_EQ(WhyAfter(10'000), "");
   const ClusterHealth health = Look();
-  EXPECT_EQ(health.silent_nodes, 2U);
-  EXPECT_EQ(health.shards[0].copies_in_step, 2U);
-  EXPECT_EQ(health.shards[1].copies_in_step, 0U);
+  EXPECT_EQ(health.unreachable_nodes, 2U);
+  EXPECT_EQ(health.shards[0].replicas_in_sync, 2U);
+  EXPECT_EQ(health.shards[1].replicas_in_sync, 0U);
   EXPECT_FALSE(health.shards[1].is_served);
   topology.slots = {{0, 16383, 0}};
   EXPECT_EQ(Look().shards.size(), 1U) << "a drained shard may be stopped";
@@ -91,9 +91,9 @@ TEST_F(HealthWatchTest, ADeadShardLeavesTheOthersInService) {
 TEST_F(HealthWatchTest, ADetourCounts) {
   silent = {1};
   EXPECT_FALSE(Look().shards[0].is_served);
-  watch.NoteDetour(0);
+  watch.RecordDetour(0);
   EXPECT_TRUE(Look().shards[0].is_served);
-  clock.Advance(HealthWatch::kSilentMs);
+  clock.Advance(HealthWatch::kUnreachableMs);
   EXPECT_FALSE(Look().shards[0].is_served);
 }
 
@@ -109,7 +109,7 @@ TEST_F(HealthWatchTest, AfterARestartACopyMustProveThatItIsInStep) {
   EXPECT_THAT(WhyAfter(), HasSubstr("not in sync"));
   topology.shards[0].replicas[1].incarnation = incarnation;
   EXPECT_EQ(WhyAfter(), "");
-  topology.shards[0].replicas[1].in_step = false;
+  topology.shards[0].replicas[1].in_sync = false;
   EXPECT_THAT(WhyAfter(), HasSubstr("not in sync"));
   topology.nodes[1].delayed = true;
   EXPECT_EQ(WhyAfter(), "") << "it never will be";
@@ -146,7 +146,7 @@ TEST_F(HealthWatchTest, ANewNodeInAnotherShardWaitsForThatOfItsPredecessor) {
   EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks an in-sync replica"));
   topology.shards[1].replicas[1] = {.node = 5};
   EXPECT_THAT(WhyAfter(), HasSubstr("shard 1 lacks an in-sync replica"));
-  topology.shards[1].replicas[1].in_step = true;
+  topology.shards[1].replicas[1].in_sync = true;
   EXPECT_EQ(WhyAfter(), "");
 }
 

@@ -65,7 +65,8 @@ class ScriptExchangeTest : public testing::Test {
 
   void Eval(NodeId id, const std::string& text) {
     const std::string sha = NameOfScript(text);
-    nodes[id]->NoteRun(sha, text, compiled[id].try_emplace(sha, Compiled{text}).first->second.mark);
+    nodes[id]->RecordRun(sha, text,
+                         compiled[id].try_emplace(sha, Compiled{text}).first->second.mark);
   }
 
   void Pass(int64_t span_ms) {

@@ -47,7 +47,7 @@ class KeyEventsTest : public ::testing::Test {
   }
   void Pass(TimeMs span_ms) {
     clock.Advance(span_ms);
-    shard.BeginTurn();
+    shard.BeginIteration();
   }
   [[nodiscard]] size_t Messages() {
     size_t count = 0;

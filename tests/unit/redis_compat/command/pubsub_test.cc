@@ -132,7 +132,7 @@ TEST_F(PubSubTest, TheObserverSeesWhatClientsPublish) {
 // Random subscriptions, compared with a plain set of pairs.
 TEST_F(PubSubTest, AgreesWithASimpleModel) {
   SeededRandom random(11);
-  const auto draw = [&](uint64_t n) { return random.Draw() % n; };
+  const auto draw = [&](uint64_t n) { return random.Next() % n; };
   std::set<std::tuple<uint64_t, size_t, std::string>> model;
   for (int i = 0; i < 20; ++i) AddClient();
   for (int step = 0; step < 20'000; ++step) {

@@ -52,7 +52,7 @@ TEST_F(WatchTest, AKeyThatExpiresBreaks) {
   watches_.Watch(client_, "a");
   EXPECT_FALSE(watches_.Broken(client_));
   clock_.Advance(100);
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   EXPECT_TRUE(watches_.Broken(client_));
 }
 
@@ -75,7 +75,7 @@ TEST_F(WatchTest, WatchedKeysCountAsMemoryOfTheClient) {
 TEST_F(WatchTest, AKeyThatHadExpiredDoesNotBreak) {
   Put(0, "a", shard_.now() + 100);
   clock_.Advance(100);
-  shard_.BeginTurn();
+  shard_.BeginIteration();
   watches_.Watch(client_, "a");
   while (!shard_.Sweep(1000)) {
   }

@@ -51,7 +51,7 @@ TEST_F(ConfigRewriteTest, LinesWithoutEffectStay) {
 
 TEST_F(ConfigRewriteTest, APromotedReplicaLosesItsLine) {
   ASSERT_EQ(Apply("slaveof 10.0.0.1 6379\n"), "");
-  config.NoteReplicaOf("", 0);
+  config.RecordReplicaOf("", 0);
   EXPECT_EQ(Rewritten("slaveof 10.0.0.1 6379\n"), "");
 }
 
@@ -60,7 +60,7 @@ TEST_F(ConfigRewriteTest, ChangesOverruleIncludedFiles) {
   files["b.conf"] = "replicaof 10.0.0.1 6379\ntimeout 5\nsave 60 1\nrequirepass old";
   const std::string text = "timeout 1\nsave 900 1\ninclude b.conf\n";
   ASSERT_EQ(Apply(text), "");
-  config.NoteReplicaOf("", 0);
+  config.RecordReplicaOf("", 0);
   ASSERT_TRUE(config.Set({{"timeout", "0"}, {"save", "30 2"}, {"requirepass", "new"}}));
   const std::string rewritten = Rewritten(text);
   EXPECT_EQ(Rewritten(rewritten), rewritten);

@@ -25,7 +25,7 @@ TEST(ConfigTest, DefaultsMeanWhatTheirTextsSay) {
   EXPECT_EQ(config.settings().databases, 16U);
   EXPECT_EQ(config.settings().clients_max, 10000U);
   EXPECT_EQ(config.settings().slow_log_threshold_us, 10000);
-  EXPECT_EQ(config.settings().hash_packed_entries_max, 512U);
+  EXPECT_EQ(config.settings().hash_compact_entries_max, 512U);
   EXPECT_EQ(config.settings().output_limit_pubsub.hard_bytes, 32U << 20);
   EXPECT_EQ(config.settings().log_level, LogLevel::kNotice);
   EXPECT_TRUE(config.settings().protected_mode);
@@ -46,7 +46,7 @@ TEST(ConfigTest, OlderNamesAreTheSameOption) {
   Config config;
   EXPECT_EQ(SetError(config, {{"HASH-max-ziplist-entries", "7"}}), "");
   EXPECT_EQ(config.Get("hash-max-listpack-entries"), "7");
-  EXPECT_EQ(config.settings().hash_packed_entries_max, 7U);
+  EXPECT_EQ(config.settings().hash_compact_entries_max, 7U);
   EXPECT_EQ(config.Get("no-such-option"), std::nullopt);
 }
 
@@ -221,10 +221,10 @@ TEST(ConfigTest, ThePrimaryIsAHostAndAPort) {
   EXPECT_EQ(primary, (PeerAddress{"::1", 7000}));
   EXPECT_EQ(DirectError(config, {"replicaof", "NO", "one"}), "");
   EXPECT_FALSE(primary.has_value());
-  config.NoteReplicaOf("10.0.0.2", 6381);
+  config.RecordReplicaOf("10.0.0.2", 6381);
   EXPECT_EQ(config.Get("slaveof"), "10.0.0.2 6381");
   EXPECT_EQ(primary, (PeerAddress{"10.0.0.2", 6381}));
-  config.NoteReplicaOf("", 0);
+  config.RecordReplicaOf("", 0);
   EXPECT_EQ(config.Get("replicaof"), "");
 }
 
@@ -235,7 +235,7 @@ TEST(ConfigTest, CopyOutTakesTheUrlOfARedis) {
   EXPECT_EQ(config.settings().copy_out, url);
   EXPECT_NE(DirectError(config, {"copy-out", "10.0.0.1:6380"}), "");
   EXPECT_NE(SetError(config, {{"copy-out", ""}}), "") << "only COPYOUT changes it";
-  config.NoteCopyOut("");
+  config.RecordCopyOut("");
   EXPECT_EQ(config.Get("copy-out"), "");
 }
 

@@ -39,7 +39,7 @@ TEST_F(BlockedClientsTest, TheFirstIsServedBeforeThePushersNextCommand) {
 TEST_F(BlockedClientsTest, AClientThatIsAboutToRunAgainKeepsItsPlace) {
   const SimPeerPtr first = Block("BLPOP k 0");
   other->Send("RPUSH k a\r\nLLEN k\r\n");
-  server->turn().waiters().WakeAll();
+  server->iteration().waiters().WakeAll();
   network.Pass(1);
   EXPECT_EQ(other->Take(), ":1\r\n:0\r\n");
   EXPECT_EQ(first->Take(), Popped('k', 'a'));

@@ -14,9 +14,9 @@ TEST(FileLimitTest, AdminPortHasFilesOfItsOwn) {
   settings.bind = {"127.0.0.1"};
   settings.admin_bind = {"127.0.0.1", "-::1"};
   settings.clients_max = 1000;
-  const Result<FileRoom> without = MakeFileRoom(process, settings);
+  const Result<FileCapacity> without = ReserveFiles(process, settings);
   settings.admin_port = 9121;
-  const Result<FileRoom> with = MakeFileRoom(process, settings);
+  const Result<FileCapacity> with = ReserveFiles(process, settings);
   ASSERT_TRUE(without && with);
   EXPECT_EQ(without->wanted, kOwnFiles + 1000);
   EXPECT_EQ(with->wanted, without->wanted + kAdminConnectionsMax + 2);

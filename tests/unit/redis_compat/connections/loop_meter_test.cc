@@ -19,15 +19,15 @@ TEST(LoopMeterTest, ATurnLastsFromTheFirstEventToTheNextWait) {
   clock.Advance(2);
   meter.Wake();  // another event of the same turn
   clock.Advance(3);
-  meter.TurnEnded(7, false);
+  meter.IterationEnded(7, false);
   clock.Advance(1000);
   meter.Wake();
   clock.Advance(1);
-  meter.TurnEnded(9, false);
-  EXPECT_EQ(meter.metrics().turns, 2U);
-  EXPECT_EQ(meter.metrics().turn_sum_us, 6000);
-  EXPECT_EQ(meter.metrics().turn_max_us, 5000);
-  EXPECT_EQ(meter.metrics().turn_max_commands, 7U);
+  meter.IterationEnded(9, false);
+  EXPECT_EQ(meter.metrics().iterations, 2U);
+  EXPECT_EQ(meter.metrics().iteration_sum_us, 6000);
+  EXPECT_EQ(meter.metrics().iteration_max_us, 5000);
+  EXPECT_EQ(meter.metrics().iteration_max_commands, 7U);
 }
 
 // A poll that does not wait is part of what a client waits for.
@@ -35,12 +35,12 @@ TEST(LoopMeterTest, ALoopThatGoesOnIsNeverAtRest) {
   ManualClock clock;
   LoopMeter meter(clock);
   meter.Wake();
-  meter.TurnEnded(0, true);
+  meter.IterationEnded(0, true);
   clock.Advance(4);
   meter.Wake();
   clock.Advance(4);
-  meter.TurnEnded(1, false);
-  EXPECT_EQ(meter.metrics().turn_max_us, 8000);
+  meter.IterationEnded(1, false);
+  EXPECT_EQ(meter.metrics().iteration_max_us, 8000);
 }
 
 // A bound belongs to the class below it, as in Prometheus's histograms.
@@ -50,9 +50,9 @@ TEST(LoopMeterTest, CountsTurnsByHowLongTheyLast) {
   for (const TimeMs span_ms : {0, 0, 1, 2, 10'000}) {
     meter.Wake();
     clock.Advance(span_ms);
-    meter.TurnEnded(1, false);
+    meter.IterationEnded(1, false);
   }
-  EXPECT_EQ(meter.metrics().turns_by_bound,
+  EXPECT_EQ(meter.metrics().iterations_by_bound,
             (std::array<uint64_t, 12>{2, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 1}));
 }
 
@@ -63,15 +63,15 @@ TEST(LoopMeterTest, TheLongestTurnTellsItsUpkeep) {
   meter.AddUpkeep(100, 400);
   meter.AddUpkeep(500, 1000);
   clock.Advance(10);
-  meter.TurnEnded(0, false);
+  meter.IterationEnded(0, false);
   meter.Wake();
   meter.AddUpkeep(0, 600);
-  meter.TurnEnded(0, false);
-  EXPECT_EQ(meter.metrics().turn_max_upkeep_us, 800);
+  meter.IterationEnded(0, false);
+  EXPECT_EQ(meter.metrics().iteration_max_upkeep_us, 800);
   EXPECT_EQ(meter.metrics().upkeep_max_us, 600);
   EXPECT_EQ(meter.metrics().upkeep_sum_us, 1400);
   meter.Reset();
-  EXPECT_EQ(meter.metrics().turns, 0U);
+  EXPECT_EQ(meter.metrics().iterations, 0U);
 }
 
 /// A machine whose processor is shared. Time passes while the thread works, while others do, or
@@ -106,7 +106,7 @@ class LoopMeterCpuTest : public testing::Test {
     meter.Wake();
     machine.Work(own_us);
     machine.Others(others_us);
-    meter.TurnEnded(1, goes_on);
+    meter.IterationEnded(1, goes_on);
   }
   /// Lets the loop wait. Going to sleep and waking up also take processor time.
   void Wait(int64_t us) {
@@ -114,7 +114,7 @@ class LoopMeterCpuTest : public testing::Test {
     machine.Others(us);
     machine.Work(3);
   }
-  int64_t LongestUs() const { return meter.metrics().turn_max_cpu_us; }
+  int64_t LongestUs() const { return meter.metrics().iteration_max_cpu_us; }
 
   SharedMachine machine;
   LoopMeter meter{machine};
@@ -126,10 +126,10 @@ TEST_F(LoopMeterCpuTest, TimeOfOtherThreadsDoesNotCount) {
   Turn(1000, 0);
   Turn(0, 0);
   Turn(2000, 4000);
-  EXPECT_EQ(meter.metrics().turn_max_us, 6000);
+  EXPECT_EQ(meter.metrics().iteration_max_us, 6000);
   EXPECT_EQ(LongestUs(), 2000);
   Turn(3000, 0);
-  EXPECT_EQ(meter.metrics().turn_max_us, 6000);
+  EXPECT_EQ(meter.metrics().iteration_max_us, 6000);
   EXPECT_EQ(LongestUs(), 3000);
 }
 
@@ -175,7 +175,7 @@ TEST_F(LoopMeterCpuTest, AResetForgetsWhatWas) {
   machine.Work(900);
   meter.Reset();
   machine.Work(10);
-  meter.TurnEnded(1, false);
+  meter.IterationEnded(1, false);
   EXPECT_EQ(LongestUs(), 10);
   Wait(100);
   Turn(500, 3000);

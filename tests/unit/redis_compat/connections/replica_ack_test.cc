@@ -45,7 +45,7 @@ class ReplicaAckTest : public ServerTest {
   /// Reports that `replicas` replicas have applied every record.
   void Acknowledge(size_t replicas) {
     std::vector<uint64_t> applied(replicas, shard.newest().sequence);
-    shard.replica_acks().Note(shard.newest().epoch, applied);
+    shard.replica_acks().Record(shard.newest().epoch, applied);
     network.Settle();
   }
 
@@ -310,7 +310,7 @@ TEST_F(ReplicaAckTest, AFormerPrimaryGivesUpAtOnce) {
 // same numbers.
 TEST_F(ReplicaAckTest, AcknowledgementsOfAnEarlierRoleDoNotCount) {
   std::vector<uint64_t> applied = {1000};
-  shard.replica_acks().Note(shard.newest().epoch, applied);
+  shard.replica_acks().Record(shard.newest().epoch, applied);
   shard.BeginFollowing();
   shard.EndFollowing();
   EXPECT_EQ(Ask(peer, kRevoke), "");
@@ -322,7 +322,7 @@ TEST_F(ReplicaAckTest, AcknowledgementsOfAnEarlierRoleDoNotCount) {
 TEST_F(ReplicaAckTest, RecordsThatReplicasHadBeforeTheRoleChangedAreAnswered) {
   EXPECT_EQ(Ask(peer, kRevoke), "");
   std::vector<uint64_t> applied = {shard.newest().sequence};
-  shard.replica_acks().Note(shard.newest().epoch, applied);
+  shard.replica_acks().Record(shard.newest().epoch, applied);
   shard.BeginFollowing();
   network.Settle();
   EXPECT_EQ(peer->Take(), ":0\r\n");

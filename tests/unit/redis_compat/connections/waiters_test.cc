@@ -29,7 +29,7 @@ class WaitersTest : public ServerTest {
 
 TEST_F(WaitersTest, AWakeUpReachesOnlyThoseThatWaitForIt) {
   const SimPeerPtr pop = Suspended("BLPOP k 0"), wait = Suspended("WAIT 1 0"), other = Connect();
-  Waiters& waiters = server->turn().waiters();
+  Waiters& waiters = server->iteration().waiters();
   waiters.Wake(await::Slot{});
   waiters.Wake(await::RemoteCall{1});
   waiters.Wake(await::Event::kSaveEnded);
@@ -58,7 +58,7 @@ TEST_F(WaitersTest, ADeadlineWakesOnlyItsOwnClient) {
 TEST_F(WaitersTest, ADeadlineSurvivesAPause) {
   const SimPeerPtr wait = Suspended("WAIT 1 50"), pop = Suspended("BLPOP k 0.05");
   EXPECT_EQ(Ask(Connect(), "CLIENT PAUSE 100\r\n"), "+OK\r\n");
-  server->turn().waiters().WakeAll();
+  server->iteration().waiters().WakeAll();
   network.Pass(60);
   EXPECT_EQ(pop->Take(), "*-1\r\n");
   EXPECT_EQ(wait->Take(), "");

@@ -106,13 +106,13 @@ TEST_F(ShardForecastTest, NodesShareCountsAndResets) {
   const auto tell = [&](TimeMs now) {
     forecast.Tell(now, [&](NodeId to, std::string_view payload) {
       EXPECT_EQ(to, 2U) << "an older node does not know the message";
-      other.Hear(cluster.id, payload);
+      other.Receive(cluster.id, payload);
     });
   };
   static_cast<void>(Counted(transaction));
   tell(0);
   tell(1000);
-  other.Hear(cluster.id, "\x01\x02\r\n\x01\x01");
+  other.Receive(cluster.id, "\x01\x02\r\n\x01\x01");
   EXPECT_THAT(Counted(other), ElementsAre("exec multi 1"));
   EXPECT_FALSE(other.Refuses(*h.registry.Find("swapdb"), Obstacle::kAllDatabases));
   forecast.Reset();

@@ -205,7 +205,7 @@ TEST_F(ForwardingLossTest, ANodeThatBecomesThePrimaryExecutesWhatWaits) {
   SetPrimary(1);
   Settle();
   EXPECT_EQ(peer->Take(), ":1\r\n:2\r\n+PONG\r\n:3\r\n");
-  EXPECT_FALSE(nodes[1]->server->turn().forwards());
+  EXPECT_FALSE(nodes[1]->server->iteration().forwards());
   EXPECT_EQ(Ask(peer, "INCR k\r\n"), ":4\r\n");
   EXPECT_EQ(nodes[1]->server->forwarding()->counters().forwarded, 2U);
   SetPrimary(0);
@@ -270,7 +270,7 @@ TEST_F(ForwardingLossTest, TheNextPrimaryKnowsTheClient) {
 // Another node may be the primary by then, and may have answered otherwise.
 TEST_F(ForwardingLossTest, WithoutItsLeaseAPrimaryAnswersNothing) {
   bool has_lease = true;
-  nodes[0]->server->turn().replies().SetMayAnswer([&has_lease] { return has_lease; });
+  nodes[0]->server->iteration().replies().SetMayAnswer([&has_lease] { return has_lease; });
   const SimPeerPtr reads = Connect(0), executes = Connect(0), pings = Connect(0);
   EXPECT_EQ(Ask(reads, "GET k\r\n"), "$-1\r\n");
   has_lease = false;
@@ -286,7 +286,7 @@ TEST_F(ForwardingLossTest, WithoutItsLeaseAPrimaryAnswersNothing) {
 
 TEST_F(ForwardingLossTest, APrimaryThatHandsItsRoleOverStillAnswers) {
   bool has_lease = false;
-  nodes[0]->server->turn().replies().SetMayAnswer([&has_lease] { return has_lease; });
+  nodes[0]->server->iteration().replies().SetMayAnswer([&has_lease] { return has_lease; });
   const SimPeerPtr peer = Connect(0);
   EXPECT_EQ(Ask(peer, "GET k\r\n"), "");
   has_lease = true;
@@ -324,7 +324,7 @@ TEST_F(ForwardingLossTest, ANodeWithoutAClusterSaysSo) {
 // The connection had no output when the role ended.
 TEST_F(ForwardingLossTest, ASilentClientHearsTheNextPrimary) {
   bool has_lease = true;
-  nodes[0]->server->turn().replies().SetMayAnswer([&has_lease] { return has_lease; });
+  nodes[0]->server->iteration().replies().SetMayAnswer([&has_lease] { return has_lease; });
   const SimPeerPtr peer = Connect(0);
   EXPECT_EQ(Ask(peer, "CLIENT REPLY OFF\r\n"), "");
   has_lease = false;
@@ -338,7 +338,7 @@ TEST_F(ForwardingLossTest, ASilentClientHearsTheNextPrimary) {
 
 TEST_F(ForwardingLossTest, AWaitingCommandIsAnsweredByTheNextPrimary) {
   bool has_lease = true;
-  nodes[0]->server->turn().replies().SetMayAnswer([&has_lease] { return has_lease; });
+  nodes[0]->server->iteration().replies().SetMayAnswer([&has_lease] { return has_lease; });
   EXPECT_EQ(Ask(Connect(0), "CLIENT PAUSE 200 WRITE\r\n"), "+OK\r\n");
   const SimPeerPtr peer = Connect(0);
   has_lease = false;
@@ -352,7 +352,7 @@ TEST_F(ForwardingLossTest, AWaitingCommandIsAnsweredByTheNextPrimary) {
 // The primary loses its lease while it has replies for clients of another node.
 TEST_F(ForwardingLossTest, ALostLeaseEndsNoClientsOfOtherNodes) {
   bool has_lease = false;
-  nodes[0]->server->turn().replies().SetMayAnswer([&has_lease] { return has_lease; });
+  nodes[0]->server->iteration().replies().SetMayAnswer([&has_lease] { return has_lease; });
   const SimPeerPtr writes = Connect(1), reads = Connect(1);
   EXPECT_EQ(Ask(writes, "INCR k\r\n"), "");
   EXPECT_EQ(Ask(reads, "GET k\r\n"), "");

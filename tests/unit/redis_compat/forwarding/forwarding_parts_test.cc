@@ -144,7 +144,7 @@ TEST(ClientGreetingTest, NamesTheShardAndTheLastWriteInVersion2) {
   ClientGreeting greeting;
   EXPECT_EQ(EncodeGreeting(greeting).front(), 1) << "nodes of build 3 know no other version";
   greeting.shard = 300;
-  greeting.last_write = {FirstEpochOf(300), 77, WriteLoss::kTold};
+  greeting.last_write = {FirstEpochOf(300), 77, WriteLoss::kReported};
   std::string bytes = EncodeGreeting(greeting);
   EXPECT_EQ(DecodeGreeting(bytes), greeting);
   for (size_t size = 0; size < bytes.size(); ++size)

@@ -47,12 +47,12 @@ TEST_F(SlotRouterTest, KeysDecide) {
   EXPECT_EQ(Find({"MSETNX", "a", "1", "b", "2"}).kind, Kind::kCrossed);
   EXPECT_EQ(Find({"MSET", "a", "1", "b", "2"}).kind, Kind::kSplit);
   EXPECT_EQ(Find({"EVAL", "return 1", "2", "a", "b"}).kind, Kind::kCrossed);
-  EXPECT_EQ(Find({"EVAL", "return 1", "0"}).kind, Kind::kHome);
-  EXPECT_EQ(Find({"SESSION.ANON", "web"}).kind, Kind::kHome);
+  EXPECT_EQ(Find({"EVAL", "return 1", "0"}).kind, Kind::kLocal);
+  EXPECT_EQ(Find({"SESSION.ANON", "web"}).kind, Kind::kLocal);
   EXPECT_EQ(Find({"DBSIZE"}).kind, Kind::kAll);
   EXPECT_EQ(Find({"PUBLISH", "a", "b"}).kind, Kind::kAll);
   EXPECT_EQ(Find({"SPUBLISH", "a", "b"}).kind, Kind::kAll);
-  EXPECT_EQ(Find({"MSET", "a", "1", "b"}).kind, Kind::kHome) << "it will be refused";
+  EXPECT_EQ(Find({"MSET", "a", "1", "b"}).kind, Kind::kLocal) << "it will be refused";
   EXPECT_EQ(Find({"SESSION.LIST", "web", "ana"}).slot, SlotOf("ana"));
 }
 
@@ -88,7 +88,7 @@ TEST_F(SlotRouterTest, WordsBehindTheKeysConcernAllParts) {
 TEST_F(SlotRouterTest, KnowsWhoOwnsWhat) {
   EXPECT_EQ(router.OwnerOf(0), 0U);
   EXPECT_EQ(router.OwnerOf(8192), 1U);
-  EXPECT_EQ(router.home(), 1U);
+  EXPECT_EQ(router.local_shard(), 1U);
   EXPECT_TRUE(router.has_many());
   EXPECT_FALSE(router.Learn(topology, 2)) << "nothing has changed";
   topology.slots = {{0, 16383, 0}};

@@ -33,7 +33,7 @@ class AdminPagesTest : public testing::Test {
   /// The metrics as of now.
   std::string Metrics() {
     h.clock.Advance(AdminPages::kPageAgeMaxUs / 1000 + 1);
-    h.shard.BeginTurn();
+    h.shard.BeginIteration();
     return Get("/metrics").body;
   }
   /// Checks that /readyz says 503 and `why`.
@@ -107,7 +107,7 @@ TEST_F(AdminPagesTest, InAClusterItTellsWhatTheNodeKnows) {
   h.server.replicated.is_replica = true;
   h.shard.BeginFollowing();
   cluster.known.emplace();
-  cluster.health.shards = {{.id = 0, .is_served = true, .copies_in_step = 2}, {.id = 3}};
+  cluster.health.shards = {{.id = 0, .is_served = true, .replicas_in_sync = 2}, {.id = 3}};
   EXPECT_EQ(Get("/readyz").status, 200);
   const std::string text = Metrics();
   EXPECT_EQ(ValueOf(text, "primary_link_up"), "none");

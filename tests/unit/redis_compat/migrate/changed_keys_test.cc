@@ -15,7 +15,7 @@ namespace cloakroom {
 namespace {
 
 /// What a command in database 1 makes ChangedKeys note, or its error.
-std::string NotedFor(const std::string& command, const ChangedKeys::Options& options = {}) {
+std::string RecordedFor(const std::string& command, const ChangedKeys::Options& options = {}) {
   std::istringstream in(command);
   const std::vector<std::string> args(std::istream_iterator<std::string>(in), {});
   const std::vector<std::string_view> views(args.begin(), args.end());
@@ -34,35 +34,35 @@ std::string NotedFor(const std::string& command, const ChangedKeys::Options& opt
   return fmt::format("{}", fmt::join(noted, " "));
 }
 
-TEST(ChangedKeysTest, NotesTheKeysOfACommandInTheirDatabases) {
-  EXPECT_EQ(NotedFor("MSET a 1 b 2"), "1:a 1:b");
-  EXPECT_EQ(NotedFor("RESTORE-ASKING a 0 payload"), "1:a");
-  EXPECT_EQ(NotedFor("MOVE a 3"), "1:a 3:a");
-  EXPECT_EQ(NotedFor("COPY a b DB 3"), "1:a 1:b 3:a 3:b");
-  EXPECT_EQ(NotedFor("GEORADIUS a 1 1 5 km STORE b"), "1:b");
-  EXPECT_EQ(NotedFor("CLUSTER SETSLOT 5 STABLE"), "");
+TEST(ChangedKeysTest, RecordsTheKeysOfACommandInTheirDatabases) {
+  EXPECT_EQ(RecordedFor("MSET a 1 b 2"), "1:a 1:b");
+  EXPECT_EQ(RecordedFor("RESTORE-ASKING a 0 payload"), "1:a");
+  EXPECT_EQ(RecordedFor("MOVE a 3"), "1:a 3:a");
+  EXPECT_EQ(RecordedFor("COPY a b DB 3"), "1:a 1:b 3:a 3:b");
+  EXPECT_EQ(RecordedFor("GEORADIUS a 1 1 5 km STORE b"), "1:b");
+  EXPECT_EQ(RecordedFor("CLUSTER SETSLOT 5 STABLE"), "");
 }
 
 // It may be a command of a newer server, or one that was renamed.
 TEST(ChangedKeysTest, EachArgOfAnUnknownCommandMayBeAKey) {
-  EXPECT_EQ(NotedFor("NOVEL a b"), "1:a 1:b");
-  EXPECT_EQ(NotedFor("NOVEL"), "deleted");
+  EXPECT_EQ(RecordedFor("NOVEL a b"), "1:a 1:b");
+  EXPECT_EQ(RecordedFor("NOVEL"), "deleted");
 }
 
 TEST(ChangedKeysTest, TellsOfChangesThatNameNoKeys) {
-  EXPECT_EQ(NotedFor("FLUSHALL ASYNC"), "deleted");
-  EXPECT_EQ(NotedFor("SWAPDB 0 1"), "deleted written");
-  EXPECT_EQ(NotedFor("CLUSTER FLUSHSLOT 5"), "deleted written");
+  EXPECT_EQ(RecordedFor("FLUSHALL ASYNC"), "deleted");
+  EXPECT_EQ(RecordedFor("SWAPDB 0 1"), "deleted written");
+  EXPECT_EQ(RecordedFor("CLUSTER FLUSHSLOT 5"), "deleted written");
 }
 
 TEST(ChangedKeysTest, DropsNamesThatDoNotFit) {
-  EXPECT_EQ(NotedFor("DEL a b c", {.bytes_max = 200}), "deleted written");
+  EXPECT_EQ(RecordedFor("DEL a b c", {.bytes_max = 200}), "deleted written");
 }
 
 TEST(ChangedKeysTest, RefusesWhatItCannotFollow) {
-  EXPECT_TRUE(NotedFor("XADD jobs:1 1-1 f v").ends_with("skip leaves it out"));
-  EXPECT_EQ(NotedFor("XADD jobs:1 1-1 f v", {.refuse_unsupported = false}), "");
-  EXPECT_TRUE(NotedFor("EVAL script 0").starts_with("command EVAL replicates a script"));
+  EXPECT_TRUE(RecordedFor("XADD jobs:1 1-1 f v").ends_with("skip leaves it out"));
+  EXPECT_EQ(RecordedFor("XADD jobs:1 1-1 f v", {.refuse_unsupported = false}), "");
+  EXPECT_TRUE(RecordedFor("EVAL script 0").starts_with("command EVAL replicates a script"));
 }
 
 }  // namespace

@@ -75,8 +75,8 @@ class FollowTest : public testing::Test {
       const std::string_view part = bytes.substr(at, piece);
       at += part.size();
       unread.append(part);
-      h->shard.BeginTurn();
-      follower->Heard(Now());
+      h->shard.BeginIteration();
+      follower->RecordContact(Now());
       for (bool starved = false; !starved;) {
         const Result<size_t> used = follower->Feed(unread, Now(), starved);
         if (!used) {

@@ -24,10 +24,10 @@ class FollowerLinkTest : public FollowTest {
         FollowerLink::Options{{"redis.example", 6379}, options},
         FollowerLink::Events{[this](bool up) { changes += up ? "up " : "down "; },
                              [this](const std::string& reason) { stopped = reason; }});
-    network->SetTurn([this] {
-      h->shard.BeginTurn();
-      const bool more = link->Turn();
-      h->shard.EndTurn();
+    network->SetIteration([this] {
+      h->shard.BeginIteration();
+      const bool more = link->Iterate();
+      h->shard.EndIteration();
       return more;
     });
     changes.clear();
@@ -66,11 +66,11 @@ TEST_F(FollowerLinkTest, FollowsAndTellsHowItIs) {
   EXPECT_EQ(status.offset,
             100 + Words({"SET", "k", "w"}).size() + Words({"REPLCONF", "GETACK", "*"}).size());
   EXPECT_EQ(status.read_offset, status.offset);
-  EXPECT_EQ(status.heard_s, 0);
+  EXPECT_EQ(status.since_contact_s, 0);
   EXPECT_EQ(status.full_syncs, 1U);
   EXPECT_EQ(changes, "up ");
   network->Pass(3000);
-  EXPECT_EQ(link->status().heard_s, 3);
+  EXPECT_EQ(link->status().since_contact_s, 3);
   EXPECT_TRUE(peer->Take().ends_with(AckOf(status.offset))) << "each second";
 }
 

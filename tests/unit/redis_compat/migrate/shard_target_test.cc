@@ -47,7 +47,7 @@ TEST_F(ShardTargetTest, KeysExpireAgainAfterwards) {
   follower.reset();
   target.reset();
   h->clock.Advance(5000);
-  h->shard.BeginTurn();
+  h->shard.BeginIteration();
   while (!h->shard.Sweep(1000)) {
   }
   EXPECT_EQ(h->shard.keys().Size(0), 0U);
@@ -55,7 +55,7 @@ TEST_F(ShardTargetTest, KeysExpireAgainAfterwards) {
 
 TEST_F(ShardTargetTest, SpansCountFromWhenTheyCame) {
   h->clock.Advance(10'000);
-  h->shard.BeginTurn();
+  h->shard.BeginIteration();
   const std::string in_10_s = " @" + std::to_string(h->clock.WallMs() + 10'000);
   Send({"SET", "k", "v", "EX", "10"});
   EXPECT_EQ(Value("k"), "string v" + in_10_s);

@@ -219,7 +219,7 @@ TEST_F(KeyEventsFamilyTest, ASessionExpiresByItself) {
   h.Run("SESSION.ANON", "web", "IDLE", "1");
   EXPECT_EQ(Told().size(), 1U);
   h.clock.Advance(1000);
-  h.shard.BeginTurn();
+  h.shard.BeginIteration();
   while (!h.shard.Sweep(100)) {
   }
   const Lines told = Told();
@@ -228,7 +228,7 @@ TEST_F(KeyEventsFamilyTest, ASessionExpiresByItself) {
   SetClasses("Ex");
   h.Run("SESSION.ANON", "web", "IDLE", "1");
   h.clock.Advance(1000);
-  h.shard.BeginTurn();
+  h.shard.BeginIteration();
   while (!h.shard.Sweep(100)) {
   }
   EXPECT_EQ(Told(), Lines{}) << "x is for keys, d for sessions";

@@ -228,7 +228,7 @@ TEST_F(MemoryTransactionTest, ATransactionWaitsForItsRoom) {
     const uint64_t records = h.Records();
     reply = h.Run("EXEC");
     if (!reply.empty()) break;
-    EXPECT_TRUE(h.client().wait.room());
+    EXPECT_TRUE(h.client().wait.capacity());
     EXPECT_LE(h.Records(), records + 32) << "a slice";
     ClientState& other = h.AddClient();
     EXPECT_EQ(h.RunAs(other, {"EXISTS", "big0", "big1", "big2"}), ":0\r\n");

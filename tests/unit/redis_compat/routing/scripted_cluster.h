@@ -119,7 +119,7 @@ class ScriptedCluster {
       topology.nodes.push_back({.id = node, .host = "n", .build = kNodeBuild});
       topology.nodes.back().cluster_client_port = static_cast<uint16_t>(7000 + shard);
       topology.shards.push_back({.id = shard, .primary = node, .replicas = {{.node = node}}});
-      control_.heard[node].silent_ms = Has("down") && shard == 2 ? 9000 : 0;
+      control_.heard[node].since_contact_ms = Has("down") && shard == 2 ? 9000 : 0;
     }
     control_.id = Has("primary") ? 1 : 9;
     topology.nodes.push_back({.id = 9, .host = "n", .build = kNodeBuild});

@@ -28,7 +28,7 @@ class BufferBudgetTest : public ServerTest {
   void PassSeconds(int seconds) {
     for (int i = 0; i < 10 * seconds; ++i) network.Pass(100);
   }
-  size_t Used() { return server->turn().client_memory().budget().used(); }
+  size_t Used() { return server->iteration().client_memory().budget().used(); }
 
   SimPeerPtr peer;
   std::string value_reply;
@@ -61,7 +61,7 @@ TEST_F(BufferBudgetTest, APipelineIsReadToItsEnd) {
   StartWithValue(1);
   const std::string echo = "*2\r\n$4\r\nECHO\r\n$50000\r\n" + std::string(50'000, 'e') + "\r\n";
   const SimPeerPtr slow = SlowReader(Times(1000, echo));
-  EXPECT_GE(server->turn().counters().net_input_bytes, 1000 * echo.size());
+  EXPECT_GE(server->iteration().counters().net_input_bytes, 1000 * echo.size());
   slow->window_bytes = SIZE_MAX;
   EXPECT_EQ(Ask(slow, "PING\r\n").size(), 1000 * 50'010U + 7);
 }
@@ -130,7 +130,7 @@ TEST_F(BufferBudgetTest, SubscribersShareALargeMessageAndKeepItsOrder) {
 
 TEST_F(BufferBudgetTest, ASharedMessageWaitsForTheLog) {
   StartWithValue(1);
-  Stream& stream = server->turn().client_memory().Largest()->stream();
+  Stream& stream = server->iteration().client_memory().Largest()->stream();
   StringPool pool;
   OutputBuffer output;
   output.HoldFrom(0, AckLevel::kDisk, 1);

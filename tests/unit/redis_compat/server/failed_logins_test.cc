@@ -30,7 +30,7 @@ class FailedLoginsTest : public testing::Test {
 };
 
 TEST_F(FailedLoginsTest, NamesTheClient) {
-  logins.Note("10.0.0.7:50412", 1);
+  logins.Record("10.0.0.7:50412", 1);
   EXPECT_THAT(Logged(), ElementsAre("Authentication failed: client 10.0.0.7:50412"));
   logins.LogSummary(FailedLogins::kSpanUs + 1);
   EXPECT_EQ(Logged().size(), 1U) << "there were no more";
@@ -39,7 +39,7 @@ TEST_F(FailedLoginsTest, NamesTheClient) {
 // An attacker who tries many passwords must not fill the disk with log lines, but must be noticed.
 TEST_F(FailedLoginsTest, CountsFurtherFailuresInOneLine) {
   int64_t now_us = 5;
-  for (int i = 0; i < 1000; ++i) logins.Note("10.0.0.7:" + std::to_string(i), now_us += 10);
+  for (int i = 0; i < 1000; ++i) logins.Record("10.0.0.7:" + std::to_string(i), now_us += 10);
   EXPECT_EQ(Logged().size(), FailedLogins::kNamedMax);
   logins.LogSummary(now_us);
   EXPECT_EQ(Logged().size(), FailedLogins::kNamedMax) << "the span is not over";
@@ -47,7 +47,7 @@ TEST_F(FailedLoginsTest, CountsFurtherFailuresInOneLine) {
   ASSERT_EQ(Logged().size(), FailedLogins::kNamedMax + 1);
   EXPECT_THAT(Logged().back(),
               HasSubstr("995 more times within 60 s, the last: client 10.0.0.7:999"));
-  logins.Note("10.0.0.8:1", now_us);
+  logins.Record("10.0.0.8:1", now_us);
   EXPECT_THAT(Logged().back(), HasSubstr("10.0.0.8:1"));
 }
 

@@ -22,7 +22,7 @@ class FieldDeadlineTest : public testing::TestWithParam<bool>, public EventObser
 
   FieldDeadlineTest() {
     log.now = 1000;
-    if (GetParam()) log.keys.packed_limits().hash_entries_max = 0;
+    if (GetParam()) log.keys.compact_limits().hash_entries_max = 0;
     log.keys.set_event_observer(this);
     log.HashSet("h", {"a", "1", "b", "2"});
   }

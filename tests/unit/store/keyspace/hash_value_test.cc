@@ -44,7 +44,7 @@ TEST_F(HashValueTest, PackedKeepsTheOrderOfInsertion) {
   EXPECT_EQ(HashGet(Hash(), "a", log.now), "a longer value");
   EXPECT_EQ(HashGet(Hash(), "A", log.now), std::nullopt);
   EXPECT_EQ(HashGet(Hash(), "4", log.now), std::nullopt) << "a value is no field";
-  EXPECT_TRUE(HashIsPacked(Hash()));
+  EXPECT_TRUE(HashIsCompact(Hash()));
 }
 
 // If a command names a field twice, the last value counts, and the field counts once.
@@ -66,16 +66,16 @@ TEST_F(HashValueTest, AnEmptiedHashGoes) {
 // Clients see the encoding, so it must change at exactly the configured sizes.
 TEST_F(HashValueTest, TurnsIntoATableJustOverTheLimits) {
   SetMany(0, 512);
-  EXPECT_TRUE(HashIsPacked(Hash()));
+  EXPECT_TRUE(HashIsCompact(Hash()));
   SetMany(5, 6);
-  EXPECT_TRUE(HashIsPacked(Hash())) << "no new field";
+  EXPECT_TRUE(HashIsCompact(Hash())) << "no new field";
   SetMany(512, 513);
-  EXPECT_FALSE(HashIsPacked(Hash()));
+  EXPECT_FALSE(HashIsCompact(Hash()));
   EXPECT_EQ(HashSize(Hash(), log.now), 513U);
   for (int i = 0; i < 513; ++i)
     EXPECT_EQ(HashGet(Hash(), "field" + std::to_string(i), log.now), "v");
   for (int i = 1; i < 513; ++i) log.HashDelete("h", {"field" + std::to_string(i)});
-  EXPECT_FALSE(HashIsPacked(Hash())) << "it never turns back";
+  EXPECT_FALSE(HashIsCompact(Hash())) << "it never turns back";
   EXPECT_EQ(InOrder(), "field0=v ");
 
   for (const size_t size : {64, 65}) {
@@ -98,29 +98,29 @@ TEST_F(HashValueTest, AFewLongValuesStayPacked) {
   log.HashSet("h", {"a", "1", "b", page});
   log.HashSet("h", {"a", "22"});
   log.HashSet("h", {"c", std::string(3000, 'y')});
-  EXPECT_TRUE(HashIsPacked(Hash()));
+  EXPECT_TRUE(HashIsCompact(Hash()));
   EXPECT_EQ(HashGet(Hash(), "a", log.now), "22");
   EXPECT_EQ(HashGet(Hash(), "b", log.now), page);
   log.HashDelete("h", {"b", "c"});
   EXPECT_FALSE(HashIsSmall(Hash())) << "it never turns back";
   log.HashSet("h", {"b", page, "c", page, "d", page});
-  EXPECT_FALSE(HashIsPacked(Hash()));
+  EXPECT_FALSE(HashIsCompact(Hash()));
   EXPECT_EQ(HashSize(Hash(), log.now), 4U);
   EXPECT_EQ(HashGet(Hash(), "a", log.now), "22");
   EXPECT_EQ(HashGet(Hash(), "d", log.now), page);
 }
 
 TEST_F(HashValueTest, FollowsItsLimits) {
-  log.keys.packed_limits() = {
+  log.keys.compact_limits() = {
       .hash_entries_max = 2, .hash_value_bytes_max = 300, .set_intset_entries_max = 512};
   log.HashSet("h", {"f", std::string(300, 'x'), std::string(200, 'y'), "v"});
-  EXPECT_TRUE(HashIsPacked(Hash()));
+  EXPECT_TRUE(HashIsCompact(Hash()));
   EXPECT_EQ(HashGet(Hash(), std::string(200, 'y'), log.now), "v");
   log.HashSet("h", {"third", "v"});
-  EXPECT_FALSE(HashIsPacked(Hash()));
-  log.keys.packed_limits().hash_entries_max = 0;
+  EXPECT_FALSE(HashIsCompact(Hash()));
+  log.keys.compact_limits().hash_entries_max = 0;
   log.HashSet("h2", {"f", "v"});
-  EXPECT_FALSE(HashIsPacked(*log.Find("h2")));
+  EXPECT_FALSE(HashIsCompact(*log.Find("h2")));
 }
 
 TEST_F(HashValueTest, TableHoldsValuesOfAnySize) {

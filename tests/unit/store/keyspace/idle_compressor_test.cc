@@ -1,5 +1,5 @@
 #include "store/keyspace/idle_compressor.h"
-#include "store/keyspace/room_plan.h"
+#include "store/keyspace/memory_plan.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -114,7 +114,7 @@ TEST_F(IdleCompressorTest, TheThirdReadExpandsAValueIfThereIsRoom) {
   Put("a:", 0, 100, Alike());
   Wait();
   const auto read = [this](int times, size_t room_bytes) {
-    for (int i = 0; i < times; ++i) keys_.NoteRead(0, At("a:1"));
+    for (int i = 0; i < times; ++i) keys_.RecordRead(0, At("a:1"));
     (void)keys_.compressor().Step(now_, 16, room_bytes);
     return At("a:1").compressed();
   };
@@ -230,7 +230,7 @@ TEST_F(IdleCompressorTest, RoomIsPlannedForTheExpandedValue) {
   Wait();
   ASSERT_TRUE(At("a:1").compressed());
   batch_.WriteString(0, keys_.Ref("a:1"), 0, "x");
-  EXPECT_GT(RoomFor(keys_, batch_), 2900U);
+  EXPECT_GT(MemoryFor(keys_, batch_), 2900U);
 }
 
 TEST_F(IdleCompressorTest, AValueOfAnotherLengthStopsTheProcess) {

@@ -47,7 +47,7 @@ TEST(KeyspaceDigestTest, TheDigestOfAnEmptyKeyspaceIsZero) {
 TEST(KeyspaceDigestTest, OrderSeedAndEncodingDoNotChangeTheDigest) {
   KeyspaceLog one(16, 1);
   KeyspaceLog other(16, 2);
-  other.keys.packed_limits() = {4, 4, 4};  // so that its collections are tables
+  other.keys.compact_limits() = {4, 4, 4};  // so that its collections are tables
   Fill(one, false);
   Fill(other, true);
   EXPECT_EQ(DigestOf(one), DigestOf(other, 1));

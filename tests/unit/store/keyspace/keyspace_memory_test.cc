@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "store/collections/hash_value.h"
-#include "store/keyspace/room_plan.h"
+#include "store/keyspace/memory_plan.h"
 #include "store/sessions/session_space.h"
 #include "tests/support/keyspace_log.h"
 #include "tests/support/seeded_random.h"
@@ -176,7 +176,7 @@ TEST(KeyspaceMemoryTest, RoomForIsAnUpperBound) {
     };
     for (int i = 0; i < 12'000; ++i) {
       writes.One();
-      const size_t room = RoomFor(log.keys, log.batch);
+      const size_t room = MemoryFor(log.keys, log.batch);
       const size_t before = counted();
       log.Apply();
       log.records.clear();
@@ -192,7 +192,7 @@ TEST(KeyspaceMemoryTest, RoomForManySmallEntriesPaysForTheIndex) {
   size_t promised = 256 << 10;  // the wheel, the slabs' tables
   for (int i = 0; i < 50'000; ++i) {
     log.batch.PutString(0, log.keys.Ref(std::to_string(i)), "v", log.now + 1000 + i);
-    promised += RoomFor(log.keys, log.batch);
+    promised += MemoryFor(log.keys, log.batch);
     log.Apply();
     log.records.clear();
   }
@@ -207,7 +207,7 @@ TEST(KeyspaceMemoryTest, WritesInPlaceNeedNoRoom) {
   log.HashSet("h", {"f", "value", "g", "other"});
   log.SetAdd("set", {"a", "b"});
   const auto net = [&] {
-    const size_t bytes = RoomFor(log.keys, log.batch);
+    const size_t bytes = MemoryFor(log.keys, log.batch);
     log.batch.Clear();
     return bytes;
   };
@@ -234,13 +234,13 @@ TEST(KeyspaceMemoryTest, RoomForACollectionInPlaceOfAnotherType) {
   const std::string_view field[] = {"f", value};
   log.batch.Delete(0, log.keys.Ref("k"));
   log.batch.HashSet(0, log.keys.Ref("k"), field);
-  EXPECT_GE(RoomFor(log.keys, log.batch), 700U);
+  EXPECT_GE(MemoryFor(log.keys, log.batch), 700U);
   log.Apply();
   const std::string member(3000, 'm');
   const std::string_view members[] = {member};
   log.batch.Delete(0, log.keys.Ref("k"));
   log.batch.SetAdd(0, log.keys.Ref("k"), members);
-  EXPECT_GE(RoomFor(log.keys, log.batch), 1900U);
+  EXPECT_GE(MemoryFor(log.keys, log.batch), 1900U);
 }
 
 constexpr size_t kLarge = 1'000'000;
@@ -251,7 +251,7 @@ class RoomPlanTest : public testing::Test {
     log.batch.PutString(0, log.keys.Ref(key), std::string(size, 'x'), kNoDeadline);
   }
   size_t Room() {
-    const size_t bytes = RoomFor(log.keys, log.batch);
+    const size_t bytes = MemoryFor(log.keys, log.batch);
     log.batch.Clear();
     return bytes;
   }
@@ -319,7 +319,7 @@ TEST_F(RoomPlanTest, ASetThatIsStoredAnewCountsOnce) {
 TEST_F(RoomPlanTest, UnionsWithPlannedSetsAreBounded) {
   for (const int sets : {1, 3, 40}) {
     KeyspaceLog real;
-    RoomPlan plan(real.keys);
+    MemoryPlan plan(real.keys);
     std::vector<std::string> names;
     std::vector<std::string> all;
     for (int set = 0; set < sets; ++set) {
@@ -349,13 +349,13 @@ TEST_F(RoomPlanTest, UnionsWithPlannedSetsAreBounded) {
 TEST(KeyspaceMemoryTest, RoomForAGapIsSeenBeforehand) {
   KeyspaceLog log;
   log.batch.WriteString(0, log.keys.Ref("k"), 100'000'000, "x");
-  EXPECT_GE(RoomFor(log.keys, log.batch), 100'000'001U);
+  EXPECT_GE(MemoryFor(log.keys, log.batch), 100'000'001U);
   EXPECT_GE(log.batch.reach(), 100'000'001U);
   log.batch.Clear();
   EXPECT_EQ(log.batch.reach(), 0U);
   log.Put("big", std::string(1'000'000, 'x'));
   log.batch.Copy(0, log.keys.Ref("big"), 1, log.keys.Ref("k"));
-  EXPECT_GE(RoomFor(log.keys, log.batch), 1'000'000U);
+  EXPECT_GE(MemoryFor(log.keys, log.batch), 1'000'000U);
   EXPECT_GE(log.batch.reach(), 1'000'000U);
 }
 

@@ -68,7 +68,7 @@ TEST_F(SetValueTest, TurnsIntoATableJustOverTheLimits) {
   EXPECT_EQ(SetSize(Set()), 513U);
 
   Delete();
-  log.keys.packed_limits().set_intset_entries_max = 3;
+  log.keys.compact_limits().set_intset_entries_max = 3;
   AddNumbers(0, 4);
   EXPECT_EQ(Set().encoding(), Encoding::kPlain) << "no intset, yet small enough to be packed";
   AddNumbers(4, 128);

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/user.h"
 #include "store/snapshot/snapshot_writer.h"
 #include "tests/support/manual_clock.h"
@@ -50,7 +50,7 @@ class StateMergeTest : public testing::Test {
 
   /// Makes a session whose token is in `slot`.
   std::string Put(Keyspace& keys, uint16_t slot, std::string_view user, TimeMs idle_ms = kDayMs) {
-    std::string token = MintToken(slot, random);
+    std::string token = IssueToken(slot, random);
     Put(keys, token, user, idle_ms);
     return token;
   }
@@ -70,12 +70,12 @@ class StateMergeTest : public testing::Test {
   void Park() {
     RotateRequest request;
     request.user = kUserOfOne;
-    login = *BeginLeaving(zero.sessions(), visitor, request, now, random, logged_in, batch);
+    login = *BeginOutgoing(zero.sessions(), visitor, request, now, random, logged_in, batch);
     Commit(zero);
   }
   void Arrive() {
     SessionSpace::Placed described;
-    CHECK(DescribeLeaving(zero.sessions(), login, now, described));
+    CHECK(DescribeOutgoing(zero.sessions(), login, now, described));
     CHECK(AddArrived(one.sessions(), described.op, {kUserOfOne, {}, {}}, now, batch).has_value());
     Commit(one);
   }
@@ -97,7 +97,7 @@ class StateMergeTest : public testing::Test {
   std::vector<MergeSource> sources;
   const std::string visitor = Put(zero, 7, "");
   std::string logged_in;
-  LeavingSession login;
+  OutgoingSession login;
 };
 
 TEST_F(StateMergeTest, WhatAShardHasOfOtherSlotsIsLeftOut) {

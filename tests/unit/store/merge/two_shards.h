@@ -25,7 +25,7 @@ inline Topology TwoShards(uint64_t version, uint16_t border) {
                                .epoch = FirstEpochOf(id),
                                .primary = id + 1,
                                .run = 1,
-                               .replicas = {{.node = id + 1, .in_step = true}}});
+                               .replicas = {{.node = id + 1, .in_sync = true}}});
   topology.shards[1].replicas.push_back({.node = 3});
   topology.slots = {{0, static_cast<uint16_t>(border - 1), 0}, {border, kSlotCount - 1, 1}};
   return topology;

@@ -18,7 +18,7 @@ class ClockFileTest : public testing::Test {
     node.End();
     node.machine.clock.Advance(span_ms);
     ASSERT_TRUE(node.Start());
-    node.shard->BeginTurn();
+    node.shard->BeginIteration();
   }
   [[nodiscard]] TimeMs Now() const { return node.shard->now(); }
 
@@ -117,7 +117,7 @@ TEST_F(ClockFileTest, TheAgeOfABackupIsRightDespiteAWrongClock) {
   node.options.first.backup = "/backup.img";
   node.machine.clock.Advance(kHourLong);
   ASSERT_TRUE(node.Start());
-  node.shard->BeginTurn();
+  node.shard->BeginIteration();
   EXPECT_NEAR(static_cast<double>(Now() - newest),
               static_cast<double>(node.machine.clock.WallMs() - then), 200);
 }
@@ -154,7 +154,7 @@ TEST_F(ClockFileTest, SaysWhatWasKept) {
   ASSERT_TRUE(back.has_value());
   EXPECT_EQ(back->boot, "boot");
   EXPECT_EQ(back->boot_offset_us, 123456789);
-  EXPECT_EQ(back->ahead_ms, -6);
+  EXPECT_EQ(back->wall_offset_ms, -6);
   EXPECT_EQ(back->offsets, kept.offsets);
   for (size_t size = 0; size < contents.size(); ++size)
     EXPECT_FALSE(DecodeClock(std::string_view(contents).substr(0, size)).has_value());

@@ -166,7 +166,7 @@ TEST_F(FirstStateTest, ABackupMayLoseItsSessions) {
     SessionRequest request;
     request.ns = "web";
     request.user = user;
-    node.shard->BeginTurn();
+    node.shard->BeginIteration();
     ASSERT_TRUE(
         CreateSession(node.shard->keys().sessions(), request, node.shard->now(), random, batch));
     node.shard->Commit(batch);

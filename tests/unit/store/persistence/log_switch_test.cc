@@ -58,7 +58,7 @@ TEST_F(LogSwitchTest, ANewLogCountsOnceThereIsAnImageBeforeIt) {
 // Earlier replies still wait until their records are on disk. Later ones do not wait for the log.
 TEST_F(LogSwitchTest, ALogThatEndsWritesItsLastRecords) {
   ASSERT_TRUE(node.Start());
-  node.shard->BeginTurn();
+  node.shard->BeginIteration();
   WriteBatch batch;
   batch.PutString(0, node.shard->keys().Ref("kept"), "value", kNoDeadline);
   const uint64_t kept = node.shard->Commit(batch);

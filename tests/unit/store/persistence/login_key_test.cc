@@ -57,7 +57,7 @@ TEST_F(LoginKeyTest, AnyDamageIsSeenAndANewOneTakesItsPlace) {
 // A server that switches persistence on already has a key.
 TEST_F(LoginKeyTest, AKeyThatIsInUseReplacesWhatLiesThere) {
   Start();
-  const std::string used = DrawLoginKey(random);
+  const std::string used = RandomLoginKey(random);
   EXPECT_EQ(Start(used), used);
   EXPECT_EQ(Start(), used);
 }

@@ -48,12 +48,12 @@ TEST_F(PersistenceStatusTest, FailuresInARowAreCounted) {
 TEST_F(PersistenceStatusTest, TellsWhatHadExpiredBeforeTheStart) {
   ASSERT_TRUE(node.Start());
   for (const char* key : {"a", "b", "c"}) node.Put(key);
-  node.shard->BeginTurn();
+  node.shard->BeginIteration();
   WriteBatch batch;
   for (const char* key : {"short", "shorter"})
     batch.PutString(0, node.shard->keys().Ref(key), "value", node.shard->now() + 5000);
   static_cast<void>(node.shard->Commit(batch));
-  node.shard->EndTurn();
+  node.shard->EndIteration();
   node.machine.Settle();
   ASSERT_TRUE(node.Save().value());
   node.End();

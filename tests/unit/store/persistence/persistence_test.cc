@@ -39,7 +39,7 @@ TEST_F(PersistenceTest, ALogWithMoreDatabasesIsRefused) {
   WriteBatch batch;
   batch.PutString(1, node.shard->keys().Ref("a"), "value", kNoDeadline);
   node.shard->Commit(batch);
-  node.shard->EndTurn();
+  node.shard->EndIteration();
   node.machine.Settle();
   node.databases = 1;
   node.Begin();
@@ -279,13 +279,13 @@ TEST_F(PersistenceTest, AnImageDoesNotCutARecordInTwo) {
     batch.AppendString(0, shard.keys().Ref("a"), offset, "value");
     static_cast<void>(shard.Commit(batch));
   };
-  shard.BeginTurn();
+  shard.BeginIteration();
   shard.OpenRecord();
   append(0);
   ASSERT_TRUE(node.persistence->BeginSnapshot());
   append(5);
   shard.CloseRecord();
-  shard.EndTurn();
+  shard.EndIteration();
   node.Pass(200);
   ASSERT_EQ(node.persistence->status().saves, 1U);
   ASSERT_TRUE(node.Start());
@@ -354,7 +354,7 @@ TEST_F(PersistenceTest, AFullDiskHoldsUpEvictionAndNoReplies) {
   const size_t keys = node.shard->keys().Size(0);
   const uint64_t last_change = node.shard->last_change();
   EXPECT_TRUE(node.shard->Sweep(1000));
-  EXPECT_FALSE(node.shard->MakeRoom());
+  EXPECT_FALSE(node.shard->FreeMemory());
   EXPECT_EQ(node.shard->keys().Size(0), keys);
   EXPECT_EQ(node.shard->last_change(), last_change);
   EXPECT_FALSE(node.shard->evictor().IsStuck());

@@ -37,10 +37,10 @@ TEST_F(ImageRulesTest, CountsFromWhereTheLastImageBegan) {
   Change();
   clock.Advance(1000);
   EXPECT_TRUE(rules.IsDue(false));
-  rules.NoteEnd(attempt, SnapshotInfo{});
+  rules.RecordEnd(attempt, SnapshotInfo{});
   EXPECT_EQ(rules.ChangesSince(), 1U);
   EXPECT_TRUE(rules.IsDue(false));
-  rules.NoteEnd(Attempt(), SnapshotInfo{});
+  rules.RecordEnd(Attempt(), SnapshotInfo{});
   clock.Advance(1000);
   EXPECT_FALSE(rules.IsDue(false)) << "nothing has changed";
   EXPECT_TRUE(rules.IsDue(true));
@@ -49,23 +49,23 @@ TEST_F(ImageRulesTest, CountsFromWhereTheLastImageBegan) {
 // After a failure there is a pause, whatever the rules say. Then images are tried until one
 // succeeds.
 TEST_F(ImageRulesTest, AfterAFailureAnImageIsDueSoonButNotAtOnce) {
-  rules.NoteEnd(Attempt(), Fail(Code::kIo, "the disk failed"));
+  rules.RecordEnd(Attempt(), Fail(Code::kIo, "the disk failed"));
   EXPECT_FALSE(rules.IsDue(true));
   EXPECT_TRUE(shard.durability().Refuses());
   clock.Advance(5000);
   EXPECT_TRUE(rules.IsDue(false));
-  rules.NoteEnd(Attempt(), SnapshotInfo{});
+  rules.RecordEnd(Attempt(), SnapshotInfo{});
   EXPECT_FALSE(shard.durability().Refuses());
 }
 
 // An image that was given up to save memory says nothing about the disk. So the result of the image
 // before still counts.
 TEST_F(ImageRulesTest, AnImageThatWasGivenUpChangesNothingForWrites) {
-  rules.NoteEnd(Attempt(/*given_up=*/true), Fail(Code::kUnavailable, "given up"));
+  rules.RecordEnd(Attempt(/*given_up=*/true), Fail(Code::kUnavailable, "given up"));
   EXPECT_FALSE(shard.durability().Refuses());
-  rules.NoteEnd(Attempt(), Fail(Code::kIo, "the disk failed"));
+  rules.RecordEnd(Attempt(), Fail(Code::kIo, "the disk failed"));
   EXPECT_TRUE(shard.durability().Refuses());
-  rules.NoteEnd(Attempt(/*given_up=*/true), Fail(Code::kUnavailable, "given up"));
+  rules.RecordEnd(Attempt(/*given_up=*/true), Fail(Code::kUnavailable, "given up"));
   EXPECT_TRUE(shard.durability().Refuses());
 }
 

@@ -64,9 +64,9 @@ TEST(LzfTest, RefusesASizeThatNoStreamCanGive) {
 TEST(LzfTest, WhatIsPackedUnpacksToTheSame) {
   for (uint64_t seed = 1; seed <= SeedCount(200); ++seed) {
     SeededRandom random(seed);
-    std::string bytes(random.Draw() % 20000, '\0');
-    const uint64_t letters = 1 + random.Draw() % 200;  // few: much to copy
-    for (char& each : bytes) each = static_cast<char>(random.Draw() % letters);
+    std::string bytes(random.Next() % 20000, '\0');
+    const uint64_t letters = 1 + random.Next() % 200;  // few: much to copy
+    for (char& each : bytes) each = static_cast<char>(random.Next() % letters);
     if (seed % 3 == 0) bytes += bytes.substr(0, bytes.size() / 2) + bytes;
     const std::string string = Encoded(bytes);
     EXPECT_LE(string.size(), bytes.size() + 5) << "seed " << seed;

@@ -67,7 +67,7 @@ TEST_F(RdbSessionTest, IsAHashOfFieldsAndColumns) {
   const ArgList fields = {"theme", "dark", "gone", "1", "@ns", "mine"};
   request.meta = meta;
   request.fields = fields;
-  const MintedSession made = Create(request);
+  const IssuedSession made = Create(request);
   SetSessionRequest change;
   const ArgList gone = {"gone"};
   change.deleted = gone;
@@ -93,7 +93,7 @@ TEST_F(RdbSessionTest, IsAHashOfFieldsAndColumns) {
 
 // Tokens are never stored in clear text.
 TEST_F(RdbSessionTest, HoldsNoToken) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   for (const std::string& word : Written()) EXPECT_EQ(word.find(made.token), std::string::npos);
 }
 

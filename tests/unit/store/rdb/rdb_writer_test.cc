@@ -42,16 +42,16 @@ KeyspaceDump ImportAll(std::string_view file, TimeMs now, size_t piece_bytes) {
 /// A word of any kind that is encoded in its own way: numbers at the edges of their widths, text
 /// that compresses or not, any bytes.
 std::string AnyWord(SeededRandom& random, size_t size_max) {
-  switch (random.Draw() % 4) {
+  switch (random.Next() % 4) {
     case 0: {
-      const auto number = static_cast<int64_t>(random.Draw()) >> (random.Draw() % 64);
+      const auto number = static_cast<int64_t>(random.Next()) >> (random.Next() % 64);
       return std::to_string(number);
     }
     case 1:
-      return std::string(random.Draw() % size_max, static_cast<char>('a' + random.Draw() % 4));
+      return std::string(random.Next() % size_max, static_cast<char>('a' + random.Next() % 4));
     default: {
-      std::string word(random.Draw() % (random.Draw() % 4 == 0 ? size_max : 30), '\0');
-      for (char& each : word) each = static_cast<char>(random.Draw());
+      std::string word(random.Next() % (random.Next() % 4 == 0 ? size_max : 30), '\0');
+      for (char& each : word) each = static_cast<char>(random.Next());
       return word;
     }
   }
@@ -59,20 +59,20 @@ std::string AnyWord(SeededRandom& random, size_t size_max) {
 
 void FillAtRandom(KeyspaceLog& log, SeededRandom& random) {
   for (int i = 0; i < 60; ++i) {
-    const auto db = static_cast<uint32_t>(random.Draw() % 3);
+    const auto db = static_cast<uint32_t>(random.Next() % 3);
     const std::string key = AnyWord(random, 300) + std::to_string(i);
     const KeyRef ref = log.keys.Ref(key);
-    const TimeMs deadline = random.Draw() % 2 == 0 ? kNoDeadline : log.now + 1 + i;
-    const uint64_t kind = random.Draw() % 4;
+    const TimeMs deadline = random.Next() % 2 == 0 ? kNoDeadline : log.now + 1 + i;
+    const uint64_t kind = random.Next() % 4;
     if (kind == 0) {
       log.batch.PutString(db, ref, AnyWord(random, 30000), deadline);
     } else {
-      std::vector<std::string> words(2 * (1 + random.Draw() % (kind == 1 ? 700 : 20)));
+      std::vector<std::string> words(2 * (1 + random.Next() % (kind == 1 ? 700 : 20)));
       for (std::string& word : words)
         word =
-            kind == 3 ? std::to_string(static_cast<int16_t>(random.Draw())) : AnyWord(random, 100);
+            kind == 3 ? std::to_string(static_cast<int16_t>(random.Next())) : AnyWord(random, 100);
       const std::vector<std::string_view> views(words.begin(), words.end());
-      if (kind == 3 || random.Draw() % 2 == 0)
+      if (kind == 3 || random.Next() % 2 == 0)
         log.batch.SetAdd(db, ref, views);
       else
         log.batch.HashSet(db, ref, views);
@@ -89,7 +89,7 @@ TEST(RdbWriterTest, WhatIsWrittenReadsBack) {
     KeyspaceLog log;
     FillAtRandom(log, random);
     const std::string file = ExportRdb(log.keys, log.now).bytes;
-    EXPECT_EQ(ImportAll(file, log.now, 1 + random.Draw() % 5000), DumpKeyspace(log.keys, log.now))
+    EXPECT_EQ(ImportAll(file, log.now, 1 + random.Next() % 5000), DumpKeyspace(log.keys, log.now))
         << "seed " << seed;
   }
 }

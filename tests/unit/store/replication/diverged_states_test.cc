@@ -160,7 +160,7 @@ TEST_F(DivergedStatesTest, AStateWithOnlyTheDefaultPolicyIsNotKept) {
   WriteBatch batch;
   for (const std::string_view ns : {"default", "web"}) {
     Add(batch, SessionPolicyOp{.ns = ns, .policy = {}});
-    node.shard->BeginTurn();
+    node.shard->BeginIteration();
     node.shard->Commit(batch);
     EXPECT_EQ(holds(), ns == "web");
   }

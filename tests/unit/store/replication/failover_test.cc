@@ -25,14 +25,14 @@ struct FakeNode final : Failover::Node {
     asked = replica;
     return nullptr;
   }
-  Result<void> NoteAsked(const PeerAddress& replica, bool forced) override {
+  Result<void> RecordAsked(const PeerAddress& replica, bool forced) override {
     if (disk_fails) return Fail(Code::kIo, "the disk has failed");
     noted = replica;
     EXPECT_TRUE(forced);
     EXPECT_FALSE(asked) << "the note must be on disk before the replica is asked";
     return {};
   }
-  void NoteNotAsked() override { noted.reset(); }
+  void RecordNotAsked() override { noted.reset(); }
   void HoldWrites(bool held) override { holds_writes = held; }
   bool RepliesAreSettled() override { return settled; }
   void StopServing() override { ADD_FAILURE() << "nobody was asked"; }
@@ -69,7 +69,7 @@ class FailoverTest : public testing::Test {
   Shard shard{clock, random, {}};
   Lineage lineage = Lineage::Of(HistoryId{}, 1);
   const std::string self = std::string(40, 'p');
-  ReplicationFeeds feeds{
+  ReplicationStreams feeds{
       clock, nullptr, shard, nullptr, lineage, self, {.wake = [] {}, .acknowledged = [] {}}};
   FakeNode node;
   Failover failover{clock, shard, feeds, node};

@@ -18,7 +18,7 @@ namespace {
 class ReplicaLinkTest : public testing::Test {
  protected:
   void SetUp() override {
-    network.SetTurn([this] { return works && replication.Step(); });
+    network.SetIteration([this] { return works && replication.Step(); });
     replication.SetEvents({.wake = [] {}, .acknowledged = [] {}, .published = {}});
     replication.Follow({"127.0.0.1", 7001});
   }

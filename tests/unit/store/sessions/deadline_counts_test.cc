@@ -12,7 +12,7 @@ class DeadlineCountsTest : public testing::Test {
  protected:
   static constexpr TimeMs kStart = (TimeMs{1} << 40) - 1000;  // the high bits change soon after
 
-  CountedSession Draw(uint64_t span_ms) {
+  CountedSession NextRandom(uint64_t span_ms) {
     return {kStart + static_cast<TimeMs>(random() % span_ms),
             1 + random() % (random() % 50 == 0 ? uint64_t{1} << 33 : 500), random() % 2 == 0};
   }
@@ -34,11 +34,11 @@ TEST_F(DeadlineCountsTest, AgreesWithAScanWhileItGrowsAndShrinks) {
     TimeMs time = 0;
     for (size_t step = 0; step < 20'000; ++step) {
       CountedSession& session = sessions[random() % sessions.size()];
-      const CountedSession next = step < 8000 ? Draw(span_ms) : CountedSession();
+      const CountedSession next = step < 8000 ? NextRandom(span_ms) : CountedSession();
       counts.Replace(session, next);
       session = next;
       if (step % 50 != 0) continue;
-      if (random() % 2 == 0) time = Draw(span_ms).deadline;
+      if (random() % 2 == 0) time = NextRandom(span_ms).deadline;
       ASSERT_EQ(counts.LiveAt(time), Scan(sessions, time)) << span_ms << " " << step;
     }
     for (const CountedSession& each : sessions) counts.Replace(each, {});
@@ -50,10 +50,10 @@ TEST_F(DeadlineCountsTest, DrainingAPartKeepsTheDifference) {
   DeadlineCounts part(memory_bytes);
   std::vector<CountedSession> others;
   for (size_t i = 0; i < 3000; ++i) {
-    const CountedSession session = Draw(2000);
+    const CountedSession session = NextRandom(2000);
     part.Replace({}, session);
     counts.Replace({}, session);
-    counts.Replace({}, others.emplace_back(Draw(2000)));
+    counts.Replace({}, others.emplace_back(NextRandom(2000)));
   }
   for (TimeMs time = kStart + 500; part.total().live > 0; time += 100) {
     part.DrainFrom(counts);

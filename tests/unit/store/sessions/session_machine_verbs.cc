@@ -348,7 +348,7 @@ void SessionMachine::Rotate() {
   if (Chance(20)) request.user = user;
   request.reauth = Chance(15);
   if (Chance(60)) request.grace_ms = static_cast<TimeMs>(dice_.Below(60'000));
-  const std::string id = Chance(10) ? AnyToken() : "chosen-" + std::to_string(dice_.Draw());
+  const std::string id = Chance(10) ? AnyToken() : "chosen-" + std::to_string(dice_.Next());
   const bool repeats = found.old != nullptr && found.old->successor == id;
   if (Chance(30) && !repeats) request.to = id;
   const auto fields = AnyWords(Chance(30) ? 2 : 0);
@@ -412,7 +412,7 @@ void SessionMachine::Rotate() {
 void SessionMachine::Destroy() {
   std::vector<std::string> tokens;
   for (uint64_t n = 1 + dice_.Below(3); n > 0; --n) tokens.push_back(AnyToken());
-  const std::vector<ShownToken> shown(tokens.begin(), tokens.end());
+  const std::vector<PresentedToken> shown(tokens.begin(), tokens.end());
   size_t lived = 0;
   // All are looked up before any is ended: a spent token may end what a later one names.
   std::vector<SessionModel::Found> found;

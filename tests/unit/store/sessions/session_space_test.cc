@@ -18,7 +18,7 @@ namespace {
 
 class SessionSpaceTest : public ::testing::Test {
  protected:
-  MintedSession Create(std::string_view user, std::string_view ns = "shop") {
+  IssuedSession Create(std::string_view user, std::string_view ns = "shop") {
     SessionRequest request;
     request.ns = ns;
     request.user = user;
@@ -109,7 +109,7 @@ TEST_F(SessionSpaceTest, RevokingANamespaceSparesTheOthers) {
 // slices. A replica that has the user's sessions in another form ends the same ones.
 TEST_F(SessionSpaceTest, CapOverManyIsOneSmallRecord) {
   constexpr size_t kCap = 10;
-  std::vector<MintedSession> made;
+  std::vector<IssuedSession> made;
   for (size_t i = 0; i < kMany; ++i) {
     if (i % 3 == 0) shard.now += 1;
     made.push_back(Create("crowd"));
@@ -148,7 +148,7 @@ TEST_F(SessionSpaceTest, CapOverManyIsOneSmallRecord) {
 
 // The session that is rotated under a cap stays, however long ago it was used.
 TEST_F(SessionSpaceTest, CapOverManySparesTheRotatedOne) {
-  std::vector<MintedSession> made;
+  std::vector<IssuedSession> made;
   for (size_t i = 0; i < 200; ++i) {
     shard.now += 1;
     made.push_back(Create("crowd"));
@@ -170,7 +170,7 @@ TEST_F(SessionSpaceTest, CapOverManySparesTheRotatedOne) {
 // The order of the last use does not tell sessions apart by who is rotated, when all were used in
 // one millisecond.
 TEST_F(SessionSpaceTest, CapOverManySparesTheRotatedOneOfThoseSeenAtOnce) {
-  std::vector<MintedSession> made;
+  std::vector<IssuedSession> made;
   for (size_t i = 0; i < 200; ++i) made.push_back(Create("crowd"));
   RotateRequest request;
   request.cap = SessionCap{5, OnLimit::kEvict};
@@ -207,7 +207,7 @@ TEST_F(SessionSpaceTest, LargeCapIsReachedByAndBy) {
 // With on a user with many sessions: what is asked of the least recently seen is asked of an
 // ordered index, not of all.
 TEST_F(SessionSpaceTest, ListsManyInOrderPageByPage) {
-  std::vector<MintedSession> made;
+  std::vector<IssuedSession> made;
   for (size_t i = 0; i < 500; ++i) {
     if (i % 3 == 0) shard.now += 1;
     made.push_back(Create("crowd"));
@@ -252,7 +252,7 @@ TEST_F(SessionSpaceTest, IndexChangesFormBothWays) {
     ExpectConsistent();
   }
   while (!tokens.empty()) {
-    const ShownToken token = tokens.back();
+    const PresentedToken token = tokens.back();
     EXPECT_EQ(DestroySessions(shard.space, {&token, 1}, shard.now, shard.batch), 1U);
     shard.Commit();
     tokens.pop_back();
@@ -263,7 +263,7 @@ TEST_F(SessionSpaceTest, IndexChangesFormBothWays) {
 
 // How long an expired session is remembered was decided when it expired, not when it is freed.
 TEST_F(SessionSpaceTest, TombstonesFollowThePolicyOfTheirTime) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   SessionShard replica;
   for (size_t i = 0; i < shard.log.size(); ++i)
     SessionShard::Apply(replica.space, i + 1, shard.log[i].first, shard.log[i].second);
@@ -303,7 +303,7 @@ TEST_F(SessionSpaceTest, NoTokenRestsAnywhere) {
     shard.Commit();
     tokens.push_back(foreign);
     if (i % 4 == 0) {
-      const ShownToken gone = tokens.back();
+      const PresentedToken gone = tokens.back();
       (void)DestroySessions(shard.space, {&gone, 1}, shard.now, shard.batch);
       shard.Commit();
     }

@@ -10,7 +10,7 @@ namespace cloakroom {
 namespace {
 
 std::string Stored(std::string_view text) {
-  std::string out(TextRoom(text.size()), '\0');
+  std::string out(TextBytesMax(text.size()), '\0');
   out.resize(static_cast<size_t>(PutText(out.data(), text) - out.data()));
   return out;
 }

@@ -128,7 +128,7 @@ TEST(SessionValueTest, ComesBackAsItWasStored) {
   draft.head.auth_at = 0;
   draft.head.abs_start += 5;
   draft.head.forgotten = 4;
-  draft.spent = std::string(2 * SessionKey::kBytes, 's');
+  draft.rotated = std::string(2 * SessionKey::kBytes, 's');
   draft.meta.Set("ip", "10.0.0.1");
   draft.fields.Set("cart", "", 5);
   draft.fields.Set("gone", "", 6);
@@ -147,7 +147,7 @@ TEST(SessionValueTest, ComesBackAsItWasStored) {
   EXPECT_EQ(view.abs(), draft.head.abs());
   EXPECT_EQ(view.idle_ms, draft.head.idle_ms);
   EXPECT_EQ(view.forgotten, 4U);
-  EXPECT_EQ(view.spent, draft.spent);
+  EXPECT_EQ(view.rotated, draft.rotated);
   EXPECT_TRUE(view.flags & SessionView::kByPut);
   EXPECT_EQ(ItemsOf(view, shared.names), "ip=10.0.0.1;cart@5=;gone@6 gone;");
   ReleaseShape(view, shared.shapes, shared.names);
@@ -276,7 +276,7 @@ TEST(SessionValueTest, FieldsAreReplacedAsIfTakenApart) {
     SessionDraft draft = SomeDraft();
     if (random() % 2 == 0) draft.own_handle.emplace().bytes.fill('h');
     if (random() % 2 == 0) draft.head.seen += 5;
-    if (random() % 4 == 0) draft.spent = std::string(SessionKey::kBytes, 's');
+    if (random() % 4 == 0) draft.rotated = std::string(SessionKey::kBytes, 's');
     if (random() % 4 == 0) draft.head.forgotten = 200;
     for (size_t left = random() % 3; left > 0; --left) draft.meta.Set(some(names), some(texts));
     const uint32_t versions = random() % 2 == 0 ? 1 : 300;

@@ -46,7 +46,7 @@ class EvictorTest : public testing::Test {
   }
   void Advance(TimeMs span_ms) {
     clock.manual.Advance(span_ms);
-    shard.BeginTurn();
+    shard.BeginIteration();
   }
   /// Sets a limit that has room for `part` of the present entries.
   void Limit(EvictionPolicy policy, double part, uint32_t samples = 5) {

@@ -15,7 +15,7 @@ namespace {
 TEST_F(EvictorTest, WithoutALimitNothingGoes) {
   for (int i = 0; i < kKeys; ++i) Put("k" + std::to_string(i));
   SetPolicy(EvictionPolicy::kAllKeysLru);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_EQ(shard.keys().Size(0), size_t{kKeys});
 }
 
@@ -24,7 +24,7 @@ TEST_F(EvictorTest, AReplicaEvictsNothing) {
   options.limit_bytes = shard.Measure().Counted() - 1;
   SetPolicy(EvictionPolicy::kAllKeysLru);
   shard.BeginFollowing();
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_EQ(shard.keys().Size(0), size_t{kKeys});
 }
 
@@ -33,7 +33,7 @@ TEST_F(EvictorTest, NoEvictionRefusesAndKeepsAll) {
   const uint64_t newest = shard.log().last();
   Limit(EvictionPolicy::kNone, 0.5);
   EXPECT_TRUE(shard.budget().IsOver());
-  EXPECT_FALSE(shard.MakeRoom());
+  EXPECT_FALSE(shard.FreeMemory());
   EXPECT_TRUE(shard.evictor().IsStuck());
   EXPECT_EQ(shard.keys().Size(0), size_t{kKeys});
   EXPECT_EQ(shard.log().last(), newest);
@@ -50,7 +50,7 @@ TEST_F(EvictorTest, LruKeepsTheHalfThatIsUsed) {
       if (i % 20 == second) Use("k" + std::to_string(i));
   }
   Limit(EvictionPolicy::kAllKeysLru, 0.55);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_TRUE(WithinLimit());
   EXPECT_GT(Count("k", 0, kKeys / 2), kKeys / 2 * 0.95);
   EXPECT_EQ(shard.evictor().counters().evicted_keys, kKeys - shard.keys().Size(0));
@@ -62,7 +62,7 @@ TEST_F(EvictorTest, LfuKeepsWhatIsUsedOften) {
   for (int i = 0; i < kKeys / 2; ++i) Use("k" + std::to_string(i), 50);
   for (int i = kKeys / 2; i < kKeys; ++i) Use("k" + std::to_string(i), 1);  // last of all
   Limit(EvictionPolicy::kAllKeysLfu, 0.55);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_TRUE(WithinLimit());
   EXPECT_GT(Count("k", 0, kKeys / 2), kKeys / 2 * 0.95);
 }
@@ -80,14 +80,14 @@ TEST_F(EvictorTest, VolatilePoliciesLeaveKeysWithoutDeadline) {
     for (int i = 0; i < kKeys; ++i) Put("stays" + std::to_string(i));
     for (int i = 0; i < kKeys / 4; ++i) Put("goes" + std::to_string(i), 1'000'000);
     Limit(policy, 0.9);
-    EXPECT_TRUE(shard.MakeRoom());
+    EXPECT_TRUE(shard.FreeMemory());
     EXPECT_TRUE(WithinLimit());
     EXPECT_EQ(Count("stays", 0, kKeys), size_t{kKeys});
     const size_t left = Count("goes", 0, kKeys / 4);
     EXPECT_GT(left, 0U);
     EXPECT_LT(left, size_t{kKeys / 4});
     Limit(policy, 0.5);
-    EXPECT_FALSE(shard.MakeRoom());
+    EXPECT_FALSE(shard.FreeMemory());
     EXPECT_EQ(Count("stays", 0, kKeys), size_t{kKeys});
     EXPECT_EQ(shard.keys().SizeWithDeadline(0), 0U);
     EXPECT_TRUE(shard.evictor().IsStuck());
@@ -100,7 +100,7 @@ TEST_F(EvictorTest, FindsTheFewWithADeadline) {
   for (int i = 0; i < 10; ++i) Put("goes" + std::to_string(i), 1000 + 90'000 * i);
   options.limit_bytes = shard.Measure().Counted() - 3 * kValueBytes;
   SetPolicy(EvictionPolicy::kVolatileLru);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_TRUE(WithinLimit());
   EXPECT_EQ(shard.keys().Size(0), shard.keys().SizeWithDeadline(0) + 5 * kKeys);
   EXPECT_GE(shard.keys().SizeWithDeadline(0), 4U);
@@ -110,7 +110,7 @@ TEST_F(EvictorTest, FindsTheFewWithADeadline) {
 TEST_F(EvictorTest, TtlTakesTheNearestDeadlines) {
   for (int i = 0; i < kKeys; ++i) Put("k" + std::to_string(i), 100'000 + 1000 * i);
   Limit(EvictionPolicy::kVolatileTtl, 0.55, 10);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_GT(Count("k", kKeys / 2, kKeys), kKeys / 2 * 0.95);
 }
 
@@ -118,7 +118,7 @@ TEST_F(EvictorTest, RandomTakesFromAllDatabases) {
   for (int i = 0; i < kKeys / 4; ++i) Put("k" + std::to_string(i));
   for (int i = 0; i < kKeys / 4; ++i) Put("k" + std::to_string(i), 0, 3);
   Limit(EvictionPolicy::kAllKeysRandom, 0.5);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_TRUE(WithinLimit());
   const auto first = static_cast<double>(shard.keys().Size(0));
   const auto second = static_cast<double>(shard.keys().Size(3));
@@ -131,7 +131,7 @@ TEST_F(EvictorTest, LruLooksAtAllDatabases) {
   Advance(60'000);
   for (int i = 0; i < kKeys / 2; ++i) Put("k" + std::to_string(i));
   Limit(EvictionPolicy::kAllKeysLru, 0.6);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_GT(Count("k", 0, kKeys / 2), kKeys / 2 * 0.97);
 }
 
@@ -140,14 +140,14 @@ TEST_F(EvictorTest, AUseTakesAKeyOutOfThePool) {
   for (int i = 0; i < 100; ++i) Put("k" + std::to_string(i));
   Advance(100'000);
   Limit(EvictionPolicy::kAllKeysLru, 0.9, 64);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   std::vector<std::string> used;
   for (int i = 0; i < 100; ++i)
     if (Has("k" + std::to_string(i))) used.push_back("k" + std::to_string(i));
   used.resize(used.size() / 2);
   for (const std::string& key : used) Use(key);
   Limit(EvictionPolicy::kAllKeysLru, 0.6, 64);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   for (const std::string& key : used) EXPECT_TRUE(Has(key)) << key;
 }
 
@@ -156,7 +156,7 @@ TEST_F(EvictorTest, EvictionsAreLogged) {
   for (int i = 0; i < 100; ++i) Put("k" + std::to_string(i));
   const uint64_t before = shard.log().last();
   Limit(EvictionPolicy::kAllKeysLru, 0.8);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   const size_t gone = 100 - shard.keys().Size(0);
   EXPECT_EQ(shard.log().last() - before, gone);
   size_t deletes = 0;
@@ -177,7 +177,7 @@ TEST_F(EvictorTest, TheDeadGoFirst) {
   for (int i = 0; i < 200; ++i) Put("live" + std::to_string(i));
   Advance(10);
   Limit(EvictionPolicy::kAllKeysLru, 0.8, 10);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_EQ(Count("live", 0, 200), 200U);
   EXPECT_EQ(shard.evictor().counters().evicted_keys, 0U);
   EXPECT_GT(shard.keys().counters().expired_keys, 0U);
@@ -191,20 +191,20 @@ TEST_F(EvictorTest, ALoweredLimitIsReachedInSlices) {
   options.eviction = {.policy = EvictionPolicy::kAllKeysLru, .samples = 5, .tenacity = 10};
   shard.SetMemoryOptions(options);
   clock.tick = 100;
-  shard.BeginTurn();
+  shard.BeginIteration();
   const int64_t began_us = clock.MonotonicUs();
-  EXPECT_TRUE(shard.MakeRoom()) << "writes go on meanwhile";
+  EXPECT_TRUE(shard.FreeMemory()) << "writes go on meanwhile";
   EXPECT_LE(clock.MonotonicUs() - began_us, 1000);
   EXPECT_TRUE(shard.budget().IsOver());
   EXPECT_GT(shard.evictor().ExceededUs(), 0);
   const size_t after_one = shard.keys().Size(0);
   EXPECT_LT(after_one, size_t{kKeys});
   EXPECT_GT(after_one, size_t{kKeys / 2});
-  EXPECT_TRUE(shard.MakeRoom()) << "the turn's time is up";
+  EXPECT_TRUE(shard.FreeMemory()) << "the turn's time is up";
   EXPECT_GE(shard.keys().Size(0), after_one - 32);
   int turns = 0;
   for (bool more = true; more && turns < 1000; ++turns) {
-    shard.BeginTurn();
+    shard.BeginIteration();
     more = !shard.Sweep(1000);
   }
   EXPECT_TRUE(WithinLimit());
@@ -217,7 +217,7 @@ TEST_F(EvictorTest, ALoweredLimitIsReachedInSlices) {
 TEST_F(EvictorTest, TheTimeOverTheLimitEndsWhenMemoryFits) {
   for (int i = 0; i < 100; ++i) Put("k" + std::to_string(i));
   Limit(EvictionPolicy::kNone, 0.5);
-  EXPECT_FALSE(shard.MakeRoom());
+  EXPECT_FALSE(shard.FreeMemory());
   Advance(10);
   EXPECT_GE(shard.evictor().ExceededUs(), 10'000);
   for (int i = 0; i < 100; ++i) batch.Delete(0, shard.keys().Ref("k" + std::to_string(i)));
@@ -241,8 +241,8 @@ TEST_F(EvictorTest, MemoryDoesNotGrowWhileItIsOverTheLimit) {
   for (int i = 0; i < 200; ++i) {
     batch.PutString(0, shard.keys().Ref("new" + std::to_string(i)), std::string(1000, 'n'), 0);
     size_t reserved = 0;
-    const Shard::Room room = shard.Reserve(batch, 0, reserved);
-    EXPECT_NE(room, Shard::Room::kNo);
+    const Shard::Reservation room = shard.Reserve(batch, 0, reserved);
+    EXPECT_NE(room, Shard::Reservation::kNo);
     shard.Commit(batch);
     EXPECT_LE(shard.Measure().Counted(), most + 6000) << "but for a segment that splits";
     most = std::min(most, shard.Measure().Counted());
@@ -259,7 +259,7 @@ TEST_F(EvictorTest, ALargeBatchWaitsForItsRoom) {
   WriteBatch large;
   large.PutString(0, shard.keys().Ref("large"), std::string(400'000, 'l'), 0);
   size_t reserved = 0;
-  ASSERT_EQ(shard.Reserve(large, 0, reserved), Shard::Room::kLater);
+  ASSERT_EQ(shard.Reserve(large, 0, reserved), Shard::Reservation::kLater);
   EXPECT_GE(reserved, 400'000U);
   int turns = 0;
   for (bool waits = true; waits && turns < 1000; ++turns) {
@@ -267,13 +267,13 @@ TEST_F(EvictorTest, ALargeBatchWaitsForItsRoom) {
     batch.PutString(0, shard.keys().Ref("small" + std::to_string(turns)),
                     std::string(kValueBytes, 's'), 0);
     size_t small_reserved = 0;
-    ASSERT_NE(shard.Reserve(batch, 0, small_reserved), Shard::Room::kNo);
+    ASSERT_NE(shard.Reserve(batch, 0, small_reserved), Shard::Reservation::kNo);
     shard.Commit(batch);
     waits = shard.ContinueEvictingFor(reserved);
   }
   EXPECT_GT(turns, 3);
   EXPECT_LT(turns, 1000);
-  EXPECT_EQ(shard.Reserve(large, 0, reserved), Shard::Room::kYes);
+  EXPECT_EQ(shard.Reserve(large, 0, reserved), Shard::Reservation::kYes);
   shard.Commit(large);
   EXPECT_TRUE(WithinLimit());
 }
@@ -288,7 +288,7 @@ TEST_F(EvictorTest, ReservedRoomIsReleasedInTheEnd) {
   WriteBatch large;
   large.PutString(0, shard.keys().Ref("large"), std::string(400'000, 'l'), 0);
   size_t reserved = 0;
-  ASSERT_EQ(shard.Reserve(large, 0, reserved), Shard::Room::kLater);
+  ASSERT_EQ(shard.Reserve(large, 0, reserved), Shard::Reservation::kLater);
   EXPECT_GT(shard.Measure().promised(), 0U);
   Advance(1000);
   EXPECT_EQ(shard.Measure().promised(), 0U);
@@ -300,7 +300,7 @@ TEST_F(EvictorTest, WhatCanNeverFitEvictsNothing) {
   Limit(EvictionPolicy::kAllKeysLru, 1.1);
   batch.PutString(0, shard.keys().Ref("huge"), std::string(options.limit_bytes, 'h'), 0);
   size_t reserved = 0;
-  EXPECT_EQ(shard.Reserve(batch, 0, reserved), Shard::Room::kNo);
+  EXPECT_EQ(shard.Reserve(batch, 0, reserved), Shard::Reservation::kNo);
   EXPECT_EQ(shard.keys().Size(0), size_t{kKeys});
 }
 
@@ -315,7 +315,7 @@ TEST_F(EvictorTest, MemoryThatIsBeingFreedEvictsNothing) {
   Advance(60'000);
   for (int i = 0; i < 100; ++i) Put("k" + std::to_string(i));
   Limit(EvictionPolicy::kAllKeysLru, 0.5, 2000);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_FALSE(Has("set"));
   EXPECT_EQ(Count("k", 0, 100), 100U);
   EXPECT_GT(shard.Measure().Used(), options.limit_bytes);
@@ -336,10 +336,10 @@ TEST_F(EvictorTest, KeysOfTheRunningCommandStay) {
     shard.evictor().ProtectNone();
     shard.evictor().Protect({&own, 1});
     Limit(policy, 0.1);
-    EXPECT_TRUE(shard.MakeRoom());
+    EXPECT_TRUE(shard.FreeMemory());
     EXPECT_TRUE(Has("own"));
     Limit(policy, 0);
-    EXPECT_FALSE(shard.MakeRoom());
+    EXPECT_FALSE(shard.FreeMemory());
     EXPECT_EQ(shard.keys().Size(0), 1U);
     EXPECT_TRUE(Has("own"));
     options.limit_bytes = 0;
@@ -366,7 +366,7 @@ TEST_F(EvictorTest, EvictedKeysAreReported) {
   EndCounter counter;
   shard.keys().set_event_observer(&counter);
   Limit(EvictionPolicy::kAllKeysLru, 0.8);
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_EQ(counter.evicted.size(), shard.evictor().counters().evicted_keys);
   EXPECT_GT(counter.evicted.size(), 100U);
   for (const std::string& key : counter.evicted) {

@@ -8,7 +8,7 @@ namespace cloakroom {
 namespace {
 
 void Note(ReplicaAcks& acks, uint64_t epoch, std::vector<uint64_t> applied) {
-  acks.Note(epoch, applied);
+  acks.Record(epoch, applied);
 }
 
 TEST(ReplicaAcksTest, CountsReplicasThatHaveARecord) {

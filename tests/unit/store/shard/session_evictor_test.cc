@@ -48,7 +48,7 @@ class SessionEvictorTest : public EvictorTest {
     for (int i = 0; i < 100'000 && Evicted() < count; ++i) {
       options.limit_bytes = shard.Measure().Counted() - 1;
       SetPolicy(EvictionPolicy::kSessionsAnonymousFirst);
-      (void)shard.MakeRoom();
+      (void)shard.FreeMemory();
     }
     EXPECT_GE(Evicted(), count);
   }
@@ -70,7 +70,7 @@ TEST_F(SessionEvictorTest, SessionsThatAreReadStay) {
       EXPECT_EQ(shard.log().last(), last) << "no slide is due";
     }
     (void)Create("");
-    EXPECT_TRUE(shard.MakeRoom());
+    EXPECT_TRUE(shard.FreeMemory());
   }
   EXPECT_GT(Evicted(), 7000U);
   size_t left = 0;
@@ -90,10 +90,10 @@ TEST_F(SessionEvictorTest, TheSessionOfTheRunningCommandStays) {
   EXPECT_TRUE(Lives(own));
   options.limit_bytes = shard.Measure().Counted() - 1;
   SetPolicy(EvictionPolicy::kSessionsAnonymousFirst);
-  EXPECT_FALSE(shard.MakeRoom());
+  EXPECT_FALSE(shard.FreeMemory());
   EXPECT_TRUE(Lives(own));
   shard.evictor().ProtectNone();
-  EXPECT_TRUE(shard.MakeRoom());
+  EXPECT_TRUE(shard.FreeMemory());
   EXPECT_FALSE(Lives(own));
 }
 
@@ -153,9 +153,9 @@ TEST_F(SessionEvictorTest, ALongSearchIsDoneInSlices) {
   clock.tick = 100;
   int turns = 0;
   for (; !shard.evictor().IsStuck() && turns < 10'000; ++turns) {
-    shard.BeginTurn();
+    shard.BeginIteration();
     const int64_t began_us = clock.MonotonicUs();
-    (void)shard.MakeRoom();
+    (void)shard.FreeMemory();
     EXPECT_LE(clock.MonotonicUs() - began_us, 1000);
   }
   EXPECT_GT(turns, 10);
@@ -170,7 +170,7 @@ TEST_F(SessionEvictorTest, TombstonesOfAFloodTakeAPartOfTheLimit) {
   SetPolicy(EvictionPolicy::kSessionsAnonymousFirst);
   for (int i = 0; i < 40'000; ++i) {
     (void)Create(i % 100 == 0 ? "ana" + std::to_string(i) : "");
-    ASSERT_TRUE(shard.MakeRoom()) << i;
+    ASSERT_TRUE(shard.FreeMemory()) << i;
   }
   EXPECT_GT(Evicted(), 20'000U);
   EXPECT_TRUE(WithinLimit());

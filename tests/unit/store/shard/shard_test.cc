@@ -56,7 +56,7 @@ TEST_F(ShardTest, ACommitIsOneRecord) {
   EXPECT_TRUE(batch.empty());
   clock.Advance(5);
   EXPECT_EQ(shard.now(), clock.WallMs() - 5) << "the clock is read once a turn";
-  shard.BeginTurn();
+  shard.BeginIteration();
   batch.PutString(0, shard.keys().Ref("b"), "2", kNoDeadline);
   batch.Delete(0, shard.keys().Ref("a"));
   EXPECT_EQ(shard.Commit(batch), 2U);
@@ -142,12 +142,12 @@ TEST_F(ShardTest, WhatIsToLiveForASecondDoes) {
   for (int i = 0; i < 999; ++i) {
     clock.JumpWall(i % 2 == 0 ? 3'600'000 : -7'200'000);
     clock.Advance(1);
-    shard.BeginTurn();
+    shard.BeginIteration();
   }
   EXPECT_EQ(shard.now(), start + 999);
   EXPECT_NE(Find("k"), nullptr);
   clock.Advance(1);
-  shard.BeginTurn();
+  shard.BeginIteration();
   EXPECT_EQ(Find("k"), nullptr);
 }
 
@@ -155,14 +155,14 @@ TEST_F(ShardTest, WhatIsToLiveForASecondDoes) {
 TEST_F(ShardTest, ForAMinuteItKnowsThatTheClockWasSetBack) {
   clock.JumpWall(3'600'000);
   clock.Advance(1);
-  shard.BeginTurn();
+  shard.BeginIteration();
   clock.JumpWall(-3'600'000);
   clock.Advance(1);
-  shard.BeginTurn();
+  shard.BeginIteration();
   EXPECT_EQ(shard.wall_offset_ms(), 0);
   EXPECT_EQ(shard.largest_wall_offset_ms(), 3'600'000);
   clock.Advance(60'001);
-  shard.BeginTurn();
+  shard.BeginIteration();
   EXPECT_EQ(shard.largest_wall_offset_ms(), 0);
 }
 
@@ -187,7 +187,7 @@ TEST(ShardTimeTest, LosesNoPartOfAMillisecond) {
   const TimeMs start = shard.now();
   for (int turn = 0; turn < 3000; ++turn) {
     clock.monotonic_us += 300;
-    shard.BeginTurn();
+    shard.BeginIteration();
   }
   EXPECT_EQ(shard.now(), start + 900);
 }
@@ -196,11 +196,11 @@ TEST(ShardTimeTest, LosesNoPartOfAMillisecond) {
 TEST_F(ShardTest, LogsTheTimeWhenADeadlinePassed) {
   Put("a", "1", shard.now() + 100);
   clock.Advance(99);
-  shard.BeginTurn();
+  shard.BeginIteration();
   EXPECT_TRUE(shard.Sweep(1000));
   EXPECT_EQ(shard.log().last(), 1U) << "nothing is due";
   clock.Advance(200);
-  shard.BeginTurn();
+  shard.BeginIteration();
   while (!shard.Sweep(1000)) {
   }
   ASSERT_EQ(Records().size(), 2U);
@@ -215,7 +215,7 @@ TEST_F(ShardTest, LogsTheTimeWhenADeadlinePassed) {
 TEST_F(ShardTest, LogsNoTimeWhenARecordCarriedIt) {
   Put("a", "1", shard.now() + 100);
   clock.Advance(300);
-  shard.BeginTurn();
+  shard.BeginIteration();
   Put("b", "2");
   while (!shard.Sweep(1000)) {
   }
@@ -225,13 +225,13 @@ TEST_F(ShardTest, LogsNoTimeWhenARecordCarriedIt) {
 
 TEST_F(ShardTest, LogsTheTimeEachSecondOfSilence) {
   clock.Advance(5000);
-  shard.BeginTurn();
+  shard.BeginIteration();
   EXPECT_TRUE(shard.Sweep(1000));
   EXPECT_EQ(shard.log().last(), 0U) << "a log that never began has nobody to tell";
   Put("a", "1");
   for (int turn = 0; turn < 35; ++turn) {
     clock.Advance(100);
-    shard.BeginTurn();
+    shard.BeginIteration();
     EXPECT_TRUE(shard.Sweep(1000));
   }
   EXPECT_EQ(shard.log().last(), 1U + 3);
@@ -243,7 +243,7 @@ TEST_F(ShardTest, WhatIsDueEndsBeforeItIsRead) {
   shard.EndDue(100);
   EXPECT_EQ(shard.log().last(), 1U);
   clock.Advance(10);
-  shard.BeginTurn();
+  shard.BeginIteration();
   shard.EndDue(100);
   EXPECT_EQ(shard.keys().Size(0), 0U);
   EXPECT_EQ(shard.log().last_time(), shard.now());
@@ -270,7 +270,7 @@ TEST_F(ShardTest, WhileTimeIsHeldNoKeyIsDeleted) {
   const TimeMs logged = shard.newest().time_ms;
   shard.set_time_held(true);
   clock.Advance(5000);
-  shard.BeginTurn();
+  shard.BeginIteration();
   EXPECT_EQ(Find("a"), nullptr) << "readers go by the clock";
   EXPECT_TRUE(shard.Sweep(1000));
   EXPECT_EQ(shard.keys().Size(0), 1U);
@@ -289,7 +289,7 @@ TEST_F(ShardTest, WhileTimeIsHeldNoKeyIsDeleted) {
 TEST_F(ShardTest, RecordsDoNotNest) {
   shard.OpenRecord();
   EXPECT_DEATH(shard.OpenRecord(), "broken invariant");
-  EXPECT_DEATH(shard.BeginTurn(), "broken invariant");
+  EXPECT_DEATH(shard.BeginIteration(), "broken invariant");
   EXPECT_DEATH(shard.Sweep(1), "broken invariant");
   shard.CloseRecord();
   EXPECT_DEATH(shard.CloseRecord(), "broken invariant");

@@ -24,10 +24,10 @@ TEST(MemoryBudgetTest, CountsTablesAndOutsideWithoutWhatIsGoing) {
   budget.Measured({.used = 9 * kMiB, .freeing = 3 * kMiB});
   EXPECT_EQ(budget.Used(), 11 * kMiB);
   EXPECT_EQ(budget.Counted(), 8 * kMiB);
-  EXPECT_TRUE(budget.HasRoomFor(2 * kMiB));
-  EXPECT_FALSE(budget.HasRoomFor(2 * kMiB + 1));
+  EXPECT_TRUE(budget.HasCapacityFor(2 * kMiB));
+  EXPECT_FALSE(budget.HasCapacityFor(2 * kMiB + 1));
   budget.set_outside(4 * kMiB);
-  EXPECT_TRUE(budget.HasRoomFor(0)) << "exactly at the limit is not over it";
+  EXPECT_TRUE(budget.HasCapacityFor(0)) << "exactly at the limit is not over it";
   EXPECT_FALSE(budget.IsOver());
   budget.set_outside(4 * kMiB + 1);
   EXPECT_TRUE(budget.IsOver());
@@ -55,8 +55,8 @@ TEST(MemoryBudgetTest, PromisedRoomIsNobodyElses) {
   budget.set_limit(10 * kMiB);
   budget.set_promised(4 * kMiB);
   budget.Measured({.used = 5 * kMiB, .freeing = 0});
-  EXPECT_TRUE(budget.HasRoomFor(kMiB));
-  EXPECT_FALSE(budget.HasRoomFor(kMiB + 1));
+  EXPECT_TRUE(budget.HasCapacityFor(kMiB));
+  EXPECT_FALSE(budget.HasCapacityFor(kMiB + 1));
   EXPECT_EQ(budget.Used(), 5 * kMiB);
 }
 

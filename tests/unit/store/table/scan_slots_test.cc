@@ -44,7 +44,7 @@ TEST_F(ScanSlotsTest, ShardsScanEverythingOnce) {
     for (size_t shard = 0; shard < 2; ++shard) {
       Use(BySlot);
       for (uint64_t i = 0; i < count; ++i) {
-        const std::string key = std::to_string(random.Draw() % (4 * count));
+        const std::string key = std::to_string(random.Next() % (4 * count));
         Put(key, "");
         if (own[shard][SlotOf(key)]) wanted.insert(key);
       }

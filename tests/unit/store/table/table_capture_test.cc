@@ -36,7 +36,7 @@ class TableCaptureTest : public TableFixture {
     const std::string key = "key" + std::to_string(dice.Below(keys));
     const uint64_t kind = dice.Below(100);
     if (kind < grows) {
-      const std::string value = std::to_string(dice.Draw());
+      const std::string value = std::to_string(dice.Next());
       const TimeMs deadline = table->Find(Ref(key)) == nullptr ? kNoDeadline : deadlines[key];
       Put(key, value);
       live[key] = value;

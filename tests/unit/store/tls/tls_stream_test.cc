@@ -279,12 +279,12 @@ class RandomUser {
   [[nodiscard]] const std::string& sent() const { return sent_; }
 
  private:
-  uint64_t Draw(uint64_t bound) { return ScaleBits(random_.Draw(), bound); }
+  uint64_t Draw(uint64_t bound) { return ScaleBits(random_.Next(), bound); }
   /// Mostly few bytes, but also several records.
   size_t Size() { return Draw(uint64_t{1} << Draw(17)); }
   std::string New(size_t size_bytes) {
     std::string bytes(size_bytes, '\0');
-    for (char& byte : bytes) byte = static_cast<char>(random_.Draw());
+    for (char& byte : bytes) byte = static_cast<char>(random_.Next());
     sent_ += bytes;
     return bytes;
   }
@@ -305,7 +305,7 @@ TEST(TlsRandomTest, EachEndGetsWhatTheOtherHasSent) {
     for (int i = 0; i < 100; ++i) {
       client.Act();
       server.Act();
-      pair.Step(ScaleBits(random.Draw(), uint64_t{1} << ScaleBits(random.Draw(), 18)));
+      pair.Step(ScaleBits(random.Next(), uint64_t{1} << ScaleBits(random.Next(), 18)));
     }
     for (bool done = false; !done;) {
       done = client.Finish();

@@ -22,7 +22,7 @@ class PollCoalescerTest : public ::testing::Test {
     for (size_t turn = 0; turn < turns; ++turn) {
       for (size_t i = 0; i < each; ++i) coalescer_.Received(windows[next++ % peers]);
       now_us_ += turn_us;
-      pause_us = coalescer_.NeedsAfterTurn() ? coalescer_.AfterTurn(now_us_) : 0;
+      pause_us = coalescer_.NeedsAfterIteration() ? coalescer_.AfterIteration(now_us_) : 0;
     }
     return pause_us;
   }

@@ -16,11 +16,11 @@ namespace {
 TEST(UvLoopTest, ATurnWithMoreToDoIsRunAgainAtOnce) {
   UvLoop loop;
   int turns = 0;
-  loop.SetTurn([&] {
+  loop.SetIteration([&] {
     if (++turns == 5) loop.Stop();
     return turns < 5;
   });
-  loop.RequestTurn();
+  loop.RequestIteration();
   loop.Run();
   EXPECT_EQ(turns, 5);
 }
@@ -39,7 +39,7 @@ TEST(UvLoopTest, TheLoopGoesOnWhileAJobBlocksTheMainThread) {
     uv_sem_wait(&gate);
     return gettid();
   };
-  loop.SetTurn([&] {
+  loop.SetIteration([&] {
     if (begun > ended) return false;
     ++begun;
     opener->Start(10);
@@ -50,7 +50,7 @@ TEST(UvLoopTest, TheLoopGoesOnWhileAJobBlocksTheMainThread) {
     SubmitJob(loop.raw(), owner, work, done, UvLoop::Length::kMicroseconds);
     return false;
   });
-  loop.RequestTurn();
+  loop.RequestIteration();
   loop.Run();
   EXPECT_EQ(ended, 5);
   uv_sem_destroy(&gate);
@@ -122,7 +122,7 @@ TEST_F(StartAfterInputTest, YieldsToInputThatIsReady) {
 TEST_F(StartAfterInputTest, IsNotStarvedByInput) { EXPECT_LT(FiresIn(100'000), 100'000); }
 
 TEST_F(StartAfterInputTest, DoesNotYieldToOtherWork) {
-  loop.RequestTurn();
+  loop.RequestIteration();
   EXPECT_EQ(FiresIn(5), 1);
 }
 
@@ -135,7 +135,7 @@ TEST(UvLoopTest, TimersOfOnePeriodFireTogether) {
   constexpr TimeMs kPeriodMs = 50;
   UvLoop loop;
   int iteration = 0;
-  loop.SetTurn([&] {
+  loop.SetIteration([&] {
     ++iteration;
     return false;
   });

@@ -41,8 +41,8 @@ TEST(UvRandomTest, DrawsDiffer) {
   UvRandom other;
   std::set<uint64_t> seen;
   for (int i = 0; i < 1000; ++i) {
-    EXPECT_TRUE(seen.insert(random.Draw()).second);
-    EXPECT_TRUE(seen.insert(other.Draw()).second);
+    EXPECT_TRUE(seen.insert(random.Next()).second);
+    EXPECT_TRUE(seen.insert(other.Next()).second);
   }
 }
 

@@ -92,11 +92,11 @@ TEST_F(UvResolverTest, AReconnectDoesNotWaitForAnAddressThatWasDead) {
   const HostAddresses all = {*NumericAddress("127.0.0.1"), *NumericAddress("127.0.0.2"),
                              *NumericAddress("127.0.0.3")};
   EXPECT_EQ(resolver.HeadStartMs("name", all[0]), 250);
-  resolver.NoteUsed("name", all, 1);
-  resolver.NoteUsed("name", resolver.InTurn("name", all), 0);
+  resolver.RecordUsed("name", all, 1);
+  resolver.RecordUsed("name", resolver.RoundRobin("name", all), 0);
   EXPECT_EQ(resolver.HeadStartMs("name", all[0]), 10);
   EXPECT_EQ(resolver.HeadStartMs("name", all[1]), 250);
-  resolver.NoteUsed("name", resolver.InTurn("name", all), 0);
+  resolver.RecordUsed("name", resolver.RoundRobin("name", all), 0);
   EXPECT_EQ(resolver.HeadStartMs("name", all[0]), 250) << "it has come back";
 }
 

@@ -68,7 +68,7 @@ TEST_F(GroupCommitTest, ASlowSyncThatWasAskedForHoldsUpNoWrite) {
   machine.disk.stall_ms = 1000;
   for (int turn = 0; turn < 10; ++turn) {
     machine.log->NeedDisk(machine.last);
-    machine.log->EndTurn();
+    machine.log->EndIteration();
     machine.Pass(300);
     machine.AppendTurn();
     machine.Pass(10);
@@ -141,14 +141,14 @@ TEST_F(GroupCommitTest, AReplyMayAskForTheDisk) {
   machine.Append();
   machine.Append();
   machine.log->NeedDisk(1);
-  machine.log->EndTurn();
+  machine.log->EndIteration();
   machine.Settle();
   EXPECT_EQ(machine.on_disk(), 2U);
   machine.AppendTurn();
   machine.Settle();
   EXPECT_EQ(machine.on_disk(), 2U) << "once only";
   machine.log->NeedDisk(3);  // a read that depends on it comes later than the write
-  machine.log->EndTurn();
+  machine.log->EndIteration();
   machine.Settle();
   EXPECT_EQ(machine.on_disk(), 3U);
 }
@@ -256,7 +256,7 @@ TEST_F(GroupCommitTest, AFullDiskRefusesWritesBeforeTheyAreExecuted) {
   while (machine.log->CanAccept(100)) {
     ASSERT_LT(machine.last, 2000U);
     machine.Append(100);
-    machine.log->EndTurn();
+    machine.log->EndIteration();
     machine.Pass(1);
     ASSERT_EQ(machine.os(), machine.last) << "what was accepted is written";
   }
@@ -264,7 +264,7 @@ TEST_F(GroupCommitTest, AFullDiskRefusesWritesBeforeTheyAreExecuted) {
   EXPECT_FALSE(machine.log->Congested()) << "reads go on";
   // What nobody can refuse, the log's own time, still fits into the reserve.
   machine.Append(0);
-  machine.log->EndTurn();
+  machine.log->EndIteration();
   machine.Settle();
   EXPECT_EQ(machine.os(), machine.last);
   machine.Pass(3000);
@@ -294,7 +294,7 @@ TEST_F(GroupCommitTest, DroppingSegmentsBringsSpaceBackAtOnce) {
   Start(SyncPolicy::kEverySecond);
   while (machine.log->CanAccept(100)) {
     machine.Append(100);
-    machine.log->EndTurn();
+    machine.log->EndIteration();
     machine.Pass(1);
   }
   machine.log->writer().DropBefore(machine.last, 0);
@@ -306,17 +306,17 @@ TEST_F(GroupCommitTest, DroppingSegmentsBringsSpaceBackAtOnce) {
 // A record that is larger than what stands ready has its space made before it is accepted.
 TEST_F(GroupCommitTest, ALargeRecordWaitsForItsSpace) {
   Start(SyncPolicy::kNever);
-  EXPECT_EQ(machine.log->MakeRoom(100), LogRoom::kYes);
-  EXPECT_EQ(machine.log->MakeRoom(50'000), LogRoom::kLater);
-  EXPECT_EQ(machine.log->MakeRoom(100), LogRoom::kYes) << "others go on meanwhile";
+  EXPECT_EQ(machine.log->ReserveSpace(100), LogSpace::kYes);
+  EXPECT_EQ(machine.log->ReserveSpace(50'000), LogSpace::kLater);
+  EXPECT_EQ(machine.log->ReserveSpace(100), LogSpace::kYes) << "others go on meanwhile";
   machine.changes = 0;
-  machine.log->EndTurn();
+  machine.log->EndIteration();
   machine.Settle();
   EXPECT_GT(machine.changes, 0) << "or nobody would know";
-  ASSERT_EQ(machine.log->MakeRoom(50'000), LogRoom::kYes);
+  ASSERT_EQ(machine.log->ReserveSpace(50'000), LogSpace::kYes);
   machine.disk.capacity_bytes = machine.disk.UsedBytes();
   machine.Append(50'000);
-  machine.log->EndTurn();
+  machine.log->EndIteration();
   machine.Settle();
   EXPECT_EQ(machine.os(), 1U);
 }
@@ -326,22 +326,22 @@ TEST_F(GroupCommitTest, ALargeRecordWaitsForItsSpace) {
 TEST_F(GroupCommitTest, ARecordLargerThanTheDiskIsRefusedAndNoOtherIs) {
   machine.disk.capacity_bytes = 50'000;
   Start(SyncPolicy::kNever);
-  ASSERT_EQ(machine.log->MakeRoom(80'000), LogRoom::kLater);
-  machine.log->EndTurn();
+  ASSERT_EQ(machine.log->ReserveSpace(80'000), LogSpace::kLater);
+  machine.log->EndIteration();
   machine.Settle();
-  EXPECT_EQ(machine.log->MakeRoom(80'000), LogRoom::kNo);
+  EXPECT_EQ(machine.log->ReserveSpace(80'000), LogSpace::kNo);
   EXPECT_THAT(machine.log->denied_reason(), HasSubstr("No space left on device"));
   EXPECT_EQ(machine.log->refusal(), "") << "it is not the log that is full";
-  EXPECT_EQ(machine.log->MakeRoom(20'000), LogRoom::kLater) << "a smaller one may fit";
-  machine.log->EndTurn();
+  EXPECT_EQ(machine.log->ReserveSpace(20'000), LogSpace::kLater) << "a smaller one may fit";
+  machine.log->EndIteration();
   machine.Settle();
-  EXPECT_EQ(machine.log->MakeRoom(20'000), LogRoom::kYes);
+  EXPECT_EQ(machine.log->ReserveSpace(20'000), LogSpace::kYes);
   machine.disk.capacity_bytes = 1'000'000;
   machine.Pass(1100);
-  EXPECT_EQ(machine.log->MakeRoom(80'000), LogRoom::kLater) << "it is tried again";
-  machine.log->EndTurn();
+  EXPECT_EQ(machine.log->ReserveSpace(80'000), LogSpace::kLater) << "it is tried again";
+  machine.log->EndIteration();
   machine.Settle();
-  EXPECT_EQ(machine.log->MakeRoom(80'000), LogRoom::kYes);
+  EXPECT_EQ(machine.log->ReserveSpace(80'000), LogSpace::kYes);
 }
 
 // Commands that wait for space must be refused when there will be none.
@@ -349,11 +349,11 @@ TEST_F(GroupCommitTest, AFailedWriteRefusesCommandsThatWaitForSpace) {
   Start(SyncPolicy::kNever);
   machine.disk.faults.write_fails = 1000;
   machine.AppendTurn();
-  ASSERT_EQ(machine.log->MakeRoom(50'000), LogRoom::kLater);
+  ASSERT_EQ(machine.log->ReserveSpace(50'000), LogSpace::kLater);
   machine.changes = 0;
   machine.Settle();
   EXPECT_GT(machine.changes, 0);
-  EXPECT_EQ(machine.log->MakeRoom(50'000), LogRoom::kNo);
+  EXPECT_EQ(machine.log->ReserveSpace(50'000), LogSpace::kNo);
 }
 
 // The batch is written again to the same place; nothing of it is promised before.
@@ -442,7 +442,7 @@ TEST_F(GroupCommitTest, NoCallbackIsCalledOnceTheLogIsDestroyed) {
     ASSERT_TRUE(other.Start(With(SyncPolicy::kEverySecond)).has_value());
     for (int i = 0; i < polls; ++i) {
       other.Append(3000);
-      other.log->EndTurn();
+      other.log->EndIteration();
       other.disk.Poll();
     }
     other.log.reset();

@@ -37,7 +37,7 @@ class WalMachine : public SimMachine {
                             .failed = [this](const Error& error) { failure = error.message; }});
     last = std::max(end.newest.sequence, from - 1);
     TRY_VOID(log->StartNow(end, last));
-    log->EndTurn();
+    log->EndIteration();
     return {};
   }
 
@@ -57,7 +57,7 @@ class WalMachine : public SimMachine {
   }
   void AppendTurn(size_t records = 1) {
     while (records-- > 0) Append();
-    log->EndTurn();
+    log->EndIteration();
   }
 
   [[nodiscard]] uint64_t os() const { return log->Reached(AckLevel::kOs); }

@@ -51,7 +51,7 @@ class CopierTest : public testing::Test {
 
   /// Runs a turn of the shard, which sends what is due.
   bool Send() {
-    source.shard.BeginTurn();
+    source.shard.BeginIteration();
     source.shard.Sweep(1000);
     const Result<bool> more = copier->Fill(Now(), source.shard.now());
     if (!more) return Lose(more.error());
@@ -100,7 +100,7 @@ class CopierTest : public testing::Test {
 
   /// What the Redis should hold: our keys, and the sessions as hashes.
   [[nodiscard]] KeyspaceDump Expected() {
-    source.shard.BeginTurn();
+    source.shard.BeginIteration();
     const Keyspace& keys = source.shard.keys();
     const TimeMs now = source.shard.now();
     KeyspaceDump dump = DumpKeyspace(keys, now);
@@ -122,7 +122,7 @@ class CopierTest : public testing::Test {
   /// What the Redis holds. Its deadlines may be a little later, because they are sent as remaining
   /// times.
   [[nodiscard]] KeyspaceDump Found() {
-    redis.shard.BeginTurn();
+    redis.shard.BeginIteration();
     KeyspaceDump dump = DumpKeyspace(redis.shard.keys(), redis.shard.now());
     marker = dump[0][std::string(kCopyMarker)];
     dump[0].erase(std::string(kCopyMarker));

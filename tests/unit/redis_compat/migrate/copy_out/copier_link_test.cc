@@ -13,9 +13,9 @@ class CopierLinkTest : public CopierTest {
  protected:
   CopierLinkTest() {
     copier.reset();
-    network.SetTurn([this] {
-      source.shard.BeginTurn();
-      return link != nullptr && link->Turn(source.shard.now());
+    network.SetIteration([this] {
+      source.shard.BeginIteration();
+      return link != nullptr && link->Iterate(source.shard.now());
     });
   }
   void TearDown() override { link.reset(); }

@@ -277,7 +277,7 @@ TEST_F(CopierTest, DisconnectsFromASilentRedisAfterTheTimeout) {
 /// Random commands, with connections that break anywhere and deliver late.
 class RandomCopyTest : public CopierTest {
  protected:
-  uint64_t Below(uint64_t limit) { return random.Draw() % limit; }
+  uint64_t Below(uint64_t limit) { return random.Next() % limit; }
   std::string Key() { return "k" + std::to_string(Below(12)); }
   std::string Token() { return "a-token-of-an-application-" + std::to_string(Below(12)); }
   std::string Text() { return std::string(Below(50) == 0 ? 70'000 : Below(40), 'x'); }

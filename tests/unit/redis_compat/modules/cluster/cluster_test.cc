@@ -55,13 +55,13 @@ class ClusterFamilyTest : public testing::Test {
     for (const NodeId id : topology.voters) {
       ShardReplica& copy = shard.replicas.emplace_back();
       copy.node = id;
-      copy.in_step = true;
+      copy.in_sync = true;
     }
     topology.slots = {{.first = 0, .last = 99, .shard = 0},
                       {.first = 100, .last = 16383, .shard = 0}};
     EXPECT_TRUE(CheckTopology(topology).has_value());
-    cluster.heard[kTwo] = {.silent_ms = 10, .newest = 70};
-    cluster.heard[kThree] = {.silent_ms = 20, .newest = 69};
+    cluster.heard[kTwo] = {.since_contact_ms = 10, .newest = 70};
+    cluster.heard[kThree] = {.since_contact_ms = 20, .newest = 69};
     h.server.replicated.newest = 71;
     return topology;
   }
@@ -116,8 +116,8 @@ TEST_F(ClusterFamilyTest, SlotsNameThePrimaryFirstAndThenItsReplicas) {
 // A client that reads from replicas must not get old data, or wait for a dead node.
 TEST_F(ClusterFamilyTest, SlotsLeaveOutReplicasThatAreSilentOrBehind) {
   Topology& topology = ThreeNodes();
-  topology.shards[0].replicas[1].in_step = false;
-  cluster.heard[kThree].silent_ms = 60'000;
+  topology.shards[0].replicas[1].in_sync = false;
+  cluster.heard[kThree].since_contact_ms = 60'000;
   EXPECT_THAT(BulksIn(h.Run("CLUSTER", "SLOTS")), ElementsAre("10.0.0.1", one));
 }
 
@@ -125,15 +125,15 @@ TEST_F(ClusterFamilyTest, SlotsLeaveOutReplicasThatAreSilentOrBehind) {
 TEST_F(ClusterFamilyTest, DuringAFailoverACopyInStepStandsForThePrimary) {
   Topology& topology = ThreeNodes();
   topology.shards[0].primary = kNoNode;
-  topology.shards[0].replicas[0].in_step = false;
+  topology.shards[0].replicas[0].in_sync = false;
   EXPECT_THAT(BulksIn(h.Run("CLUSTER", "SLOTS")), ElementsAre("10.0.0.2", two, "10.0.0.3", three));
   EXPECT_EQ(Lines(h.Run("CLUSTER", "INFO")).front(), "cluster_state:fail");
 }
 
 TEST_F(ClusterFamilyTest, ShardsTellOfEachNode) {
   Topology& topology = ThreeNodes();
-  topology.shards[0].replicas[2].in_step = false;
-  cluster.heard[kTwo].silent_ms = -1;
+  topology.shards[0].replicas[2].in_sync = false;
+  cluster.heard[kTwo].since_contact_ms = -1;
   const auto node = [](std::string_view host, const std::string& id, std::string_view role,
                        const char* newest, std::string_view health) {
     return "*14\r\n" + Bulk("id") + Bulk(id) + Bulk("port") + ":7379\r\n" + Bulk("ip") +
@@ -149,7 +149,7 @@ TEST_F(ClusterFamilyTest, ShardsTellOfEachNode) {
 
 TEST_F(ClusterFamilyTest, NodesAreLinesAsInRedis) {
   ThreeNodes();
-  cluster.heard[kThree].silent_ms = 5000;
+  cluster.heard[kThree].since_contact_ms = 5000;
   const TimeMs wall = h.clock.WallMs();
   const std::string heard = std::to_string(wall - 10), silent = std::to_string(wall - 5000);
   const std::string second =
@@ -193,7 +193,7 @@ TEST_F(ClusterFamilyTest, InfoCountsTheSlotsThatAreServed) {
   EXPECT_EQ(Lines(h.Run("CLUSTER", "INFO"))[0], "cluster_state:fail");
   EXPECT_EQ(Lines(h.Run("CLUSTER", "INFO"))[4], "cluster_slots_fail:16384");
   cluster.id = kTwo;
-  cluster.heard[kOne].silent_ms = 5;
+  cluster.heard[kOne].since_contact_ms = 5;
   EXPECT_EQ(Lines(h.Run("CLUSTER", "INFO"))[0], "cluster_state:ok") << "another node has the lease";
   EXPECT_THAT(h.Run("INFO", "cluster"), HasSubstr("cluster_enabled:1"));
 }
@@ -330,8 +330,8 @@ TEST_F(ClusterFamilyTest, ReadOnlyLastsUntilReadWriteOrReset) {
 TEST_F(ClusterFamilyTest, StatusHasWhatToolsNeed) {
   Topology& topology = ThreeNodes();
   topology.nodes[1].host = "a\"b\\c";
-  topology.shards[0].replicas[2].in_step = false;
-  cluster.heard[kThree].silent_ms = -1;
+  topology.shards[0].replicas[2].in_sync = false;
+  cluster.heard[kThree].since_contact_ms = -1;
   cluster.heard[kOne].epoch = 2;
   const nlohmann::json status = Status();
   EXPECT_EQ(status["cluster"], "00000000000000c7");
@@ -389,19 +389,19 @@ TEST_F(ClusterFamilyTest, StatusShowsAWeightWithTheFewestDigits) {
 TEST_F(ClusterFamilyTest, StatusWarnsOfWhatAPersonShouldDo) {
   Topology& topology = ThreeNodes();
   EXPECT_THAT(Warnings(), IsEmpty());
-  cluster.heard[kThree].silent_ms = 61'000;
+  cluster.heard[kThree].since_contact_ms = 61'000;
   EXPECT_THAT(Warnings(),
               ElementsAre(HasSubstr("Node 10.0.0.3:6379 has been unreachable for 61 s")));
-  cluster.heard[kTwo].silent_ms = -1;
+  cluster.heard[kTwo].since_contact_ms = -1;
   EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("Only 1 of 3 voters"),
                                       HasSubstr("10.0.0.2:6379 has been unreachable since"),
                                       HasSubstr("10.0.0.3:6379 has been unreachable")));
-  cluster.heard[kTwo].silent_ms = cluster.heard[kThree].silent_ms = 1;
+  cluster.heard[kTwo].since_contact_ms = cluster.heard[kThree].since_contact_ms = 1;
   topology.voters.pop_back();
   EXPECT_THAT(Warnings(),
               ElementsAre(HasSubstr("fewer than 3 voters, so there is no automatic failover")));
   topology.voters.push_back(kThree);
-  topology.shards[0].replicas[1].in_step = topology.shards[0].replicas[2].in_step = false;
+  topology.shards[0].replicas[1].in_sync = topology.shards[0].replicas[2].in_sync = false;
   EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("Only the primary has all data of shard 0")));
   topology.shards[0].primary = kNoNode;
   EXPECT_THAT(Warnings(), ElementsAre(HasSubstr("Shard 0 has no primary")));

@@ -29,7 +29,7 @@ class StringsTest : public testing::Test {
     WriteBatch batch;
     const std::string_view pair[] = {"f", "v"};
     batch.HashSet(0, h.shard.keys().Ref(key), pair);
-    h.shard.BeginTurn();
+    h.shard.BeginIteration();
     h.shard.Commit(batch);
   }
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "redis_compat/command/command_facts.h"
+#include "redis_compat/command/command_info.h"
 #include "redis_compat/modules/all_modules.h"
 #include "tests/support/harness.h"
 

@@ -40,7 +40,7 @@ TEST_F(InfoSessionsTest, TellsWhatEachApplicationHas) {
   h.clock.Advance(60'000);
   EXPECT_EQ(Lines("sessions").at(3).substr(0, 22), "web:live=1,anonymous=0")
       << "expired sessions do not count, even if they are not freed yet";
-  h.shard.BeginTurn();
+  h.shard.BeginIteration();
   while (!h.shard.Sweep(1000)) {
   }
   EXPECT_EQ(Lines("sessions").at(3), "web:live=1,anonymous=0,created=4,expired=1,revoked=1");

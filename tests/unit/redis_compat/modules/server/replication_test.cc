@@ -19,7 +19,7 @@ class ReplicationFamilyTest : public testing::Test {
                                             .online = online,
                                             .waits = false,
                                             .applied = 1,
-                                            .silent_s = 0,
+                                            .since_contact_s = 0,
                                             .can_take_over = can_take_over});
   }
   Harness h{{RegisterReplication, RegisterTransactions}};

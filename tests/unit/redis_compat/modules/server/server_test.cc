@@ -171,7 +171,7 @@ TEST_F(ServerFamilyTest, InfoCountsAndResets) {
 
 TEST_F(ServerFamilyTest, InfoResetsWhatWasFreedInSlices) {
   static_cast<void>(h.Run("SET", "k", "v"));
-  h.shard.BeginTurn();
+  h.shard.BeginIteration();
   WriteBatch batch;
   batch.FlushDb(0);
   static_cast<void>(h.shard.Commit(batch));

@@ -31,33 +31,33 @@ class AttendanceTest : public testing::Test {
 };
 
 TEST_F(AttendanceTest, ANodeThatIsNeverHeardIsLostAfterAMinute) {
-  EXPECT_EQ(attendance.SilentMs(2, std::nullopt), std::nullopt);
+  EXPECT_EQ(attendance.SinceContactMs(2, std::nullopt), std::nullopt);
   clock.Advance(kLostMs - 1);
-  EXPECT_EQ(attendance.SilentMs(2, std::nullopt), kLostMs - 1);
+  EXPECT_EQ(attendance.SinceContactMs(2, std::nullopt), kLostMs - 1);
   clock.Advance(1);
-  EXPECT_TRUE(IsLost(attendance.SilentMs(2, std::nullopt)));
+  EXPECT_TRUE(IsLost(attendance.SinceContactMs(2, std::nullopt)));
 }
 
 TEST_F(AttendanceTest, ANodeWhoseAddressIsTakenIsLostAtOnce) {
   clock.Advance(5000);
   Join("m2");
-  EXPECT_TRUE(IsLost(attendance.SilentMs(2, 400)));
-  EXPECT_EQ(attendance.SilentMs(3, 400), 400);
-  EXPECT_EQ(attendance.SilentMs(4, 400), 400);
+  EXPECT_TRUE(IsLost(attendance.SinceContactMs(2, 400)));
+  EXPECT_EQ(attendance.SinceContactMs(3, 400), 400);
+  EXPECT_EQ(attendance.SinceContactMs(4, 400), 400);
   clock.Advance(500);
-  EXPECT_EQ(attendance.SilentMs(2, 400), 400) << "it was heard since";
+  EXPECT_EQ(attendance.SinceContactMs(2, 400), 400) << "it was heard since";
 }
 
 TEST_F(AttendanceTest, ANodeThatJoinsReplacesOneThatStaysSilent) {
   clock.Advance(5000);
   Join("m4");
   EXPECT_TRUE(attendance.expects_more());
-  EXPECT_EQ(attendance.SilentMs(2, 4000), 4000) << "this process may have stood still";
+  EXPECT_EQ(attendance.SinceContactMs(2, 4000), 4000) << "this process may have stood still";
   clock.Advance(Attendance::kJoinsMs);
   EXPECT_FALSE(attendance.expects_more());
-  EXPECT_TRUE(IsLost(attendance.SilentMs(2, Attendance::kJoinsMs + 1)));
+  EXPECT_TRUE(IsLost(attendance.SinceContactMs(2, Attendance::kJoinsMs + 1)));
   clock.Advance(20'000);
-  EXPECT_EQ(attendance.SilentMs(3, 10'000), 10'000) << "it fell silent after the join";
+  EXPECT_EQ(attendance.SinceContactMs(3, 10'000), 10'000) << "it fell silent after the join";
 }
 
 TEST_F(AttendanceTest, AfterAJoinNodesAreInDoubtUntilTheyAreHeard) {

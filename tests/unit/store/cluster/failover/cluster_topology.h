@@ -21,9 +21,9 @@ inline Topology ClusterTopology(NodeId nodes = 3) {
                       .epoch = 5,
                       .primary = 1,
                       .run = 101,
-                      .replicas = {{.node = 1, .incarnation = 11, .in_step = true},
-                                   {.node = 2, .incarnation = 12, .in_step = true},
-                                   {.node = 3, .incarnation = 13, .in_step = true}}}};
+                      .replicas = {{.node = 1, .incarnation = 11, .in_sync = true},
+                                   {.node = 2, .incarnation = 12, .in_sync = true},
+                                   {.node = 3, .incarnation = 13, .in_sync = true}}}};
   topology.slots = {{.first = 0, .last = kSlotCount - 1, .shard = 0}};
   return topology;
 }

@@ -22,7 +22,7 @@ class DetourFinderTest : public testing::Test {
     finder.Step(topology, topology.shards[0], silent_ms);
   }
   void Hear(NodeId from, bool hears_primary) {
-    if (hears_primary) finder.OnPrimaryHeardBy(from);
+    if (hears_primary) finder.OnPrimaryReachedBy(from);
   }
 
   ManualClock clock;
@@ -35,16 +35,16 @@ class DetourFinderTest : public testing::Test {
 };
 
 TEST_F(DetourFinderTest, NeedsNoneWhileThePrimaryIsHeard) {
-  Step(DetourFinder::kHeardMs);
+  Step(DetourFinder::kReachableMs);
   EXPECT_EQ(asked, std::vector<NodeId>());
-  Step(DetourFinder::kSilentMs);
+  Step(DetourFinder::kUnreachableMs);
   EXPECT_EQ(asked, std::vector<NodeId>{1}) << "a primary without a lease may only be quiet";
   Hear(3, true);
   EXPECT_EQ(found, std::vector<NodeId>());
 }
 
 TEST_F(DetourFinderTest, LeadsThroughANodeThatHearsThePrimary) {
-  Step(DetourFinder::kSilentMs + 1);
+  Step(DetourFinder::kUnreachableMs + 1);
   EXPECT_EQ(asked, (std::vector<NodeId>{1, 3}));
   Hear(3, false);  // the primary is dead
   EXPECT_EQ(found, std::vector<NodeId>());

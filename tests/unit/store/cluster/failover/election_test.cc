@@ -63,13 +63,13 @@ TEST_F(ElectionTest, ASilentReplicaIsAwaitedForAMomentAndStruckOut) {
   Report(3, 101);
   EXPECT_FALSE(Appoints(Election::kOthersMs - Election::kTickMs));
   ASSERT_TRUE(Appoints(100));
-  EXPECT_FALSE(shard().replicas[0].in_step);
+  EXPECT_FALSE(shard().replicas[0].in_sync);
   EXPECT_EQ(shard().replicas[0].out_sequence, 101U);
-  EXPECT_TRUE(shard().replicas[1].in_step);
+  EXPECT_TRUE(shard().replicas[1].in_sync);
 }
 
 TEST_F(ElectionTest, AReplicaThatWasStruckOutIsNotAppointed) {
-  shard().replicas[2].in_step = false;
+  shard().replicas[2].in_sync = false;
   Report(2, 100);
   Report(3, 200);
   ASSERT_TRUE(Appoints(100));
@@ -78,7 +78,7 @@ TEST_F(ElectionTest, AReplicaThatWasStruckOutIsNotAppointed) {
 
 TEST_F(ElectionTest, ADelayedReplicaGivesWayToOneWithTheSameRecords) {
   next.nodes[0].delayed = true;
-  shard().replicas[0].in_step = false;
+  shard().replicas[0].in_sync = false;
   for (const NodeId node : {1, 2, 3})
     Report(node, 100, 70 + node);  // all have begun new incarnations
   ASSERT_TRUE(Appoints(100));
@@ -97,7 +97,7 @@ TEST_F(ElectionTest, AReplicaThatAvoidsFailoverWaitsForAnother) {
 
 TEST_F(ElectionTest, AReplicaThatAvoidsFailoverLeadsIfNoOtherIsInStep) {
   next.nodes[1].no_failover = true;
-  shard().replicas[2].in_step = false;
+  shard().replicas[2].in_sync = false;
   Report(2, 100);
   Report(3, 100);
   ASSERT_TRUE(Appoints(Election::kQuietMs));
@@ -122,7 +122,7 @@ TEST_F(ElectionTest, IfNoReplicaHasKeptItsIncarnationAllMustAnswer) {
   Report(1, 80, 79);
   ASSERT_TRUE(Appoints(100));
   EXPECT_EQ(shard().primary, 2U);
-  EXPECT_FALSE(shard().replicas[2].in_step);
+  EXPECT_FALSE(shard().replicas[2].in_sync);
 }
 
 TEST_F(ElectionTest, ANodeThatPeopleHaveForgottenNeedNotAnswer) {

@@ -32,7 +32,7 @@ class ModelCluster {
 
   /// Has a node join. The first one founds the cluster.
   NodeId Join(std::string host, std::string zone = {}) {
-    const NodeId id = random.Draw() | 1;
+    const NodeId id = random.Next() | 1;
     EXPECT_TRUE(EnterNode(topology, {.id = id,
                                      .host = std::move(host),
                                      .link_port = 7000,
@@ -41,7 +41,7 @@ class ModelCluster {
     if (topology.nodes.size() > 1) return id;
     topology.voters = topology.voters_before = {id};
     topology.shards = {
-        {.id = 0, .primary = id, .run = 1, .replicas = {{.node = id, .in_step = true}}}};
+        {.id = 0, .primary = id, .run = 1, .replicas = {{.node = id, .in_sync = true}}}};
     topology.slots = {{0, kSlotCount - 1, 0}};
     return id;
   }
@@ -71,7 +71,7 @@ class ModelCluster {
     return *std::ranges::find(topology.nodes, id, &TopologyNode::id);
   }
   [[nodiscard]] NodeId ReplicaOf(size_t shard) const {
-    return HeirsOf(topology, topology.shards[shard]).at(0);
+    return SuccessorsOf(topology, topology.shards[shard]).at(0);
   }
   [[nodiscard]] std::optional<TimeMs> SilentMs(NodeId id) const {
     const auto found = silent_ms.find(id);
@@ -138,21 +138,21 @@ class ModelCluster {
   bool FailOver(TopologyShard& shard) {
     const bool is_new = shard.epoch == FirstEpochOf(shard.id) && shard.primary == kNoNode;
     const auto heir = std::ranges::find_if(shard.replicas, [&](const ShardReplica& replica) {
-      return (replica.in_step || is_new) && !silent_ms.contains(replica.node);
+      return (replica.in_sync || is_new) && !silent_ms.contains(replica.node);
     });
     const bool found = heir != shard.replicas.end();
     if (!found && shard.primary == kNoNode) return false;
     ++shard.epoch;
     shard.primary = found ? heir->node : kNoNode;
     shard.run = found ? 1 : 0;
-    if (found) heir->in_step = true;
+    if (found) heir->in_sync = true;
     return true;
   }
 
   [[nodiscard]] size_t InStep(const TopologyShard& shard) const {
     return static_cast<size_t>(
         std::ranges::count_if(shard.replicas, [this](const ShardReplica& replica) {
-          return replica.in_step && !silent_ms.contains(replica.node);
+          return replica.in_sync && !silent_ms.contains(replica.node);
         }));
   }
 
@@ -160,7 +160,7 @@ class ModelCluster {
     const auto silence = [this](NodeId id) { return SilentMs(id); };
     const std::vector<NodeId> released = ReleasedReplicas(topology, shard, silence);
     if (HasNode(released, shard.primary)) {
-      shard.primary = HeirsOf(topology, shard).at(0);
+      shard.primary = SuccessorsOf(topology, shard).at(0);
       return true;
     }
     const size_t before = InStep(shard);
@@ -179,7 +179,7 @@ class ModelCluster {
   bool CatchUp(TopologyShard& shard) {
     return std::ranges::any_of(shard.replicas, [this](ShardReplica& replica) {
       const bool follows = !silent_ms.contains(replica.node) && !node(replica.node).delayed;
-      return std::exchange(replica.in_step, follows) != follows;
+      return std::exchange(replica.in_sync, follows) != follows;
     });
   }
 

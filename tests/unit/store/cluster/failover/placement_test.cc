@@ -125,7 +125,9 @@ TEST(PlacementTest, DelayedNodesGetReplicasBesidesTheOthers) {
 TEST(PlacementTest, APrimaryHandsOverToANodeThatStaysAndDoesNotAvoidIt) {
   ModelCluster cluster;
   cluster.Grow("abc");
-  const auto heirs = [&cluster] { return HeirsOf(cluster.topology, cluster.topology.shards[0]); };
+  const auto heirs = [&cluster] {
+    return SuccessorsOf(cluster.topology, cluster.topology.shards[0]);
+  };
   const std::vector<NodeId> replicas = heirs();
   ASSERT_EQ(replicas.size(), 2U);
   cluster.node(replicas[0]).no_failover = true;
@@ -167,7 +169,7 @@ TEST(PlacementTest, OneCrowdedShardOfAThousandIsFound) {
     for (const NodeId node : {2 * id + 1, 2 * id + 2}) {
       const std::string host = id == 40 ? "crowded" : std::to_string(node);
       topology.nodes.push_back({.id = node, .host = host, .build = kNodeBuild});
-      shard.replicas.push_back({.node = node, .in_step = true});
+      shard.replicas.push_back({.node = node, .in_sync = true});
       shard.primary = node;
     }
   }
@@ -257,7 +259,7 @@ void ExpectBestSpread(const ModelCluster& cluster) {
   for (const TopologyShard& shard : topology.shards) {
     Places places;
     for (const ShardReplica& replica : shard.replicas)
-      if (replica.in_step) places.push_back(PlaceOf(*topology.Find(replica.node)));
+      if (replica.in_sync) places.push_back(PlaceOf(*topology.Find(replica.node)));
     ASSERT_GE(places.size(), replicas) << cluster.Text();
     const Pairs own = best.Of(places, 1);
     pairs = {pairs.first + own.first, pairs.second + own.second};
@@ -290,7 +292,7 @@ TEST(PlacementTest, AnyHistoryEndsWithTheBestSpread) {
         const NodeId node = living[random.Below(living.size())];
         const TopologyShard* const shard = cluster.topology.ShardWith(node);
         const bool may_die =
-            !shard || std::ranges::count(shard->replicas, true, &ShardReplica::in_step) > 1;
+            !shard || std::ranges::count(shard->replicas, true, &ShardReplica::in_sync) > 1;
         if (kind == 6) cluster.node(node).leaves = true;
         if (kind == 7) place(cluster.node(node));
         if (kind == 8 && may_die) cluster.silent_ms[node] = kLostMs;

@@ -61,8 +61,8 @@ TEST_F(ShardPlanTest, ANodeThatLeavesKeepsItsReplicaUntilTheSlotsHaveMoved) {
 }
 
 TEST_F(ShardPlanTest, ANodeThatLeavesTheOnlyShardDoesNotWaitForASilentOne) {
-  const NodeId leaving = HeirsOf(topology, topology.shards[0]).at(0);
-  cluster.silent_ms[HeirsOf(topology, topology.shards[0]).at(1)] = kAliveMs;
+  const NodeId leaving = SuccessorsOf(topology, topology.shards[0]).at(0);
+  cluster.silent_ms[SuccessorsOf(topology, topology.shards[0]).at(1)] = kAliveMs;
   cluster.node(leaving).leaves = true;
   const auto silence = [this](NodeId id) { return cluster.SilentMs(id); };
   EXPECT_EQ(ReleasedReplicas(topology, topology.shards[0], silence), std::vector{leaving});

@@ -353,12 +353,12 @@ class RandomChannelUser {
   [[nodiscard]] const std::string& sent() const { return sent_; }
 
  private:
-  uint64_t Draw(uint64_t bound) { return ScaleBits(random_.Draw(), bound); }
+  uint64_t Draw(uint64_t bound) { return ScaleBits(random_.Next(), bound); }
   /// Mostly few bytes, but also more than the other side allows.
   size_t Size() { return Draw(uint64_t{1} << Draw(19)); }
   std::string New(size_t size_bytes) {
     std::string bytes(size_bytes, '\0');
-    for (char& byte : bytes) byte = static_cast<char>(random_.Draw());
+    for (char& byte : bytes) byte = static_cast<char>(random_.Next());
     sent_ += bytes;
     return bytes;
   }
@@ -384,7 +384,7 @@ TEST(StreamMultiplexerRandomTest, EachEndGetsWhatTheOtherHasSent) {
       users.emplace_back(*pair.server.accepted[i], random);
     }
     const auto size = [&random] {
-      return ScaleBits(random.Draw(), uint64_t{1} << ScaleBits(random.Draw(), 19));
+      return ScaleBits(random.Next(), uint64_t{1} << ScaleBits(random.Next(), 19));
     };
     for (int i = 0; i < 200; ++i) {
       for (RandomChannelUser& each : users) each.Act();

@@ -10,7 +10,7 @@ namespace {
 
 LoginMessage Arrival() {
   LoginMessage message;
-  message.verb = LoginMessage::Verb::kArrive;
+  message.operation = LoginMessage::Operation::kArrive;
   message.from = 2;
   message.epoch = 3;
   message.number = 4;
@@ -28,7 +28,7 @@ TEST(LoginMessageTest, WhatWasWrittenIsRead) {
   const std::string bytes = Encode(message);
   const Result<LoginMessage> read = DecodeLoginMessage(bytes);
   ASSERT_TRUE(read);
-  EXPECT_EQ(read->verb, message.verb);
+  EXPECT_EQ(read->operation, message.operation);
   EXPECT_EQ(read->from, 2U);
   EXPECT_EQ(read->epoch, 3U);
   EXPECT_EQ(read->number, 4U);
@@ -65,7 +65,7 @@ TEST(LoginMessageTest, AnswersAreRead) {
 
 TEST(LoginMessageTest, ShortMessagesAreMalformed) {
   LoginMessage refusal = Arrival();
-  refusal.verb = LoginMessage::Verb::kRefuse;
+  refusal.operation = LoginMessage::Operation::kRefuse;
   const std::string bytes = Encode(refusal);
   for (size_t size = 0; size < bytes.size(); ++size)
     EXPECT_FALSE(DecodeLoginMessage(std::string_view(bytes).substr(0, size)));

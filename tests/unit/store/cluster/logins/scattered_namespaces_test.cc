@@ -10,7 +10,7 @@ namespace cloakroom {
 namespace {
 
 // The primary of a user asks other shards at a REVOKE ALL only if it knows the setting.
-TEST(ScatteredNamespacesTest, TheFirstStrayWaitsForAllPrimariesButNotForEver) {
+TEST(ScatteredNamespacesTest, TheFirstScatteredSessionWaitsForAllPrimariesButNotForEver) {
   ManualClock clock;
   SeededRandom random(1);
   const Shard shard(clock, random, {});

@@ -35,7 +35,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
   void SetUp() override { Put(a, old_id, "ana"); }
 
   std::string IdIn(const Primary& primary) {
-    return MintToken(primary.own[0] ? 0 : kSlotCount - 1, random);
+    return IssueToken(primary.own[0] ? 0 : kSlotCount - 1, random);
   }
   void Put(Primary& at, const std::string& id, std::string_view user) {
     SessionRequest request;
@@ -48,7 +48,7 @@ class SessionTransitsTest : public TwoPrimariesTest {
     return at.rpc.sessions().FindLive(KeyOfToken(id), at.shard.now()) != nullptr;
   }
   void DestroyNewId() {
-    const ShownToken token(new_id);
+    const PresentedToken token(new_id);
     ASSERT_EQ(DestroySessions(b.rpc.sessions(), {&token, 1}, b.shard.now(), batch), 1U);
     b.shard.Commit(batch);
   }
@@ -69,9 +69,9 @@ class SessionTransitsTest : public TwoPrimariesTest {
     clock.Advance(20 * kMinuteMs);
     ++a.rpc.epoch;
     at_a.logins.Begin(a.own);
-    EXPECT_TRUE(at_a.logins.IsLeaving("web", "ana"));
+    EXPECT_TRUE(at_a.logins.IsOutgoing("web", "ana"));
     RunFor(10);
-    EXPECT_FALSE(at_a.logins.IsLeaving("", ""));
+    EXPECT_FALSE(at_a.logins.IsOutgoing("", ""));
   }
   static std::string Check(Parts& at, uint32_t max) {
     const auto outcome =
@@ -120,12 +120,13 @@ TEST_F(SessionTransitsTest, OnlyTheOldestStalledDepartureWakesALogout) {
   lost = NodeMessageKind::kLogin;
   Renew();
   RunFor(kOtherShardMs + 10);
-  const std::string visitor = IdIn(a);
-  Put(a, visitor, "");
-  const uint64_t later = at_a.logins.Start({.token = visitor, .ns = "web", .user = "ana"});
+  const std::string anonymous_session = IdIn(a);
+  Put(a, anonymous_session, "");
+  const uint64_t later =
+      at_a.logins.Start({.token = anonymous_session, .ns = "web", .user = "ana"});
   RunFor(5);
   EXPECT_FALSE(at_a.logins.OutcomeOf(later, 9));
-  EXPECT_TRUE(at_a.logins.IsLeaving("web", "", 7));
+  EXPECT_TRUE(at_a.logins.IsOutgoing("web", "", 7));
   RunFor(kOtherShardMs);
   EXPECT_EQ(a.rpc.woken, std::set<uint64_t>{9});
   lost.reset();
@@ -135,12 +136,12 @@ TEST_F(SessionTransitsTest, OnlyTheOldestStalledDepartureWakesALogout) {
 
 TEST_F(SessionTransitsTest, ARepeatedLogoutWaitsUntilBothCopiesHaveEnded) {
   RenewHalfway();
-  const ShownToken token(old_id);
+  const PresentedToken token(old_id);
   ASSERT_EQ(DestroySessions(a.rpc.sessions(), {&token, 1}, a.shard.now(), batch), 1U);
   a.shard.Commit(batch);
-  EXPECT_TRUE(at_a.logins.IsLeaving(token.key, 7));
+  EXPECT_TRUE(at_a.logins.IsOutgoing(token.key, 7));
   RunFor(kOtherShardMs);
-  EXPECT_FALSE(at_a.logins.IsLeaving(token.key, 7));
+  EXPECT_FALSE(at_a.logins.IsOutgoing(token.key, 7));
   EXPECT_FALSE(Lives(b, new_id));
 }
 
@@ -201,11 +202,13 @@ TEST_F(SessionTransitsTest, ACapHoldsWhenItsLockIsLost) {
 }
 
 TEST_F(SessionTransitsTest, ACapCountsALoginThatIsPausedBeyondItsLock) {
-  const std::string visitor = IdIn(a);
-  Put(a, visitor, "");
+  const std::string anonymous_session = IdIn(a);
+  Put(a, anonymous_session, "");
   ASSERT_EQ(AwaitCheck(at_a, 2), "fits");
   a.rpc.may_write = false;
-  ASSERT_NE(at_a.logins.Start({.token = visitor, .ns = "web", .user = "ana", .to = new_id}), 0U);
+  ASSERT_NE(
+      at_a.logins.Start({.token = anonymous_session, .ns = "web", .user = "ana", .to = new_id}),
+      0U);
   EXPECT_EQ(Check(at_b, 2), "waits");
   RunFor(1200);
   a.rpc.may_write = true;

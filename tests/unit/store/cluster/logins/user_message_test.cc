@@ -11,7 +11,8 @@ namespace {
 const SessionHandle kUsersHandle = SessionHandle::FromBytes("twelve bytes");
 
 std::string SomeUserMessage() {
-  return Encode(UserMessage{UserMessage::Verb::kEvict, 3, 5, 7, "web", "ana", 11, {kUsersHandle}});
+  return Encode(
+      UserMessage{UserMessage::Operation::kEvict, 3, 5, 7, "web", "ana", 11, {kUsersHandle}});
 }
 
 std::string SomeUserAnswer() {
@@ -21,7 +22,7 @@ std::string SomeUserAnswer() {
 TEST(UserMessageTest, WhatWasWrittenIsRead) {
   const std::string bytes = SomeUserMessage();
   const UserMessage message = DecodeUserMessage(bytes).value();
-  EXPECT_EQ(message.verb, UserMessage::Verb::kEvict);
+  EXPECT_EQ(message.operation, UserMessage::Operation::kEvict);
   EXPECT_EQ(message.round, 7U);
   EXPECT_EQ(message.user, "ana");
   EXPECT_EQ(message.auth_wall, 11);

@@ -30,7 +30,7 @@ class RemoteCallsTest : public TwoPrimariesTest {
                                outcome += reply;
                                return CallStatus::kDone;
                              },
-                         .home = 0,
+                         .owner_slot = 0,
                          .until_us = a.rpc.DeadlineUs(),
                          .on_timeout = [this](bool /*was_sent*/) { outcome += "timeout"; }};
 };

@@ -7,8 +7,8 @@ namespace cloakroom {
 namespace {
 
 TEST(RowMessageTest, RequestsHaveTheirBytesAndMustBeWhole) {
-  const RowRequest request{RowRequest::Verb::kPutRow,  "web",  "12", "7",
-                           {FriendState::kSent, 1000}, {3, 42}};
+  const RowRequest request{RowRequest::Operation::kPutRow, "web",  "12", "7",
+                           {FriendState::kSent, 1000},     {3, 42}};
   const std::string bytes = Encode(request);
   EXPECT_EQ(bytes,
             "\x03\x2a\x04\xe8\x07\x02\x03web\x02"
@@ -22,7 +22,7 @@ TEST(RowMessageTest, RequestsHaveTheirBytesAndMustBeWhole) {
 TEST(RowMessageTest, AnOfferMustBeWholeAndHaveWellFormedOps) {
   WriteBatch ops;
   ops.PutString(0, {"v", {}}, "cart", 5000);
-  RowRequest request{.verb = RowRequest::Verb::kTakeValue,
+  RowRequest request{.operation = RowRequest::Operation::kTakeValue,
                      .other = "receipt",
                      .stamp = {3, 42},
                      .offer = {ValueOffer::Way::kCopy, true, false, 2, "to", 7, 9, ops.bytes()}};
@@ -34,11 +34,11 @@ TEST(RowMessageTest, AnOfferMustBeWholeAndHaveWellFormedOps) {
   EXPECT_FALSE(DecodeRowRequests(Encode(request)));
 }
 
-TEST(RowMessageTest, AnswersHaveTheirBytesAndNoneIsSilent) {
+TEST(RowMessageTest, AnswersHaveTheirBytesAndNoneIsATimeout) {
   const RowAnswer answer{RowAnswer::Verdict::kTaken, "x", 5, {3, 42}};
   EXPECT_EQ(Encode(answer), "\x03\x2a\x03\x05\x01x");
   EXPECT_EQ(DecodeRowAnswers(Encode(answer))->at(0), answer);
-  EXPECT_FALSE(DecodeRowAnswers(Encode(RowAnswer{RowAnswer::Verdict::kSilent})));
+  EXPECT_FALSE(DecodeRowAnswers(Encode(RowAnswer{RowAnswer::Verdict::kTimedOut})));
 }
 
 }  // namespace

@@ -26,7 +26,7 @@ class TwoPrimariesTest : public testing::Test {
       test.topology.shards.push_back({.id = id, .primary = node});
       test.topology.nodes.emplace_back().build = kNodeBuild;
       shard.keys().SetOwnSlots(&own, &held);
-      shard.BeginTurn();
+      shard.BeginIteration();
       rpc.shard_id = id;
       rpc.epoch = 1;
       rpc.peers = {&own, &held, node, [&test]() -> const Topology& { return test.topology; },
@@ -49,7 +49,7 @@ class TwoPrimariesTest : public testing::Test {
     for (; span_ms > 0; --span_ms) {
       clock.Advance(1);
       for (Primary* const each : {&a, &b}) {
-        each->shard.BeginTurn();
+        each->shard.BeginIteration();
         each->rpc.transport.Dispatch(true);
         each->step();
         each->rpc.Flush();

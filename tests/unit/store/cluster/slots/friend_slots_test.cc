@@ -12,7 +12,7 @@ Topology TwoHalves() {
   for (ShardId id = 0; id < 2; ++id) {
     const NodeId node = id + 1;
     topology.nodes.push_back({.id = node, .host = "n", .link_port = 1});
-    topology.shards.push_back({.id = id, .replicas = {{.node = node, .in_step = true}}});
+    topology.shards.push_back({.id = id, .replicas = {{.node = node, .in_sync = true}}});
   }
   topology.slots = {{0, 8191, 0}, {8192, 16383, 1}};
   return topology;

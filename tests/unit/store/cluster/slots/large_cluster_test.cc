@@ -51,7 +51,7 @@ class LargeClusterTest : public testing::TestWithParam<uint32_t> {
            .build = kNodeBuild,
            .memory_mib = 64 << 10,
            .shard = id});
-      shard.replicas.push_back({.node = node, .incarnation = UINT64_MAX, .in_step = true});
+      shard.replicas.push_back({.node = node, .incarnation = UINT64_MAX, .in_sync = true});
       shard.primary = node;
     }
     topology.shards.push_back(std::move(shard));

@@ -10,7 +10,7 @@
 #include "store/base/hash.h"
 #include "store/cluster/slots/slot_sender.h"
 #include "store/cluster/slots/take_state_op.h"
-#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session.h"
 #include "store/operations/sessions/user.h"
 #include "store/sessions/ended_sessions.h"
@@ -48,15 +48,15 @@ struct MovingSessions {
   }
   /// Returns the new token, or `id` if the rotation is refused.
   std::string Rotate(const std::string& id, const RotateRequest& request) {
-    const auto minted = RotateSession(space, id, request, from.now, random, from.batch);
+    const auto issued = RotateSession(space, id, request, from.now, random, from.batch);
     from.Apply();
-    return minted ? ids.emplace_back(minted->token) : id;
+    return issued ? ids.emplace_back(issued->token) : id;
   }
   void Renew(std::string id, std::string_view user) {
     for (int left = random.Below(8) == 0 ? 9 : 1; left > 0; --left) {
       const std::string next = NewId(AnyTag());
       RotateRequest request;
-      if (random.Below(3) != 0) request.to = ShownToken(next);
+      if (random.Below(3) != 0) request.to = PresentedToken(next);
       if (random.Below(4) == 0) request.user = user;
       id = Rotate(id, request);
     }
@@ -68,7 +68,7 @@ struct MovingSessions {
     const uint64_t verb = ids.empty() ? 0 : random.Below(100);
     if (verb < 20) return Put(NewId(AnyTag()), verb < 8 ? "" : user);
     const std::string id = ids[ids.size() - 1 - random.Below(std::min<size_t>(ids.size(), 30))];
-    const ShownToken token(id);
+    const PresentedToken token(id);
     if (verb < 25) return Put(id, user);
     if (verb < 55) return Renew(id, user);
     if (verb < 62) {
@@ -101,7 +101,7 @@ struct MovingSessions {
   }
   void Finish(SlotSender& sender) {
     while (space.IsFreeingRevoked()) (void)from.keys.Sweep(from.now, 100);
-    while (!sender.IsLevel()) Send(sender);
+    while (!sender.IsCaughtUp()) Send(sender);
   }
 
   void ExpectSameToken(const SessionKey& key) const {
@@ -109,7 +109,7 @@ struct MovingSessions {
     const SessionSpace::Found copied = copy.Find(key, from.now);
     if (original.entry != nullptr && !slots[original.key.slot()]) {
       ASSERT_EQ(copied.elsewhere, original.key);
-      EXPECT_EQ(HeirOf(copy, key, from.now), HeirOf(space, key, from.now));
+      EXPECT_EQ(SuccessorSession(copy, key, from.now), SuccessorSession(space, key, from.now));
       return;
     }
     ASSERT_EQ(copied.state, original.state);
@@ -229,10 +229,10 @@ TEST(MovingSessionsTest, AnEarlierIdLeadsToTheLastTokenOfAParkedSession) {
   const std::string last = move.Rotate(id, {});
   const std::string next = move.NewId("{d}");
   RotateRequest request;
-  request.to = ShownToken(next);
+  request.to = PresentedToken(next);
   std::string token;
   ASSERT_TRUE(
-      BeginLeaving(move.space, last, request, move.from.now, move.random, token, move.from.batch));
+      BeginOutgoing(move.space, last, request, move.from.now, move.random, token, move.from.batch));
   move.from.Apply();
   SlotSender sender(move.from.keys, move.slots, 1, true);
   move.Finish(sender);
@@ -249,9 +249,9 @@ TEST(MovingSessionsTest, AnEarlierIdLeavesAMovedSessionToItsOwner) {
   const SlotSet held;
   move.from.keys.SetOwnSlots(&own, &held);
   const TimeMs now = move.from.now;
-  const ShownToken token(id);
+  const PresentedToken token(id);
   WriteBatch batch;
-  EXPECT_EQ(HeirOf(move.space, token.key, now), session);
+  EXPECT_EQ(SuccessorSession(move.space, token.key, now), session);
   EXPECT_EQ(DestroySessions(move.space, {&token, 1}, now, batch), 0U);
   move.Put(id, "a");
   EXPECT_TRUE(move.from.records.back().ops.empty());

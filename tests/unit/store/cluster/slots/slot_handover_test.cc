@@ -39,11 +39,11 @@ class SlotHandoverTest : public testing::Test {
     for (TimeMs ms = 0; ms < kMinuteMs && !sending.is_safe(); ms += kStepMs) {
       sending.Step(
           1000, [] { return true; }, pace);
-      from.shard->EndTurn();
+      from.shard->EndIteration();
       from.machine.Pass(kStepMs);
       while (sweeper.Step()) continue;
       imports.Step(INT64_MAX, true);
-      to.shard->EndTurn();
+      to.shard->EndIteration();
       if (ms % disk_ms == 0) to.machine.Pass(kStepMs);
     }
     return sending.is_safe();

@@ -24,7 +24,7 @@ class SlotPlanTest : public testing::Test {
     topology.nodes.push_back(
         {.id = node, .host = "n", .build = kNodeBuild, .memory_mib = memory_mib});
     topology.shards.push_back(
-        {.id = id, .primary = node, .replicas = {{.node = node, .in_step = true}}});
+        {.id = id, .primary = node, .replicas = {{.node = node, .in_sync = true}}});
     if (topology.slots.empty()) topology.slots = {{0, kSlotCount - 1, id}};
   }
 
@@ -118,7 +118,7 @@ TEST_F(SlotPlanTest, AShardWithoutItsReplicasGetsNothing) {
   AddShard();
   EXPECT_EQ(SlotPlan::Left(topology), 0U);
   topology.nodes.push_back({.id = 9, .host = "n"});
-  topology.shards[1].replicas.push_back({.node = 9, .in_step = true});
+  topology.shards[1].replicas.push_back({.node = 9, .in_sync = true});
   EXPECT_EQ(SlotPlan::Left(topology), kSlotCount / 2);
 }
 
@@ -128,9 +128,9 @@ TEST_F(SlotPlanTest, ADrainFitsIfATenthOfEachShardStaysFree) {
   topology.shards[0].weight = 0;
   constexpr uint64_t kMib = 1 << 20;
   std::map<ShardId, NodeMemory> memory{{0, {60 * kMib, 70 * kMib}}, {2, {50 * kMib, 59 * kMib}}};
-  EXPECT_TRUE(CheckRoom(topology, memory));
+  EXPECT_TRUE(CheckCapacity(topology, memory));
   memory[2].used_bytes = 61 * kMib;
-  const Result<void> refused = CheckRoom(topology, memory);
+  const Result<void> refused = CheckCapacity(topology, memory);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().message,
             "the data does not fit: shard 2 would get 30.0 MiB, and has memory for 29.0 MiB more. "

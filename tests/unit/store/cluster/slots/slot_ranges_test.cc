@@ -34,7 +34,7 @@ class MovingCluster {
     const auto id = static_cast<ShardId>(topology.nodes.size());
     topology.nodes.push_back({.id = id + 1, .host = "n", .build = build_});
     topology.shards.push_back(
-        {.id = id, .replicas = {{.node = id + 1, .in_step = true}}, .weight = weight});
+        {.id = id, .replicas = {{.node = id + 1, .in_sync = true}}, .weight = weight});
   }
 
   /// Has random shards end their transfers and begin the next ones.

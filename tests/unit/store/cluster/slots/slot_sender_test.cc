@@ -38,7 +38,7 @@ class CopyOfSlots {
   }
   /// Sends all that waits, and returns what the copy holds.
   [[nodiscard]] KeyspaceDump Level() {
-    while (!sender_.IsLevel()) Step(1000);
+    while (!sender_.IsCaughtUp()) Step(1000);
     return DumpKeyspace(to_.keys, from_.now);
   }
 
@@ -78,7 +78,7 @@ TEST(SlotSenderTest, AnErasedHistoryConcernsOnlyTheSlotsThatCome) {
   const SlotSet leaving = ~coming;
   SlotSender sender(log.keys, leaving, 3, false);
   WriteBatch ops;
-  while (!sender.IsLevel()) sender.Fill(log.now, 1000, ops);
+  while (!sender.IsCaughtUp()) sender.Fill(log.now, 1000, ops);
 
   ops.Clear();
   Add(ops, SessionForgetOp{"web", "ana"});
@@ -86,7 +86,7 @@ TEST(SlotSenderTest, AnErasedHistoryConcernsOnlyTheSlotsThatCome) {
   ASSERT_TRUE(OpReader(ops.bytes()).Next(op));
   ASSERT_TRUE(TakeStateOp(log.keys, log.now, coming, op, 0, log.batch));
   log.Apply();
-  EXPECT_TRUE(sender.IsLevel());
+  EXPECT_TRUE(sender.IsCaughtUp());
   ASSERT_FALSE(log.keys.sessions().history().empty());
   EXPECT_EQ(log.keys.sessions().history().First().key, KeyOfToken("stays"));
 }
@@ -129,7 +129,7 @@ TEST(SlotSenderTest, BusyListsAndSortedSetsFinishMoving) {
     const KeyRef list = log.keys.Ref("list");
     const KeyRef set = log.keys.Ref("set");
     const auto change = [&](bool removes) {
-      const std::string text = std::to_string(random.Draw()) + std::string(200, 'x');
+      const std::string text = std::to_string(random.Next()) + std::string(200, 'x');
       const std::string_view element = text;
       const auto score = static_cast<double>(random.Below(100));
       const size_t size = ItemView(log.Find("list")).size();
@@ -142,7 +142,7 @@ TEST(SlotSenderTest, BusyListsAndSortedSetsFinishMoving) {
     };
     for (int i = 0; i < 3000; ++i) change(false);
     CopyOfSlots copy(log);
-    for (int steps = 0; !copy.sender().IsLevel(); ++steps) {
+    for (int steps = 0; !copy.sender().IsCaughtUp(); ++steps) {
       ASSERT_LT(steps, 60) << "seed " << seed;
       for (int i = 0; i < 10; ++i) change(true);
       copy.Step(30'000);

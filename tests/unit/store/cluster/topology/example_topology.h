@@ -22,7 +22,7 @@ inline Topology ExampleTopology() {
        .epoch = 2,
        .primary = 0xa1,
        .run = 0xb3,
-       .replicas = {{.node = 0xa1, .incarnation = 0xe1, .in_step = true},
+       .replicas = {{.node = 0xa1, .incarnation = 0xe1, .in_sync = true},
                     {.node = 0xa2, .incarnation = 0xe2, .out_epoch = 2, .out_sequence = 7}}}};
   topology.slots = {{.first = 0, .last = 16383, .shard = 0}};
   topology.settings = {{"a", "b"}};

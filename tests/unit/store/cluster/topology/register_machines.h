@@ -55,7 +55,7 @@ class RegisterMachines {
 
   RegisterMachines(uint64_t seed, size_t count) : random_(seed) {
     for (size_t i = 0; i < count; ++i) {
-      machines_.push_back(std::make_unique<Machine>(clock, random_.Draw()));
+      machines_.push_back(std::make_unique<Machine>(clock, random_.Next()));
       MakeDirectory(i);
     }
   }

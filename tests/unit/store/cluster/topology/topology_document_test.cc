@@ -68,8 +68,8 @@ TEST(TopologyDocumentTest, ALargeClusterFitsEasily) {
   for (ShardId id = 0; id < 1000; ++id)
     topology.shards.push_back({.id = id,
                                .epoch = 1000,
-                               .replicas = {{.node = 0xa1, .incarnation = 1, .in_step = true},
-                                            {.node = 0xa2, .incarnation = 2, .in_step = true}}});
+                               .replicas = {{.node = 0xa1, .incarnation = 1, .in_sync = true},
+                                            {.node = 0xa2, .incarnation = 2, .in_sync = true}}});
   topology.slots.clear();
   for (uint16_t slot = 0; slot < 16384; slot += 2)
     topology.slots.push_back(

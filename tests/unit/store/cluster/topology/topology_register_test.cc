@@ -53,7 +53,7 @@ TEST_F(TopologyRegisterTest, APrimaryThatHasMissedAVersionIsToldWhenItIsAsked) {
   next.shards = {{.id = 0,
                   .primary = machines[4].id,
                   .run = 1,
-                  .replicas = {{.node = machines[4].id, .incarnation = 1, .in_step = true}}}};
+                  .replicas = {{.node = machines[4].id, .incarnation = 1, .in_sync = true}}}};
   ASSERT_EQ(machines.Replace(0, next), Outcome::kOk);
   const auto knows_soon = [this] {
     for (int i = 0; i < 10; ++i, machines.Pass(10))

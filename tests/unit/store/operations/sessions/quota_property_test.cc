@@ -33,7 +33,7 @@ class QuotaMachine {
     if (roll < 193) return ChangeQuota();
     if (roll < 199) {
       const std::string token = AnyToken();
-      const ShownToken tokens[] = {token};
+      const PresentedToken tokens[] = {token};
       (void)DestroySessions(shard_.space, tokens, shard_.now, shard_.batch);
     } else if (Below(4) == 0) {
       RevokeNamespace(shard_.space, "shop", shard_.now, shard_.batch);
@@ -82,11 +82,11 @@ class QuotaMachine {
                              : Below(2) == 0 ? "crowd"
                                              : "u" + std::to_string(Below(99));
     const std::string ns = Below(8) == 0 ? "blog" : "shop";
-    return [=, this, token = AnyToken(), seed = dice_.Draw()](SessionShard& on) -> std::string {
+    return [=, this, token = AnyToken(), seed = dice_.Next()](SessionShard& on) -> std::string {
       SeededRandom random(seed);
       const std::vector<std::string_view> views(words.begin(), words.end());
       const auto error = [](const auto& result) { return result ? "" : result.error().message; };
-      const auto keep = [&](const Result<MintedSession>& made) {
+      const auto keep = [&](const Result<IssuedSession>& made) {
         if (made && &on == &shard_) tokens_.push_back(made->token);
         return error(made);
       };
@@ -160,7 +160,7 @@ class QuotaMachine {
     if (!free_.space.PlaceOf(key, shard_.now, ~SlotSet(), placed)) {
       // The key is a spent token. A new session may have it only if its own session has ended.
       ASSERT_TRUE(free_.space.PlaceOf(key, shard_.now, SlotSet(), placed));
-      ASSERT_NE(placed.op.form, SessionPlaceOp::Form::kSpent);
+      ASSERT_NE(placed.op.form, SessionPlaceOp::Form::kRotated);
     }
     const bool is_new = placed.op.form != SessionPlaceOp::Form::kSession;
     trial.now = shard_.now;

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "store/operations/sessions/far_login.h"
+#include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/user.h"
 #include "tests/unit/store/operations/sessions/session_fixture.h"
 
@@ -124,7 +124,7 @@ TEST_F(QuotaTest, WhatTheCapEndsMakesRoom) {
   Policy("max-sessions", "1");
   Create("ana");
   FillMemory();
-  const MintedSession second = Create("ana");
+  const IssuedSession second = Create("ana");
   EXPECT_EQ(second.evicted.size(), 1U);
   const ArgList fields = {"a", "1"};
   SessionRequest larger = Request("ana");
@@ -197,12 +197,12 @@ TEST_F(QuotaTest, AVisitorWhoIsLoggingInElsewhereIsSpared) {
   login.user = "ana";
   std::string token;
   const auto leaving =
-      BeginLeaving(space(), visitors[0], login, shard.now, shard.random, token, shard.batch);
+      BeginOutgoing(space(), visitors[0], login, shard.now, shard.random, token, shard.batch);
   shard.Commit();
   Create("");
   EXPECT_FALSE(Lives(visitors[1]));
   SessionSpace::Placed placed;
-  EXPECT_TRUE(DescribeLeaving(space(), *leaving, shard.now, placed));
+  EXPECT_TRUE(DescribeOutgoing(space(), *leaving, shard.now, placed));
 }
 
 }  // namespace

@@ -34,12 +34,12 @@ TEST_F(SessionTest, TheHistoryHasRevokedSessionsOfAUserWhoHasGotManySince) {
 TEST_F(SessionTest, CapEvictsTheLeastRecentlySeen) {
   SessionRequest request = Request("ana");
   request.cap = SessionCap{2, OnLimit::kEvict};
-  const MintedSession a = Create(request);
+  const IssuedSession a = Create(request);
   shard.now += 2 * kMinuteMs;
-  const MintedSession b = Create(request);
+  const IssuedSession b = Create(request);
   shard.now += 2 * kMinuteMs;
   ASSERT_TRUE(Get(a.token).has_value());
-  const MintedSession c = Create(request);
+  const IssuedSession c = Create(request);
   ASSERT_EQ(c.evicted.size(), 1U);
   EXPECT_EQ(c.evicted[0], b.handle);
   EXPECT_FALSE(Lives(b.token));
@@ -55,7 +55,7 @@ TEST_F(SessionTest, CapEvictsTheOldestOfThoseSeenAtOnce) {
   request.cap = SessionCap{4, OnLimit::kEvict};
   std::vector<SessionHandle> made;
   for (size_t i = 0; i < 40; ++i) {
-    const MintedSession session = Create(request);
+    const IssuedSession session = Create(request);
     made.push_back(session.handle);
     if (i < 4) continue;
     ASSERT_EQ(session.evicted.size(), 1U);
@@ -65,7 +65,7 @@ TEST_F(SessionTest, CapEvictsTheOldestOfThoseSeenAtOnce) {
 
 // A login that is on its way while the user logs out everywhere must not survive it.
 TEST_F(SessionTest, RevokeAllHoldsForLoginsCheckedBeforeIt) {
-  const MintedSession old = Create("ana");
+  const IssuedSession old = Create("ana");
   EXPECT_EQ(RevokeUser(space(), "shop", "ana", {}, shard.now, shard.batch), 1U);
   shard.Commit();
   EXPECT_FALSE(Lives(old.token));
@@ -84,10 +84,10 @@ TEST_F(SessionTest, RevokeAllHoldsForLoginsCheckedBeforeIt) {
 }
 
 TEST_F(SessionTest, RevokeByHandleSparesOthersAndTheException) {
-  const MintedSession a = Create("ana");
-  const MintedSession b = Create("ana");
-  const MintedSession c = Create("ana");
-  const MintedSession d = Create("bob");
+  const IssuedSession a = Create("ana");
+  const IssuedSession b = Create("ana");
+  const IssuedSession c = Create("ana");
+  const IssuedSession d = Create("bob");
   const std::string texts[] = {HandleText(a.handle), HandleText(b.handle), HandleText(b.handle),
                                HandleText(d.handle), "no-such-handle--"};
   const ArgList handles(std::begin(texts), std::end(texts));
@@ -104,7 +104,7 @@ TEST_F(SessionTest, RevokeByHandleSparesOthersAndTheException) {
 // ---- rotation
 
 TEST_F(SessionTest, RotationKeepsTheSessionAndItsHandle) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   ASSERT_GT(SetFields(made.token, {"a", "1"}), 0);
   const auto next = Rotate(made.token);
   ASSERT_TRUE(next.has_value());
@@ -118,7 +118,7 @@ TEST_F(SessionTest, RotationKeepsTheSessionAndItsHandle) {
 }
 
 TEST_F(SessionTest, WithinGraceTheOldTokenDoesAllAndGivesTheSameSuccessor) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   RotateRequest graceful;
   graceful.grace_ms = 1000;
   const auto next = Rotate(made.token, graceful);
@@ -133,7 +133,7 @@ TEST_F(SessionTest, WithinGraceTheOldTokenDoesAllAndGivesTheSameSuccessor) {
 
 // Who may not use the session after a login must not get in by an even older token.
 TEST_F(SessionTest, ALoginEndsEveryGrace) {
-  const MintedSession visitor = Create("");
+  const IssuedSession visitor = Create("");
   RotateRequest graceful;
   graceful.grace_ms = kHourMs;
   const auto second = Rotate(visitor.token, graceful);
@@ -159,7 +159,7 @@ TEST_F(SessionTest, ALoginEndsEveryGrace) {
 TEST_F(SessionTest, ReauthStartsAbsAnewAndKeepsItsLength) {
   SessionRequest request = Request("ana");
   request.abs_ms = 2 * kHourMs;
-  const MintedSession made = Create(request);
+  const IssuedSession made = Create(request);
   shard.now += 20 * kMinuteMs;
   RotateRequest reauth;
   reauth.reauth = true;
@@ -172,7 +172,7 @@ TEST_F(SessionTest, ReauthStartsAbsAnewAndKeepsItsLength) {
 // A stolen token was used after its grace: with `on-reuse revoke` nobody keeps the session.
 TEST_F(SessionTest, ReuseEndsTheSessionWhereThePolicySaysSo) {
   Policy("on-reuse", "revoke");
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   const auto next = Rotate(made.token);
   const auto get = OpenSession(space(), made.token, true, false, shard.now, shard.batch);
   EXPECT_FALSE(get.has_value());
@@ -190,12 +190,12 @@ TEST_F(SessionTest, ReuseEndsTheSessionWhereThePolicySaysSo) {
 // One command names several tokens of one session. The session ends and counts once.
 TEST_F(SessionTest, DestroyCountsASessionOnce) {
   Policy("on-reuse", "revoke");
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   RotateRequest graceful;
   graceful.grace_ms = 1000;
   const auto next = Rotate(made.token, graceful);
   EXPECT_EQ(Destroy({made.token, next->token, next->token}), 1U);
-  const MintedSession other = Create("ana");
+  const IssuedSession other = Create("ana");
   const auto after = Rotate(other.token);
   EXPECT_EQ(Destroy({after->token, other.token}), 1U);
 }

@@ -36,18 +36,18 @@ class SessionTest : public ::testing::Test {
     return request;
   }
   /// The minted session, or the failure's message as its token.
-  MintedSession Create(const SessionRequest& request) {
+  IssuedSession Create(const SessionRequest& request) {
     auto made = CreateSession(space(), request, shard.now, shard.random, shard.batch);
     if (!made) {
       EXPECT_TRUE(shard.Dropped()) << "a refused command must leave no trace in the log";
-      MintedSession failed;
+      IssuedSession failed;
       failed.token = made.error().message;
       return failed;
     }
     shard.Commit();
     return *made;
   }
-  MintedSession Create(std::string_view user) { return Create(Request(user)); }
+  IssuedSession Create(std::string_view user) { return Create(Request(user)); }
 
   Result<OpenedSession> Get(std::string_view token, bool slide = true, bool may_write = true) {
     auto opened = OpenSession(space(), token, slide, may_write, shard.now, shard.batch);
@@ -87,13 +87,13 @@ class SessionTest : public ::testing::Test {
     shard.Commit();
     return put;
   }
-  Result<MintedSession> Rotate(std::string_view token, const RotateRequest& request = {}) {
+  Result<IssuedSession> Rotate(std::string_view token, const RotateRequest& request = {}) {
     auto rotated = RotateSession(space(), token, request, shard.now, shard.random, shard.batch);
     shard.Commit();
     return rotated;
   }
   size_t Destroy(const Words& tokens) {
-    const std::vector<ShownToken> shown(tokens.begin(), tokens.end());
+    const std::vector<PresentedToken> shown(tokens.begin(), tokens.end());
     const size_t lived = DestroySessions(space(), shown, shard.now, shard.batch);
     shard.Commit();
     return lived;

@@ -11,13 +11,13 @@ namespace {
 /// Another application uses tokens of sessions of `shop`.
 class OtherApplicationTest : public SessionTest {
  protected:
-  static ShownToken Shown(std::string_view token, std::string_view ns) {
-    ShownToken shown(token);
+  static PresentedToken Shown(std::string_view token, std::string_view ns) {
+    PresentedToken shown(token);
     shown.ns = ns;
     return shown;
   }
   /// What each verb answers: its failure, or -1 where it succeeds.
-  std::vector<int> TryAll(const ShownToken& token) {
+  std::vector<int> TryAll(const PresentedToken& token) {
     const auto code = [](const auto& result) {
       return result ? -1 : static_cast<int>(result.error().code);
     };
@@ -39,7 +39,7 @@ class OtherApplicationTest : public SessionTest {
 };
 
 TEST_F(OtherApplicationTest, ALiveTokenIsAnUnknownOne) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   SessionRequest visit = Request("bob");
   visit.ns = "blog";
   Create(visit);
@@ -56,7 +56,7 @@ TEST_F(OtherApplicationTest, ALiveTokenIsAnUnknownOne) {
 // A spent token that another application shows is no reuse, and does not end the session.
 TEST_F(OtherApplicationTest, ASpentTokenIsAnUnknownOne) {
   Policy("on-reuse", "revoke");
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   const auto next = Rotate(made.token);
   EXPECT_EQ(TryAll(Shown(made.token, "blog")), unknown);
   EXPECT_TRUE(shard.batch.empty());
@@ -69,7 +69,7 @@ TEST_F(OtherApplicationTest, ASpentTokenIsAnUnknownOne) {
 
 // Within its grace the old token is as good as the new one, but for its own application alone.
 TEST_F(OtherApplicationTest, AnOldTokenWithinItsGraceIsAnUnknownOne) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   RotateRequest graceful;
   graceful.grace_ms = kMinuteMs;
   ASSERT_TRUE(Rotate(made.token, graceful).has_value());

@@ -15,7 +15,7 @@ namespace {
 
 TEST_F(SessionTest, MintedTokenStandsInItsUsersSlot) {
   for (const std::string_view user : {"ana", "{tag}bob", "a{}b", "{}"}) {
-    const MintedSession made = Create(user);
+    const IssuedSession made = Create(user);
     EXPECT_EQ(SlotOf(made.token), SlotOf(user));
     EXPECT_EQ(made.version, 1U);
     EXPECT_EQ(made.deadline, shard.now + 30 * kMinuteMs);
@@ -25,7 +25,7 @@ TEST_F(SessionTest, MintedTokenStandsInItsUsersSlot) {
 
 // Deadlines are exclusive: at exactly its deadline a session does not exist, for any command.
 TEST_F(SessionTest, IsGoneAtItsDeadlineForEveryCommand) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   shard.now = made.deadline - 1;
   EXPECT_TRUE(Lives(made.token));
   shard.now = made.deadline;
@@ -43,7 +43,7 @@ TEST_F(SessionTest, IsGoneAtItsDeadlineForEveryCommand) {
 
 // A slide is recorded only when it moves the deadline by min(quantum, 5 % of idle).
 TEST_F(SessionTest, SlidesInQuanta) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   const TimeMs start = shard.now;
   shard.now = start + kMinuteMs - 1;
   EXPECT_EQ(Get(made.token)->deadline, made.deadline);
@@ -57,7 +57,7 @@ TEST_F(SessionTest, SlidesInQuanta) {
 
   SessionRequest brief = Request("ana");
   brief.idle_ms = 10'000;
-  const MintedSession short_lived = Create(brief);
+  const IssuedSession short_lived = Create(brief);
   shard.now += 499;
   EXPECT_EQ(Get(short_lived.token)->deadline, short_lived.deadline);
   shard.now += 1;
@@ -66,7 +66,7 @@ TEST_F(SessionTest, SlidesInQuanta) {
 
 // Where writes are refused a read answers all the same, and moves nothing.
 TEST_F(SessionTest, ReadsDoNotSlideWhereWritesAreRefused) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   shard.now += 10 * kMinuteMs;
   const size_t records = shard.log.size();
   EXPECT_EQ(Get(made.token, true, false)->deadline, made.deadline);
@@ -78,7 +78,7 @@ TEST_F(SessionTest, NeverOutlivesItsAbsoluteEnd) {
   SessionRequest request = Request("ana");
   request.idle_ms = kHourMs;
   request.abs_ms = 2 * kHourMs;
-  const MintedSession made = Create(request);
+  const IssuedSession made = Create(request);
   const TimeMs end = shard.now + 2 * kHourMs;
   for (int i = 0; i < 3; ++i) {
     shard.now += 35 * kMinuteMs;
@@ -90,7 +90,7 @@ TEST_F(SessionTest, NeverOutlivesItsAbsoluteEnd) {
 }
 
 TEST_F(SessionTest, TouchChangesIdleBothWays) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   const auto touch = [&](std::optional<TimeMs> idle) {
     const auto left = TouchSession(space(), made.token, idle, shard.now, shard.batch);
     shard.Commit();
@@ -106,7 +106,7 @@ TEST_F(SessionTest, TouchChangesIdleBothWays) {
 // ---- fields and versions
 
 TEST_F(SessionTest, VersionCountsChangesAndFieldsRememberTheirs) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   EXPECT_EQ(SetFields(made.token, {"a", "1", "b", "2"}), 2);
   EXPECT_EQ(SetFields(made.token, {"a", "3"}), 3);
   EXPECT_EQ(Field(made.token, "a"), "3");
@@ -125,7 +125,7 @@ TEST_F(SessionTest, VersionCountsChangesAndFieldsRememberTheirs) {
 // Two requests that read the same version: the second to write loses under IFVER, and wins under
 // UNCHANGED when it wrote other fields.
 TEST_F(SessionTest, LostUpdatesAreConflicts) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   EXPECT_EQ(SetFields(made.token, {"a", "1", "b", "1", "c", "1"}), 2);
   const ArgList set_a = {"a", "2"};
   const ArgList set_b = {"b", "2"};
@@ -157,7 +157,7 @@ TEST_F(SessionTest, LostUpdatesAreConflicts) {
 }
 
 TEST_F(SessionTest, IncrementIsExactAndBounded) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   const auto add = [&](int64_t by) {
     auto sum = IncrementSession(space(), made.token, "n", by, shard.now, shard.batch);
     sum ? shard.Commit() : shard.batch.Clear();
@@ -182,7 +182,7 @@ TEST_F(SessionTest, MaxBytesBoundsFieldsAndMetaTogether) {
   request.fields = too_much;
   EXPECT_TRUE(Create(request).token.starts_with("10 bytes is the limit")) << "for a program, first";
   request.fields = fields;
-  const MintedSession made = Create(request);
+  const IssuedSession made = Create(request);
   EXPECT_EQ(SetFields(made.token, {"b", ""}), Failure(Code::kTooBig));
   EXPECT_EQ(SetFields(made.token, {"a", "", "b", "123"}), 2) << "what it replaces is gone";
   EXPECT_EQ(IncrementSession(space(), made.token, "b", 1000, shard.now, shard.batch).error().code,

@@ -18,7 +18,7 @@ constexpr std::string_view kAlphabet =
 TEST(TokenTest, StandsInTheSlotItWasMintedFor) {
   SeededRandom random(7);
   for (uint32_t slot = 0; slot < kSlotCount; ++slot) {
-    const std::string token = MintToken(static_cast<uint16_t>(slot), random);
+    const std::string token = IssueToken(static_cast<uint16_t>(slot), random);
     ASSERT_EQ(SlotOf(token), slot);
     ASSERT_EQ(KeyOfToken(token).slot(), slot);
   }
@@ -29,7 +29,7 @@ TEST(TokenTest, IsBase64UrlOf192BitsAndASuffix) {
   SeededRandom random(8);
   std::set<std::string> heads;
   for (int i = 0; i < 1000; ++i) {
-    const std::string token = MintToken(SlotOf("ana"), random);
+    const std::string token = IssueToken(SlotOf("ana"), random);
     EXPECT_EQ(token.size(), kTokenChars);
     EXPECT_EQ(token.find_first_not_of(kAlphabet), std::string::npos);
     heads.insert(token.substr(0, 32));
@@ -48,8 +48,8 @@ TEST(TokenTest, IsKeptAsItsHash) {
 
 TEST(TokenTest, SuccessorIsAlwaysTheSameAndNeedsTokenAndNonce) {
   SeededRandom random(9);
-  const SessionNonce nonce = MintNonce(77, random);
-  const SessionNonce other = MintNonce(77, random);
+  const SessionNonce nonce = IssueNonce(77, random);
+  const SessionNonce other = IssueNonce(77, random);
   const std::string successor = SuccessorToken("old-token", nonce);
   EXPECT_EQ(successor, SuccessorToken("old-token", nonce));
   EXPECT_EQ(SlotOf(successor), 77);
@@ -61,7 +61,7 @@ TEST(TokenTest, SuccessorIsAlwaysTheSameAndNeedsTokenAndNonce) {
 // Who has an old token, and all that is stored, lacks the key.
 TEST(TokenTest, ALoginNeedsTheKeyAsWell) {
   SeededRandom random(11);
-  const SessionNonce nonce = MintNonce(77, random);
+  const SessionNonce nonce = IssueNonce(77, random);
   const std::string key(32, 'k');
   const std::string login = LoginToken(key, "old-token", nonce, "ana");
   EXPECT_EQ(login, LoginToken(key, "old-token", nonce, "ana"));
@@ -69,7 +69,7 @@ TEST(TokenTest, ALoginNeedsTheKeyAsWell) {
   EXPECT_NE(login, LoginToken(std::string(32, 'l'), "old-token", nonce, "ana"));
   EXPECT_NE(login, LoginToken(key, "old-tokem", nonce, "ana"));
   EXPECT_NE(login, LoginToken(key, "old-token", nonce, "bob"));
-  EXPECT_NE(login, LoginToken(key, "old-token", MintNonce(77, random), "ana"));
+  EXPECT_NE(login, LoginToken(key, "old-token", IssueNonce(77, random), "ana"));
   EXPECT_NE(login, SuccessorToken("old-token", nonce));
 }
 
@@ -82,7 +82,7 @@ TEST(TokenTest, SuccessorsAreWhatTheyWere) {
 TEST(TokenTest, HandlesAreSixteenCharactersAndComeBack) {
   SeededRandom random(10);
   for (int i = 0; i < 1000; ++i) {
-    const SessionHandle handle = MintHandle(random);
+    const SessionHandle handle = IssueHandle(random);
     const std::string text = HandleText(handle);
     EXPECT_EQ(text.size(), 16U);
     ASSERT_TRUE(ParseHandle(text).has_value());

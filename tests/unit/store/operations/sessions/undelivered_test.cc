@@ -26,19 +26,19 @@ class UndeliveredTest : public SessionTest {
 };
 
 TEST_F(UndeliveredTest, ANewSessionEndsIfItsTokenWasNotTold) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   Undelivered(&EndUndeliveredSession, made.token);
   EXPECT_FALSE(Lives(made.token));
   EXPECT_EQ(Counters().destroyed, 1U);
   const size_t records = shard.log.size();
   Undelivered(&EndUndeliveredSession, made.token);
-  Undelivered(&NoteUndeliveredRotation, made.token);
+  Undelivered(&RecordUndeliveredRotation, made.token);
   EXPECT_EQ(shard.log.size(), records) << "it has ended already";
 }
 
 // A time at which the password was checked also makes a rotation a login.
 TEST_F(UndeliveredTest, ARotationWithAnAuthTimeIsALogin) {
-  const MintedSession made = Create("ana");
+  const IssuedSession made = Create("ana");
   shard.now += 5000;
   RotateRequest request;
   request.auth_at = AuthTime(shard.now);
@@ -48,16 +48,16 @@ TEST_F(UndeliveredTest, ARotationWithAnAuthTimeIsALogin) {
   EXPECT_EQ(next->abs, made.abs + 5000) << "it begins anew";
   EXPECT_FALSE(Lives(made.token)) << "no grace";
   request.login_key = "another";
-  Undelivered(&NoteUndeliveredRotation, next->token);
+  Undelivered(&RecordUndeliveredRotation, next->token);
   EXPECT_FALSE(Rotate(made.token, request).has_value()) << "the key is in it";
 }
 
 // The client repeats the command with the old token, because it has no other.
 TEST_F(UndeliveredTest, TheSameRotationGivesTheSameSuccessorForAMinute) {
   Policy("on-reuse", "revoke");
-  const MintedSession visitor = Create("");
+  const IssuedSession visitor = Create("");
   const auto next = Rotate(visitor.token, Login("ana"));
-  Undelivered(&NoteUndeliveredRotation, next->token);
+  Undelivered(&RecordUndeliveredRotation, next->token);
   shard.now += kUndeliveredMs - 1;
   for (int i = 0; i < 3; ++i) {
     const auto again = Rotate(visitor.token, Login("ana"));
@@ -78,9 +78,9 @@ TEST_F(UndeliveredTest, TheSameRotationGivesTheSameSuccessorForAMinute) {
 // that its owner has.
 TEST_F(UndeliveredTest, AnotherRotationDoesNotGiveTheSuccessor) {
   Policy("on-reuse", "revoke");
-  const MintedSession visitor = Create("");
+  const IssuedSession visitor = Create("");
   const auto next = Rotate(visitor.token, Login("ana"));
-  Undelivered(&NoteUndeliveredRotation, next->token);
+  Undelivered(&RecordUndeliveredRotation, next->token);
   EXPECT_FALSE(Rotate(visitor.token, Login("bob")).has_value()) << "another user";
   EXPECT_FALSE(Rotate(visitor.token).has_value()) << "without a password";
   RotateRequest reauth = Login("ana");
@@ -97,38 +97,38 @@ TEST_F(UndeliveredTest, AnotherRotationDoesNotGiveTheSuccessor) {
 
 // A node that took over has another key: it cannot tell the token, and must not tell a wrong one.
 TEST_F(UndeliveredTest, WithAnotherKeyTheOldTokenIsASpentOne) {
-  const MintedSession visitor = Create("");
+  const IssuedSession visitor = Create("");
   const auto next = Rotate(visitor.token, Login("ana"));
-  Undelivered(&NoteUndeliveredRotation, next->token);
+  Undelivered(&RecordUndeliveredRotation, next->token);
   EXPECT_EQ(Rotate(visitor.token, Login("ana", "another")).error().code, Code::kNoSession);
   EXPECT_TRUE(Lives(next->token));
 }
 
 TEST_F(UndeliveredTest, ARotationWhoseTokenWasToldIsNotRepeated) {
-  const MintedSession visitor = Create("");
+  const IssuedSession visitor = Create("");
   const auto next = Rotate(visitor.token, Login("ana"));
   EXPECT_FALSE(Rotate(visitor.token, Login("ana")).has_value()) << "it was told";
   const auto after = Rotate(next->token);
-  Undelivered(&NoteUndeliveredRotation, after->token);
+  Undelivered(&RecordUndeliveredRotation, after->token);
   EXPECT_FALSE(Rotate(visitor.token, Login("ana")).has_value()) << "told, and rotated away since";
   EXPECT_EQ(Rotate(next->token)->token, after->token) << "without a password it is the same";
 }
 
 // The token that was shown may be an older one, which was in its grace.
 TEST_F(UndeliveredTest, ATokenWithinItsGraceMayLogIn) {
-  const MintedSession visitor = Create("");
+  const IssuedSession visitor = Create("");
   RotateRequest graceful;
   graceful.grace_ms = kHourMs;
   ASSERT_TRUE(Rotate(visitor.token, graceful).has_value());
   const auto login = Rotate(visitor.token, Login("ana"));
   ASSERT_TRUE(login.has_value());
-  Undelivered(&NoteUndeliveredRotation, login->token);
+  Undelivered(&RecordUndeliveredRotation, login->token);
   EXPECT_EQ(Rotate(visitor.token, Login("ana"))->token, login->token);
 }
 
 // A log or image together with the old token must not be enough for the new one.
 TEST_F(UndeliveredTest, TheLogDoesNotGiveTheTokenOfALogin) {
-  const MintedSession visitor = Create("");
+  const IssuedSession visitor = Create("");
   const auto login = Rotate(visitor.token, Login("ana"));
   const SessionNonce nonce = space().Find(KeyOfToken(visitor.token), shard.now).nonce;
   EXPECT_NE(SuccessorToken(visitor.token, nonce), login->token);

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "store/op/op_log.h"
-#include "store/replication/protocol/primary_feed.h"
+#include "store/replication/protocol/primary_stream.h"
 #include "store/replication/protocol/replica_session.h"
 #include "tests/support/keyspace_player.h"
 #include "tests/unit/store/wal/wal_machine.h"
@@ -23,7 +23,7 @@ inline HistoryId NamedHistory(char name) {
 }
 
 /// A primary with random records. If it has a disk, it also writes them to a log there.
-class TestPrimary final : public FeedSource {
+class TestPrimary final : public StreamSource {
  public:
   TestPrimary(uint64_t seed, uint64_t backlog_bytes)
       : player(seed), log_(backlog_bytes), lineage_(Lineage::Of(NamedHistory('a'), 1)) {}
@@ -46,7 +46,7 @@ class TestPrimary final : public FeedSource {
       if (disk != nullptr) disk->log->Append(record.header, record.ops);
     }
     if (disk == nullptr) return;
-    disk->log->EndTurn();
+    disk->log->EndIteration();
     disk->Settle();
   }
 
@@ -195,7 +195,7 @@ class TestLink {
  public:
   std::string to_primary;
   std::string to_replica;
-  PrimaryFeed feed;
+  PrimaryStream feed;
   ReplicaSession session;
   std::string error;
 };

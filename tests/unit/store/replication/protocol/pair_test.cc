@@ -126,7 +126,7 @@ TEST(PairTest, AFullSyncWaitsForTheImageUnderWay) {
   primary.image_taken = true;
   TestLink link(primary, replica);
   link.Settle();
-  EXPECT_EQ(link.feed.state(), PrimaryFeed::State::kWaiting);
+  EXPECT_EQ(link.feed.state(), PrimaryStream::State::kWaiting);
   primary.image_taken = false;
   primary.Play(10);
   link.Settle();
@@ -249,7 +249,7 @@ TEST(PairTest, APrimaryThatRefusesIsQuoted) {
 TEST(PairTest, WhereverConnectionsEndBothBecomeTheSame) {
   for (uint64_t seed = 1; seed <= SeedCount(60); ++seed) {
     SeededRandom random(seed);
-    const auto below = [&random](uint64_t bound) { return random.Draw() % bound; };
+    const auto below = [&random](uint64_t bound) { return random.Next() % bound; };
     WalMachine machine(seed);
     TestPrimary primary(seed, 1000 + below(30'000));
     if (below(3) > 0) primary.StartLog(machine);

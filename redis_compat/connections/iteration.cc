@@ -1,0 +1,603 @@
+#include "redis_compat/connections/iteration.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/connections/client_greeting.h"
+#include "redis_compat/connections/refusals.h"
+#include "redis_compat/resp/command_text.h"
+#include "redis_compat/tracking/tracking.h"
+#include "store/base/check.h"
+#include "store/base/log.h"
+
+namespace cloakroom {
+namespace {
+
+// The sizes of an entry's key and value have 32 bits.
+constexpr uint64_t kArgBytesMax = UINT32_MAX;
+// After a larger request, the client's memory is counted at once.
+constexpr size_t kLargeRequest = size_t{64} << 10;
+// A larger argument buffer is freed before the next group.
+constexpr size_t kArgsKept = size_t{64} << 10;
+// The work budget for expiring entries before an iteration executes commands.
+constexpr size_t kDueBudget = 256;
+
+// A browser that was tricked into sending a form to this server begins with one of these words.
+bool IsHttp(std::string_view arg) {
+  return EqualsIgnoreCase(arg, "POST") || EqualsIgnoreCase(arg, "HOST:");
+}
+
+/// Whether the command may take long, and would be sent again if this primary were lost.
+bool MayStallNextPrimary(const Command* command) {
+  if (command == nullptr || (command->spec->flags & kFast) != 0) return false;
+  return IsRepeatable(*command->spec) || command->spec->routing.asks_all();
+}
+
+/// Gives the watchdog the request as the forwarding node keeps it: for EXEC, the whole transaction.
+void NameRunningRequest(ClusterControl& cluster, const Command& command, Connection& connection,
+                        size_t size_bytes) {
+  if ((command.spec->flags & kRunsQueue) == 0)
+    return cluster.SetRunningRequest(connection.input().unread().substr(0, size_bytes));
+  const MultiQueue& queue = connection.client.multi.queue;
+  if (queue.AnyHas(kWrite | kMayReplicate)) return;  // it is never sent again
+  std::string bytes = "MULTI\r\n";
+  queue.ForEach([&bytes](const Command& /*each*/, Args args) { AppendCommand(bytes, args.all()); });
+  cluster.SetRunningRequest(bytes += "EXEC\r\n");
+}
+
+/// A replica's clients add nothing to the log, so they go on while its disk is behind.
+bool WaitsForLog(const Shard& shard) {
+  return shard.durability().Congested() && !shard.following();
+}
+
+}  // namespace
+
+Iteration::Iteration(Dispatcher& dispatcher, LoopMeter& meter, Scheduler& scheduler,
+                     const ServerControl& control, const Settings& settings,
+                     std::function<void(Connection&)> destroy)
+    : dispatcher_(dispatcher),
+      meter_(meter),
+      control_(control),
+      settings_(settings),
+      destroy_(std::move(destroy)),
+      client_memory_(dispatcher.executor().buffers(), settings),
+      queues_(scheduler),
+      replies_(dispatcher.shard(), meter, scheduler, settings, queues_, client_memory_, counters_),
+      acks_(dispatcher, meter, scheduler, control, replies_),
+      waiters_(scheduler, dispatcher.shard(), queues_),
+      blocked_(dispatcher, waiters_, queues_, replies_) {}
+
+bool Iteration::Run() {
+  executed_ = 0;
+  late_ = false;
+  meter_.Wake();
+  ++iteration_;
+  shared_ = meter_.since_us() < shared_until_us_;
+  dispatcher_.shard().BeginIteration();
+  replies_.BeginIteration();
+  if (dispatcher_.executor().key_events().HasExpiryListeners()) [[unlikely]]
+    EndDue();
+  acks_.BeginIteration();
+  waiters_.Wake(await::Capacity{});
+  while (Connection* const connection = waiters_.FirstTimedOut())
+    if (!Unblock(*connection, false)) waiters_.Wake(*connection);
+  if (blocked_.any_ready() && !pauses_) [[unlikely]]
+    ServeBlocked();
+  bool flushed = false;
+  while (!late_ && !stopped_ && !pauses_ && !WaitsForLog(dispatcher_.shard())) {
+    if (!flushed && executed_ > 0 && queues_.Empty(Queue::kFresh) &&
+        !queues_.Empty(Queue::kBacklog)) {
+      replies_.FlushIdle();
+      flushed = true;
+    }
+    FillGroup();
+    if (visits_.empty()) break;
+    if (items_.size() > 1) {  // for a single request, prefetching saves nothing
+      for (const Item& item : items_)
+        if (!item.malformed) dispatcher_.PrefetchBucket(item.prepared);
+      for (const Item& item : items_)
+        if (!item.malformed) dispatcher_.PrefetchEntry(item.prepared);
+    }
+    ExecuteGroup();
+    AfterGroup();
+  }
+  while (Connection* const connection = queues_.First(Queue::kExhausted))
+    queues_.MoveTo(*connection, Queue::kBacklog);
+  if (acks_.waits() && queues_.Empty(Queue::kScript)) [[unlikely]]
+    acks_.CheckAcks();
+  dispatcher_.shard().EndIteration();
+  replies_.EndIteration();
+  EmptyArena();
+  evictor_.EndIteration();
+  DestroyClosed();
+  ReportMemory();
+  arena_.Reset(client_memory_.budget().HardCapacity() / 4);
+  // A congested log requests the next iteration itself, once it has caught up.
+  return !stopped_ && !WaitsForLog(dispatcher_.shard()) &&
+         (!queues_.Empty(Queue::kFresh) || !queues_.Empty(Queue::kBacklog) ||
+          waiters_.AnyAwaitsMemory() || blocked_.any_ready());
+}
+
+void Iteration::RunBusy() {
+  meter_.Wake();
+  executed_ = 0;
+  late_ = false;
+  ++iteration_;
+  replies_.BeginIteration();
+  for (uint32_t served = 0; served < kGroup && dispatcher_.answers_while_busy(); ++served) {
+    Connection* const connection = Pick();
+    if (connection == nullptr) break;
+    AnswerBusy(*connection);
+  }
+  Connection& connection = *queues_.First(Queue::kScript);
+  std::string& out = connection.output.Writer(replies_.pool());
+  const bool marks = connection.client.origin.takes_write_marks;
+  const size_t mark = marks ? BeginMark(nullptr, out) : 0;
+  const size_t start = out.size();
+  const auto outcome = dispatcher_.ContinueScript(out);
+  if (marks) EndMark(connection.client, mark, out);
+  if (outcome) {
+    if (connection.client.origin.is_forwarded) control_.cluster->SetRunningRequest({});
+    queues_.MoveTo(connection, Queue::kRunning);
+    replies_.NeedsFlush(connection);
+    Finish(connection, *outcome, start);
+    if (queues_.TakeDeferredClose()) queues_.Close(connection);
+    if (connection.queue == Queue::kRunning) queues_.MoveTo(connection, Queue::kBacklog);
+    waiters_.Wake(await::Event::kScriptEnded);
+  }
+  replies_.EndIteration();
+  EmptyArena();
+  DestroyClosed();
+  arena_.Reset(client_memory_.budget().HardCapacity() / 4);
+}
+
+void Iteration::AnswerBusy(Connection& connection) {
+  if (connection.client.wait.suspended()) {  // BUSY would deny what its command has started
+    connection.client.wait.reason = await::Event::kScriptEnded;
+    return waiters_.Suspend(connection);
+  }
+  items_.clear();
+  visits_.clear();
+  args_.Clear();
+  Parse(connection);
+  for (const Item& item : items_) {
+    if (connection.queue != Queue::kRunning) break;
+    if (forwarder_ != nullptr && Forwards(item)) continue;
+    if (item.malformed) {
+      EndMalformed(connection);
+      break;
+    }
+    dispatcher_.ExecuteWhileBusy(connection.client, ArgsOf(item), item.prepared,
+                                 connection.output.Writer(replies_.pool()));
+    ++executed_;
+    ++connection.taken;
+    connection.Executed(item.bytes);
+    replies_.NeedsFlush(connection);
+    if (connection.client.options.close_after_reply) replies_.CloseAfterReply(connection);
+  }
+  AfterGroup();
+}
+
+// Ends what is due, so that a client gets the `expired` event before it can find the key gone.
+// Nothing ends during CLIENT PAUSE.
+void Iteration::EndDue() {
+  Shard& shard = dispatcher_.shard();
+  if (!stopped_ && !shard.loading() && control_.clients.paused() == PauseMode::kOff)
+    shard.EndDue(kDueBudget);
+  dispatcher_.executor().tracking().Step();
+}
+
+Connection* Iteration::Pick() {
+  Connection* const fresh = queues_.First(Queue::kFresh);
+  Connection* const backlog = executed_ < kRequestsMax ? queues_.First(Queue::kBacklog) : nullptr;
+  if (fresh == nullptr || backlog == nullptr) return fresh != nullptr ? fresh : backlog;
+  return ++picks_ % 4 == 0 ? backlog : fresh;
+}
+
+void Iteration::FillGroup() {
+  items_.clear();
+  visits_.clear();
+  args_.Clear();
+  if (args_.views.capacity() > kArgsKept)
+    std::vector<std::string_view>().swap(args_.views);  // an assignment would keep the memory
+  while (items_.size() < kGroup) {
+    Connection* const connection = Pick();
+    if (connection == nullptr) return;
+    Parse(*connection);
+  }
+}
+
+void Iteration::Parse(Connection& connection) {
+  Visit visit{&connection, true, connection.queue == Queue::kFresh};
+  queues_.MoveTo(connection, Queue::kRunning);
+  RecordServed(connection, visit.fresh);
+  const RequestLimits limits{
+      .arg_bytes_max = static_cast<int64_t>(std::min(settings_.bulk_bytes_max, kArgBytesMax)),
+      .unauthenticated = !connection.client.auth.logged_in && control_.users.PasswordRequired()};
+  // If this request is AUTH, the next ones have other limits.
+  const size_t items_max = limits.unauthenticated ? items_.size() + 1 : kGroup;
+  const size_t items_before = items_.size();
+  while (items_.size() < items_max) {
+    Item item{&connection, args_.views.size(), 0, 0, false, {}};
+    if (ParseItem(item, limits) == RequestParser::Status::kNeedMore) {
+      visit.more = false;
+      if (items_.size() > items_before)
+        items_.back().bytes += item.bytes;
+      else
+        connection.Executed(item.bytes);
+      break;
+    }
+    items_.push_back(item);
+    if (item.malformed) break;
+  }
+  visits_.push_back(visit);
+  if (connection.over_limit) [[unlikely]]
+    Admit(connection, items_before);
+}
+
+/// Parses the next request of the item's connection, and prepares it.
+inline RequestParser::Status Iteration::ParseItem(Item& item, const RequestLimits& limits) {
+  const RequestParser::Status status = item.connection->ParseNext(limits, args_, item.bytes);
+  if (status == RequestParser::Status::kNeedMore) return status;
+  item.malformed = status != RequestParser::Status::kRequest;
+  item.arg_count = args_.views.size() - item.first_arg;
+  if (!item.malformed) item.prepared = dispatcher_.Prepare(item.connection->client, ArgsOf(item));
+  return status;
+}
+
+/// Refuses a connection above maxclients if it sends any other command than REPLICATE and AUTH.
+void Iteration::Admit(Connection& connection, size_t first_item) {
+  const auto first = items_.begin() + static_cast<std::ptrdiff_t>(first_item);
+  const bool follows = std::all_of(first, items_.end(), [](const Item& item) {
+    const Command* const command = item.prepared.command;
+    return command != nullptr && (command->spec->flags & kAboveMaxClients) != 0;
+  });
+  if (follows) return;
+  items_.erase(first, items_.end());
+  replies_.RefuseConnection(connection, kTooManyClients);
+}
+
+void Iteration::RecordServed(Connection& connection, bool fresh) {
+  if (connection.client.id != last_id_) {
+    last_id_ = connection.client.id;
+    shared_until_us_ = meter_.since_us() + kAloneUs;
+  }
+  connection.share_us = !shared_ ? kIterationMaxUs : fresh ? kFreshUs : kBacklogUs;
+  if (connection.iteration == iteration_) return;
+  connection.iteration = iteration_;
+  connection.used_us = 0;
+}
+
+Args Iteration::ArgsOf(const Item& item) const {
+  return Args(std::span(args_.views).subspan(item.first_arg, item.arg_count));
+}
+
+void Iteration::ExecuteGroup() {
+  for (const Item& item : items_) {
+    if (item.connection->queue != Queue::kRunning) continue;
+    const bool exhausted = item.connection->used_us >= item.connection->share_us;
+    if (late_ || stopped_ || exhausted) {
+      item.connection->ParseAgain();
+      queues_.MoveTo(*item.connection, exhausted ? Queue::kExhausted : Queue::kBacklog);
+      continue;
+    }
+    if (forwarder_ != nullptr && Forwards(item)) [[unlikely]]
+      continue;
+    if (item.malformed)
+      EndMalformed(*item.connection);
+    else
+      Execute(item);
+    if (blocked_.any_ready()) [[unlikely]]
+      ServeBlocked();
+  }
+}
+
+void Iteration::Execute(const Item& item) {
+  Connection& connection = *item.connection;
+  const Args args = ArgsOf(item);
+  if (item.prepared.command == nullptr && IsHttp(args[0])) [[unlikely]] {
+    Log(LogLevel::kWarning,
+        "Client {} sent HTTP, possibly a cross-protocol attack through a browser. Connection "
+        "closed.",
+        connection.client.origin.address);
+    queues_.Close(connection);
+    return;
+  }
+
+  if (is_primary_) RecordLease(item);
+  std::string& out = connection.output.Writer(replies_.pool());
+  size_t mark = std::string::npos;
+  if (connection.client.origin.takes_write_marks) [[unlikely]]
+    mark = BeginMark(item.prepared.command, out);
+  const size_t start = out.size();
+  connection.client.reply.bytes_max = start + replies_.ReplyBytesMax(connection);
+  const bool was_blocked = connection.client.is_blocked();
+  const bool is_watched =
+      connection.client.origin.is_forwarded && MayStallNextPrimary(item.prepared.command);
+  if (is_watched)
+    NameRunningRequest(*control_.cluster, *item.prepared.command, connection, item.bytes);
+  const Dispatcher::Outcome outcome =
+      dispatcher_.Execute(connection.client, args, item.prepared, out);
+  if (is_watched && !outcome.busy) control_.cluster->SetRunningRequest({});
+  if (mark != std::string::npos) [[unlikely]]
+    EndMark(connection.client, mark, out);
+  if (was_blocked && !connection.client.is_blocked()) [[unlikely]]
+    blocked_.Remove(connection);
+  late_ = dispatcher_.executor().last_reading_us() - meter_.since_us() > kIterationMaxUs;
+  if (outcome.postponed) [[unlikely]] {
+    Suspend(item, Queue::kSuspended);
+    replies_.NeedsFlush(connection);
+    return;
+  }
+  ++executed_;
+  ++connection.taken;
+  connection.Executed(item.bytes);
+  replies_.NeedsFlush(connection);
+  if (outcome.busy) [[unlikely]] {
+    connection.ParseAgain();
+    queues_.MoveTo(connection, Queue::kScript);
+    late_ = true;
+    return;
+  }
+  if (item.bytes >= kLargeRequest) [[unlikely]] {
+    client_memory_.Count(connection);  // the command has consumed the request's memory
+    ReportMemory();
+  }
+  Finish(connection, outcome, start);
+}
+
+/// Forwards a request to the primary, or has it wait for earlier replies of the primary. Returns
+/// false if it is to be executed here.
+bool Iteration::Forwards(const Item& item) {
+  Connection& connection = *item.connection;
+  const Command* command = item.malformed ? nullptr : item.prepared.command;
+  if (command != nullptr &&
+      forwarder_->IsLocalFastPath(connection, *command->spec, item.prepared.first_key)) [[likely]]
+    return false;
+  // SCRIPT KILL is meant for the script that makes this node answer BUSY. So like an unknown
+  // command, it only waits for earlier replies.
+  if (command != nullptr && (command->spec->flags & kAllowBusy) != 0 &&
+      command->spec->routing.asks_all() && dispatcher_.busy())
+    command = nullptr;
+  switch (forwarder_->Take(connection, command, ArgsOf(item), item.prepared.first_key,
+                           connection.input().unread().substr(0, item.bytes))) {
+    case Forwarder::Verdict::kHere:
+      return false;
+    case Forwarder::Verdict::kPaused:
+      connection.client.wait.reason = await::Slot{};
+      Suspend(item, Queue::kSuspended);
+      return true;
+    case Forwarder::Verdict::kWait:
+      Suspend(item, Queue::kForwarding);
+      if (connection.AwaitsReader()) replies_.NeedsFlush(connection);  // to read ahead
+      return true;
+    case Forwarder::Verdict::kForwarded:
+      dispatcher_.executor().Abandon(connection.client);
+      if (connection.client.is_blocked())
+        blocked_.Remove(connection);
+      else
+        connection.client.wait.End();
+      ++executed_;
+      ++connection.taken;
+      connection.Executed(item.bytes);
+      return true;
+    case Forwarder::Verdict::kElsewhere:
+      replies_.EndForwarded(connection);
+      return true;
+  }
+  return false;
+}
+
+void Iteration::Suspend(const Item& item, Queue queue) {
+  const Command* const command = item.malformed ? nullptr : item.prepared.command;
+  blocked_.Suspend(*item.connection, command, ArgsOf(item), item.bytes, queue);
+}
+
+/// Runs the commands of those blocked clients again whose keys have come.
+void Iteration::ServeBlocked() {
+  if (stopped_ || dispatcher_.busy()) return;
+  blocked_.Serve([this](Connection& connection, std::string_view key) {
+    waiters_.Forget(connection);
+    queues_.MoveTo(connection, Queue::kRunning);
+    Item item{&connection, args_.views.size(), 0, 0, false, {}};
+    (void)ParseItem(item, {.arg_bytes_max = kArgBytesMax, .unauthenticated = false});
+    connection.client.wait.pop().ready_key = key;
+    if (forwarder_ == nullptr || !Forwards(item)) Execute(item);
+    if (connection.client.is_blocked()) connection.client.wait.pop().ready_key.reset();
+    if (connection.queue == Queue::kRunning) queues_.Resume(connection);
+  });
+}
+
+bool Iteration::Unblock(Connection& connection, bool with_error) {
+  ClientState& client = connection.client;
+  if (connection.queue == Queue::kClosing || connection.queue == Queue::kClosed) return false;
+  if (client.wait.pop_stage() == Wait::Pop::kForwarded) {
+    client.wait.pop().stage = Wait::Pop::kUnblocking;
+    client.wait.pop().ends_with_error = with_error;
+    forwarder_->Unblock(connection);
+    return true;
+  }
+  if (client.wait.pop_stage() != Wait::Pop::kOnKeys) return false;
+  blocked_.Unblock(connection, with_error);
+  return true;
+}
+
+/// Marks a connection whose next reply only the primary may send.
+void Iteration::RecordLease(const Item& item) {
+  if (item.prepared.command == nullptr) return;
+  const CommandSpec& spec = *item.prepared.command->spec;
+  // The queue of EXEC may have commands for the primary.
+  if (NeedsPrimary(spec) || (spec.flags & kRunsQueue) != 0) item.connection->leased = true;
+}
+
+/// Reserves space for a kWriteMark before the reply to `command`, and returns its offset. Returns
+/// npos if the command only reads.
+size_t Iteration::BeginMark(const Command* command, std::string& out) {
+  if (command != nullptr && (command->spec->flags & kReadonly) != 0) return std::string::npos;
+  out.append(1 + LastWrite::kBytes, kWriteMark);
+  return out.size() - 1 - LastWrite::kBytes;
+}
+
+/// Fills the mark in, or removes it if no reply follows.
+void Iteration::EndMark(const ClientState& client, size_t at, std::string& out) {
+  if (out.size() == at + 1 + LastWrite::kBytes) return out.resize(at);
+  const LastWrite write{dispatcher_.shard().newest().epoch, client.reply.written, client.LossNow()};
+  write.StoreAt(&out[at + 1]);
+}
+
+/// Handles the outcome of a command whose reply begins at `start` of the output.
+void Iteration::Finish(Connection& connection, const Dispatcher::Outcome& outcome, size_t start) {
+  std::string& out = connection.output.Writer(replies_.pool());
+  connection.used_us += outcome.duration_us;
+  if (outcome.level != AckLevel::kMemory && out.size() > start &&
+      dispatcher_.shard().Reached(outcome.level) < outcome.depends_on)
+    connection.output.HoldFrom(start, outcome.level, outcome.depends_on);
+  if (dispatcher_.executor().acks().awaits_readers() && out.size() > start) [[unlikely]]
+    connection.output.HoldFrom(start, AckLevel::kReaders,
+                               dispatcher_.shard().replica_acks().session_change());
+  if (outcome.awaits_replicas) [[unlikely]]
+    acks_.Hold(connection, outcome.depends_on);
+
+  if (connection.queue != Queue::kRunning) return;  // the command has closed its own connection
+  if (connection.client.reply.is_cut) [[unlikely]]
+    return replies_.CloseForReply(connection, out.size() - start);
+  if (connection.client.options.becomes_replica) [[unlikely]] {
+    std::string received;
+    StreamPtr stream = connection.Release(received);
+    const uint64_t id = connection.client.id;
+    queues_.Close(connection);
+    adopt_(std::move(stream), received, id);
+    return;
+  }
+  if (connection.client.options.close_after_reply) [[unlikely]] {
+    replies_.CloseAfterReply(connection);
+    return;
+  }
+  if (out.size() <= ReplyWriter::kOutputUnchecked || replies_.CheckOutputLimit(connection)) return;
+  client_memory_.Count(connection);
+  // The flush decides whether it must wait.
+  if (out.size() >= ReplyWriter::kOutputEnough || connection.output.queued_bytes() > 0 ||
+      replies_.IsThrottled(connection)) {
+    connection.ParseAgain();
+    queues_.MoveTo(connection, Queue::kStalled);
+  }
+}
+
+void Iteration::EndMalformed(Connection& connection) {
+  if (connection.TakeDiscarded()) {
+    dispatcher_.RefuseDiscarded(connection.client, connection.output.Writer(replies_.pool()));
+    return replies_.NeedsFlush(connection);
+  }
+  Log(LogLevel::kVerbose, "{} from client {}", connection.parse_error(),
+      connection.client.origin.address);
+  if (connection.client.options.reply_mode == ReplyMode::kOn) {
+    std::string& out = connection.output.Writer(replies_.pool());
+    const size_t start = out.size();
+    out.append("-ERR ").append(connection.parse_error()).append("\r\n");
+    dispatcher_.meter().CountError(std::string_view(out).substr(start));
+  }
+  replies_.CloseAfterReply(connection);
+}
+
+void Iteration::AfterGroup() {
+  // Goes through the visits backwards, because connections that continue are moved to the front.
+  for (size_t i = visits_.size(); i-- > 0;) {
+    Connection& connection = *visits_[i].connection;
+    if (connection.queue == Queue::kBacklog) {  // interrupted before its last request
+      if (visits_[i].fresh) queues_.MoveTo(connection, Queue::kFresh, true);
+      continue;
+    }
+    if (connection.queue != Queue::kRunning) continue;
+    if (!visits_[i].more) {
+      queues_.MoveTo(connection, Queue::kIdle);
+      if (connection.peer_ended) replies_.CloseAfterReply(connection);
+    } else if (connection.used_us >= connection.share_us) {
+      queues_.MoveTo(connection, Queue::kExhausted);
+    } else if (visits_[i].fresh && connection.taken < kQuantum) {
+      queues_.MoveTo(connection, Queue::kFresh, true);
+    } else {
+      queues_.MoveTo(connection, Queue::kBacklog);
+    }
+  }
+}
+
+void Iteration::Readable(Connection& connection, size_t new_bytes) {
+  ++counters_.reads;
+  counters_.net_input_bytes += new_bytes;
+  if (!connection.touched) {
+    connection.touched = true;
+    touched_.push_back(&connection);
+  }
+  const size_t held_bytes = connection.input().size() + connection.client.multi.queue.arg_bytes();
+  if (held_bytes > settings_.query_buffer_bytes_max) [[unlikely]] {
+    Log(LogLevel::kWarning, "Closing client {} that reached max query buffer length: {} bytes",
+        connection.client.origin.address, held_bytes);
+    ++counters_.query_buffer_limit_disconnections;
+    queues_.Close(connection);
+  } else if (connection.peer_ended && connection.client.wait.pop_stage() != Wait::Pop::kNone)
+      [[unlikely]] {
+    blocked_.CloseGone(connection);
+  } else if (connection.client.origin.is_forwarded && connection.client.is_blocked()) [[unlikely]] {
+    waiters_.Wake(connection);  // see BlockedClients::Suspend
+  } else if (connection.queue == Queue::kIdle) {
+    connection.taken = 0;
+    queues_.MoveTo(connection, new_bytes < kDeepBytes ? Queue::kFresh : Queue::kBacklog);
+  } else if (connection.AwaitsReader()) [[unlikely]] {
+    client_memory_.Count(connection);
+    connection.SetReading(replies_.MayReadAhead(connection));
+    replies_.NeedsFlush(connection);
+  }
+  if (client_memory_.budget().limited()) evictor_.CheckRequests(connection);
+}
+
+// A client may send logouts and close without reading. A single server has executed them before its
+// first write fails, so requests that wait for other nodes are finished too.
+void Iteration::Lost(Connection& connection) {
+  const bool is_unfinished = connection.input().size() > 0 || connection.forwarded_bytes > 0;
+  if (forwarder_ == nullptr || !is_unfinished || connection.client.origin.is_forwarded ||
+      connection.queue == Queue::kStalled || connection.queue == Queue::kClosed)
+    return queues_.Close(connection);
+  connection.DropStream();
+  replies_.Drained(connection);
+}
+
+void Iteration::EmptyArena() {
+  for (Connection* const connection : touched_) {
+    connection->touched = false;
+    connection->LeaveArena();
+    client_memory_.Count(*connection);
+    if (connection->queue == Queue::kIdle && connection->input().size() > 0 &&
+        client_memory_.budget().limited())
+      evictor_.CheckRequests(*connection);
+  }
+  touched_.clear();
+}
+
+void Iteration::ReportMemory() {
+  if (dispatcher_.shard().budget().limited())
+    dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.counted_bytes());
+}
+
+void Iteration::SetOutsideBytes(size_t bytes) {
+  outside_bytes_ = bytes - std::min(bytes, client_memory_.counted_bytes());
+  dispatcher_.shard().SetOutsideBytes(outside_bytes_ + client_memory_.counted_bytes());
+}
+
+void Iteration::DestroyClosed() {
+  while (Connection* const connection = queues_.PopClosed()) {
+    if (connection->touched) std::erase(touched_, connection);
+    replies_.Forget(*connection);
+    waiters_.Forget(*connection);
+    blocked_.Remove(*connection);
+    acks_.AdoptTokens(*connection);
+    client_memory_.Forget(*connection);
+    evictor_.Forget(*connection);
+    dispatcher_.executor().Abandon(connection->client);
+    dispatcher_.executor().Leave(connection->client);
+    destroy_(*connection);
+  }
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,175 @@
+#include "redis_compat/dispatch/capacity.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "redis_compat/command/error_reply.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/command_gate.h"
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/dispatch/queue_probe.h"
+#include "store/op/log_space.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr int kRunsMax = 3;  // how often a handler runs again while memory is short
+
+/// Whether MULTI may queue a command while memory is full. As in Redis, most commands are refused,
+/// because the queue takes memory. A transaction that deletes or logs out is not.
+bool QueuesWhileFull(const MultiQueue& queue, const CommandSpec& spec) {
+  constexpr size_t kQueueBytesMax = size_t{4} << 20;
+  constexpr uint64_t kMayDelete = kWrite | kRunsScripts | kSessionKeys;
+  return ((spec.flags & kMayDelete) != 0 || queue.AnyHas(kMayDelete)) &&
+         queue.memory_bytes() < kQueueBytesMax;
+}
+
+Result<void> ReserveLog(Shard& shard, ClientState& client, uint64_t bytes) {
+  const LogSpace log_space = shard.durability().ReserveLogSpace(bytes);
+  if (log_space == LogSpace::kYes ||
+      (log_space == LogSpace::kLater && (client.origin.is_script || client.multi.in_exec)))
+    return {};
+  if (log_space == LogSpace::kLater)
+    return client.wait.Suspend(await::Capacity{.log_bytes = bytes});
+  return Fail(Code::kRefused, "{}", shard.durability().log_denial());
+}
+
+Result<void> FitQueueInLog(const CommandContext& ctx, Shard& shard) {
+  if (!shard.durability().has_journal()) return {};
+  uint64_t bytes = ctx.client.multi.queue.log_bytes();
+  if (ctx.client.multi.queue.AnyHas(kCopiesValues)) {
+    MemoryPlan plan(shard.keys());
+    bytes = std::max(bytes, ProbeQueue(ctx, &plan).log_bytes);
+  }
+  if (shard.HasLogSpace(bytes) || !CommandGate::AnyQueued(ctx.client, Writes)) return {};
+  return ReserveLog(shard, ctx.client, bytes);
+}
+
+Result<void> FitQueueInMemory(const CommandContext& ctx, Shard& shard) {
+  ClientState& client = ctx.client;
+  if (!shard.budget().limited() || !client.multi.queue.AnyHas(kDenyOom | kMayGrow)) return {};
+  // Far from the limit, a rough bound is enough.
+  if (!client.multi.queue.AnyHas(kCopiesValues) &&
+      shard.budget().Fits(ProbeQueue(ctx, nullptr).reach))
+    return {};
+  const size_t credit =
+      std::min(client.multi.queue.memory_bytes(), client.usage.queue_counted_bytes);
+  size_t reserved = 0;
+  for (int runs = 0;; ++runs) {
+    MemoryPlan plan(shard.keys());
+    const QueueProbe probe = ProbeQueue(ctx, &plan);
+    // The record of the transaction doubles as it grows.
+    TRY_VOID(
+        ctx.executor.buffers().TakeScratch(plan.bytes() + (kBatchCopies + 2) * probe.log_bytes));
+    const Shard::Reservation need = shard.Reserve(plan.bytes(), probe.positions, credit, reserved);
+    if (need == Shard::Reservation::kYes) return {};
+    if (need == Shard::Reservation::kLater)
+      return ctx.Suspend(await::Capacity{.memory_bytes = reserved});
+    if (need != Shard::Reservation::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
+  }
+}
+
+}  // namespace
+
+bool RefusesMemory(Shard& shard, const ServerControl& server, const ClientState& client,
+                   const CommandSpec& spec) {
+  if (client.route.queues_for_primary || client.is_blocked()) return false;
+  const bool grows = (spec.flags & kDenyOom) != 0 ||
+                     ((spec.flags & kRunsQueue) != 0 && client.multi.queue.AnyHas(kDenyOom)) ||
+                     (client.multi.is_open && (spec.flags & kEndsQueue) == 0 &&
+                      !QueuesWhileFull(client.multi.queue, spec));
+  return grows && server.clients.paused() == PauseMode::kOff && !shard.FreeMemory();
+}
+
+bool MustKeepWaiting(Shard& shard, const ServerControl& server, const await::Capacity& awaited) {
+  if (server.clients.paused() != PauseMode::kOff) return false;
+  if (awaited.log_bytes != 0)
+    return shard.durability().ReserveLogSpace(awaited.log_bytes) == LogSpace::kLater;
+  return shard.budget().limited() && shard.ContinueEvictingFor(awaited.memory_bytes);
+}
+
+Result<void> RunHandlerAgain(CommandContext& ctx, Args args, Reply& reply, size_t start) {
+  const LookupCounters counted = ctx.lookups;
+  ctx.batch.Clear();
+  if (ctx.events != nullptr) ctx.events->Clear();
+  reply.out().resize(start);
+  TRY_VOID(ctx.command.spec->handler(ctx, args, reply));
+  ctx.lookups = counted;
+  return {};
+}
+
+namespace {
+
+Result<void> TakeHardCapacity(const CommandContext& ctx, Args args) {
+  const CommandSpec& spec = *ctx.command.spec;
+  if (!MayGrow(spec) || (ctx.client.multi.in_exec && !ctx.client.origin.is_script)) return {};
+  BufferBudget& budget = ctx.executor.buffers();
+  // An explicit maxmemory decides about small writes, because eviction may free memory for them.
+  const bool is_bounded = ctx.shard.evictor().options().enabled && !ctx.client.origin.is_script;
+  if (!is_bounded && (spec.flags & kDenyOom) != 0 && budget.HardCapacity() == 0)
+    return Fail(Code::kNoMemory, "");
+  if (ctx.batch.reach() <= BufferBudget::kSmallBytes) return {};
+  size_t bytes = MemoryFor(ctx.keys, ctx.batch);
+  // A string that grows may be copied.
+  if (bytes > 0 && ctx.batch.reach() > ctx.batch.bytes().size() && spec.keys.first == 1)
+    if (const Entry* const entry = ctx.FindNoEffects(ctx.Ref(args[1])))
+      bytes += entry->stored().size();
+  const size_t logged = ctx.batch.bytes().size();
+  budget.Debit(ctx.batch.bytes().capacity());
+  bytes = std::max(bytes, logged) + (kBatchCopies - 1) * logged;
+  return budget.TakeScratch(bytes + bytes / 4);  // the allocator rounds up
+}
+
+}  // namespace
+
+// Flushed data is freed in the background, after any snapshot that still reads it.
+Result<void> CheckHardLimit(const CommandContext& ctx, Args args) {
+  constexpr TimeMs kPollMs = 10;
+  constexpr TimeMs kWaitMaxMs = 4000;
+  if (TakeHardCapacity(ctx, args)) return {};
+  ctx.executor.buffers().Measure();
+  Result<void> fits = TakeHardCapacity(ctx, args);
+  if (fits || ctx.client.multi.in_exec || ctx.keys.Detached() == 0) return fits;
+  auto& progress = ctx.client.wait.progress;
+  if (std::holds_alternative<std::monostate>(progress))
+    progress = Wait::Freeing{ctx.shard.steady() + kWaitMaxMs};
+  const auto* const freeing = std::get_if<Wait::Freeing>(&progress);
+  if (freeing != nullptr && ctx.shard.steady() < freeing->gives_up_ms)
+    return ctx.RetryAfter(kPollMs);
+  return fits;
+}
+
+Result<void> EnsureMemory(Shard& shard, CommandContext& ctx, Args args, Reply& reply,
+                          size_t start) {
+  size_t reserved = 0;
+  for (int runs = 0; !ctx.batch.empty() && !shard.budget().Fits(ctx.batch.reach()); ++runs) {
+    const Shard::Reservation need =
+        shard.Reserve(ctx.batch, ctx.client.usage.input_memory_bytes, reserved);
+    if (need == Shard::Reservation::kYes) return {};
+    if (need == Shard::Reservation::kLater)
+      return ctx.Suspend(await::Capacity{.memory_bytes = reserved});
+    if (need != Shard::Reservation::kAgain || runs == kRunsMax) return Fail(Code::kNoMemory, "");
+    TRY_VOID(RunHandlerAgain(ctx, args, reply, start));
+  }
+  return {};
+}
+
+Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx) {
+  if ((ctx.command.spec->flags & kWrite) == 0) return {};
+  // What a sparse HyperLogLog logs grows with each addition before it, which no probe can see.
+  if (ctx.client.multi.in_exec && !ctx.client.origin.is_script &&
+      ctx.command.spec->group != "hyperloglog")
+    return Fail(Code::kRefused, "{}", shard.durability().log_denial());
+  return ReserveLog(shard, ctx.client, ctx.batch.bytes().size());
+}
+
+Result<void> EnsureQueueFits(Shard& shard, const CommandContext& ctx) {
+  // The log comes first, because evicted entries are lost even if the log is full.
+  Result<void> fits = FitQueueInLog(ctx, shard);
+  if (fits) fits = FitQueueInMemory(ctx, shard);
+  if (fits || IsSuspended(fits)) return fits;
+  ctx.executor.Forget(ctx.client);
+  return Fail(Code::kExecAbort, "Transaction discarded because of: {}", ErrorLine(fits.error()));
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,49 @@
+#pragma once
+
+#include <cstddef>
+
+#include "redis_compat/command/context.h"
+
+namespace cloakroom {
+
+// Checks that there is enough memory and log space for a command. If not, the command is either
+// refused, or suspended for await::Capacity without side effects and rerun in a later iteration.
+
+/// Whether to refuse a command because memory is over its limit and nothing can be evicted. This
+/// applies to commands that may grow. Inside MULTI it applies to others too, because the queue
+/// takes memory, but not to deletes and logouts.
+[[nodiscard]] bool RefusesMemory(Shard& shard, const ServerControl& server,
+                                 const ClientState& client, const CommandSpec& spec);
+
+/// Whether a command that is suspended for await::Capacity must wait another iteration.
+[[nodiscard]] bool MustKeepWaiting(Shard& shard, const ServerControl& server,
+                                   const await::Capacity& awaited);
+
+/// Drops the batch, the events and the reply that begins at `start`, and reruns the handler.
+[[nodiscard]] Result<void> RunHandlerAgain(CommandContext& ctx, Args args, Reply& reply,
+                                           size_t start);
+
+/// A committed batch exists in three places: the data, the backlog and the log buffer.
+inline constexpr size_t kBatchCopies = 3;
+
+/// Checks that the process can allocate what the commit of the batch needs. Unlike maxmemory, this
+/// counts fragmentation and temporary copies, and also stops a script that has already written.
+[[nodiscard]] Result<void> CheckHardLimit(const CommandContext& ctx, Args args);
+
+/// Frees memory for the batch, evicting if needed. Reruns the handler if an entry that it may have
+/// read was evicted. Not for commands inside EXEC, whose memory was reserved in advance.
+///   start  where the command's reply begins
+[[nodiscard]] Result<void> EnsureMemory(Shard& shard, CommandContext& ctx, Args args, Reply& reply,
+                                        size_t start);
+
+/// Reserves log space for the batch. The client waits while the log is extended, because a record
+/// without space would delay all later replies. EXEC reserves in advance, so a queued command that
+/// needs more is refused; a script or HyperLogLog command only if the disk is known to be full.
+/// Reads are exempt: they log little, and nothing while writes are refused.
+[[nodiscard]] Result<void> EnsureLogSpace(Shard& shard, const CommandContext& ctx);
+
+/// Reserves memory and log space for the client's whole queue, before EXEC runs any of it.
+///   errors  kExecAbort  the queue cannot fit, and was dropped
+[[nodiscard]] Result<void> EnsureQueueFits(Shard& shard, const CommandContext& ctx);
+
+}  // namespace cloakroom

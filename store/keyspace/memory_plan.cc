@@ -1,0 +1,310 @@
+#include "store/keyspace/memory_plan.h"
+
+#include <algorithm>
+#include <bit>
+#include <utility>
+#include <vector>
+
+#include "store/base/check.h"
+#include "store/collections/compact.h"
+#include "store/collections/element_table.h"
+#include "store/collections/hash_value.h"
+#include "store/collections/value_types.h"
+#include "store/keyspace/key_positions.h"
+#include "store/op/op_databases.h"
+#include "store/op/session_op.h"
+#include "store/sessions/session_space.h"
+#include "store/sessions/value/session_draft.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kStep = 16;          // blocks come in steps of this, and so do malloc's small ones
+constexpr size_t kIndexBytes = 16;    // an entry's place in a segment that has just split
+constexpr size_t kBytesPerTimer = 8;  // in the expiry wheel
+constexpr size_t kTableBytes = 4096;  // an empty collection
+constexpr size_t kSessionBytes = 256;  // a session without fields, with its user's index
+constexpr size_t kMergeBytes = 64;
+constexpr size_t kLogoutBytes = 256;  // what a logout may add at the limit, such as a flash message
+
+/// How much malloc allocates for `bytes`. It has four sizes between a power of two and the next.
+size_t Allocated(size_t bytes) {
+  const size_t step = std::max(kStep, std::bit_ceil(bytes) / 8);
+  return (bytes + step - 1) / step * step;
+}
+
+/// The most that `entry` takes: its block, its place in the index and what it points to.
+size_t Held(const Entry& entry) {
+  const size_t bytes = entry.BlockBytes() + kIndexBytes;
+  if (entry.encoding() != Encoding::kTable) return bytes;
+  return bytes + Collection::kObjectBytes + CollectionOf(entry)->memory().InUse();
+}
+
+/// a - b, or 0 if `b` is larger.
+size_t SubtractSaturated(size_t a, size_t b) { return a - std::min(a, b); }
+
+size_t EntryMemory(size_t key_bytes, size_t value_bytes) {
+  return Allocated(Entry::BlockBytes(key_bytes, value_bytes)) + kIndexBytes;
+}
+
+/// Whether a logout's merge is small enough to be exempt from the memory limit. That happens
+/// once per login, and a full shard accepts no logins.
+bool FitsLogout(const SessionSpace& sessions, const SessionMergeOp& merge) {
+  const Entry& entry = *sessions.At(merge.key);
+  const SessionView session = sessions.View(entry);
+  const uint64_t bytes_max = sessions.BytesOf(entry) + kLogoutBytes;
+  SessionDraft draft;
+  draft.Load(session, *sessions.NamespaceOf(session).names);
+  draft.SetItems(merge);
+  return !session.anonymous() && draft.CountedBytes() <= bytes_max;
+}
+
+size_t MemoryForSession(const SessionSpace& sessions, const Op& op, bool follows_logout) {
+  std::vector<std::string_view> strings;
+  const size_t whole = Allocated(op.payload.size() + kSessionBytes);
+  if (SessionPutOp put; op.kind == kOpSessionPut) {
+    CHECK(Decode(op, put, strings));
+    const Entry* const old = sessions.FindLive(put.key, put.seen);
+    const bool only_times =
+        old != nullptr && !put.has_meta && !put.has_fields && sessions.View(*old).user == put.user;
+    return only_times ? 0 : whole + sessions.SavedBytes(put.key);
+  }
+  if (op.kind == kOpSessionRotate)
+    return whole + sessions.SavedBytes(SessionKey::FromBytes(op.key));
+  if (op.kind == kOpSessionPolicy) return whole;
+  // Ends, marks, slides and deletions of fields free as much as they take.
+  if (op.kind != kOpSessionMerge) return 0;
+  SessionMergeOp merge;
+  CHECK(Decode(op, merge, strings));
+  if (merge.meta.empty() && merge.fields.empty()) return 0;
+  if (follows_logout && FitsLogout(sessions, merge)) return 0;
+  return op.payload.size() + kMergeBytes + sessions.SavedBytes(merge.key);
+}
+
+}  // namespace
+
+uint64_t MemoryPlan::IdOf(uint32_t db, const KeyRef& key) {
+  return key.position.hash + db * 0x9E3779B97F4A7C15;
+}
+
+MemoryPlan::Planned MemoryPlan::Now(const Entry* entry) const {
+  if (entry == nullptr) return {};
+  const bool is_table = entry->encoding() == Encoding::kTable;
+  const size_t held = Held(*entry);
+  size_t members = 0;
+  if (entry->type() != ValueType::kString && !is_table)
+    members = TypeOf(entry->type()).Size(keys_.Plain(*entry), kBeforeAllDeadlines);
+  return {.value = entry->value_size(),
+          .saved = entry->plain_size() - entry->value_size(),
+          .holds = held,
+          .reserved = held,
+          .members = members,
+          .is_table = is_table,
+          .armed = entry->deadline() != kNoDeadline,
+          .timed = HasFieldDeadlines(*entry, kBeforeAllDeadlines)};
+}
+
+const MemoryPlan::Planned* MemoryPlan::Find(uint32_t db, const KeyRef& key) const {
+  const uint64_t id = IdOf(db, key);
+  if (first_id_ == id) return &first_;
+  const auto at = others_.find(id);
+  return at == others_.end() ? nullptr : &at->second;
+}
+
+/// The plan for `key`, whose present entry is `entry`.
+MemoryPlan::Planned& MemoryPlan::Of(uint32_t db, const KeyRef& key, const Entry* entry) {
+  const uint64_t id = IdOf(db, key);
+  if (first_id_ == id) return first_;
+  if (!first_id_) {
+    first_id_ = id;
+    return first_ = Now(entry);
+  }
+  const auto [at, is_new] = others_.try_emplace(id);
+  if (is_new) at->second = Now(entry);
+  return at->second;
+}
+
+MemoryPlan::Planned& MemoryPlan::Of(uint32_t db, const KeyRef& key) {
+  return Of(db, key, keys_.FindStored(db, key));
+}
+
+void MemoryPlan::Claim(Planned& at, size_t holds, size_t claimed) {
+  at.holds = holds;
+  if (holds <= at.reserved) return;  // the block can stay where it is
+  bytes_ += SubtractSaturated(claimed, at.reserved);
+  at.reserved = std::max(claimed, at.reserved);
+}
+
+void MemoryPlan::Expand(Planned& at) {
+  if (at.saved == 0) return;
+  const size_t saved = std::exchange(at.saved, 0);
+  at.value += saved;
+  Claim(at, at.holds + saved, Allocated(at.holds + saved) + kIndexBytes);
+}
+
+void MemoryPlan::Arm(Planned& at) {
+  if (!std::exchange(at.armed, true)) bytes_ += kBytesPerTimer;
+}
+
+void MemoryPlan::ArmFields(Planned& at, const KeyRef& key) {
+  if (!std::exchange(at.timed, true)) bytes_ += EntryMemory(key.bytes.size(), 0) + kBytesPerTimer;
+}
+
+void MemoryPlan::AddFieldDeadlines(const Op& op, const KeyRef& key) {
+  Planned& at = Of(op.db, key);
+  if (at.holds == 0) return;
+  Expand(at);
+  const size_t holds =
+      at.is_table ? at.holds + op.count * ElementTable::kDeadlineBytes
+                  : Allocated(at.holds + at.members + op.count * kVarintBytesMax) + kIndexBytes;
+  ArmFields(at, key);
+  Claim(at, holds, holds);
+}
+
+void MemoryPlan::AddString(const Op& op, const KeyRef& key) {
+  Planned& at = Of(op.db, key);
+  at.value += std::exchange(at.saved, 0);
+  size_t size = op.payload.size();
+  // Deleting fields of a user rewrites the row, and releases unique values through the outbox.
+  if (op.db == kUserOutboxDb || (op.db == kUsersDb && size < at.value)) return;
+  if (op.kind == OpKind::kAppendString)
+    size += std::max<size_t>(op.offset, at.value);
+  else if (op.kind == OpKind::kWriteString)
+    size = std::max<size_t>(op.offset + size, at.value);
+  else if (op.deadline != kNoDeadline)
+    Arm(at);
+  at.value = size;
+  at.members = 0;
+  at.is_table = false;
+  Claim(at, Entry::BlockBytes(key.bytes.size(), size) + kIndexBytes,
+        EntryMemory(key.bytes.size(), size));
+}
+
+void MemoryPlan::AddMove(const Op& op, const KeyRef& key, const KeyRef& key2) {
+  Planned& from = Of(op.db, key);
+  Planned& to = Of(op.db2, key2);
+  if (from.holds == 0 || &from == &to) return;
+  if (op.kind == OpKind::kRename) to.reserved += std::exchange(from.reserved, 0);
+  const size_t pointed_to =
+      SubtractSaturated(from.holds, Entry::BlockBytes(key.bytes.size(), from.value) + kIndexBytes);
+  to.value = from.value;
+  to.saved = from.saved;
+  to.members = from.members;
+  to.is_table = from.is_table;
+  if (from.armed) Arm(to);
+  if (from.timed) ArmFields(to, key2);
+  Claim(to, Entry::BlockBytes(key2.bytes.size(), to.value) + kIndexBytes + pointed_to,
+        EntryMemory(key2.bytes.size(), to.value) + pointed_to);
+  if (op.kind == OpKind::kRename) from = {};
+}
+
+/// How much more `at` will hold with the elements of `op`.
+///   entry  the present entry of `key` if it is such a collection, else nullptr
+size_t MemoryPlan::MemoryForElements(const Op& op, const KeyRef& key, ValueType type,
+                                     const Entry* entry, Planned& at) const {
+  const size_t bytes = op.payload.size();
+  const size_t old =
+      SubtractSaturated(at.holds, Entry::BlockBytes(key.bytes.size(), 0) + kIndexBytes);
+  const CollectionType::Planned before{
+      .elements = at.members,
+      .bytes = old,
+      .is_unchanged = entry != nullptr && at.holds == Held(*entry)};
+  const CollectionType::MemoryNeed need =
+      TypeOf(type).MemoryFor(op, entry, before, keys_.compact_limits());
+  const size_t as_table = bytes + op.count * need.element_bytes;
+  if (at.is_table) return SubtractSaturated(as_table, need.known_bytes);
+  at.members += op.count;
+  if (need.may_outgrow) {
+    at.is_table = true;
+    return kTableBytes + EntryMemory(key.bytes.size(), sizeof(void*)) + kBytesPerTimer + 8 * old +
+           as_table + before.elements * need.element_bytes;
+  }
+  if (need.known_bytes >= bytes) return 0;
+  size_t wide = old + need.widened_bytes;
+  if (at.timed) wide += op.count;  // each field says whether it has a deadline
+  return SubtractSaturated(EntryMemory(key.bytes.size(), wide + bytes - need.known_bytes),
+                           at.holds);
+}
+
+void MemoryPlan::AddElements(const Op& op, const KeyRef& key, ValueType type) {
+  const Entry* entry = keys_.FindStored(op.db, key);
+  Planned& at = Of(op.db, key, entry);
+  if (entry != nullptr && entry->type() != type) {
+    // The entry is dead, or an earlier op deletes it.
+    if (at.holds == Held(*entry)) at = {.reserved = at.reserved};
+    entry = nullptr;
+  }
+  if (at.holds == 0) entry = nullptr;  // an earlier op renames it
+  Expand(at);
+  if (entry != nullptr) entry = &keys_.Plain(*entry);
+  const size_t holds = at.holds + MemoryForElements(op, key, type, entry, at);
+  Claim(at, holds, holds);
+}
+
+/// Plans the present entry of `key` instead of none. What is stored after a deletion is mostly what
+/// was there before it.
+void MemoryPlan::AddDelete(const Op& op, const KeyRef& key) {
+  const Entry* const entry = keys_.FindStored(op.db, key);
+  Planned& at = Of(op.db, key, entry);
+  const size_t reserved = at.reserved;
+  at = Now(entry);
+  at.reserved = reserved;
+}
+
+size_t MemoryPlan::Unite(uint32_t db, const KeyRef& target, std::span<const KeyRef> sources) {
+  size_t holds = EntryMemory(target.bytes.size(), sizeof(void*));
+  size_t members = 0;
+  for (const KeyRef& source : sources) {
+    const Planned* const planned = Find(db, source);
+    const Planned at = planned != nullptr ? *planned : Now(keys_.FindStored(db, source));
+    holds += at.holds;
+    if (!at.is_table) members += at.members;
+  }
+  Planned& at = Of(db, target);
+  at.value = sizeof(void*);
+  at.saved = 0;
+  at.members = members;
+  at.is_table = members > kCompactMembersMax || holds > kCompactBytesMax;
+  if (at.is_table) holds += kTableBytes + members * ElementTable::kElementBytes;
+  Claim(at, holds, holds);
+  return holds;
+}
+
+void MemoryPlan::Add(std::string_view ops, std::span<const Position> positions) {
+  using Effect = CollectionOp::Effect;
+  KeyPositions known(keys_.hash_seed(), positions);
+  OpReader reader(ops);
+  bool follows_logout = false;
+  for (Op op; reader.Next(op);) {
+    const std::optional<CollectionOp> edit = CollectionOpOf(op.kind);
+    if (op.ForSessions()) {
+      known.Skip();
+      bytes_ += MemoryForSession(keys_.sessions(), op, follows_logout);
+      follows_logout = op.kind == kOpSessionLogout;
+    } else if (op.kind == OpKind::kRename || op.kind == OpKind::kCopy) {
+      const KeyRef key = known.Of(op.key);
+      AddMove(op, key, known.Of(op.key2));
+    } else if (op.kind == OpKind::kDelete) {
+      AddDelete(op, known.Of(op.key));
+    } else if (edit && edit->effect == Effect::kPut) {
+      AddElements(op, known.Of(op.key), edit->type);
+    } else if (edit && edit->effect == Effect::kFieldDeadlines) {
+      AddFieldDeadlines(op, known.Of(op.key));
+    } else if (op.kind == OpKind::kPutString || op.kind == OpKind::kPutText ||
+               op.kind == OpKind::kAppendString || op.kind == OpKind::kWriteString) {
+      AddString(op, known.Of(op.key));
+    } else if (op.kind != OpKind::kFlushDb && op.kind != OpKind::kFlushAll &&
+               op.kind != OpKind::kSwapDb && op.kind != OpKind::kSetOrigin) {
+      (void)Of(op.db, known.Of(op.key));  // removals need no memory
+    }
+  }
+  CHECK(reader.ok());
+}
+
+size_t MemoryFor(const Keyspace& keys, const WriteBatch& batch) {
+  MemoryPlan plan(keys);
+  plan.Add(batch.bytes(), batch.positions());
+  return plan.bytes();
+}
+
+}  // namespace cloakroom

@@ -1,0 +1,273 @@
+#include "store/operations/sessions/remote_login.h"
+
+#include <algorithm>
+#include <set>
+#include <vector>
+
+#include "store/base/coding.h"
+#include "store/base/inject_bug.h"
+#include "store/operations/sessions/logout_quota.h"
+#include "store/operations/sessions/policy.h"
+#include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/session_rules.h"
+
+namespace cloakroom {
+namespace {
+
+using Form = SessionPlaceOp::Form;
+
+constexpr TimeMs kRefusedMs = 10 * kMinuteMs;  // messages between shards are never so late
+
+constexpr TimeMs kRevokingMs = 10 * kSecondMs;  // a command has reached all shards by then
+
+SessionKey ReceiptOf(SessionKey ticket) {
+  ticket.bytes.back() = static_cast<char>(~ticket.bytes.back());
+  return ticket;
+}
+
+/// The token that the session has had before its present one.
+std::optional<SessionKey> LastRotated(const SessionView& session) {
+  const size_t count = session.rotated_count();
+  return count == 0 ? std::nullopt : std::optional(session.rotated_key(count - 1));
+}
+
+/// Checks that a session may arrive under a chosen token.
+Result<void> CheckChosen(const SessionSpace& space, const SessionPlaceOp& described,
+                         const ArrivalRequest& request, TimeMs now) {
+  TRY_VOID(CheckUnused(space, *request.to, now));
+  // A revocation that has been here already would miss the session in both shards.
+  if (!request.knows_revocation && WasJustRevoked(space, described, now))
+    return Fail(Code::kVerbatim, "TRYAGAIN Sessions are being revoked");
+  const Namespace* const ns = space.FindNamespace(described.ns);
+  if (ns != nullptr && space.users().FindHandle(*ns, described.user, described.handle, now))
+    return Fail(Code::kVerbatim, "TRYAGAIN The id's slot has migrated to the shard of the session");
+  return {};
+}
+
+/// Whether `changes` change a field or the meta of `session`.
+bool ChangesItems(const SetSessionRequest& changes, const SessionPlaceOp& session) {
+  const std::set<std::string_view> deleted(changes.deleted.begin(), changes.deleted.end());
+  return !changes.meta.empty() || !changes.fields.empty() ||
+         std::ranges::any_of(session.fields, [&](const PlacedField& field) {
+           return !field.deleted && deleted.contains(field.name);
+         });
+}
+
+}  // namespace
+
+SessionKey InSlot(SessionKey key, uint16_t slot) {
+  StoreInt(key.bytes.data(), slot);
+  return key;
+}
+
+bool IsOutgoing(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
+  if (found.entry == nullptr) return false;
+  const std::optional<SessionKey> last = LastRotated(found.view);
+  if (!last) return false;
+  const SessionNonce nonce = space.Find(*last, now).nonce;
+  return nonce.chosen() ? nonce.leaves() : nonce.slot() != found.key.slot();
+}
+
+OutgoingSession OutgoingOf(const SessionSpace& space, const SessionSpace::Found& found,
+                           TimeMs now) {
+  const SessionKey before = *LastRotated(found.view);
+  return {.before = before,
+          .parked = found.key,
+          .next = InSlot(found.key, space.Find(before, now).nonce.slot())};
+}
+
+Result<OutgoingSession> BeginOutgoing(const SessionSpace& space, const PresentedToken& token,
+                                      const RotateRequest& request, TimeMs now, Random& random,
+                                      std::string& new_token, WriteBatch& batch) {
+  TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  const SessionView& view = opened.found.view;
+  if (!view.anonymous() && !request.to)
+    return Fail(Code::kUserMismatch, "the session belongs to another user");
+  TRY_VOID(CheckRotation(opened.found, request));
+  TRY_VOID(MergeOf(space, opened.found, request.changes));
+  const Namespace& ns = space.NamespaceOf(view);
+  const SessionPolicy& policy = space.PolicyOf(&ns);
+  if (policy.quota.any()) {
+    // The old tokens stay here. If the login is refused, the new one stays in the other shard.
+    const bool stays_anonymous = view.anonymous() && !request.user;
+    TRY_VOID(FitTombstones(space, ns, stays_anonymous, now, batch));
+    ns.quota_state.TombstonesOf(stays_anonymous)
+        .Add(1 + view.rotated_count(), now + std::max(view.idle_ms, kRefusedMs), now);
+  }
+  const std::string_view user = request.user.value_or("");
+  SessionRotateOp op;
+  op.key = opened.found.key;
+  if (request.to) {
+    op.nonce = SessionNonce::Chosen(request.to->key, EndsMs(request.IsLogin(), policy), true);
+    new_token = request.to->text;
+  } else {
+    op.nonce = IssueNonce(SlotOf(user), random);
+    new_token = LoginToken(request.login_key, token.text, op.nonce, user);
+  }
+  const SessionKey next = KeyOfToken(request.to ? IssueToken(op.nonce.slot(), random) : new_token);
+  op.disarms = RevokesOldTokens(space, view, request, now);
+  op.user = view.user;
+  op.next = InSlot(next, op.key.slot());
+  op.grace_until = now;
+  op.tombstone_ms = policy.tombstone_ms;
+  op.seen = view.seen;
+  op.auth_at = view.auth_at;
+  op.abs_start = view.abs_start;
+  op.idle_ms = view.idle_ms;
+  op.abs_ms = view.abs_ms;
+  op.version = view.version;
+  Add(batch, op);
+  return OutgoingSession{.before = op.key, .parked = op.next, .next = next};
+}
+
+bool DescribeOutgoing(const SessionSpace& space, const OutgoingSession& outgoing, TimeMs now,
+                      SessionSpace::Placed& out) {
+  // Its old tokens stay here, so no slot goes along.
+  const bool said = space.PlaceOf(outgoing.parked, now, SlotSet(), out);
+  if (!said || out.op.form != Form::kSession) return false;
+  out.op.key = outgoing.next;
+  return true;
+}
+
+void EndOutgoing(const SessionSpace& space, const OutgoingSession& outgoing, TimeMs now,
+                 WriteBatch& batch) {
+  SessionSpace::Placed session;
+  const bool said = space.PlaceOf(outgoing.parked, now, ~SlotSet(), session);
+  if (!said || session.op.form != Form::kSession) return;
+  const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(session.op.ns));
+  // This shard never learns when the session ends. To detect theft, it assumes the latest time.
+  const TimeMs life_ms = policy.on_reuse == OnReuse::kRevoke
+                             ? std::max(session.op.abs_ms, policy.abs_ms)
+                             : session.op.idle_ms;
+  for (const PlacedToken& token : session.op.tokens) {
+    SessionPlaceOp op;
+    op.key = token.key;
+    op.form = Form::kRotated;
+    op.until = now + std::max(life_ms + policy.tombstone_ms, token.nonce.ends_ms());
+    op.rotated = token;
+    op.rotated.key = outgoing.next;
+    Add(batch, op);
+  }
+  Add(batch, SessionPlaceOp{.key = outgoing.parked});
+}
+
+void UndoOutgoing(const SessionSpace& space, const OutgoingSession& outgoing, TimeMs now,
+                  WriteBatch& batch) {
+  SessionSpace::Placed session;
+  const bool said = space.PlaceOf(outgoing.parked, now, ~SlotSet(), session);
+  if (!said || session.op.form != Form::kSession) return;
+  std::erase_if(session.parts.tokens,
+                [&](const PlacedToken& token) { return token.key == outgoing.before; });
+  session.op.tokens = session.parts.tokens;
+  session.op.key = outgoing.before;
+  Add(batch, SessionPlaceOp{.key = outgoing.parked});
+  Add(batch, session.op);
+}
+
+AckLevel CrossShardLevel(const SessionSpace& space, std::string_view ns, bool moves_user) {
+  const bool syncs = moves_user || space.PolicyOf(space.FindNamespace(ns)).ack == PolicyAck::kDisk;
+  return syncs ? AckLevel::kSafe : AckLevel::kReplicas;
+}
+
+bool WasJustRevoked(const SessionSpace& space, const SessionPlaceOp& session, TimeMs now) {
+  const Namespace* const ns = space.FindNamespace(session.ns);
+  if (ns == nullptr) return false;
+  const TimeMs at = std::max(LastRevocation(space, *ns, session.user, now),
+                             space.users().RevokedAt(*ns, kEveryUser, now));
+  return at >= std::max(session.abs_start, now - kRevokingMs);
+}
+
+Result<IssuedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp& described,
+                                 const ArrivalRequest& request, TimeMs now, WriteBatch& batch) {
+  IssuedSession issued;
+  issued.handle = described.handle;
+  const SessionSpace::Found found = space.Find(described.key, now);
+  if (found.entry != nullptr && !InjectBug(Bug::kInsertsSuccessorTwice)) {
+    issued.version = found.view.version;
+    issued.deadline = found.view.deadline();
+    issued.abs = found.view.abs();
+    return issued;
+  }
+  if (HasReceipt(space, described.key, now)) return NoSession();
+  const Namespace* const ns = space.FindNamespace(described.ns);
+  const SessionPolicy& policy = space.PolicyOf(ns);
+  PlacedToken ticket{.key = described.key, .nonce = {}, .grace_until = 0, .rotated_at = now};
+  SessionPlaceOp op = described;
+  if (request.to) {
+    TRY_VOID(CheckChosen(space, described, request, now));
+    ticket.nonce = SessionNonce::Chosen(*request.to, EndsMs(request.is_login, policy));
+    op.key = *request.to;
+    op.tokens = {&ticket, 1};
+  }
+  const bool gets_user = op.user.empty() && !request.user.empty();
+  if (gets_user) {
+    op.user = request.user;
+    op.idle_ms = policy.idle_ms;
+    op.abs_ms = policy.abs_ms;
+    op.logged_out = 0;
+  }
+  if (request.is_login) {
+    TRY(op.auth_at, CheckAuthAt(space, ns, op.user, request.auth_at, now, now));
+    op.abs_start = now;
+  }
+  if (gets_user || request.cap) {
+    TRY(issued.evicted, EnforceLimit(space, ns, op.user, request.cap, nullptr, now, batch));
+  }
+  const SetSessionRequest& changes = request.changes;
+  const bool merges = ChangesItems(changes, op);
+  if (gets_user || merges) ++op.version;
+  const SessionMergeOp merge = {op.key, op.version, changes.deleted, changes.meta, changes.fields};
+  if (policy.quota.any())
+    TRY_VOID(
+        FitQuota(space, {ns, nullptr, issued.evicted, merges ? &merge : nullptr}, op, now, batch));
+  // Checked last, so that a retry whose first answer was lost learns why it was refused.
+  if (found.state == SessionSpace::TokenState::kEnded)
+    return Fail(Code::kVerbatim, "TRYAGAIN The other shard has not accepted the session");
+  op.seen = now;
+  SetLifetimes(changes, policy, now, op);
+  op.by_put = request.to.has_value();
+  issued.version = op.version;
+  issued.abs = op.abs_start + op.abs_ms;
+  issued.deadline = std::min(now + op.idle_ms, issued.abs);
+  Add(batch, op);
+  if (merges) Add(batch, merge);
+  if (request.to) {
+    // The other shard could revive a user's session for as long as its parked copy lives.
+    const TimeMs parked_ms = described.user.empty() ? 0 : described.idle_ms;
+    Add(batch, SessionPlaceOp{.key = ReceiptOf(described.key),
+                              .form = Form::kEnded,
+                              .until = now + parked_ms + kRefusedMs});
+  }
+  return issued;
+}
+
+bool HasReceipt(const SessionSpace& space, const SessionKey& ticket, TimeMs now) {
+  return space.Find(ReceiptOf(ticket), now).state == SessionSpace::TokenState::kEnded;
+}
+
+bool IsArrivalFinal(const SessionSpace& space, const SessionKey& ticket, TimeMs served_since,
+                    TimeMs now) {
+  const SessionSpace::Found found = space.Find(ticket, now);
+  return HasReceipt(space, ticket, now) &&
+         (found.entry == nullptr || !found.nonce.Names(found.key) || found.view.logged_out != 0 ||
+          std::max(served_since + 1, SessionTable::LastUse(*found.entry, found.view, now)) >
+              space.RotatedTokenAt(ticket, now)->rotated_at);
+}
+
+void RefuseArrival(const SessionSpace& space, const SessionKey& next, TimeMs now,
+                   WriteBatch& batch) {
+  const SessionSpace::Found found = space.Find(next, now);
+  if (found.entry != nullptr && found.nonce.chosen()) {
+    // Only the ticket is refused from now on. The chosen token may be tried again.
+    Add(batch, SessionPlaceOp{.key = found.key, .until = now + kRefusedMs});
+    Add(batch, SessionPlaceOp{.key = ReceiptOf(next)});
+  } else if (found.state == SessionSpace::TokenState::kLive && !found.old_token) {
+    const TimeMs tombstone_ms = space.PolicyOf(&space.NamespaceOf(found.view)).tombstone_ms;
+    Add(batch,
+        SessionEndOp{next, SessionEnd::kDestroyed, now + std::max(tombstone_ms, kRefusedMs)});
+  } else if (found.state == SessionSpace::TokenState::kUnknown) {
+    Add(batch, SessionPlaceOp{.key = next, .form = Form::kEnded, .until = now + kRefusedMs});
+  }
+}
+
+}  // namespace cloakroom

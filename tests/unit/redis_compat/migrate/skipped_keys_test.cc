@@ -1,0 +1,150 @@
+#include "redis_compat/migrate/skipped_keys.h"
+
+#include <sstream>
+
+#include "redis_compat/resp/command_text.h"
+#include "tests/unit/redis_compat/migrate/follow_fixture.h"
+
+namespace cloakroom {
+namespace {
+
+const std::string kFar = "4102444800000";
+
+class LeftOutKeysTest : public FollowTest {
+ protected:
+  void SetUp() override { Restart(); }
+  void Restart(const RdbBytes& items = {}) {
+    Begin(/*refuse=*/false);
+    Sync(items);
+  }
+  /// The primary sends commands, which have a " ; " between them.
+  void Send(const std::string& commands) {
+    std::istringstream in(commands + " ;");
+    std::vector<std::string> words;
+    std::string bytes;
+    for (std::string word; in >> word;) {
+      if (word != ";") {
+        words.push_back(word);
+        continue;
+      }
+      AppendCommand(bytes, std::vector<std::string_view>(words.begin(), words.end()));
+      words.clear();
+    }
+    Say(bytes);
+    EXPECT_EQ(error, "") << commands;
+  }
+  /// Commands that leave out the string at `key`, because its deadline is in doubt.
+  static std::string LeftOutString(const std::string& key) {
+    return "PEXPIREAT " + key + " " + kFar + " ; ARDEL " + key + " 0 ; SET " + key +
+           " v KEEPTTL ; ";
+  }
+  /// The value of k after `commands`, in an empty copy.
+  std::string After(const std::string& commands) {
+    Restart();
+    Send(commands);
+    return Value("k");
+  }
+};
+
+TEST_F(LeftOutKeysTest, AKeyThatIsReplacedGoes) {
+  for (const std::string command :
+       {"GEOSEARCHSTORE k z", "RENAME stream k", "COPY stream k REPLACE",
+        "GEORADIUS z 1 2 3 km STORE other STORE k", "GEORADIUS z 1 2 3 km STOREDIST k",
+        "GEORADIUSBYMEMBER z store 3 km STORE k", "SELECT 1 ; COPY stream k DB 0 REPLACE"}) {
+    EXPECT_EQ(After("SET k v ; " + command), "none") << command;
+    EXPECT_EQ(target->skipped().commands, 1U);
+  }
+}
+
+TEST_F(LeftOutKeysTest, TheEmptyNameIsAKey) {
+  Say(Words({"SET", "", "v"}) + Words({"GEOSEARCHSTORE", "", "z"}));
+  EXPECT_EQ(Value(""), "none");
+}
+
+TEST_F(LeftOutKeysTest, OtherKeysStay) {
+  for (const std::string command :
+       {"XADD stream k", "GEORADIUS k 1 2 3 km STORE other",
+        "GEORADIUS z 1 2 3 km STORE k STORE other", "FT.CREATE k SCHEMA f TEXT",
+        "GEOSEARCHSTORE z k", "JSON.SET j $ k", "VADD v VALUES 1 1 k", "ARSET array 0 k",
+        "COPY stream k DB 1", "FUNCTION DELETE k"})
+    EXPECT_EQ(After("SET k v ; " + command), "string v") << command;
+}
+
+TEST_F(LeftOutKeysTest, CountsCommandsByName) {
+  Send("XADD stream x ; xadd stream y ; XDEL s 1");
+  EXPECT_EQ(target->skipped().commands, 3U);
+  EXPECT_EQ(target->skipped().by_name.at("XADD"), 2U);
+}
+
+// The primary has found the key, although it is not here.
+TEST_F(LeftOutKeysTest, AStringReplacesAKeyThatIsLeftOut) {
+  EXPECT_EQ(After("XADD k x ; SET k v XX"), "string v");
+  EXPECT_EQ(After("XADD k x ; MSETEX 1 k v XX"), "string v");
+  EXPECT_EQ(After(LeftOutString("k") + "SET k v IFNE w"), "string v");
+}
+
+TEST_F(LeftOutKeysTest, NoPartOfAStringComesBack) {
+  const std::string k = LeftOutString("k"), hll = LeftOutString("h");
+  for (const std::string& commands :
+       {k + "APPEND k x", k + "PFADD k a", k + "PFMERGE k o", hll + "PFMERGE k h",
+        k + "SETRANGE k 3 x", k + "SETBIT k 3 1", hll + "RENAME h k ; APPEND k x",
+        hll + "SET k v ; BITOP OR k k h ; APPEND k x",
+        "SELECT 1 ; " + k + "MOVE k 0 ; SELECT 0 ; APPEND k x",
+        "SELECT 1 ; " + k + "SWAPDB 0 1 ; SELECT 0 ; APPEND k x"})
+    EXPECT_EQ(After(commands), "none") << commands;
+}
+
+TEST_F(LeftOutKeysTest, NoPartOfASortedSetComesBack) {
+  for (const std::string commands :
+       {"GEOSEARCHSTORE k z ; ZADD k 1 m", "GEOSEARCHSTORE g z ; ZADD o 1 m ; ZUNIONSTORE k 2 o g",
+        "GEOSEARCHSTORE g z ; SORT g STORE l ; RPUSH k x ; LMOVE l k LEFT LEFT ; RPUSH k y"})
+    EXPECT_EQ(After(commands), "none") << commands;
+}
+
+TEST_F(LeftOutKeysTest, ANameIsFreeWhenItsKeyHasGone) {
+  for (const std::string command :
+       {"DEL other k", "FLUSHDB", "FLUSHALL", "RENAME k other", "MOVE k 1", "SWAPDB 0 1",
+        "GEOSEARCHSTORE k none", "CLUSTER FLUSHSLOT 7629", "SET o v ; RENAME o k ; DEL k"})
+    EXPECT_EQ(After(LeftOutString("k") + command + " ; APPEND k x"), "string x") << command;
+}
+
+TEST_F(LeftOutKeysTest, KeepTtlKeepsTheDeadlineOfAKeyThatIsLeftOut) {
+  const std::string expire = "PEXPIREAT k " + kFar;
+  for (const std::string& commands :
+       {"XADD k x ; " + expire + " ; XADD k y", "ARDEL k 0 ; " + expire,
+        "PEXPIREAT stream " + kFar + " ; COPY stream k"}) {
+    EXPECT_EQ(After(commands + " ; SET k v KEEPTTL"), "string v @" + kFar) << commands;
+    EXPECT_EQ(After(commands + " ; MSETEX 2 k u k v KEEPTTL"), "string v @" + kFar) << commands;
+  }
+  for (const std::string command : {"PERSIST k", "DEL k", "GEOSEARCHSTORE k z", "SET k u"})
+    EXPECT_EQ(After(expire + " ; " + command + " ; SET k v KEEPTTL"), "string v") << command;
+}
+
+TEST_F(LeftOutKeysTest, KnowsTheDeadlinesOfTheDump) {
+  Restart(RdbBytes{}.Byte(252).Int(std::stoll(kFar)).Byte(7).String("k").Length(1).Length(0));
+  Send("SET k v KEEPTTL");
+  EXPECT_EQ(Value("k"), "string v @" + kFar);
+}
+
+// The array may have gone with its last element, and its deadline with it.
+TEST_F(LeftOutKeysTest, AKeyWhoseDeadlineIsInDoubtIsLeftOut) {
+  EXPECT_EQ(After("PEXPIREAT k " + kFar + " ; ARDEL k 0 ; MSETEX 2 k v o v KEEPTTL ; APPEND k x"),
+            "none");
+  EXPECT_EQ(Value("o"), "string v");
+  Send("SET k w");
+  EXPECT_EQ(Value("k"), "string w");
+}
+
+TEST_F(LeftOutKeysTest, ARestoredValueOfAnotherTypeIsLeftOut) {
+  const std::string payload = FromHex("07 01 00 0c00 0000000000000000");
+  Say(Words({"SET", "k", "v"}) + Words({"RESTORE", "k", kFar, payload, "REPLACE", "ABSTTL"}));
+  EXPECT_EQ(Value("k"), "none");
+  Send("SET k v KEEPTTL");
+  EXPECT_EQ(Value("k"), "string v @" + kFar);
+  // A type of a newer server may be a hash, to which later commands add.
+  Say(Words({"RESTORE", "h", "0", FromHex("1d 00 0f00 0000000000000000")}));
+  EXPECT_NE(error.find("values of type 29 of dump version 15"), std::string::npos) << error;
+}
+
+}  // namespace
+}  // namespace cloakroom

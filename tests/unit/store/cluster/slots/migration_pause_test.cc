@@ -1,0 +1,65 @@
+#include "store/cluster/slots/migration_pause.h"
+
+#include <gtest/gtest.h>
+
+#include <optional>
+
+#include "tests/support/manual_clock.h"
+
+namespace cloakroom {
+namespace {
+
+/// Node 1 of two, which has just begun a rest.
+class SlotRestTest : public testing::Test {
+ protected:
+  SlotRestTest() {
+    topology.nodes = {{.id = 1, .host = "a"}, {.id = 2, .host = "b"}};
+    topology.settings = {{"slots-move", "yes"}, {MigrationPause::SettingOf(1), "first"}};
+    EXPECT_TRUE(RestsFor(0, false));
+  }
+
+  /// Lets time pass, and returns whether slots still rest.
+  bool RestsFor(TimeMs span_ms, bool captures) {
+    for (TimeMs left_ms = span_ms; left_ms >= 0; left_ms -= 100) {
+      static_cast<void>(
+          rest_.End(topology, 1, captures, [this](NodeId) { return since_contact_ms; }));
+      if (left_ms > 0) clock_.Advance(100);
+    }
+    return MigrationPause::IsOn(topology);
+  }
+
+  Topology topology;
+  std::optional<TimeMs> since_contact_ms = 0;
+
+ private:
+  ManualClock clock_;
+  MigrationPause rest_{clock_};
+};
+
+// The tool syncs a file before it asks the next node, and a large one takes longer.
+TEST_F(SlotRestTest, LastsAsLongAgainAsTheFileAndTheGrace) {
+  EXPECT_TRUE(RestsFor(60'000, true));
+  EXPECT_TRUE(RestsFor(60'000 + MigrationPause::kGraceMs - 100, false));
+  EXPECT_FALSE(RestsFor(100, false));
+  EXPECT_EQ(topology.settings.size(), 1U);
+}
+
+TEST_F(SlotRestTest, OnlyANewValueProlongsIt) {
+  EXPECT_TRUE(RestsFor(MigrationPause::kGraceMs - 100, false));
+  topology.settings[MigrationPause::SettingOf(1)] = "second";
+  EXPECT_TRUE(RestsFor(2000, false));
+  EXPECT_FALSE(RestsFor(MigrationPause::kGraceMs, true));
+}
+
+TEST_F(SlotRestTest, ThatOfAnotherNodeEndsWhenTheNodeIsGone) {
+  topology.settings = {{MigrationPause::SettingOf(2), "x"}};
+  EXPECT_TRUE(RestsFor(60'000, false));
+  since_contact_ms = MigrationPause::kGraceMs;
+  EXPECT_FALSE(RestsFor(0, false));
+  since_contact_ms = 0;
+  topology.settings = {{MigrationPause::SettingOf(3), "of a node that was removed"}};
+  EXPECT_FALSE(RestsFor(0, false));
+}
+
+}  // namespace
+}  // namespace cloakroom
