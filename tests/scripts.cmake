@@ -23,7 +23,7 @@ function(cloakroom_script name labels script)
 endfunction()
 
 cloakroom_script(sim_binary "sim;slow;needs:sim" sim/replication/sim_test.py)
-foreach(rule includes machine shape sizes circles folders)
+foreach(rule includes machine shape sizes circles folders vocabulary)
   cloakroom_script(tidy_${rule} "tidy;slow" tidy/tidy.py ${rule})
 endforeach()
 foreach(tool rules lint dev)

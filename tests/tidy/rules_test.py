@@ -3,6 +3,7 @@
 import unittest
 
 import rules
+import vocabulary
 
 
 def messages(check, path, text):
@@ -210,6 +211,37 @@ class FoldersTest(unittest.TestCase):
     def test_an_unlinted_file_that_is_gone_is_found(self):
         files = {rules.UNLINTED: "# why\ntests/a.py\ntests/b.py\n", "tests/a.py": ""}
         self.assertEqual(in_tree(rules.check_folders, files), ["there is no tests/b.py"])
+
+
+class VocabularyTest(unittest.TestCase):
+    def found(self, text, path="store/op/op.h"):
+        return messages(vocabulary.check, path, text)
+
+    def test_a_retired_word_is_found_with_the_word_to_use(self):
+        for name, word, use in [("image_size", "image", "snapshot"),
+                                ("kInStep", "in_step", "in_sync"),
+                                ("VisitorCount", "visitor", "anonymous"),
+                                ("HTTPWords2", "words", "arg"),
+                                ("ahead_ms_", "ahead_ms", "wall_offset_ms")]:
+            self.assertEqual(self.found(f"int {name};"),
+                             [f'{name}: "{word}" is retired, use {use}'])
+
+    def test_a_name_is_reported_at_its_first_line(self):
+        self.assertEqual(lines(vocabulary.check, "store/op/op.h", "\nint room;\nF(room);\n"), [2])
+
+    def test_names_of_files_and_folders_are_found(self):
+        for path in ("store/op/image_file.h", "store/images/file.h"):
+            self.assertEqual(len(self.found("", path)), 1)
+
+    def test_longer_words_comments_and_literals_are_not(self):
+        self.assertEqual(self.found('return Password(cloakroom, "in_step");  // an image'), [])
+
+    def test_an_exception_holds_only_for_its_place_and_its_word(self):
+        self.assertEqual(self.found("Code::kImagesFail; parser.Feed(bytes);"), [])
+        self.assertEqual(self.found("PlaceWord word;", "store/table/segment.h"), [])
+        self.assertEqual(len(self.found("PlaceWord word;")), 2)
+        self.assertEqual(len(self.found("int image_word;", "store/table/segment.h")), 1)
+        self.assertEqual(len(self.found("class PrimaryFeed;")), 1)
 
 
 if __name__ == "__main__":

@@ -1,14 +1,16 @@
-"""usage: tidy.py includes|machine|shape|sizes|circles|folders [root]: what breaks a rule of
-rules.py, a line each; ends with 1 when something does."""
+"""usage: tidy.py includes|machine|shape|sizes|circles|folders|vocabulary [root]: what breaks a
+rule of rules.py or vocabulary.py, a line each; ends with 1 when something does."""
 
 import os
 import pathlib
 import sys
 
 import rules
+import vocabulary
 
 TREES = ("store", "redis_compat", "client", "tests", "bench", "docker", "docs")
 SUFFIXES = (".h", ".cc", ".py", ".md", ".txt")
+OF_A_FILE = ("includes", "machine", "shape", "vocabulary")
 OF_THE_TREE = {"sizes": rules.check_sizes, "circles": rules.check_circles,
                "folders": rules.check_folders}
 
@@ -39,6 +41,8 @@ def violations(rule, files):
             found = rules.check_includes(path, text)
         elif rule == "machine" and is_source and not path.startswith("bench/"):
             found = rules.check_machine(path, text)
+        elif rule == "vocabulary" and is_source and rules.in_product(path):
+            found = vocabulary.check(path, text)
         elif rule == "shape":
             found = rules.check_shape(path, text)
         else:
@@ -48,7 +52,7 @@ def violations(rule, files):
 
 
 def main(arguments):
-    if not arguments or arguments[0] not in ("includes", "machine", "shape", *OF_THE_TREE):
+    if not arguments or arguments[0] not in (*OF_A_FILE, *OF_THE_TREE):
         sys.exit(__doc__)
     root = pathlib.Path(arguments[1]) if len(arguments) > 1 else pathlib.Path(__file__).parents[2]
     files = read_tree(root)
