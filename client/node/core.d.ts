@@ -100,7 +100,7 @@ export class Sessions {
   endAllDevices(user: Id): Promise<number>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */
   endedDevices(user: Id): Promise<EndedLogin[]>;
-  /** Calls `onEnd` once when a stream of this login must close. A visitor is not watched. */
+  /** Calls `onEnd` once when a stream of this login must close. Only logins are watched. */
   watch(session: Session, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
   /** Closes a socket when the session's login ends. */
   closeWith(socket: Closable, session: Session): Promise<Watch>;
@@ -123,7 +123,7 @@ export interface Session extends SessionData {
   readonly id: string | null;
   /** As `id`, but a new session gets one, and is stored even if it is empty. */
   readonly sessionId: string;
-  /** Null for a visitor. An assignment is a login or logout, which the next write stores. */
+  /** Null if anonymous. An assignment is a login or logout, which the next write stores. */
   get user(): string | null;
   set user(user: Id | null | undefined);
   data: SessionData;
@@ -141,11 +141,11 @@ export interface Session extends SessionData {
   reauth(): Promise<void>;
   /** Replaces the id. A user's old id works for `graceMs`, without this request's changes. */
   renew(): Promise<void>;
-  /** Ends the session. With `keepData`, it continues as a visitor's. */
+  /** Ends the session. With `keepData`, it continues anonymously. */
   logout(options?: { keepData?: boolean }): Promise<void>;
   /** Adds to an integer in `data` atomically. Resolves to the new value. */
   increment(key: string, by?: number): Promise<number>;
-  /** The user's sessions. A visitor has none. */
+  /** The user's sessions. An anonymous session has none. */
   devices(): Promise<Device[]>;
   /** Logs out one of the user's devices. Resolves to whether it was logged in. */
   endDevice(handle: string): Promise<boolean>;

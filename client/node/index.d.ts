@@ -54,7 +54,7 @@ export class CloakroomStore extends Store {
   increment(req: IncomingMessage, key: string, by?: number): Promise<number>;
   /** After a password check of the user who is logged in: a new id, and a new absolute end. */
   reauth(req: IncomingMessage): Promise<void>;
-  /** The user's sessions. A visitor has none. */
+  /** The user's sessions. An anonymous session has none. */
   devices(who: Who): Promise<Device[]>;
   /** Logs out one device. Tells whether it was logged in. */
   endDevice(who: Who, handle: string): Promise<boolean>;
@@ -66,7 +66,7 @@ export class CloakroomStore extends Store {
   whyEnded(req: IncomingMessage): Promise<EndedLogin | null>;
   /** The user's ended logins, the newest first. Needs the policy `history`. */
   endedDevices(who: Who): Promise<EndedLogin[]>;
-  /** Calls `onEnd` once when the request's stream must close. A visitor is not watched. */
+  /** Calls `onEnd` once when the request's stream must close. Only logins are watched. */
   watch(req: IncomingMessage, onEnd: (reason: CloseReason) => unknown): Promise<Watch>;
   /** Closes a socket when its login ends. A socket of `ws` needs its upgrade request. */
   closeWith(socket: Closable, req?: IncomingMessage): Promise<Watch>;

@@ -28,7 +28,7 @@
 
 namespace cloakroom {
 
-/// Owns all client connections, accepts up to maxclients of them, and closes idle ones. Turn
+/// Owns all client connections, accepts up to maxclients of them, and closes idle ones. Iteration
 /// executes their requests.
 ///
 /// A few connections are accepted above maxclients, because the peer may be a replica. Such a

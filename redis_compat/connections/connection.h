@@ -47,7 +47,7 @@ class ConnectionEvents {
 };
 
 /// One client: its state, its unexecuted input and its unsent output. Reads append to the input.
-/// Turn executes the requests, and ReplyWriter sends the replies.
+/// Iteration executes the requests, and ReplyWriter sends the replies.
 class Connection final : public StreamEvents {
  public:
   Connection(uint64_t id, StreamPtr stream, ConnectionEvents& events, TimeMs now);

@@ -31,7 +31,7 @@ struct BackupInfo {
 
 /// The next bytes of one shard's snapshot.
 struct BackupChunk {
-  size_t snapshot = 0;   // an index into BackupInfo::images
+  size_t snapshot = 0;   // an index into BackupInfo::snapshots
   uint64_t percent = 0;  // progress of the whole backup
   std::string bytes{};   // empty: all snapshots are complete
 };

@@ -235,7 +235,7 @@ class RequestSession:
             yield from self._fit()
 
     def logout(self, keep: Data | None = None) -> Plan[None]:
-        """Ends the session. With `keep`, it goes on as a visitor's with these data; NoSession then
+        """Ends the session. With `keep`, it goes on anonymously with these data; NoSession then
         tells that it has ended as a whole."""
         self.require_store()
         if self._stale:  # such a token gets nobody in, but its logout must count
@@ -372,7 +372,7 @@ class RequestSession:
             token = self.next_token(user)
             reply = yield from self._issue(
                 token, send("SESSION.PUT", namespace, token, user, "NX", *words))
-        else:  # ANON needs no other shard. If it runs twice, one unused visitor's session expires.
+        else:  # ANON needs no other shard. If it runs twice, one unused anonymous session expires.
             reply = yield from self._issue(None, send("SESSION.ANON", namespace, *words))
             token = text(named(reply)["token"])
         self.detach()

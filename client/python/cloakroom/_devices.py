@@ -17,7 +17,7 @@ def device_meta(environ: Mapping[str, Any]) -> dict[str, str]:
 
 
 class DeviceCalls:
-    """A visitor has no devices."""
+    """An anonymous session has no devices."""
 
     _room: Sender
     _core: RequestSession

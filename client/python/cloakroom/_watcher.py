@@ -54,7 +54,7 @@ class _Watch(Sender):
 
 
 class Watch(_Watch, Blocking):
-    """The watch of one socket or stream. A visitor's does nothing."""
+    """The watch of one socket or stream. It does nothing for an anonymous session."""
 
 
 class AsyncWatch(_Watch, Awaiting):

@@ -151,7 +151,7 @@ class _Session(DeviceCalls):
 
     @call
     def logout(self, *, keep_data: bool = False) -> Plan[None]:
-        """Ends the session. With `keep_data`, it goes on as a visitor's."""
+        """Ends the session. With `keep_data`, it continues anonymously."""
         if keep_data:
             with contextlib.suppress(NoSession):
                 yield from self._write(self._core.logout, "", self._notes)

@@ -14,7 +14,7 @@ const {
 /**
  * @typedef {object} Stored What this request knows of the session on the server.
  * @property {string} id empty if there is none
- * @property {string} user empty for a visitor
+ * @property {string} user empty if anonymous
  * @property {number} version
  * @property {Fields} fields
  * @property {string} [handle] known only to a socket
@@ -380,8 +380,9 @@ class Session {
     return Math.min(this.#sessions.lifetime?.(data) ?? 0, SECONDS_MAX);
   }
 
-  /** A page that only reads can prolong the cookie, but cannot move the absolute end. So a visitor
-   * gets the latest possible one. @param {string} user @param {boolean} withIdle */
+  /** A page that only reads can prolong the cookie, but cannot move the absolute end. So an
+   * anonymous session gets the latest possible one.
+   * @param {string} user @param {boolean} withIdle */
   #lifetimeOptions(user, withIdle) {
     const seconds = this.#seconds();
     if (!seconds) return [];

@@ -51,7 +51,7 @@ class Visit {
   #isRegenerated = false;
   /** The last user that the session has had in this request. */
   lastUser = '';
-  /** Whether the request has called Passport's logout, which a visitor may do, too. */
+  /** Whether the request has called Passport's logout, perhaps without a login. */
   hasLoggedOut = false;
   /** @type {{id: unknown} | undefined} overrides `req.sessionID` */
   assigned;

@@ -85,7 +85,7 @@ class Watcher {
 
   /**
    * Calls `onEnd` at most once, and only after the promise has resolved. It never rejects.
-   * A visitor is not watched, because a login would make the handle a user's.
+   * An anonymous session is not watched, because a login would make the handle a user's.
    * @param {Session | undefined} session undefined if it could not be loaded
    * @param {(reason: CloseReason) => unknown} onEnd
    * @param {(login: Login) => void} [onOpen] @returns {Promise<Watch>}

@@ -40,7 +40,7 @@ final class Connection
             $suspect = $reply === null ? $client->isSuspect() : self::$afterNil[$redis] ?? false;
             $accepted = $expected && ($expected($reply) ?? !$suspect);
             self::$afterNil[$redis] = $accepted && $reply === null;
-            if (!$accepted && !self::isInStep($client)) {
+            if (!$accepted && !self::isInSync($client)) {
                 throw new StoreException('The connection had an unread reply');
             }
         } catch (\Throwable $e) {
@@ -94,7 +94,7 @@ final class Connection
     }
 
     /** An account that may not send ECHO gets an error that names the command. */
-    private static function isInStep(PhpRedis|Predis $client): bool
+    private static function isInSync(PhpRedis|Predis $client): bool
     {
         $reply = $client->send(['ECHO', $nonce = bin2hex(random_bytes(8))]);
         return $reply instanceof StoreException ? stripos($reply->getMessage(), "'echo'") !== false : $reply === $nonce;

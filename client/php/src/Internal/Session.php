@@ -117,7 +117,7 @@ final class Session
     }
 
     /**
-     * Assigns a visitor's session to a user who logged in at `$authAt` without the store noticing. The id stays,
+     * Assigns an anonymous session to a user who logged in at `$authAt` without the store noticing. The id stays,
      * except under the policy strict-login.
      *
      * @param array<mixed> $data
@@ -145,14 +145,14 @@ final class Session
         return $this->site->onlyOf($this->user, $data);
     }
 
-    /** A new id in the slot of `$user`, or for a visitor in the slot that the session has. */
+    /** A new id in the slot of `$user`, or if anonymous in the slot that the session has. */
     public function makeId(string $user): string
     {
         return Ids::make($user !== '' || !$this->stored ? $user : $this->id);
     }
 
     /**
-     * Stores the changes, or the new session of a visitor.
+     * Stores the changes, or a new anonymous session.
      *
      * @param array<mixed> $data
      */
@@ -219,14 +219,14 @@ final class Session
     }
 
     /**
-     * Logs in under `$id`, and ends all earlier ids. Only a visitor's id that this request has made may be kept.
+     * Logs in under `$id`, and ends all earlier ids. Only an anonymous id that this request has made may be kept.
      *
      * @param array<mixed> $data
      */
     public function login(string $user, array $data, string $id): void
     {
         ($this->lost || $this->loginHasEnded()) && throw self::ended();
-        // Only ROTATE can lift the cap, so such a login starts as a visitor.
+        // Only ROTATE can lift the cap, so such a login starts anonymously.
         if ($this->replacesDevice && !$this->stored) {
             $this->create(Ids::make($id), '', []);
         }
@@ -281,7 +281,7 @@ final class Session
     }
 
     /**
-     * Replaces the id, unless another request has just done so. A visitor's old id gets no grace: it may be planted.
+     * Replaces the id, unless another request has just done so. An anonymous old id gets no grace: it may be planted.
      *
      * @param array<mixed> $data
      */
@@ -317,7 +317,7 @@ final class Session
     }
 
     /**
-     * Continues with a copy of a visitor's session under `$id`. Returns false, and does nothing, if this request or
+     * Continues with a copy of an anonymous session under `$id`. Returns false, and does nothing, if this request or
      * another has changed the session: that may be a logout, which the other copy would miss.
      *
      * @param array<mixed> $data
@@ -334,7 +334,7 @@ final class Session
     }
 
     /**
-     * Ends the login. The data stay, as those of a visitor.
+     * Ends the login. The data stay, in an anonymous session.
      *
      * @param array<mixed> $data
      */
@@ -348,7 +348,7 @@ final class Session
         $this->user = '';
     }
 
-    /** Ends the session. The request goes on as a new visitor. */
+    /** Ends the session. The request goes on with a new anonymous session. */
     public function destroy(): void
     {
         if ($this->stored) {

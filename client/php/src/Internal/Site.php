@@ -144,7 +144,7 @@ final class Site
         return max(1, min($chosen ?? ($this->lifetime)(), self::MAX_SECONDS));
     }
 
-    /** @return list<string|int> the options IDLE and ABS; an active visitor's session has no absolute end */
+    /** @return list<string|int> the options IDLE and ABS; an active anonymous session has no absolute end */
     public function lifetimes(Record $record, string $user): array
     {
         return ['IDLE', $this->seconds($record->lifetime), ...($user === '' ? ['ABS', self::MAX_SECONDS] : [])];

@@ -151,7 +151,7 @@ final class Visit
         $this->save(reauth: true);
     }
 
-    /** Continues as a new visitor after the session was revoked. */
+    /** Continues with a new anonymous session after the session was revoked. */
     public function clear(): void
     {
         Bags::clear();

@@ -205,7 +205,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         """With `revert`, any failure discards the unsaved changes: they were for the new key."""
         core, data = self._opened(), storable(self._session)
         token, user = core.token, core.user
-        visitor = core.stored() if not user and core.names_new_user(data) else {}
+        anonymous = core.stored() if not user and core.names_new_user(data) else {}
         try:
             self._room._run(operation(data))
         except Exception as error:
@@ -216,7 +216,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
             if core.token != token:
                 self._session_key, self.modified = core.token, True
             if core.user not in ("", user) and self._fallback is None:
-                self._fallback = visitor
+                self._fallback = anonymous
 
     def _opened(self) -> RequestSession:
         self._get_session()

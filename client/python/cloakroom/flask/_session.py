@@ -84,7 +84,7 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._write(self._core.renew, new_cookie=True, revert_on=(Exception,))
 
     def clear(self) -> None:
-        """Ends the session. Where no cookie can be sent, its id goes on as an empty visitor's."""
+        """Ends the session. Where no cookie can be sent, its id continues, empty and anonymous."""
         core = self._opened()
         if core.can_send_cookie or core.token is None:
             self._room._run(core.logout())
