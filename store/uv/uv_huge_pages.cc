@@ -34,7 +34,8 @@ size_t MappingsMax() {
 
 }  // namespace
 
-UvHugePages::UvHugePages(UvLoop& loop) : loop_(loop), timer_(loop.MakeTimer([this] { Make(); })) {
+UvHugePages::UvHugePages(UvLoop& loop)
+    : loop_(loop), timer_(loop.MakeTimer([this] { StartPreparing(); })) {
   CHECK(uv_sem_init(&wanted_, 0) == 0);
   constexpr uv_thread_options_t kOptions = {.flags = UV_THREAD_HAS_STACK_SIZE,
                                             .stack_size = 64 << 10};
@@ -42,7 +43,7 @@ UvHugePages::UvHugePages(UvLoop& loop) : loop_(loop), timer_(loop.MakeTimer([thi
   if (!has_thread_) return;  // without it, all pages are small
   if (const size_t mappings = MappingsMax(); mappings != 0)
     ChunkArena::Get().set_mappings_max(mappings);
-  ChunkArena::Get().OnWantsHugePage([this] { Ask(); });
+  ChunkArena::Get().OnWantsHugePage([this] { RequestPage(); });
 }
 
 UvHugePages::~UvHugePages() {
@@ -56,14 +57,14 @@ UvHugePages::~UvHugePages() {
   uv_sem_destroy(&wanted_);
 }
 
-void UvHugePages::Ask() {
+void UvHugePages::RequestPage() {
   if (made_.exchange(false)) return Finish();
   if (busy_) return;
   busy_ = true;
   timer_->Start(0);  // from the loop, just before it lends its core
 }
 
-void UvHugePages::Make() {
+void UvHugePages::StartPreparing() {
   page_ = static_cast<char*>(ChunkArena::MapForHugePage());
   if (page_ != nullptr) return loop_.LendCoreTo(&wanted_);
   is_huge_ = false;  // no address space: treated as a refusal

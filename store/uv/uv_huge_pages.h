@@ -19,8 +19,8 @@ class UvHugePages {
   UvHugePages& operator=(const UvHugePages&) = delete;
 
  private:
-  void Ask();
-  void Make();
+  void RequestPage();
+  void StartPreparing();
   static void OnThread(void* self);
   void Finish();
 

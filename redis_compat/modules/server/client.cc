@@ -48,7 +48,7 @@ Result<void> ClientSetInfo(CommandContext& ctx, Args args, Reply& reply) {
 
 /// CLIENT INFO -> this connection's line of CLIENT LIST.
 Result<void> ClientInfo(CommandContext& ctx, Args /*args*/, Reply& reply) {
-  // ForEachClient updates the sizes of the buffers.
+  // ForEach updates the sizes of the buffers.
   std::string line;
   const TimeMs steady = ctx.shard.steady();
   ctx.server.clients.ForEach([&](ClientState& client) {

@@ -9,7 +9,7 @@
 
 namespace cloakroom {
 
-/// Holds back a command's reply until the second row of each changed pair has been updated.
+/// Holds a reply for other shards: until both rows of each changed friendship are stored.
 struct Delivery {
   size_t pairs_left = 0;
   /// A local record that contains such a row, and must also be safe.

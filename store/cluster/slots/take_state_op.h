@@ -13,8 +13,9 @@ namespace cloakroom {
 [[nodiscard]] bool TakeStateOp(const Keyspace& keys, TimeMs now, const SlotSet& slots, const Op& op,
                                TimeMs shift, WriteBatch& out);
 
-/// Whether `op` brings a copy of a session that ROTATE ... TO has also put into another slot here.
-/// Either copy may be stale. The op would erase the other one, or the record of its end.
+/// Whether `op` brings a copy of a session whose twin, a copy that ROTATE ... TO has put into
+/// another slot, is here. Either may be stale. The op would erase the other one, or the record of
+/// its end.
 ///   imported  the slots of other imports; they count like this shard's own
 ///   sent      when the op was made, in this shard's store time
 [[nodiscard]] bool DisplacesTwin(const SessionSpace& sessions, TimeMs now, const SlotSet& imported,

@@ -66,7 +66,7 @@ void AddEnd(const SessionSpace& space, const Namespace& ns, const SessionKey& ke
             SessionEnd reason, TimeMs now, WriteBatch& batch, std::string_view by = {});
 
 /// Whether ops distinguish reuse from revocation, and name the revoking account. Older versions
-/// cannot read these details, so they are logged only for the history and for LoginEvents.
+/// cannot read these details, so they are logged only for the history and for a LoginEvent.
 [[nodiscard]] inline bool LogsEndDetails(const SessionSpace& space, const SessionPolicy& policy) {
   return policy.history_ms != 0 || space.writer().reports_logins();
 }
