@@ -97,7 +97,7 @@ Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply) {
     }
     if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now))
       return AwaitDeparture(ctx, found.key);
-    if (AwaitDistinctMark(ctx, found.view)) return {};
+    TRY_VOID(AwaitDistinctMark(ctx, found.view));
     if (options.has(kOptTouch)) touched.insert(found.key);
     reply.Integer(AuthMark(found.view));
   }

@@ -55,19 +55,21 @@ Result<void> AwaitCurrentTopology(CommandContext& ctx, std::string_view ns) {
 Result<bool> AwaitDepartures(CommandContext& ctx, std::string_view ns, std::string_view user) {
   CrossShardLogins* const logins = LoginsOfPrimary(ctx);
   if (logins == nullptr) return true;
+  const bool is_outgoing = logins->IsOutgoing(ns, user, ctx.client.id);
+  TRY(const bool may_wait, is_outgoing ? MayWaitUpTo(ctx, kOtherShardMs) : false);
+  if (may_wait) {
+    // The delay grows until it outlasts the departures in progress.
+    TimeMs waited_ms = ctx.shard.steady() - ctx.client.wait.Progress<Wait::Call>().since_ms;
+    if (IsRepeatable(*ctx.command.spec)) waited_ms = std::min(waited_ms, kStatsDelayMaxMs);
+    logins->transits().DelayDepartures(ns, user, waited_ms + 1);
+    return ctx.Suspend(await::RemoteCall{ctx.client.id});
+  }
   if (!user.empty()) TRY_VOID(AwaitCurrentTopology(ctx, ns));
   // A revocation would end the sessions of slots that have just arrived, and no shard count them.
   if (ctx.client.origin.is_forwarded && !ctx.client.multi.in_exec &&
       ctx.server.cluster->takes_over_slots())
     TRY_VOID(AwaitOtherShard(ctx, kNewOwnerWaitMs));
-  if (!logins->IsOutgoing(ns, user, ctx.client.id)) return true;
-  TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
-  if (!may_wait) return false;
-  // The delay grows until it outlasts the departures in progress.
-  TimeMs waited_ms = ctx.shard.steady() - ctx.client.wait.Progress<Wait::Call>().since_ms;
-  if (IsRepeatable(*ctx.command.spec)) waited_ms = std::min(waited_ms, kStatsDelayMaxMs);
-  logins->transits().DelayDepartures(ns, user, waited_ms + 1);
-  return ctx.Suspend(await::RemoteCall{ctx.client.id});
+  return !is_outgoing;
 }
 
 Result<bool> AwaitDepartures(CommandContext& ctx, StringSpan tokens) {
