@@ -13,21 +13,21 @@ RETIRED = {
     "facts?": "info",
     "far": "remote",
     "feeds?": "stream",
-    "(?:un)?heard|hears?": "contact or received",
+    "(?:un)?heard|hear(?:s|ing)?": "contact or received",
     "heirs?": "successor",
     "homes?": "owner or local",
-    "image[sd]?": "snapshot",
+    "image[sd]?|imaging": "snapshot",
     "in_step": "in_sync",
     "leaving": "outgoing",
     "mail": "outbox",
-    "mint(?:s|ed)?": "issue",
-    "note[sd]?": "record",
+    "mint(?:s|ed|ing)?": "issue",
+    "note[sd]?|noting": "record",
     "(?:un)?pack(?:ed|er|ing)?": "compact for an encoding, or compress",
     "rooms?": "capacity, space or memory",
     "silent|silence": "unreachable, since_contact or muted",
     "spent": "rotated",
     "strays?": "scattered",
-    "survey(?:s|ed)?": "scan",
+    "survey(?:s|ed|ing)?": "scan",
     "turns?": "iteration",
     "verbs?": "operation",
     "visitors?": "anonymous",
@@ -47,7 +47,7 @@ ALLOWED = [
     ("client/cli/", "null_word"),
     # Other senses.
     ("store/table/", "homes?"),  # an entry's home bucket
-    ("", r"Feed([A-Z]\w*)?|redisReaderFeed"),  # to feed bytes to a parser
+    ("", "Feed(Dump|Line|Mark|Monitors|Reader|String)?|redisReaderFeed"),  # the verb
     ("redis_compat/script/", "(un)?pack"),  # Lua's functions
     ("client/cli/(ring/|commands/ring_)", "draw"),  # a picture
     ("client/cli/table/file/", r"\w*stray_quotes?"),

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
@@ -101,6 +102,7 @@ bool DiskReports::TakeHandOver(const Topology& topology) {
   if (now_us < next_attempt_us_ || shard == nullptr ||
       std::ranges::none_of(shard->replicas, is_fit))
     return false;
+  DCHECK(!is_fit({.node = self_, .in_sync = true}) || InjectBug(Bug::kFlapsOnSlowDisks));
   next_attempt_us_ = now_us + (is_hung ? kHungRetryMs : kFullRetryMs) * 1000;
   return true;
 }

@@ -1,5 +1,6 @@
 #include "store/cluster/node/warning_reports.h"
 
+#include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/inject_bug.h"
 #include "store/cluster/topology/features.h"
@@ -21,6 +22,7 @@ std::string NamesOfSecrets(std::span<const std::string> secrets) {
 
 void WarningReports::SetSecrets(std::span<const std::string> secrets) {
   secret_names_ = NamesOfSecrets(secrets);
+  DCHECK(secret_names_.size() == 32 * secrets.size());  // they are sent without separators
 }
 
 bool WarningReports::AreLoaded(std::span<const std::string> secrets) const {

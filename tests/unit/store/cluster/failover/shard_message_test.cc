@@ -36,15 +36,6 @@ TEST(ShardMessageTest, KeepsAllFields) {
   }
 }
 
-// A node that does not vote reports the time since its start.
-TEST(ShardMessageTest, ASpanOfWeeksStaysReadable) {
-  ShardMessage message{.kind = NodeMessageKind::kQuiet};
-  message.shards.push_back({.id = 0, .epoch = 1, .span_ms = TimeMs{30} * 86'400'000});
-  const Result<ShardMessage> read = DecodeShardPayload(message.kind, EncodeShardPayload(message));
-  ASSERT_TRUE(read.has_value());
-  EXPECT_GT(read->shards[0].span_ms, 86'400'000);
-}
-
 TEST(ShardMessageTest, RefusesWhatIsCutOff) {
   ShardMessage message{.kind = NodeMessageKind::kLease, .run = 7};
   message.shards.push_back({.id = 0, .epoch = 5});

@@ -1,0 +1,18 @@
+#include <gtest/gtest.h>
+
+#include "store/cluster/failover/shard_message.h"
+
+namespace cloakroom {
+namespace {
+
+// A node that does not vote reports the time since its start.
+TEST(LongUptimeTest, ASpanOfWeeksStaysReadable) {
+  ShardMessage message{.kind = NodeMessageKind::kQuiet};
+  message.shards.push_back({.id = 0, .epoch = 1, .span_ms = TimeMs{30} * 86'400'000});
+  const Result<ShardMessage> read = DecodeShardPayload(message.kind, EncodeShardPayload(message));
+  ASSERT_TRUE(read.has_value());
+  EXPECT_GT(read->shards[0].span_ms, 86'400'000);
+}
+
+}  // namespace
+}  // namespace cloakroom
