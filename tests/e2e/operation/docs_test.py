@@ -166,6 +166,7 @@ class Docs(unittest.TestCase):
         for folder, line in lines.items():
             for allowed in rules.MAY_INCLUDE[folder]:
                 included = re.sub(r"/\w+\.h$", "", allowed)
+                included = rules.LAYER_OF.get(included, included)
                 self.assertGreater(lines[included], line, f"{folder} may include {allowed}")
 
     @slow
