@@ -37,7 +37,7 @@ std::string AnswerSessions(ShardId shard, const RoutedRequest& request, bool dif
   const std::string& name = request[0];
   const std::string own = fmt::format("s{}", shard);
   const std::string_view time = name == "SESSION.ENDED" ? "ended" : "seen";
-  const std::string sessions =
+  std::string sessions =
       RespArrayOf({SessionAt(own, time, 10 + shard), SessionAt("both", time, 5)});
   if (name == "SESSION.LIST") return RespArrayOf({BulkOf(shard == 1 ? "0" : "5-" + own), sessions});
   if (name == "SESSION.ENDED") return sessions;
