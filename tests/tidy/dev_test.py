@@ -208,8 +208,8 @@ class WithoutAptTest(unittest.TestCase):
 
 
 class CiTest(unittest.TestCase):
-    def summary(self, *scripts, expected="tests/t.* all always any reason"):
-        """The last line of .ci/run, if its seven other steps pass and ctest runs these scripts."""
+    def summary(self, *scripts, expected="tests/t.* all always any reason", line=-1):
+        """A line that .ci/run prints if its seven other steps pass and ctest runs these scripts."""
         with tempfile.TemporaryDirectory() as name:
             folder = pathlib.Path(name)
             shutil.copytree(ROOT / ".ci", folder / ".ci")
@@ -224,12 +224,16 @@ class CiTest(unittest.TestCase):
                 f"'{ROOT}/.dev/skipped_cases.awk' Testing/Temporary/LastTest.log")
             (folder / "dev").chmod(0o755)
             done = subprocess.run([folder / ".ci/run"], capture_output=True, text=True, timeout=60)
-            return done.returncode, done.stdout.splitlines()[-1]
+            return done.returncode, done.stdout.splitlines()[line]
 
     def test_each_outcome_has_its_count(self):
         self.assertEqual(self.summary("true", "false", "exit 77"),
                          (1, "8 passed, 1 failed, 1 skipped"))
         self.assertEqual(self.summary(), (0, "8 passed, 0 failed, 0 skipped"))
+
+    def test_failed_tests_are_named_at_the_end(self):
+        self.assertEqual(self.summary("true", "false", "exit 77", "false", line=-2),
+                         (1, "failed: tests t1 t3"))
 
     def test_a_skip_fails_unless_a_rule_covers_it(self):
         two = r"echo 'Ran 3 tests in 1s\nOK (skipped=2)'"
