@@ -99,6 +99,7 @@ build_release() {
   git cat-file -e "$1" || { echo "try: git fetch --unshallow" >&2 && return 1; }
   if [ ! -f "$old/build/build.ninja" ]; then
     need_clang
+    ! git grep -q libspdlog-dev "$1" -- dev .dev || need libspdlog-dev  # releases before 0.3.0
     mkdir -p "$old"
     git archive "$1" | tar -x -C "$old"
     cmake -S "$old" -B "$old/build" -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_FLAGS='-w -DNDEBUG' \

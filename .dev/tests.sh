@@ -9,6 +9,7 @@ tsan_targets=(uv_test cloakroom-server stalled_disk)
 
 # Prints the labels of the tests that ctest's options select: labels PRESET [OPTION ...].
 labels() {
+  locked "$1" ninja -C "build/$1" build.ninja >/dev/null  # tests may have been added or renamed
   ctest --test-dir "build/$1" --print-labels "${@:2}" | sed -n 's/^  //p'
 }
 

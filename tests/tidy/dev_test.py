@@ -43,8 +43,8 @@ STUBS = {"dpkg-query": "exit 1", "sudo": '"$@"', "ctest": CTEST, "nproc": "echo 
          "env": '[ "$2" != apt-get ] || echo "$@" >>apt.log',
          "npm": 'mkdir node_modules; echo "npm $1 $2 in ${PWD##*/}" >&2',
          "tests/stores/platforms.py": 'echo "ctest on $1"',
-         **dict.fromkeys("ccache tar git systemctl service apt-get apt-cache node ln micromamba"
-                         .split(), "")}
+         **dict.fromkeys("ccache tar git systemctl service apt-get apt-cache node ln micromamba "
+                         "ninja".split(), "")}
 
 
 class Run:
@@ -103,6 +103,10 @@ class DevTest(unittest.TestCase):
                          "-L .fuzz. 120"):
             self.assertRegex(self.all.output, f"(?m)^ctest .*{expected}")
 
+    def test_all_installs_the_library_that_only_older_releases_need(self):
+        self.assertIn("libspdlog-dev", self.all.packages)
+        self.assertNotIn("libspdlog-dev", self.quick.packages)
+
     def test_programs_of_others_are_for_all_alone(self):
         self.assertIn("php-redis", self.all.packages)
         self.assertNotIn("nodejs", self.all.packages, "there is a node already")
@@ -128,6 +132,11 @@ class DevTest(unittest.TestCase):
             run = Run("test", cmake=f'[[ $* != *{target}* ]]')
             self.assertEqual(run.status, 1, target)
             self.assertIn(" 1 failed", run.lines[-1])
+
+    def test_a_test_that_is_newer_than_the_build_folder_is_built(self):
+        added = 'add_test(t true)\nset_tests_properties(t PROPERTIES LABELS "planted;needs:new")'
+        run = Run("planted", ninja=f"echo '{added}' >$2/CTestTestfile.cmake")
+        self.assertEqual((run.targets, run.tests), ({"new"}, {"t"}))
 
     def test_the_steps_of_ci_run_every_test(self):
         steps = re.findall(r'(?m)^step "\w+" \./dev (\S+)$', (ROOT / ".ci/run").read_text())
