@@ -56,8 +56,12 @@ void WaitUntilFinal(CommandContext& ctx, std::string_view ns) {
 /// What a client's page of SESSION.SCAN must cover in this shard.
 ScanScope ScopeOf(const CommandContext& ctx, const SessionOptions& options) {
   if (ctx.client.origin.cluster_aware && !options.has(kOptAll)) return ScanScope::kShard;
-  if (ctx.keys.sessions().OwnsAll()) return ScanScope::kShard;
-  return ctx.client.route.is_gathered ? ScanScope::kPartOfAll : ScanScope::kOwnRun;
+  const SessionSpace& sessions = ctx.keys.sessions();
+  if (sessions.OwnsAll()) return ScanScope::kShard;
+  if (ctx.client.route.is_gathered) return ScanScope::kPartOfAll;
+  // Until slots move to a second shard, the first may have scattered sessions that it has not yet
+  // announced. kOwnRun would list those in another order, so a scan in progress would miss some.
+  return sessions.own_slots()->all() ? ScanScope::kShard : ScanScope::kOwnRun;
 }
 
 /// Whether this shard tells that `ns` is scattered, or any namespace if that is empty. The answers

@@ -209,6 +209,24 @@ TEST_F(SessionModuleTest, ScanListsEachSessionOnceHoweverItsTokenChanges) {
     ASSERT_EQ(handles.count(BulksIn(h.Run("SESSION.GET", token)).at(5)), 1U) << token;
 }
 
+TEST_F(SessionModuleTest, ScanMissesNothingWhenASecondShardIsCreated) {
+  constexpr size_t kSessions = 200;
+  for (size_t i = 0; i < kSessions; ++i)
+    h.Run("SESSION.PUT", "shop", fmt::format("{{tag{}}}an-id-of-the-site", i), std::to_string(i));
+  static const SlotSet kAll = SlotSet().set();
+  static const SlotSet kNone;
+  std::set<std::string> handles;
+  std::string cursor = "0";
+  do {
+    const auto bulks = BulksIn(h.Run("SESSION.SCAN", "shop", "COUNT", "100", "CURSOR", cursor));
+    cursor = bulks.at(0);
+    for (size_t i = 0; i < bulks.size(); ++i)
+      if (bulks[i] == "handle") handles.insert(bulks[i + 1]);
+    h.shard.keys().SetOwnSlots(&kAll, &kNone);
+  } while (cursor != "0");
+  EXPECT_EQ(handles.size(), kSessions);
+}
+
 TEST_F(SessionModuleTest, RevokeCountsWhatItEnded) {
   const std::string a = Create("ana");
   const std::string b = Create("ana");
