@@ -242,8 +242,9 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
     TRY_VOID(logins()->CheckSize(found.key, merge.bytes().size()));
   }
   TRY_VOID(AgreeToRotate(token));
+  const bool has_quota = sessions.PolicyOf(sessions.FindNamespace(ns)).quota.any();
   const std::optional<SessionCap> part_of_cap =
-      NeedsEvictions() ? checks_->CapOfDestination(ctx_.client.id) : std::nullopt;
+      has_quota && NeedsEvictions() ? checks_->CapOfDestination(ctx_.client.id) : std::nullopt;
   Wait::Call& call = ctx_.client.wait.Progress<Wait::Call>();
   call.id = logins()->Start({.token = std::string(token.text),
                              .ns = ns,

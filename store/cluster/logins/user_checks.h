@@ -54,6 +54,8 @@ class UserChecks {
   [[nodiscard]] bool NeedsEvictions(uint64_t client) const;
   /// The limit with which the destination evicts its own victims atomically with the login, so that
   /// the login can use the quota that they free. No value: the destination has no victims.
+  /// It evicts one session too many if another has moved there since the count, so use it only
+  /// where a quota is set.
   [[nodiscard]] std::optional<SessionCap> CapOfDestination(uint64_t client) const;
   /// Returns the new session's handle or the login's error. No value: not known yet.
   using LoginOutcome = std::function<std::optional<Result<SessionHandle>>()>;
