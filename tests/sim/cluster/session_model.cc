@@ -43,6 +43,12 @@ std::string SessionModel::Apply(const Words& args, const RespValue& reply) {
   return Unless(reply["idle"].text == idle_, "idle " + idle_);
 }
 
+bool SessionModel::DependsOnShards(const Words& args) const {
+  return std::ranges::any_of(sessions_, [id = ArgAfter(args, "EXCEPT")](const Session& session) {
+    return HasName(session.earlier_ids, id);
+  });
+}
+
 std::string SessionModel::HandleOf(const std::string& id) const {
   const auto found = std::ranges::find(sessions_, id, &Session::id);
   return found == sessions_.end() ? "" : found->handle;

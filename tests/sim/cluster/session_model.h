@@ -18,6 +18,9 @@ class SessionModel {
   /// Executes a command. Returns what `reply` should have been, or "" if it is right.
   [[nodiscard]] std::string Apply(const Words& args, const RespValue& reply);
 
+  /// Whether EXCEPT names an earlier id of a session, which only a cluster of several shards
+  /// spares.
+  [[nodiscard]] bool DependsOnShards(const Words& args) const;
   /// The handle of the session with this id, if a reply has shown it.
   [[nodiscard]] std::string HandleOf(const std::string& id) const;
   /// The ids that a session has had, and that work no longer.

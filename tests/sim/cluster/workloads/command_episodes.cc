@@ -50,6 +50,7 @@ class CommandPlayer {
     for (size_t i = 0; i < replies.size(); ++i) {
       const RespValue& reply = replies[i];
       if (IsRefusal(reply, form) || (!reply.ok() && commands[i][0] == "SESSION.GET")) continue;
+      if (model_.DependsOnShards(commands[i])) return false;
       world_.Count(fmt::format("session commands {}", NameOf(form)));
       const std::string wanted = model_.Apply(commands[i], reply);
       episode_.Expect(wanted.empty(), "{} ({} of {} {}) answers {:.60}; expected {}",
