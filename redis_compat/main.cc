@@ -39,6 +39,7 @@
 #include "store/base/log.h"
 #include "store/base/wipe_stack.h"
 #include "store/uv/core_dump.h"
+#include "store/uv/line_file.h"
 #include "store/uv/out_of_memory.h"
 #include "store/uv/uv_clock.h"
 #include "store/uv/uv_disk.h"
@@ -241,6 +242,14 @@ Result<void> ListenForAdmin(const Settings& settings, HttpServer& admin) {
   return {};
 }
 
+/// Returns nullptr if there is no audit log.
+Result<std::unique_ptr<LineFile>> OpenAuditLog(const Settings& settings) {
+  if (settings.audit_log.empty()) return nullptr;
+  Result<std::unique_ptr<LineFile>> file = LineFile::Open(settings.audit_log);
+  if (!file) return Fail(file.error().code, "audit-log: {}", file.error().message);
+  return file;
+}
+
 /// Runs the server, or the tool that the command line asks for. Like Invocation, all objects with
 /// passwords or with random bytes for tokens are on the heap.
 Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, DirectoryLock& lock) {
@@ -269,9 +278,11 @@ Result<void> Serve(Invocation& invocation, const Supervisor& supervisor, Directo
   invocation.server.supervisor = supervisor.name();
   invocation.server.executable = AbsolutePath("/proc/self/exe");
   invocation.server.directory = AbsolutePath(".");
+  TRY(const std::unique_ptr<LineFile> audit_file, OpenAuditLog(settings));
   TRY(const std::unique_ptr<Assembly> assembly,
-      Assembly::Make({clock, *random, loop, network, process, &disk, tls.get(), &side_loop},
-                     std::move(invocation.server), invocation.registry, std::move(directory)));
+      Assembly::Make(
+          {clock, *random, loop, network, process, &disk, tls.get(), &side_loop, audit_file.get()},
+          std::move(invocation.server), invocation.registry, std::move(directory)));
   Server* const server = &assembly->server();
   AdminPages pages(clock, server->control(), server->dispatcher());
   HttpServer admin({clock, loop, tls->for_admin()}, kAdminConnectionsMax,

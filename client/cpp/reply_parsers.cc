@@ -19,13 +19,10 @@ Error ReadError(const redisReply& reply) {
     Code code;
   };
   constexpr ErrorPrefix kPrefixes[] = {
-      {"NOSESSION", Code::kNoSession},
-      {"VERCONFLICT", Code::kVersionConflict},
-      {"SESSLIMIT", Code::kSessionLimit},
-      {"REVOKED", Code::kRevoked},
-      {"USERMISMATCH", Code::kUserMismatch},
-      {"TOOBIG", Code::kTooBig},
-      {"NOAUTH", Code::kNoAuth},
+      {"NOSESSION", Code::kNoSession},    {"VERCONFLICT", Code::kVersionConflict},
+      {"SESSLIMIT", Code::kSessionLimit}, {"REVOKED", Code::kRevoked},
+      {"BLOCKED", Code::kBlocked},        {"USERMISMATCH", Code::kUserMismatch},
+      {"TOOBIG", Code::kTooBig},          {"NOAUTH", Code::kNoAuth},
       {"OOM", Code::kNoMemory},
   };
   const std::string_view line = StringOf(reply);

@@ -177,6 +177,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is refusing logins; doctor reports the reason"
+      - alert: CloakroomAuditLogDropsLines
+        expr: max_over_time(cloakroom_warning{kind="audit_log"}[5m]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops lines of its audit log, because the disk is full or too slow"
       - alert: CloakroomQuotaAlmostFull
         # Anonymous sessions are evicted to make room, so only the share of users counts.
         expr: >

@@ -29,6 +29,8 @@ std::string_view PrefixOf(Code code) {
       return "SESSLIMIT";
     case Code::kRevoked:
       return "REVOKED";
+    case Code::kBlocked:
+      return "BLOCKED";
     case Code::kUserMismatch:
       return "USERMISMATCH";
     case Code::kTooBig:

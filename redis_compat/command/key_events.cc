@@ -4,7 +4,7 @@
 
 #include "store/base/check.h"
 #include "store/base/format.h"
-#include "store/base/text/utf8.h"
+#include "store/base/text/json_text.h"
 
 namespace cloakroom {
 namespace {
@@ -56,24 +56,6 @@ constexpr std::string_view NameOf(SessionChange change) {
   return "session.expired";
 }
 
-/// Appends a member of a JSON object, and a comma. Text that is not UTF-8 loses its non-ASCII
-/// bytes, and follows in hex as a further member.
-void AppendJsonMember(std::string& out, std::string_view name, std::string_view text) {
-  const bool is_utf8 = IsUtf8(text);
-  out.append("\"").append(name).append("\":\"");
-  for (const char c : text) {
-    const unsigned byte = static_cast<uint8_t>(c);
-    if (byte < 0x20 || c == '"' || c == '\\')
-      AppendFormat(out, "\\u{:04x}", byte);
-    else if (byte >= 0x80 && !is_utf8)
-      out += "\\ufffd";
-    else
-      out += c;
-  }
-  out += "\",";
-  if (!is_utf8) AppendFormat(out, R"("{}_hex":"{}",)", name, HexText(text));
-}
-
 }  // namespace
 
 std::optional<uint32_t> ParseEventClasses(std::string_view letters) {
@@ -117,7 +99,9 @@ void KeyEvents::SetKeyObserver(EventObserver* observer) {
 
 void KeyEvents::UpdateSessionChannels() {
   const bool has_local = pubsub_.HasSessionListeners();
-  const bool watches = remote_ == nullptr ? has_local : remote_->WantsLogins(has_local);
+  publishes_logins_ = remote_ == nullptr ? has_local : remote_->WantsLogins(has_local);
+  const bool watches =
+      publishes_logins_ || (audit_.is_open() && (remote_ == nullptr || remote_->WantsLogins(true)));
   if (watches == watches_logins_) return;
   watches_logins_ = watches;
   SetKeyObserver(key_observer_);
@@ -158,8 +142,9 @@ void KeyEvents::SessionChanged(std::string_view ns, const SessionHandle& handle,
 
 void KeyEvents::LoginChanged(const LoginEvent& event) {
   constexpr std::string_view kKinds[] = {"login", "reauth", "end", "check"};
+  if (audit_.is_open()) audit_.RecordLogin(event);
+  if (!publishes_logins_ || event.kind == LoginEvent::Kind::kReuse || IsMuted()) return;
   DCHECK(event.user.empty() == (event.kind == LoginEvent::Kind::kEndAll));
-  if (IsMuted()) return;
   std::string json = "{";
   AppendJsonMember(json, "event", kKinds[static_cast<size_t>(event.kind)]);
   AppendJsonMember(json, "user", event.user);

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "redis_compat/command/audit_log.h"
 #include "redis_compat/command/key_event_list.h"
 #include "redis_compat/command/pubsub.h"
 #include "store/sessions/event_observer.h"
@@ -34,7 +35,8 @@ class RemoteListeners {
 /// this costs one branch.
 class KeyEvents final : public EventObserver {
  public:
-  KeyEvents(PubSub& pubsub, Shard& shard) : pubsub_(pubsub), shard_(shard) {}
+  KeyEvents(PubSub& pubsub, Shard& shard, AuditLog& audit)
+      : pubsub_(pubsub), shard_(shard), audit_(audit) {}
   ~KeyEvents() override;
   KeyEvents(const KeyEvents&) = delete;
   KeyEvents& operator=(const KeyEvents&) = delete;
@@ -88,14 +90,16 @@ class KeyEvents final : public EventObserver {
 
   PubSub& pubsub_;
   Shard& shard_;
+  AuditLog& audit_;
   RemoteListeners* remote_ = nullptr;
   EventObserver* key_observer_ = nullptr;
   KeyEventList pending_;
   bool on_ = false;
   bool expiry_enabled_ = false;
   bool observes_ = false;
-  bool watches_logins_ = false;
-  std::string channel_;  // reused buffer
+  bool publishes_logins_ = false;
+  bool watches_logins_ = false;  // for the session channels or the audit log
+  std::string channel_;          // reused buffer
 };
 
 }  // namespace cloakroom

@@ -82,6 +82,8 @@ enum CommandFlag : uint64_t {
   kShowsKey = 1ULL << 44,
   kCallsByHash = 1ULL << 45,     // argument 1 is a script's SHA-1; requires kRunsScripts
   kRestoresBackup = 1ULL << 46,  // runs despite a RestoreMark
+  kAudited = 1ULL << 47,         // administrative: the logs name each call and its account
+  kBlocksUser = 1ULL << 48,      // sets or lifts a block, which the logs also record
 };
 /// For commands that use no data, and so may run during loading or on a disconnected replica.
 inline constexpr uint64_t kAnytime = kLoading | kStale;

@@ -63,7 +63,7 @@ struct Routing {
   bool (*is_complete)(const ShardReplies& replies) = nullptr;
   /// Whether the replies cannot be merged, although the shards agree on the slot owners.
   bool (*needs_repeat)(const ShardReplies& replies) = nullptr;
-  /// The reply counts changes, so it includes those of earlier attempts.
+  /// The reply counts changes (see CountIn), so it includes those of earlier attempts.
   bool sums_attempts = false;
 
   // What the command waits for.

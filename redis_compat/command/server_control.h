@@ -68,6 +68,7 @@ struct ServerMetrics {
   uint64_t blocked_clients = 0;  // with a suspended command, such as during CLIENT PAUSE
   uint64_t max_clients = 0;
   uint64_t evicted_clients = 0;
+  uint64_t audit_dropped_lines = 0;
   bool stopping = false;  // no new clients, and no more requests
   LoopMetrics loop;
 };
@@ -301,9 +302,9 @@ class ProcessControl {
 /// A problem that rejects clients now or will cause a failure later, although the server is ready.
 struct ServerWarning {
   /// Label values of the metric cloakroom_warning. Each begins with the name of a `doctor` check.
-  static constexpr std::array<std::string_view, 8> kKinds = {
-      "tls_expiry", "tls_address", "tls_files",      "cluster_secret",
-      "password",   "copyout",     "logins_refused", "logins_limited"};
+  static constexpr std::array<std::string_view, 9> kKinds = {
+      "tls_expiry", "tls_address",    "tls_files",      "cluster_secret", "password",
+      "copyout",    "logins_refused", "logins_limited", "audit_log"};
 
   std::string_view kind;
   std::string problem;  // a printable sentence without a full stop, as is the remedy

@@ -163,6 +163,7 @@ constexpr Option kOptions[] = {
      Text<&Settings::redis_log>},
     {"appendfsync", "", kChoice, 0, "everysec", 0, 0, "everysec always no", LogSync},
     {"appendonly", "", kBool, 0, "yes", 0, 0, "", Log},
+    {"audit-log", "", kText, kImmutable, "", 0, 0, "", Text<&Settings::audit_log>},
     {"auto-aof-rewrite-min-size", "", kMemory, 0, "67108864", 0, kInt64Max, "", LogBytesMin},
     {"auto-aof-rewrite-percentage", "", kInteger, 0, "100", 0, kIntMax, "", LogGrowth},
     {"backup-dir", "", kText, kProtected, "backups", 0, 0, "", Text<&Settings::backup_dir>},

@@ -102,9 +102,10 @@ struct Settings {
   bool protected_mode = false;
 
   LogLevel log_level = LogLevel::kNotice;
-  std::string log_file;  // empty: standard output
-  std::string dir;       // the working directory of the process
-  bool syslog = false;   // log lines also go to syslog
+  std::string log_file;   // empty: standard output
+  std::string audit_log;  // empty: there is none
+  std::string dir;        // the working directory of the process
+  bool syslog = false;    // log lines also go to syslog
   std::string syslog_ident;
   uint32_t syslog_facility = 0;  // 0: user; 1 to 8: local0 to local7
   bool daemonize = false;

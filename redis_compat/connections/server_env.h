@@ -2,6 +2,7 @@
 
 #include "store/env/clock.h"
 #include "store/env/disk.h"
+#include "store/env/line_sink.h"
 #include "store/env/network.h"
 #include "store/env/process.h"
 #include "store/env/random.h"
@@ -19,9 +20,10 @@ struct ServerEnv {
   Scheduler& scheduler;
   Network& network;
   Process& process;
-  Disk* disk = nullptr;           // nullptr: the server keeps nothing on disk
-  ServerTls* tls = nullptr;       // nullptr: the server does not support TLS
-  SideLoop* side_loop = nullptr;  // nullptr: the server cannot be in a cluster
+  Disk* disk = nullptr;            // nullptr: the server keeps nothing on disk
+  ServerTls* tls = nullptr;        // nullptr: the server does not support TLS
+  SideLoop* side_loop = nullptr;   // nullptr: the server cannot be in a cluster
+  LineSink* audit_file = nullptr;  // nullptr: there is no audit log
 };
 
 }  // namespace cloakroom

@@ -20,6 +20,7 @@
 #include "store/base/clear_buffer.h"
 #include "store/cluster/logins/user_checks.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/topology/features.h"
 #include "store/restore/restore_target.h"
 
 namespace cloakroom {
@@ -72,7 +73,7 @@ Executor::Executor(const Registry& registry, ShardRpc& rpc, ServerControl& serve
       clock_(rpc.clock),
       random_(random),
       pubsub_(server, shard_.keys()),
-      key_events_(pubsub_, shard_),
+      key_events_(pubsub_, shard_, audit_),
       tracking_(std::make_unique<Tracking>(shard_, server, pubsub_, key_events_)),
       rows_(std::make_unique<ShardRows>(rpc)),
       restore_(std::make_unique<RestoreTarget>(rpc)),
@@ -133,6 +134,9 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   ctx.events = key_events_.ListFor(reply);
   acks_.ForgetToken();
   const bool was_counted = client.wait.pop_stage() == Wait::Pop::kOnKeys;  // when it began to wait
+  const bool is_audited = audit_.Concerns(*command.spec);
+  if (is_audited) [[unlikely]]
+    BeginAudit(client, command, args);
   Result<void> done = command.spec->handler(ctx, args, reply);
   reply.Flush();
   if (reply.is_cut() && reply.bytes_max() < client.reply.bytes_max && done) [[unlikely]]
@@ -164,6 +168,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     static_cast<void>(rows_->outbox().TakeDelivery());
     key_events_.pending().Clear();
     out.resize(start);
+    if (is_audited) audit_.EndRun(client, {});
     StopTiming();
     if (client.wait.pop_stage() == Wait::Pop::kOnKeys && !was_counted)
       Observe(client, db, args, command, last_reading_us_ - began_us);
@@ -196,6 +201,8 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   if (shard_.replica_acks().readers_lag() &&
       ReportsSessionChange(ctx, std::string_view(out).substr(start))) [[unlikely]]
     acks_.AwaitReaders();
+  if (is_audited) [[unlikely]]
+    audit_.EndRun(of_script ? scripts_->caller() : client, std::string_view(out).substr(start));
   // A handler can succeed with an error reply. Its batch is committed then.
   if (out.size() > start && out[start] == '-') [[unlikely]] {
     ++command.stats.failed;
@@ -211,6 +218,18 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   if (!was_counted) Observe(client, db, args, command, last_reading_us_ - began_us);
   if ((command.spec->flags & kRunsScripts) != 0) [[unlikely]]
     scripts_->EndCall();
+}
+
+void Executor::BeginAudit(const ClientState& client, const Command& command, Args args) {
+  const ClientState& caller = client.origin.is_script ? scripts_->caller() : client;
+  audit_.BeginRun(caller);
+  if ((command.spec->flags & kAudited) == 0) return;
+  // The node that sends a command to all shards records it, unless its version is too old.
+  const Routing& routing = command.spec->routing;
+  const bool is_part = client.origin.is_forwarded && !client.multi.in_exec &&
+                       (routing.asks_all() || (routing.may_scatter() && client.route.is_gathered));
+  if (!is_part || !CheckSupport(server_.cluster->topology(), Feature::kIncidents, ""))
+    audit_.BeginCommand(caller, command, args);
 }
 
 void Executor::TrackRead(const ClientState& client, const CommandSpec& spec, Args args) {
@@ -342,6 +361,7 @@ void Executor::Leave(ClientState& client) {
   pubsub_.Forget(client);
   tracking_->Stop(client);
   rows_->EndCommand(client.id);
+  audit_.AbandonCommand(client.id);
 }
 
 void Executor::Abandon(const ClientState& client) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "redis_compat/command/audit_log.h"
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/key_events.h"
 #include "redis_compat/command/pubsub.h"
@@ -91,6 +92,7 @@ class Executor {
   [[nodiscard]] BufferBudget& buffers() { return buffers_; }
   [[nodiscard]] PubSub& pubsub() { return pubsub_; }
   [[nodiscard]] KeyEvents& key_events() { return key_events_; }
+  [[nodiscard]] AuditLog& audit() { return audit_; }
   [[nodiscard]] Tracking& tracking() { return *tracking_; }
   [[nodiscard]] ShardRows& rows() { return *rows_; }
   [[nodiscard]] RestoreTarget& restore() { return *restore_; }
@@ -106,6 +108,7 @@ class Executor {
     return batch_.empty() || shard_.HasLogSpace(batch_.bytes().size());
   }
   void AskForSafety(const CommandContext& ctx, size_t from, size_t to);
+  void BeginAudit(const ClientState& client, const Command& command, Args args);
   void TrackRead(const ClientState& client, const CommandSpec& spec, Args args);
   /// Counts a command for INFO, and reports it to SLOWLOG and MONITOR.
   void Observe(const ClientState& client, uint32_t db, Args args, const Command& command,
@@ -117,6 +120,7 @@ class Executor {
   Clock& clock_;
   Random& random_;
   PubSub pubsub_;
+  AuditLog audit_{shard_};
   KeyEvents key_events_;
   std::unique_ptr<Tracking> tracking_;
   WriteBatch batch_;

@@ -356,6 +356,12 @@ Forwarding::Verdict Forwarding::TakeMultiShard(Connection& connection, const Com
   const bool muted = Count(connection.client, command);
   if ((spec.flags & kReadonly) != 0) routes_.Of(connection).order().KeepRead(command, args);
   routes_.gatherer().Ask(routes_.Of(connection), command, args, muted);
+  if ((spec.flags & kAudited) != 0) {
+    AuditLog& audit = dispatcher_.executor().audit();
+    audit.BeginCommand(connection.client, command, args);
+    routes_.Of(connection).order().gathering()->on_reply =
+        std::bind_front(&AuditLog::EndCommand, &audit, connection.client.id);
+  }
   return Verdict::kForwarded;
 }
 

@@ -243,7 +243,11 @@ bool Gatherer::SendRound(ClientRoute& route, bool muted) {
 
 std::optional<std::string> Gatherer::Conclude(ClientRoute& route, const Gathering& last) {
   SplitTransaction* const split = route.order().split();
-  if (split == nullptr) return ReplyOrRepeat(route, last);
+  if (split == nullptr) {
+    std::optional<std::string> reply = ReplyOrRepeat(route, last);
+    if (reply && last.on_reply) last.on_reply(*reply);
+    return reply;
+  }
   split->EndRound(last);
   if (SendRound(route, last.muted())) return std::nullopt;
   std::string reply = split->Reply();

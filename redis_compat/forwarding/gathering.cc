@@ -30,11 +30,12 @@ std::string GatheredError(const ShardReplies& replies) {
 
 void Gathering::Continue(const Gathering& last) {
   until_us = last.until_us;
+  on_reply = last.on_reply;
   attempts_ = last.attempts_ + 1;
   if (!routing_.sums_attempts) return;
   earlier_sum_ = last.earlier_sum_;
   for (const ShardReply& reply : last.Replies().all)
-    if (!reply.failed()) earlier_sum_ = earlier_sum_.value_or(0) + FirstToken(reply.bytes).number;
+    if (!reply.failed()) earlier_sum_ = earlier_sum_.value_or(0) + CountIn(reply.bytes);
 }
 
 size_t Gathering::Expect(uint32_t shard, std::vector<size_t> keys) {

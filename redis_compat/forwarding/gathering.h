@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,6 +27,8 @@ class Gathering {
 
   /// The client's command, if it reads or writes data in all shards. Only then is it repeated.
   std::vector<std::string> args{};
+  /// Gets the client's reply when the last attempt has ended. May be empty.
+  std::function<void(std::string_view reply)> on_reply{};
   int64_t began_us = 0;
   int64_t until_us = 0;         // the deadline for retries
   bool allows_partial = false;  // see Routing::allows_partial

@@ -89,6 +89,8 @@ void AddClientMetrics(const MetricsSource& source, MetricsText& text) {
                metrics.connections_rejected);
   text.Counter("clients_evicted_total", "Clients that were closed because of maxmemory-clients.",
                metrics.evicted_clients);
+  text.Counter("audit_dropped_lines_total", "Lines that could not be written to the audit log.",
+               metrics.audit_dropped_lines);
   text.Begin(kCounter, "clients_over_buffer_limit_total",
              "Clients that were closed because they exceeded a buffer limit.");
   text.Add(metrics.query_buffer_limit_disconnections, {{"buffer", "input"}});

@@ -80,6 +80,10 @@ std::vector<std::string_view> JoinedElements(const ShardReplies& replies) {
   return all;
 }
 
+int64_t CountIn(std::string_view reply) {
+  return FirstToken(reply.starts_with('*') ? EncodedElements(reply).back() : reply).number;
+}
+
 std::string EncodeArray(const std::vector<std::string_view>& elements) {
   std::string reply;
   AppendFormat(reply, "*{}\r\n", elements.size());

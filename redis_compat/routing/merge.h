@@ -56,6 +56,8 @@ struct ShardReplies {
                                                            std::string_view if_failed = {});
 /// The elements of all replies, concatenated.
 [[nodiscard]] std::vector<std::string_view> JoinedElements(const ShardReplies& replies);
+/// The integer that a reply is, or that its array ends with.
+[[nodiscard]] int64_t CountIn(std::string_view reply);
 [[nodiscard]] std::string EncodeArray(const std::vector<std::string_view>& elements);
 [[nodiscard]] bool IsNilReply(std::string_view reply);
 

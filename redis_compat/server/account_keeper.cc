@@ -13,6 +13,7 @@
 #include "store/base/coding.h"
 #include "store/base/log.h"
 #include "store/cluster/rows/shard_rows.h"
+#include "store/cluster/topology/features.h"
 #include "store/persistence/state_file.h"
 
 namespace cloakroom {
@@ -45,16 +46,23 @@ Result<void> CheckUsersFit(const Topology& topology, const std::vector<SettingCh
       after, kUsersBytesMax);
 }
 
-/// Whether rules name a command or a category of rows. An older node would lock their user out.
-bool NamesRows(std::string_view rules) {
-  bool found = false;
-  ForEachName(rules, [&found](std::string_view rule) {
+/// Checks that all nodes know the commands and categories that `rules` name. An older node would
+/// lock the account out.
+Result<void> CheckNodesKnowRules(const Topology& topology, const Registry& registry,
+                                 std::string_view rules) {
+  Result<void> known;
+  ForEachName(rules, [&](std::string_view rule) {
     const size_t name = rule.find_first_not_of("(+-@");
-    if (name == rule.npos || rule.find_first_of("+-") > name) return;
-    rule.remove_prefix(name);
-    found = found || HasName("id user friend", rule.substr(0, rule.find_first_of(".)")));
+    if (!known || name == rule.npos || rule.find_first_of("+-") > name) return;
+    rule = rule.substr(name, rule.find_first_of("|)") - name);
+    if (HasName("id user friend", rule.substr(0, rule.find('.'))))
+      known = CheckSupport(&topology, Feature::kRows, "ids, users and friendships need");
+    const Command* const command = registry.FindOriginal(rule);
+    for (const Feature feature : {Feature::kSessionChecks, Feature::kIncidents})
+      if (known && command != nullptr && command->spec->since == ReleaseOf(feature))
+        known = CheckSupport(&topology, feature, fmt::format("a rule for {} needs", rule));
   });
-  return found;
+  return known;
 }
 
 }  // namespace
@@ -130,8 +138,7 @@ Result<JobId> AccountKeeper::Change(const AclUsers& changes, const ClientState& 
     if (const auto at = topology.settings.find(change.name); at != topology.settings.end())
       change.from = at->second;
     if (user != nullptr) change.to = user->Rules();
-    const std::optional<Error>& refusal = dispatcher_.rows().refusal();
-    if (refusal && NamesRows(change.to)) return tl::unexpected(*refusal);
+    TRY_VOID(CheckNodesKnowRules(topology, dispatcher_.registry(), change.to));
   }
   TRY_VOID(CheckUsersFit(topology, settings));
   return cluster_->requests().Exchange(std::move(settings));

@@ -199,6 +199,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
       control_{options_,         users_,   clients_, saves_,   role_,
                role_.copy_out(), process_, jobs_,    slow_log_} {
   control_.warnings = &warnings_;
+  if (env_.audit_file != nullptr) dispatcher_.executor().audit().Open(*env_.audit_file);
   options_.config().RecordDirectory(directory_);
   ApplyOptions();
   shard_.BeginIteration();
@@ -565,6 +566,7 @@ bool ServerImpl::RoutesAreOutdated() const {
 void ServerImpl::Housekeep() {
   meter_.Wake();
   housekeeping_timer_->StartRound(kHousekeepingMs);
+  dispatcher_.executor().audit().Flush();
   if (dispatcher_.busy()) return;  // no time passes on the shard until the script has ended
   const int64_t now_us = env_.clock.MonotonicUs();
   shard_.BeginIteration();

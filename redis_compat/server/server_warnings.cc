@@ -11,6 +11,7 @@
 #include "redis_compat/config/cluster_settings.h"
 #include "redis_compat/connections/listening/server_tls.h"
 #include "store/base/format.h"
+#include "store/base/log.h"
 #include "store/base/text/utf8.h"
 
 namespace cloakroom {
@@ -102,6 +103,7 @@ void ServerWarnings::Housekeep() {
 std::vector<ServerWarning> ServerWarnings::Shared() {
   std::vector<ServerWarning> warnings;
   WarnOfRefusals(warnings);
+  WarnOfAuditLosses(warnings);
   WarnOfPasswords(warnings);
   if (env_.tls != nullptr)
     env_.tls->Warn(parts_.cluster == nullptr ? "" : ClusterHostOf(parts_.settings), warnings);
@@ -164,6 +166,20 @@ void ServerWarnings::WarnOfRefusals(std::vector<ServerWarning>& warnings) {
            fmt::format("Logins or other requests were refused in the last minute: {}", cause.error),
            std::string(cause.remedy)});
   }
+}
+
+void ServerWarnings::WarnOfAuditLosses(std::vector<ServerWarning>& warnings) {
+  const TimeMs now = env_.clock.WallMs();
+  const LineSink::Losses losses = parts_.dispatcher.executor().audit().losses();
+  const auto is_recent = [&] { return std::abs(now - audit_lost_ms_) < kRefusalWarnsMs; };
+  if (std::exchange(audit_losses_, losses.lines) < losses.lines) {
+    if (!is_recent()) Log(LogLevel::kWarning, "The audit log drops lines: {}", losses.cause);
+    audit_lost_ms_ = now;
+  }
+  if (losses.lines > 0 && is_recent())
+    warnings.push_back({"audit_log",
+                        "The audit log has dropped lines in the last minute: " + losses.cause,
+                        "Free space for audit-log, or move it to a faster disk"});
 }
 
 void ServerWarnings::WarnOfPasswords(std::vector<ServerWarning>& warnings) const {

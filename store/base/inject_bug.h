@@ -166,6 +166,10 @@ enum class Bug : uint8_t {
   kInvalidationOvertakes,  // an invalidation arrives before the reply that it invalidates
   // Session channels.
   kReportsMovingCopy,  // a shard reports the end of a session whose slot it does not own
+  // Blocks.
+  kArrivalIgnoresBlock,    // a login from another shard is not checked against the user's block
+  kScatteredIgnoresBlock,  // nor is a login outside the user's shard
+  kBlocksInOneRound,       // other shards may end a user's sessions before the block is stored
 };
 
 #ifdef CLOAKROOM_INJECT_BUGS

@@ -41,6 +41,7 @@ enum class Code : uint8_t {
   kBusy,             // a script is running: BUSY
   kPrimaryLost,      // this replica has lost its primary, and may not answer without it: MASTERDOWN
   kVerbatim,         // the message is the whole error line, with its error word
+  kBlocked,          // the user is blocked: BLOCKED
 };
 
 /// A failure: its kind, and a message that says what failed, by how much, and which limit.

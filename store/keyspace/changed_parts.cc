@@ -191,11 +191,12 @@ void ChangedParts::RecordSession(const Op& op) {
     CHECK(Decode(op, next));
     // These two decide what remains of every session that expires or has ended, also in the copy.
     const SessionPolicy& old = keys_.sessions().PolicyOf(keys_.sessions().FindNamespace(next.ns));
-    if (old.tombstone_ms != next.policy.tombstone_ms || old.history_ms != next.policy.history_ms)
+    if (old.tombstone_ms != next.policy.tombstone_ms || old.history_ms != next.policy.history_ms ||
+        old.history_max != next.policy.history_max)
       overrun_ = true;
     return Add({.kind = StatePart::Kind::kPolicy, .key = op.key});
   }
-  if (slots_ != nullptr && op.kind == kOpSessionMarkUser) {
+  if (slots_ != nullptr && (op.kind == kOpSessionMarkUser || op.kind == kOpSessionBlockUser)) {
     SessionMarkUserOp mark;
     CHECK(Decode(op, mark));
     return Add({.kind = StatePart::Kind::kRevoked, .key = mark.user, .element = mark.ns});

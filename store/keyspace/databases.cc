@@ -285,6 +285,7 @@ CollectionEdit::Context Databases::EditContext(TimeMs now) {
 }
 
 void Databases::ReportExpired(const Database& database, const Entry& entry, TimeMs now) {
+  if (&database == &At(kBlocksDb)) return;
   if (entry.LiveAt(now))
     return ReportExpiredFields(database, entry.key(), HashSize(entry, kBeforeAllDeadlines), true);
   ++expired_keys_;
@@ -318,6 +319,7 @@ size_t Databases::FireKeys(Database& database, TimeMs now, size_t slice, bool& d
   size_t fired = 0;
   const bool all = database.table()->FireDue(now, slice, [&](const KeyRef& key, Entry* entry) {
     ++fired;
+    if (&database == &At(kBlocksDb)) blocks_.Remove(key);
     ReportExpired(database, *entry, now);
     database.Erase(key, entry, detached_);
   });

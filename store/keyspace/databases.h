@@ -55,7 +55,10 @@ class Databases {
   [[nodiscard]] DetachedTables& detached() { return detached_; }
   [[nodiscard]] const NamespaceCounts& users() const { return users_; }
   [[nodiscard]] const NamespaceCounts& friend_lists() const { return friend_lists_; }
-  [[nodiscard]] size_t CounterBytes() const { return users_.bytes() + friend_lists_.bytes(); }
+  [[nodiscard]] const NamespaceCounts& blocks() const { return blocks_; }
+  [[nodiscard]] size_t CounterBytes() const {
+    return users_.bytes() + friend_lists_.bytes() + blocks_.bytes();
+  }
 
   /// The time of the current or last applied record. Ops treat data expired by then as absent.
   [[nodiscard]] TimeMs time() const { return time_; }
@@ -94,7 +97,11 @@ class Databases {
  private:
   /// Returns nullptr if the entries of `db` are not counted by namespace.
   [[nodiscard]] NamespaceCounts* CountsOf(uint32_t db) {
-    return db == kUsersDb ? &users_ : db == kFriendsDb ? &friend_lists_ : nullptr;
+    if (!IsRowDb(db)) return nullptr;
+    return db == kUsersDb     ? &users_
+           : db == kFriendsDb ? &friend_lists_
+           : db == kBlocksDb  ? &blocks_
+                              : nullptr;
   }
   void ApplyUncounted(const Op& op, const KeyRef& key);
   void PutString(const Op& op, const KeyRef& key, Encoding encoding);
@@ -127,7 +134,7 @@ class Databases {
   void ReportExpired(const Database& database, const Entry& entry, TimeMs now);
   void ReportExpiredFields(const Database& database, std::string_view key, size_t count,
                            bool key_ends);
-  /// Precondition: `database` is a numbered database. Nothing expires in the others.
+  /// Precondition: `database` is a numbered database.
   [[nodiscard]] uint32_t NumberOf(const Database& database) const {
     return static_cast<uint32_t>(&database - databases_.data()) - kRowDatabases;
   }
@@ -156,6 +163,7 @@ class Databases {
   bool had_sequences_ = false;
   NamespaceCounts users_{kUsersDb};
   NamespaceCounts friend_lists_{kFriendsDb};
+  NamespaceCounts blocks_{kBlocksDb};
 };
 
 }  // namespace cloakroom

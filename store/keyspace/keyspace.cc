@@ -205,6 +205,11 @@ uint64_t Keyspace::OwnUsers(std::string_view ns) const {
 void Keyspace::ForEachRowNamespace(FunctionRef<void(std::string_view)> visit) const {
   impl_->databases.users().ForEach(impl_->own_slots, visit);
   impl_->databases.friend_lists().ForEach(impl_->own_slots, visit);
+  impl_->databases.blocks().ForEach(impl_->own_slots, visit);
+}
+
+void Keyspace::ForEachBlockNamespace(FunctionRef<void(std::string_view)> visit) const {
+  impl_->databases.blocks().ForEach(nullptr, visit);
 }
 
 uint64_t Keyspace::ScanSlot(uint32_t db, uint32_t slot, uint64_t cursor, TimeMs now,

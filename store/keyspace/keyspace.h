@@ -69,6 +69,10 @@ class Keyspace {
   /// The mean deadline of the keys that have one. 0: no key has one.
   [[nodiscard]] TimeMs MeanDeadline(uint32_t db) const;
   [[nodiscard]] bool HasRows() const;
+  /// Whether any block is stored, even an expired one or one of another shard's slot.
+  [[nodiscard]] bool HasBlocks() const { return Size(kBlocksDb) > 0; }
+  /// Visits the namespaces of those blocks.
+  void ForEachBlockNamespace(FunctionRef<void(std::string_view)> visit) const;
   /// The number of keys in `slot`. Here and below, slots are numbered as by SlotIn.
   [[nodiscard]] uint32_t SlotSize(uint32_t db, uint32_t slot) const;
   /// How many keys, rows and sessions `slot` has.

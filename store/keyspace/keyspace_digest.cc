@@ -73,17 +73,21 @@ class Fingerprint {
 
 class DigestSink final : public CaptureSink {
  public:
-  [[nodiscard]] Sum sum() const {
+  [[nodiscard]] Sum sum() {
     Sum all = sum_;
-    for (const auto& [user, records] : ended_)
+    for (auto& [user, records] : ended_) {
+      KeepNewest(records, HistoryMaxOf(user.first));
       for (const std::string& record : records)
-        all += Fingerprint().Begin(Part::kEnded).Text(record).sum();
+        if (!ViewEnded(record).is_gap())  // older versions have no gaps
+          all += Fingerprint().Begin(Part::kEnded).Text(record).sum();
+    }
     return all;
   }
 
   void OnSerial(uint64_t /*serial*/) override {}
   void OnNamespace(uint32_t id, std::string_view name, const SessionPolicy* policy) override {
     names_.emplace(id, name);
+    if (policy != nullptr) history_max_.emplace(name, policy->history_max);
     // Every keyspace begins with this policy, so it does not count.
     const bool from_the_start =
         name == kDefaultNamespace && policy != nullptr && *policy == SessionPolicy();
@@ -108,7 +112,7 @@ class DigestSink final : public CaptureSink {
     const EndedSession read = ViewEnded(record);
     std::vector<std::string>& records = ended_[{std::string(read.ns), std::string(read.user)}];
     records.emplace_back(record);
-    if (records.size() > SessionHistory::kUserRecordsMax) KeepNewest(records);
+    if (records.size() > size_t{2} * kHistoryMaxLimit) KeepNewest(records, kHistoryMaxLimit);
   }
   void OnUserRevoked(uint32_t ns, std::string_view user, TimeMs at, TimeMs until) override {
     sum_ +=
@@ -138,6 +142,12 @@ class DigestSink final : public CaptureSink {
     uint64_t size;
   };
 
+  [[nodiscard]] size_t HistoryMaxOf(std::string_view ns) const {
+    for (const std::string_view name : {ns, kDefaultNamespace})
+      if (const auto found = history_max_.find(name); found != history_max_.end())
+        return found->second;
+    return kHistoryMaxDefault;
+  }
   Sum AddKey(uint32_t db, std::string_view key, ValueType type, TimeMs deadline) {
     const Sum sum = fingerprint_.Begin(Part::kKey)
                         .Number(db)
@@ -174,8 +184,9 @@ class DigestSink final : public CaptureSink {
 
   Sum sum_;
   Fingerprint fingerprint_;
-  std::unordered_map<uint32_t, std::string> names_;  // of namespaces
-  std::unordered_map<uint64_t, Large> large_;        // by their numbers
+  std::unordered_map<uint32_t, std::string> names_;         // of namespaces
+  std::unordered_map<uint64_t, Large> large_;               // by their numbers
+  std::map<std::string, size_t, std::less<>> history_max_;  // of the namespaces with a policy
   // By namespace and user. Which records count is known only when all have come.
   std::map<std::pair<std::string, std::string>, std::vector<std::string>> ended_;
 };

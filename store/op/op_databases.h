@@ -19,7 +19,9 @@ inline constexpr uint32_t kFriendOutboxDb = kUsersDb + 5;
 // For cross-shard renames: see store/cluster/rows/PROTOCOL.md.
 inline constexpr uint32_t kLocksDb = kUsersDb + 6;
 inline constexpr uint32_t kReceiptsDb = kUsersDb + 7;
-inline constexpr uint32_t kRowDatabases = 8;
+// Blocked users: see store/rows/user_block.h. Only these rows can expire.
+inline constexpr uint32_t kBlocksDb = kUsersDb + 8;
+inline constexpr uint32_t kRowDatabases = 9;
 /// Every key in these databases starts with a hash tag of this size.
 inline constexpr size_t kRowTagBytes = 4;
 

@@ -10,8 +10,19 @@ bool EndedSession::Has(const SessionKey& token) const {
   return token == key;
 }
 
+EndedSession EndedSession::AsGap() const {
+  EndedSession gap;
+  gap.key = InSlot({}, key.slot());
+  gap.ns = ns;
+  gap.user = user;
+  gap.created = gap.seen = gap.ended = ended;
+  gap.until = until;
+  return gap;
+}
+
 std::string_view EndCauseName(EndCause cause) {
-  constexpr std::string_view kNames[] = {"logout", "revoked", "cap", "reuse", "idle", "absolute"};
+  constexpr std::string_view kNames[] = {"logout", "revoked",  "cap",    "reuse",
+                                         "idle",   "absolute", "blocked"};
   return kNames[static_cast<size_t>(cause)];
 }
 
@@ -35,7 +46,7 @@ bool DecodeEnded(std::string_view from, EndedSession& out) {
   out.ns = bytes.Sized();
   out.user = bytes.Sized();
   ReadFixed(bytes, out.handle);
-  out.cause = static_cast<EndCause>(ReadEnum(bytes, static_cast<uint8_t>(EndCause::kAbsolute)));
+  out.cause = static_cast<EndCause>(ReadEnum(bytes, static_cast<uint8_t>(EndCause::kBlocked)));
   out.by = bytes.Sized();
   for (TimeMs* const time : {&out.created, &out.seen, &out.ended, &out.until})
     *time = ReadTime(bytes);

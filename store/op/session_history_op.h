@@ -24,6 +24,7 @@ enum class EndCause : uint8_t {
   kReuse = 3,
   kIdle = 4,
   kAbsolute = 5,
+  kBlocked = 6,
 };
 
 /// The name that clients see.
@@ -38,7 +39,7 @@ struct EndedSession {
   std::string_view user;
   SessionHandle handle;
   EndCause cause = EndCause::kLogout;
-  std::string_view by;  // for kRevoked, the account that revoked it
+  std::string_view by;  // for kRevoked and kBlocked, the account that ended it
   TimeMs created = 0;
   TimeMs seen = 0;
   TimeMs ended = 0;
@@ -47,9 +48,17 @@ struct EndedSession {
   std::string_view tokens;  // keys of earlier tokens that also resolve to this record
   std::string_view meta;    // alternating names and values, each sized
 
+  /// A *gap* stands for the user's records that the limit has dropped. It is the oldest record, has
+  /// no details, and expires when the newest dropped record would have.
+  [[nodiscard]] bool is_gap() const { return handle == SessionHandle(); }
+  /// The gap that replaces this record and all older ones.
+  [[nodiscard]] EndedSession AsGap() const;
+
   /// Newer records compare greater. They also expire later, so a user's newest records do not
   /// depend on the order in which records are added and removed.
-  [[nodiscard]] auto order() const { return std::tuple(until, ended, serial, handle.bytes); }
+  [[nodiscard]] auto order() const {
+    return std::tuple(until, ended, serial, !is_gap(), handle.bytes);
+  }
   /// Whether `token` resolves to this record.
   [[nodiscard]] bool Has(const SessionKey& token) const;
 };

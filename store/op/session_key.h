@@ -40,6 +40,12 @@ struct SessionKey {
   friend bool operator<(const SessionKey& a, const SessionKey& b) { return a.bytes < b.bytes; }
 };
 
+/// The key with the same hash in another slot.
+[[nodiscard]] inline SessionKey InSlot(SessionKey key, uint16_t slot) {
+  StoreInt(key.bytes.data(), slot);
+  return key;
+}
+
 /// The 96-bit public name of a session. Token rotation does not change it.
 struct SessionHandle {
   static constexpr size_t kBytes = 12;

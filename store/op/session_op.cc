@@ -239,12 +239,13 @@ void Add(WriteBatch& batch, const SessionMarkUserOp& op) {
   AppendSized(payload, op.has_except ? op.except.view() : std::string_view());
   AppendTimes(payload, {op.until, op.tombstone_until});
   AppendAccount(payload, op.by);
-  batch.Add(kOpSessionMarkUser, 0, NameRef(op.user), payload);
+  batch.Add(op.blocks ? kOpSessionBlockUser : kOpSessionMarkUser, 0, NameRef(op.user), payload);
 }
 
 bool Decode(const Op& op, SessionMarkUserOp& out) {
   ByteReader bytes(op.payload);
   out.user = op.key;
+  out.blocks = op.kind == kOpSessionBlockUser;
   out.ns = bytes.Sized();
   const std::string_view except = bytes.Sized();
   out.has_except = !except.empty();
@@ -297,10 +298,12 @@ void AppendPolicy(std::string& out, const SessionPolicy& policy) {
             static_cast<TimeMs>(policy.ack)});
   if (policy.ack == PolicyAck::kReplicas) AppendVarint(out, policy.ack_replicas);
   // Builds without quotas, or without a history, can read a policy that has none.
-  if (!policy.quota.any() && policy.history_ms == 0) return;
+  const bool has_max = policy.history_max != kHistoryMaxDefault;
+  if (!policy.quota.any() && policy.history_ms == 0 && !has_max) return;
   AppendVarint(out, policy.quota.sessions);
   AppendVarint(out, policy.quota.bytes);
-  if (policy.history_ms != 0) AppendTimes(out, {policy.history_ms});
+  if (policy.history_ms != 0 || has_max) AppendTimes(out, {policy.history_ms});
+  if (has_max) AppendVarint(out, policy.history_max);
 }
 
 bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
@@ -323,12 +326,18 @@ bool ReadPolicy(std::string_view from, SessionPolicy& policy) {
   policy.ack_replicas = policy.ack == PolicyAck::kReplicas ? ReadU32(bytes) : 0;
   SessionQuota& quota = policy.quota = {};
   policy.history_ms = 0;
+  policy.history_max = kHistoryMaxDefault;
   if (Done(bytes)) return true;
   quota.sessions = bytes.Varint();
   quota.bytes = bytes.Varint();
   const bool has_history = bytes.left() > 0;
   if (has_history) policy.history_ms = ReadTime(bytes);
-  return Done(bytes) && (has_history ? policy.history_ms != 0 : quota.any()) &&
+  const bool has_max = bytes.left() > 0;
+  if (has_max) policy.history_max = ReadU32(bytes);
+  const bool ends_with_setting = has_max       ? policy.history_max != kHistoryMaxDefault
+                                 : has_history ? policy.history_ms != 0
+                                               : quota.any();
+  return Done(bytes) && ends_with_setting && policy.history_max - 1 < kHistoryMaxLimit &&
          quota.sessions <= kQuotaSessionsMax && quota.bytes <= kQuotaBytesMax;
 }
 

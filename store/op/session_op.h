@@ -27,6 +27,7 @@ inline constexpr auto kOpSessionMarkNamespace = static_cast<OpKind>(70);
 inline constexpr auto kOpSessionPolicy = static_cast<OpKind>(71);
 inline constexpr auto kOpSessionTrimUser = static_cast<OpKind>(72);
 inline constexpr auto kOpSessionLogout = static_cast<OpKind>(75);
+inline constexpr auto kOpSessionBlockUser = static_cast<OpKind>(78);
 
 /// A pseudo-user whose mark records when all sessions of a namespace were revoked. It belongs to no
 /// slot and exists on every shard.
@@ -138,6 +139,7 @@ struct SessionMarkUserOp {
   TimeMs until = 0;
   TimeMs tombstone_until = 0;
   std::string_view by{};
+  bool blocks = false;  // the user is being blocked; the op's kind is kOpSessionBlockUser
 };
 
 /// Enforces the session limit by ending a user's existing sessions that were last used before
@@ -162,7 +164,8 @@ struct SessionMarkNamespaceOp {
 /// Sets the whole policy of a namespace. The op's key is the namespace.
 ///   the numbers of SessionPolicy in order, then strict_login, ack_timeout, preset and ack;
 ///   after kReplicas, how many replicas; if there is a quota or a history, the quota's
-///   sessions and bytes; the history, if there is one
+///   sessions and bytes; the history, if there is one; history_max with all before it, unless
+///   it has its default
 struct SessionPolicyOp {
   std::string_view ns;
   SessionPolicy policy;

@@ -34,6 +34,9 @@ struct SessionQuota {
 inline constexpr uint64_t kQuotaSessionsMax = 1'000'000'000'000;
 inline constexpr uint64_t kQuotaBytesMax = uint64_t{1} << 48;
 
+inline constexpr uint32_t kHistoryMaxDefault = 20;
+inline constexpr uint32_t kHistoryMaxLimit = 1000;
+
 /// The session settings of a namespace. Enum values are logged: never reuse one. The defaults apply
 /// to `default` in a log that does not set a policy, so they must never change.
 struct SessionPolicy {
@@ -54,7 +57,8 @@ struct SessionPolicy {
   TimeMs ack_timeout_ms = kSecondMs;  // for replicas; 0: no limit
   PolicyPreset preset = PolicyPreset::kNone;
   SessionQuota quota{};
-  TimeMs history_ms = 0;  // how long ended sessions of users are remembered
+  TimeMs history_ms = 0;                      // how long ended sessions of users are remembered
+  uint32_t history_max = kHistoryMaxDefault;  // history records per user
 
   friend bool operator==(const SessionPolicy&, const SessionPolicy&) = default;
 };

@@ -41,7 +41,8 @@ bool IsSnapshotOp(const Keyspace& keys, const Op& op, TimeMs now) {
   if (op.kind == kOpSessionPlace) return HasStorableTimes(op);
   if (op.ForSessions() || op.kind == OpKind::kDelete) return true;
   if (!HasDatabase(op.db, keys.databases())) return false;
-  if (IsRowDb(op.db) && (op.key.size() < 4 || op.deadline != kNoDeadline)) return false;
+  if (IsRowDb(op.db) && op.key.size() < kRowTagBytes) return false;
+  if (IsRowDb(op.db) && op.db != kBlocksDb && op.deadline != kNoDeadline) return false;
   if (op.db == kFriendsDb) return op.kind == OpKind::kSortedAdd || op.kind == OpKind::kSetDeadline;
   if (op.kind != OpKind::kWriteString) return !IsRowDb(op.db) || !CollectionOpOf(op.kind);
   const Entry* const entry = keys.Find(op.db, keys.Ref(op.key), now);
@@ -100,7 +101,8 @@ Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
     Log(LogLevel::kNotice, "A restore has started. Until it ends, clients get LOADING");
   } else if (request.operation == kClear) {
     batch.FlushAll();
-    for (uint32_t db = kUsersDb; IsRowDb(db); ++db) batch.FlushDb(db);
+    for (uint32_t db = kUsersDb; IsRowDb(db); ++db)
+      if (keys.Size(db) > 0) batch.FlushDb(db);  // an older replica lacks some of them
   } else if (request.operation == kOpen) {
     Log(LogLevel::kNotice, "The restore {}", mark.is_partial() ? "was aborted" : "is complete");
   }

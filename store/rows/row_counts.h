@@ -14,13 +14,14 @@ struct RowCount {
 };
 
 /// Counts the rows in this shard's slots, for INFO and the metrics.
-[[nodiscard]] inline std::array<RowCount, 5> CountRows(const Keyspace& keys) {
+[[nodiscard]] inline std::array<RowCount, 6> CountRows(const Keyspace& keys) {
   return {{{"table_users", "Users.", keys.OwnSize(kUsersDb)},
            {"table_unique_index_entries", "Unique values of users.", keys.OwnSize(kUniqueDb)},
            {"table_friend_lists", "Lists of friends or of requests.", keys.OwnSize(kFriendsDb)},
            {"table_outbox_entries", "Changes of rows that another shard has yet to confirm.",
             keys.OwnSize(kUserOutboxDb) + keys.OwnSize(kFriendOutboxDb)},
-           {"table_sequences", "Sequences of ids.", keys.OwnSize(kSequencesDb)}}};
+           {"table_sequences", "Sequences of ids.", keys.OwnSize(kSequencesDb)},
+           {"table_blocked_users", "Blocked users.", keys.OwnSize(kBlocksDb)}}};
 }
 
 }  // namespace cloakroom

@@ -73,11 +73,15 @@ std::optional<std::string> RecordOf(const Namespace& ns, const Retention& retent
   return EncodeEnded(record);
 }
 
-void KeepNewest(std::vector<std::string>& records) {
+void KeepNewest(std::vector<std::string>& records, size_t records_max) {
   std::ranges::sort(records, std::greater(),
                     [](const std::string& record) { return ViewEnded(record).order(); });
-  if (records.size() > SessionHistory::kUserRecordsMax)
-    records.resize(SessionHistory::kUserRecordsMax);
+  for (size_t i = 0; i < records.size(); ++i) {
+    const EndedSession record = ViewEnded(records[i]);
+    if (i < records_max && !record.is_gap()) continue;
+    records[i] = EncodeEnded(record.AsGap());
+    return records.resize(i + 1);
+  }
 }
 
 std::vector<std::string> EndedOfUser(const SessionSpace& space, std::string_view ns,
@@ -93,7 +97,7 @@ std::vector<std::string> EndedOfUser(const SessionSpace& space, std::string_view
         records.push_back(*std::move(record));
     }
   }
-  KeepNewest(records);
+  KeepNewest(records, space.PolicyOf(found).history_max);
   std::erase_if(records, [&space](const std::string& record) {
     return !space.Owns(ViewEnded(record).key.slot());
   });
@@ -113,7 +117,7 @@ std::vector<std::string> EndedOfToken(const SessionSpace& space, const SessionKe
   if (entry != nullptr)
     if (auto record = RecordOfDead(space, *entry, now); record && ViewEnded(*record).Has(token))
       records.push_back(*std::move(record));
-  KeepNewest(records);
+  KeepNewest(records, SIZE_MAX);
   return records;
 }
 

@@ -31,14 +31,14 @@ struct Retention {
                                                   const Table& table, const SessionView& session,
                                                   const SessionEnding& ending, TimeMs now);
 
-/// The records of a user in the shard's own slots, newest first.
+/// The records of a user in the shard's own slots, newest first. The last may be a gap.
 [[nodiscard]] std::vector<std::string> EndedOfUser(const SessionSpace& space, std::string_view ns,
                                                    std::string_view user, TimeMs now);
 /// The records of the sessions that had `token`, newest first.
 [[nodiscard]] std::vector<std::string> EndedOfToken(const SessionSpace& space,
                                                     const SessionKey& token, TimeMs now);
 
-/// Sorts `records` newest first and truncates them to the per-user limit.
-void KeepNewest(std::vector<std::string>& records);
+/// Sorts `records` newest first and replaces those beyond `records_max` by a gap.
+void KeepNewest(std::vector<std::string>& records, size_t records_max);
 
 }  // namespace cloakroom

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include "store/base/time.h"
@@ -19,16 +20,29 @@ enum class SessionChange : uint8_t {
   kExpired,
 };
 
-/// A login, password check or end of a user's session, or the end of all sessions of a namespace.
+/// The meta name under which session stores keep the address of the browser.
+inline constexpr std::string_view kAddressMeta = "ip";
+
+/// Whose command has caused an event. Both members are empty if that is not known.
+struct Actor {
+  std::string account;
+  std::string client;  // the address of the connection
+  friend bool operator==(const Actor&, const Actor&) = default;
+};
+
+/// A login, password check or end of a user's session, the end of all sessions of a namespace, or
+/// the reuse of a rotated token.
 struct LoginEvent {
-  enum class Kind : uint8_t { kLogin, kReauth, kEnd, kEndAll };
+  enum class Kind : uint8_t { kLogin, kReauth, kEnd, kEndAll, kReuse };
   Kind kind = Kind::kLogin;
-  std::string_view ns;
+  std::string_view ns{};
   std::string_view user{};  // empty for kEndAll
   SessionHandle handle{};
-  std::string_view reason{};  // for kEnd and kEndAll
-  std::string_view by{};      // the revoking account
-  TimeMs at = 0;              // store time; 0: now
+  std::string_view reason{};   // for kEnd and kEndAll
+  std::string_view by{};       // the revoking account
+  TimeMs at = 0;               // store time; 0: now
+  std::string_view address{};  // the session's kAddressMeta
+  const Actor* actor = nullptr;
 };
 
 /// Observes the events that cannot be derived from a command alone: key expiry, key eviction

@@ -1,7 +1,6 @@
 #include "store/sessions/session_history.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include "store/base/hash.h"
 
@@ -85,20 +84,45 @@ void SessionHistory::Erase(Number number) {
   records_.erase(at);
 }
 
-void SessionHistory::Add(std::string record) {
+void SessionHistory::Insert(std::string record) {
   record.shrink_to_fit();
   const std::string& bytes = records_.emplace(++last_, std::move(record)).first->second;
-  const EndedSession added = ViewEnded(bytes);
-  Forget({added.ns, added.user, added.handle});
   Index(last_, bytes, true);
-  const User user(added.ns, added.user);
-  const auto begin = by_user_.lower_bound({user, 0});
-  const auto end = by_user_.upper_bound({user, last_});
-  if (static_cast<size_t>(std::distance(begin, end)) <= kUserRecordsMax) return;
-  const auto order = [this](const auto& each) {
-    return Shortened(each.second, shortenings_).order();
-  };
-  Erase(std::ranges::min_element(begin, end, {}, order)->second);
+}
+
+void SessionHistory::Add(std::string record, size_t records_max) {
+  const EndedSession added = ViewEnded(record);
+  if (!added.is_gap()) Forget({added.ns, added.user, added.handle});
+  const std::string ns(added.ns);
+  const std::string user(added.user);
+  Insert(std::move(record));
+  Trim(ns, user, records_max);
+}
+
+void SessionHistory::Trim(std::string_view ns, std::string_view user, size_t records_max) {
+  const User wanted(ns, user);
+  std::vector<std::pair<EndedSession, Number>> records;
+  for (auto at = by_user_.lower_bound({wanted, 0}); at != by_user_.end() && at->first == wanted;
+       ++at)
+    records.emplace_back(Shortened(at->second, shortenings_), at->second);
+  std::ranges::sort(records, std::greater(), [](const auto& each) { return each.first.order(); });
+  size_t kept = 0;
+  while (kept < std::min(records.size(), records_max) && !records[kept].first.is_gap()) ++kept;
+  if (kept == records.size()) return;
+  if (const EndedSession& dropped = records[kept].first; dropped.is_gap())
+    ++kept;
+  else if (dropped.until != 0)
+    Insert(EncodeEnded(dropped.AsGap()));
+  for (size_t i = kept; i < records.size(); ++i) Erase(records[i].second);
+}
+
+void SessionHistory::TrimAll(FunctionRef<size_t(std::string_view ns)> records_max) {
+  for (auto at = by_user_.begin(); at != by_user_.end();) {
+    const std::string ns(at->first.first);
+    const std::string user(at->first.second);
+    Trim(ns, user, records_max(ns));
+    at = by_user_.upper_bound({User(ns, user), last_});
+  }
 }
 
 void SessionHistory::Forget(const SessionForgetOp& op) {
@@ -127,10 +151,9 @@ bool SessionHistory::Rewrite(size_t budget) {
     }
     rewritten_ = at->first;
     const EndedSession record = Shortened(rewritten_, shortenings_);
-    if (record.until == 0)
-      Erase(rewritten_);
-    else if (record.until != ViewEnded(at->second).until)
-      Add(EncodeEnded(record));
+    if (record.until == ViewEnded(at->second).until) continue;
+    if (record.until != 0) Insert(EncodeEnded(record));
+    Erase(rewritten_);
   }
   return shortenings_.empty();
 }

@@ -22,7 +22,6 @@ namespace cloakroom {
 /// call, and may include expired records that are not swept yet.
 class SessionHistory {
  public:
-  static constexpr size_t kUserRecordsMax = 20;
   using Visit = FunctionRef<void(std::string_view record)>;
 
   [[nodiscard]] bool empty() const { return records_.empty(); }
@@ -40,8 +39,12 @@ class SessionHistory {
   /// Visits some records and returns the next cursor. A scan begins and ends at 0.
   uint64_t Scan(uint64_t cursor, Visit visit) const;
 
-  /// Adds a record. It replaces one with the same user and handle. O(log n).
-  void Add(std::string record);
+  /// Adds a record, which replaces one with the same user and handle, and then calls Trim.
+  void Add(std::string record, size_t records_max);
+  /// Replaces a user's records beyond the newest `records_max` by a gap. O(the user's records).
+  void Trim(std::string_view ns, std::string_view user, size_t records_max);
+  /// Calls Trim for every user. O(all).
+  void TrimAll(FunctionRef<size_t(std::string_view ns)> records_max);
   /// Erases the records of a user, or the one with `handle`.
   void Forget(const SessionForgetOp& op);
   /// Limits the retention of existing records to `history_ms` after their session's end, in the
@@ -82,6 +85,7 @@ class SessionHistory {
   bool Rewrite(size_t budget);
   /// Adds a record to the indexes, or removes it.
   void Index(Number number, std::string_view bytes, bool adds);
+  void Insert(std::string record);
   void Erase(Number number);
 
   std::map<Number, std::string> records_;

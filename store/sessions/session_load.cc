@@ -31,6 +31,8 @@ Result<void> SessionLoader::AddNamespace(uint32_t id, std::string_view name,
   namespaces_[id] = ns.id + 1;
   if (policy != nullptr) space_.namespaces().LoadPolicy(ns, *policy);
   if (policy != nullptr && policy->history_ms != 0) space_.RecordStoreFeature();
+  if (policy != nullptr && policy->history_max != kHistoryMaxDefault)
+    space_.RecordIncidentFeature();
   return {};
 }
 
@@ -155,8 +157,7 @@ Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until,
 Result<void> SessionLoader::AddEnded(std::string_view record) {
   if (EndedSession read; !DecodeEnded(record, read) || read.until <= time_)
     return Fail(Code::kDamaged, "the record of an ended session is malformed");
-  space_.RecordStoreFeature();
-  space_.history().Add(std::string(record));
+  space_.AddEnded(std::string(record));
   return {};
 }
 

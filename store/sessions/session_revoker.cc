@@ -12,6 +12,8 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
   const ManySessions* const many = users_.ManyOf(ns, op.user);
   // The serial advances on every role alike, however many sessions each has freed.
   const uint64_t serial = sessions_.NextSerial();
+  const EndCause cause = op.blocks ? EndCause::kBlocked : EndCause::kRevoked;
+  if (op.blocks) sessions_.RecordIncidentFeature();
   if (many == nullptr) {
     // The user has few sessions. They end at once.
     std::vector<SessionKey> keys;
@@ -23,9 +25,7 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
         writer_.Renumber(key);
         continue;
       }
-      End(key,
-          {SessionEnd::kRevoked, op.tombstone_until, EndCause::kRevoked, header.time_ms, serial,
-           op.by},
+      End(key, {SessionEnd::kRevoked, op.tombstone_until, cause, header.time_ms, serial, op.by},
           header.time_ms);
     }
   } else {
@@ -34,8 +34,7 @@ void SessionRevoker::RevokeUser(const RecordHeader& header, const SessionMarkUse
       writer_.Renumber(op.except);
     }
     ns.counters.revoked += RevokeMany(
-        ns, op.user,
-        {serial, header.time_ms, op.tombstone_until, EndCause::kRevoked, std::string(op.by)});
+        ns, op.user, {serial, header.time_ms, op.tombstone_until, cause, std::string(op.by)});
     if (op.has_except) CHECK(writer_.AddToIndex(op.except, sessions_.At(op.except)));
   }
   users_.index().RecordRevoked(ns.id, op.user, header.time_ms, op.until);

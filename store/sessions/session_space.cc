@@ -70,7 +70,7 @@ void SessionSpace::Apply(const RecordHeader& header, const Op& op) {
     SessionLogoutOp logout;
     CHECK(Decode(op, logout));
     writer_.Logout(header.time_ms, logout);
-  } else if (op.kind == kOpSessionMarkUser) {
+  } else if (op.kind == kOpSessionMarkUser || op.kind == kOpSessionBlockUser) {
     SessionMarkUserOp revocation;
     CHECK(Decode(op, revocation));
     revoker_.RevokeUser(header, revocation);
@@ -112,7 +112,7 @@ void SessionSpace::ApplyToHistory(TimeMs time, const Op& op) {
   CHECK(Decode(op, record));
   RecordStoreFeature();
   FreeDeadOf(record.ns, record.user, time);
-  history().Add(std::string(op.payload));
+  AddEnded(std::string(op.payload));
 }
 
 void SessionSpace::Place(TimeMs time, const SessionPlaceOp& op) {
@@ -126,6 +126,8 @@ void SessionSpace::Place(TimeMs time, const SessionPlaceOp& op) {
 void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
   const Namespace& ns = namespaces().Make(op.ns);
   const TimeMs before_ms = PolicyOf(&ns).history_ms;
+  if (op.policy.history_max != kHistoryMaxDefault) RecordIncidentFeature();
+  if (op.policy.history_max > PolicyOf(&ns).history_max && used_store_features()) TrimHistory(time);
   if (!ns.policy) history_cuts().Inherit(ns.id);
   quotas_.SetPolicy(op, time);
   if (op.policy.history_ms == before_ms) return;
@@ -145,6 +147,12 @@ void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
   });
 }
 
+void SessionSpace::TrimHistory(TimeMs now) {
+  size_t budget = SIZE_MAX;
+  CHECK(FreeDue(now, budget) && revoker_.Sweep(now, budget));
+  history().TrimAll([this](std::string_view ns) { return HistoryMaxOf(ns); });
+}
+
 void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs now) {
   const Namespace* const found = FindNamespace(ns);
   if (found == nullptr || PolicyOf(found).history_ms == 0) return;
@@ -156,6 +164,7 @@ void SessionSpace::FreeDeadOf(std::string_view ns, std::string_view user, TimeMs
     writer_.Free(key.ref(), entry, *ending, now);
   }
   EndRotatedTokens(now);
+  history().Trim(ns, user, PolicyOf(found).history_max);
   // The sessions that DeadOf has left out must not take the place of a record that is erased.
   if (was_ordered) history_cuts().AddForUser(found->id, user, now, serial());
 }
@@ -379,6 +388,8 @@ void SessionSpace::Describe(TimeMs now, FunctionRef<void(std::string_view line)>
                      static_cast<int>(policy.preset)));
     if (policy.history_ms != 0)
       emit(fmt::format("history ns={} {}", HexText(ns.name), policy.history_ms));
+    if (policy.history_max != kHistoryMaxDefault)
+      emit(fmt::format("history-max ns={} {}", HexText(ns.name), policy.history_max));
     if (policy.quota.any())
       emit(fmt::format("quota ns={} {} {}", HexText(ns.name), policy.quota.sessions,
                        policy.quota.bytes));
@@ -403,7 +414,7 @@ void SessionSpace::DescribeHistory(TimeMs now,
   } while (cursor != 0);
   for (const auto& [ns, user] : users)
     for (const std::string& record : EndedOfUser(*this, ns, user, now))
-      emit("record " + HexText(record));
+      if (!ViewEnded(record).is_gap()) emit("record " + HexText(record));
 }
 
 std::vector<std::string> SessionSpace::Inconsistencies() const {

@@ -96,8 +96,11 @@ class SessionSpace final : public SessionTable {
   /// The first `limit` namespaces by name, including those without sessions.
   [[nodiscard]] std::vector<CountedNamespace> CountByName(TimeMs now, size_t limit) const;
   [[nodiscard]] size_t NamespaceCount() const { return namespaces().size(); }
-  /// Counts the reuse of a rotated token. Counters are local, so readers may update them.
-  void CountReuse(const Namespace& ns) const { ++ns.counters.reuse; }
+  /// Counts and reports the reuse of a rotated token. Counters are local, so readers may do so.
+  void CountReuse(const SessionView& session) const {
+    ++NamespaceOf(session).counters.reuse;
+    writer_.ReportLogin(session, {.kind = LoginEvent::Kind::kReuse});
+  }
 
   // For tests.
 
@@ -128,6 +131,9 @@ class SessionSpace final : public SessionTable {
   void Place(TimeMs time, const SessionPlaceOp& op);
   void SetPolicy(TimeMs time, const SessionPolicyOp& op);
   void FreeDeadOf(std::string_view ns, std::string_view user, TimeMs now);
+  /// Frees all ended sessions and applies the current limits to all records. Nodes do both at
+  /// different times, so they would otherwise keep different records under a higher limit. O(all).
+  void TrimHistory(TimeMs now);
   void DescribeHistory(TimeMs now, FunctionRef<void(std::string_view line)> emit) const;
 
   UserSessions users_{*this};

@@ -286,6 +286,14 @@ void SessionTable::AddRotated(const SessionKey& key, const RotatedToken& rotated
   RecordRotated(rotated);
 }
 
+void SessionTable::AddEnded(std::string record) {
+  const EndedSession added = ViewEnded(record);
+  RecordStoreFeature();
+  if (added.cause == EndCause::kBlocked) RecordIncidentFeature();
+  const size_t records_max = HistoryMaxOf(added.ns);
+  history_->Add(std::move(record), records_max);
+}
+
 void SessionTable::RecordRotated(const RotatedToken& rotated) {
   if (!rotated.nonce.chosen()) return;
   RecordStoreFeature();

@@ -152,6 +152,9 @@ class SessionTable {
   /// The history records of freed sessions. ended_sessions.h also includes unfreed ones.
   [[nodiscard]] const SessionHistory& history() const { return *history_; }
   [[nodiscard]] const HistoryCuts& history_cuts() const { return history_cuts_; }
+  [[nodiscard]] size_t HistoryMaxOf(std::string_view ns) const {
+    return PolicyOf(FindNamespace(ns)).history_max;
+  }
 
   /// The work limit of the running command. It is local, so readers may modify it.
   [[nodiscard]] WorkLimit& work() const { return work_; }
@@ -227,6 +230,12 @@ class SessionTable {
   /// startup. Versions without kSessionStores cannot read these.
   [[nodiscard]] bool used_store_features() const { return used_store_features_; }
   void RecordStoreFeature() { used_store_features_ = true; }
+  /// The same for the end of a blocked user's session or a `history_max`, and Feature::kIncidents.
+  [[nodiscard]] bool used_incident_features() const { return used_incident_features_; }
+  void RecordIncidentFeature() { used_incident_features_ = true; }
+
+  /// Adds a record to the history, within its namespace's limit.
+  void AddEnded(std::string record);
 
   /// Call this for each rotated token that its session lists, unless AddRotated added it.
   void RecordRotated(const RotatedToken& rotated);
@@ -273,6 +282,7 @@ class SessionTable {
   size_t tombstones_ = 0;  // excludes rotated tokens of live sessions
   uint64_t serial_ = 0;
   bool used_store_features_ = false;
+  bool used_incident_features_ = false;
   const SlotSet* own_slots_ = nullptr;
   const SlotSet* held_slots_ = nullptr;
   std::vector<std::pair<SessionKey, TimeMs>> ended_rotated_;  // key, tombstone's end

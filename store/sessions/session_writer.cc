@@ -150,7 +150,7 @@ bool SessionWriter::Withdraw(const SessionKey& key, const Entry& entry,
 
 void SessionWriter::Remember(const SessionView& session, const SessionEnding& ending, TimeMs now) {
   if (auto record = RecordOf(sessions_, session, ending, now))
-    sessions_.history().Add(*std::move(record));
+    sessions_.AddEnded(*std::move(record));
 }
 
 void SessionWriter::ReportTokens(std::string_view keys) const {
@@ -158,16 +158,28 @@ void SessionWriter::ReportTokens(std::string_view keys) const {
     changes_->TokenChanged(SessionKey::FromBytes(keys));
 }
 
+void SessionWriter::ReportLogin(const SessionView& session, LoginEvent event) const {
+  if (!reports_logins()) return;
+  const Namespace& ns = sessions_.NamespaceOf(session);
+  std::string address;
+  ForEachMeta(session, *ns.names, [&address](const SessionItem& item) {
+    if (item.name == kAddressMeta) address = item.value;
+  });
+  event.ns = ns.name;
+  event.user = session.user;
+  event.handle = session.handle();
+  event.address = address;
+  event.actor = actor_;
+  ReportLogin(event);
+}
+
 void SessionWriter::ReportAuth(const Entry& entry, bool is_login, TimeMs time) const {
   if (!reports_logins()) [[likely]]
     return;
   const SessionView session = sessions_.View(entry);
   if (session.anonymous()) return;
-  ReportLogin({.kind = is_login ? LoginEvent::Kind::kLogin : LoginEvent::Kind::kReauth,
-               .ns = sessions_.NamespaceOf(session).name,
-               .user = session.user,
-               .handle = session.handle(),
-               .at = time});
+  ReportLogin(session, {.kind = is_login ? LoginEvent::Kind::kLogin : LoginEvent::Kind::kReauth,
+                        .at = time});
 }
 
 void SessionWriter::ReportEnd(const SessionView& session, const SessionEnding& ending) const {
@@ -181,8 +193,10 @@ void SessionWriter::ReportEnd(const SessionView& session, const SessionEnding& e
   if (ending.cause == EndCause::kRevoked &&
       std::ranges::count(ns.revocations, ending.serial, &Revocation::serial) > 0)
     return;  // kEndAll has covered it
-  ReportLogin({LoginEvent::Kind::kEnd, ns.name, session.user, session.handle(),
-               EndCauseName(ending.cause), ending.by, ending.at});
+  ReportLogin(session, {.kind = LoginEvent::Kind::kEnd,
+                        .reason = EndCauseName(ending.cause),
+                        .by = ending.by,
+                        .at = ending.at});
 }
 
 void SessionWriter::Free(const KeyRef& key, Entry* entry, const SessionEnding& ending, TimeMs now) {

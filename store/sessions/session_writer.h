@@ -39,6 +39,11 @@ class SessionWriter {
     if (reports_logins()) [[unlikely]]
       observer_->LoginChanged(event);
   }
+  /// Reports `event` with the namespace, user, handle and address of `session`.
+  void ReportLogin(const SessionView& session, LoginEvent event) const;
+  /// Attributes the following events to `actor`, or to nobody (nullptr). It is local, so readers
+  /// may set it.
+  void ActFor(const Actor* actor) const { actor_ = actor; }
 
   // Ops.
   void Put(const RecordHeader& header, const SessionPutOp& op);
@@ -108,6 +113,7 @@ class SessionWriter {
   UserSessions& users_;
   QuotaLedger& quotas_;
   EventObserver* observer_ = nullptr;
+  mutable const Actor* actor_ = nullptr;
   ChangeObserver* changes_ = nullptr;
   // Reused buffers.
   SessionDraft draft_;

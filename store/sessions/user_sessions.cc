@@ -168,7 +168,7 @@ std::set<SessionKey> UserSessions::DeadOf(const Namespace& ns, std::string_view 
   };
   // Returns true if the records of this order displace those of all earlier ones.
   const auto take_newest = [&](const ManySessions& many) {
-    constexpr size_t kCount = SessionHistory::kUserRecordsMax;
+    const size_t count = sessions_.PolicyOf(&ns).history_max + 1;  // the last becomes a gap
     if (many.size() == 0) return false;
     // One revocation covers a whole order, except the small ones that OrderMany sets aside.
     if (many.made_at() == 0) {
@@ -176,9 +176,9 @@ std::set<SessionKey> UserSessions::DeadOf(const Namespace& ns, std::string_view 
       return false;
     }
     const Revocation* const revocation = ns.Covering(user, many.Any().serial);
-    if (revocation != nullptr && many.LastRevoked(revocation->time, kCount, take_key) == kCount)
+    if (revocation != nullptr && many.LastRevoked(revocation->time, count, take_key) == count)
       return true;
-    many.LastExpired(revocation != nullptr ? revocation->time : now, kCount, take_key);
+    many.LastExpired(revocation != nullptr ? revocation->time : now, count, take_key);
     return false;
   };
   ForEachFew(ns, user, take);

@@ -18,6 +18,7 @@ namespace {
 constexpr size_t kBlockBytes = 64 << 10;  // a block is cut once its items have this size
 
 uint32_t FormatFor(const Keyspace& keys, std::string_view origin) {
+  if (keys.HasBlocks() || keys.sessions().used_incident_features()) return 6;
   if (keys.HasRows() || keys.sessions().used_store_features()) return 5;
   if (keys.HadListsOrSortedSets()) return 4;
   if (!origin.empty()) return 3;

@@ -12,8 +12,8 @@ constexpr size_t kWriterStackBytes = size_t{256} << 10;
 
 }  // namespace
 
-LineWriter::LineWriter(std::function<void(std::string_view lines)> write)
-    : write_(std::move(write)) {
+LineWriter::LineWriter(std::function<void(std::string_view lines)> write, size_t queue_bytes_max)
+    : write_(std::move(write)), queue_bytes_max_(queue_bytes_max) {
   queued_.reserve(kQueueBytesMax);
   writing_.reserve(kQueueBytesMax);
   const uv_thread_options_t options{UV_THREAD_HAS_STACK_SIZE, kWriterStackBytes};
@@ -23,17 +23,24 @@ LineWriter::LineWriter(std::function<void(std::string_view lines)> write)
 }
 
 bool LineWriter::Write(std::string_view line) {
+  std::unique_lock lock(mutex_);
+  const bool was_idle = is_idle();
+  lock.unlock();
+  if (!Queue(line)) return false;
+  if (was_idle) Flush(kLineWait);
+  return true;
+}
+
+bool LineWriter::Queue(std::string_view lines) {
   if (!has_thread_) {
-    write_(line);
+    write_(lines);
     return true;
   }
   std::unique_lock lock(mutex_);
-  if (!queued_.empty() && queued_.size() + line.size() > kQueueBytesMax) return false;
-  const bool was_idle = is_idle();
-  queued_.append(line);
+  if (!queued_.empty() && queued_.size() + lines.size() > queue_bytes_max_) return false;
+  queued_.append(lines);
   lock.unlock();
   changed_.notify_all();
-  if (was_idle) Flush(kLineWait);
   return true;
 }
 

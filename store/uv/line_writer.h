@@ -17,13 +17,16 @@ class LineWriter {
   static constexpr size_t kQueueBytesMax = size_t{64} << 10;
 
   /// `write` may block. If no thread can be created, Write calls it synchronously.
-  explicit LineWriter(std::function<void(std::string_view lines)> write);
+  explicit LineWriter(std::function<void(std::string_view lines)> write,
+                      size_t queue_bytes_max = kQueueBytesMax);
   ~LineWriter() = delete;
 
   /// Queues `line` and waits briefly for it to be written, so that a crash does not lose it. Skips
   /// the wait while earlier lines are overdue. Allocates only for a line above kQueueBytesMax.
   ///   returns  false: the queue is full, and the line was dropped
   [[nodiscard]] bool Write(std::string_view line);
+  /// Like Write, but never waits.
+  [[nodiscard]] bool Queue(std::string_view lines);
   /// Waits up to `limit` until all lines are written.
   void Flush(std::chrono::milliseconds limit);
 
@@ -32,6 +35,7 @@ class LineWriter {
   [[nodiscard]] bool is_idle() const { return queued_.empty() && writing_.empty(); }
 
   const std::function<void(std::string_view lines)> write_;
+  const size_t queue_bytes_max_;
   bool has_thread_ = false;
   std::mutex mutex_;
   std::condition_variable changed_;

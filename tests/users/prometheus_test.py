@@ -49,6 +49,7 @@ CAUSES = {
     "CloakroomCertificateUnusable": {'cloakroom_warning{kind="tls_address"}': "0 1x20"},
     "CloakroomSecretsDiffer": {'cloakroom_warning{kind="cluster_secret"}': "0 1x20"},
     "CloakroomRefusesLogins": {'cloakroom_warning{kind="logins_refused"}': "0x17 1 0x5"},
+    "CloakroomAuditLogDropsLines": {'cloakroom_warning{kind="audit_log"}': "0x17 1 0x5"},
     "CloakroomCopyOutEnded": {'cloakroom_warning{kind="copyout"}': "0 1x20"},
     "CloakroomPasswordHasNewline": {'cloakroom_warning{kind="password"}': "1x20"},
     "CloakroomQuotaAlmostFull": {"cloakroom_sessions": "100x20",

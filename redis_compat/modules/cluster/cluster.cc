@@ -147,7 +147,7 @@ Result<void> ClusterHelp(CommandContext& /*ctx*/, Args /*args*/, Reply& reply) {
        {"STATUS", "The state of the cluster in JSON, with warnings."}});
 }
 
-constexpr uint64_t kChange = kAdmin | kStale | kNoAsyncLoading;
+constexpr uint64_t kChange = kAdmin | kAudited | kStale | kNoAsyncLoading;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec Row(std::string_view name, int arity, uint64_t flags, std::string_view since,

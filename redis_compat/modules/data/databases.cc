@@ -59,12 +59,12 @@ constexpr CommandSpec kDatabases[] = {
     {"dbsize", 1, kReadonly | kFast, kNoKeys, "keyspace", "server", "1.0.0",
      "Counts the keys of the database", "", DbSize,
      "request_policy:all_shards response_policy:agg_sum", kToAllShards},
-    {"flushall", -1, kWrite, kNoKeys, "keyspace dangerous", "server", "1.0.0",
+    {"flushall", -1, kWrite | kAudited, kNoKeys, "keyspace dangerous", "server", "1.0.0",
      "Deletes every key of every database, and ends every session", "[ASYNC | SYNC]", FlushAll,
      kTipAllShards, kFlushAllRouting},
-    {"flushdb", -1, kWrite, kNoKeys, "keyspace dangerous", "server", "1.0.0",
+    {"flushdb", -1, kWrite | kAudited, kNoKeys, "keyspace dangerous", "server", "1.0.0",
      "Deletes every key of the database", "[ASYNC | SYNC]", FlushDb, kTipAllShards, kToAllShards},
-    {"swapdb", 3, kWrite | kFast, kNoKeys, "keyspace dangerous", "server", "4.0.0",
+    {"swapdb", 3, kWrite | kAudited | kFast, kNoKeys, "keyspace dangerous", "server", "4.0.0",
      "Exchanges two databases", "index1 index2", SwapDb},
 };
 

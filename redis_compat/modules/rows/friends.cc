@@ -11,6 +11,7 @@
 #include "store/cluster/logins/cross_shard_logins.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/rows/friendship.h"
+#include "store/rows/row_scan.h"
 
 namespace cloakroom {
 namespace {
@@ -31,9 +32,9 @@ Result<void> FriendCheck(CommandContext& ctx, Args args, Reply& reply) {
 Result<FriendState> ListedState(const SessionOptions& options) {
   if (!options.has(kOptState)) return FriendState::kFriends;
   for (const FriendState state : kFriendLists)
-    if (EqualsIgnoreCase(options.state, FriendStateName(state))) return state;
+    if (EqualsIgnoreCase(options.text, FriendStateName(state))) return state;
   return Fail(Code::kInvalid, "unknown STATE '{}', must be friends, sent or received",
-              Shown(options.state));
+              Shown(options.text));
 }
 
 /// FRIEND.LIST ns a [STATE state] [CURSOR c] [COUNT n] -> cursor, pairs of user and since.
@@ -71,7 +72,8 @@ Result<void> FriendCount(CommandContext& ctx, Args args, Reply& reply) {
 Result<void> FriendScan(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckRowNames(args, 0));
   TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount));
-  TRY(const RowPage page, ScanRows(ctx, kFriendsDb, args[1], options.cursor, options.count));
+  TRY(const RowPage page,
+      ScanRows(ctx.keys, ctx.now, kFriendsDb, args[1], options.cursor, options.count));
   reply.Array(2);
   reply.BulkInteger(page.cursor);
   reply.Array(page.entries.size());

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <string_view>
-#include <vector>
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/registry.h"
@@ -43,18 +42,5 @@ namespace cloakroom {
 inline Result<void> AwaitRows(CommandContext& ctx) {
   return ctx.Suspend(await::RemoteCall{ctx.client.id});
 }
-
-struct RowPage {
-  int64_t cursor = 0;  // where the scan continues
-  std::vector<const Entry*> entries;
-};
-
-inline constexpr size_t kRowPageBytes = size_t{4} << 20;
-
-/// Performs this shard's next step of a cluster-wide scan over the entries of `ns` in `db`. The
-/// step ends after about `count` entries or `bytes_max` bytes of values.
-[[nodiscard]] Result<RowPage> ScanRows(const CommandContext& ctx, uint32_t db, std::string_view ns,
-                                       std::string_view cursor, size_t count,
-                                       size_t bytes_max = kRowPageBytes);
 
 }  // namespace cloakroom

@@ -18,7 +18,9 @@
 #include "store/cluster/topology/features.h"
 #include "store/operations/sessions/user.h"
 #include "store/rows/folding.h"
+#include "store/rows/row_scan.h"
 #include "store/rows/unique_value.h"
+#include "store/rows/user_block.h"
 #include "store/rows/user_row.h"
 
 namespace cloakroom {
@@ -150,8 +152,8 @@ struct UserPage {
 Result<UserPage> BeginUserPage(const CommandContext& ctx, std::string_view ns,
                                const SessionOptions& options) {
   TRY(UserFilter filter, UserFilter::Parse(options.matches, options.has(kOptNoCase)));
-  TRY(const RowPage rows,
-      ScanRows(ctx, kUsersDb, ns, options.cursor, options.count, kRowPageBytes / filter.Cost()));
+  TRY(const RowPage rows, ScanRows(ctx.keys, ctx.now, kUsersDb, ns, options.cursor, options.count,
+                                   kRowPageBytes / filter.Cost()));
   UserPage page{std::move(filter), rows.cursor};
   page.keys.reserve(rows.entries.size());
   for (const Entry* const entry : rows.entries)
@@ -302,6 +304,7 @@ Result<void> UserDelete(CommandContext& ctx, Args args, Reply& reply) {
   const bool lacks_memory = !old.exists() && ctx.shard.evictor().IsStuck();
   RevokeUser(ctx.keys.sessions(), args[1], args[2], {}, ctx.now, ctx.batch, {}, lacks_memory);
   ForgetUser(ctx.keys.sessions(), args[1], args[2], ctx.batch);
+  EraseBlockReason(ctx.keys, args[1], args[2], ctx.now, ctx.batch);
   return ReplyEnded(old.exists() ? 1 : 0, is_complete, reply);
 }
 

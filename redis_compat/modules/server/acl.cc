@@ -36,6 +36,16 @@ Result<void> ChangeUsers(CommandContext& ctx, Plan plan) {
   return {};
 }
 
+/// Lets the audit log show the name and the rules, without passwords and their hashes. The rules
+/// must be valid, because a mistyped one may be a password.
+void ShowRulesInAudit(const CommandContext& ctx, Args args) {
+  std::vector<std::string> shown(args.all().begin(), args.all().end());
+  for (std::string& arg : shown)
+    if (arg.find_first_of("><#!") == 0) arg.replace(1, arg.npos, kRedacted);
+  const std::vector<std::string_view> views(shown.begin(), shown.end());
+  ctx.executor.audit().ShowArguments(ctx.client, Args(views));
+}
+
 /// ACL SETUSER name [rule ...] -> OK. A wrong rule changes nothing.
 Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
   const auto plan = [&]() -> Result<AclUsers> {
@@ -52,6 +62,7 @@ Result<void> AclSetUser(CommandContext& ctx, Args args, Reply& reply) {
       return Fail(Code::kInvalid, "Error in ACL SETUSER modifier '{}': {}", refused,
                   applied.error().message);
     }
+    ShowRulesInAudit(ctx, args);
     return AclUsers{{std::string(args[2]), std::make_shared<const AclUser>(std::move(user))}};
   };
   TRY_VOID(ChangeUsers(ctx, plan));
@@ -279,8 +290,8 @@ constexpr uint64_t kOfAdmin = kAdmin | kNoScript;
 constexpr CommandSpec kAclCommands[] = {
     AclRow("cat", -2, kNoScript, "6.0.0", "Lists the categories, or the commands of one",
            "[category]", AclCat),
-    AclRow("deluser", -3, kOfAdmin, "6.0.0", "Removes accounts, and closes their connections",
-           "username [username ...]", AclDelUser),
+    AclRow("deluser", -3, kOfAdmin | kAudited, "6.0.0",
+           "Removes accounts, and closes their connections", "username [username ...]", AclDelUser),
     AclRow("dryrun", -4, kOfAdmin, "7.0.0", "Checks whether an account may run a command",
            "username command [arg [arg ...]]", AclDryRun, RedactAclArgs<4>),
     AclRow("genpass", -2, kNoScript, "6.0.0", "Generates a password", "[bits]", AclGenPass),
@@ -288,11 +299,13 @@ constexpr CommandSpec kAclCommands[] = {
            AclGetUser),
     AclRow("help", 2, 0, "6.0.0", "Lists the subcommands", "", AclHelp),
     AclRow("list", 2, kOfAdmin, "6.0.0", "Shows all accounts as rules", "", AclList),
-    AclRow("load", 2, kOfAdmin, "6.0.0", "Reloads the accounts from the aclfile", "", AclLoad),
+    AclRow("load", 2, kOfAdmin | kAudited, "6.0.0", "Reloads the accounts from the aclfile", "",
+           AclLoad),
     AclRow("log", -2, kOfAdmin, "6.0.0", "Shows recently denied commands and logins",
            "[count | RESET]", AclLog),
-    AclRow("save", 2, kOfAdmin, "6.0.0", "Writes the accounts to the aclfile", "", AclSave),
-    AclRow("setuser", -3, kOfAdmin, "6.0.0", "Creates or changes an account",
+    AclRow("save", 2, kOfAdmin | kAudited, "6.0.0", "Writes the accounts to the aclfile", "",
+           AclSave),
+    AclRow("setuser", -3, kOfAdmin | kAudited, "6.0.0", "Creates or changes an account",
            "username [rule [rule ...]]", AclSetUser, RedactAclArgs<2>),
     AclRow("users", 2, kOfAdmin, "6.0.0", "Lists the names of all accounts", "", AclUserNames),
     AclRow("whoami", 2, kNoScript, "6.0.0", "Shows the account of the connection", "", AclWhoAmI),

@@ -106,7 +106,7 @@ constexpr CommandSpec kConfigCommands[] = {
      "parameter [parameter ...]", ConfigGet},
     {.name = "set",
      .arity = -4,
-     .flags = kAdmins,
+     .flags = kAdmins | kAudited,
      .keys = {},
      .categories = "",
      .group = "server",
@@ -116,10 +116,10 @@ constexpr CommandSpec kConfigCommands[] = {
      .handler = ConfigSet,
      .tips = kTipAllNodes,
      .redact = RedactConfigSet},
-    {"rewrite", 2, kAdmins, kNoKeys, "", "server", "2.8.0",
+    {"rewrite", 2, kAdmins | kAudited, kNoKeys, "", "server", "2.8.0",
      "Writes the options into the config file", "", ConfigRewrite},
-    {"resetstat", 2, kAdmins, kNoKeys, "", "server", "2.0.0", "Resets the statistics of INFO", "",
-     ConfigResetStat},
+    {"resetstat", 2, kAdmins | kAudited, kNoKeys, "", "server", "2.0.0",
+     "Resets the statistics of INFO", "", ConfigResetStat},
     {"help", 2, kAnytime, {}, "", "server", "5.0.0", "Lists the subcommands", "", ConfigHelp},
 };
 

@@ -98,7 +98,7 @@ constexpr uint64_t kCopyAdmin = kAdmin | kNoScript | kNoMulti;
 constexpr CommandSpec kCopyOutSubcommands[] = {
     {.name = "start",
      .arity = -3,
-     .flags = kCopyAdmin | kNoAsyncLoading,
+     .flags = kCopyAdmin | kAudited | kNoAsyncLoading,
      .keys = {},
      .categories = "",
      .group = "server",
@@ -109,7 +109,7 @@ constexpr CommandSpec kCopyOutSubcommands[] = {
      .redact = RedactUrl},
     {"status", 2, kAdmin | kLoading | kStale, kNoKeys, "", "server", "7.0.0",
      "Shows the progress of the copy", "", CopyOutStatus},
-    {"stop", -2, kCopyAdmin | kLoading | kStale, kNoKeys, "", "server", "7.0.0",
+    {"stop", -2, kCopyAdmin | kAudited | kLoading | kStale, kNoKeys, "", "server", "7.0.0",
      "Stops copying when the Redis has all changes", "[NOW]", CopyOutStop},
     {"wait",
      2,

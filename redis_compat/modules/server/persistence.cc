@@ -76,7 +76,7 @@ Result<void> LastSave(CommandContext& ctx, Args /*args*/, Reply& reply) {
   return reply.Integer(ctx.server.persistence.status().last_save_ms / 1000);
 }
 
-constexpr uint64_t kSaveAdmin = kAdmin | kNoScript | kNoAsyncLoading;
+constexpr uint64_t kSaveAdmin = kAdmin | kAudited | kNoScript | kNoAsyncLoading;
 
 }  // namespace
 

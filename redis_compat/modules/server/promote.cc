@@ -58,8 +58,8 @@ Result<void> Promote(CommandContext& ctx, Args args, Reply& reply) {
 void RegisterPromote(Registry& registry) {
   // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
   static const CommandSpec kPromote[] = {
-      {"promote", -2, kAdmin | kNoScript | kNoMulti | kStale, kNoKeys, "", "server", "7.0.0",
-       "Makes a replica a primary, and applies all, some or none of its delayed changes",
+      {"promote", -2, kAdmin | kAudited | kNoScript | kNoMulti | kStale, kNoKeys, "", "server",
+       "7.0.0", "Makes a replica a primary, and applies all, some or none of its delayed changes",
        "<ALL | NONE | UNTIL point>", Promote},
   };
   registry.Add(kPromote);

@@ -262,12 +262,12 @@ constexpr std::string_view kTipLeast = "request_policy:all_shards response_polic
 void RegisterReplication(Registry& registry) {
   // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
   static const CommandSpec kReplication[] = {
-      {"replicaof", 3, kReplicationAdmin | kStale | kNoAsyncLoading | kLoading, kNoKeys, "",
-       "server", "5.0.0", "Makes this server a replica of another, or a primary", "host port",
+      {"replicaof", 3, kReplicationAdmin | kAudited | kStale | kNoAsyncLoading | kLoading, kNoKeys,
+       "", "server", "5.0.0", "Makes this server a replica of another, or a primary", "host port",
        ReplicaOf},
-      {"slaveof", 3, kReplicationAdmin | kStale | kNoAsyncLoading | kLoading, kNoKeys, "", "server",
-       "1.0.0", "The older name of REPLICAOF", "host port", ReplicaOf},
-      {"failover", -1, kReplicationAdmin | kStale, kNoKeys, "", "server", "6.2.0",
+      {"slaveof", 3, kReplicationAdmin | kAudited | kStale | kNoAsyncLoading | kLoading, kNoKeys,
+       "", "server", "1.0.0", "The older name of REPLICAOF", "host port", ReplicaOf},
+      {"failover", -1, kReplicationAdmin | kAudited | kStale, kNoKeys, "", "server", "6.2.0",
        "Makes a replica the primary, once it has all data",
        "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]", Failover},
       {"role", 1, kNoScript | kLoading | kStale | kFast, kNoKeys, "admin dangerous", "server",

@@ -1,5 +1,6 @@
 // BACKUP.RESTORE: the requests of `cloakroom-cli backup restore`. See store/restore/README.md.
 
+#include <array>
 #include <memory>
 #include <string>
 #include <utility>
@@ -71,8 +72,8 @@ Result<JobId> RestoreSettings(const CommandContext& ctx, const RestoreRequest& r
   return changes.empty() ? kNoJob : cluster->requests().Exchange(std::move(changes));
 }
 
-/// Whether all primaries know the namespaces in which this shard has sessions of their users.
-/// Until then, a logout could miss restored sessions.
+/// Whether all primaries know the namespaces in which this shard has scattered sessions or blocks.
+/// Until then, a logout could miss a restored session, or a login a restored block.
 bool AreScatteredAnnounced(const CommandContext& ctx) {
   ClusterControl* const cluster = ctx.server.cluster;
   if (cluster == nullptr || cluster->logins() == nullptr) return true;
@@ -82,6 +83,9 @@ bool AreScatteredAnnounced(const CommandContext& ctx) {
   for (const auto& [ns, records] : ctx.keys.sessions().history().scattered())
     if (!cluster->topology()->settings.contains(NamespaceSetting(kScatteredHistorySetting, ns)))
       all = false;
+  ctx.keys.ForEachBlockNamespace([&](std::string_view ns) {
+    if (!cluster->logins()->Admit(ns, kBlocksSetting)) all = false;
+  });
   return all;
 }
 
@@ -116,6 +120,10 @@ Result<void> BackupRestore(CommandContext& ctx, Args args, Reply& reply) {
       return Fail(Code::kVerbatim, "TRYAGAIN {}", done.error().message);
     TRY_VOID(done);
     TRY_VOID(target.Apply(request));
+    if ((request.operation == kBegin || request.operation == kTakeOver) &&
+        ctx.keys.sessions().Owns(0))
+      ctx.executor.audit().RecordCommand(ctx.client,
+                                         Args(std::array{args[0], std::string_view(request.body)}));
     if (request.operation != kOpen) status.mark = RestoreMark::Of(ctx.keys);
   }
   status.is_rebalancing =

@@ -90,7 +90,7 @@ constexpr uint64_t kSnapshotAdmin = kAdmin | kNoScript | kNoMulti | kLoading;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kSnapshotCommands[] = {
-    {"begin", 2, kSnapshotAdmin, kNoKeys, "", "server", "7.0.0",
+    {"begin", 2, kSnapshotAdmin | kAudited, kNoKeys, "", "server", "7.0.0",
      "Takes a consistent snapshot of all shards", "", SnapshotBegin},
     {"read", 3, kSnapshotAdmin | kStale, kNoKeys, "", "server", "7.0.0",
      "Returns the next chunk of the snapshot", "number", SnapshotRead},

@@ -115,7 +115,7 @@ constexpr uint64_t kSyncAdmin = kAdmin | kNoScript | kNoAsyncLoading | kNoMulti;
 
 // Fields: name, arity, flags, keys, categories, group, since, summary, syntax, handler.
 constexpr CommandSpec kSyncCommands[] = {
-    {"sync", 1, kSyncAdmin, kNoKeys, "", "server", "1.0.0",
+    {"sync", 1, kSyncAdmin | kAudited, kNoKeys, "", "server", "1.0.0",
      "Sends an RDB file, and closes the connection", "", Sync},
     {"psync", -3, kSyncAdmin, kNoKeys, "", "server", "2.8.0",
      "Always fails, because a Redis cannot be a replica", "replicationid offset", PSync},

@@ -8,6 +8,7 @@
 #include "redis_compat/modules/sessions/session_modules.h"
 #include "redis_compat/modules/sessions/session_routing.h"
 #include "store/operations/sessions/token.h"
+#include "store/rows/user_block.h"
 #include "store/sessions/session_space.h"
 
 namespace cloakroom {
@@ -108,6 +109,21 @@ constexpr CommandSpec Newer(CommandSpec row, std::string_view version = "0.2.0")
   return row;
 }
 
+RowKey BlockOfArgs(Args args) { return BlockKey(args[1], args[2]); }
+
+/// A command that sets or lifts a block, which is a row like a user record. It is not in the
+/// category `session`, because applications have that.
+constexpr CommandSpec BlockRow(std::string_view name, int arity, std::string_view summary,
+                               std::string_view syntax, Handler handler,
+                               const Routing& routing = {}) {
+  CommandSpec row =
+      SessionRow(name, arity, kShrink | kTableCommand | kBlocksUser | kNoScript | kNoMulti, kSecond,
+                 summary, syntax, handler, routing);
+  row.categories = "admin dangerous";
+  row.row_key = BlockOfArgs;
+  return Newer(row.With(FixedFootprint<Footprint::kLists>), "0.4.0");
+}
+
 Result<void> SessionHelp(CommandContext& ctx, Args args, Reply& reply);
 
 constexpr CommandSpec kSession[] = {
@@ -175,19 +191,37 @@ constexpr CommandSpec kSession[] = {
     SessionRow("session.list", -3, kReadonly | kUserSessions, kSecond,
                "Lists a user's sessions, most recently used first, without their tokens",
                "ns user [CURSOR cursor] [COUNT count] [CURRENT token]", SessionList, kListRouting),
-    Dangerous(SessionRow(
-        "session.scan", -2, kReadonly, kNoKeys, "Incrementally lists the sessions of a namespace",
-        "ns [CURSOR cursor] [COUNT count] [ALL]", SessionScan, kSessionScanRouting)),
+    Dangerous(SessionRow("session.scan", -2, kReadonly, kNoKeys,
+                         "Incrementally lists the sessions of a namespace",
+                         "ns [CURSOR cursor] [COUNT count] [ALL] "
+                         "[IP range] [BEFORE unix-time-milliseconds] [AGENT pattern] "
+                         "[META n name value [name value ...]]",
+                         SessionScan, kSessionScanRouting)),
     SessionRow("session.revoke", -4, kEnd | kUserSessions, kSecond,
                "Ends a user's sessions, all or by handle, and counts them",
                "ns user <ALL | HANDLE n handle [handle ...]> [EXCEPT token | EXCEPTHANDLE handle] "
                "[NOSYNC]",
                SessionRevoke, kRevokeRouting),
-    Dangerous(SessionRow("session.revokeall", 2, kEnd | kShowsKey, kNoKeys,
+    Dangerous(SessionRow("session.revokeall", 2, kEnd | kAudited | kShowsKey, kNoKeys,
                          "Ends all sessions of a namespace", "ns", Limited<SessionRevokeAll>,
                          kRevokeAllRouting)),
-    SessionRow("session.policy", -2, kWrite | kReadsWithoutOptions | kFast | kShowsKey, kNoKeys,
-               "Shows or sets the session policy of a namespace",
+    Newer(Dangerous(SessionRow("session.revokematch", -2, kEnd | kAudited | kShowsKey, kNoKeys,
+                               "Incrementally ends the sessions of a namespace that match",
+                               "ns [CURSOR cursor] [COUNT count] "
+                               "[IP range] [BEFORE unix-time-milliseconds] [AGENT pattern] "
+                               "[META n name value [name value ...]]",
+                               SessionRevokeMatch, kRevokeMatchRouting)),
+          "0.4.0"),
+    BlockRow("session.block", -3, "Ends a user's sessions, and refuses further logins",
+             "ns user [FOR seconds] [REASON text]", SessionBlock, kRevokeRouting),
+    BlockRow("session.unblock", 3, "Lets a blocked user log in again", "ns user", SessionUnblock),
+    Newer(Dangerous(SessionRow(
+              "session.blocked", -2, kReadonly | kShowsKey, kNoKeys,
+              "Shows a user's block, or incrementally lists the blocks of a namespace",
+              "ns [USER user] [CURSOR cursor] [COUNT count]", SessionBlocked, kBlockedRouting)),
+          "0.4.0"),
+    SessionRow("session.policy", -2, kAudited | kWrite | kReadsWithoutOptions | kFast | kShowsKey,
+               kNoKeys, "Shows or sets the session policy of a namespace",
                "ns [SET name value [name value ...]]", SessionPolicyCommand, kPolicyRouting),
     SessionRow("session.namespaces", 1, kReadonly, kNoKeys,
                "Lists the namespaces that have sessions, rows or a policy", "", SessionNamespaces,
@@ -197,9 +231,9 @@ constexpr CommandSpec kSession[] = {
                kStatsRouting),
     Newer(TokenRow("session.why", -2, kReadonly | kFast, kFirstKey,
                    "Returns the reason why a session ended", "token [NS ns]", SessionWhy)),
-    Newer(SessionRow("session.ended", 3, kReadonly, kSecond,
-                     "Lists a user's ended sessions, the newest first", "ns user", SessionEnded,
-                     kEndedRouting)),
+    Newer(SessionRow("session.ended", -3, kReadonly, kSecond,
+                     "Lists a user's ended sessions, the newest first", "ns user [WITHCUT]",
+                     SessionEnded, kEndedRouting)),
     CheckRow(),
     Newer(SessionRow("session.help", 1, kAnytime, kNoKeys, "Prints this help", "", SessionHelp)),
 };

@@ -83,7 +83,7 @@ constexpr std::array kRows = {
     TextRow("EXCEPT", kOptExcept, &O::token),
     TextRow("TO", kOptTo, &O::token),
     TextRow("NS", kOptNs, &O::ns),
-    TextRow("STATE", kOptState, &O::state),
+    TextRow("STATE", kOptState, &O::text),
     OptionRow{"ASK", kOptAsk, Form::kFlag},
     OptionRow{"NX", kOptNx, Form::kFlag},
     OptionRow{"XX", kOptXx, Form::kFlag},
@@ -107,6 +107,12 @@ constexpr std::array kRows = {
     OptionRow{"NOREUSE", kOptNoReuse, Form::kFlag},
     OptionRow{"FOLLOW", kOptFollow, Form::kFlag},
     TextRow("EXCEPTHANDLE", kOptExceptHandle, &O::handle),
+    NumberRow("FOR", kOptFor, 1, kSpanMax, " seconds", kSecondMs, &O::abs_ms),
+    TextRow("REASON", kOptReason, &O::text),
+    TextRow("IP", kOptIp, &O::ip),
+    NumberRow("BEFORE", kOptBefore, 0, kDeadlineMax, " unix milliseconds", 1, &O::auth_at),
+    TextRow("AGENT", kOptAgent, &O::text),
+    OptionRow{"WITHCUT", kOptWithCut, Form::kFlag},
 };
 
 /// The rows by the number of their option's bit.
@@ -289,7 +295,11 @@ constexpr ShownArgs kShown[] = {
     {"ROTATE", "-", kData | kOptDel | kOptUser | kOptNs},
     {"DESTROY", "", kOptNs},  // the tokens before it are hidden
     {"LIST", "oo", kOptCursor},
-    {"SCAN", "o", kOptCursor},
+    {"SCAN", "o", kOptCursor | kOptIp | kOptAgent | kOptMeta},
+    {"REVOKEMATCH", "o", kOptCursor | kOptIp | kOptAgent | kOptMeta},
+    {"BLOCK", "oo"},
+    {"UNBLOCK", "oo"},
+    {"BLOCKED", "o", kOptCursor | kOptUser},
     {"REVOKE", "oo", kOptHandle | kOptExceptHandle},
     {"REVOKEALL", "o"},
     {"POLICY", "", 0, false},

@@ -68,14 +68,20 @@ enum SessionOption : uint64_t {
   kOptFollow = 1ULL << 47,        // FOLLOW
   kOptExceptHandle = 1ULL << 48,  // EXCEPTHANDLE handle
   kOptNoSync = 1ULL << 49,        // NOSYNC
+  kOptFor = 1ULL << 50,           // FOR seconds
+  kOptReason = 1ULL << 51,        // REASON text
+  kOptIp = 1ULL << 52,            // IP address or range
+  kOptBefore = 1ULL << 53,        // BEFORE unix milliseconds
+  kOptAgent = 1ULL << 54,         // AGENT pattern
+  kOptWithCut = 1ULL << 55,       // WITHCUT
 };
 
 /// The parsed options of a command. `given` has a bit set for each option that was present.
 struct SessionOptions {
   uint64_t given = 0;
   TimeMs idle_ms = 0;
-  TimeMs abs_ms = 0;
-  TimeMs auth_at = 0;
+  TimeMs abs_ms = 0;   // ABS, FOR
+  TimeMs auth_at = 0;  // AUTHAT, BEFORE
   TimeMs grace_ms = 0;
   TimeMs max_auth_age_ms = 0;
   SessionCap cap;
@@ -91,7 +97,8 @@ struct SessionOptions {
   int64_t if_newer = 0;
   int64_t above = 0;
   std::string_view handle;  // IFHANDLE, EXCEPTHANDLE
-  std::string_view state;
+  std::string_view text;    // STATE, REASON, AGENT
+  std::string_view ip;
   std::string_view user;
   std::string_view cursor = "0";
   size_t count = kCountDefault;

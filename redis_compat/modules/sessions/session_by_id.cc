@@ -85,8 +85,10 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply) {
   TRY(const SaveRequest request, SaveRequestOf(ctx, options));
   const SessionSpace& space = ctx.keys.sessions();
   OtherShards others(ctx, options);
-  TRY(const std::optional<SavedSession> saved,
-      SaveSession(space, id, request, ctx.now, ctx.random, ctx.batch));
+  if (options.has(kOptUser)) others.ExpectLogin(id.ns, options.user);
+  const auto result = SaveSession(space, id, request, ctx.now, ctx.random, ctx.batch);
+  if (!result) return tl::unexpected(others.Refusal(result.error()));
+  const std::optional<SavedSession>& saved = *result;
   if (!saved) {
     HoldForReuse(ctx);
     return reply.Null();

@@ -49,14 +49,29 @@ Result<void> SessionWhy(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Null();
 }
 
-/// SESSION.ENDED ns user -> the ended sessions as SESSION.WHY tells them, the newest first.
+/// SESSION.ENDED ns user -> the ended sessions as SESSION.WHY tells them, the newest first. With
+/// WITHCUT -> max, cut, sessions. MergeEnded describes the reply to a gathering.
 Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckNamespace(args[1]));
   TRY_VOID(CheckUser(args[2]));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptWithCut));
+  if (options.has(kOptWithCut))
+    TRY_VOID(CheckNodesSupport(ctx, "WITHCUT needs", Feature::kIncidents));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
-  const std::vector<std::string> records =
-      EndedOfUser(ctx.keys.sessions(), args[1], args[2], ctx.now);
-  reply.Array(records.size());
+  std::vector<std::string> records = EndedOfUser(ctx.keys.sessions(), args[1], args[2], ctx.now);
+  const bool is_cut = !records.empty() && ViewEnded(records.back()).is_gap();
+  if (is_cut) records.pop_back();
+  const auto max = static_cast<int64_t>(ctx.keys.sessions().HistoryMaxOf(args[1]));
+  if (options.has(kOptWithCut)) {
+    reply.Map(3);
+    reply.NamedInteger("max", max);
+    reply.NamedInteger("cut", is_cut ? 1 : 0);
+    reply.Bulk("sessions");
+  }
+  const bool begins_with_max = options.given == 0 && ctx.client.route.is_gathered &&
+                               !ctx.client.multi.in_exec && max != kHistoryMaxDefault;
+  reply.Array(records.size() + (begins_with_max ? 1 : 0));
+  if (begins_with_max) reply.Integer(max);
   for (const std::string& record : records) WriteEnded(ctx, ViewEnded(record), reply);
   return {};
 }

@@ -1,7 +1,6 @@
-// SESSION.LIST, SCAN, REVOKE, REVOKEALL, POLICY, NAMESPACES and STATS: many sessions at once.
+// SESSION.LIST, REVOKE, REVOKEALL, POLICY, NAMESPACES and STATS: many sessions at once.
 
 #include <algorithm>
-#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -41,27 +40,6 @@ Result<void> CheckNodesKnowQuotas(const CommandContext& ctx) {
     return Fail(Code::kUnavailable, "a node on {} has a version without quotas: upgrade it first",
                 old->host);
   return {};
-}
-
-/// Has the reply to a revocation wait as the policy says, and for fsync.
-void WaitUntilFinal(CommandContext& ctx, std::string_view ns) {
-  const SessionSpace& space = ctx.keys.sessions();
-  const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(ns));
-  ApplyAckPolicy(ctx, policy);
-  if (ctx.ack || !SyncsRevocations(policy) || !ctx.shard.durability().has_journal()) return;
-  ctx.ack = AckLevel::kDisk;
-  ctx.executor.acks().SyncInBackground();
-}
-
-/// What a client's page of SESSION.SCAN must cover in this shard.
-ScanScope ScopeOf(const CommandContext& ctx, const SessionOptions& options) {
-  if (ctx.client.origin.cluster_aware && !options.has(kOptAll)) return ScanScope::kShard;
-  const SessionSpace& sessions = ctx.keys.sessions();
-  if (sessions.OwnsAll()) return ScanScope::kShard;
-  if (ctx.client.route.is_gathered) return ScanScope::kPartOfAll;
-  // Until slots move to a second shard, the first may have scattered sessions that it has not yet
-  // announced. kOwnRun would list those in another order, so a scan in progress would miss some.
-  return sessions.own_slots()->all() ? ScanScope::kShard : ScanScope::kOwnRun;
 }
 
 /// Whether this shard tells that `ns` is scattered, or any namespace if that is empty. The answers
@@ -106,24 +84,16 @@ NamedSession FindNamed(CommandContext& ctx, std::string_view ns, std::string_vie
   return named;
 }
 
-/// Writes a session of a list. The token is never shown.
-void WriteListed(const CommandContext& ctx, const SessionView& session, const SessionHandle& handle,
-                 TimeMs deadline, const FieldNames& names, bool with_user, bool current,
-                 Reply& reply) {
-  reply.Map(with_user ? 9 : 8);
-  if (with_user) reply.Pair("user", session.user);
-  WriteHandle(handle, reply);
-  reply.NamedInteger("created", ctx.ToWall(session.created));
-  reply.NamedInteger("seen", ctx.ToWall(session.seen));
-  reply.NamedInteger("auth_at", ctx.ToWall(session.auth_at));
-  reply.NamedInteger("deadline", ctx.ToWall(deadline));
-  reply.NamedInteger("abs", ctx.ToWall(session.abs()));
-  reply.Bulk("meta");
-  WriteMeta(session, names, reply);
-  reply.NamedInteger("current", current ? 1 : 0);
-}
-
 }  // namespace
+
+void WaitUntilFinal(CommandContext& ctx, std::string_view ns) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const SessionPolicy& policy = space.PolicyOf(space.FindNamespace(ns));
+  ApplyAckPolicy(ctx, policy);
+  if (ctx.ack || !SyncsRevocations(policy) || !ctx.shard.durability().has_journal()) return;
+  ctx.ack = AckLevel::kDisk;
+  ctx.executor.acks().SyncInBackground();
+}
 
 Result<void> CheckCapacityToRevoke(const CommandContext& ctx, std::string_view ns) {
   constexpr size_t kNamespacesMax = 1024;
@@ -161,50 +131,6 @@ Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply) {
     const SessionView view = space.View(*each.entry);
     WriteListed(ctx, view, each.handle, each.entry->deadline(), *space.NamespaceOf(view).names,
                 false, current.live && *current.live == each.key, reply);
-  }
-  return {};
-}
-
-/// SESSION.SCAN ns [CURSOR c] [COUNT n] [ALL] -> cursor, sessions. A part of a gathering also has
-/// the position of each session, between the two.
-Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply) {
-  TRY_VOID(CheckNamespace(args[1]));
-  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptCursor | kOptCount | kOptAll));
-  int64_t cursor = 0;
-  if (!ParseInteger(options.cursor, cursor) || cursor < 0)
-    return Fail(Code::kInvalid,
-                "invalid CURSOR, must be 0 or the cursor returned by the previous call");
-  const ScanScope scope = ScopeOf(ctx, options);
-  if (scope == ScanScope::kOwnRun) TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
-  const SessionSpace& space = ctx.keys.sessions();
-  std::shared_ptr<SlotSearch>& search = ctx.client.wait.Progress<Wait::Call>().search;
-  if (search == nullptr) search = std::make_shared<SlotSearch>();
-  ScanPage page = ScanSessions(space, args[1], scope, static_cast<uint64_t>(cursor), options.count,
-                               ctx.now, *search);
-  if (search->order != 0) return ctx.RetryAfter(1);
-  const bool is_part = scope == ScanScope::kPartOfAll;
-  const bool is_first_run = ctx.client.wait.until_ms == kNoDeadline;
-  bool is_unanswered = false;
-  std::erase_if(page.sessions, [&](const ScanPage::Session& each) {
-    // The gathering drops the second copy of a user's session, which has the same position.
-    if (is_part && !space.View(*each.entry).anonymous()) return false;
-    const std::optional<bool> has_arrived =
-        HasArrivedElsewhere(ctx, SessionKey::FromBytes(each.entry->key()), is_first_run);
-    is_unanswered |= !has_arrived;
-    return has_arrived.value_or(false);
-  });
-  if (is_unanswered) TRY_VOID(AwaitOtherShard(ctx, kSecondMs));
-  reply.Array(is_part ? 3 : 2);
-  reply.BulkInteger(static_cast<int64_t>(page.cursor));
-  if (is_part) {
-    reply.Array(page.sessions.size());
-    for (const auto& each : page.sessions) reply.Integer(static_cast<int64_t>(each.position));
-  }
-  reply.Array(page.sessions.size());
-  for (const ScanPage::Session& each : page.sessions) {
-    const SessionView view = space.View(*each.entry);
-    WriteListed(ctx, view, view.handle(), each.entry->deadline(), *space.NamespaceOf(view).names,
-                true, false, reply);
   }
   return {};
 }
@@ -286,6 +212,8 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
     if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
     if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
     if (policy.history_ms != 0) TRY_VOID(CheckNodesSupport(ctx, "history needs"));
+    if (policy.history_max != kHistoryMaxDefault)
+      TRY_VOID(CheckNodesSupport(ctx, "history-max needs", Feature::kIncidents));
     const bool of_log = policy.ack != PolicyAck::kServer && policy.ack != PolicyAck::kReplicas;
     if (of_log && !ctx.shard.durability().has_journal())
       return Fail(

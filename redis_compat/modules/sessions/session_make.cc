@@ -102,9 +102,11 @@ Result<void> SessionCreate(CommandContext& ctx, Args args, Reply& reply) {
   TRY_VOID(CheckUser(args[2]));
   TRY(const SessionOptions options, ParseSessionOptions(args, 3, kCreateOptions));
   OtherShards others(ctx, options);
-  TRY(IssuedSession issued,
-      CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options), ctx.now,
-                    ctx.random, ctx.batch));
+  others.ExpectLogin(args[1], args[2]);
+  const auto created = CreateSession(ctx.keys.sessions(), RequestOf(ctx, args[1], args[2], options),
+                                     ctx.now, ctx.random, ctx.batch);
+  if (!created) return tl::unexpected(others.Refusal(created.error()));
+  const IssuedSession& issued = *created;
   TRY_VOID(others.AgreeToCreate(args[1], args[2]));
   if (!issued.evicted.empty() || others.NeedsEvictions()) [[unlikely]] {
     TRY_VOID(AwaitReplicasToEvict(ctx, args[1]));
@@ -140,10 +142,11 @@ Result<void> SessionPut(CommandContext& ctx, Args args, Reply& reply) {
   condition.only_existing = options.has(kOptXx);
   condition.version = options.get(kOptIfVer, options.if_version);
   OtherShards others(ctx, options);
+  others.ExpectLogin(args[1], args[3]);
   const auto put = PutSession(ctx.keys.sessions(), TokenAt(ctx, args, 2),
                               RequestOf(ctx, args[1], args[3], options), condition, ctx.now,
                               ctx.random, ctx.batch);
-  if (!put) return Refuse(ctx, put.error(), reply);
+  if (!put) return Refuse(ctx, others.Refusal(put.error()), reply);
   if (!put->done) return reply.Null();
   TRY_VOID(others.AgreeToPut(args[1], TokenAt(ctx, args, 2), args[3]));
   if (others.NeedsEvictions()) others.Evict(TokenAt(ctx, args, 2).key);
@@ -173,6 +176,13 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
   OtherShards others(ctx, options);
   others.FindEarlierLogin(args[1]);
   const PresentedToken token = TokenAt(ctx, args, 1, options);
+  if (request.IsLogin()) {
+    const SessionSpace& space = ctx.keys.sessions();
+    const SessionSpace::Found found = space.Find(token.key, ctx.now);
+    if (found.entry != nullptr)
+      others.ExpectLogin(space.NamespaceOf(found.view).name,
+                         request.user.value_or(found.view.user));
+  }
   const UndeliveredToken& undelivered = request.IsLogin() && !request.to ? kLoggedIn : kRotated;
   TRY(const std::optional<IssuedSession> remote, others.LogInRemotely(token, request));
   if (remote) {
@@ -180,7 +190,7 @@ Result<void> SessionRotate(CommandContext& ctx, Args args, Reply& reply) {
     return ReplyIssued(ctx, *remote, undelivered, reply);
   }
   auto rotated = RotateSession(ctx.keys.sessions(), token, request, ctx.now, ctx.random, ctx.batch);
-  if (!rotated) return Refuse(ctx, rotated.error(), reply);
+  if (!rotated) return Refuse(ctx, others.Refusal(rotated.error()), reply);
   TRY_VOID(others.AgreeToRotate(token));
   EvictElsewhere(ctx, others, *rotated);
   if (ctx.client.multi.in_exec && SlotOf(rotated->token) != token.key.slot())

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
 #include "store/operations/sessions/token.h"
 #include "store/sessions/value/session_value.h"
@@ -70,6 +71,23 @@ inline void WriteHandle(const SessionHandle& handle, Reply& reply) {
   char text[kHandleChars];
   PutHandleText(text, handle);
   reply.Pair("handle", {text, kHandleChars});
+}
+
+/// Writes a session of a list. The token is never shown.
+inline void WriteListed(const CommandContext& ctx, const SessionView& session,
+                        const SessionHandle& handle, TimeMs deadline, const FieldNames& names,
+                        bool with_user, bool current, Reply& reply) {
+  reply.Map(with_user ? 9 : 8);
+  if (with_user) reply.Pair("user", session.user);
+  WriteHandle(handle, reply);
+  reply.NamedInteger("created", ctx.ToWall(session.created));
+  reply.NamedInteger("seen", ctx.ToWall(session.seen));
+  reply.NamedInteger("auth_at", ctx.ToWall(session.auth_at));
+  reply.NamedInteger("deadline", ctx.ToWall(deadline));
+  reply.NamedInteger("abs", ctx.ToWall(session.abs()));
+  reply.Bulk("meta");
+  WriteMeta(session, names, reply);
+  reply.NamedInteger("current", current ? 1 : 0);
 }
 
 }  // namespace cloakroom

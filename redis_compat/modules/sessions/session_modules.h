@@ -39,12 +39,22 @@ Result<void> SessionSave(CommandContext& ctx, Args args, Reply& reply);
 
 // session_list.cc: commands on the sessions of a user or a namespace
 Result<void> SessionList(CommandContext& ctx, Args args, Reply& reply);
-Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionRevoke(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionRevokeAll(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionNamespaces(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionStats(CommandContext& ctx, Args args, Reply& reply);
+/// Has the reply to a revocation wait as the policy says, and for fsync.
+void WaitUntilFinal(CommandContext& ctx, std::string_view ns);
+
+// session_scan.cc: commands that page through a namespace
+Result<void> SessionScan(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionRevokeMatch(CommandContext& ctx, Args args, Reply& reply);
+
+// session_block.cc: commands on blocked users
+Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionUnblock(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionBlocked(CommandContext& ctx, Args args, Reply& reply);
 
 // session_check.cc: sessions by user and handle
 Result<void> SessionCheck(CommandContext& ctx, Args args, Reply& reply);

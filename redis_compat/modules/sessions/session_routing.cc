@@ -11,9 +11,11 @@
 #include "redis_compat/resp/reply_reader.h"
 #include "redis_compat/routing/slot_rule.h"
 #include "store/base/format.h"
+#include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/base/number.h"
 #include "store/cluster/topology/features.h"
+#include "store/op/session_policy.h"
 
 namespace cloakroom {
 namespace {
@@ -116,7 +118,7 @@ std::string MergeListed(const ShardReplies& replies) {
   return EncodeSessionPage(cursor.empty() ? "0" : cursor, std::move(sessions));
 }
 
-// SESSION.SCAN
+// SESSION.SCAN and REVOKEMATCH
 
 std::optional<uint32_t> LocateCursorOption(Args args) {
   std::string_view cursor;
@@ -124,10 +126,16 @@ std::optional<uint32_t> LocateCursorOption(Args args) {
     // A field or a pattern may be spelled like an option.
     if (args.Is(i, "CURSOR"))
       cursor = args[++i];
+    else if (args.Is(i, "USER"))
+      return SlotOf(args[i + 1]);
+    else if (args.Is(i, "AGENT"))
+      ++i;
     else if (args.Is(i, "MATCH"))
       i += 2;
     else if (int64_t count = 0; args.Is(i, "FIELDS") && ParseInteger(args[++i], count) && count > 0)
       i += static_cast<size_t>(count);
+    else if (args.Is(i, "META") && ParseInteger(args[++i], count) && count > 0)
+      i += 2 * std::min(static_cast<size_t>(count), args.size());
   }
   return SlotOfCursor(cursor);
 }
@@ -164,6 +172,20 @@ std::string MergeScanned(const ShardReplies& replies) {
   return EncodeSessionPage(std::to_string(end == INT64_MAX ? 0 : end), std::move(sessions));
 }
 
+// The next page begins at the least cursor. A shard that has gone further finds less to end there.
+std::string MergeRevokedMatches(const ShardReplies& replies) {
+  int64_t next = 0;
+  int64_t ended = replies.earlier_sum.value_or(0);
+  for (const ShardReply& reply : replies.all) {
+    int64_t cursor = 0;
+    static_cast<void>(ParseInteger(FirstToken(EncodedElements(reply.bytes).front()).text, cursor));
+    if (cursor != 0 && (next == 0 || cursor < next)) next = cursor;
+    ended += CountIn(reply.bytes);
+  }
+  const std::string cursor = std::to_string(next);
+  return fmt::format("*2\r\n${}\r\n{}\r\n:{}\r\n", cursor.size(), cursor, ended);
+}
+
 // SESSION.CHECK
 
 bool HasPartialOption(Args args) {
@@ -197,13 +219,34 @@ bool AllSessionsFound(const ShardReplies& replies) {
 
 // SESSION.ENDED, POLICY and NAMESPACES
 
+// A shard's list begins with history-max if that is not the default. With WITHCUT, the list is the
+// last value of a map that begins with "max".
 std::string MergeEnded(const ShardReplies& replies) {
-  constexpr size_t kListedMax = 20;  // as many as one shard keeps
-  EncodedSessions sessions = JoinedElements(replies);
+  int64_t max = kHistoryMaxDefault;
+  bool is_cut = false;
+  bool is_map = false;
+  EncodedSessions sessions;
+  for (const ShardReply& reply : replies.all) {
+    EncodedSessions its = EncodedElements(reply.bytes);
+    is_map = !its.empty() && its.front().starts_with('$');
+    if (is_map) {
+      max = PropertyOf(reply.bytes, "max").number;
+      is_cut |= PropertyOf(reply.bytes, "cut").number != 0;
+      its = EncodedElements(its.back());
+    } else if (!its.empty() && its.front().starts_with(':')) {
+      max = FirstToken(its.front()).number;
+      its.erase(its.begin());
+    }
+    sessions.insert(sessions.end(), its.begin(), its.end());
+  }
   DropRepeatedSessions(sessions);
   SortNewestFirst(sessions, "ended");
-  sessions.resize(std::min(sessions.size(), kListedMax));
-  return EncodeArray(sessions);
+  is_cut |= std::ssize(sessions) > max;
+  sessions.resize(std::min(sessions.size(), static_cast<size_t>(max)));
+  if (!is_map) return EncodeArray(sessions);
+  return fmt::format("{}\r\n$3\r\nmax\r\n:{}\r\n$3\r\ncut\r\n:{:d}\r\n$8\r\nsessions\r\n{}",
+                     replies.all.front().bytes.starts_with('%') ? "%3" : "*6", max, is_cut,
+                     EncodeArray(sessions));
 }
 
 std::string MergePolicies(const ShardReplies& replies) {

@@ -29,6 +29,7 @@ inline constexpr Routing kListRouting{.is_scattered = SessionsAreScattered,
                                       .on_transit = Routing::OnTransit::kUntilTimeout,
                                       .needs_repeat = AnyPartWasResent};
 
+/// The slot of the option CURSOR, or that of the option USER.
 [[nodiscard]] std::optional<uint32_t> LocateCursorOption(Args args);
 [[nodiscard]] bool ScanIsScattered(const Topology& topology, Args args);
 [[nodiscard]] bool ScansAllShards(Args args);
@@ -40,6 +41,18 @@ inline constexpr Routing kSessionScanRouting{.scope = Routing::Scope::kCursor,
                                              .merge = MergeScanned,
                                              .on_transit = Routing::OnTransit::kUntilTimeout,
                                              .needs_repeat = AnyPartWasResent};
+
+[[nodiscard]] std::string MergeRevokedMatches(const ShardReplies& replies);
+inline constexpr Routing kRevokeMatchRouting{.scope = Routing::Scope::kCursor,
+                                             .locate = LocateCursorOption,
+                                             .is_scattered = ScanIsScattered,
+                                             .is_never_redirected = Always,
+                                             .merge = MergeRevokedMatches,
+                                             .on_transit = Routing::OnTransit::kUntilTimeout,
+                                             .needs_repeat = AnyPartWasResent,
+                                             .sums_attempts = true};
+inline constexpr Routing kBlockedRouting{
+    .scope = Routing::Scope::kCursor, .locate = LocateCursorOption, .is_never_redirected = Always};
 
 [[nodiscard]] bool HasPartialOption(Args args);
 [[nodiscard]] std::optional<std::string> MergePartialMarks(const ShardReplies& replies);
@@ -56,7 +69,8 @@ inline constexpr Routing kCheckRouting{.is_scattered = SessionsAreScattered,
 [[nodiscard]] std::string MergeEnded(const ShardReplies& replies);
 inline constexpr Routing kEndedRouting{.is_scattered = HistoryIsScattered,
                                        .merge = MergeEnded,
-                                       .on_transit = Routing::OnTransit::kUntilTimeout};
+                                       .on_transit = Routing::OnTransit::kUntilTimeout,
+                                       .needs_repeat = AnyPartWasResent};
 
 [[nodiscard]] std::string MergePolicies(const ShardReplies& replies);
 [[nodiscard]] bool PolicyMayBeChanging(const ShardReplies& replies);

@@ -18,6 +18,7 @@
 #include "store/cluster/logins/scattered_namespaces.h"
 #include "store/cluster/topology/features.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/rows/user_block.h"
 
 namespace cloakroom {
 namespace {
@@ -50,6 +51,14 @@ Result<void> AwaitReplicas(CommandContext& ctx, const CrossShardLogins& logins, 
                 "one of its two shards had fewer than {} replicas in sync for {} ms",
                 policy->ack_replicas, waited_ms);
   return ctx.RetryAfter(std::clamp<TimeMs>(waited_ms, 1, 20));
+}
+
+/// The actor to name in messages. Empty without an audit log, or if a node could not read it.
+Actor ActorOf(const CommandContext& ctx) {
+  const AuditLog& audit = ctx.executor.audit();
+  const bool is_wanted =
+      audit.is_open() && AllSupport(*ctx.server.cluster->topology(), Feature::kIncidents);
+  return is_wanted ? audit.actor() : Actor();
 }
 
 bool IsLive(const SessionSpace::Found& found) {
@@ -85,12 +94,43 @@ CrossShardLogins* OtherShards::logins() const {
   return cluster_ == nullptr ? nullptr : cluster_->logins();
 }
 
+void OtherShards::ExpectLogin(std::string_view ns, std::string_view user) {
+  ns_ = ns;
+  user_ = user;
+  if (user.empty() || !ctx_.executor.audit().is_open()) return;
+  std::string_view address;
+  for (size_t i = 0; i < options_.meta.size(); i += 2)
+    if (options_.meta[i] == kAddressMeta) address = options_.meta[i + 1];
+  ctx_.executor.audit().ExpectLogin(ns, user, address);
+}
+
+Error OtherShards::Refusal(Error error) {
+  if (error.code != Code::kRevoked || user_.empty()) return error;
+  if (IsBlocked(ctx_.keys, ns_, user_, ctx_.now)) return Blocked().value();
+  if (ctx_.client.multi.in_exec || !MayBeBlockedElsewhere(ns_, user_)) return error;
+  const auto outcome =
+      checks_->Check(ctx_.client.id, {.ns = std::string(ns_), .user = std::string(user_)});
+  if (!outcome) return ctx_.Suspend(await::RemoteCall{ctx_.client.id}).value();
+  return !*outcome && outcome->error().code == Code::kBlocked ? outcome->error() : error;
+}
+
+/// Whether another shard must say if `user` is blocked.
+bool OtherShards::MayBeBlockedElsewhere(std::string_view ns, std::string_view user) const {
+  if (checks_ == nullptr || ctx_.keys.sessions().IsOpen(SlotOf(user)) ||
+      InjectBug(Bug::kScatteredIgnoresBlock))
+    return false;
+  return !cluster_->knows_newest_topology() ||
+         cluster_->topology()->settings.contains(NamespaceSetting(kBlocksSetting, ns));
+}
+
 /// Agrees that `user` gets a session.
 ///   self          the session that is rotated, if the user has it already
 ///   is_scattered  it will be outside the user's slot. No client may learn of it before all
 ///                 primaries know that the namespace is scattered
 Result<void> OtherShards::Agree(std::string_view ns, std::string_view user,
                                 std::optional<SessionHandle> self, bool is_scattered) {
+  if (IsBlocked(ctx_.keys, ns, user, ctx_.now)) return Blocked();
+  if (logins() == nullptr) return {};
   const bool is_admitted = !is_scattered || logins()->Admit(ns);
   if (!is_admitted && !ctx_.client.multi.in_exec) return ctx_.Suspend(await::Event::kNodeAnswered);
   TRY_VOID(CheckUserElsewhere(ns, user, self, is_scattered));
@@ -102,7 +142,7 @@ Result<void> OtherShards::Agree(std::string_view ns, std::string_view user,
   return {};
 }
 
-/// Has other shards check the cap and AUTHAT, unless this one can do so alone.
+/// Has other shards check the user's block, the cap and AUTHAT, unless this one can do so alone.
 Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_view user,
                                              std::optional<SessionHandle> self, bool is_scattered) {
   if (checks_ == nullptr) return {};
@@ -116,19 +156,23 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
   }
   // Only the user's shard is sure to know of a REVOKE ALL.
   const bool may_be_revoked = options_.has(kOptAuthAt) && !sessions.IsOpen(SlotOf(user));
-  if (cap.max == 0 && (!may_be_revoked || is_remote_)) return {};
+  const bool may_be_blocked = !self && MayBeBlockedElsewhere(ns, user);
+  if (cap.max == 0 && (is_remote_ || (!may_be_revoked && !may_be_blocked))) return {};
   if (ctx_.client.multi.in_exec)
     return Fail(Code::kVerbatim,
                 "CROSSSLOT Other shards must check {}, so this cannot be part of a transaction or "
                 "script",
-                cap.max != 0 ? "the session limit" : "AUTHAT");
+                cap.max != 0     ? "the session limit"
+                : may_be_revoked ? "AUTHAT"
+                                 : "whether the user is blocked");
   const std::optional<Result<void>> outcome =
       checks_->Check(ctx_.client.id, {.ns = std::string(ns),
                                       .user = std::string(user),
                                       .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
                                       .cap = cap,
                                       .self = self,
-                                      .destination = destination_});
+                                      .destination = destination_,
+                                      .actor = ActorOf(ctx_)});
   if (!outcome) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
   TRY_VOID(*outcome);
   user_ = user;
@@ -138,7 +182,7 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
 
 Result<void> OtherShards::AgreeToPut(std::string_view ns, const PresentedToken& token,
                                      std::string_view user) {
-  if (logins() == nullptr || user.empty()) return {};
+  if ((logins() == nullptr && !ctx_.keys.HasBlocks()) || user.empty()) return {};
   const SessionSpace::Found found = ctx_.keys.sessions().Find(token.key, ctx_.now);
   if (IsLive(found) && found.view.user == user) {
     // Only a later AUTHAT is a login, so only that is worth refusing a transaction.
@@ -152,7 +196,7 @@ Result<void> OtherShards::AgreeToPut(std::string_view ns, const PresentedToken& 
 }
 
 Result<void> OtherShards::AgreeToRotate(const PresentedToken& token) {
-  if (logins() == nullptr) return {};
+  if (logins() == nullptr && !ctx_.keys.HasBlocks()) return {};
   const SessionSpace& sessions = ctx_.keys.sessions();
   const SessionSpace::Found found = FindSession(sessions, token.key, ctx_.now, token.ns);
   if (!IsLive(found)) return {};  // the command repeats an earlier one, or will be refused
@@ -258,7 +302,8 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
                              .if_version = changes.if_version,
                              .idle_ms = changes.idle_ms,
                              .abs_ms = changes.abs_ms,
-                             .merge = std::string(merge.bytes())});
+                             .merge = std::string(merge.bytes()),
+                             .actor = ActorOf(ctx_)});
   if (NeedsEvictions())
     call.evictions = checks_->EvictAfter(
         ctx_.client.id,
@@ -331,7 +376,7 @@ Result<size_t> OtherShards::EndSuccessors(StringSpan tokens) {
                   "CROSSSLOT The session has moved to another shard, so a script cannot end it by "
                   "its old id");
     (ctx_.client.multi.in_exec ? successors_job_ : job) =
-        logins()->End(std::move(successors), AllowedNamespaces());
+        logins()->End(std::move(successors), AllowedNamespaces(), ActorOf(ctx_));
     if (ctx_.client.multi.in_exec) return 0;
   }
   const std::optional<Result<size_t>> ended = logins()->EndedBy(job, ctx_.client.id);
@@ -358,7 +403,8 @@ bool OtherShards::EndSeparated(const PresentedToken& token) {
       ctx_.keys.sessions().Owns(rotated->session.slot()))
     return false;
   HoldReply(ctx_,
-            [cross_shard = logins(), job = logins()->End({rotated->session}, AllowedNamespaces()),
+            [cross_shard = logins(),
+             job = logins()->End({rotated->session}, AllowedNamespaces(), ActorOf(ctx_)),
              client = ctx_.client.id]() -> std::optional<std::string> {
               const std::optional<Result<size_t>> ended = cross_shard->EndedBy(job, client);
               if (!ended) return std::nullopt;
@@ -403,7 +449,7 @@ bool HoldForReuse(CommandContext& ctx, const decltype(Delivery::poll)& then) {
   if (cluster == nullptr || cluster->logins() == nullptr || !cluster->serves() ||
       ctx.client.multi.is_open || !MayRevokeOnReuse(cluster->topology()->settings, ""))
     return false;
-  const std::vector<uint64_t> jobs = cluster->logins()->ReportReuses();
+  const std::vector<uint64_t> jobs = cluster->logins()->ReportReuses(ActorOf(ctx));
   if (jobs.empty()) return false;
   HoldReply(ctx, [cluster, jobs, then, client = ctx.client.id]() -> std::optional<std::string> {
     for (const uint64_t job : jobs) {

@@ -25,7 +25,7 @@ void HoldUntilReuseIsAnnounced(CommandContext& ctx, std::string_view ns);
 /// other shards, all checks pass. Any function that returns a Result may suspend the command.
 ///
 /// Call the AgreeTo... functions after filling the batch. They ask other shards to check the
-/// session limit and AUTHAT if necessary, and fail like UserChecks::Check.
+/// user's block, the session limit and AUTHAT if necessary, and fail like UserChecks::Check.
 class OtherShards {
  public:
   OtherShards(CommandContext& ctx, const SessionOptions& options);
@@ -35,8 +35,13 @@ class OtherShards {
   OtherShards(const OtherShards&) = delete;
   OtherShards& operator=(const OtherShards&) = delete;
 
+  /// Names the user whom the command may log in, for Refusal and the audit log.
+  void ExpectLogin(std::string_view ns, std::string_view user);
+  /// The error to report if the login's operation has failed with `error`. A block also revokes
+  /// the user's sessions, so kRevoked may turn out to be kBlocked.
+  [[nodiscard]] Error Refusal(Error error);
+
   [[nodiscard]] Result<void> AgreeToCreate(std::string_view ns, std::string_view user) {
-    if (checks_ == nullptr) return {};
     return Agree(ns, user, std::nullopt, false);
   }
   [[nodiscard]] Result<void> AgreeToPut(std::string_view ns, const PresentedToken& token,
@@ -74,6 +79,7 @@ class OtherShards {
 
  private:
   [[nodiscard]] CrossShardLogins* logins() const;
+  [[nodiscard]] bool MayBeBlockedElsewhere(std::string_view ns, std::string_view user) const;
   [[nodiscard]] std::vector<std::string> AllowedNamespaces() const;
   [[nodiscard]] Result<void> StartRemoteLogin(const PresentedToken& token,
                                               const RotateRequest& request,
@@ -89,7 +95,8 @@ class OtherShards {
   ClusterControl* const cluster_;          // nullptr: there is no cluster, or EXEC is only probing
   UserChecks* const checks_;               // nullptr: no other shard can be asked
   uint64_t successors_job_ = 0;            // started by EndSuccessors in a transaction
-  std::string_view user_;                  // of the login that other shards have checked
+  std::string_view ns_;                    // see ExpectLogin
+  std::string_view user_;                  // the same, or the user whom other shards have checked
   std::optional<SessionKey> destination_;  // see UserChecks::Request
   bool needs_evictions_ = false;
   bool is_remote_ = false;  // the session moves to the user's shard, which checks AUTHAT

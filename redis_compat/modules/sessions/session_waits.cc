@@ -99,6 +99,22 @@ Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns, std::strin
   return may_wait ? ctx.RetryAfter(1) : Result<void>();
 }
 
+Result<void> AwaitBlocksAnnounced(CommandContext& ctx, std::string_view ns) {
+  const CrossShardLogins* const logins = LoginsOfPrimary(ctx);
+  if (logins == nullptr || logins->Admit(ns, kBlocksSetting)) return {};
+  TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
+  return may_wait ? ctx.RetryAfter(1) : OtherShardUnreachable();
+}
+
+Result<void> AwaitCheckedLogins(CommandContext& ctx, std::string_view ns, std::string_view user) {
+  const CrossShardLogins* const logins = LoginsOfPrimary(ctx);
+  if (logins == nullptr) return {};
+  if (UserChecks* const checks = ctx.server.cluster->user_checks()) checks->Recheck(ns, user);
+  if (!logins->IsAboutToLogIn(ns, user)) return {};
+  TRY(const bool may_wait, MayWaitUpTo(ctx, kOtherShardMs));
+  return may_wait ? ctx.RetryAfter(1) : OtherShardUnreachable();
+}
+
 Result<void> AwaitReplicasToEvict(CommandContext& ctx, std::string_view ns) {
   constexpr TimeMs kRetryMs = 20;
   const SessionSpace& space = ctx.keys.sessions();

@@ -38,6 +38,13 @@ namespace cloakroom {
 [[nodiscard]] Result<void> AwaitEvictions(CommandContext& ctx, std::string_view ns,
                                           std::string_view user);
 
+/// Waits until all primaries know that `ns` has blocks, and so check their logins against them.
+[[nodiscard]] Result<void> AwaitBlocksAnnounced(CommandContext& ctx, std::string_view ns);
+/// Keeps this shard's logins of `user` from relying on a check that is older than a block: running
+/// checks start over, and the command waits for the logins that have passed theirs.
+[[nodiscard]] Result<void> AwaitCheckedLogins(CommandContext& ctx, std::string_view ns,
+                                              std::string_view user);
+
 /// Waits until as many replicas are connected as `ack` requires. Call this before a login that
 /// evicts a session, so that the eviction is not wasted on a login that fails with NOREPLICAS.
 ///   errors  kVerbatim  NOREPLICAS

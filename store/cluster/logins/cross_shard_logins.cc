@@ -111,8 +111,9 @@ uint64_t CrossShardLogins::Repeat(Request request, const SessionKey& next) {
 }
 
 uint64_t CrossShardLogins::End(std::vector<SessionKey> successors,
-                               std::vector<std::string> namespaces) {
-  EndNext(AddJob(Stage::kAsks, {.namespaces = std::move(namespaces)}), std::move(successors), 0);
+                               std::vector<std::string> namespaces, Actor actor) {
+  EndNext(AddJob(Stage::kAsks, {.namespaces = std::move(namespaces), .actor = std::move(actor)}),
+          std::move(successors), 0);
   return last_;
 }
 
@@ -128,12 +129,12 @@ void CrossShardLogins::EndNext(Job& job, std::vector<SessionKey> successors, siz
        });
 }
 
-std::vector<uint64_t> CrossShardLogins::ReportReuses() {
+std::vector<uint64_t> CrossShardLogins::ReportReuses(const Actor& actor) {
   const SessionSpace& sessions = rpc_.sessions();
   std::vector<uint64_t> revoking;
   for (const auto& [session, ns] : sessions.TakeReusedElsewhere()) {
     const bool has_ns = AllSupport(rpc_.peers.topology(), Feature::kNamespaceInLogin);
-    Job& job = AddJob(Stage::kAsks, {.ns = has_ns ? ns : ""});
+    Job& job = AddJob(Stage::kAsks, {.ns = has_ns ? ns : "", .actor = actor});
     ReportReuse(job, session, 2 * RotatedToken::kMax);
     if (MayRevokeOnReuse(rpc_.peers.topology().settings, ns)) revoking.push_back(job.number);
   }
@@ -275,6 +276,7 @@ void CrossShardLogins::Call(Job& job, LoginMessage message, OnAnswer on_answer) 
   message.epoch = rpc_.epoch;
   message.user = job.request.user;
   message.namespaces = job.request.namespaces;
+  message.actor = job.request.actor;
   if (!job.request.to.empty()) message.to = KeyOfToken(job.request.to);
   const auto payload = [this, &job, message](uint64_t number) mutable {
     message.number = number;

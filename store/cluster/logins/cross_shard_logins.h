@@ -41,12 +41,13 @@ class CrossShardLogins {
     std::optional<TimeMs> abs_ms{};
     std::string merge{};                    // a SessionMergeOp to apply, or empty
     std::vector<std::string> namespaces{};  // for Repeat and End: see LoginMessage
+    Actor actor{};
   };
   struct Events {
     /// Called when WindDown would return true.
     std::function<void()> wound_down;
     /// See ScatteredNamespaces::Admit.
-    std::function<bool(std::string_view ns)> admit;
+    std::function<bool(const std::string& setting)> admit;
   };
 
   CrossShardLogins(ShardRpc& rpc, Random& random, Events events);
@@ -72,7 +73,9 @@ class CrossShardLogins {
   [[nodiscard]] bool AwaitHandover(uint64_t client);
 
   /// See ScatteredNamespaces::Admit.
-  [[nodiscard]] bool Admit(std::string_view ns) const { return events_.admit(ns); }
+  [[nodiscard]] bool Admit(std::string_view ns, std::string_view prefix = kScatteredSetting) const {
+    return events_.admit(NamespaceSetting(prefix, ns));
+  }
   /// Whether another shard owns the slot of `name`, which is a chosen token or a user.
   [[nodiscard]] bool IsRemote(std::string_view name) const { return !rpc_.Owns(SlotOf(name)); }
   /// Fails with kTooBig unless the session at `key`, plus `more_bytes`, fits into a message.
@@ -84,9 +87,9 @@ class CrossShardLogins {
   [[nodiscard]] uint64_t Repeat(Request request, const SessionKey& next);
   /// Starts a job that ends sessions in other shards. The keys come from SuccessorSession.
   [[nodiscard]] uint64_t End(std::vector<SessionKey> successors,
-                             std::vector<std::string> namespaces);
+                             std::vector<std::string> namespaces, Actor actor = {});
   /// Starts a job for each entry of TakeReusedElsewhere. Returns the jobs that may end a session.
-  std::vector<uint64_t> ReportReuses();
+  std::vector<uint64_t> ReportReuses(const Actor& actor = {});
   /// Whether a ReportReuses job reached the session's shard. No value: the client is woken later.
   [[nodiscard]] std::optional<bool> WasReported(uint64_t number, uint64_t client);
   /// How many sessions an End job has ended. No value: the client is woken later.

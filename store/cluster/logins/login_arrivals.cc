@@ -1,5 +1,6 @@
 #include "store/cluster/logins/login_arrivals.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "store/cluster/topology/features.h"
 #include "store/operations/sessions/remote_login.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/rows/user_block.h"
 
 namespace cloakroom {
 namespace {
@@ -60,6 +62,8 @@ bool LoginArrivals::Handle(const RpcTransport::Message& asked) {
   const bool only_counts = message->operation == LoginMessage::Operation::kReuse &&
                            !MayRevokeOnReuse(rpc_.peers.topology().settings, "");
   level_ = only_counts ? AckLevel::kReplicas : AckLevel::kSafe;
+  rpc_.sessions().writer().ActFor(&message->actor);
+  const absl::Cleanup acted = [this] { rpc_.sessions().writer().ActFor(nullptr); };
   auto answer = Do(*message, shard_.budget().limited() && !shard_.FreeMemory());
   if (!answer) return false;
   level_ = std::max(level_, batch_.required());
@@ -176,6 +180,11 @@ std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& m
   if (!is_good || (reader.Next(op) && (op.kind != kOpSessionMerge || !Decode(op, merge, strings))))
     return Fail(Code::kUnavailable, "malformed message from shard {}", message.from);
   const std::string_view user = described.user.empty() ? message.user : described.user;
+  // With a receipt, the session had arrived before the block, and must not be rolled back.
+  if (described.user.empty() && IsBlocked(shard_.keys(), described.ns, user, shard_.now()) &&
+      !HasReceipt(rpc_.sessions(), message.next, shard_.now()) &&
+      !InjectBug(Bug::kArrivalIgnoresBlock))
+    return Result<IssuedSession>(Blocked());
   if (!user.empty() && SlotOf(user) != message.next.slot() && !logins_.Admit(described.ns))
     return std::nullopt;
   level_ = CrossShardLevel(rpc_.sessions(), described.ns, !described.user.empty());
@@ -206,9 +215,11 @@ std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& m
   // The op is also that of a renewal or a moving slot, so applying it reports nothing.
   if (made && !batch_.empty() && request.is_login && !user.empty()) {
     shard_.Commit(batch_);
-    rpc_.sessions().writer().ReportLogin(
-        {described.user.empty() ? LoginEvent::Kind::kLogin : LoginEvent::Kind::kReauth,
-         described.ns, user, described.handle});
+    const SessionSpace::Found found = rpc_.sessions().Find(message.next, shard_.now());
+    if (found.entry != nullptr)
+      rpc_.sessions().writer().ReportLogin(
+          found.view,
+          {.kind = described.user.empty() ? LoginEvent::Kind::kLogin : LoginEvent::Kind::kReauth});
   }
   return made;
 }

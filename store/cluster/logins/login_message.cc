@@ -20,9 +20,9 @@ constexpr uint64_t kIsNoLogin = 64;
 constexpr uint64_t kKnowsRevocation = 128;
 
 // The refusals that have their own error codes for clients. The numbers are part of the protocol.
-constexpr std::pair<uint64_t, Code> kRefusals[] = {{1, Code::kRevoked},   {2, Code::kSessionLimit},
-                                                   {3, Code::kNoSession}, {4, Code::kUnavailable},
-                                                   {5, Code::kNoMemory},  {6, Code::kVerbatim}};
+constexpr std::pair<uint64_t, Code> kRefusals[] = {
+    {1, Code::kRevoked},  {2, Code::kSessionLimit}, {3, Code::kNoSession}, {4, Code::kUnavailable},
+    {5, Code::kNoMemory}, {6, Code::kVerbatim},     {7, Code::kBlocked}};
 
 uint64_t NumberOf(Code code) {
   for (const auto& [number, each] : kRefusals)
@@ -33,7 +33,7 @@ uint64_t NumberOf(Code code) {
 }  // namespace
 
 std::string Encode(const LoginMessage& message) {
-  std::string out(1, static_cast<char>(message.operation));
+  std::string out = EncodeActor(message.actor) + static_cast<char>(message.operation);
   AppendVarint(out, message.from);
   AppendVarint(out, message.epoch);
   AppendVarint(out, message.number);
@@ -98,6 +98,7 @@ std::string Encode(const LoginAnswer& answer) {
 Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
   ByteReader in(bytes);
   LoginMessage message;
+  message.actor = ReadActor(bytes, in);
   const std::string_view operation = in.Bytes(1);
   const uint64_t from = in.Varint();
   message.epoch = in.Varint();

@@ -54,6 +54,7 @@ struct LoginMessage {
 
   /// kEnd, kRepeat: the session must be in one of these namespaces. Empty: any namespace.
   std::vector<std::string> namespaces{};
+  Actor actor{};  // for the audit log
 };
 
 struct LoginAnswer {

@@ -9,6 +9,7 @@
 #include "store/base/time.h"
 #include "store/op/op_payload.h"
 #include "store/op/session_key.h"
+#include "store/sessions/event_observer.h"
 
 namespace cloakroom {
 
@@ -24,6 +25,24 @@ inline SessionKey ReadKey(ByteReader& in) {
 inline SessionHandle ReadHandle(ByteReader& in) {
   const std::string_view bytes = in.Bytes(SessionHandle::kBytes);
   return in.ok() ? SessionHandle::FromBytes(bytes) : SessionHandle();
+}
+
+/// With Feature::kIncidents, a request may begin with this byte, an account and a client.
+inline constexpr char kActorPrefix = 0x7f;
+
+inline std::string EncodeActor(const Actor& actor) {
+  if (actor.client.empty()) return {};
+  std::string out(1, kActorPrefix);
+  AppendSized(out, actor.account);
+  AppendSized(out, actor.client);
+  return out;
+}
+
+/// `in` is at the beginning of the request `bytes`.
+inline Actor ReadActor(std::string_view bytes, ByteReader& in) {
+  if (!bytes.starts_with(kActorPrefix)) return {};
+  static_cast<void>(in.Bytes(1));
+  return {std::string(in.Sized()), std::string(in.Sized())};
 }
 
 inline void AppendHandles(std::string& out, const std::vector<SessionHandle>& handles) {

@@ -81,9 +81,8 @@ bool ScatteredNamespaces::ChangeReuse(Topology& next, ShardId self) {
   return changes;
 }
 
-bool ScatteredNamespaces::Admit(const Topology& newest, ShardId self, std::string_view ns,
+bool ScatteredNamespaces::Admit(const Topology& newest, ShardId self, const std::string& name,
                                 FunctionRef<bool(uint64_t version)> all_know) {
-  const std::string name = NamespaceSetting(kScatteredSetting, ns);
   const int64_t now_us = clock_.MonotonicUs();
   wanted_us_[name] = now_us;
   const auto setting = newest.settings.find(name);
@@ -111,6 +110,8 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
     needed.insert(NamespaceSetting(kScatteredSetting, ns));
   for (const auto& [ns, records] : sessions.history().scattered())
     needed.insert(NamespaceSetting(kScatteredHistorySetting, ns));
+  shard_.keys().ForEachBlockNamespace(
+      [&needed](std::string_view ns) { needed.insert(NamespaceSetting(kBlocksSetting, ns)); });
   bool changes = ChangeReuse(next, self);
   // A later version voids the proposal, even one that changes nothing.
   for (const std::string& name : needed)
@@ -120,7 +121,8 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
   if (!all_know || std::ranges::any_of(next.shards, hands_over)) return changes;
   std::vector<std::string> unneeded;
   for (const auto& [name, value] : next.settings)
-    if ((name.starts_with(kScatteredSetting) || name.starts_with(kScatteredHistorySetting)) &&
+    if ((name.starts_with(kScatteredSetting) || name.starts_with(kScatteredHistorySetting) ||
+         name.starts_with(kBlocksSetting)) &&
         !needed.contains(name))
       unneeded.push_back(name);
   for (const std::string& name : unneeded) {

@@ -19,7 +19,8 @@ namespace cloakroom {
                                     std::string_view ns);
 
 /// Maintains, on a primary, the topology settings that list scattered namespaces: those with
-/// sessions outside their user's slot. See README.md for the rules.
+/// sessions outside their user's slot. It does the same for namespaces with blocks. See README.md
+/// for the rules.
 class ScatteredNamespaces {
  public:
   /// For this long after Admit, the shard does not declare itself free of scattered sessions.
@@ -29,10 +30,10 @@ class ScatteredNamespaces {
 
   ScatteredNamespaces(Clock& clock, const Shard& shard) : clock_(clock), shard_(shard) {}
 
-  /// Whether this shard may store a scattered session of `ns`. If not, Change proposes the required
-  /// setting, and the caller retries.
+  /// Whether all primaries know the setting `name`, so that this shard may store a scattered
+  /// session or a block. If not, Change proposes the setting, and the caller retries.
   ///   all_know  whether all primaries know a version of the topology
-  [[nodiscard]] bool Admit(const Topology& newest, ShardId self, std::string_view ns,
+  [[nodiscard]] bool Admit(const Topology& newest, ShardId self, const std::string& name,
                            FunctionRef<bool(uint64_t version)> all_know);
   /// Called when this node stops serving. Another primary may then remove settings.
   void Stop() { standing_.clear(); }

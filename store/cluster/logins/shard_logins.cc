@@ -15,7 +15,7 @@ ShardLogins::ShardLogins(ShardRpc& rpc, Random& random, ClusterMember& member,
       scattered_(rpc.clock, rpc.shard),
       cross_shard_(rpc, random,
                    {.wound_down = [this] { member_.Consider(); },
-                    .admit = [this](std::string_view ns) { return Admit(ns); }}) {}
+                    .admit = [this](const std::string& setting) { return Admit(setting); }}) {}
 
 void ShardLogins::OnTopologyChanged() {
   const Topology* const newest = member_.topology();
@@ -39,9 +39,9 @@ bool ShardLogins::Change(Topology& next) {
   return rpc_.epoch != 0 && scattered_.Change(next, member_.shard());
 }
 
-bool ShardLogins::Admit(std::string_view ns) {
+bool ShardLogins::Admit(const std::string& setting) {
   const auto all_know = [this](uint64_t version) { return member_.AskIfPrimariesKnow(version); };
-  if (rpc_.epoch == 0 || scattered_.Admit(*member_.topology(), member_.shard(), ns, all_know))
+  if (rpc_.epoch == 0 || scattered_.Admit(*member_.topology(), member_.shard(), setting, all_know))
     return true;
   member_.Consider();
   return false;

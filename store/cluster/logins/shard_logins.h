@@ -37,7 +37,7 @@ class ShardLogins {
   [[nodiscard]] bool idle() const { return cross_shard_.idle() && answers_.idle(); }
 
  private:
-  [[nodiscard]] bool Admit(std::string_view ns);
+  [[nodiscard]] bool Admit(const std::string& setting);
 
   ShardRpc& rpc_;
   ClusterMember& member_;

@@ -6,6 +6,7 @@
 #include "store/base/inject_bug.h"
 #include "store/operations/sessions/quota.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/rows/user_block.h"
 
 namespace cloakroom {
 namespace {
@@ -91,6 +92,7 @@ UserAnswer UserAnswers::AnswerTo(const UserMessage& message) const {
 
 UserAnswer UserAnswers::Check(const UserMessage& message) const {
   UserAnswer answer = AnswerTo(message);
+  answer.count = IsBlocked(shard_.keys(), message.ns, message.user, shard_.now()) ? 1 : 0;
   if (!message.auth_wall || InjectBug(Bug::kLoginOutlivesRevocation)) return answer;
   const SessionSpace& sessions = rpc_.sessions();
   const Result<TimeMs> checked =
@@ -197,7 +199,9 @@ bool UserAnswers::Evict(NodeId from, const UserMessage& message) {
     AddEnd(sessions, *ns, *key, SessionEnd::kEvicted, shard_.now(), batch);
     answer.sessions.push_back({handle, 0});
   }
+  sessions.writer().ActFor(&message.actor);
   shard_.Commit(batch);
+  sessions.writer().ActFor(nullptr);
   progress.ended.insert(progress.ended.end(), answer.sessions.begin(), answer.sessions.end());
   answer.sessions = progress.ended;  // the first answer may have been lost
   Reply(from, answer, CrossShardLevel(sessions, message.ns, false));

@@ -6,6 +6,7 @@
 #include "store/cluster/logins/session_transits.h"
 #include "store/cluster/topology/features.h"
 #include "store/operations/sessions/session_rules.h"
+#include "store/rows/user_block.h"
 
 namespace cloakroom {
 namespace {
@@ -139,6 +140,14 @@ void UserChecks::End(uint64_t client) {
     job.evictions->outcome = std::move(job.evicted);
 }
 
+void UserChecks::Recheck(std::string_view ns, std::string_view user) {
+  for (auto next = jobs_.begin(); next != jobs_.end();) {
+    const Job& job = (next++)->second;
+    if (job.request.user == user && job.request.ns == ns && job.evictions == nullptr)
+      End(*rpc_.woken.insert(job.client).first);
+  }
+}
+
 void UserChecks::RestartRivals(NodeId from, const UserMessage& count) {
   for (auto& [client, job] : jobs_) {
     if (job.request.user != count.user || job.request.ns != count.ns || job.request.cap.max == 0 ||
@@ -222,7 +231,9 @@ void UserChecks::Lock(Job& job) {
 }
 
 CallStatus UserChecks::OnLocked(Job& job, const UserAnswer& answer) {
-  if (!answer.revoked.empty())
+  if (answer.count != 0)
+    Settle(job, Blocked());
+  else if (!answer.revoked.empty())
     Settle(job, Fail(Code::kRevoked, "{}", answer.revoked));
   else if (job.request.cap.max == 0)
     Settle(job, {});
@@ -287,6 +298,7 @@ void UserChecks::Decide(Job& job) {
 void UserChecks::Evict(Job& job) {
   for (const auto& [shard, slot] : slots_) {
     UserMessage message = MessageOf(job, UserMessage::Operation::kEvict);
+    message.actor = job.request.actor;
     for (const Counted& each : job.counted)
       if (each.shard == shard) message.handles.push_back(each.handle);
     if (!message.handles.empty()) Call(job, shard, std::move(message), &UserChecks::OnEvicted);

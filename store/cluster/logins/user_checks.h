@@ -21,8 +21,8 @@ struct Evictions {
   std::optional<Result<std::vector<SessionHandle>>> outcome;
 };
 
-/// Checks a login against its user's state in other shards: the last REVOKE ALL, and the sessions
-/// that count towards the session limit. Any evictions run after the login has succeeded.
+/// Checks a login against its user's state in other shards: a block, the last REVOKE ALL, and the
+/// sessions that count towards the session limit. Any evictions run after the login has succeeded.
 class UserChecks {
  public:
   /// How long a login keeps the lock, or its place in the queue, without asking again.
@@ -36,6 +36,7 @@ class UserChecks {
     /// The session being rotated, which is counted but never evicted. No value: a session is added.
     std::optional<SessionHandle> self{};
     std::optional<SessionKey> destination{};  // a key in the remote shard that gets the session
+    Actor actor{};
     friend bool operator==(const Request&, const Request&) = default;
   };
 
@@ -48,7 +49,7 @@ class UserChecks {
   /// Starts or polls the check of a client's login. On success, the caller must perform or start
   /// the login in the same command.
   ///   returns  no value: the check is running, and wakes the client when it ends
-  ///   errors   kRevoked, kSessionLimit; PARTIAL: a shard is unreachable
+  ///   errors   kBlocked, kRevoked, kSessionLimit; PARTIAL: a shard is unreachable
   [[nodiscard]] std::optional<Result<void>> Check(uint64_t client, const Request& request);
   /// Whether the client's successful check has found that the login needs evictions.
   [[nodiscard]] bool NeedsEvictions(uint64_t client) const;
@@ -71,6 +72,9 @@ class UserChecks {
                                                           const SessionKey& token);
   /// Ends the check of a client, if it has one.
   void End(uint64_t client);
+  /// Makes the logins of `user` that are being checked start over, because a block may be newer
+  /// than their answers.
+  void Recheck(std::string_view ns, std::string_view user);
 
   /// Called when this shard answers `count`. Restarts the user's other local logins that have begun
   /// counting, because they have lost the lock and the answer does not include them.

@@ -6,7 +6,7 @@
 namespace cloakroom {
 
 std::string Encode(const UserMessage& message) {
-  std::string out;
+  std::string out = EncodeActor(message.actor);
   AppendVarint(out, static_cast<uint64_t>(message.operation));
   for (const uint64_t number : {message.epoch, message.number, message.round})
     AppendVarint(out, number);
@@ -42,6 +42,7 @@ std::string Encode(const UserAnswer& answer) {
 Result<UserMessage> DecodeUserMessage(std::string_view bytes) {
   ByteReader in(bytes);
   UserMessage message;
+  message.actor = ReadActor(bytes, in);
   const uint64_t operation = in.Varint();
   if (operation == 0 || operation > static_cast<uint64_t>(UserMessage::Operation::kResolve))
     in.Fail();

@@ -11,6 +11,7 @@
 #include "store/base/time.h"
 #include "store/cluster/topology/topology.h"
 #include "store/op/session_key.h"
+#include "store/sessions/event_observer.h"
 
 namespace cloakroom {
 
@@ -18,7 +19,7 @@ namespace cloakroom {
 
 struct UserMessage {
   enum class Operation : uint8_t {
-    kCheck = 1,    // report whether the login is revoked
+    kCheck = 1,    // report whether the login is revoked, or the user blocked
     kLock = 2,     // like kCheck, but wait until no other login of the user is being counted
     kUnlock = 3,   // the login has ended
     kCount = 4,    // count the user's sessions, and list the least recently seen ones
@@ -41,6 +42,7 @@ struct UserMessage {
   /// kEvict, sent only by build 8: the size of the incoming session. Nothing is evicted unless it
   /// will fit the quota. 0: no such check.
   uint64_t added_bytes = 0;
+  Actor actor{};  // kEvict: for the audit log
 };
 
 struct UserAnswer {
@@ -57,7 +59,7 @@ struct UserAnswer {
   uint64_t owners = 0;    // see OwnersNumber
   TimeMs wall = 0;        // the wall-clock time of the answer
   std::string revoked{};  // kCheck, kLock, kEvict: the reason for a refusal, or empty
-  uint64_t count = 0;     // kCount
+  uint64_t count = 0;     // kCount: sessions. kCheck, kLock: 1 if the user is blocked
   /// kCount: the least recently seen sessions, in this order. kEvict: those that were ended.
   std::vector<Session> sessions{};
   /// For a message with `delay_ms`: see SessionTransits::QuietUs.

@@ -44,6 +44,7 @@ enum class Feature : uint8_t {
   kWarnings = 9,       // warning reports, and the settings for copy-out and the node count
   kConfirmations = 9,  // a primary has the sender confirm a revocation that may be late
   kScanByUser = 9,     // SESSION.SCAN asks all shards in a scattered namespace
+  kIncidents = 9,      // blocks, SESSION.REVOKEMATCH, history-max, and an Actor in messages
 };
 
 /// The first release that has `feature`.

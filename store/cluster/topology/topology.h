@@ -162,6 +162,8 @@ inline constexpr size_t kSettingNameMax = 128;
 inline constexpr std::string_view kScatteredSetting = "scattered:";
 /// Like kScatteredSetting, for the history of such sessions after they have ended.
 inline constexpr std::string_view kScatteredHistorySetting = "scattered-history:";
+/// Like kScatteredSetting, for a namespace in which a user may be blocked.
+inline constexpr std::string_view kBlocksSetting = "blocks:";
 
 /// The prefix of a setting that holds an account's ACL rules. Empty: the account was removed.
 inline constexpr std::string_view kUserSetting = "user:";

@@ -69,14 +69,15 @@ constexpr std::array kNumbers = {
     OfQuota<&SessionQuota::sessions>("max-sessions", Kind::kCount, kQuotaSessionsMax),
     OfQuota<&SessionQuota::bytes>("max-memory", Kind::kBytes, kQuotaBytesMax),
     Number<&SessionPolicy::history_ms, Kind::kSeconds>("history", 0, kSpanSecondsMax),
+    Number<&SessionPolicy::history_max, Kind::kCount>("history-max", 1, kHistoryMaxLimit),
 };
 
 // Clients may read the items by their positions, so new ones come last.
-constexpr std::array<std::string_view, 18> kOrder = {
+constexpr std::array<std::string_view, 19> kOrder = {
     "idle",         "abs",          "anon-idle",  "anon-abs",       "max",
     "on-limit",     "grace-ms",     "quantum-ms", "tombstone",      "max-bytes",
     "on-reuse",     "strict-login", "ack",        "ack-timeout-ms", "preset",
-    "max-sessions", "max-memory",   "history"};
+    "max-sessions", "max-memory",   "history",    "history-max"};
 
 constexpr std::array<std::string_view, 2> kOnLimit = {"evict", "reject"};
 constexpr std::array<std::string_view, 2> kOnReuse = {"count", "revoke"};

@@ -55,11 +55,6 @@ bool ChangesItems(const SetSessionRequest& changes, const SessionPlaceOp& sessio
 
 }  // namespace
 
-SessionKey InSlot(SessionKey key, uint16_t slot) {
-  StoreInt(key.bytes.data(), slot);
-  return key;
-}
-
 bool IsOutgoing(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
   if (found.entry == nullptr) return false;
   const std::optional<SessionKey> last = LastRotated(found.view);

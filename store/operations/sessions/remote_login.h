@@ -33,9 +33,6 @@ struct OutgoingSession {
   SessionKey next;    // of the new token, or the ticket
 };
 
-/// The key with the same hash in another slot.
-[[nodiscard]] SessionKey InSlot(SessionKey key, uint16_t slot);
-
 /// Whether `found` is an outgoing session. Its token gives no access while it is parked.
 [[nodiscard]] bool IsOutgoing(const SessionSpace& space, const SessionSpace::Found& found,
                               TimeMs now);

@@ -94,7 +94,7 @@ bool RecordReuse(const SessionSpace& space, const SessionSpace::Found& found,
     return false;
   }
   const Namespace& ns = space.NamespaceOf(found.view);
-  space.CountReuse(ns);
+  space.CountReuse(found.view);
   return space.PolicyOf(&ns).on_reuse == OnReuse::kRevoke;
 }
 
@@ -132,7 +132,7 @@ FoundSession LookUp(const SessionSpace& space, const PresentedToken& token, bool
     return found;
   const Namespace& ns = space.NamespaceOf(found.view);
   if (!may_write)
-    space.CountReuse(ns);
+    space.CountReuse(found.view);
   else if (RecordReuse(space, found, token.ns))
     AddEnd(space, ns, found.key, SessionEnd::kReused, now, batch);
   return found;

@@ -339,6 +339,20 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
   return ended;
 }
 
+size_t EndSessionsOfBlocked(const SessionSpace& space, std::string_view ns, std::string_view user,
+                            TimeMs now, WriteBatch& batch, std::string_view by) {
+  const Namespace* const found = space.FindNamespace(ns);
+  const SessionPolicy& policy = space.PolicyOf(found);
+  Add(batch, SessionMarkUserOp{.ns = ns,
+                               .user = user,
+                               .except = {},
+                               .until = now + policy.abs_ms,
+                               .tombstone_until = now + policy.tombstone_ms,
+                               .by = by,
+                               .blocks = true});
+  return found == nullptr ? 0 : space.users().Count(*found, user, now);
+}
+
 size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string_view user,
                      std::span<const std::string_view> handles, const NamedSession& except,
                      TimeMs now, WriteBatch& batch, std::string_view by) {

@@ -86,6 +86,10 @@ size_t RevokeUser(const SessionSpace& space, std::string_view ns, std::string_vi
                   const NamedSession& except, TimeMs now, WriteBatch& batch,
                   std::string_view by = {}, bool memory_is_full = false);
 
+/// Like RevokeUser, for a user who is being blocked. The revocation is never shared.
+size_t EndSessionsOfBlocked(const SessionSpace& space, std::string_view ns, std::string_view user,
+                            TimeMs now, WriteBatch& batch, std::string_view by);
+
 /// Ends the sessions of a user that `handles` name, except `except`. Returns how many ended.
 size_t RevokeHandles(const SessionSpace& space, std::string_view ns, std::string_view user,
                      std::span<const std::string_view> handles, const NamedSession& except,

@@ -61,7 +61,8 @@ class KeyEventsTest : public ::testing::Test {
   Shard shard{clock, random, {}};
   FakeServerControl server;
   PubSub pubsub{server.control, shard.keys()};
-  KeyEvents events{pubsub, shard};
+  AuditLog audit{shard};
+  KeyEvents events{pubsub, shard, audit};
   std::string out;
   Reply reply{out, 2};
   ClientState client;

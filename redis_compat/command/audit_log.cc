@@ -1,0 +1,225 @@
+#include "redis_compat/command/audit_log.h"
+
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "redis_compat/command/command_trace.h"
+#include "redis_compat/resp/inline_args.h"
+#include "store/base/format.h"
+#include "store/base/log.h"
+#include "store/base/text/json_text.h"
+#include "store/sessions/session_space.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr std::string_view kRefusedLogin = "login_refused";
+constexpr size_t kAuditBufferBytes = size_t{128} << 10;
+constexpr size_t kAuditedCommandBytesMax = 4096;
+constexpr size_t kAuditedAddressBytesMax = 256;
+
+/// The code of an error reply in lower case, or "" for any other reply. An error's message may
+/// quote a secret.
+std::string ErrorCodeOf(std::string_view reply) {
+  if (!reply.starts_with('-')) return {};
+  const std::string_view code = reply.substr(1, reply.find_first_of(" \r") - 1);
+  return absl::AsciiStrToLower({code.data(), code.size()});
+}
+
+/// Whether an error turns a login down, rather than reporting a mistake or asking for a retry.
+bool RefusesLogin(std::string_view code) {
+  constexpr std::string_view kCodes[] = {"blocked", "revoked",      "sesslimit", "quota",
+                                         "oom",     "usermismatch", "toobig"};
+  return std::ranges::count(kCodes, code) > 0;
+}
+
+/// The arguments as redis-cli would take them, in printable ASCII.
+std::string CommandText(Args args) {
+  const auto is_plain = [](char c) { return c > ' ' && c <= '~' && c != '"' && c != '\''; };
+  std::string text;
+  for (const std::string_view arg : args.all()) {
+    if (!text.empty()) text += ' ';
+    if (!arg.empty() && std::ranges::all_of(arg, is_plain))
+      text += arg.substr(0, kAuditedCommandBytesMax);
+    else
+      AppendQuoted(text, arg.substr(0, kAuditedCommandBytesMax));
+    if (text.size() >= kAuditedCommandBytesMax) return text.erase(kAuditedCommandBytesMax) + "...";
+  }
+  return text;
+}
+
+void LogAction(const Actor& actor, std::string_view command, std::string_view error) {
+  const std::string_view account = actor.account;
+  Log(LogLevel::kWarning, "Account {} at {} ran {}{}{}", CommandText(Args({&account, 1})),
+      actor.client, command, error.empty() ? "" : ", with the result: ", error);
+}
+
+}  // namespace
+
+AuditLog::~AuditLog() {
+  while (!commands_.empty()) AbandonCommand(commands_.begin()->first);
+  Flush();
+}
+
+void AuditLog::Open(LineSink& sink) {
+  sink_ = &sink;
+  flags_ |= kSessionKeys;
+}
+
+void AuditLog::Flush() {
+  if (lines_.empty()) return;
+  // The notice of a loss only accompanies other lines, so an idle server loses nothing more.
+  if (const uint64_t lost = sink_->losses().lines; lost > reported_losses_) {
+    const std::string reason = fmt::format("{} lines since the server started", lost);
+    reported_losses_ = lost;
+    Append({.event = "dropped", .reason = reason});
+  }
+  sink_->Append(lines_);
+  lines_.clear();
+}
+
+void AuditLog::BeginRun(const ClientState& client) {
+  expected_.event = {};
+  if (!is_open()) return;
+  is_running_ = true;
+  actor_.account = client.auth.user;
+  actor_.client = client.origin.address;
+  shard_.keys().sessions().writer().ActFor(&actor_);
+}
+
+void AuditLog::EndRun(const ClientState& client, std::string_view reply) {
+  Line line = std::exchange(expected_, {});
+  is_running_ = false;
+  shard_.keys().sessions().writer().ActFor(nullptr);
+  if (client.wait.suspended()) return;
+  if (!commands_.empty()) EndCommand(client.id, reply);
+  if (line.event.empty()) return;
+  const std::string error = ErrorCodeOf(reply);
+  line.account = actor_.account;
+  line.client = actor_.client;
+  if (line.event == kRefusedLogin) {
+    line.reason = error;
+    if (RefusesLogin(error)) Append(line);
+  } else if (error.empty() || error == "partial") {
+    const std::string name = "SESSION." + absl::AsciiStrToUpper(std::string(line.event));
+    const std::string_view args[] = {name, line.ns, line.user};
+    LogAction({client.auth.user, client.origin.address}, CommandText(Args(args)), error);
+    Append(line);
+    Flush();
+  }
+}
+
+void AuditLog::ExpectLogin(std::string_view ns, std::string_view user, std::string_view address) {
+  if (!is_running_) return;
+  expected_user_ = user;
+  expected_ = {.event = kRefusedLogin, .ns = ns, .user = expected_user_, .address = address};
+}
+
+void AuditLog::ExpectSuccess(std::string_view event, std::string_view ns, std::string_view user,
+                             std::string_view reason) {
+  expected_ = {.event = event, .ns = ns, .user = user, .reason = reason};
+}
+
+void AuditLog::BeginCommand(const ClientState& client, const Command& command, Args args) {
+  const CommandSpec& spec = *command.spec;
+  const bool only_reads = (spec.flags & kReadsWithoutOptions) != 0 &&
+                          args.size() == static_cast<size_t>(std::abs(spec.arity));
+  const bool continues_scan = spec.routing.has_cursor() && spec.routing.locate(args) != 0;
+  if ((spec.flags & kAudited) == 0 || only_reads || continues_scan) return;
+  if (const auto known = commands_.find(client.id); known != commands_.end()) {
+    if (known->second.command == &command) return;
+    AbandonCommand(client.id);
+  }
+  std::vector<std::string> storage;
+  std::vector<std::string_view> argv;
+  commands_[client.id] = {&command,
+                          {client.auth.user, client.origin.address},
+                          std::string(UsesNamespace(spec) ? args[1].substr(0, 255) : ""),
+                          CommandText(WithoutSecrets(command, args, storage, argv))};
+}
+
+void AuditLog::ShowArguments(const ClientState& client, Args shown) {
+  if (const auto known = commands_.find(client.id); known != commands_.end())
+    known->second.text = CommandText(shown);
+}
+
+void AuditLog::EndCommand(uint64_t client, std::string_view reply) {
+  if (const auto ended = commands_.extract(client)) Record(ended.mapped(), ErrorCodeOf(reply));
+}
+
+void AuditLog::RecordCommand(const ClientState& client, Args shown) {
+  Record({nullptr, {client.auth.user, client.origin.address}, "", CommandText(shown)}, "");
+}
+
+void AuditLog::Record(const RunningCommand& command, std::string_view error) {
+  LogAction(command.actor, command.text, error);
+  Append({.event = "admin",
+          .ns = command.ns,
+          .reason = error,
+          .account = command.actor.account,
+          .client = command.actor.client,
+          .command = command.text});
+  Flush();
+}
+
+void AuditLog::RecordLogin(const LoginEvent& event) {
+  using enum LoginEvent::Kind;
+  constexpr std::string_view kEvents[] = {"login", "reauth", "end", "", "reuse"};
+  // The command's own line stands for kEndAll. A replica decides only about reuse, and a reuse
+  // without an actor comes from the trial run of a transaction.
+  if (event.kind == kEndAll || shard_.loading() ||
+      (event.kind == kReuse ? event.actor == nullptr : shard_.following()))
+    return;
+  const std::string handle = HandleText(event.handle);
+  Line line{kEvents[static_cast<size_t>(event.kind)],
+            event.ns,
+            event.user,
+            handle,
+            event.address,
+            event.reason,
+            event.by};
+  // SESSION.ROTATE changes the meta after it has logged the session in.
+  if (event.kind != kEnd && !expected_.event.empty() && !expected_.address.empty())
+    line.address = expected_.address;
+  // A command may also free sessions that have ended without it.
+  const bool has_expired = event.reason == EndCauseName(EndCause::kIdle) ||
+                           event.reason == EndCauseName(EndCause::kAbsolute);
+  if (event.actor != nullptr && !has_expired &&
+      (event.by.empty() || event.by == event.actor->account)) {
+    line.account = event.actor->account;
+    line.client = event.actor->client;
+  }
+  Append(line);
+  if (lines_.size() >= kAuditBufferBytes) Flush();
+}
+
+void AuditLog::Append(const Line& line) {
+  if (!is_open()) return;
+  AppendTime();
+  AppendJsonMember(lines_, "event", line.event);
+  AppendJsonMember(lines_, "namespace", line.ns);
+  AppendJsonMember(lines_, "user", line.user);
+  AppendJsonMember(lines_, "handle", line.handle);
+  AppendJsonMember(lines_, "address", line.address.substr(0, kAuditedAddressBytesMax));
+  AppendJsonMember(lines_, "reason", line.reason);
+  AppendJsonMember(lines_, "account", line.account);
+  AppendJsonMember(lines_, "client", line.client);
+  if (!line.command.empty()) AppendJsonMember(lines_, "command", line.command);
+  lines_.back() = '}';
+  lines_ += '\n';
+}
+
+/// Begins a line.
+void AuditLog::AppendTime() {
+  if (const TimeMs wall = shard_.wall(); std::exchange(time_, wall) != wall) {
+    const std::string utc = UtcText(wall);
+    time_text_ = fmt::format(R"({{"time":"{}T{}.{:03}Z",)", utc.substr(0, 10), utc.substr(11, 8),
+                             wall % 1000);
+  }
+  lines_ += time_text_;
+}
+
+}  // namespace cloakroom

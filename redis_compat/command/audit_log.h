@@ -1,0 +1,103 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "redis_compat/command/client_state.h"
+#include "redis_compat/command/registry.h"
+#include "store/env/line_sink.h"
+#include "store/sessions/event_observer.h"
+#include "store/shard/shard.h"
+
+namespace cloakroom {
+
+/// Records who did what. Administrative commands and blocks always go to the server's log. With a
+/// sink (`audit-log`), they and the events of sessions also go there as JSON lines, whose format
+/// is in docs/audit-log.md.
+class AuditLog {
+ public:
+  explicit AuditLog(const Shard& shard) : shard_(shard) {}
+  ~AuditLog();
+  AuditLog(const AuditLog&) = delete;
+  AuditLog& operator=(const AuditLog&) = delete;
+
+  /// `sink` must outlive this object.
+  void Open(LineSink& sink);
+  [[nodiscard]] bool is_open() const { return sink_ != nullptr; }
+  /// Passes the buffered lines to the sink. Call it about ten times a second.
+  void Flush();
+  [[nodiscard]] LineSink::Losses losses() const {
+    return is_open() ? sink_->losses() : LineSink::Losses();
+  }
+
+  // One run of a handler. The executor calls BeginRun and EndRun if Concerns is true.
+
+  [[nodiscard]] bool Concerns(const CommandSpec& spec) const { return (spec.flags & flags_) != 0; }
+  void BeginRun(const ClientState& client);
+  /// `reply` is ignored if the command was suspended.
+  void EndRun(const ClientState& client, std::string_view reply);
+  /// Whose handler is running. Empty if there is no sink.
+  [[nodiscard]] const Actor& actor() const { return actor_; }
+
+  /// Declares that the handler logs `user` in, so that a refusal is recorded. `ns` and
+  /// `address` must stay valid until EndRun.
+  void ExpectLogin(std::string_view ns, std::string_view user, std::string_view address);
+  /// Records `event` about a user if the handler succeeds. The views must stay valid until EndRun.
+  void ExpectSuccess(std::string_view event, std::string_view ns, std::string_view user,
+                     std::string_view reason = {});
+
+  // Administrative commands. A client has at most one, which may wait for other nodes.
+
+  /// Does nothing unless the command is administrative. Repeating the call has no effect.
+  void BeginCommand(const ClientState& client, const Command& command, Args args);
+  /// Replaces the arguments of the client's command by `shown`, which hides fewer than SLOWLOG.
+  void ShowArguments(const ClientState& client, Args shown);
+  /// Records the client's command, if it has one, with the outcome in `reply`.
+  void EndCommand(uint64_t client, std::string_view reply);
+  /// Like EndCommand, for a client that has left. Its command may still take effect.
+  void AbandonCommand(uint64_t client) { EndCommand(client, "-UNCERTAIN "); }
+  /// Records a successful command whose row has no kAudited. `shown` must have no secrets.
+  void RecordCommand(const ClientState& client, Args shown);
+
+  void RecordLogin(const LoginEvent& event);
+
+ private:
+  struct Line {
+    std::string_view event{};
+    std::string_view ns{};
+    std::string_view user{};
+    std::string_view handle{};
+    std::string_view address{};
+    std::string_view reason{};
+    std::string_view account{};
+    std::string_view client{};
+    std::string_view command{};
+  };
+  struct RunningCommand {
+    const Command* command = nullptr;
+    Actor actor;
+    std::string ns;
+    std::string text;
+  };
+
+  void Record(const RunningCommand& command, std::string_view error);
+  void Append(const Line& line);
+  void AppendTime();
+
+  const Shard& shard_;
+  LineSink* sink_ = nullptr;
+  uint64_t flags_ = kAudited | kBlocksUser;  // of the commands that concern this log
+  Actor actor_;
+  bool is_running_ = false;
+  Line expected_;  // see ExpectLogin and ExpectSuccess
+  std::string expected_user_;
+  std::map<uint64_t, RunningCommand> commands_;  // by client
+  std::string lines_;
+  uint64_t reported_losses_ = 0;
+  TimeMs time_ = -1;  // the wall-clock time of time_text_
+  std::string time_text_;
+};
+
+}  // namespace cloakroom

@@ -1,0 +1,120 @@
+// SESSION.BLOCK, UNBLOCK and BLOCKED. store/cluster/logins/README.md explains how a block reaches
+// the logins of other shards.
+
+#include <optional>
+
+#include "redis_compat/command/cluster/cluster_control.h"
+#include "redis_compat/command/server_control.h"
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/modules/sessions/session_args.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_waits.h"
+#include "store/base/inject_bug.h"
+#include "store/cluster/logins/cross_shard_logins.h"
+#include "store/operations/sessions/user.h"
+#include "store/rows/row_scan.h"
+#include "store/rows/user_block.h"
+
+namespace cloakroom {
+namespace {
+
+/// Checks the arguments `ns user`, and that all nodes know blocks.
+Result<void> CheckBlockedUser(const CommandContext& ctx, Args args) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY_VOID(CheckUser(args[2]));
+  return CheckNodesSupport(ctx, "blocks need", Feature::kIncidents);
+}
+
+/// Whether an earlier round of this command has stored `block` as `old`.
+bool RepeatsBlock(const CommandContext& ctx, const UserBlock& old, const UserBlock& block) {
+  return ctx.client.route.is_gathered && old.span_ms == block.span_ms && old.by == block.by &&
+         old.reason == block.reason &&
+         block.since_wall - old.since_wall <= (block.span_ms == 0 ? kOtherShardMs : kSecondMs);
+}
+
+/// Stores the block in the user's shard. May suspend the command.
+Result<void> StoreBlock(CommandContext& ctx, std::string_view ns, std::string_view user,
+                        const SessionOptions& options) {
+  TRY_VOID(AwaitBlocksAnnounced(ctx, ns));
+  const RowKey key = BlockKey(ns, user);
+  const UserBlock block{ctx.ToWall(ctx.now), options.abs_ms, ctx.client.auth.user, options.text,
+                        options.has(kOptFor) ? ctx.now + options.abs_ms : kNoDeadline};
+  const std::optional<UserBlock> old = UserBlock::At(ctx.keys, key, ctx.now);
+  if (old && RepeatsBlock(ctx, *old, block)) return {};
+  block.Put(ctx.keys, key, ctx.batch);
+  ctx.executor.audit().ExpectSuccess("block", ns, user, block.reason);
+  // Other shards may have run their part before this one, and then admitted a login. Like a session
+  // in transit, a new block therefore makes the gathering repeat the command.
+  CrossShardLogins* const logins =
+      ctx.server.cluster == nullptr ? nullptr : ctx.server.cluster->logins();
+  if (logins != nullptr && !old && !InjectBug(Bug::kBlocksInOneRound))
+    logins->transits().Record(ns, user);
+  return {};
+}
+
+void WriteBlock(const CommandContext& ctx, std::string_view user, const UserBlock& block,
+                Reply& reply) {
+  reply.Map(5);
+  reply.Pair("user", user);
+  reply.Pair("reason", block.reason);
+  reply.Pair("by", block.by);
+  reply.NamedInteger("since", block.since_wall);
+  reply.NamedInteger("until", block.deadline == kNoDeadline ? 0 : ctx.ToWall(block.deadline));
+}
+
+}  // namespace
+
+/// SESSION.BLOCK ns user [FOR seconds] [REASON text] -> how many sessions ended. If the user may
+/// have sessions in other shards, each shard executes it.
+Result<void> SessionBlock(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckBlockedUser(ctx, args));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptFor | kOptReason));
+  if (options.text.size() > kBlockReasonBytesMax)
+    return Fail(Code::kOutOfRange, "REASON has {} bytes, must be at most {}", options.text.size(),
+                kBlockReasonBytesMax);
+  TRY_VOID(AwaitCheckedLogins(ctx, args[1], args[2]));
+  TRY(const bool is_complete, AwaitDepartures(ctx, args[1], args[2]));
+  if (AsksToConfirm(ctx, args[1], args[2], reply)) return {};
+  const SessionSpace& space = ctx.keys.sessions();
+  if (space.Owns(SlotOf(args[2]))) TRY_VOID(StoreBlock(ctx, args[1], args[2], options));
+  ApplyAckPolicy(ctx, args[1]);
+  return ReplyEnded(
+      EndSessionsOfBlocked(space, args[1], args[2], ctx.now, ctx.batch, ctx.client.auth.user),
+      is_complete, reply);
+}
+
+/// SESSION.UNBLOCK ns user -> 1, or 0 if the user was not blocked.
+Result<void> SessionUnblock(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckBlockedUser(ctx, args));
+  if (!IsBlocked(ctx.keys, args[1], args[2], ctx.now)) return reply.Integer(0);
+  BlockKey(args[1], args[2]).Delete(ctx.keys, ctx.batch);
+  ctx.executor.audit().ExpectSuccess("unblock", args[1], args[2]);
+  return reply.Integer(1);
+}
+
+/// SESSION.BLOCKED ns USER user -> nil, or user, reason, by, since, until.
+/// SESSION.BLOCKED ns [CURSOR c] [COUNT n] -> cursor, blocks.
+Result<void> SessionBlocked(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY(const SessionOptions options,
+      ParseSessionOptions(args, 2, kOptUser | kOptCursor | kOptCount));
+  TRY_VOID(CheckNodesSupport(ctx, "blocks need", Feature::kIncidents));
+  if (options.has(kOptUser)) {
+    if (options.given != kOptUser)
+      return Fail(Code::kInvalid, "USER cannot be used with CURSOR or COUNT");
+    const auto block = UserBlock::At(ctx.keys, BlockKey(args[1], options.user), ctx.now);
+    if (!block) return reply.Null();
+    WriteBlock(ctx, options.user, *block, reply);
+    return {};
+  }
+  TRY(const RowPage page,
+      ScanRows(ctx.keys, ctx.now, kBlocksDb, args[1], options.cursor, options.count));
+  reply.Array(2);
+  reply.BulkInteger(page.cursor);
+  reply.Array(page.entries.size());
+  for (const Entry* const entry : page.entries)
+    WriteBlock(ctx, RowName::Of(entry->key()).user, UserBlock::Of(ctx.keys, *entry), reply);
+  return {};
+}
+
+}  // namespace cloakroom
