@@ -117,6 +117,21 @@ Result<void> ReadPage(const redisReply& reply, SessionPage& out) {
   return ReadTwo(reply, ReadText, out.cursor, ReadArray<ListedSession, ReadListed>, out.sessions);
 }
 
+Result<void> ReadBlocked(const redisReply& reply, BlockedUser& out) {
+  return EachPair(reply, [&out](std::string_view name, const redisReply& value) -> Result<void> {
+    if (name == "user") return ReadText(value, out.user);
+    if (name == "reason") return ReadText(value, out.reason);
+    if (name == "by") return ReadText(value, out.by);
+    if (name == "since") return ReadNumber(value, out.since);
+    if (name == "until") return ReadNumber(value, out.until);
+    return {};
+  });
+}
+
+Result<void> ReadBlockedPage(const redisReply& reply, BlockedUserPage& out) {
+  return ReadTwo(reply, ReadText, out.cursor, ReadArray<BlockedUser, ReadBlocked>, out.users);
+}
+
 }  // namespace
 
 Result<SessionClient> SessionClient::Connect(const Endpoint& endpoint) {
@@ -236,6 +251,30 @@ Result<std::optional<EndedSession>> SessionClient::Why(std::string_view token,
 
 Result<std::vector<EndedSession>> SessionClient::Ended(std::string_view ns, std::string_view user) {
   return CallFor(link_, ArgsOf("SESSION.ENDED", ns, user), ReadArray<EndedSession, ReadEnded>);
+}
+
+Result<int64_t> SessionClient::Block(std::string_view ns, std::string_view user,
+                                     const BlockOptions& options) {
+  ArgList args = ArgsOf("SESSION.BLOCK", ns, user);
+  AppendSeconds(args, "FOR", options.duration);
+  if (!options.reason.empty()) Append(args, "REASON", options.reason);
+  return CallFor(link_, args, ReadNumber);
+}
+
+Result<bool> SessionClient::Unblock(std::string_view ns, std::string_view user) {
+  return CallFor(link_, ArgsOf("SESSION.UNBLOCK", ns, user), ReadFlag);
+}
+
+Result<std::optional<BlockedUser>> SessionClient::Blocked(std::string_view ns,
+                                                          std::string_view user) {
+  return CallFor(link_, ArgsOf("SESSION.BLOCKED", ns, "USER", user),
+                 ReadNullable<BlockedUser, ReadBlocked>);
+}
+
+Result<BlockedUserPage> SessionClient::ListBlocked(std::string_view ns, std::string_view cursor,
+                                                   uint32_t count) {
+  return CallFor(link_, ArgsOf("SESSION.BLOCKED", ns, "CURSOR", cursor, "COUNT", count),
+                 ReadBlockedPage);
 }
 
 }  // namespace client_library

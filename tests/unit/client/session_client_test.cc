@@ -162,6 +162,38 @@ TEST_F(SessionClientTest, EndsSessions) {
 }
 
 // Callers branch on the code. If an error word has a number, that is the message.
+TEST_F(SessionClientTest, BlocksAndUnblocks) {
+  server.WillReply(":2\r\n");
+  EXPECT_EQ(client.Block("shop", "ana", {.duration = Seconds{60}, .reason = "spam"}).value(), 2);
+  EXPECT_EQ(server.Received(), "SESSION.BLOCK shop ana FOR 60 REASON spam");
+  server.WillReply(":0\r\n");
+  EXPECT_EQ(client.Block("shop", "ana").value(), 0);
+  EXPECT_EQ(server.Received(), "SESSION.BLOCK shop ana");
+  server.WillReply(":1\r\n");
+  EXPECT_TRUE(client.Unblock("shop", "ana").value());
+  EXPECT_EQ(server.Received(), "SESSION.UNBLOCK shop ana");
+}
+
+TEST_F(SessionClientTest, ReadsOneBlockOrAPage) {
+  const std::string record =
+      Array({"user", "ana", "reason", "spam", "by", "support", "since", "11", "until", "12"});
+  server.WillReply(record);
+  const BlockedUser block = client.Blocked("shop", "ana").value().value_or(BlockedUser());
+  EXPECT_EQ(server.Received(), "SESSION.BLOCKED shop USER ana");
+  EXPECT_EQ(block.reason, "spam");
+  EXPECT_EQ(block.by, "support");
+  EXPECT_EQ(block.since, 11);
+  EXPECT_EQ(block.until, 12);
+  server.WillReply("$-1\r\n");
+  EXPECT_FALSE(client.Blocked("shop", "bob").value());
+  EXPECT_EQ(server.Received(), "SESSION.BLOCKED shop USER bob");
+  server.WillReply("*2\r\n" + Bulk("9") + "*1\r\n" + record);
+  const BlockedUserPage page = client.ListBlocked("shop", "7", 5).value();
+  EXPECT_EQ(server.Received(), "SESSION.BLOCKED shop CURSOR 7 COUNT 5");
+  EXPECT_EQ(page.cursor, "9");
+  EXPECT_EQ(page.users.at(0).user, "ana");
+}
+
 TEST_F(SessionClientTest, ErrorWordsBecomeCodes) {
   const auto error = [&](std::string_view line) {
     server.WillReply(fmt::format("-{}\r\n", line));
@@ -174,6 +206,7 @@ TEST_F(SessionClientTest, ErrorWordsBecomeCodes) {
   EXPECT_EQ(error("TOOBIG 65536").message, "65536");
   EXPECT_EQ(error("TOOBIG 65536 bytes are the most").code, Code::kTooBig);
   EXPECT_EQ(error("TOOBIG 65536 bytes are the most").message, "65536");
+  EXPECT_EQ(error("BLOCKED the user is blocked").code, Code::kBlocked);
   EXPECT_EQ(error("REVOKED").code, Code::kRevoked);
   EXPECT_EQ(error("ERR unknown command").code, Code::kVerbatim);
   EXPECT_EQ(error("ERR unknown command").message, "ERR unknown command");

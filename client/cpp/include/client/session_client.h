@@ -113,8 +113,8 @@ struct EndedSession {
   std::string ns;
   std::string user;
   std::string handle;
-  std::string reason;  // logout, revoked, cap, reuse, idle or absolute
-  std::string by;      // the account that has revoked it
+  std::string reason;  // logout, revoked, blocked, cap, reuse, idle or absolute
+  std::string by;      // the account that has revoked it, or blocked its user
   TimeMs created = 0;
   TimeMs seen = 0;
   TimeMs ended = 0;
@@ -137,13 +137,31 @@ struct SessionPage {
   std::vector<ListedSession> sessions;
 };
 
+struct BlockOptions {
+  std::optional<Seconds> duration{};  // without it, the block lasts until Unblock
+  std::string reason{};               // at most 1024 bytes; a refused login does not show it
+};
+
+struct BlockedUser {
+  std::string user;
+  std::string reason;
+  std::string by;  // the account that has set the block
+  TimeMs since = 0;
+  TimeMs until = 0;  // 0: until Unblock
+};
+
+struct BlockedUserPage {
+  std::string cursor;  // "0" after the last page
+  std::vector<BlockedUser> users;
+};
+
 /// Typed calls of the SESSION.* commands, over one connection. Each call is one round trip. All
 /// calls have these errors, besides those of Link::Call:
 ///   kNoSession        the token is unknown, expired, ended or replaced
 ///   kVersionConflict  the message is the current version
 ///   kSessionLimit     the message is the limit
 ///   kTooBig           the message is the limit: max-bytes of the namespace's policy
-///   kRevoked, kUserMismatch, kNoAuth, kNoMemory   as their names say
+///   kBlocked, kRevoked, kUserMismatch, kNoAuth, kNoMemory   as their names say
 ///   kVerbatim         any other error; the message is the server's error line
 /// With a token, `ns` is the namespace of the application to which it was shown. A token of another
 /// namespace is treated as unknown. nullopt: the namespace is not checked.
@@ -202,6 +220,20 @@ class SessionClient {
       std::string_view token, std::optional<std::string_view> ns = std::nullopt);
   /// The ended sessions of a user that the history has, the newest first.
   [[nodiscard]] Result<std::vector<EndedSession>> Ended(std::string_view ns, std::string_view user);
+
+  /// Ends the sessions of a user, whose logins then fail with kBlocked. Returns how many have
+  /// ended. Like Unblock, it needs an administrator's account, and is safe to repeat.
+  [[nodiscard]] Result<int64_t> Block(std::string_view ns, std::string_view user,
+                                      const BlockOptions& options = {});
+  /// Lifts a block. Returns whether the user was blocked.
+  [[nodiscard]] Result<bool> Unblock(std::string_view ns, std::string_view user);
+  /// The block of a user. nullopt: the user is not blocked.
+  [[nodiscard]] Result<std::optional<BlockedUser>> Blocked(std::string_view ns,
+                                                           std::string_view user);
+  /// Lists the blocked users from `cursor` on, in no particular order. A page may be empty.
+  [[nodiscard]] Result<BlockedUserPage> ListBlocked(std::string_view ns,
+                                                    std::string_view cursor = "0",
+                                                    uint32_t count = 100);
 
  private:
   Link link_;
