@@ -10,7 +10,7 @@ export interface Client {
 /** A refusal by the server or the store. Connection errors have other classes. */
 export class CloakroomError extends Error {
   constructor(message: string, options?: { cause?: unknown });
-  /** The first word: `SESSLIMIT`, `NOSESSION`, `NOCOOKIE`, `TAKEN`, `VERCONFLICT`, ... */
+  /** The first word: `SESSLIMIT`, `BLOCKED`, `NOSESSION`, `NOCOOKIE`, `TAKEN`, `VERCONFLICT`, ... */
   code: string;
   /** With `VERCONFLICT`: the present version. */
   version?: number;
@@ -40,8 +40,8 @@ export interface Device extends Login {
 
 export interface EndedLogin extends Login {
   user: string;
-  reason: 'logout' | 'revoked' | 'cap' | 'reuse' | 'idle' | 'absolute';
-  /** With `revoked`: the server's account that did it. */
+  reason: 'logout' | 'revoked' | 'blocked' | 'cap' | 'reuse' | 'idle' | 'absolute';
+  /** With `revoked` and `blocked`: the server's account that did it. */
   by: string;
   ended: Date;
 }

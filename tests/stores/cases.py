@@ -296,6 +296,7 @@ class Cases(unittest.TestCase):
         for app in (keep, move):
             self.check_six_at_once(plain, app)
             self.check_logouts_last(plain, app)
+            self.check_a_block_lasts(plain, app)
         self.check_late_old_worker(plain, keep)
         self.check_overtaking(plain, keep, move)
         self.check_overtaking(plain, move, keep)
@@ -336,6 +337,14 @@ class Cases(unittest.TestCase):
             self.assertIsNone(old.copy(app).user, f"{app.mode}: taken over again after {way}")
             if way != "/end":
                 self.assertIsNone(old.user, f"{app.mode}: the old key has outlived {way}")
+
+    def check_a_block_lasts(self, plain: App, app: App) -> None:
+        name = self.place.new_user()
+        old = self.login(name, app=plain)
+        self.place.call("SESSION.BLOCK", NAMESPACE, name)
+        self.assertIsNone(old.copy(app).user, f"{app.mode}: a blocked user was taken over")
+        self.place.call("SESSION.UNBLOCK", NAMESPACE, name)
+        self.assertIsNone(old.copy(app).user, f"{app.mode}: taken over after the block")
 
     def check_late_old_worker(self, plain: App, keep: App) -> None:
         """It has loaded the old key before the move, and saves it after the end of the session."""
@@ -425,3 +434,23 @@ class Cases(unittest.TestCase):
                          ["cap", "revoked", "logout"])
         wait_for(lambda: not self.listed(sleeper))
         self.assertIn(expired.get("/why")["reason"], ("idle", "absolute"))
+
+    def test_16_the_user_is_blocked(self) -> None:
+        if not self.ours:
+            raise NotOffered
+        self.policy({"history": 3600})
+        browser, visitor, late = self.login(), self.visitor(), self.visitor()
+        old, fresh = browser.copy(), Browser(self.app)
+        with late.slow("/login", user=self.name) as status:
+            with browser.slow("/set", key="cart", value="4"):
+                self.place.call("SESSION.BLOCK", NAMESPACE, self.name)
+        self.place.trouble(self.name)
+        self.assertEqual(old.get("/why"), {"reason": "blocked"})
+        self.assert_out("a block", browser)
+        status += [each.status("/login", user=self.name) for each in (fresh, visitor, browser)]
+        self.assertEqual(status, [409] * 4)
+        self.assertEqual([each.sees("cart") for each in (fresh, visitor, late)],
+                         [(None, None), (None, CART), (None, CART)])
+        self.place.call("SESSION.UNBLOCK", NAMESPACE, self.name)
+        visitor.get("/login", user=self.name)
+        self.assertEqual((visitor.sees("cart"), old.user), ((self.name, CART), None))

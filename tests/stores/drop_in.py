@@ -14,7 +14,7 @@ import typing
 import unittest
 
 import servers
-from apps import App, Browser
+from apps import NAMESPACE, App, Browser
 from cases import CART, Cases
 from differential import REQUESTS, SEEDS, Calls, with_named_ids
 from faults import Faults
@@ -108,6 +108,19 @@ class DropInCases(Cases):
         self.assertEqual(self.visitor().status("/login", user=self.name), 409)
         browsers[-1].get("/renew")
         self.assertEqual((browsers[-1].user, len(self.listed())), (self.name, 2))
+
+    def test_a_block_applies(self) -> None:
+        browser, late = self.login(), self.visitor()
+        with late.slow("/login", user=self.name) as status:
+            with browser.slow("/set", key="cart", value="4"):
+                self.place.call("SESSION.BLOCK", NAMESPACE, self.name)
+        self.assert_out("a block", browser)
+        refused = [Browser(self.app), self.visitor(), browser]
+        status += [each.status("/login", user=self.name) for each in refused]
+        self.assertEqual(status, [409] * 4)
+        self.assert_out("a refused login", late, *refused)
+        self.place.call("SESSION.UNBLOCK", NAMESPACE, self.name)
+        self.assertEqual(self.login().user, self.name)
 
     def test_a_site_switches_between_the_kinds(self) -> None:
         managed = self.enterContext(App(self.folder, self.place.port, self.mode, self.client))

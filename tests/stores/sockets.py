@@ -127,7 +127,8 @@ class Sockets(SocketCase):
         for words in (("SESSION.SET", None, "LOGOUT"),
                       ("SESSION.CREATE", NAMESPACE, self.name, "MAX", 1, "EVICT"),
                       ("USER.DELETE", NAMESPACE, self.name),
-                      ("SESSION.REVOKEALL", NAMESPACE), ("FLUSHALL",)):
+                      ("SESSION.REVOKEALL", NAMESPACE), ("FLUSHALL",),
+                      ("SESSION.BLOCK", NAMESPACE, self.name)):
             with self.subTest(words[0]):
                 _, sockets = self.login(self.name)
                 self.place.call(*(word or self.token() for word in words))

@@ -189,6 +189,19 @@ test('a session limit evicts a device, or refuses the login with a code', async 
   assert.equal((await second.session()).userId, 'ana');
 });
 
+test('a block ends the sessions of a user, and refuses the login with a code', async (t) => {
+  const client = await connect(t);
+  const ana = (await application(client)).browser('a');
+  await ana.login('ana');
+  await client.sendCommand(['SESSION.BLOCK', 'shop', 'ana']);
+  assert.equal(await ana.session(), undefined);
+  const { status, body } = await ana.login('ana');
+  assert.deepEqual([status, body.code, await ana.session()], [403, 'USER_BLOCKED', undefined]);
+  await client.sendCommand(['SESSION.UNBLOCK', 'shop', 'ana']);
+  await ana.login('ana');
+  assert.equal((await ana.session()).userId, 'ana');
+});
+
 test('the passing sessions of the two-factor plugin do not count toward the limit', async (t) => {
   const client = await connect(t);
   const { browser } = await application(client);

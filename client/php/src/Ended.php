@@ -8,8 +8,8 @@ namespace Cloakroom;
 final class Ended
 {
     /**
-     * @param string $reason `logout`, `revoked`, `cap`, `reuse`, `idle` or `absolute`
-     * @param string $by the account of the store that has revoked the session, or empty
+     * @param string $reason `logout`, `revoked`, `blocked`, `cap`, `reuse`, `idle` or `absolute`
+     * @param string $by the account of the store that has revoked the session or blocked its user, or empty
      * @param array<string, string> $meta `agent` and `ip`
      */
     public function __construct(

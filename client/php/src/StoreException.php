@@ -8,8 +8,8 @@ namespace Cloakroom;
 final class StoreException extends \RuntimeException
 {
     /**
-     * The first word of the server's error, such as `SESSLIMIT`. It is `NOCOOKIE` if a change needs a cookie that
-     * cannot be sent, and empty if the connection has failed.
+     * The first word of the server's error, such as `SESSLIMIT` or `BLOCKED`. It is `NOCOOKIE` if a change needs a
+     * cookie that cannot be sent, and empty if the connection has failed.
      */
     public readonly string $reason;
 

@@ -132,6 +132,32 @@ class Laravel(Pages):
             self.assertEqual(self.page("return [Auth::id(), auth('admin')->id()];", own=own),
                              [None, None])
 
+    def test_the_guard_s_cookie_does_not_get_around_a_block(self) -> None:
+        show = """app('events')->listen('Illuminate\\Auth\\Events\\Login', fn () => abort(500));
+            return [Auth::id(), Auth::viaRemember(), auth('admin')->id(), session('cart')];"""
+        self.page("session(['cart' => 3]);", visitor := Browser(self.app))
+        for history, cookie, cart in ((600, None, None), (0, None, None), (0, "", None),
+                                      (0, visitor.cookie, 3)):
+            self.policy("history", history)
+            self.page(self.REMEMBER + "auth('admin')->loginUsingId('chief', true);")
+            stolen = self.browser.copy()
+            self.place.call("SESSION.BLOCK", NAMESPACE, "ana")
+            self.browser.cookie = self.browser.cookie if cookie is None else cookie
+            self.assertEqual([self.page(show) for _ in range(2)], [[None, False, None, cart]] * 2)
+            self.assertFalse(any(self.browser.other_cookies.values()))
+            self.assertIsNone(self.remembered(stolen))
+            self.place.call("SESSION.UNBLOCK", NAMESPACE, "ana")
+            self.assertIsNone(self.remembered(stolen))
+
+    def test_a_remembered_user_cannot_switch_to_a_blocked_one(self) -> None:
+        self.place.call("SESSION.BLOCK", NAMESPACE, "bob")
+        self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "bob")
+        self.page(self.REMEMBER)
+        self.browser.cookie = ""
+        self.assertEqual(self.page("""Auth::id(); try { Auth::loginUsingId('bob'); }
+            catch (Cloakroom\\StoreException $e) { return [$e->reason, Auth::id()]; }"""),
+                         ["BLOCKED", "ana"])
+
     def test_no_login_has_a_grace(self) -> None:
         for code in (self.LOGIN, f"Auth::logout(); {self.LOGIN}",
                      "auth('admin')->loginUsingId('chief');",

@@ -124,6 +124,7 @@ class Symfony(unittest.TestCase):
             self.assertEqual(self.fields(browser)[b"_sf2_meta"] == meta, stays)
 
     def test_sessions_of_version_0_2_0_go_on_unless_they_were_logged_out(self) -> None:
+        self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "ana")
         model = self.fields(self.login())
         bag = serialized({b"cart": b"i:3;",
                           b"_security_main": model[b"_sf2_attributes/_security_main"]})
@@ -131,7 +132,8 @@ class Symfony(unittest.TestCase):
                 ("ana", ["PING"], "ana"), ("", ["PING"], "ana"),
                 ("", ["SESSION.POLICY", NAMESPACE, "SET", "strict-login", "yes"], "ana"),
                 ("ana", ["SESSION.SET", "x" * 32, "LOGOUT"], None),
-                ("", ["SESSION.REVOKE", NAMESPACE, "ana", "ALL"], None)):
+                ("", ["SESSION.REVOKE", NAMESPACE, "ana", "ALL"], None),
+                ("", ["SESSION.BLOCK", NAMESPACE, "ana"], None)):
             with self.subTest(owner=owner, command=command):
                 self.setUp()
                 self.place.call("SESSION.PUT", NAMESPACE, "x" * 32, owner, "FIELDS", 2,
@@ -167,6 +169,36 @@ class Symfony(unittest.TestCase):
         other = self.restarted(other)
         other.get("/end-all")
         self.assertEqual((other.user, self.handles()), (None, []))
+
+    def remembered_before_the_listener(self) -> dict[str, str]:
+        with App(ROOT / "tests/stores/symfony", self.place.port, "usual") as usual:
+            browser = Browser(usual)
+            browser.get("/login", user="ana", _remember_me=1)
+            return browser.other_cookies
+
+    def test_an_untied_cookie_is_tied_by_its_login(self) -> None:
+        browser = Browser(self.app)
+        browser.get("/set", key="cart", value="3")
+        browser.other_cookies = self.remembered_before_the_listener()
+        self.assertEqual([browser.sees("cart") for _ in range(2)], [("ana", "3")] * 2)
+        stored = named(self.place.call("SESSION.GET", browser.cookie[4:]))
+        self.assertGreater(stored["deadline"] / 1000, time.time() + 364 * DAY)
+        browser = self.restarted(browser)
+        self.assertEqual((browser.user, len(self.handles())), ("ana", 1))
+        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        self.assertIsNone(browser.user)
+
+    def test_no_cookie_gets_around_a_block(self) -> None:
+        tied, untied = self.login(_remember_me=1), self.remembered_before_the_listener()
+        self.place.call("SESSION.BLOCK", NAMESPACE, "ana")
+        self.addCleanup(self.place.call, "SESSION.UNBLOCK", NAMESPACE, "ana")
+        for cookies, cart in itertools.product((tied.other_cookies, untied), (None, "3")):
+            browser = Browser(self.app)
+            if cart:
+                browser.get("/set", key="cart", value=cart)
+            browser.other_cookies = dict(cookies)
+            self.assertEqual([browser.sees("cart") for _ in range(2)], [(None, cart)] * 2)
+            self.assertFalse(any(browser.other_cookies.values()))
 
     def test_a_slow_remembered_login_does_not_undo_the_end_of_its_device(self) -> None:
         browser = self.restarted(self.login(_remember_me=1))

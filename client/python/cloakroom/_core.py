@@ -12,7 +12,7 @@ from datetime import datetime
 from typing import Any
 
 from ._codec import Data, Fields, Fingerprints, fingerprints
-from ._errors import (CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
+from ._errors import (Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
                       VersionConflict, log)
 from ._hold import Hold
 from ._replies import VALID_UNTIL, named, text
@@ -457,7 +457,7 @@ class RequestSession:
         if data is not None and _end(lifetime := self._lifetime_of(data)) > time.time():
             user = store.user_of(data)
             fields = self._valid_until(lifetime, 1) | store.codec.portable(data)
-            with contextlib.suppress(NoSession, Revoked, SessionLimit):
+            with contextlib.suppress(Blocked, NoSession, Revoked, SessionLimit):
                 yield from send("SESSION.PUT", store.namespace, token, user, "NX",
                                 *self._terms(user, lifetime, round(switch.at.timestamp() * 1000)),
                                 *paired("FIELDS", fields))

@@ -35,6 +35,10 @@ class SessionLimit(Error):
         return int(self._word(1))
 
 
+class Blocked(Error):
+    """The user is blocked, and cannot log in."""
+
+
 class VersionConflict(Error):
     """The session or user has changed since it was read."""
 
@@ -94,4 +98,5 @@ BY_CODE: dict[str, type[Error]] = {
     "NOSESSION": NoSession, "SESSLIMIT": SessionLimit, "VERCONFLICT": VersionConflict,
     "TAKEN": Taken, "REVOKED": Revoked, "USERMISMATCH": UserMismatch, "EXISTS": Exists,
     "NOUSER": NoUser, "TOOBIG": TooBig, "QUOTA": Quota, "PARTIAL": Partial, "REPLACED": Replaced,
+    "BLOCKED": Blocked,
 }

@@ -38,7 +38,7 @@ class Device:
 
 @dataclass(frozen=True)
 class Ended:
-    reason: str  # logout, revoked, cap, reuse, idle or absolute
+    reason: str  # logout, revoked, blocked, cap, reuse, idle or absolute
     by: str | None  # the account that has revoked the session
     user: str
     handle: str

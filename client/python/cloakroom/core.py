@@ -132,7 +132,7 @@ class _Session(DeviceCalls):
     def login(self, user: str | int, *, max_age: int | None = None,
               auth_at: int | None = None) -> Plan[None]:
         """Saves under a new id; the old one ends at once. The data stay, unless another user was
-        logged in. `auth_at` is the `at` of a User. Raises SessionLimit or Revoked."""
+        logged in. `auth_at` is the `at` of a User. Raises SessionLimit, Blocked or Revoked."""
         if isinstance(user, bool) or not isinstance(user, str | int) or user == "":
             raise ValueError(f"The user must be a non-empty string or an integer, not {user!r}")
         core, name = self._core, str(user)

@@ -94,6 +94,8 @@ class Calls:
                   "on-limit", "reject")
         self.call("login", 1)
         self.assertEqual(self.refusal(cloakroom.SessionLimit, "login", 1).limit, 1)
+        self.call("send", "SESSION.BLOCK", self.room.namespace, 1)
+        self.refusal(cloakroom.Blocked, "login", 1)
 
     def test_friends(self):
         since = datetime(2020, 1, 2, 3, 4, 5, 678000, timezone.utc)

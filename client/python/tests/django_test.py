@@ -17,7 +17,7 @@ from django.test import RequestFactory, override_settings
 from django.utils import timezone
 from django_site import DjangoCase, request_with, saved, stored
 
-from cloakroom import SessionLimit, Watcher
+from cloakroom import Blocked, SessionLimit, Watcher
 from cloakroom._replies import named
 from cloakroom.django import SessionMiddleware, SessionStore, cloakroom
 
@@ -173,6 +173,13 @@ class DjangoTest(DjangoCase):
         with self.assertRaises(SessionLimit):
             auth.login(request, user)
         self.assertEqual((request.user.pk, dict(request.session.items())), (None, {"cart": 3}))
+
+    def test_a_blocked_user_s_key_is_taken_out_of_the_session(self):
+        cloakroom().send("SESSION.BLOCK", self._testMethodName, 1)
+        session = saved(cart=3)
+        session[auth.SESSION_KEY] = "1"
+        self.assertRaises(Blocked, session.save)
+        self.assertEqual(dict(session.items()), {"cart": 3})
 
     def test_the_switch_reads_through_the_cache_and_its_options(self):
         self.enterContext(override_settings(CACHES={"default": {

@@ -12,7 +12,7 @@ from flask import Response, session, stream_with_context
 from flask_login import confirm_login, login_fresh, login_user, logout_user
 from flask_site import FlaskCase, User, who
 
-from cloakroom import CookieNotSendable, NoSession
+from cloakroom import Blocked, CookieNotSendable, NoSession
 
 
 def log_in():
@@ -257,6 +257,34 @@ class RememberMe(FlaskCase):
         self.switch()
         self.room.end_all_devices("ana")
         self.assertEqual((self.visit(who), self.cookies), (None, {}))
+
+    def test_the_second_cookie_of_a_blocked_user_logs_nobody_in(self):
+        old = self.switch()
+        self.room.send("SESSION.BLOCK", self.room.namespace, "ana")
+        self.assertEqual((self.visit(who), self.cookies), (None, {}))
+        self.configure(remember_cookie=True)
+        for load_user in (User, lambda name: None):  # a deleted user stays blocked
+            self.app.login_manager.user_loader(load_user)
+            self.cookies = dict(old)
+            self.assertEqual(self.visit(lambda: (session.update(cart=3), who())), (None, None))
+            self.assertEqual((list(self.cookies), self.visit(lambda: session["cart"])),
+                             (["session"], 3))
+
+    def test_the_second_cookie_logs_nobody_in_on_a_websocket(self):
+        self.configure(remember_cookie=True)
+        self.visit(remember)
+        self.room.send("SESSION.BLOCK", self.room.namespace, "ana")
+        headers = {"Cookie": f"remember_token={self.cookies['remember_token']}",
+                   "Upgrade": "websocket"}
+        with self.app.test_request_context(headers=headers):
+            self.assertIsNone(who())
+
+    def test_a_blocked_login_of_the_application_s_own_is_taken_back(self):
+        self.room.send("SESSION.BLOCK", self.room.namespace, "ana")
+        self.visit(lambda: session.update(cart=3))
+        self.visit(lambda: (session.update(_user_id="ana"),
+                            self.assertRaises(Blocked, session.save)))
+        self.assertEqual(self.visit(lambda: (who(), session["cart"])), (None, 3))
 
     def test_the_second_cookie_does_not_outlast_a_logout(self):
         for logout in (logout_user, lambda: session.clear()):

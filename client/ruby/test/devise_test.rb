@@ -22,9 +22,19 @@ module DeviseSteps
   end
 end
 
+# Cases of DeviseTest with a blocked user.
+module DeviseBlockCases
+  def test_no_cookie_gets_around_a_block
+    browsers = [@laptop, device.log_in(@user).restart, remembered_elsewhere]
+    @client.call("SESSION.BLOCK", "site", @user.id)
+    assert_equal([[false, nil]] * 3, browsers.map { |each| [each.in?, each.cookies["remember_user_token"].presence] })
+  end
+end
+
 # A whole application of Rails, above all with Devise's "remember me".
 class DeviseTest < Minitest::Test
   include DeviseSteps
+  include DeviseBlockCases
 
   # A browser.
   class Device < ActionDispatch::Integration::Session

@@ -16,7 +16,7 @@ from django.http import HttpResponse, JsonResponse
 from django.urls import path
 from redis_options import CLIENT
 
-from cloakroom import SessionLimit
+from cloakroom import Blocked, SessionLimit
 
 MODE = os.environ["STORE_MODE"]
 ENGINES = {"plain": "django.contrib.sessions.backends.cache",
@@ -59,7 +59,7 @@ def page(name, needs_cloakroom=False):
                     gate.recv(1)
             try:
                 found = answer(request)
-            except SessionLimit:
+            except (SessionLimit, Blocked):
                 return JsonResponse({}, status=409)
             return JsonResponse({} if found is None else found, safe=False)
         urlpatterns.append(path(name, view))

@@ -92,8 +92,9 @@ connect().then((client) => {
   }
   app.get('/calls', makeCalls);
   app.use((error, req, res, next) => {
+    const isRefused = ['SESSLIMIT', 'BLOCKED'].includes(error.code);
     if (res.headersSent) next(error);
-    else res.status(error.code === 'SESSLIMIT' ? 409 : 503).json({ error: error.message });
+    else res.status(isRefused ? 409 : 503).json({ error: error.message });
   });
   const server = app.listen(PORT, '127.0.0.1');
   if (CHECK_EVERY_MS) require('./sockets').serveSockets(server, store, sessions, passport);

@@ -19,7 +19,8 @@ app.add_middleware(cloakroom.asgi.SessionMiddleware, client=client,
 app.add_middleware(cloakroom.asgi.CloakroomSocketMiddleware,
                    check_every=int(env("CHECK_EVERY_MS", 10_000)) / 1000,
                    max_outage=int(env("MAX_OUTAGE_MS", 30_000)) / 1000)
-app.add_exception_handler(cloakroom.SessionLimit, lambda *_: JSONResponse({}, 409))
+for refusal in (cloakroom.SessionLimit, cloakroom.Blocked):
+    app.add_exception_handler(refusal, lambda *_: JSONResponse({}, 409))
 
 
 @Depends

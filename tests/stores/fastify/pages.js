@@ -35,6 +35,6 @@ async function answer(page, session, query) {
   return await PAGES[page](session, query) ?? {};
 }
 
-const statusOf = (error) => (error.code === 'SESSLIMIT' ? 409 : 503);
+const statusOf = (error) => (['SESSLIMIT', 'BLOCKED'].includes(error.code) ? 409 : 503);
 
 module.exports = { OPTIONS, answer, statusOf };

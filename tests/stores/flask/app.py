@@ -12,7 +12,7 @@ import redis
 from flask import Flask, jsonify, request, session
 from redis_options import CLIENT
 
-from cloakroom import SessionLimit
+from cloakroom import Blocked, SessionLimit
 from cloakroom.flask import CloakroomInterface
 
 MODE = os.environ["STORE_MODE"]
@@ -46,7 +46,7 @@ def page(name, needs_cloakroom=False):
                     gate.recv(1)
             try:
                 found = answer()
-            except SessionLimit:
+            except (SessionLimit, Blocked):
                 return {}, 409
             return jsonify({} if found is None else found)
         app.add_url_rule(f"/{name}", name, view)

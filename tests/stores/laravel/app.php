@@ -33,7 +33,7 @@ Route::middleware('web')->get('/{path}', static function (Request $request, stri
             try {
                 Auth::loginUsingId($request->query('user'));
             } catch (Cloakroom\StoreException $e) {
-                return $e->is('SESSLIMIT') ? new Illuminate\Http\Response('{}', 409) : throw $e;
+                return $e->is('SESSLIMIT', 'BLOCKED') ? new Illuminate\Http\Response('{}', 409) : throw $e;
             }
             $session->regenerate();
             if ($seconds = (int) $request->query('remember')) {

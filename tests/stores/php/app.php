@@ -105,7 +105,7 @@ switch ($path) {
 try {
     session_write_close();
 } catch (Cloakroom\StoreException $e) {
-    $e->is('SESSLIMIT') ? http_response_code(409) : throw $e;
+    $e->is('SESSLIMIT', 'BLOCKED') ? http_response_code(409) : throw $e;
 }
 header('Content-Type: application/json');
 echo json_encode($answer);

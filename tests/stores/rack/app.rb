@@ -56,7 +56,7 @@ class Site
     session.options[:expire_after] = Integer(params["remember"]) if params["remember"]
     @cloakroom&.save
     json({})
-  rescue Cloakroom::Session::LimitReached
+  rescue Cloakroom::Session::LimitReached, Cloakroom::Session::Blocked
     json({}, 409)
   end
 

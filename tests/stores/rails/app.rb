@@ -73,7 +73,7 @@ class ApplicationController < ActionController::Base
   def cloakroom = request.env["cloakroom"]
 end
 
-# What works with any store. Rails answers a login that the cap refuses with 409.
+# What works with any store. Rails answers a login that the cap or a block refuses with 409.
 class SessionsController < ApplicationController
   def me
     render json: { user: warden.user, flash: flash[:notice], **%i[cart lang count].index_with { |key| session[key] } }

@@ -58,7 +58,7 @@ class Session:
             call("SESSION.PUT", NS, token, data.pop("user", ""), "NX", *lifetime(AGE), "AUTHAT",
                  os.environ["SWITCHED_AT"], *pairs("META", self.meta), *pairs("FIELDS", data))
         except ReplyError as error:
-            if not str(error).startswith(("NOSESSION", "REVOKED")):
+            if not str(error).startswith(("NOSESSION", "REVOKED", "BLOCKED")):
                 raise
         if MODE == "keep":
             call("SET", f"moved:{token}", 1, "EX", AGE)
@@ -191,7 +191,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         try:
             status, (body, cookie) = 200, self.answer()
         except (ReplyError, OSError, EOFError) as error:
-            status, body, cookie = 409 if "SESSLIMIT" in str(error) else 503, repr(error), ""
+            is_refused = str(error).startswith(("SESSLIMIT", "BLOCKED"))
+            status, body, cookie = 409 if is_refused else 503, repr(error), ""
         self.send_response_only(status)
         if cookie:
             self.send_header("Set-Cookie", f"sid={cookie}; HttpOnly")

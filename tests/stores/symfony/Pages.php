@@ -53,7 +53,8 @@ final class Pages
 
     public static function error(\Throwable $exception): JsonResponse
     {
-        return new JsonResponse(null, $exception instanceof StoreException && $exception->is('SESSLIMIT') ? 409 : 500);
+        $isRefused = $exception instanceof StoreException && $exception->is('SESSLIMIT', 'BLOCKED');
+        return new JsonResponse(null, $isRefused ? 409 : 500);
     }
 
     private function call(Request $request, string $name, mixed ...$arguments): mixed

@@ -1,6 +1,6 @@
 // Answers the queries of a database adapter that concern the model `session`.
 'use strict';
-const { hasCode } = require('../link');
+const { CloakroomError, hasCode } = require('../link');
 const { USER_SINCE, parseReference } = require('./rows');
 
 /** @import { Row, Rows } from './rows' */
@@ -52,13 +52,19 @@ const selected = (row, names) => (
 /** @param {any} user */
 const sinceOf = (user) => user?.createdAt && String(Number(new Date(user.createdAt)));
 
+/** The body of the response to a refused login, by the server's code.
+ * @type {Record<string, {code: string, message: string} | undefined>} */
+const REFUSALS = {
+  SESSLIMIT: { code: 'SESSION_LIMIT', message: 'You are logged in on too many devices' },
+  BLOCKED: { code: 'USER_BLOCKED', message: 'Your account is blocked' },
+};
+
 /** Better Auth knows its errors by their name. @param {any} error @returns {never} */
-function explainLimit(error) {
-  if (!hasCode(error, 'SESSLIMIT')) throw error;
-  const message = 'You are logged in on too many devices';
-  throw Object.assign(new Error(message, { cause: error }), {
-    name: 'APIError', status: 'FORBIDDEN', statusCode: 403, headers: {},
-    body: { code: 'SESSION_LIMIT', message },
+function explainRefusal(error) {
+  const body = error instanceof CloakroomError && REFUSALS[error.code];
+  if (!body) throw error;
+  throw Object.assign(new Error(body.message, { cause: error }), {
+    name: 'APIError', status: 'FORBIDDEN', statusCode: 403, headers: {}, body: { ...body },
   });
 }
 
@@ -129,9 +135,9 @@ class SessionModel {
         const retry = async (/** @type {unknown} */ error) => {
           if (!hasCode(error, 'SESSLIMIT')) throw error;
           await find({ where: [{ field: 'userId', value: data.userId }] }); // ends outdated rows
-          return rows.create(bound).catch(explainLimit);
+          return rows.create(bound);
         };
-        return selected(await rows.create(bound).catch(retry), select);
+        return selected(await rows.create(bound).catch(retry).catch(explainRefusal), select);
       },
       findOne: async (query) => {
         const [row] = await find(query);

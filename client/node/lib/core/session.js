@@ -28,6 +28,7 @@ const {
 const SECONDS_MAX = 315360000;
 const CLOCK_SKEW_MS = 60000; // between workers
 const COOKIE_IN_TRANSIT_MS = 30000;
+const LOGIN_REFUSALS = ['NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED'];
 
 /** @returns {Stored} */
 const nothing = () => ({ id: '', user: '', version: 0, fields: new Map() });
@@ -236,7 +237,7 @@ class Session {
       await this.#put(user, id, ['AUTHAT', authAt]);
       await this.#outlastCookie();
     } catch (error) {
-      if (!hasCode(error, 'REVOKED', 'NOSESSION', 'SESSLIMIT', 'VERCONFLICT')) throw error;
+      if (!hasCode(error, ...LOGIN_REFUSALS, 'VERCONFLICT')) throw error;
     }
   }
 
@@ -349,7 +350,7 @@ class Session {
   /** A command can fail although it has made its id, as with NOREPLICAS. The browser needs that id.
    * @param {string} id @param {unknown} error @returns {Promise<never>} */
   async #recover(id, error) {
-    if (!hasCode(error, 'NOSESSION', 'SESSLIMIT', 'REVOKED', 'QUOTA', 'TOOBIG', 'EXISTS')) {
+    if (!hasCode(error, ...LOGIN_REFUSALS, 'QUOTA', 'TOOBIG', 'EXISTS')) {
       const unconfirmed = () => ({ ...this.#stored, unconfirmedId: id });
       this.#stored = await this.#sessions.read(id).catch(unconfirmed) ?? this.#stored;
     }

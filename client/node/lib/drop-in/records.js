@@ -135,7 +135,7 @@ class Records {
       try {
         if (!idle || await this.save(id, idle, [...condition, ...words])) return;
       } catch (error) {
-        if (hasCode(error, 'REVOKED', 'SESSLIMIT')) return;
+        if (hasCode(error, 'REVOKED', 'SESSLIMIT', 'BLOCKED')) return;
         throw error;
       }
       if ((await this.find(id)).handle) return;

@@ -135,7 +135,7 @@ final class Records
             // A logout deletes the old key first. While that is there, a tombstone belongs to another namespace.
             $isSettled || !$old->read($id) || $this->save($id, $words, $idle);
         } catch (StoreException $e) {
-            $e->is('REVOKED', 'SESSLIMIT') || throw $e;
+            $e->is('REVOKED', 'SESSLIMIT', 'BLOCKED') || throw $e;
         }
         $old->moved($id, $idle);
     }

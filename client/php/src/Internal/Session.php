@@ -107,7 +107,7 @@ final class Session
                 $this->put($id, $this->site->userOf($data), $data, 'NX', $old->takeover->since);
                 $old->moved($id, $this->lifetime());
             } catch (StoreException $e) {
-                $e->is('NOSESSION', 'REVOKED', 'SESSLIMIT') || throw $e;
+                $e->is('NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED') || throw $e;
             }
         }
         // Also without an old key, which another request may just have moved.

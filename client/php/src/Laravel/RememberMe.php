@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace Cloakroom\Laravel;
 
 use Cloakroom\Device;
+use Illuminate\Auth\SessionGuard;
 use Illuminate\Contracts\Auth\Authenticatable;
 use Illuminate\Contracts\Auth\UserProvider;
 use Illuminate\Support\Str;
@@ -71,6 +72,29 @@ final class RememberMe
             $this->users()->updateRememberToken($user, $token);
             $keepThisDevice && $this->keepThisDevice($user, $old);
         }
+    }
+
+    /**
+     * If a guard is logging a blocked user in by its cookie, leaves it without a user and invalidates the user's
+     * cookies. An exception would fail each page that asks for the user. Returns whether there was such a guard.
+     *
+     * @param array<string, mixed> $logins the refused users, by the key of their guard
+     */
+    public function cancelLogin(array $logins): bool
+    {
+        foreach ($logins as $key => $id) {
+            $name = preg_replace('/^login_(.+)_[0-9a-f]{40}$/D', '$1', $key);
+            $guard = config("auth.guards.$name") ? auth()->guard($name) : null;
+            $user = $guard instanceof SessionGuard && $guard->viaRemember() ? $guard->getUser() : null;
+            if ($user && "{$user->getAuthIdentifier()}" === "$id") {
+                // Laravel 8 has no forgetUser(), and that would leave viaRemember() true.
+                (fn () => [$this->user, $this->viaRemember] = [null, false])->call($guard);
+                (new self($name))->forget($user, [], keepThisDevice: false);
+                $this->forgetThisDevice();
+                return true;
+            }
+        }
+        return false;
     }
 
     /** Gives this device the new token, if it had the old one. */

@@ -34,7 +34,10 @@ final class ServiceProvider extends \Illuminate\Support\ServiceProvider
         );
         $this->app['events']->listen(
             Login::class,
-            static fn (Login $event) => $store()?->afterLogin($event->user, $event->guard === $guard),
+            // A guard also announces a login that RememberMe has cancelled. False stops the further listeners.
+            static fn (Login $event) => $event->user
+                ? $store()?->afterLogin($event->user, $event->guard === $guard)
+                : false,
         );
     }
 }

@@ -150,7 +150,7 @@ final class Store extends \Illuminate\Session\Store
         $session = $this->visit->session;
         $cookieIsDead = !$session->stored && $session->origin === request()->cookies->get($this->name);
         if ($cookieIsDead && $this->rememberMe->names()) {
-            if (in_array($this->whyEnded()?->reason, ['revoked', 'cap'], true)) {
+            if (in_array($this->whyEnded()?->reason, ['revoked', 'blocked', 'cap'], true)) {
                 $this->rememberMe->forgetThisDevice();
             }
         }
@@ -219,7 +219,7 @@ final class Store extends \Illuminate\Session\Store
         $this->started = false;
     }
 
-    /** Returns false if the id stays, because another request has renewed or ended the session. */
+    /** Returns false if the id stays, as when another request has renewed or ended the session. */
     public function migrate($destroy = false): bool
     {
         $visit = $this->visit();
@@ -236,7 +236,12 @@ final class Store extends \Illuminate\Session\Store
             // Only a guard's event tells a new login from a copy of the ended one, see afterLogin().
             return false;
         } else {
-            return $this->changeId($visit);
+            $logins = array_intersect_key($this->attributes, $this->changedLogins($visit));
+            try {
+                return $this->changeId($visit);
+            } catch (StoreException $e) {
+                return $e->is('BLOCKED') && $this->rememberMe->cancelLogin($logins) ? false : throw $e;
+            }
         }
         return true;
     }

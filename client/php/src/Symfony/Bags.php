@@ -83,7 +83,7 @@ final class Bags
                 $session->claim($user, $fields, 1000 * ($fields[self::METADATA]['c'] ?? time()));
             }
         } catch (StoreException $e) {
-            $e->is('NOSESSION', 'REVOKED', 'SESSLIMIT', 'VERCONFLICT') || throw $e;
+            $e->is('NOSESSION', 'REVOKED', 'SESSLIMIT', 'BLOCKED', 'VERCONFLICT') || throw $e;
         }
         $session->commit($fields = $session->site->onlyOf($session->user, $fields));
         return $fields;

@@ -12,7 +12,10 @@ use Symfony\Component\HttpFoundation\RequestStack;
 use Symfony\Component\HttpKernel\Event\RequestEvent;
 use Symfony\Component\HttpKernel\Event\ResponseEvent;
 use Symfony\Component\HttpKernel\KernelEvents;
+use Symfony\Component\Security\Core\Authentication\Token\RememberMeToken;
 use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
+use Symfony\Component\Security\Core\Authentication\Token\TokenInterface;
+use Symfony\Component\Security\Core\Event\AuthenticationSuccessEvent;
 use Symfony\Component\Security\Core\Exception\AuthenticationException;
 use Symfony\Component\Security\Http\Authenticator\Debug\TraceableAuthenticator;
 use Symfony\Component\Security\Http\Authenticator\RememberMeAuthenticator;
@@ -48,6 +51,7 @@ final class SecurityListener implements EventSubscriberInterface
         return [
             KernelEvents::REQUEST => ['decryptCookies', 256],
             CheckPassportEvent::class => ['requireDevice', 4096],
+            AuthenticationSuccessEvent::class => ['refuseBlockedUser', -4096],
             LoginSuccessEvent::class => ['onLogin', 256],
             KernelEvents::RESPONSE => [['beforeSave', -999], ['afterSave', -1001]],
         ];
@@ -80,6 +84,28 @@ final class SecurityListener implements EventSubscriberInterface
         }
     }
 
+    /**
+     * A block ends the user's devices, and so the cookies that are tied to them. A login by any other cookie is stored
+     * before the firewall accepts it, so that the server can refuse it.
+     */
+    public function refuseBlockedUser(AuthenticationSuccessEvent $event): void
+    {
+        [$token, $request] = [$event->getAuthenticationToken(), $this->requests->getMainRequest()];
+        if (!$token instanceof RememberMeToken || !($key = $request?->attributes->get('_security_firewall_run'))) {
+            return;
+        }
+        if ($request->attributes->get(self::TIE)?->owner === $token->getUserIdentifier()) {
+            return;
+        }
+        $this->onLogin();
+        try {
+            $this->storeToken($request, $key, $token);
+        } catch (StoreException $e) {
+            $request->getSession()->remove($key);
+            throw $e->is('BLOCKED') ? new AuthenticationException('The user is blocked.', 0, $e) : $e;
+        }
+    }
+
     public function onLogin(): void
     {
         $this->store->visit()?->allowLogin();
@@ -93,7 +119,7 @@ final class SecurityListener implements EventSubscriberInterface
         }
         $attributes = $event->getRequest()->attributes;
         try {
-            $this->prepareTie($event->getRequest());
+            $this->outlast($this->prepareTie($event->getRequest()));
         } catch (StoreException $e) {
             // The save throws it, and stores no login.
             $this->store->visit()->failure = $e;
@@ -119,28 +145,40 @@ final class SecurityListener implements EventSubscriberInterface
         }
         [$token, $key] = [$this->tokens->getToken(), $request->attributes->get('_security_firewall_run')];
         if ($token?->getUser() && $key) {
-            $request->getSession()->set($key, serialize($token));
-            $this->prepareTie($request);
-            $this->store->visit()?->saveLogin();
-            $this->storeTie($request);
+            $this->storeToken($request, $key, $token);
         }
     }
 
-    /** Lets the session last as long as the cookie that the request has used or set. */
-    private function prepareTie(Request $request): void
+    private function storeToken(Request $request, string $key, TokenInterface $token): void
+    {
+        $request->getSession()->set($key, serialize($token));
+        $cookie = $this->prepareTie($request);
+        $this->store->visit()?->saveLogin();
+        $this->outlast($cookie);
+        $this->storeTie($request);
+    }
+
+    /** Returns the cookie that the request has used or set, if the session is to be tied to it. */
+    private function prepareTie(Request $request): ?RememberMeDetails
     {
         [$visit, $tie] = [$this->store->visit(), $request->attributes->get(self::TIE)];
         $cookie = $request->attributes->get(ResponseListener::COOKIE_ATTR_NAME);
         // With a token provider, a login by the cookie does not always set it again.
         $value = $cookie ? $cookie->getValue() : ($tie ? $request->cookies->get($tie->cookieName) : null);
         if (!$value || !$visit?->open || ($owner = $visit->user()) === '') {
-            return;
+            return null;
         }
         $request->attributes->set(self::TIE, $tie ??= Tie::make($cookie->getName()));
         $tie->prepare($this->store, $visit->session, $owner);
-        $seconds = RememberMeDetails::fromRawCookie($value)->getExpires() - time();
-        if ($seconds > $visit->session->lifetime()) {
-            $visit->session->chooseLifetime($seconds);
+        return RememberMeDetails::fromRawCookie($value);
+    }
+
+    /** Lets the session last as long as the cookie. */
+    private function outlast(?RememberMeDetails $cookie): void
+    {
+        $session = $this->store->visit()?->session;
+        if ($cookie && ($seconds = $cookie->getExpires() - time()) > $session->lifetime()) {
+            $session->chooseLifetime($seconds);
             $_SESSION[Bags::REMEMBERED] = true;
         }
     }

@@ -36,7 +36,7 @@ class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
 
 
 def _store_login(request: Any = None, **_: Any) -> None:
-    """Runs within `auth.login`, where the view can still catch SessionLimit. Token logins send the
+    """Runs within `auth.login`, where the view can still catch a refusal. Token logins send the
     signal too, but leave the session unmodified."""
     session = getattr(request, "session", None)
     if not isinstance(session, SessionStore) or not session.modified:

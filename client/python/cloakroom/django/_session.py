@@ -18,7 +18,7 @@ from .._checker import Audit
 from .._codec import Data
 from .._core import Lifetime, RequestSession
 from .._devices import Devices
-from .._errors import CookieNotSendable, NoSession, SessionLimit
+from .._errors import Blocked, CookieNotSendable, NoSession, SessionLimit
 from .._wire import P, Plan, T
 from . import _passwords
 from ._old import EXPIRY, storable
@@ -209,7 +209,7 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         try:
             self._room._run(operation(data))
         except Exception as error:
-            if revert or isinstance(error, (SessionLimit, CookieNotSendable)):
+            if revert or isinstance(error, (SessionLimit, Blocked, CookieNotSendable)):
                 self._session_cache = _native(core.stored())
             raise
         finally:

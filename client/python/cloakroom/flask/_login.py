@@ -2,6 +2,7 @@
 Flask-Login's own cookie for that would log a device in again after any logout from elsewhere."""
 
 import contextlib
+import functools
 import hashlib
 import hmac
 from collections.abc import Callable, Mapping
@@ -12,7 +13,7 @@ import flask
 from itsdangerous import want_bytes
 
 from .._codec import Data
-from .._errors import Revoked, SessionLimit
+from .._errors import Blocked, Revoked, SessionLimit
 from .._store import MARK
 from ._session import REMEMBER, CloakroomSession, seconds
 
@@ -122,12 +123,28 @@ class RememberMe:
             self._remember()
             auth_at, session.auth_at = session.auth_at, round(self._claim_at.timestamp() * 1000)
             try:
-                with contextlib.suppress(Revoked, SessionLimit):
+                with contextlib.suppress(Blocked, Revoked, SessionLimit):
                     session._login()
                     self._note_device()
             finally:
                 session.auth_at = auth_at
         self._claim_at = None
+
+    def resume(self, load_user: Callable[[], object]) -> object:
+        """Runs a login by Flask-Login's own cookie, and stores it before the view gets the user.
+        Returns None if the login is refused, or if it cannot be stored, as on a WebSocket."""
+        session = self._session
+        if not session._opened().can_send_cookie:
+            return None
+        before, user = dict(session), load_user()
+        try:
+            session._store_login()
+        except (Blocked, SessionLimit) as refusal:
+            session._replace(before)
+            if isinstance(refusal, Blocked):
+                session["_remember"] = "clear"
+            return None
+        return user
 
     def _old_user(self) -> str | None:
         cookie = self._old_cookie
@@ -187,11 +204,22 @@ def _log_out_socket(app: flask.Flask, **_: Any) -> None:
         session._room._run(session._core.logout())
 
 
+def _load_remembered_user(manager: Any, cookie: str) -> object:
+    """Flask-Login has a signal for such a login, but no receiver can refuse it."""
+    load_user = functools.partial(_flask_login_load, manager, cookie)
+    session = getattr(flask.request, SOCKET_SESSION, flask.session)
+    if isinstance(session, CloakroomSession) and session._remember_me:
+        return session._remember_me.resume(load_user)
+    return load_user()
+
+
 # Flask-Login is optional, and before Flask 2.3 so are signals.
-with contextlib.suppress(ImportError, RuntimeError):
+with contextlib.suppress(ImportError, RuntimeError, AttributeError):
     import flask_login
     _connect(flask_login.user_logged_in, RememberMe.logged_in)
     _connect(flask_login.user_login_confirmed, RememberMe.logged_in)
     _connect(flask_login.user_logged_out, RememberMe.logged_out)
     flask_login.user_logged_out.connect(_log_out_socket)
     _connect(flask_login.user_accessed, RememberMe.claim)
+    _flask_login_load = flask_login.LoginManager._load_user_from_remember_cookie
+    flask_login.LoginManager._load_user_from_remember_cookie = _load_remembered_user

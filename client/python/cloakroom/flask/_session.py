@@ -12,7 +12,7 @@ from .._codec import Data
 from .._cookies import BROWSER_AGE_MAX_S, is_shared
 from .._core import EXPIRES, RequestSession
 from .._devices import Devices
-from .._errors import CookieNotSendable, NoSession, Revoked, SessionLimit
+from .._errors import Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit
 from .._wire import Plan
 
 if TYPE_CHECKING:
@@ -98,7 +98,7 @@ class CloakroomSession(Devices, SecureCookieSession):
                 self._drop()
 
     def save(self) -> None:
-        """Saves at once, so that the view can catch SessionLimit, Revoked or NoSession."""
+        """Saves at once, so that the view can catch SessionLimit, Blocked, Revoked or NoSession."""
         if self._is_worth_storing():
             self._commit(force=self.modified)
 
@@ -114,7 +114,7 @@ class CloakroomSession(Devices, SecureCookieSession):
     def _commit(self, force: bool = False, unassigned: Iterable[str] = ()) -> None:
         self._write(lambda data: self._core.commit(data, force=force, unassigned=unassigned),
                     new_cookie=self._core.names_new_user(self),
-                    revert_on=(SessionLimit, Revoked, CookieNotSendable))
+                    revert_on=(SessionLimit, Blocked, Revoked, CookieNotSendable))
 
     def _login(self) -> None:
         """If the option `user` finds nobody, the old cookie must not gain the login either."""

@@ -31,7 +31,7 @@ module ActionDispatch
 
       def initialize(app, options = {})
         statuses = ExceptionWrapper.rescue_responses
-        [Cloakroom::Session::LimitReached, Cloakroom::Session::Gone].each do |error|
+        [Cloakroom::Session::LimitReached, Cloakroom::Session::Blocked, Cloakroom::Session::Gone].each do |error|
           statuses[error.name] = :conflict unless statuses.key?(error.name)
         end
         @devise = defined?(::Devise)

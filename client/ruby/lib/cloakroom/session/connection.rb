@@ -8,6 +8,9 @@ module Cloakroom
     # The user has as many sessions as the policy allows, and the policy rejects another login.
     class LimitReached < Redis::CommandError; end
 
+    # The user is blocked, and cannot log in.
+    class Blocked < Redis::CommandError; end
+
     # The session has ended, or its user was logged out, since the request began.
     class Gone < Redis::CommandError; end
 
@@ -22,7 +25,8 @@ module Cloakroom
 
     # Sends commands through a Redis or a pool, and decides whether they are resent when a reply is lost.
     class Connection
-      ERRORS = { "SESSLIMIT" => LimitReached, "NOSESSION" => Gone, "REVOKED" => Gone, "REPLACED" => Replaced }.freeze
+      ERRORS = { "SESSLIMIT" => LimitReached, "BLOCKED" => Blocked, "NOSESSION" => Gone, "REVOKED" => Gone,
+                 "REPLACED" => Replaced }.freeze
       # Seconds between attempts while a login moves the session to another shard.
       PAUSES = [0.01, 0.05, 0.25].freeze
       # Seconds for which #insist goes on after the first lost reply.

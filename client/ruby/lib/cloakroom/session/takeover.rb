@@ -44,7 +44,7 @@ module Cloakroom
         options.push("AUTHAT", @auth_at) if user
         @connection.call("SESSION.PUT", @client.namespace, token, user, "NX", *options)
         @connection.call("SET", mark(token), 1, *(["EX", ttl + MARGIN] unless ttl == -1)) if @keep
-      rescue Gone, LimitReached
+      rescue Gone, LimitReached, Blocked
         nil
       end
 

@@ -118,7 +118,7 @@ module Cloakroom
           raise NoCookie if !cookie_possible? && core.needs_cookie?(data)
 
           core.save(data)
-        rescue LimitReached, Gone, NoCookie => e
+        rescue LimitReached, Blocked, Gone, NoCookie => e
           next if e.is_a?(Gone) && droppable?(data)
 
           logins.withdraw

@@ -152,13 +152,14 @@ module Cloakroom
         @exchange.browser.warn("a remembered device may be listed twice: #{e.message}") # the cookie must still be sent
       end
 
-      # Whether the cookie is older than a revocation that concerns it. The server only tells by refusing a login.
+      # Whether the user is blocked, or the cookie is older than a revocation that concerns it. The server only tells
+      # by refusing a login.
       def revoked?(user, cookie)
         options = ["AUTHAT", (issued(cookie).to_r * 1000).ceil, "IDLE", 1, "META", 1, Client::PROBE, 1]
         names = cookie[3] ? [user] : [user, Client.reserved("untied", user)]
         names.each { |name| Record.internal(@client, name, *options).destroy }
         false
-      rescue Gone
+      rescue Gone, Blocked
         true
       end
     end
