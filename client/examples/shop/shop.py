@@ -9,8 +9,8 @@ from typing import Literal, cast
 import argon2
 import flask
 import redis
-from cloakroom import (Cloakroom, Error, NoUser, Partial, Revoked, Taken, User, VersionConflict,
-                       Watcher)
+from cloakroom import (Blocked, Cloakroom, Error, NoUser, Partial, Revoked, Taken, User,
+                       VersionConflict, Watcher)
 from cloakroom.flask import CloakroomInterface, CloakroomSession
 from flask import abort, flash, g, render_template, request
 from flask.typing import ResponseReturnValue as Page
@@ -29,6 +29,7 @@ STREAMS_MAX = 56  # each holds a thread of the server
 REASONS = {"logout": "you asked for it",
            "revoked": "this session was ended from another device",
            "support": "our support has ended this session",
+           "blocked": "your account was blocked",
            "cap": "you have logged in on too many other devices",
            "reuse": "somebody has used an old cookie of yours",
            "idle": "you were away for too long",
@@ -63,7 +64,8 @@ def identify() -> Page | None:
     if request.endpoint == "events":
         return None
     if session.new and (ended := session.why_ended()):
-        reason = ended.reason if ended.by in (None, app.config["STORE_USER"]) else "support"
+        by_support = ended.reason == "revoked" and ended.by != app.config["STORE_USER"]
+        reason = "support" if by_support else ended.reason
         return go("log_in", f"You were logged out because {REASONS[reason]}.", "problem")
     g.user = store().get_user(session["user"]) if "user" in session else None
     if g.user is None and request.endpoint not in (*FOR_VISITORS, None):
@@ -157,6 +159,12 @@ def try_login(email: str, password: str) -> bool:
     except Revoked:
         return False
     return True
+
+
+@app.errorhandler(Blocked)
+def refuse_login(error: Blocked) -> Page:
+    """Only the right password leads here, so a stranger does not learn of the block."""
+    return go("log_in", "Your account is blocked. Please contact our support.", "problem")
 
 
 @app.route("/signup", methods=["GET", "POST"])

@@ -100,6 +100,24 @@ class PagesTest(unittest.TestCase):
         page = self.ana.post("/cart/hat/add", data=form, follow_redirects=True)
         self.assertIn("ended from another device", page.text)
 
+    def test_a_blocked_user_is_told_so_and_keeps_the_cart(self):
+        self.store.send("SESSION.POLICY", "shop", "SET", "history", 60)
+        shop.app.config["STORE_USER"] = "shop"
+        with self.ana.get("/events") as stream:
+            self.store.send("SESSION.BLOCK", "shop", 1, "REASON", "only for operators")
+            self.assertIn("data: ended", stream.text)
+        self.assertIn("logged out because your account was blocked",
+                      self.ana.get("/login", follow_redirects=True).text)
+        post(self.ana, "/cart/hat/add")
+        self.assertNotIn("blocked", post(self.ana, "/login", **{**ANA, "password": "wrong"}).text)
+        page = post(self.ana, "/login", **ANA)
+        self.assertEqual((page.status_code, is_in(self.ana)), (200, False))
+        self.assertIn("Your account is blocked", page.text)
+        self.assertNotIn("only for operators", page.text)
+        self.store.send("SESSION.UNBLOCK", "shop", 1)
+        self.assertIn("/cart/hat/remove", post(self.ana, "/login", **ANA).text)
+        self.assertTrue(is_in(self.ana))
+
     def test_streams_leave_threads_for_pages(self):
         streams = [self.ana.get("/events") for _ in range(shop.STREAMS_MAX)]
         self.assertIn("retry", self.ana.get("/events").text)
