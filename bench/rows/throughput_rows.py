@@ -3,7 +3,7 @@
 import functools
 
 from figures import thinned
-from peers import LOG, load
+from peers import LOG, NOTHING_KEPT, load
 from redis_tools import CLIENTS, PIPELINE
 from row import Row
 from turns import in_turns
@@ -42,6 +42,23 @@ def run_login(context):
                                     PIPELINE)} for name, server in filled.items()}), curves
 
 
+def run_audit(context):
+    flows = ("--workload", "login-flow", "--keys", context.count(KEYS), "--expire", 86400,
+             "--clients", CLIENTS)
+    sides = {}
+    for name, options in (("off", ()), ("on", ("--audit-log", "audit.log"))):
+        server = context.stack.enter_context(context.builds[0].start(*NOTHING_KEPT, *options))
+        load(server, *flows, "--preload-only")
+        sides[name] = {
+            "awaited": functools.partial(cpu_us, context, server, 500, *flows, "--await-each"),
+            "shared": functools.partial(cpu_us, context, server, 4000, *flows, "--pipeline",
+                                        PIPELINE)}
+    cpu = in_turns(context, TURNS, sides)
+    return {context.builds[0].name: {
+        metric: [on / off for on, off in zip(values, cpu["off"][metric])]
+        for metric, values in cpu["on"].items()}}, {}
+
+
 def run_log(sync, requests, options, context):
     sets = ("--workload", "set", "--keys", context.count(KEYS))
 
@@ -63,6 +80,9 @@ ROWS = [
         {"awaited": "each command awaited (phpredis, predis): CPU, us per flow",
          "batched": "a transaction in one write (redis-py, ioredis): CPU, us per flow",
          "shared": f"{PIPELINE} flows share a connection (Lettuce): CPU, us per flow"}),
+    Row("login-audit", "login-flow with `audit-log`, relative to a server without it", run_audit,
+        {"awaited": "each command awaited: CPU",
+         "shared": f"{PIPELINE} flows share a connection: CPU"}),
     Row("log-everysec", f"SET with the write-ahead log; {CLIENTS} clients, pipeline {PIPELINE}",
         functools.partial(run_log, "everysec", 80_000, ("--pipeline", PIPELINE)),
         {"cpu_us": "CPU, us"}),

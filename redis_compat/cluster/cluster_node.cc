@@ -328,6 +328,7 @@ void ClusterNode::ConfigureWatchdog() {
 /// Called when the topology has changed, or the role of this node.
 void ClusterNode::LearnSlots() {
   if (rows_ == nullptr || member_->topology() == nullptr) return;
+  event_relay_.OnTopologyChanged(*member_->topology());
   if (moves_ == nullptr) return rows_->OnTopologyChanged(*member_->topology());
   moves_->OnTopologyChanged();
   has_many_ = member_->topology()->shards.size() > 1;

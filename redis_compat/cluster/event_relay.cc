@@ -21,13 +21,16 @@ void Append(std::string& out, std::string_view channel, std::string_view payload
 
 }  // namespace
 
+void EventRelay::OnTopologyChanged(const Topology& newest) {
+  // An older node would show the names of users to subscribers who lack the namespace.
+  allows_logins_ = AllSupport(newest, Feature::kSessionChecks);
+}
+
 void EventRelay::Announce(const Topology& newest, NodeId self, bool wants_logins) {
   const int64_t now_us = clock_.MonotonicUs();
   const bool is_due = announced_us_ == 0 || now_us - announced_us_ >= kAnnounceUs;
   const bool is_same = std::exchange(wants_logins_, wants_logins) == wants_logins;
   if (!is_due && is_same && version_ == newest.version) return;
-  // An older node would show the names of users to subscribers who lack the namespace.
-  allows_logins_ = AllSupport(newest, Feature::kSessionChecks);
   announced_us_ = now_us;
   version_ = newest.version;
   for (const TopologyShard& shard : newest.shards)

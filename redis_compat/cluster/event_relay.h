@@ -32,6 +32,7 @@ class EventRelay final : public RemoteListeners {
   EventRelay(Clock& clock, Post post, Receive receive)
       : clock_(clock), post_(std::move(post)), receive_(std::move(receive)) {}
 
+  void OnTopologyChanged(const Topology& newest);
   /// Registers this node's subscribers with the primaries, if that is due.
   ///   wants_logins  whether some of them may listen to a session channel
   void Announce(const Topology& newest, NodeId self, bool wants_logins);

@@ -128,6 +128,7 @@ void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
   const TimeMs before_ms = PolicyOf(&ns).history_ms;
   if (op.policy.history_max != kHistoryMaxDefault) RecordIncidentFeature();
   if (op.policy.history_max > PolicyOf(&ns).history_max && used_store_features()) TrimHistory(time);
+  if (op.policy.history_max < PolicyOf(&ns).history_max) has_lowered_history_max_ = true;
   if (!ns.policy) history_cuts().Inherit(ns.id);
   quotas_.SetPolicy(op, time);
   if (op.policy.history_ms == before_ms) return;
@@ -148,8 +149,9 @@ void SessionSpace::SetPolicy(TimeMs time, const SessionPolicyOp& op) {
 }
 
 void SessionSpace::TrimHistory(TimeMs now) {
-  size_t budget = SIZE_MAX;
+  size_t budget = SIZE_MAX / 2;
   CHECK(FreeDue(now, budget) && revoker_.Sweep(now, budget));
+  if (!std::exchange(has_lowered_history_max_, false)) return;
   history().TrimAll([this](std::string_view ns) { return HistoryMaxOf(ns); });
 }
 

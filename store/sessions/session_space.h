@@ -140,6 +140,7 @@ class SessionSpace final : public SessionTable {
   QuotaLedger quotas_{*this};
   SessionWriter writer_{*this, users_, quotas_};
   SessionRevoker revoker_{*this, users_, quotas_, writer_};
+  bool has_lowered_history_max_ = false;  // so a user may have more records than readers see
   std::deque<FlushedSpace> flushed_;
   std::vector<std::string_view> strings_;  // reused buffer for the current op's strings
 };

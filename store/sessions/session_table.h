@@ -230,7 +230,8 @@ class SessionTable {
   /// startup. Versions without kSessionStores cannot read these.
   [[nodiscard]] bool used_store_features() const { return used_store_features_; }
   void RecordStoreFeature() { used_store_features_ = true; }
-  /// The same for the end of a blocked user's session or a `history_max`, and Feature::kIncidents.
+  /// Whether a block has ended a session, or a policy has had a `history_max`, since startup.
+  /// Versions without kIncidents cannot read these.
   [[nodiscard]] bool used_incident_features() const { return used_incident_features_; }
   void RecordIncidentFeature() { used_incident_features_ = true; }
 

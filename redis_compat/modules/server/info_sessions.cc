@@ -20,7 +20,8 @@ constexpr size_t kListedMax = 100;
 // The first words of INFO's other fields, which are followed by "_". Fields of redis-server are
 // among them.
 constexpr std::string_view kPrefixes =
-    "acl active allocator aof arch async atomicvar backup blocked cgroup client clients cloakroom "
+    "acl active allocator aof arch async atomicvar audit backup blocked cgroup client clients "
+    "cloakroom "
     "cluster cmdstat config configured connected copy current db disk dump errorstat eventloop "
     "evicted "
     "executable expire expired gcc hz image instantaneous io keyspace last latency latest lazyfree "

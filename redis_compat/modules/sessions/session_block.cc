@@ -1,4 +1,4 @@
-// SESSION.BLOCK, UNBLOCK and BLOCKED. store/cluster/logins/README.md explains how a block reaches
+// SESSION.BLOCK, UNBLOCK and BLOCKED. store/cluster/logins/BLOCKS.md explains how a block reaches
 // the logins of other shards.
 
 #include <optional>
@@ -28,8 +28,7 @@ Result<void> CheckBlockedUser(const CommandContext& ctx, Args args) {
 /// Whether an earlier round of this command has stored `block` as `old`.
 bool RepeatsBlock(const CommandContext& ctx, const UserBlock& old, const UserBlock& block) {
   return ctx.client.route.is_gathered && old.span_ms == block.span_ms && old.by == block.by &&
-         old.reason == block.reason &&
-         block.since_wall - old.since_wall <= (block.span_ms == 0 ? kOtherShardMs : kSecondMs);
+         old.reason == block.reason && block.deadline - old.deadline <= kSecondMs;
 }
 
 /// Stores the block in the user's shard. May suspend the command.

@@ -208,7 +208,12 @@ Result<void> SessionPolicyCommand(CommandContext& ctx, Args args, Reply& reply) 
       items.push_back(args[i + 1]);
     }
     const SessionQuota old_quota = policy.quota;
+    const uint32_t old_history_max = policy.history_max;
     TRY_VOID(SetPolicyItems(policy, items));
+    // A higher limit frees all ended sessions at once: see SessionSpace::TrimHistory.
+    if (policy.history_max > old_history_max && space.IsFreeingRevoked() &&
+        !ctx.client.multi.in_exec)
+      return ctx.RetryAfter(1);
     if (policy.quota != old_quota) TRY_VOID(CheckMayChangeQuota(ctx));
     if (policy.quota.any() && !old_quota.any()) TRY_VOID(CheckNodesKnowQuotas(ctx));
     if (policy.history_ms != 0) TRY_VOID(CheckNodesSupport(ctx, "history needs"));

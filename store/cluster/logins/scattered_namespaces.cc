@@ -21,6 +21,11 @@ constexpr size_t kReuseBuckets = 128;
 // A setting's value is "yes", or the OwnersNumber and the shards without scattered sessions:
 // "815:[0][2]".
 
+// A new kBlocksSetting comes with a second one, which no shard needs. A shard marks it in the
+// change that announces its scattered sessions, and from then on refuses transactions that add
+// more. So once it is gone, no such session is unknown.
+constexpr std::string_view kNewPrefix = "new-";
+
 std::string MarkOf(ShardId shard) { return fmt::format("[{}]", shard); }
 
 bool IsMarked(const std::string& value, ShardId shard) {
@@ -94,7 +99,8 @@ bool ScatteredNamespaces::Admit(const Topology& newest, ShardId self, const std:
   }
   // A primary that lacks the setting would log a user out without asking this shard.
   const Since since = standing_.try_emplace(name, Since{newest.version, now_us}).first->second;
-  return now_us - since.us >= kSpreadUs || all_know(since.version);
+  return now_us - since.us >= kSpreadUs ||
+         (all_know(since.version) && !newest.settings.contains(NamespaceSetting(kNewPrefix, name)));
 }
 
 bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
@@ -114,15 +120,18 @@ bool ScatteredNamespaces::Change(Topology& next, ShardId self) {
       [&needed](std::string_view ns) { needed.insert(NamespaceSetting(kBlocksSetting, ns)); });
   bool changes = ChangeReuse(next, self);
   // A later version voids the proposal, even one that changes nothing.
-  for (const std::string& name : needed)
+  for (const std::string& name : needed) {
+    if (name.starts_with(kBlocksSetting) && !next.settings.contains(name))
+      next.settings[NamespaceSetting(kNewPrefix, name)] = "yes";
     if (Keep(next, name, self) || proposed_.contains(name)) changes = true;
+  }
 
   const auto hands_over = [](const TopologyShard& each) { return each.transfer.to != kNoShard; };
   if (!all_know || std::ranges::any_of(next.shards, hands_over)) return changes;
   std::vector<std::string> unneeded;
   for (const auto& [name, value] : next.settings)
     if ((name.starts_with(kScatteredSetting) || name.starts_with(kScatteredHistorySetting) ||
-         name.starts_with(kBlocksSetting)) &&
+         name.starts_with(kBlocksSetting) || name.starts_with(kNewPrefix)) &&
         !needed.contains(name))
       unneeded.push_back(name);
   for (const std::string& name : unneeded) {

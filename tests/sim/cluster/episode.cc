@@ -13,7 +13,7 @@ namespace {
 
 /// Whether the error is a session command's regular answer.
 bool IsVerdict(const RespValue& reply) {
-  return reply.SaysAny({"NOSESSION", "REVOKED", "SESSLIMIT", "VERCONFLICT", "EXISTS"});
+  return reply.SaysAny({"NOSESSION", "REVOKED", "SESSLIMIT", "VERCONFLICT", "EXISTS", "BLOCKED"});
 }
 
 void Play(World& world, const std::vector<Story>& stories, size_t player) {

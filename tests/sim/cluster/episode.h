@@ -114,6 +114,16 @@ void SpareDevice(Episode& episode);
 /// Logouts and deletes work at maxmemory.
 void DeleteWhenFull(Episode& episode);
 
+// block_episodes.cc
+
+/// Once SESSION.BLOCK has replied, the user has no session and gets none, in any shard. The audit
+/// log has the block once, and names the account of each login.
+void RaceBlock(Episode& episode);
+/// No fault brings back a block that was lifted.
+void LiftBlock(Episode& episode);
+/// SESSION.REVOKEMATCH ends exactly the matching sessions, also those that change shards.
+void RevokeMatches(Episode& episode);
+
 // login_episodes.cc
 
 /// Concurrent logins and rotations keep a cap. Only a failover may exceed it, by one and until the

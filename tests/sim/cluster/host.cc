@@ -36,8 +36,9 @@ Result<void> Host::Start(const std::vector<Words>& options) {
   failure.clear();
   const RecoverUntil point = std::exchange(until, {});
   TRY_VOID(PrepareRollback(disk, config.settings(), point));
+  LineSink* const audit_file = config.settings().audit_log.empty() ? nullptr : &audit_log;
   TRY(assembly_, Assembly::Make({machine.clock, random_, machine, machine, process_, &disk, nullptr,
-                                 &side_loop_},
+                                 &side_loop_, audit_file},
                                 {std::move(config), "", "/bin/server", "/"}, AllCommands(),
                                 {.until = point, .stamp = directory_stamp_}));
   id = server().control().cluster->self();

@@ -10,6 +10,7 @@
 #include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/command/server_control.h"
 #include "redis_compat/server/assembly.h"
+#include "store/env/line_sink.h"
 #include "tests/support/fake_process.h"
 #include "tests/support/seeded_random.h"
 #include "tests/support/sim_cluster.h"
@@ -19,6 +20,17 @@
 namespace cloakroom {
 
 using Words = std::vector<std::string>;
+
+/// Keeps all lines, without their newlines.
+struct KeptLines final : LineSink {
+  void Append(std::string_view text) override {
+    for (size_t end = 0; (end = text.find('\n')) != text.npos; text.remove_prefix(end + 1))
+      lines.emplace_back(text.substr(0, end));
+  }
+  [[nodiscard]] Losses losses() const override { return {}; }
+
+  Words lines;
+};
 
 /// A simulated machine with its disk, and perhaps a server.
 class Host {
@@ -59,6 +71,7 @@ class Host {
 
   const size_t number;
   SimCluster::Machine& machine;
+  KeptLines audit_log;
   SimDisk disk;
   Use use = Use::kNone;
   std::string address;         // what it announces: a number or a name

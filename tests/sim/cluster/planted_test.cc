@@ -181,6 +181,12 @@ INSTANTIATE_TEST_SUITE_P(StaleLogins, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kLoginOutlivesRevocation,
                                                    "LoginOutlivesRevocation")),
                          kName);
+INSTANTIATE_TEST_SUITE_P(
+    Blocks, WorkloadPlantedTest,
+    testing::Values(std::pair(Bug::kArrivalIgnoresBlock, "ArrivalIgnoresBlock"),
+                    std::pair(Bug::kScatteredIgnoresBlock, "ScatteredIgnoresBlock"),
+                    std::pair(Bug::kBlocksInOneRound, "BlocksInOneRound")),
+    kName);
 INSTANTIATE_TEST_SUITE_P(Transit, WorkloadPlantedTest,
                          testing::Values(std::pair(Bug::kMissesSessionInTransit,
                                                    "MissesSessionInTransit")),

@@ -52,6 +52,8 @@ const std::vector<Workload>& Workloads() {
       {"FinalEvictions", {EvictFinally}},
       {"FinalRevocations", {RevokeFinally}},
       {"LateRevocations", {RepeatRevocationElsewhere}},
+      {"Blocks", {RaceBlock, RaceBlock, RaceBlock, LiftBlock}},
+      {"Matches", {RevokeMatches}},
       {"Backups", {RaceBackup}},
       {"Reuse", {ReuseOldId}},
       {"ReplicaReads", {ReadEverywhere, ReadEverywhere, ReadEverywhere, ExtendAtReplica}},
@@ -87,6 +89,8 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::vector<Story> stories;
   for (const Workload& each : Workloads())
     stories.insert(stories.end(), each.stories.begin(), each.stories.end());
+  // A block would make other stories' transactions fail in the namespace that they share.
+  std::erase_if(stories, [](Story story) { return story == RaceBlock || story == LiftBlock; });
   std::erase(stories, NameEvicted);  // it checks nothing under faults
   // These cut links, move slots or take long.
   for (const char* const name :
@@ -251,6 +255,7 @@ ClusterSimulation SimulateCluster(uint64_t seed, ClusterOptions options) {
   if (has_outages) outages = seed % 3 == 2 ? Outages::kSyncAlways : Outages::kSyncEverySecond;
   World world(seed, weather, outages, options.trace,
               {.hosts = WorldLayout().hosts + options.more_nodes});
+  world.has_audit_log = options.workload == "Blocks";
   world.has_replica_reads = HasReplicaReads(options.workload, seed);
   return world.Run([&] { Direct(world, seed, options); });
 }

@@ -82,6 +82,7 @@ std::vector<Words> World::OptionsOf(const Host& host) {
       {"save", "3600 1"},
       {"enable-debug-command", "yes"},
       {"cluster-enabled", "yes"},
+      {"audit-log", has_audit_log ? "audit.log" : ""},
       {"replica-reads", has_replica_reads ? "yes" : "no"},
       {"cluster-replicas", std::to_string(replicas)},
       {"cluster-shards", "1000"},  // it splits whichever commands the clients send

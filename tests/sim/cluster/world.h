@@ -108,7 +108,8 @@ class World : public SimRun {
   const Weather weather;
   const Outages outages;
   const bool has_log;
-  const size_t replicas;           // of each shard, at first
+  const size_t replicas;  // of each shard, at first
+  bool has_audit_log = false;
   bool has_replica_reads = false;  // the option of all servers; it makes keys and rows stale
   /// Whether faults and changes go on.
   [[nodiscard]] bool storms() const { return good() && !is_healed_; }

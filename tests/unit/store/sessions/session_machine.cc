@@ -103,8 +103,10 @@ void SessionMachine::Ended() {
   for (const SessionModel::Record& record : model_.history)
     if (record.ns == ns && record.user == user) expected.push_back(record);
   std::ranges::sort(expected, std::greater(), &SessionModel::Record::ended);
-  const std::vector<std::string> records = EndedOfUser(shard_.space, ns, user, shard_.now);
-  ASSERT_EQ(records.size(), std::min(expected.size(), SessionHistory::kUserRecordsMax));
+  std::vector<std::string> records = EndedOfUser(shard_.space, ns, user, shard_.now);
+  const size_t gaps = std::erase_if(records, [](auto& each) { return ViewEnded(each).is_gap(); });
+  ASSERT_EQ(gaps, expected.size() > kHistoryMaxDefault ? 1U : 0U);
+  ASSERT_EQ(records.size(), std::min<size_t>(expected.size(), kHistoryMaxDefault));
   for (size_t i = 0; i < records.size(); ++i) {
     const EndedSession record = ViewEnded(records[i]);
     ASSERT_EQ(record.ended, expected[i].ended);

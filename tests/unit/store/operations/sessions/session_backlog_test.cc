@@ -17,7 +17,7 @@ namespace {
 class SessionBacklogTest : public SessionTest {
  protected:
   static constexpr size_t kMany = 2000;
-  static constexpr size_t kRecords = SessionHistory::kUserRecordsMax;
+  static constexpr size_t kRecords = kHistoryMaxDefault + 1;  // the last is a gap
 
   SessionBacklogTest() {
     Policy("history", "1d");
@@ -129,6 +129,7 @@ TEST_F(SessionBacklogTest, ANodeThatRarelySweepsAgreesWithOneThatAlwaysDoes) {
     if (const auto records = Ended(); what == 8 && !records.empty())
       Add(shard.batch, SessionForgetOp{"shop", "robot", ViewEnded(records[0]).handle});
     if (what == 9) Policy("history", std::to_string(dice() % 6));
+    if (what == 9 && dice() % 2 == 0) Policy("history-max", std::to_string(1 + dice() % 60));
     if (what == 10 || what == 11) {
       SetSessionRequest shorter;
       shorter.abs_ms = 1;  // ends the session in this very millisecond
