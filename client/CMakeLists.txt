@@ -3,9 +3,11 @@ if(NOT CLOAKROOM_SERVER)
   return()
 endif()
 
-# The work of `cloakroom-cli table` and `copy-in`, which go through millions of rows.
+# The work of `cloakroom-cli table`, `copy-in`, `sessions` and `audit`, which go through millions of rows.
 find_library(CSV csv REQUIRED)
-file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc cli/table/file/*.cc cli/copy_in/*.cc)
+file(GLOB tables CONFIGURE_DEPENDS cli/table/*.cc cli/table/file/*.cc cli/copy_in/*.cc
+     cli/incident/*.cc cli/format/*.cc cli/shell/conversation.cc cli/shell/reply_text.cc
+     cli/shell/user_names.cc)
 cloakroom_library(cloakroom_tables server ${tables})
 # What is not inlined, the linker takes from the unoptimized rest of the tool.
 target_compile_options(cloakroom_tables PRIVATE ${warm} ${server_options}
@@ -15,7 +17,8 @@ target_link_libraries(cloakroom_tables PUBLIC cloakroom_client cloakroom_server 
 # The prompt, the web console and backups.
 include(cli/console/pages.cmake)
 find_library(EDIT edit REQUIRED)
-file(GLOB parts CONFIGURE_DEPENDS cli/backup/*.cc cli/console/*.cc cli/format/*.cc cli/shell/*.cc)
+file(GLOB parts CONFIGURE_DEPENDS cli/backup/*.cc cli/console/*.cc cli/shell/*.cc)
+list(REMOVE_ITEM parts ${tables})
 cloakroom_library(cloakroom_tool server ${parts} ${console_pages})
 target_compile_options(cloakroom_tool PRIVATE ${cold} ${server_options})
 target_link_libraries(cloakroom_tool PUBLIC cloakroom_tables PRIVATE ${EDIT})

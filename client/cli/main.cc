@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "client/cli/commands/arguments.h"
+#include "client/cli/commands/audit_command.h"
 #include "client/cli/commands/backup_command.h"
 #include "client/cli/commands/cluster_command.h"
 #include "client/cli/commands/console_command.h"
@@ -38,8 +39,9 @@ constexpr const char* kToolHelp =
 command it opens a prompt, or runs the lines of standard input.
 
 Commands of the tool itself, each with its own --help:
-  sessions              List or end the sessions of a user
-  users                 List, search, show or erase users
+  sessions              List or end sessions by user, address, age or device
+  users                 List, search, show, block or erase users
+  audit                 Merge and search the audit logs of nodes
   console               Show users, applications and the cluster in a browser
   cluster               Create, inspect and change a cluster
   backup                Create, list, verify and restore backups
@@ -149,6 +151,7 @@ int RunArgs(const ShellOptions& options, const std::vector<std::string>& args) {
   if (args.empty() || QueriesCluster(args)) return RunShell(options, args);
   const std::string& name = args.front();
   if (name.starts_with('-')) return Misused("unknown option " + name);
+  if (name == "audit") return RunAuditCommand(args, options.form == ReplyForm::kJson);
   if (name == "doctor")
     return RunDoctorCommand(options.endpoint, args, options.form == ReplyForm::kJson);
   int (*part)(const Endpoint&, const std::vector<std::string>&) = nullptr;
@@ -164,7 +167,7 @@ int RunArgs(const ShellOptions& options, const std::vector<std::string>& args) {
   if (part == nullptr) return RunShell(options, args);
   if (options.form == ReplyForm::kJson)
     return Misused(
-        "--json is for commands of the server, doctor, sessions, users and cluster status, "
+        "--json is for commands of the server, audit, doctor, sessions, users and cluster status, "
         "locate and plan");
   return part(options.endpoint, args);
 }

@@ -1,10 +1,14 @@
 // Any reply that cloakroom-cli parses must give valid JSON, and must not command a terminal. What
-// its history keeps of any line must be one line with as many words.
+// its history keeps of any line must be one line with as many words. A line of an audit log
+// is accepted only if it is JSON, and is shown as one harmless line.
 
 #include <cstdint>
 #include <nlohmann/json.hpp>
 #include <string_view>
 
+#include "client/cli/format/text_layout.h"
+#include "client/cli/incident/audit_record.h"
+#include "client/cli/incident/typed_time.h"
 #include "client/cli/shell/command_help.h"
 #include "client/cli/shell/history.h"
 #include "client/cli/shell/reply_text.h"
@@ -33,6 +37,17 @@ void ReadAsLine(std::string_view input) {
   CHECK(kept.empty() || recalled.views.size() == typed.views.size());
 }
 
+void ReadAsAuditLine(std::string_view input) {
+  incident::AuditRecord record;
+  if (!record.Parse(input)) return;
+  CHECK(nlohmann::json::accept(input));
+  CHECK(PrintableText(record.Text()) == record.Text());
+}
+
+void ReadAsTime(std::string_view input) {
+  if (const auto time = incident::ParseTypedTime(input)) CHECK(time->At(kDeadlineMax) >= 0);
+}
+
 }  // namespace
 }  // namespace cloakroom
 
@@ -40,5 +55,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   cloakroom::ReadAsReply(input);
   cloakroom::ReadAsLine(input);
+  cloakroom::ReadAsAuditLine(input);
+  cloakroom::ReadAsTime(input);
   return 0;
 }

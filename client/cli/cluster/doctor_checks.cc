@@ -294,7 +294,8 @@ class NodeExam {
       finds_users = finds_users || !finds.empty();
       TRY(const auto dangerous,
           AllowedCommands(link, user,
-                          {"SESSION.REVOKEALL x", "SESSION.SCAN x 0", "USER.SCAN x 0", "FLUSHALL",
+                          {"SESSION.REVOKEALL x", "SESSION.SCAN x 0", "SESSION.REVOKEMATCH x",
+                           "SESSION.BLOCK x x", "SESSION.UNBLOCK x x", "USER.SCAN x 0", "FLUSHALL",
                            "FLUSHDB", "CONFIG SET x x", "SHUTDOWN", "SYNC", "ACL SETUSER x"}));
       if (!dangerous.empty())
         Add("accounts", fmt::format("The application account {} may run {}", user, dangerous),

@@ -1,49 +1,147 @@
 #include "client/cli/commands/sessions_command.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
-#include <cstdio>
+#include <optional>
 
 #include "client/cli/commands/arguments.h"
-#include "client/cli/format/text_layout.h"
+#include "client/cli/commands/dialog.h"
+#include "client/cli/incident/session_search.h"
 #include "client/cli/shell/session_tables.h"
 
 namespace cloakroom {
+namespace {
+
+/// The arguments of a list or revocation that covers a namespace, or has conditions.
+struct SearchArguments {
+  std::optional<std::string> user;
+  incident::SessionFilter::Options conditions;
+  bool revokes = false;
+  bool is_dry_run = false;
+  bool is_confirmed = false;
+};
+
+void AddSearchOptions(CLI::App& command, incident::SessionFilter::Options& conditions) {
+  const auto add = [&command](const char* name, const char* value, auto& to, const char* help) {
+    return command
+        .add_option_function<std::string>(
+            name, [&to](const std::string& text) { to = text; }, help)
+        ->type_name(value)
+        ->group("Conditions, which must all hold");
+  };
+  add("--ip", "ADDRESS", conditions.ip, "From this address, or a range such as 192.0.2.0/24");
+  add("--before", "TIME", conditions.before,
+      "Logged in before a time such as 2026-12-31T13:05 (local unless it has Z or an offset), a "
+      "unix time, now, or an age such as 2h");
+  add("--agent", "PATTERN", conditions.agent,
+      "The User-Agent contains this text, in any case; with * or ?, it matches as a whole");
+  command.add_option("--meta", conditions.meta, "Has this metadata; may be repeated")
+      ->type_name("NAME=VALUE")
+      ->allow_extra_args(false)
+      ->group("Conditions, which must all hold");
+}
+
+Result<std::string> RevokeMatches(incident::SessionSearch& search, const incident::Retrier& retrier,
+                                  const SearchArguments& a, bool json, Dialog& dialog) {
+  if (a.is_dry_run || !a.is_confirmed) {
+    TRY(const uint64_t count, search.Count());
+    if (a.is_dry_run && json) return fmt::format("{{\"matches\":{}}}\n", count);
+    if (a.is_dry_run) return fmt::format("Would end {}.\n", search.Describe(count));
+    if (isatty(STDIN_FILENO) == 0)
+      return Fail(Code::kInvalid, "found {}, but there is no terminal to confirm on: add --yes",
+                  search.Describe(count));
+    if (count == 0 && json) return "{\"revoked\":0}\n";
+    if (count == 0) return fmt::format("Found {}.\n", search.Describe(0));
+    if (!dialog.Confirms(fmt::format("End {}?", search.Describe(count))))
+      return Fail(Code::kInvalid, "nothing was ended");
+  }
+  TRY(const auto revocation, search.Revoke());
+  if (revocation.newer > 0)
+    dialog.Warn(fmt::format("not ended: {} that began meanwhile",
+                            tables::Counted(revocation.newer, "matching session")));
+  if (json) return fmt::format("{{\"revoked\":{}}}\n", revocation.ended);
+  return fmt::format("Ended {}{}.\n", retrier.has_repeated() ? "at least " : "",
+                     search.Describe(revocation.ended));
+}
+
+Result<std::string> RunSearch(Conversation& server, UserNames& names,
+                              const SessionsRequest& request, const incident::SessionFilter& filter,
+                              SearchArguments a, Dialog& dialog) {
+  TRY(incident::Retrier retrier, dialog.MakeRetrier(server));
+  if (a.user) {
+    TRY(const NamedUser user, names.FindAndTell(*a.user));
+    if (a.revokes) TRY_VOID(names.CheckIsLoggedOut(user));
+    a.user = user.id;
+  } else if (const auto stats = server.Ask({"SESSION.STATS", request.ns});
+             stats && (*stats)["live"].Number() == 0) {
+    dialog.Warn(fmt::format("the namespace {} has no sessions at all", request.ns));
+  }
+  // A bar would overwrite the unfinished line of JSON.
+  const bool is_quiet = !a.revokes && request.json && isatty(STDOUT_FILENO) != 0;
+  const auto show = [&](std::optional<double> done, const std::string& text) {
+    if (!is_quiet) dialog.progress().Show(done, text);
+  };
+  tables::Meter meter({Progress::kLookEachMs, show, {}, {}}, "session");
+  incident::SessionSearch search(retrier, meter, request.ns, a.user, filter);
+  if (a.revokes) return RevokeMatches(search, retrier, a, request.json, dialog);
+  TRY_VOID(search.List(request.json, [&](const std::string& text) { return dialog.Print(text); }));
+  return "";
+}
+
+}  // namespace
 
 int RunSessionsCommand(Conversation& server, const std::vector<std::string>& args, bool json) {
+  Dialog dialog("sessions");
   SessionsRequest request;
   request.json = json;
-  CLI::App app("Shows and ends the sessions of a user.", "cloakroom-cli [OPTIONS] sessions");
+  SearchArguments a;
+  CLI::App app("Shows and ends the sessions of a user, or those that meet some conditions.",
+               "cloakroom-cli [OPTIONS] sessions");
   app.set_help_flag("--help", "Print this help and exit");
   app.require_subcommand(0, 1);
   const auto add = [&](const char* name, const char* help) {
     CLI::App* const command = app.add_subcommand(name, help);
     command->add_option("NS", request.ns, "The namespace of the application")->required();
-    command->add_option("USER", request.user, "The user, as given at login")->required();
+    command->add_option("USER", request.user,
+                        "The user as given at login, or an email or username");
     command->add_flag("--json", request.json, "Print JSON, with times in unix milliseconds");
     return command;
   };
-  const CLI::App* const list = add("list", "Print the devices on which the user is logged in");
-  const CLI::App* const ended = add("ended", "Print the sessions that have ended, and why");
-  const CLI::Option* const handles =
-      add("revoke", "Log the user out everywhere, or on some devices")
-          ->add_option("--handle")
-          ->description("End only this session; may be repeated")
-          ->type_name("HANDLE")
-          ->take_all();
-  if (const auto code = ParseArguments(app, args)) return *code;
-  if (app.get_subcommands().empty()) {
-    fmt::print(stderr,
-               "cloakroom-cli sessions: expected list, ended or revoke. See sessions --help\n");
-    return 2;
+  CLI::App* const list = add("list", "Print the sessions of a user, or search the namespace");
+  CLI::App* const ended = add("ended", "Print the sessions of a user that have ended, and why");
+  ended->get_option("USER")->required();
+  CLI::App* const revoke = add("revoke", "Log a user out, or end the sessions that match");
+  CLI::Option* const handles = revoke->add_option("--handle")
+                                   ->description("End only this session; may be repeated")
+                                   ->type_name("HANDLE")
+                                   ->take_all();
+  revoke->add_flag("--dry-run", a.is_dry_run, "Only count the sessions")->excludes(handles);
+  revoke->add_flag("-y,--yes", a.is_confirmed, "With conditions, do not ask for confirmation");
+  for (CLI::App* const command : {list, revoke}) {
+    dialog.AddRetryOption(*command);
+    AddSearchOptions(*command, a.conditions);
   }
+  if (const auto code = ParseArguments(app, args)) return *code;
+  if (app.get_subcommands().empty())
+    return dialog.Misused("expected list, ended or revoke. See sessions --help");
+  const Result<incident::SessionFilter> filter = incident::SessionFilter::Parse(a.conditions);
+  if (!filter) return dialog.Misused(filter.error().message);
+  if (app.get_subcommands().front()->count("USER") > 0) a.user = request.user;
   request.handles = handles->results();
-  const Result<std::string> text = list->parsed()    ? ShowLiveSessions(server, request)
-                                   : ended->parsed() ? ShowEndedSessions(server, request)
-                                                     : RevokeAndShowSessions(server, request);
-  if (!text)
-    fmt::print(stderr, "cloakroom-cli sessions: {}\n", PrintableText(text.error().message));
-  return text && std::fputs(text->c_str(), stdout) >= 0 && std::fflush(stdout) == 0 ? 0 : 1;
+  a.revokes = revoke->parsed();
+  if (a.revokes && !a.user && filter->empty())
+    return dialog.Misused("revoke needs a USER, or --ip, --before, --agent or --meta");
+  if (!request.handles.empty() && !filter->empty())
+    return dialog.Misused("--handle cannot be used with conditions");
+  const auto warn = [&dialog](const std::string& message) { dialog.Warn(message); };
+  UserNames names(server, request.ns, warn);
+  if (!a.user || !filter->empty() || a.is_dry_run)
+    return dialog.Finish(a.user == "" ? Fail(Code::kInvalid, "USER is empty")
+                                      : RunSearch(server, names, request, *filter, a, dialog));
+  return dialog.Finish(list->parsed()    ? ShowLiveSessions(server, names, request)
+                       : ended->parsed() ? ShowEndedSessions(server, names, request, warn)
+                                         : RevokeAndShowSessions(server, names, request));
 }
 
 }  // namespace cloakroom

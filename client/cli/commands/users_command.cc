@@ -2,31 +2,61 @@
 
 #include <fmt/format.h>
 #include <unistd.h>
-#include <cstdio>
-#include <iostream>
+
 #include "client/cli/commands/arguments.h"
-#include "client/cli/format/text_layout.h"
+#include "client/cli/commands/dialog.h"
+#include "client/cli/incident/typed_time.h"
+#include "client/cli/incident/user_blocks.h"
 #include "client/cli/shell/user_tables.h"
 
 namespace cloakroom {
 namespace {
 
-bool ConfirmsErase(const UsersRequest& request) {
-  fmt::print(stderr, "Erase user {} of {} with all sessions, history and friendships? [y/N] ",
-             PrintableText(request.id), PrintableText(request.ns));
-  std::string answer;
-  std::getline(std::cin, answer);
-  std::cin.clear();
-  return answer == "y" || answer == "Y" || answer == "yes";
+void AddBlockCommands(CLI::App& app, incident::BlockRequest& request, Dialog& dialog) {
+  const auto add = [&](const char* name, const char* help) {
+    CLI::App* const command = app.add_subcommand(name, help);
+    command->add_option("NS", request.ns, "The namespace of the application")->required();
+    command->add_flag("--json", request.json, "Print JSON");
+    dialog.AddRetryOption(*command);
+    return command;
+  };
+  CLI::App* const block = add("block", "End a user's sessions, and refuse further logins");
+  for (CLI::App* const command : {block, add("unblock", "Let a blocked user log in again")}) {
+    command->add_option("USER", request.name, "The id, email or username")->required();
+    command->add_flag("--id", request.is_id, "USER is an id: do not look it up");
+  }
+  add("blocked", "Print the blocked users of a namespace");
+  const auto parse_span = [&request](const std::string& text) {
+    const Result<TimeMs> span = incident::ParseTypedSpan(text);
+    if (!span)
+      throw CLI::ValidationError("--for", fmt::format("'{}' {}", text, span.error().message));
+    request.span_ms = *span;
+  };
+  block
+      ->add_option_function<std::string>(
+          "--for", parse_span, "How long, such as 30min, 2h or 7d; default: until it is lifted")
+      ->type_name("DURATION");
+  block->add_option("--reason", request.reason, "Why; the user does not see it")->type_name("TEXT");
+}
+
+Result<std::string> RunBlockCommand(Conversation& server, const std::string& name,
+                                    const incident::BlockRequest& request, Dialog& dialog) {
+  TRY(incident::Retrier retrier, dialog.MakeRetrier(server));
+  if (name == "blocked") return ListBlocks(retrier, request);
+  UserNames names(server, request.ns, [&](const std::string& message) { dialog.Warn(message); });
+  return name == "block" ? BlockUser(retrier, names, request)
+                         : UnblockUser(retrier, names, request);
 }
 
 }  // namespace
 
 int RunUsersCommand(Conversation& server, const std::vector<std::string>& args, bool json) {
+  Dialog dialog("users");
   UsersRequest request;
-  request.json = json;
+  incident::BlockRequest block;
+  request.json = block.json = json;
   bool is_confirmed = isatty(STDIN_FILENO) == 0;
-  CLI::App app("Lists, shows and erases users.", "cloakroom-cli [OPTIONS] users");
+  CLI::App app("Lists, shows, erases and blocks users.", "cloakroom-cli [OPTIONS] users");
   app.set_help_flag("--help", "Print this help and exit");
   app.require_subcommand(0, 1);
   CLI::App* const list =
@@ -51,20 +81,21 @@ int RunUsersCommand(Conversation& server, const std::vector<std::string>& args, 
   show->add_flag("--reveal", request.reveals, "Also print fields that look like secrets");
   erase->add_option("ID", request.id, "The user's id")->required();
   erase->add_flag("--yes", is_confirmed, "Do not ask for confirmation");
+  AddBlockCommands(app, block, dialog);
   if (const auto code = ParseArguments(app, args)) return *code;
-  if (app.get_subcommands().empty()) {
-    fmt::print(stderr, "cloakroom-cli users: expected list, show or erase. See users --help\n");
-    return 2;
-  }
-  Result<std::string> text = Fail(Code::kInvalid, "nothing was erased");
-  if (list->parsed())
-    text = ListUserRows(server, request);
-  else if (show->parsed())
-    text = ShowUserRow(server, request);
-  else if (is_confirmed || ConfirmsErase(request))
-    text = EraseUserData(server, request);
-  if (!text) fmt::print(stderr, "cloakroom-cli users: {}\n", PrintableText(text.error().message));
-  return text && std::fputs(text->c_str(), stdout) >= 0 && std::fflush(stdout) == 0 ? 0 : 1;
+  if (app.get_subcommands().empty())
+    return dialog.Misused(
+        "expected list, show, erase, block, unblock or blocked. See users --help");
+  if (list->parsed()) return dialog.Finish(ListUserRows(server, request));
+  if (show->parsed()) return dialog.Finish(ShowUserRow(server, request));
+  if (!erase->parsed())
+    return dialog.Finish(
+        RunBlockCommand(server, app.get_subcommands().front()->get_name(), block, dialog));
+  if (!is_confirmed && !dialog.Confirms(fmt::format(
+                           "Erase user {} of {} with all sessions, history and friendships?",
+                           request.id, request.ns)))
+    return dialog.Finish(Fail(Code::kInvalid, "nothing was erased"));
+  return dialog.Finish(EraseUserData(server, request));
 }
 
 }  // namespace cloakroom

@@ -20,6 +20,7 @@ size_t TakeColumns(std::string_view& text) {
 }
 
 size_t ColumnsOf(std::string_view text) {
+  if (IsPrintableAscii(text)) return text.size();
   size_t columns = 0;
   while (!text.empty()) columns += TakeColumns(text);
   return columns;
@@ -27,7 +28,14 @@ size_t ColumnsOf(std::string_view text) {
 
 }  // namespace
 
+bool IsPrintableAscii(std::string_view text) {
+  for (const unsigned char c : text)
+    if (c < ' ' || c > '~') return false;
+  return true;
+}
+
 std::string PrintableText(std::string_view text) {
+  if (IsPrintableAscii(text)) return std::string(text);
   std::string printable;
   AppendPrintable(printable, text);
   return printable;
@@ -69,6 +77,10 @@ std::string CellOf(std::string_view text) {
 
 std::string TextTable(const std::vector<TextRow>& rows) {
   std::vector<size_t> widths;
+  return TextTable(rows, widths);
+}
+
+std::string TextTable(const std::vector<TextRow>& rows, std::vector<size_t>& widths) {
   for (const TextRow& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
     for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], ColumnsOf(row[i]));

@@ -7,6 +7,9 @@
 
 namespace cloakroom {
 
+/// Whether each byte is a character that takes one column.
+[[nodiscard]] bool IsPrintableAscii(std::string_view text);
+
 /// Returns `text` as a single line, with terminal control characters escaped.
 [[nodiscard]] std::string PrintableText(std::string_view text);
 
@@ -24,5 +27,7 @@ using TextRow = std::vector<std::string>;
 
 /// Formats `rows` as aligned columns, two spaces apart. No row may be empty.
 [[nodiscard]] std::string TextTable(const std::vector<TextRow>& rows);
+/// Formats a part of a long table. `widths` carries the columns from part to part, and only grows.
+[[nodiscard]] std::string TextTable(const std::vector<TextRow>& rows, std::vector<size_t>& widths);
 
 }  // namespace cloakroom

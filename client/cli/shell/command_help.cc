@@ -91,6 +91,7 @@ std::string CommandHelp::Overview() const {
                     {"  help @GROUP", "the commands of a group"},
                     {"  sessions list|ended|revoke NS USER", "the devices of a user, as a table"},
                     {"  users list|show|erase NS [USER]", "the user table"},
+                    {"  users block|unblock NS USER", "keep a user from logging in"},
                     {"  Tab", "completes a word, or shows the arguments"},
                     {"  Up, Ctrl-R", "find earlier lines"},
                     {"  Ctrl-C", "drops the line, or stops waiting"},

@@ -10,7 +10,6 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "client/cli/format/text_layout.h"
 #include "client/cli/shell/reply_text.h"
 #include "redis_compat/command/secret_args.h"
 
@@ -51,14 +50,6 @@ void RedactByRow(const Command& command, size_t names, std::vector<std::string>&
   else if (row.redact != nullptr)
     row.redact(args);
   for (size_t i = shown; i < args.size(); ++i) args[i] = kRedacted;
-}
-
-std::string AsTyped(const std::string& arg) {
-  if (!arg.empty() && arg.find_first_of(" \t\"'") == arg.npos && PrintableText(arg) == arg)
-    return arg;
-  std::string quoted = ReplyText({ReplyKind::kString, arg}, ReplyForm::kTerminal);
-  quoted.pop_back();
-  return quoted;
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <string_view>
 
+#include "client/cli/format/text_layout.h"
 #include "client/cli/format/time_text.h"
 #include "redis_compat/resp/inline_args.h"
 #include "store/base/number.h"
@@ -23,36 +24,44 @@ void AppendRaw(std::string& out, const ReplyTree& reply) {
   if (reply.elements.empty()) out.append(reply.text).append("\n");
 }
 
-std::string JsonString(const std::string& text) {
-  if (IsUtf8(text)) return nlohmann::json(text).dump(-1, ' ', /*ensure_ascii=*/true);
-  return fmt::format(R"({{"base64":"{}"}})", absl::Base64Escape(text));
+void AppendJsonText(std::string& out, const std::string& text) {
+  if (IsPrintableAscii(text) && text.find('"') == text.npos && text.find('\\') == text.npos)
+    ((out += '"') += text) += '"';
+  else if (IsUtf8(text))
+    out += nlohmann::json(text).dump(-1, ' ', /*ensure_ascii=*/true);
+  else
+    out += fmt::format(R"({{"base64":"{}"}})", absl::Base64Escape(text));
 }
 
-std::string JsonScalar(const ReplyTree& reply) {
-  if (reply.kind == kNil) return "null";
-  if (reply.kind == kError) return fmt::format(R"({{"error":{}}})", JsonString(reply.text));
-  if (reply.kind == kInteger || reply.kind == kBoolean) return reply.text;
+void AppendJsonScalar(std::string& out, const ReplyTree& reply) {
   double number = 0;
-  const bool is_finite =
-      reply.kind == kDouble && ParseDouble(reply.text, number) && std::isfinite(number);
-  return is_finite ? fmt::format("{}", number) : JsonString(reply.text);
+  if (reply.kind == kNil) {
+    out += "null";
+  } else if (reply.kind == kError) {
+    AppendJsonText(out += R"({"error":)", reply.text);
+    out += '}';
+  } else if (reply.kind == kInteger || reply.kind == kBoolean) {
+    out += reply.text;
+  } else if (reply.kind == kDouble && ParseDouble(reply.text, number) && std::isfinite(number)) {
+    out += fmt::format("{}", number);
+  } else {
+    AppendJsonText(out, reply.text);
+  }
 }
 
 void AppendJson(std::string& out, const ReplyTree& reply) {
-  if (!reply.is_aggregate()) {
-    out += JsonScalar(reply);
-    return;
-  }
+  if (!reply.is_aggregate()) return AppendJsonScalar(out, reply);
   const std::vector<ReplyTree>& all = reply.elements;
   const bool is_map = reply.kind == kMap;
   bool is_object = is_map;  // else a map is an array of pairs
   for (size_t i = 0; is_object && i < all.size(); i += 2)
-    is_object = !all[i].is_aggregate() && IsUtf8(all[i].text);
+    is_object = !all[i].is_aggregate() && (IsPrintableAscii(all[i].text) || IsUtf8(all[i].text));
   out += is_object ? '{' : '[';
   for (size_t i = 0; i < all.size(); ++i) {
     if (i > 0) out += ',';
     if (is_object) {
-      out += JsonString(all[i++].text) + ':';
+      AppendJsonText(out, all[i++].text);
+      out += ':';
     } else if (is_map) {
       AppendJson(out += '[', all[i++]);
       out += ',';
@@ -65,8 +74,8 @@ void AppendJson(std::string& out, const ReplyTree& reply) {
 
 /// Whether a pair of a map is a time of a session or a row. In a policy, `abs` is a small number.
 bool IsUnixTime(const ReplyTree& name, const ReplyTree& value) {
-  constexpr std::string_view kNames[] = {"created", "seen",  "auth_at", "deadline",
-                                         "abs",     "ended", "at",      "since"};
+  constexpr std::string_view kNames[] = {"created", "seen", "auth_at", "deadline", "abs",
+                                         "ended",   "at",   "since",   "until"};
   constexpr TimeMs kYear2001 = 1'000'000'000'000;
   return value.kind == kInteger && value.Number() >= kYear2001 &&
          std::ranges::count(kNames, name.text) > 0;
@@ -186,9 +195,18 @@ std::string ReplyText(const ReplyTree& reply, ReplyForm form, TimeMs now) {
   return out;
 }
 
+std::string AsTyped(std::string_view arg) {
+  if (!arg.empty() && arg.find_first_of(" \t\"'") == arg.npos && PrintableText(arg) == arg)
+    return std::string(arg);
+  std::string quoted;
+  QuotedWriter{quoted, true, 0}.AppendString(arg);
+  return quoted;
+}
+
 ReplyTree WithMaps(ReplyTree reply) {
   if (reply.is_aggregate() && reply.elements.size() % 2 == 0) reply.kind = kMap;
-  for (ReplyTree& element : reply.elements) element = WithMaps(std::move(element));
+  for (ReplyTree& element : reply.elements)
+    if (element.is_aggregate()) element = WithMaps(std::move(element));
   return reply;
 }
 

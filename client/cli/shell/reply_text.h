@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "redis_compat/resp/reply_reader.h"
 #include "store/base/time.h"
@@ -17,6 +18,9 @@ enum class ReplyForm : uint8_t {
 
 /// Formats a reply, ending in a newline. kTerminal uses `now`, a Unix time.
 [[nodiscard]] std::string ReplyText(const ReplyTree& reply, ReplyForm form, TimeMs now = 0);
+
+/// Returns `arg` as one would type it at the prompt: in quotes only if it needs them.
+[[nodiscard]] std::string AsTyped(std::string_view arg);
 
 /// Marks a session or user reply and its nested aggregates as maps, which RESP2 flattens.
 [[nodiscard]] ReplyTree WithMaps(ReplyTree reply);

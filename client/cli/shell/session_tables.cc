@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <functional>
 #include <set>
+#include <utility>
 
 #include "client/cli/format/agent_text.h"
 #include "client/cli/format/text_layout.h"
@@ -63,35 +64,20 @@ std::string Whose(const SessionsRequest& request) {
   return PrintableText(fmt::format("of {} in {}", request.user, request.ns));
 }
 
-}  // namespace
-
-Result<std::string> ShowLiveSessions(Conversation& server, const SessionsRequest& request) {
-  TRY(const ReplyTree sessions, AllSessions(server, request));
-  if (request.json) return SessionsAsJson(sessions);
-  if (sessions.elements.empty()) return fmt::format("There are no sessions {}.\n", Whose(request));
-  return DeviceTable(sessions, {"ends"},
-                     [](const ReplyTree& each) { return TextRow{Distance(each["deadline"])}; });
+/// The reply of SESSION.ENDED with WITHCUT. An older node does not tell whether the list is cut.
+Result<ReplyTree> HistoryOfUser(Conversation& server, const SessionsRequest& request) {
+  Result<ReplyTree> history = server.Ask({"SESSION.ENDED", request.ns, request.user, "WITHCUT"});
+  if (history || !history.error().message.starts_with("ERR")) return history;
+  TRY(ReplyTree sessions, server.Ask({"SESSION.ENDED", request.ns, request.user}));
+  return ReplyTree{ReplyKind::kMap, "", {{ReplyKind::kString, "sessions"}, std::move(sessions)}};
 }
 
-Result<std::string> ShowEndedSessions(Conversation& server, const SessionsRequest& request) {
-  TRY(const ReplyTree sessions, server.Ask({"SESSION.ENDED", request.ns, request.user}));
-  if (request.json) return SessionsAsJson(sessions);
-  if (sessions.elements.empty()) {
-    const auto policy = server.Ask({"SESSION.POLICY", request.ns});
-    if (policy && (*policy)["history"].text == "0")
-      return fmt::format(
-          "{0} remembers no ended sessions. To change that:\n  SESSION.POLICY {0} SET history 7d\n",
-          PrintableText(request.ns));
-    return fmt::format("There are no ended sessions {}.\n", Whose(request));
-  }
-  return DeviceTable(sessions, {"ended", "why"}, [](const ReplyTree& each) {
-    const std::string& by = each["by"].text;
-    return TextRow{Distance(each["ended"]),
-                   CellOf(each["reason"].text + (by.empty() ? "" : " by " + by))};
-  });
-}
+struct RevokedSessions {
+  int64_t count = 0;
+  ReplyTree sessions;  // as they were listed just before
+};
 
-Result<std::string> RevokeAndShowSessions(Conversation& server, const SessionsRequest& request) {
+Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest& request) {
   // A logout must not depend on the right to list, nor on shards that are away.
   Result<ReplyTree> listed = AllSessions(server, request);
   if (!listed && listed.error().code != Code::kVerbatim) return tl::unexpected(listed.error());
@@ -106,7 +92,68 @@ Result<std::string> RevokeAndShowSessions(Conversation& server, const SessionsRe
     });
   }
   TRY(const ReplyTree reply, server.Ask(args));
-  const int64_t count = reply.Number();
+  return RevokedSessions{reply.Number(), std::move(sessions)};
+}
+
+}  // namespace
+
+Result<std::string> ShowLiveSessions(Conversation& server, UserNames& names,
+                                     SessionsRequest request) {
+  TRY(ReplyTree sessions, AllSessions(server, request));
+  if (sessions.elements.empty()) {
+    TRY(const NamedUser user, names.FindAndTell(request.user));
+    request.user = user.id;
+    TRY(sessions, AllSessions(server, request));
+  }
+  if (request.json) return SessionsAsJson(sessions);
+  if (sessions.elements.empty()) return fmt::format("There are no sessions {}.\n", Whose(request));
+  return DeviceTable(sessions, {"ends"},
+                     [](const ReplyTree& each) { return TextRow{Distance(each["deadline"])}; });
+}
+
+Result<std::string> ShowEndedSessions(Conversation& server, UserNames& names,
+                                      SessionsRequest request,
+                                      FunctionRef<void(const std::string&)> warn) {
+  TRY(ReplyTree history, HistoryOfUser(server, request));
+  if (history["sessions"].elements.empty()) {
+    TRY(const NamedUser user, names.FindAndTell(request.user));
+    request.user = user.id;
+    TRY(history, HistoryOfUser(server, request));
+  }
+  const ReplyTree& sessions = history["sessions"];
+  const bool is_cut = history["cut"].Number() != 0;
+  const std::string notice =
+      fmt::format("Older records were dropped: the policy history-max keeps {} for each user.",
+                  history["max"].Number());
+  if (request.json && is_cut) warn(notice);
+  if (request.json) return SessionsAsJson(sessions);
+  if (sessions.elements.empty()) {
+    const auto policy = server.Ask({"SESSION.POLICY", request.ns});
+    if (policy && (*policy)["history"].text == "0")
+      return fmt::format(
+          "{0} remembers no ended sessions. To change that:\n  SESSION.POLICY {0} SET history 7d\n",
+          PrintableText(request.ns));
+    return fmt::format("There are no ended sessions {}.\n", Whose(request));
+  }
+  const std::string table = DeviceTable(sessions, {"ended", "why"}, [](const ReplyTree& each) {
+    const std::string& by = each["by"].text;
+    return TextRow{Distance(each["ended"]),
+                   CellOf(each["reason"].text + (by.empty() ? "" : " by " + by))};
+  });
+  return is_cut ? table + notice + '\n' : table;
+}
+
+Result<std::string> RevokeAndShowSessions(Conversation& server, UserNames& names,
+                                          SessionsRequest request) {
+  TRY(RevokedSessions revoked, RevokeOfUser(server, request));
+  if (revoked.count == 0) {
+    TRY(const NamedUser user, names.FindAndTell(request.user));
+    TRY_VOID(names.CheckIsLoggedOut(user));
+    if (std::exchange(request.user, user.id) != user.id) {
+      TRY(revoked, RevokeOfUser(server, request));
+    }
+  }
+  const auto& [count, sessions] = revoked;
   if (count == 0 && !request.handles.empty())
     return Fail(Code::kNotFound, "no session {} has such a handle", Whose(request));
   if (request.json) return fmt::format("{{\"revoked\":{}}}\n", count);

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "client/cli/shell/conversation.h"
+#include "client/cli/shell/user_names.h"
 
 namespace cloakroom {
 
@@ -14,14 +15,17 @@ struct SessionsRequest {
   bool json = false;
 };
 
-/// The subcommands of `cloakroom-cli sessions`. Each returns the text to print.
+/// The subcommands of `cloakroom-cli sessions` for one user. Each returns the text to print. If the
+/// user has no sessions, each tries the id that `names` finds.
 ///   errors  see Conversation::Ask; a PARTIAL reply is an error
-///           kNotFound  a handle matches none of the user's sessions
-[[nodiscard]] Result<std::string> ShowLiveSessions(Conversation& server,
-                                                   const SessionsRequest& request);
-[[nodiscard]] Result<std::string> ShowEndedSessions(Conversation& server,
-                                                    const SessionsRequest& request);
-[[nodiscard]] Result<std::string> RevokeAndShowSessions(Conversation& server,
-                                                        const SessionsRequest& request);
+///           kNotFound  a handle matches none of the user's sessions; see also CheckIsLoggedOut
+[[nodiscard]] Result<std::string> ShowLiveSessions(Conversation& server, UserNames& names,
+                                                   SessionsRequest request);
+/// With JSON, `warn` is told if the list is cut.
+[[nodiscard]] Result<std::string> ShowEndedSessions(Conversation& server, UserNames& names,
+                                                    SessionsRequest request,
+                                                    FunctionRef<void(const std::string&)> warn);
+[[nodiscard]] Result<std::string> RevokeAndShowSessions(Conversation& server, UserNames& names,
+                                                        SessionsRequest request);
 
 }  // namespace cloakroom

@@ -188,6 +188,8 @@ class Shell {
 
 }  // namespace
 
+bool WasInterrupted() { return was_interrupted != 0; }
+
 int RunShell(const ShellOptions& options, const std::vector<std::string>& args) {
   Shell shell(options);
   const bool has_person = isatty(STDIN_FILENO) != 0 && isatty(STDOUT_FILENO) != 0;

@@ -23,4 +23,7 @@ struct ShellOptions {
 ///   returns  the exit code: 0, 1 if a non-interactive command failed, 2 if no command was given
 [[nodiscard]] int RunShell(const ShellOptions& options, const std::vector<std::string>& args);
 
+/// Whether Ctrl-C was pressed during the current command of the prompt.
+[[nodiscard]] bool WasInterrupted();
+
 }  // namespace cloakroom

@@ -6,6 +6,7 @@
 #include <map>
 #include <utility>
 #include "client/cli/format/text_layout.h"
+#include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
 #include "redis_compat/command/secret_args.h"
 
@@ -54,6 +55,20 @@ bool IsSecretField(const std::string& name, std::string_view value) {
          std::ranges::any_of(kMarks, [&](auto mark) { return lower.find(mark) != lower.npos; });
 }
 
+/// Nil if the user is not blocked, or the server does not tell this account.
+ReplyTree BlockOfUser(Conversation& server, const std::string& ns, const std::string& id) {
+  return server.Ask({"SESSION.BLOCKED", ns, "USER", id}).value_or(ReplyTree());
+}
+
+/// Continues "blocked" in a sentence.
+std::string DescribeBlock(const ReplyTree& block) {
+  const TimeMs until = block["until"].Number();
+  const std::string& reason = block["reason"].text;
+  return PrintableText(fmt::format(
+      "by {} since {}{}{}", block["by"].text, DescribeDate(block["since"].Number()),
+      until == 0 ? "" : " until " + DescribeDate(until), reason.empty() ? "" : ": " + reason));
+}
+
 }  // namespace
 
 Result<std::string> ListUserRows(Conversation& server, const UsersRequest& request) {
@@ -91,8 +106,11 @@ Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& reques
     if (user.is_aggregate()) break;
     TRY(user, server.Ask({"USER.FIND", request.ns, field, request.id}));
   }
+  const std::string id = user.is_aggregate() ? user["id"].text : request.id;
+  const ReplyTree block = BlockOfUser(server, request.ns, id);
   if (!user.is_aggregate())
-    return Fail(Code::kNotFound, "there is no user {} in {}", request.id, request.ns);
+    return Fail(Code::kNotFound, "there is no user {} in {}{}", id, request.ns,
+                block.is_aggregate() ? ", but that id is blocked " + DescribeBlock(block) : "");
   std::vector<TextRow> rows;
   for (ReplyTree& part : user.elements) {
     std::vector<ReplyTree>& fields = part.elements;  // the other parts have no elements
@@ -102,8 +120,9 @@ Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& reques
       rows.push_back({"  " + PrintableText(fields[i].text), PrintableText(value)});
     }
   }
+  if (block.is_aggregate())
+    user.elements.insert(user.elements.end(), {{ReplyKind::kString, "block"}, block});
   if (request.json) return UserAsJson(user) + '\n';
-  const std::string& id = user["id"].text;
   std::string text =
       fmt::format("User {} in {}, version {}\n{}", PrintableText(id), PrintableText(request.ns),
                   user["version"].Number(), TextTable(rows));
@@ -111,6 +130,7 @@ Result<std::string> ShowUserRow(Conversation& server, const UsersRequest& reques
     text +=
         fmt::format("Friends: {}. Requests: {} sent, {} received.\n", (*counts)["friends"].Number(),
                     (*counts)["sent"].Number(), (*counts)["received"].Number());
+  if (block.is_aggregate()) text += fmt::format("Blocked {}\n", DescribeBlock(block));
   return text;
 }
 
@@ -133,12 +153,18 @@ Result<std::string> EraseUserData(Conversation& server, const UsersRequest& requ
       return Fail(Code::kNotFound, "{} is the email of user {}, who was not erased: give the id",
                   request.id, holder->text);
   }
-  if (request.json) return fmt::format("{{\"had_row\":{}}}\n", had_row);
+  const bool is_blocked = BlockOfUser(server, request.ns, request.id).is_aggregate();
+  if (request.json)
+    return fmt::format("{{\"had_row\":{}{}}}\n", had_row, is_blocked ? R"(,"blocked":true)" : "");
   const std::string who = PrintableText(fmt::format("{} in {}", request.id, request.ns));
+  const char* const block =
+      is_blocked ? "The block stays, without its reason. `users unblock` lifts it.\n" : "";
   if (had_row)
-    return fmt::format("Erased user {} with all sessions, history and friendships.\n", who);
+    return fmt::format("Erased user {} with all sessions, history and friendships.\n{}", who,
+                       block);
   return fmt::format(
-      "No row has the id {}. Any sessions, history and friendships of it are erased.\n", who);
+      "No row has the id {}. Any sessions, history and friendships of it are erased.\n{}", who,
+      block);
 }
 
 }  // namespace cloakroom

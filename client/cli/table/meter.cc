@@ -26,6 +26,11 @@ void Meter::Reach(double share) {
   ShowIfDue();
 }
 
+void Meter::Reach(double share, uint64_t rows) {
+  rows_ = rows;
+  Reach(share);
+}
+
 void Meter::ShowIfDue() {
   const TimeMs now = clock_.MonotonicUs() / 1000;
   if (now - shown_ms_ < display_.show_each_ms) return;
@@ -35,7 +40,7 @@ void Meter::ShowIfDue() {
   std::optional<double> done = total_ > 0 ? rows / static_cast<double>(total_) : share_;
   if (done) done = std::min(*done, 1.0);
   std::string text = stage_;
-  if (rows_ > 0) text += fmt::format(": {} rows, {:.0f}/s", rows_, rows / seconds);
+  if (rows_ > 0) text += fmt::format(": {}, {:.0f}/s", Counted(rows_, unit_), rows / seconds);
   if (done > 0.0) text += fmt::format(", {:.0f} s left", seconds / *done - seconds);
   display_.show(done, text);
 }

@@ -25,13 +25,17 @@ struct Display {
 /// Counts the rows in each stage of a command, and shows the rate and the remaining time.
 class Meter {
  public:
-  explicit Meter(Display display) : display_(std::move(display)) {}
+  /// `unit` is what a row is called.
+  explicit Meter(Display display, std::string unit = "row")
+      : display_(std::move(display)), unit_(std::move(unit)) {}
 
   /// Starts a stage, such as "writing". `total` is the number of rows, or 0 if unknown.
   void Begin(std::string stage, uint64_t total = 0);
   void Count();
   /// Sets the progress, from 0 to 1, of a stage whose total is unknown.
   void Reach(double share);
+  /// As Reach, and sets the number of rows so far.
+  void Reach(double share, uint64_t rows);
   void Say(const std::string& line) const { display_.say(line); }
   void Print(const std::string& line) const { display_.print(line); }
 
@@ -39,6 +43,7 @@ class Meter {
   void ShowIfDue();
 
   const Display display_;
+  const std::string unit_;
   UvClock clock_;
   std::string stage_;
   uint64_t total_ = 0;

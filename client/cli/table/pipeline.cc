@@ -16,18 +16,16 @@ constexpr size_t kBatchBytes = size_t{1} << 20;
 constexpr size_t kBatchesInFlight = 4;  // on each connection
 constexpr TimeMs kPauseMs = 100;
 
-bool PassesByItself(const redisReply& reply) {
-  constexpr std::array<std::string_view, 8> kPrefixes = {"TRYAGAIN",   "UNCERTAIN", "CLUSTERDOWN",
-                                                         "PARTIAL",    "LOADING",   "BUSY",
-                                                         "MASTERDOWN", "NOREPLICAS"};
-  if (reply.type != REDIS_REPLY_ERROR) return false;
-  const std::string_view text = TextIn(reply);
-  return std::ranges::find(kPrefixes, text.substr(0, text.find(' '))) != kPrefixes.end();
-}
-
 size_t BytesOf(const Job& job) { return job.request.size() + job.text.size() + job.memo.size(); }
 
 }  // namespace
+
+bool IsTransient(std::string_view error) {
+  constexpr std::array<std::string_view, 8> kPrefixes = {"TRYAGAIN",   "UNCERTAIN", "CLUSTERDOWN",
+                                                         "PARTIAL",    "LOADING",   "BUSY",
+                                                         "MASTERDOWN", "NOREPLICAS"};
+  return std::ranges::find(kPrefixes, error.substr(0, error.find(' '))) != kPrefixes.end();
+}
 
 Pipeline::Pipeline(Target target, size_t connections, Handler handler)
     : target_(std::move(target)),
@@ -89,7 +87,7 @@ Result<void> Pipeline::ReceiveBatch(Lane& lane) {
   for (size_t i = 0; i < jobs.size(); ++i) {
     const Result<ReplyPtr> reply = lane.link->Next();
     if (!reply) return Lose(lane, i, reply.error());
-    if (PassesByItself(**reply)) {
+    if ((*reply)->type == REDIS_REPLY_ERROR && IsTransient(TextIn(**reply))) {
       jobs[i].is_retry = true;
       TRY_VOID(RecordFailure(lane, jobs[i], TextIn(**reply)));
     } else {

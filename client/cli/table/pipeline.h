@@ -84,6 +84,9 @@ class Pipeline {
   UvClock clock_;
 };
 
+/// Whether the cause of an error reply passes by itself, so that the command should be repeated.
+[[nodiscard]] bool IsTransient(std::string_view error);
+
 /// Converts an unexpected error reply to an Error.
 [[nodiscard]] tl::unexpected<Error> ServerRefuses(const redisReply& reply);
 

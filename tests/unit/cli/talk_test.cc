@@ -84,7 +84,8 @@ TEST_F(TypedLineTest, HistoryKeepsNoSecret) {
 
 TEST_F(TypedLineTest, CompletesCommandsSubcommandsOptionsAndTopics) {
   const CommandHelp help(registry_);
-  EXPECT_THAT(help.Completions("SESSION.REV"), ElementsAre("SESSION.REVOKE", "SESSION.REVOKEALL"));
+  EXPECT_THAT(help.Completions("SESSION.REV"),
+              ElementsAre("SESSION.REVOKE", "SESSION.REVOKEALL", "SESSION.REVOKEMATCH"));
   EXPECT_THAT(help.Completions(" config  rew"), ElementsAre("rewrite"));
   EXPECT_THAT(help.Completions("set k v KE"), ElementsAre("KEEPTTL"));
   EXPECT_THAT(help.Completions("help @ha"), ElementsAre("@hash"));

@@ -1,0 +1,80 @@
+#include "client/cli/commands/audit_command.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "client/cli/commands/arguments.h"
+#include "client/cli/commands/dialog.h"
+#include "client/cli/incident/audit_merge.h"
+#include "client/cli/incident/typed_time.h"
+#include "client/cli/shell/user_names.h"
+#include "client/cli/table/file/json_lines.h"
+#include "store/uv/uv_clock.h"
+
+namespace cloakroom {
+namespace {
+
+void AddAuditConditions(CLI::App& app, incident::AuditQuery& query) {
+  const auto add_name = [&app](const char* name, std::optional<std::string>& to, const char* help) {
+    app.add_option_function<std::string>(
+           name, [&to](const std::string& text) { to = text; }, help)
+        ->type_name("NAME");
+  };
+  const auto add_time = [&app](const char* name, TimeMs& to, const char* help) {
+    const auto parse = [name, &to](const std::string& text) {
+      const Result<incident::TypedTime> time = incident::ParseTypedTime(text);
+      if (!time)
+        throw CLI::ValidationError(name, fmt::format("'{}' {}", text, time.error().message));
+      to = time->At(UvClock().WallMs());
+    };
+    app.add_option_function<std::string>(name, parse, help)->type_name("TIME");
+  };
+  add_name("--user", query.user, "Only this user, by id, and commands that ended all sessions");
+  add_name("--namespace", query.ns, "Only this namespace");
+  add_name("--account", query.account, "Only what this account has caused");
+  add_time("--since", query.since,
+           "From a time such as 2026-12-31T13:05 (local unless it has Z or an offset), a unix "
+           "time, or an age such as 2h");
+  add_time("--until", query.until, "Before this time");
+  app.add_option("--event", query.events, "Only these events; may be repeated")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->check(CLI::IsMember({"login", "login_refused", "reauth", "end", "reuse", "block", "unblock",
+                             "admin", "dropped"}));
+}
+
+}  // namespace
+
+int RunAuditCommand(const std::vector<std::string>& args, bool json) {
+  Dialog dialog("audit");
+  std::vector<std::string> paths;
+  incident::AuditQuery query;
+  CLI::App app("Merges audit logs by time, and prints the lines that match. Needs no server.",
+               "cloakroom-cli audit");
+  app.set_help_flag("--help", "Print this help and exit");
+  app.add_option("FILE", paths, "An audit log, plain or in gzip format; -: standard input")
+      ->required();
+  AddAuditConditions(app, query);
+  app.add_flag("--json", json, "Print the lines as they are");
+  if (const auto code = ParseArguments(app, args)) return *code;
+  if (query.since >= query.until) return dialog.Misused("--since must be earlier than --until");
+  const bool is_terminal = isatty(STDOUT_FILENO) != 0;
+  bool has_user = false;
+  const auto print = [&](const incident::AuditRecord& record) {
+    has_user = has_user || (query.user && record["user"] == *query.user);
+    std::string line = !json         ? record.Text()
+                       : is_terminal ? tables::WithPrintableJson(record.json())
+                                     : record.json();
+    return dialog.Print(line += '\n');
+  };
+  const Result<void> merged = incident::MergeAuditLogs(
+      paths, query, [&dialog](const std::string& message) { dialog.Warn(message); }, print);
+  if (!merged) return dialog.Finish(tl::unexpected(merged.error()));
+  if (query.user && !has_user)
+    dialog.Warn(
+        fmt::format("no matching line has the user {}{}", *query.user,
+                    LooksLikeEmail(*query.user) ? ". `users show` prints an email's id" : ""));
+  return dialog.Finish("");
+}
+
+}  // namespace cloakroom

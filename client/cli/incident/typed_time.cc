@@ -1,0 +1,61 @@
+#include "client/cli/incident/typed_time.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "client/cli/format/time_text.h"
+#include "client/cli/table/file/columns.h"
+#include "client/cli/table/file/dates.h"
+#include "store/base/text/memory_size.h"
+
+namespace cloakroom::incident {
+namespace {
+
+/// Also accepts the abbreviation of the local zone at the end. Others are ambiguous.
+Result<tables::ReadTime> ParseLocalDate(const std::string& folded) {
+  const tables::TimeOptions local{.is_local = true};
+  Result<tables::ReadTime> whole = tables::ParseTime(folded, local);
+  const size_t space = folded.rfind(' ');
+  if (whole || space == folded.npos) return whole;
+  const Result<tables::ReadTime> head = tables::ParseTime(folded.substr(0, space), local);
+  return head && tables::Folded(DescribeDate(head->unix_ms)).ends_with(folded.substr(space))
+             ? head
+             : whole;
+}
+
+}  // namespace
+
+Result<TimeMs> ParseTypedSpan(std::string_view text) {
+  // "m" is missing, because "6m" can mean minutes or months.
+  constexpr std::pair<std::string_view, std::string_view> kLongUnits[] = {
+      {"sec", "s"},  {"second", "s"}, {"min", "min"}, {"minute", "min"},
+      {"hour", "h"}, {"day", "d"},    {"week", "w"}};
+  const std::string folded = tables::Folded(text);
+  const size_t digits = std::min(folded.find_first_not_of("0123456789"), folded.size());
+  std::string unit = tables::Folded(folded.substr(digits));
+  for (const auto& [name, brief] : kLongUnits)
+    if (unit == name || unit == std::string(name) + 's') unit = brief;
+  TimeMs span_ms = 0;
+  if (!ParseDuration(folded.substr(0, digits) + unit, span_ms))
+    return Fail(Code::kInvalid, "is not a duration, such as 90s, 30min, 2h, 7d or 2w");
+  return span_ms;
+}
+
+Result<TypedTime> ParseTypedTime(std::string_view text) {
+  constexpr std::string_view kAgo = " ago";
+  const std::string folded = tables::Folded(text);
+  if (folded == "now") return TypedTime{0, true};
+  const size_t age_size = folded.size() - (folded.ends_with(kAgo) ? kAgo.size() : 0);
+  if (const Result<TimeMs> age = ParseTypedSpan(folded.substr(0, age_size)))
+    return TypedTime{*age, true};
+  const Result<tables::ReadTime> date = ParseLocalDate(folded);
+  if (date && date->shown == tables::OrderShown::kNothing) return TypedTime{date->unix_ms};
+  if (date) return Fail(Code::kInvalid, "is ambiguous: begin with the year, as in 2026-12-31");
+  if (date.error().message.starts_with("is not a date")) return tl::unexpected(date.error());
+  return Fail(Code::kInvalid,
+              "is not a time, such as 2026-12-31, 2026-12-31T13:05 (local), 2026-12-31T13:05:00Z, "
+              "a unix time, now, or an age: 90s, 30min, 2h, 7d");
+}
+
+}  // namespace cloakroom::incident

@@ -1,0 +1,98 @@
+#include "client/cli/incident/user_blocks.h"
+
+#include <fmt/format.h>
+
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "client/cli/format/text_layout.h"
+#include "client/cli/format/time_text.h"
+#include "client/cli/shell/reply_text.h"
+#include "client/cli/table/meter.h"
+#include "store/uv/uv_clock.h"
+
+namespace cloakroom::incident {
+namespace {
+
+/// A block on the wrong name would leave the person free to log in, so this does not guess.
+Result<std::string> IdToBlock(UserNames& names, const BlockRequest& request) {
+  if (request.is_id) return request.name;
+  TRY(const NamedUser user, names.Find(request.name));
+  if (user.field == "id") return user.id;
+  if (names.HasSessions(request.name)) {
+    if (!user.is_found()) return user.id;
+    return Fail(Code::kInvalid,
+                "{0} has sessions, but is also the {1} of user {2}: give {2}, or {0} with --id",
+                request.name, user.field, user.id);
+  }
+  if (!user.refusal.empty() && LooksLikeEmail(request.name))
+    return Fail(Code::kInvalid, "{}. Give the id, or add --id if this is one", names.Explain(user));
+  names.Tell(user);
+  return user.id;
+}
+
+std::string BlockOutcomeAsJson(const std::string& id, const char* name, ReplyTree value) {
+  using enum ReplyKind;
+  return ReplyText(
+      {kMap, "", {{kString, "user"}, {kString, id}, {kString, name}, std::move(value)}},
+      ReplyForm::kJson);
+}
+
+}  // namespace
+
+Result<std::string> BlockUser(Retrier& server, UserNames& names, const BlockRequest& request) {
+  TRY(const std::string id, IdToBlock(names, request));
+  Conversation::ArgList args = {"SESSION.BLOCK", request.ns, id};
+  if (request.span_ms) args.insert(args.end(), {"FOR", std::to_string(*request.span_ms / 1000)});
+  if (!request.reason.empty()) args.insert(args.end(), {"REASON", request.reason});
+  TRY(const ReplyTree ended, server.Ask(args));
+  if (request.json) return BlockOutcomeAsJson(id, "revoked", ended);
+  return fmt::format(
+      "Blocked {} in {}{}, and ended {}{}.\n", PrintableText(id), PrintableText(request.ns),
+      request.span_ms ? " until " + DescribeDate(UvClock().WallMs() + *request.span_ms) : "",
+      server.has_repeated() ? "at least " : "", tables::Counted(ended.Number(), "session"));
+}
+
+Result<std::string> UnblockUser(Retrier& server, UserNames& names, const BlockRequest& request) {
+  std::string id = request.name;
+  TRY(ReplyTree lifted, server.Ask({"SESSION.UNBLOCK", request.ns, id}));
+  if (lifted.Number() == 0 && !request.is_id) {
+    TRY(id, IdToBlock(names, request));
+    if (id != request.name) {
+      TRY(lifted, server.Ask({"SESSION.UNBLOCK", request.ns, id}));
+    }
+  }
+  if (request.json) return BlockOutcomeAsJson(id, "unblocked", lifted);
+  const std::string who = PrintableText(fmt::format("{} in {}", id, request.ns));
+  return lifted.Number() == 0 ? who + " is not blocked.\n" : "Unblocked " + who + ".\n";
+}
+
+Result<std::string> ListBlocks(Retrier& server, const BlockRequest& request) {
+  // A scan may repeat a user. Shorter ids come first, so that numbers ascend.
+  std::map<std::pair<size_t, std::string>, ReplyTree> blocks;
+  const auto keep = [&blocks](ReplyTree& page, double /*done*/) {
+    for (ReplyTree& block : page.elements) {
+      const std::string id = block["user"].text;
+      blocks[{id.size(), id}] = WithMaps(std::move(block));
+    }
+    return Result<void>();
+  };
+  TRY_VOID(server.ForEachPage({"SESSION.BLOCKED", request.ns, "COUNT", "1000"}, keep));
+  if (request.json) {
+    ReplyTree all{.kind = ReplyKind::kArray};
+    for (auto& [id, block] : blocks) all.elements.push_back(std::move(block));
+    return ReplyText(all, ReplyForm::kJson);
+  }
+  std::vector<TextRow> rows = {{"user", "since", "until", "by", "reason"}};
+  for (const auto& [id, block] : blocks) {
+    const TimeMs until = block["until"].Number();
+    rows.push_back({PrintableText(id.second), DescribeDate(block["since"].Number()),
+                    until == 0 ? "-" : DescribeDate(until), CellOf(block["by"].text),
+                    CellOf(block["reason"].text)});
+  }
+  return fmt::format("{}{} in {}.\n", blocks.empty() ? "" : TextTable(rows),
+                     tables::Counted(blocks.size(), "blocked user"), PrintableText(request.ns));
+}
+
+}  // namespace cloakroom::incident

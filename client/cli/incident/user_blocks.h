@@ -1,0 +1,29 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "client/cli/incident/retrier.h"
+#include "client/cli/shell/user_names.h"
+
+namespace cloakroom::incident {
+
+struct BlockRequest {
+  std::string ns;
+  std::string name;
+  bool is_id = false;  // the name is not looked up as an email or username
+  std::optional<TimeMs> span_ms;
+  std::string reason;
+  bool json = false;
+};
+
+/// `users block`, `unblock` and `blocked`. Each returns the text to print. `names` looks up users.
+///   errors  see Retrier::Ask
+///           kInvalid  the name could mean two users, or is an email that cannot be looked up
+[[nodiscard]] Result<std::string> BlockUser(Retrier& server, UserNames& names,
+                                            const BlockRequest& request);
+[[nodiscard]] Result<std::string> UnblockUser(Retrier& server, UserNames& names,
+                                              const BlockRequest& request);
+[[nodiscard]] Result<std::string> ListBlocks(Retrier& server, const BlockRequest& request);
+
+}  // namespace cloakroom::incident

@@ -1,0 +1,69 @@
+#include "client/cli/shell/user_names.h"
+
+#include <fmt/format.h>
+
+namespace cloakroom {
+
+Result<std::string> UserNames::IdWith(const std::string& field, const std::string& value) {
+  // An account may have either command.
+  if (const auto id = server_.Ask({"USER.ID", ns_, field, value})) return id->text;
+  TRY(const ReplyTree user, field == "id" ? server_.Ask({"USER.GET", ns_, value})
+                                          : server_.Ask({"USER.FIND", ns_, field, value}));
+  return user["id"].text;
+}
+
+Result<NamedUser> UserNames::Find(const std::string& name) {
+  for (const char* const field : {"id", "email", "username"}) {
+    const Result<std::string> id = IdWith(field, name);
+    if (id && !id->empty()) return NamedUser{name, *id, field};
+    if (id) continue;
+    const std::string& message = id.error().message;
+    if (message.starts_with("NOPERM") || message.starts_with("ERR"))
+      return NamedUser{name, name, "", message};
+    return Fail(id.error().code, "cannot look up {}: {}", name, message);
+  }
+  return NamedUser{name, name};
+}
+
+Result<NamedUser> UserNames::FindAndTell(const std::string& name) {
+  if (HasSessions(name)) return NamedUser{name, name, "id"};
+  TRY(NamedUser user, Find(name));
+  if (user.field != "id") Tell(user);
+  return user;
+}
+
+bool UserNames::HasSessions(const std::string& id) {
+  const Result<ReplyTree> page = server_.Ask({"SESSION.LIST", ns_, id, "COUNT", "1"});
+  return page && page->elements.size() == 2 && !page->elements[1].elements.empty();
+}
+
+Result<void> UserNames::CheckIsLoggedOut(const NamedUser& user) {
+  if (user.is_found() || !LooksLikeEmail(user.name)) return {};
+  const auto doubt = Fail(Code::kNotFound, "nobody was logged out: give the user's id");
+  // The email is an id if others are logged in under theirs, and harmless if nobody is logged in.
+  std::string cursor = "0";
+  do {
+    const auto page = server_.Ask({"SESSION.SCAN", ns_, "CURSOR", cursor, "COUNT", "1000"});
+    if (!page || page->elements.size() != 2) return doubt;
+    bool has_user = false;
+    for (const ReplyTree& session : page->elements[1].elements) {
+      if (LooksLikeEmail(session["user"].text)) return {};
+      has_user = has_user || !session["user"].text.empty();
+    }
+    if (has_user) return doubt;
+    cursor = page->elements[0].text;
+  } while (cursor != "0");
+  return {};
+}
+
+std::string UserNames::Explain(const NamedUser& user) const {
+  if (user.is_found())
+    return fmt::format("{} is the {} of user {}", user.name, user.field, user.id);
+  if (!user.refusal.empty())
+    return fmt::format("cannot look up {} as an email or username: {}", user.name, user.refusal);
+  return fmt::format(
+      "nobody matched: no session or user record in {} has the id, email or username {}", ns_,
+      user.name);
+}
+
+}  // namespace cloakroom
