@@ -5,6 +5,9 @@
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <initializer_list>
+
 #include "client/cli/format/text_layout.h"
 
 namespace cloakroom::console {
@@ -14,23 +17,40 @@ std::string InQuotes(std::string_view text) {
   return '"' + PrintableText(absl::Utf8SafeCHexEscape(std::string(text))) + '"';
 }
 
-/// Each write has a namespace, a user and options. An unknown argument may be a secret, and is
-/// replaced with "?".
+bool IsOneOf(std::string_view arg, std::initializer_list<std::string_view> names) {
+  return std::ranges::count(names, arg) > 0;
+}
+
+/// How many arguments come before the options, including the name. A policy has no secrets.
+size_t OpenArgCount(const ArgList& args) {
+  if (args[0] == "SESSION.POLICY") return args.size();
+  return std::min<size_t>(args.size(), args[0] == "SESSION.REVOKEMATCH" ? 2 : 3);
+}
+
+/// An unknown argument may be a secret, and is replaced with "?". So is the reason of a block,
+/// which must go when its user is erased.
 std::string Redacted(const ArgList& args) {
   std::string text = args[0];
   size_t at = 1;
-  while (at < args.size() && at < 3) text += ' ' + InQuotes(args[at++]);
+  while (at < OpenArgCount(args)) text += ' ' + InQuotes(args[at++]);
   while (at < args.size()) {
     const std::string option = absl::AsciiStrToUpper(args[at++]);
-    const bool is_list = option == "FIELDS" || option == "DEL" || option == "HANDLE";
+    const bool has_value = at < args.size();
+    const bool has_pairs = IsOneOf(option, {"FIELDS", "META"});
+    const bool is_list = has_pairs || IsOneOf(option, {"DEL", "HANDLE"});
     uint64_t number = 0;
-    if ((is_list || option == "IFVER") && at < args.size() &&
+    if ((is_list || IsOneOf(option, {"IFVER", "FOR", "BEFORE", "CURSOR", "COUNT"})) && has_value &&
         absl::SimpleAtoi(args[at++], &number)) {
       text += fmt::format(" {} {}", option, number);
-      for (; is_list && number > 0 && at < args.size(); --number, at += option == "FIELDS" ? 2 : 1)
+      for (; is_list && number > 0 && at < args.size(); --number, at += has_pairs ? 2 : 1)
         text += ' ' + InQuotes(args[at]);
+    } else if (IsOneOf(option, {"IP", "AGENT"}) && has_value && args[0] == "SESSION.REVOKEMATCH") {
+      text += fmt::format(" {} {}", option, InQuotes(args[at++]));
+    } else if (option == "REASON" && has_value) {
+      text += " REASON ?";
+      ++at;
     } else {
-      text += option == "ALL" || option == "EXCEPT" ? ' ' + option : " ?";
+      text += IsOneOf(option, {"ALL", "EXCEPT"}) ? ' ' + option : " ?";
     }
   }
   return text;
@@ -38,6 +58,9 @@ std::string Redacted(const ArgList& args) {
 
 std::string Outcome(const redisReply* reply) {
   if (reply == nullptr) return "unknown";
+  // SESSION.REVOKEMATCH returns a cursor and a count, and SESSION.POLICY all settings.
+  if (reply->type == REDIS_REPLY_ARRAY && reply->elements == 2) reply = reply->element[1];
+  if (reply->type == REDIS_REPLY_ARRAY) return "OK";
   if (reply->type == REDIS_REPLY_INTEGER) return std::to_string(reply->integer);
   const std::string_view text = TextIn(*reply);
   return PrintableText(text.substr(0, text.find(' ')));  // the rest of an error may quote a value

@@ -179,8 +179,10 @@ void Gateway::Audit(std::string_view account, std::string_view address, const Co
                     const Nodes::Answers& answers) const {
   for (size_t i = 0; i < commands.size(); ++i) {
     const ArgList& args = commands[i];
-    // Pages test a right with the empty namespace, which the store refuses.
-    if (!IsWrite(args) || args.size() < 2 || args[1].empty()) continue;
+    // Pages test a right with an empty namespace, user or first option, which the store refuses.
+    const bool is_trial =
+        args.size() < 2 || args[1].empty() || (args.size() > 2 && args[2].empty());
+    if (!IsWrite(args) || is_trial) continue;
     env_.audit(
         AuditLine(account, address, args, answers ? answers->front().replies[i].get() : nullptr));
   }

@@ -23,9 +23,9 @@ ArgList ArgsOf(const std::string& text) {
 /// None of these commands shows a token.
 bool IsReadOfPages(const ArgList& args) {
   constexpr std::string_view kNames[] = {
-      "FRIEND.LIST",        "INFO",         "SESSION.ENDED", "SESSION.LIST",
-      "SESSION.NAMESPACES", "SESSION.SCAN", "SESSION.STATS", "USER.COUNT",
-      "USER.FIND",          "USER.GET",     "USER.ID",       "USER.SCAN"};
+      "FRIEND.LIST",        "INFO",         "SESSION.BLOCKED", "SESSION.ENDED", "SESSION.LIST",
+      "SESSION.NAMESPACES", "SESSION.SCAN", "SESSION.STATS",   "TIME",          "USER.COUNT",
+      "USER.FIND",          "USER.GET",     "USER.ID",         "USER.SCAN"};
   if (args[0] == "SESSION.POLICY") return args.size() == 2;
   if (args[0] == "CLUSTER" && args.size() == 3) return args[1] == "KEYSLOT";
   if (args[0] == "CLUSTER") return args.size() == 2 && (args[1] == "STATUS" || args[1] == "SHARDS");
@@ -80,8 +80,10 @@ std::optional<Account> AccountOf(const HttpRequest& request) {
 }
 
 bool IsWrite(const ArgList& args) {
-  constexpr std::string_view kNames[] = {"FRIEND.CLEAR", "SESSION.REVOKE", "USER.DELETE",
-                                         "USER.SET"};
+  constexpr std::string_view kNames[] = {
+      "FRIEND.CLEAR",    "SESSION.BLOCK", "SESSION.REVOKE", "SESSION.REVOKEMATCH",
+      "SESSION.UNBLOCK", "USER.DELETE",   "USER.SET"};
+  if (args[0] == "SESSION.POLICY") return args.size() > 2;
   return std::ranges::count(kNames, args[0]) > 0;
 }
 

@@ -1,16 +1,26 @@
 """The pages of `cloakroom-cli console`, in Chromium."""
 
+import os
+import pathlib
 import re
 import signal
+import tempfile
 import unittest
 
 from selenium.webdriver.common.keys import Keys
 
 from browser import Browser
 from clusters import ShardsCase, nodes_of
-from console_test import FIREFOX, Console, populate, single_server
+from console_test import FIREFOX, Console, packed, populate, single_server
 
 MARKUP = "<img src=x onerror=alert(1)>"
+# Answers the next requests that begin with `start`. After a null, a reply waits for `release()`.
+FAKE_REPLIES = """const [start, replies] = arguments, real = window.realFetch ??= fetch;
+    window.fetch = async (path, request) => {
+      if (!request.body.startsWith(start) || replies.length === 0) return real(path, request);
+      if (!replies[0]) await new Promise(go => { window.release = go; replies.shift(); });
+      return new Response(JSON.stringify([[replies.shift()]]));
+    };"""
 
 
 class Pages(ShardsCase):
@@ -33,6 +43,23 @@ class Pages(ShardsCase):
         self.page.until(lambda: shown in (text := self.page.text()) and "Loading" not in text,
                         shown)
 
+    def filter(self, shown, **values):
+        self.page.fill(**{"ip": "", "agent": "", "meta": "", **values})
+        self.page.click("Find")
+        self.page.sees(shown)
+
+    def end_matches(self, count, outcome):
+        self.page.click("End all matches")
+        self.page.sees(f"End {count} session", "dialog")
+        self.page.click("Yes, end them")
+        self.page.sees(outcome, "dialog")
+        self.close_dialog(f"ended-{count}")
+
+    def close_dialog(self, name):
+        self.page.shoot(f"console-{name}")
+        self.page.click("Close")
+        self.page.until(lambda: not self.page.texts("dialog"), "closed dialog")
+
     def press(self, keys):
         self.page.switch_to.active_element.send_keys(keys)
 
@@ -52,7 +79,7 @@ class Pages(ShardsCase):
         self.check_looks("login")
         page.errors()
         self.log_in("support")
-        self.assertEqual(page.texts("nav a"), ["Support"])
+        self.assertEqual(page.texts("nav a"), ["Support", "Sessions"])
         for user, shown in [("nobody", "No user"), ("2", "User 2 shop"), ("CHLOÉ", "User 3 shop"),
                             ("ana@example.org", "Firefox on Windows")]:
             self.find(user, shown)
@@ -93,7 +120,8 @@ class Pages(ShardsCase):
         self.check_looks("users")
         for shown in ("1 to 50", "51 to 100", "101 to 120"):
             page.sees(shown)
-            ids += page.texts("td:first-child")
+            ids += (on_page := page.texts("td:first-child"))
+            self.assertEqual(on_page, sorted(on_page, key=int))
             page.click("Next")
         self.assertCountEqual(map(int, ids), range(1, 121))
         page.click(ids[-1])
@@ -145,6 +173,149 @@ class Pages(ShardsCase):
         self.find("1", "No user")
         self.assertEqual(page.errors(), [])
 
+    def test_users_are_blocked_and_unblocked(self):
+        port, call = single_server(self)
+        token = populate(call)[0]
+        call("SESSION.POLICY", "shop", "SET", "history-max", 2)
+        call("SESSION.CREATE", "shop", 2)
+        page = self.open(port)
+        self.log_in("admin")
+        self.find("1", "Not blocked")
+        self.assertNotIn("This list is cut", page.text())
+        page.click("Block user")
+        for duration, error in [("soon", "must be a time"), ("999w", "Not blocked: ERR FOR")]:
+            page.fill(reason=MARKUP, duration=duration + "\n")
+            page.sees(error)
+        self.check_looks("block")
+        page.fill(duration="2h\n")
+        for shown in ("Ended 2 sessions", MARKUP, "in 2 hours", "Blocked by admin", "list is cut"):
+            page.sees(shown)
+        self.assertEqual(page.texts("td .badge"), ["Blocked by admin"] * 2)
+        self.assertIsNone(call("SESSION.GET", token))
+        self.check_looks("blocked")
+        page.look(1200, 1400)
+        page.shoot("console-history-cut")
+        self.find("ghost", "No user")
+        for label in ("Open this id to block it", "Block user", "Block and log out"):
+            page.click(label)
+        page.sees("Until No end")
+        page.click("← All users")
+        page.until(lambda: page.texts("td .badge") == ["Blocked", "Logged in", "Logged out"], "all")
+        self.check_looks("statuses")
+        page.click("Blocked users")
+        page.sees(f"1 {MARKUP} admin")
+        self.check_looks("blocks")
+        self.find("ghost", "Until No end")
+        page.click("Unblock")
+        page.click("Yes, unblock")
+        page.sees("Not blocked")
+        self.assertIsNone(call("SESSION.BLOCKED", "shop", "USER", "ghost"))
+
+        call("ACL", "SETUSER", "support", "+session.blocked", "(+@all ns:wiki)")
+        page.follow("Log out")
+        self.log_in("support")
+        self.find("1", MARKUP)
+        self.assertEqual(page.texts(".access button, main img") + page.errors(), [])
+
+    def test_sessions_are_filtered_and_all_matches_ended(self):
+        audit = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "audit")
+        port, call = single_server(self, "--audit-log", audit)
+        tokens = populate(call)
+        call("SESSION.POLICY", "shop", "SET", "max-sessions", 0)
+        for i in range(2500):
+            call(*(("SESSION.CREATE", "shop", i) if i % 5 else ("SESSION.ANON", "shop")), "META", 3,
+                 "ip", f"198.51.100.{i % 250}", "agent", f"Bot {MARKUP}", "team", f"a={i % 100}")
+        page, before = self.open(port), audit.read_text()
+        self.log_in("support")
+        page.click("Sessions")
+        self.filter("permission to run SESSION.REVOKEMATCH", ip="192.0.2.7")
+        self.assertEqual(page.texts(".matches button:disabled")[0], "End all matches")
+        page.follow("Log out")
+        self.log_in("admin")
+        page.click("Sessions")
+        page.sees("This needs a filter")
+        self.filter("must be an address or a range", ip="192.0.2")
+        self.filter("must be NAME=VALUE", meta="team")
+        self.filter("of 2 results", ip="192.0.2.0/24")
+        page.execute_script("document.querySelector('[name=before]').value = '2001-02-03T04:05'")
+        self.filter("No session matches")
+        page.execute_script("document.querySelector('[name=before]').value = '2999-02-03T04:05'")
+        self.filter("of 25 results", agent="bot*", meta="team=a=1")
+        self.assertEqual(page.text("tbody").count(MARKUP), 25)
+        self.check_looks("sessions")
+        page.click("End all matches")
+        page.sees("End 25 sessions?")
+        self.check_looks("end-matches")
+        self.press(Keys.ENTER)  # Cancel
+        self.assertEqual(audit.read_text(), before, "looking is no administrative action")
+
+        revoke, missed = packed("SESSION.REVOKEMATCH"), [packed("0"), 0]
+        page.execute_script(FAKE_REPLIES, revoke, [missed] * 3)
+        self.end_matches(25, "The last check found 25 sessions")
+        page.execute_script(FAKE_REPLIES, revoke, [missed, {"error": packed("TRYAGAIN")}])
+        self.end_matches(25, "Ended at least 25 sessions. No match is left")
+        page.sees("No session matches")
+        self.filter("1 to 50", ip="198.51.100.0/24")
+        halfway = [packed(str(2 ** 52)), 0]
+        page.execute_script(FAKE_REPLIES, revoke, [halfway, None, halfway])
+        page.click("End all matches")
+        page.sees("includes 500 anonymous sessions")
+        page.click("Yes, end them")
+        page.sees("Ending… 50%")
+        page.shoot("console-ending")
+        self.press(Keys.ESCAPE)
+        page.click("Stop")
+        page.execute_script("release()")
+        page.sees("You stopped it", "dialog[open]")
+        self.close_dialog("stopped")
+        self.end_matches("2,475", "Ended 2,475 sessions. No match is left")
+        self.assertEqual(call("SESSION.STATS", "shop")[1], len(tokens))
+        self.assertEqual(page.texts("main img") + page.errors(), [])
+
+    def test_a_policy_is_edited(self):
+        port, call = single_server(self)
+        populate(call)
+        call("ACL", "SETUSER", "owner", "on", ">pw", "+@session", "ns:shop")
+        page = self.open(port)
+        self.log_in("owner")
+        page.click("Applications")
+        page.click("View and edit the full policy")
+        page.fill(idle=MARKUP + "\n")
+        page.sees("Not saved: ERR idle is not an integer")
+        self.check_looks("policy")
+        page.fill(idle="15min", **{"max-sessions": "5\n"})
+        page.sees("Not saved: NOPERM this user has no permissions to change a quota")
+        call("SESSION.POLICY", "shop", "SET", "max", 7)
+        page.find_element("name", "on-limit").send_keys("reject")
+        page.fill(**{"max-sessions": "900\n"})
+        page.sees("Saved.")
+        page.click("← All applications")
+        page.sees("15 minutes Absolute timeout 30 days Sessions per user 7, then reject")
+        self.assertEqual(page.errors(), [])
+
+    def test_a_server_without_blocks_shows_the_rest(self):
+        """CLOAKROOM_OLD_BUILD may name a folder with the cloakroom-server of 0.3.0."""
+        old = os.environ.get("CLOAKROOM_OLD_BUILD")
+        hidden = [word for name in ("block", "unblock", "blocked")
+                  for word in ("--rename-command", f"session.{name}", f"hidden.{name}")]
+        port, call = single_server(self, *([] if old else hidden),
+                                   binary=old and f"{old}/cloakroom-server")
+        populate(call)
+        page = self.open(port)
+        self.log_in("admin")
+        page.sees("Logged in", "td .badge")
+        self.find("1", "Kiosk")
+        self.assertNotIn("lock", page.text("main"))
+        page.click("Sessions")
+        page.sees("of 2 sessions")
+        page.sees("Filters need version 0.4.0" if old else "End all matches")
+        page.shoot("console-old")
+        page.click("Applications")
+        page.click("View and edit the full policy")
+        page.fill(idle="15min\n")
+        page.sees("Saved.")
+        self.assertEqual(page.errors(), [])
+
     def test_text_stays_text_and_fewer_rights_see_less(self):
         port, call = single_server(self)
         populate(call)
@@ -180,6 +351,39 @@ class Pages(ShardsCase):
         page.sees("not part of a cluster")
         call("ACL", "DELUSER", "dashboard")
         page.sees("Your login has ended")
+
+    def test_an_incident_is_handled_in_all_shards(self):
+        nodes = self.grow(3, 0)
+        call = nodes[0].insist
+        populate(call)
+        for user in range(30):
+            call("SESSION.PUT", "shop", f"an-id-outside-the-slot-of-{user}", user % 3 + 1,
+                 "META", 1, "ip", "2001:db8::1")
+            call("SESSION.ANON", "shop", "META", 1, "ip", "2001:db8::2")
+        page = self.open(nodes[0].port)
+        self.log_in("admin")
+        self.find("2", "Not blocked")
+        page.click("Block user")
+        page.fill(reason="Stolen\n")
+        page.sees("The user is blocked. Ended 10 sessions")
+        page.click("← All users")
+        page.until(lambda: page.texts("td .badge") == ["Logged in", "Blocked", "Logged in"], "all")
+        page.click("Applications")
+        page.until(lambda: not page.find_element("css selector", ".more").click(), "shop's policy")
+        page.fill(**{"history-max": "33\n"})
+        page.sees("Saved.")
+        self.assertEqual(nodes[2].call("SESSION.POLICY", "shop")[-1], 33)
+        page.click("Sessions")
+        self.filter("of 50 results", ip="2001:db8::/32")
+        self.end_matches(50, "Ended 50 sessions. No match is left")
+        self.assertEqual(call("SESSION.STATS", "shop")[1], 2)
+        self.filter("of 2 results", ip="192.0.2.0/24")
+        page.click("End all matches")
+        page.sees("End 2 sessions?")
+        nodes[2].kill()
+        page.click("Yes, end them")
+        page.sees("matches may remain", "dialog")
+        self.close_dialog("matches-remain")
 
     def test_a_cluster_is_summed_and_shown_while_its_nodes_fail(self):
         nodes = self.grow(6, 1)

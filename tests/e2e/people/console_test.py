@@ -77,8 +77,8 @@ class Console:
         return self.send("/api/any", body=packed(*line.split(" ")), authorization=ticket, **fields)
 
 
-def single_server(case):
-    server = case.enterContext(servers.cloakroom())
+def single_server(case, *arguments, **options):
+    server = case.enterContext(servers.cloakroom(*arguments, **options))
     client = server.connect()
     case.addCleanup(client.close)
     return server.port, client.call
@@ -107,13 +107,33 @@ class Guards(TlsCase):
             self.assertEqual(console.ask(ticket, revoke, **fields).status, 403, fields)
         self.assertEqual(console.ask(ticket, revoke, method="GET").status, 405)
         self.assertEqual(console.ask("", revoke).status, 401)
-        for line in ["FLUSHALL", "SESSION.CREATE shop 1", "SESSION.POLICY shop SET max 1", ""]:
+        for line in ["FLUSHALL", "SESSION.CREATE shop 1", "SESSION.REVOKEALL shop", ""]:
             self.assertEqual(console.ask(ticket, line).status, 400, line)
         self.assertEqual(json.loads(console.ask(ticket, revoke).text), [[2]])
         console.send("/api/logout", authorization=ticket)
         self.assertEqual(console.ask(ticket, revoke).status, 401)
         self.assertIn("default-src 'none'",
                       console.send("/", "GET").getheader("Content-Security-Policy"))
+
+    def test_incident_commands_have_the_guards_and_the_log_of_writes(self):
+        console = Console(self, self.port)
+        ticket = console.log_in("admin").text
+        writes = {
+            "SESSION.REVOKEMATCH shop CURSOR 0 IP 192.0.2.7 AGENT *fox* META 1 ip 192.0.2.7":
+                '"shop" CURSOR 0 IP "192.0.2.7" AGENT "*fox*" META 1 "ip" -> 1',
+            "SESSION.BLOCK shop 1 FOR 60 REASON ALL": '"shop" "1" FOR 60 REASON ? -> 1',
+            "SESSION.UNBLOCK shop 1": '"shop" "1" -> 1',
+            "SESSION.POLICY shop SET max 1": '"shop" "SET" "max" "1" -> OK'}
+        for line in writes:
+            self.assertEqual(console.ask(ticket, line, origin="http://127.0.0.1:1").status, 403)
+            self.assertEqual(console.ask("", line).status, 401)
+            self.assertEqual(console.send("/api/each", body=packed(*line.split()),
+                                          authorization=ticket).status, 400)
+            self.assertEqual(console.ask(ticket, line).status, 200)
+        for line in ["SESSION.POLICY shop", "SESSION.BLOCKED shop", "SESSION.BLOCK shop "]:
+            self.assertEqual(console.ask(ticket, line).status, 200)
+        self.assertEqual(re.findall(r": SESSION\.\w+ (.*)", console.log.read_text()),
+                         list(writes.values()))
 
     def test_a_shared_connection_lends_no_rights(self):
         console = Console(self, self.port)

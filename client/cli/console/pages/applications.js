@@ -1,5 +1,6 @@
 // The namespaces: plots of the last minutes, quota and policy.
 
+import { pageAddress } from './names.js';
 import { allowed, ask, askEach, isDenied, named, namespaces } from './store.js';
 import { card, count, duration, facts, failure, gauge, h, live, make, number, pause, size }
   from './view.js';
@@ -90,8 +91,8 @@ function plot(title, kind, samples) {
     h('div.axis', h('small', `${duration(span / 1000)} ago`), h('small', 'now')));
 }
 
-/** @param {Fields} stats @param {Fields} policy */
-function rules(stats, policy) {
+/** @param {string} ns @param {Fields} stats @param {Fields} policy */
+function rules(ns, stats, policy) {
   return h('div', facts([
     ['Session quota',
       policy['max-sessions'] ? gauge(stats.live, policy['max-sessions'], number) : 'None'],
@@ -101,8 +102,7 @@ function rules(stats, policy) {
     ['Absolute timeout', duration(policy.abs)],
     ['Sessions per user', policy.max ? `${policy.max}, then ${policy['on-limit']}` : 'Unlimited'],
     ['History', policy.history ? duration(policy.history) : 'Off'],
-  ]), h('details', h('summary', 'Full policy'),
-    facts(Object.entries(policy).map(([name, value]) => [name, String(value)]))));
+  ]), make('a.more', { href: pageAddress('applications', ns) }, 'View and edit the full policy'));
 }
 
 /** @param {[string, Application]} entry */
@@ -113,7 +113,7 @@ function application([ns, { stats, policy, samples }]) {
       stats.refused > 0 && h('span.badge.bad', `${number(stats.refused)} refused by the quota`)),
     h('div.plots', plot('Sessions', 'live', samples), plot('Logins', 'logins', samples),
       plot('Logouts', 'logouts', samples)),
-    Array.isArray(policy) ? rules(stats, named(policy))
+    Array.isArray(policy) ? rules(ns, stats, named(policy))
       : policy && !isDenied(policy) && failure(policy));
 }
 

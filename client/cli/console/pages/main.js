@@ -2,7 +2,10 @@
 
 import { applicationsPage, startSampling } from './applications.js';
 import { clusterPage } from './cluster.js';
-import { ask, isDenied, logIn, logOut } from './store.js';
+import { policyPage } from './policy.js';
+import { TRIALS, lacks } from './rights.js';
+import { sessionsPage } from './sessions.js';
+import { decode, logIn, logOut } from './store.js';
 import { supportPage } from './support.js';
 import { failure, field, form, h, make, pause } from './view.js';
 
@@ -25,26 +28,13 @@ function showLogin() {
   document.querySelector('input')?.focus();
 }
 
-// Commands that tell a right, and do nothing: no namespace has the empty name.
-const TRIALS = {
-  revoke: [['SESSION.REVOKE', '', '', 'ALL']],
-  scan: [['USER.SCAN', '']],
-  edit: [['USER.SET', '', '']],
-  erase: [['USER.DELETE', '', '']],
-  Support: [['SESSION.LIST', '', ''], ['SESSION.ENDED', '', ''], ['USER.GET', '', ''],
-    ['USER.ID', '', '', ''], ['FRIEND.LIST', '', ''], ['SESSION.REVOKE', '', '', 'ALL'],
-    ['USER.SCAN', ''], ['SESSION.SCAN', '']],
-  Applications: [['SESSION.STATS', '']],
-  Cluster: [['INFO', 'cluster'], ['CLUSTER', 'SHARDS']],
-};
-
-/** Whether the account is known to have none of these commands. @param {string[][]} commands */
-async function lacks(commands) {
-  for (const command of commands) {
-    const [reply] = await ask([command]).catch(() => []);
-    if (!isDenied(reply) || !reply.message.includes(' to run ')) return false;
+/** Undefined if a word is not in base64. @param {string[]} words */
+function decoded(words) {
+  try {
+    return words.map(decode);
+  } catch {
+    return undefined;
   }
-  return true;
 }
 
 async function showConsole() {
@@ -55,19 +45,22 @@ async function showConsole() {
   /** @type {Record<string, (words: string[]) => Element>} */
   const pages = {
     Support: words => supportPage(words, right => !denied.has(right)),
-    Applications: applicationsPage,
+    Sessions: sessionsPage,
+    Applications: ([ns]) => ns ? policyPage(ns) : applicationsPage(),
     Cluster: clusterPage,
   };
 
   function route() {
-    const [wanted, ...words] = location.hash.slice(1).split('.');
+    const [wanted, ...encoded] = location.hash.slice(1).split('.');
     const names = Object.keys(pages).filter(name => !denied.has(name));
     const shown = names.find(name => name.toLowerCase() === wanted) ?? names[0] ?? 'No access';
     nav.replaceChildren(...names.map(name => make('a', {
       href: `#${name.toLowerCase()}`, 'aria-current': name === shown ? 'page' : 'false' }, name)));
     document.title = `${shown} · Cloakroom`;
-    document.querySelector('dialog')?.remove();
-    main.replaceChildren(h('h1', shown), pages[shown]?.(words)
+    document.querySelector('dialog:not(.lasting)')?.remove();
+    const words = decoded(shown.toLowerCase() === wanted ? encoded : []);
+    main.replaceChildren(h('h1', shown), (words ? pages[shown]?.(words)
+      : failure(null, 'This link is invalid.'))
       ?? h('p.card.empty', 'This account may not read anything that the console shows.'));
     main.focus({ preventScroll: true });
   }

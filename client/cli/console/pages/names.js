@@ -40,5 +40,11 @@ export const userName = fields => fullName(fields) || fields.username || fields.
 /** @param {Fields} session */
 export const deviceName = session => named(session.meta)['agent in words'] || 'Unknown device';
 
-/** @param {...string} words the namespace, a text, and "id" or "part" if it is known to be one */
-export const addressOf = (...words) => `#support.${words.map(encode).join('.')}`;
+/** @param {string} page @param {...string} words */
+export const pageAddress = (page, ...words) => `#${[page, ...words.map(encode)].join('.')}`;
+
+/**
+ * @param {...string} words the namespace, a text, and "id" or "part" if the text is known to be
+ *   one. "blocked" in that place lists the blocked users
+ */
+export const addressOf = (...words) => pageAddress('support', ...words);

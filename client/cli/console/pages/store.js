@@ -3,11 +3,14 @@
 /** @typedef {Record<string, any>} Fields */
 
 const BATCH_COMMANDS = 100;
+const CURSOR_END = 2 ** 53;  // the 14 highest bits of a cursor are its slot
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Of a text that is no UTF-8, bytes above 127 become lone surrogates. @param {string} base64 */
 export function decode(base64) {
-  const bytes = Uint8Array.from(atob(base64), each => each.charCodeAt(0));
+  const raw = atob(base64);
+  if (!/[\x80-\xff]/.test(raw)) return raw;
+  const bytes = Uint8Array.from(raw, each => each.charCodeAt(0));
   try {
     return utf8.decode(bytes);
   } catch {
@@ -55,13 +58,16 @@ export async function logOut() {
 /** @param {string[]} words */
 const packed = words => words.map(encode).join('.');
 
-/** @param {string} path @param {string[][]} commands @returns {Promise<any[][]>} */
-async function replies(path, commands) {
-  return JSON.parse(await post(path, commands.map(packed).join()), (_, value) => {
-    if (typeof value === 'string') return decode(value);
-    return value?.error ? new Error(value.error) : value;
-  });
+/** Faster than a reviver of JSON.parse. @param {any} value @returns {any} */
+function unpacked(value) {
+  if (typeof value === 'string') return decode(value);
+  if (Array.isArray(value)) return value.map(unpacked);
+  return value?.error ? new Error(decode(value.error)) : value;
 }
+
+/** @param {string} path @param {string[][]} commands @returns {Promise<any[][]>} */
+const replies = async (path, commands) =>
+  unpacked(JSON.parse(await post(path, commands.map(packed).join())));
 
 /** The replies of each node that answers. An error reply is an Error. @param {string[][]} all */
 export const askEach = all => replies('each', all);
@@ -77,6 +83,13 @@ export async function ask(commands) {
 
 /** @param {unknown} reply */
 export const isDenied = reply => reply instanceof Error && reply.message.startsWith('NOPERM');
+
+/** Whether a node does not know the command or one of its options. @param {unknown} reply */
+export const isUnsupported = reply => reply instanceof Error
+  && /^ERR (unknown (command|option) '\w|wrong number of arg|.* on all nodes)/.test(reply.message);
+
+/** How much of a scan lies before `cursor`, from 0 to 1. @param {string} cursor */
+export const shareBefore = cursor => Number(cursor) / CURSOR_END;
 
 /** Undefined if the account may not read it. Throws other errors. @param {any} reply */
 export function allowed(reply) {

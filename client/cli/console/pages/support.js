@@ -1,10 +1,13 @@
 // The first page: the search form, and the list or the user that a search leads to.
 
+import { blockOf } from './block.js';
 import { addressOf } from './names.js';
-import { allowed, ask, attempt, decode, isDenied, named, namespaces } from './store.js';
+import { pagedList } from './paged_list.js';
+import { mayIn } from './rights.js';
+import { allowed, ask, attempt, isDenied, named, namespaces } from './store.js';
 import { userPage } from './user.js';
-import { loggedIn, tableUsers, userList } from './user_list.js';
-import { card, count, failure, field, form, h, later, make } from './view.js';
+import { blockedUsers, loggedIn, tableUsers } from './user_list.js';
+import { card, count, field, form, go, h, later, make, namespaceField } from './view.js';
 
 /** @typedef {import('./user.js').Rights} Rights */
 
@@ -20,12 +23,13 @@ async function find(ns, text, may) {
       kind === 'id' ? ['USER.GET', ns, text] : ['USER.FIND', ns, kind, text]));
     ids = rows.map(row => Array.isArray(row) ? named(row).id : row);
   }
-  // An application may keep its users elsewhere, and only their sessions or friends here.
+  // An application may keep its users elsewhere, and only their sessions, friends or blocks here.
   const lists = [['SESSION.ENDED', ns, text], ['SESSION.LIST', ns, text, 'COUNT', '1'],
     ...['friends', 'received', 'sent'].map(state => ['FRIEND.LIST', ns, text, 'STATE', state])];
   const traces = typeof ids[0] === 'string' ? []
     : await Promise.all(lists.map(command => attempt(...command)));
   if (traces.some((each, i) => (i === 0 ? each : each[1])?.length > 0)) ids[0] = text;
+  if (typeof ids[0] !== 'string' && Array.isArray(await blockOf({ ns, id: text }))) ids[0] = text;
   const found = new Map(ids.flatMap((id, i) => typeof id === 'string' ? [[id, kinds[i]]] : []));
   if (found.size > 0) return found;
   const replies = [...ids, ...traces];
@@ -51,13 +55,15 @@ async function exactResult(ns, text, found, may) {
   return userPage({ ns, id }, kind === 'id' ? '' : text, may);
 }
 
-/** @param {string} ns @param {string} text */
-const nobody = (ns, text) => h('p.card.empty', 'No user ',
-  text && h('span', '“', h('bdi', text), '” '), 'was found in ', h('bdi', ns), '.');
+/** A user who has left no trace can still be blocked. @param {string} ns @param {string} text */
+const nobody = async (ns, text) => h('p.card.empty', 'No user ',
+  text && h('span', '“', h('bdi', text), '” '), 'was found in ', h('bdi', ns), '. ',
+  text && await mayIn(ns, 'block')
+    && make('a', { href: addressOf(ns, text, 'id') }, 'Open this id to block it'));
 
 /** Who is logged in, for want of a table to list. @param {string} ns @param {string} text */
-const withoutTable = async (ns, text) => userList(await loggedIn(ns, text), size => {
-  if (size === 0 || (text && !size)) return Promise.resolve(nobody(ns, text));
+const withoutTable = async (ns, text) => pagedList(await loggedIn(ns, text), size => {
+  if (size === 0 || (text && !size)) return nobody(ns, text);
   return size ? undefined : Promise.resolve(h('p.empty',
     'This account may not list who is logged in here. Find a user by id, email or username.'));
 });
@@ -66,6 +72,10 @@ const withoutTable = async (ns, text) => userList(await loggedIn(ns, text), size
 async function result([ns, text = '', kind], may) {
   if (!ns) return h('p.empty', 'Enter a namespace to see its users.');
   if (kind === 'id') return userPage({ ns, id: text }, '', may);
+  if (kind === 'blocked') {
+    return pagedList(blockedUsers(ns), size => size ? undefined : Promise.resolve(h('p.card.empty',
+      size === 0 ? 'Nobody is blocked.' : 'This account may not list blocked users.')));
+  }
   const found = text && !kind ? await find(ns, text, may) : new Map();
   // A whole id or email needs no scan. A username is often a part of other names.
   if (found.size > 0 && !(may('scan') && [...found.values()].includes('username'))) {
@@ -75,10 +85,10 @@ async function result([ns, text = '', kind], may) {
   }
   const total = await attempt('USER.COUNT', ns);
   if (total === 0) return withoutTable(ns, text);
-  return userList(await tableUsers(ns, text, total, [...found.keys()]), size => {
+  return pagedList(await tableUsers(ns, text, total, [...found.keys()]), size => {
     if (size !== undefined && size > found.size) return undefined;
     if (found.size > 0) return exactResult(ns, text, found, may);
-    if (size === 0 && total > 0) return Promise.resolve(nobody(ns, text));
+    if (size === 0 && total > 0) return nobody(ns, text);
     return withoutTable(ns, text).then(list => h('div.stack', total > 0 && h('p.notice',
       `The table has ${count(total, 'user')}. This account may not list them, and finds them `
       + 'by an exact id, email or username.'), list));
@@ -87,32 +97,24 @@ async function result([ns, text = '', kind], may) {
 
 /** @param {string[]} words @param {string[]} names the namespaces to offer */
 function searchForm(words, names) {
-  /** @param {Record<string, string>} values */
-  function submit({ ns, user }) {
-    const address = addressOf(ns, user.trim() || user);
-    if (address === location.hash) dispatchEvent(new Event('hashchange'));
-    else location.hash = address;
+  const [ns = names[0] ?? '', text = '', kind] = words;
+  /** @param {string} label @param {...string} to */
+  const chip = (label, ...to) => h('li', make('a', { href: addressOf(...to) }, label));
+  const chips = h('ul.chips', ...text || kind ? [chip('← All users', ns)]
+    : names.length > 1 ? names.slice(0, 30).map(name => chip(name, name)) : []);
+  if (ns && !text && !kind) {
+    mayIn(ns, 'seeBlocks').then(may => may && chips.append(
+      h('li.aside', make('a', { href: addressOf(ns, '', 'blocked') }, 'Blocked users'))));
   }
-  const [ns = names[0] ?? '', text = ''] = words;
-  return form('form.card.search', submit,
-    field('Namespace', { name: 'ns', value: ns, list: 'names', required: '', maxlength: '255' }),
+  return form('form.card.search', ({ ns: name, user }) => go(addressOf(name, user.trim() || user)),
+    namespaceField(ns, names),
     field('User', { name: 'user', value: text, placeholder: 'Id, or part of an email or name',
       maxlength: '1024', autocomplete: 'off' }),
-    h('button.solid', 'Find'),
-    make('datalist', { id: 'names' }, ...names.map(value => make('option', { value }))),
-    text && h('ul.chips', h('li', make('a', { href: addressOf(ns) }, '← All users'))),
-    names.length > 1 && !text && h('ul.chips', ...names.slice(0, 30).map(name =>
-      h('li', make('a', { href: addressOf(name) }, name)))));
+    h('button.solid', 'Find'), chips);
 }
 
-/** @param {string[]} encoded the words of `addressOf` @param {Rights} may */
-export function supportPage(encoded, may) {
-  let words = /** @type {string[]} */ ([]);
-  try {
-    words = encoded.map(decode);
-  } catch {
-    return failure(null, 'This link is invalid.');
-  }
+/** @param {string[]} words of `addressOf` @param {Rights} may */
+export function supportPage(words, may) {
   const names = namespaces().catch(() => []);
   return h('div.stack', later(names.then(all => searchForm(words, all))),
     later(words[0] ? result(words, may) : names.then(([first]) => result([first], may))));

@@ -1,8 +1,9 @@
 // A user's page: shows devices, ended sessions and friends, ends sessions, and erases the user.
 
+import { accessCard } from './block.js';
 import { fieldsCard } from './fields.js';
 import { ONLY_NAMES, addressOf, deviceName, fieldsOf, userName } from './names.js';
-import { ask, attempt, isDenied, named, read } from './store.js';
+import { allowed, ask, attempt, isDenied, isUnsupported, named, read } from './store.js';
 import { card, confirmThen, count, failure, h, later, make, moment, table } from './view.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
@@ -12,7 +13,7 @@ import { card, confirmThen, count, failure, h, later, make, moment, table } from
 /** @type {Record<string, string>} */
 const REASONS = {
   logout: 'Logged out', revoked: 'Revoked', cap: 'Too many devices', idle: 'Idle for too long',
-  reuse: 'An old token was reused', absolute: 'Reached its lifetime',
+  reuse: 'An old token was reused', absolute: 'Reached its lifetime', blocked: 'Blocked',
 };
 
 /** @param {Fields} session */
@@ -63,13 +64,17 @@ async function devices({ ns, id }, revoke) {
 
 /** @param {User} user */
 async function ended({ ns, id }) {
-  /** @type {any[][] | undefined} */
-  const sessions = await read('SESSION.ENDED', ns, id);
+  const reply = await attempt('SESSION.ENDED', ns, id, 'WITHCUT');
+  /** @type {{sessions?: any[][], cut?: number, max?: number}} */
+  const { sessions, cut, max } = isUnsupported(reply)
+    ? { sessions: await read('SESSION.ENDED', ns, id) } : named(allowed(reply) ?? []);
   return sessions && card('Ended sessions', null, sessions.length === 0
     ? h('p.empty', 'None recorded. The policy’s “history” sets how long they are kept.')
     : table(['Device', 'Address', 'Logged in', 'Ended', 'Why'], sessions.map(named).map(each => [
       ...deviceCells(each), moment(each.ended),
-      h('span.badge', REASONS[each.reason] ?? each.reason, each.by && ` by ${each.by}`)])));
+      h('span.badge', REASONS[each.reason] ?? each.reason, each.by && ` by ${each.by}`)])),
+  cut === 1 && h('p.notice.warn', 'This list is cut: older sessions were dropped. ',
+    `The policy’s “history-max” keeps ${max} per user.`));
 }
 
 /** @param {User} user @param {boolean} withNames */
@@ -119,6 +124,7 @@ export async function userPage(user, foundBy, may) {
   const row = await read('USER.GET', user.ns, user.id);
   const [notice, sessions] = [make('div', { role: 'status', tabindex: -1 }), h('div.stack')];
   const [title, place, content] = [h('div.badges'), h('div'), h('div.stack')];
+  let isBlocked = false;
   const showSessions = () =>
     sessions.replaceChildren(later(devices(user, may('revoke') && revoke)), later(ended(user)));
   /** @param {unknown} current the user's row */
@@ -145,7 +151,8 @@ export async function userPage(user, foundBy, may) {
   }
   const confirmErase = () => confirmThen('Erase this user?', h('span', 'User ', h('bdi', user.id),
     ' of ', h('bdi', user.ns), ' loses all fields, sessions, history and friendships. ',
-    'This cannot be undone.'), 'Yes, erase', async () => {
+    isBlocked && 'The block stays, without its reason. ', 'This cannot be undone.'),
+  'Yes, erase', async () => {
     begin('Erasing…');
     try {
       notice.replaceChildren(await erase(user));
@@ -160,6 +167,7 @@ export async function userPage(user, foundBy, may) {
   content.append(
     h('div.person', title,
       may('erase') && make('button.danger', { click: confirmErase }, 'Erase user')),
+    accessCard(user, blocked => { isBlocked = blocked; }, showSessions),
     h('div', row && fieldsCard(user, row, may('edit'), showTitle)),
     sessions, later(friends(user, row !== undefined)));
   return h('div.stack', notice, content);

@@ -1,35 +1,28 @@
-// Lists users in full pages. A step of a scan returns any number of them, so a page may take many.
+// The lists of users: those of the table, those who are logged in, and those who are blocked.
 
 import {
   LAST, NAME_FIELDS, ONLY_NAMES, addressOf, deviceName, fieldsOf, fullName, hasText,
 } from './names.js';
+import { mayIn } from './rights.js';
 import { allowed, ask, attempt, named, read } from './store.js';
-import { action, card, count, failure, h, later, make, number, table, update } from './view.js';
+import { h, make, moment, table } from './view.js';
 
-/**
- * @typedef {object} Source
- * @property {string} ns
- * @property {string} title
- * @property {string[]} heads
- * @property {string[][]} known rows that come first. A row is an id and further cells
- * @property {string} unit what the scan examines
- * @property {number} total how many of these there are, or NaN
- * @property {boolean} isSearch
- * @property {(...options: string[]) => Promise<[string, string[][], number] | undefined>} step
- *   the next cursor, rows, and the number examined. Undefined: the account may not scan
- */
+/** @typedef {import('./paged_list.js').Source} Source */
+/** @typedef {import('./paged_list.js').Row} Row an id and further cells */
 
-const PAGE_ROWS = 50;
-const STEP_MIN = 200;
-const STEP_MAX = 10_000;
 const MATCHES_MAX = 8;
 const SAMPLE_USERS = 1000;
+/** @type {Record<string, string>} */
+const TONES = { Blocked: 'bad', 'Logged in': 'good', 'Logged out': '', Unknown: 'warn' };
+
+/** @param {string} [status] */
+const badge = status => status && h(`span.badge.${TONES[status]}`, status);
 
 /**
  * Reads a step without `options` if a node is too old for them.
  * @param {string[]} command @param {string[]} options
  */
-async function scan(command, options) {
+export async function scan(command, options) {
   const reply = await attempt(...command, ...options);
   return reply.message?.startsWith('ERR') ? read(...command) : allowed(reply);
 }
@@ -59,6 +52,37 @@ async function matchOptions(ns, text) {
 }
 
 /**
+ * Sorts the rows by id, after those of `firstIds`. Leaves out columns that are empty.
+ * @param {string} ns @param {string[]} heads @param {Row[]} rows @param {string[]} firstIds
+ */
+function usersTable(ns, heads, rows, firstIds = []) {
+  rows.sort(([a], [b]) => Number(firstIds.includes(b)) - Number(firstIds.includes(a))
+    || a.localeCompare(b, 'en', { numeric: true }));
+  /** @param {any[]} cells */
+  const filled = cells => cells.filter((_, i) => rows.some(row => row[i]));
+  return table(filled(heads), rows.map(row => filled(row).map(cell => cell instanceof Node ? cell
+    : cell ? make('a', { href: addressOf(ns, row[0], 'id') }, h('bdi', cell)) : '–')));
+}
+
+/**
+ * Whether each user is blocked or logged in, as far as the account may see it.
+ * @param {string} ns @param {string[]} ids @returns {Promise<string[]>} keys of TONES, or ''
+ */
+async function statuses(ns, ids) {
+  const [mayList, maySeeBlocks] = await Promise.all([mayIn(ns, 'list'), mayIn(ns, 'seeBlocks')]);
+  const [lists, blocks] = await Promise.all([
+    mayList ? ids.map(id => ['SESSION.LIST', ns, id, 'COUNT', '1']) : [],
+    maySeeBlocks ? ids.map(id => ['SESSION.BLOCKED', ns, 'USER', id]) : [],
+  ].map(commands => ask(commands).catch(error => ids.map(() => error))));
+  return ids.map((_, i) => {
+    if (Array.isArray(blocks[i])) return 'Blocked';
+    if (lists[i]?.[1]?.length > 0) return 'Logged in';
+    if (lists[i] instanceof Error || blocks[i]) return 'Unknown';
+    return mayList ? 'Logged out' : '';
+  });
+}
+
+/**
  * The users of the table that have `text` in an email or name, after those of `ids`.
  * @param {string} ns @param {string} text @param {unknown} total @param {string[]} ids
  * @returns {Promise<Source>}
@@ -71,9 +95,21 @@ export async function tableUsers(ns, text, total, ids) {
   }
   const match = text ? await matchOptions(ns, text) : [];
   const known = await ask(ids.map(id => ['USER.GET', ns, id, ...ONLY_NAMES]));
+  /** @type {Map<string, string>} */
+  const status = new Map();
   return {
-    ns, title: 'Users', heads: ['Id', 'Email', 'Username', 'Name'], unit: 'user',
-    known: ids.map((id, i) => row(id, known[i])), total: Number(total), isSearch: text !== '',
+    title: 'Users', noun: text ? 'result' : 'user', unit: 'user', total: Number(total),
+    known: ids.map((id, i) => row(id, known[i])),
+    table(rows, redraw) {
+      const fresh = rows.map(([id]) => id).filter(id => !status.has(id));
+      for (const id of fresh) status.set(id, '');
+      if (fresh.length > 0) {
+        statuses(ns, fresh).then(all => all.forEach((each, i) => status.set(fresh[i], each)))
+          .then(redraw);
+      }
+      return usersTable(ns, ['Id', 'Email', 'Username', 'Name', 'Status'],
+        rows.map(each => [...each, badge(status.get(each[0]))]), ids);
+    },
     async step(...options) {
       /** @type {[string, any[][], number?] | undefined} */
       const page = await scan(['USER.SCAN', ns, ...options, ...ONLY_NAMES], match);
@@ -85,15 +121,21 @@ export async function tableUsers(ns, text, total, ids) {
   };
 }
 
+/** NaN if it is unknown. @param {string} ns @returns {Promise<number>} */
+export async function sessionCount(ns) {
+  const stats = await attempt('SESSION.STATS', ns);
+  return Array.isArray(stats) ? named(stats).live : NaN;
+}
+
 /**
  * The users who have a session, and `text` in their id. Each is shown with one device.
  * @param {string} ns @param {string} text @returns {Promise<Source>}
  */
 export async function loggedIn(ns, text) {
-  const stats = await attempt('SESSION.STATS', ns);
   return {
-    ns, title: 'Logged in', heads: ['User', 'One of the devices', 'Address'], unit: 'session',
-    known: [], total: Array.isArray(stats) ? named(stats).live : NaN, isSearch: text !== '',
+    title: 'Logged in', noun: text ? 'result' : 'user', unit: 'session', known: [],
+    total: await sessionCount(ns),
+    table: rows => usersTable(ns, ['User', 'One of the devices', 'Address'], rows),
     async step(...options) {
       /** @type {[string, any[][]] | undefined} */
       const page = await scan(['SESSION.SCAN', ns, ...options], ['ALL']);
@@ -104,94 +146,15 @@ export async function loggedIn(ns, text) {
   };
 }
 
-/** Leaves out columns that are empty. @param {Source} source @param {string[][]} rows */
-function rowsTable({ ns, heads }, rows) {
-  /** @param {string[]} cells */
-  const filled = cells => cells.filter((_, i) => rows.some(row => row[i]));
-  return table(filled(heads), rows.map(row => filled(row).map(cell => cell
-    ? make('a', { href: addressOf(ns, row[0], 'id') }, h('bdi', cell)) : '–')));
-}
-
-/** @param {Source} source @param {number} examined @param {boolean} isRunning */
-const progress = ({ total, unit }, examined, isRunning) => h('small',
-  isRunning ? 'Searching… ' : 'Stopped after ',
-  total > 0 ? `${number(Math.min(examined, total))} of ${count(total, unit)}`
-    : count(examined, unit),
-  total > 0 && make('progress', { value: examined, max: total, 'aria-label': 'Searched' }));
-
-/**
- * Scans only while the list is shown and its page is not full.
- * @param {Source} source
- * @param {(size?: number) => Promise<Node> | undefined} replacement is asked when the scan has
- *   ended with `size` users, or was denied. It may return what to show in place of the list
- */
-export function userList(source, replacement) {
-  const users = new Map(source.known.map(row => [row[0], row]));  // a scan may repeat a user
-  let first = history.state?.first ?? 0;  // the Back button returns to the same page
-  let [cursor, examined] = ['0', 0];
-  /** @type {'idle' | 'running' | 'stopping' | 'done'} */
-  let state = 'idle';
-  const needsMore = () => state !== 'done' && users.size <= first + PAGE_ROWS;
-  const [size, status, trouble, rows] = [h('div'), h('div'), h('div'), h('div')];
-  const stop = action('Stop', () => { state = 'stopping'; });
-  const resume = action('Continue', fill);
-  const previous = action('Previous', () => turn(-PAGE_ROWS));
-  const next = action('Next', () => turn(PAGE_ROWS));
-  const list = card(source.title, size,
-    h('div.buttons.pager', status, stop, resume, previous, next), trouble, rows);
-  const place = h('div.users', h('p.empty', 'Loading…'));
-
-  function draw() {
-    const isDone = state === 'done';
-    if (isDone && first >= users.size) first = 0;
-    const shown = [...users.values()].slice(first, first + PAGE_ROWS);
-    const isWhole = isDone && users.size <= PAGE_ROWS;
-    if (isWhole && !source.isSearch) {
-      shown.sort((a, b) => a[0].localeCompare(b[0], 'en', { numeric: true }));
-    }
-    update(size, h('div', source.total > 0 && h('span.badge', count(source.total, source.unit))));
-    update(status, h('div', needsMore() ? progress(source, examined, state !== 'idle')
-      : h('small', `${number(first + 1)} to ${number(first + shown.length)}`,
-        isDone && ` of ${count(users.size, source.isSearch ? 'result' : 'user')}`)));
-    update(rows, h('div', shown.length > 0 && rowsTable(source, shown)));
-    stop.toggleAttribute('hidden', state !== 'running');
-    resume.toggleAttribute('hidden', state !== 'idle' || !needsMore());
-    for (const button of [previous, next]) button.toggleAttribute('hidden', isWhole);
-    previous.toggleAttribute('disabled', first === 0);
-    next.toggleAttribute('disabled', users.size <= first + PAGE_ROWS);
-    if (!list.parentNode) place.replaceChildren(list);
-  }
-
-  async function fill() {
-    if (state !== 'idle') return draw();
-    state = 'running';
-    trouble.replaceChildren();
-    try {
-      for (let step = STEP_MIN; state === 'running' && needsMore(); step *= 3) {
-        const page = await source.step('CURSOR', cursor, 'COUNT', `${Math.min(step, STEP_MAX)}`);
-        if (!place.isConnected) return;
-        for (const row of page?.[1] ?? []) users.set(row[0], row);
-        [cursor, examined] = page ? [page[0], examined + page[2]] : ['0', 0];
-        if (cursor === '0') state = 'done';
-        const other = state === 'done' && replacement(page && users.size);
-        if (other) return place.replaceWith(later(other));
-        draw();
-      }
-    } catch (error) {
-      trouble.replaceChildren(failure(error, 'The list is incomplete. '));
-    }
-    if (state !== 'done') state = 'idle';
-    draw();
-  }
-
-  /** @param {number} by rows */
-  function turn(by) {
-    first += by;
-    history.replaceState({ first }, '');
-    fill();
-    draw();
-  }
-
-  fill();
-  return place;
-}
+/** The blocked users, with or without a record. @param {string} ns @returns {Source} */
+export const blockedUsers = ns => ({
+  title: 'Blocked users', noun: 'user', unit: 'block', known: [], total: NaN,
+  table: rows => usersTable(ns, ['User', 'Reason', 'Blocked by', 'Since', 'Until'],
+    rows.map(([user, { reason, by, since, until }]) =>
+      [user, reason, h('bdi', by), moment(since), until ? moment(until) : h('span', 'No end')])),
+  async step(...options) {
+    /** @type {[string, any[][]] | undefined} */
+    const page = await read('SESSION.BLOCKED', ns, ...options);
+    return page && [page[0], page[1].map(named).map(block => [block.user, block]), NaN];
+  },
+});

@@ -109,9 +109,21 @@ export const table = (heads, rows) => h('table',
 export const facts = pairs =>
   h('dl', ...pairs.map(([name, value]) => h('div', h('dt', name), h('dd', value))));
 
-/** @param {string} label @param {Record<string, string>} attributes */
-export const field = (label, attributes) => h('label', label,
-  make('input', { autocapitalize: 'none', spellcheck: 'false', ...attributes }));
+/** @param {Child} label @param {Record<string, string>} attributes @param {Child} [hint] */
+export const field = (label, attributes, hint) => h('label', label,
+  make('input', { autocapitalize: 'none', spellcheck: 'false', ...attributes }),
+  hint && h('small', hint));
+
+/** @param {string} value @param {string[]} names the namespaces to offer */
+export const namespaceField = (value, names) => h('div',
+  field('Namespace', { name: 'ns', value, list: 'names', required: '', maxlength: '255' }),
+  make('datalist', { id: 'names' }, ...names.map(name => make('option', { value: name }))));
+
+/** Shows the page at `address`, and anew if it is the current one. @param {string} address */
+export function go(address) {
+  if (address === location.hash) dispatchEvent(new Event('hashchange'));
+  else location.hash = address;
+}
 
 /**
  * @param {string} kind @param {(values: Record<string, string>) => unknown} submit
@@ -142,6 +154,10 @@ export const number = value => value.toLocaleString('en', { maximumFractionDigit
 /** @param {number} value @param {string} noun */
 export const count = (value, noun) => `${number(value)} ${noun}${number(value) === '1' ? '' : 's'}`;
 
+/** @param {string} label @param {number} share from 0 to 1 */
+export const percentBar = (label, share) => h('small', `${label} ${Math.floor(100 * share)}%`,
+  make('progress', { value: share, 'aria-label': label }));
+
 /** @param {number} bytes */
 export function size(bytes) {
   const power = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
@@ -154,6 +170,9 @@ export function duration(seconds, round = value => value) {
     .find(each => seconds >= each[1]) ?? ['second', 1];
   return count(round(seconds / length), unit);
 }
+
+/** The suffixes of times that the server knows, in seconds. @type {Record<string, number>} */
+export const TIME_UNITS = { w: 604800, d: 86400, h: 3600, min: 60, s: 1 };
 
 /** @param {number} ms a unix time */
 export function moment(ms) {

@@ -1,0 +1,55 @@
+// Finds out what the account may do and the server can do, with commands that change nothing.
+
+import { ask, attempt, isDenied, isUnsupported } from './store.js';
+
+// Commands that tell a right, and do nothing: no namespace has the empty name.
+export const TRIALS = {
+  revoke: [['SESSION.REVOKE', '', '', 'ALL']],
+  scan: [['USER.SCAN', '']],
+  edit: [['USER.SET', '', '']],
+  erase: [['USER.DELETE', '', '']],
+  Support: [['SESSION.LIST', '', ''], ['SESSION.ENDED', '', ''], ['USER.GET', '', ''],
+    ['USER.ID', '', '', ''], ['FRIEND.LIST', '', ''], ['SESSION.REVOKE', '', '', 'ALL'],
+    ['USER.SCAN', ''], ['SESSION.SCAN', ''], ['SESSION.BLOCKED', ''], ['SESSION.BLOCK', '', ''],
+    ['SESSION.UNBLOCK', '', '']],
+  Sessions: [['SESSION.SCAN', '']],
+  Applications: [['SESSION.STATS', '']],
+  Cluster: [['INFO', 'cluster'], ['CLUSTER', 'SHARDS']],
+};
+
+/** Whether the account is known to have none of these commands. @param {string[][]} commands */
+export async function lacks(commands) {
+  for (const command of commands) {
+    const [reply] = await ask([command]).catch(() => []);
+    if (isUnsupported(reply)) continue;
+    if (!isDenied(reply) || !reply.message.includes(' to run ')) return false;
+  }
+  return true;
+}
+
+// Likewise for one namespace, which becomes the first argument. No user or option has the empty
+// name. The server audits a scan at its first page, so a trial of one must not have the cursor 0.
+const NAMESPACE_TRIALS = {
+  list: ['SESSION.LIST', ''],
+  filter: ['SESSION.SCAN', 'COUNT', '1', 'BEFORE', '0'],
+  endMatches: ['SESSION.REVOKEMATCH', '', 'CURSOR', `${2 ** 52}`],
+  seeBlocks: ['SESSION.BLOCKED', 'USER', '-'],
+  block: ['SESSION.BLOCK', ''],
+  unblock: ['SESSION.UNBLOCK', ''],
+};
+
+/** @typedef {'allowed' | 'denied' | 'unsupported'} Verdict */
+/** A trial runs once, since ACL LOG records each denial. @type {Map<string, Promise<Verdict>>} */
+const verdicts = new Map();
+
+/** @param {string} ns @param {keyof typeof NAMESPACE_TRIALS} right */
+export function verdict(ns, right) {
+  const [key, [name, ...rest]] = [`${right} ${ns}`, NAMESPACE_TRIALS[right]];
+  const result = verdicts.get(key) ?? attempt(name, ns, ...rest)
+    .then(reply => isDenied(reply) ? 'denied' : isUnsupported(reply) ? 'unsupported' : 'allowed');
+  verdicts.set(key, result);
+  return result;
+}
+
+/** @param {string} ns @param {keyof typeof NAMESPACE_TRIALS} right */
+export const mayIn = async (ns, right) => await verdict(ns, right) === 'allowed';
