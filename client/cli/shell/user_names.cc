@@ -39,7 +39,7 @@ bool UserNames::HasSessions(const std::string& id) {
 
 Result<void> UserNames::CheckIsLoggedOut(const NamedUser& user) {
   if (user.is_found() || !LooksLikeEmail(user.name)) return {};
-  const auto doubt = Fail(Code::kNotFound, "nobody was logged out: give the user's id");
+  auto doubt = Fail(Code::kNotFound, "nobody was logged out: give the user's id");
   // The email is an id if others are logged in under theirs, and harmless if nobody is logged in.
   std::string cursor = "0";
   do {
