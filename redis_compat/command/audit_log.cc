@@ -3,6 +3,7 @@
 #include <absl/strings/ascii.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -85,18 +86,20 @@ void AuditLog::BeginRun(const ClientState& client) {
   expected_.event = {};
   if (!is_open()) return;
   is_running_ = true;
-  actor_.account = client.auth.user;
-  actor_.client = client.origin.address;
+  if (actor_.account != client.auth.user) actor_.account = client.auth.user;
+  if (actor_.client != client.origin.address) actor_.client = client.origin.address;
   shard_.keys().sessions().writer().ActFor(&actor_);
 }
 
 void AuditLog::EndRun(const ClientState& client, std::string_view reply) {
-  Line line = std::exchange(expected_, {});
+  const std::string_view event = std::exchange(expected_.event, {});
   is_running_ = false;
   shard_.keys().sessions().writer().ActFor(nullptr);
   if (client.wait.suspended()) return;
   if (!commands_.empty()) EndCommand(client.id, reply);
-  if (line.event.empty()) return;
+  if (event.empty() || (event == kRefusedLogin && !reply.starts_with('-'))) return;
+  Line line = expected_;
+  line.event = event;
   const std::string error = ErrorCodeOf(reply);
   line.account = actor_.account;
   line.client = actor_.client;
@@ -173,11 +176,12 @@ void AuditLog::RecordLogin(const LoginEvent& event) {
   if (event.kind == kEndAll || shard_.loading() ||
       (event.kind == kReuse ? event.actor == nullptr : shard_.following()))
     return;
-  const std::string handle = HandleText(event.handle);
+  std::array<char, kHandleChars> handle;
+  PutHandleText(handle.data(), event.handle);
   Line line{kEvents[static_cast<size_t>(event.kind)],
             event.ns,
             event.user,
-            handle,
+            {handle.data(), handle.size()},
             event.address,
             event.reason,
             event.by};

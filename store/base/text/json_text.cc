@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <tuple>
 
 #include "store/base/format.h"
+#include "store/base/put.h"
 #include "store/base/text/utf8.h"
 
 namespace cloakroom {
@@ -33,11 +35,14 @@ void AppendJsonEscaped(std::string& out, std::string_view text, bool is_utf8) {
 }  // namespace
 
 void AppendJsonMember(std::string& out, std::string_view name, std::string_view text) {
-  out.append("\"").append(name).append("\":\"");
-  if (std::ranges::all_of(text, IsPlainAscii)) {
-    out.append(text).append("\",");
+  if (std::ranges::all_of(text, [](char c) { return IsPlainAscii(c); })) [[likely]] {
+    const size_t at = out.size();
+    out.resize(at + name.size() + text.size() + 6);
+    char* const after_name = PutBytes(PutBytes(out.data() + at, "\""), name);
+    std::ignore = PutBytes(PutBytes(PutBytes(after_name, "\":\""), text), "\",");
     return;
   }
+  out.append("\"").append(name).append("\":\"");
   const bool is_utf8 = IsUtf8(text);
   AppendJsonEscaped(out, text, is_utf8);
   out += "\",";
