@@ -88,6 +88,12 @@ need_node() {
   command -v npm >/dev/null || need npm
 }
 
+# A JDK of version 17 or later and Maven, from wherever they have come.
+need_java() {
+  command -v javac >/dev/null || need default-jdk-headless
+  command -v mvn >/dev/null || need maven
+}
+
 # Installs in a folder what its package-lock.json lists, unless that has been done.
 need_modules() {
   need_node
