@@ -1,5 +1,5 @@
-// Whatever a browser sends, the console's readers do not crash, and yield no command that sets a
-// policy or takes two lines of the audit log.
+// Whatever a browser sends, the console's readers do not crash, and yield no write that goes to
+// every node or takes two lines of the audit log.
 
 #include <cstdint>
 
@@ -18,7 +18,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static_cast<void>(console::IsCrossSite(request));
   static_cast<void>(console::AccountOf(request));
   for (const console::ArgList& args : console::CommandsOf(request).value_or(console::Commands())) {
-    CHECK(!args.empty() && (args[0] != "SESSION.POLICY" || args.size() == 2));
+    CHECK(!args.empty() && (!console::IsWrite(args) || request.path == "/api/any"));
     CHECK(console::AuditLine(args.back(), "", args, nullptr).find('\n') == std::string::npos);
   }
   return 0;

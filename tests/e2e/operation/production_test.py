@@ -1,5 +1,6 @@
-"""Runs the commands of docs/production.md and docs/recipes.md in network namespaces of their own.
-Each machine is a directory, and shell functions stand in for apt, scp, chown and systemd."""
+"""Runs the commands of docs/production.md, recipes.md and incidents.md in network namespaces of
+their own. Each machine is a directory, and shell functions stand in for apt, scp, chown and
+systemd."""
 
 import concurrent.futures
 import os
@@ -22,6 +23,7 @@ def blocks_of(page: str) -> dict[str, list[str]]:
 PAGE = (servers.ROOT / "docs" / "production.md").read_text("utf-8")
 STEPS = blocks_of(PAGE)
 RECIPES = blocks_of((servers.ROOT / "docs" / "recipes.md").read_text("utf-8"))
+INCIDENTS = blocks_of((servers.ROOT / "docs" / "incidents.md").read_text("utf-8"))
 ON_A_NODE = STEPS["Cluster"][1].partition("\n")[2]
 MACHINES = r"""
 ip link set lo up
@@ -36,6 +38,7 @@ apt() { :; }
 chown() { :; }
 scp() {
   local to=${!#}
+  [[ $1 != *:* ]] || { cp $TOP/${1/:$ROOT/} "$to"; return; }
   cp "${@:1:$#-1}" "$TOP/${to%%:*}/etc/cloakroom"
   sed -i "s,$ROOT,$TOP/${to%%:*}," "$TOP/${to%%:*}"/etc/cloakroom/*.conf
 }
@@ -163,6 +166,47 @@ class Recipes(unittest.TestCase):
             [ "$secret" = "$(cat node/cluster-secret)" ]
             cloakroom-cli $CONNECT PING
             REDISCLI_AUTH=$(cat admin.password) cloakroom-cli $CONNECT PING""")
+
+    def test_each_incident_recipe_has_its_effect(self) -> None:
+        def recipe(name: str) -> str:
+            return "".join(INCIDENTS[name])
+
+        block, *investigate, unblock = INCIDENTS["A stolen account"]
+        self.run_after_production(recipe("# Incidents") + f"""
+            log_in() {{ cloakroom-cli $CONNECT SESSION.CREATE shop $1 META 1 ip $2 | sed -n 2p; }}
+            user_of() {{ cloakroom-cli $CONNECT SESSION.GET $1 BRIEF | head -n 1; }}
+            await_line() {{
+              until grep -qh "$1" $TOP/*/var/log/cloakroom/audit.log; do sleep 0.1; done
+            }}
+            cloakroom-cli $CONNECT USER.CREATE shop 7 FIELDS 1 email ana@example.org
+            thief=$(log_in 7 198.51.100.9) bot=$(log_in 8 203.0.113.5) other=$(log_in 9 192.0.2.1)
+            {block}
+            [ -z "$(user_of $thief)" ]
+            cloakroom-cli $CONNECT SESSION.CREATE shop 7 2>&1 | grep BLOCKED
+            await_line login_refused
+            {{ {"".join(investigate)} }} > seen
+            [ $(grep 198.51.100.9 seen | grep -c blocked) = 2 ]
+            {unblock}
+            owner=$(log_in 7 192.0.2.7)
+
+            {recipe("An abusive address")}
+            [ "$(user_of $bot),$(user_of $other),$(user_of $owner)" = ,9,7 ]
+
+            {recipe("A leaked database")}
+            [ -z "$(user_of $other)$(user_of $owner)" ]
+
+            cloakroom-cli $CONNECT ACL SETUSER helpdesk on '>intruder' +@all
+            cloakroom-cli $CONNECT ACL SETUSER shop '>intruder'
+            forged=$(log_in 7 198.51.100.9)
+            await_line 'SETUSER helpdesk'
+            {"".join(RECIPES["Change the administrator's password"])}
+            {{ {recipe("A leaked administrator's password")} }} > seen
+            grep 'ACL SETUSER helpdesk' seen
+            [ -z "$(user_of $forged)" ]
+            for account in helpdesk shop; do
+              REDISCLI_AUTH=intruder cloakroom-cli $CONNECT --user $account PING && exit 1
+            done
+            REDISCLI_AUTH=$(cat shop.password) cloakroom-cli $CONNECT --user shop PING""")
 
 
 if __name__ == "__main__":
