@@ -170,11 +170,12 @@ void AuditLog::Record(const RunningCommand& command, std::string_view error) {
 
 void AuditLog::RecordLogin(const LoginEvent& event) {
   using enum LoginEvent::Kind;
-  constexpr std::string_view kEvents[] = {"login", "reauth", "end", "", "reuse"};
-  // The command's own line stands for kEndAll. A replica decides only about reuse, and a reuse
-  // without an actor comes from the trial run of a transaction.
+  constexpr std::string_view kEvents[] = {"login", "reauth", "end",         "",
+                                          "reuse", "bind",   "new_address", "wrong_device"};
+  // The command's own line stands for kEndAll. A replica decides only about local events, and
+  // one without an actor comes from the trial run of a transaction.
   if (event.kind == kEndAll || shard_.loading() ||
-      (event.kind == kReuse ? event.actor == nullptr : shard_.following()))
+      (event.is_local() ? event.actor == nullptr : shard_.following()))
     return;
   std::array<char, kHandleChars> handle;
   PutHandleText(handle.data(), event.handle);

@@ -143,7 +143,7 @@ void KeyEvents::SessionChanged(std::string_view ns, const SessionHandle& handle,
 void KeyEvents::LoginChanged(const LoginEvent& event) {
   constexpr std::string_view kKinds[] = {"login", "reauth", "end", "check"};
   if (audit_.is_open()) audit_.RecordLogin(event);
-  if (!publishes_logins_ || event.kind == LoginEvent::Kind::kReuse || IsMuted()) return;
+  if (!publishes_logins_ || event.is_local() || IsMuted()) return;
   DCHECK(event.user.empty() == (event.kind == LoginEvent::Kind::kEndAll));
   std::string json = "{";
   AppendJsonMember(json, "event", kKinds[static_cast<size_t>(event.kind)]);

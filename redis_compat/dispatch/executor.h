@@ -13,6 +13,7 @@
 #include "redis_compat/dispatch/buffer_budget.h"
 #include "redis_compat/dispatch/command_gate.h"
 #include "redis_compat/dispatch/command_meter.h"
+#include "redis_compat/dispatch/proof_limiter.h"
 #include "redis_compat/dispatch/transactions.h"
 
 namespace cloakroom {
@@ -100,6 +101,7 @@ class Executor {
   [[nodiscard]] Transactions& transactions() { return transactions_; }
   [[nodiscard]] WatchTable& watches() { return transactions_.watches(); }
   [[nodiscard]] LookupCounters& lookups() { return lookups_; }
+  [[nodiscard]] ProofLimiter& proofs() { return proofs_; }
   [[nodiscard]] CommandMeter& meter() { return meter_; }
   [[nodiscard]] ShardForecast& forecast() { return meter_.forecast(); }
 
@@ -137,6 +139,7 @@ class Executor {
   AckDemand acks_;
   std::string login_key_;
   std::unique_ptr<ScriptRunner> scripts_;
+  ProofLimiter proofs_;
 };
 
 }  // namespace cloakroom

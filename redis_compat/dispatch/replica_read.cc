@@ -5,6 +5,8 @@
 #include "store/base/hash.h"
 #include "store/base/inject_bug.h"
 #include "store/keyspace/restore_mark.h"
+#include "store/operations/sessions/device_binding.h"
+#include "store/operations/sessions/recent_addresses.h"
 #include "store/operations/sessions/session_rules.h"
 #include "store/shard/shard.h"
 
@@ -27,6 +29,13 @@ ReplicaRead ProbeReplicaRead(const CommandSpec& spec, Args args, const Shard& sh
   if (found.cut || (SlideIsDue(found.view, deadline, policy, shard.now()) &&
                     !InjectBug(Bug::kReplicaSkipsSlide)))
     return ReplicaRead::kSlide;
+  // Mistaking a field's name for one of these options only forwards the read.
+  for (size_t i = 2; i + 1 < args.size(); ++i) {
+    if (args.Is(i, "DEVICE") && !AdmitsDevice(sessions, found.view, args[i + 1], shard.now()))
+      return ReplicaRead::kToken;
+    if (args.Is(i, "FROM") && IsAddressDue(sessions, found.view, args[i + 1], shard.now()))
+      return ReplicaRead::kSlide;
+  }
   return deadline - shard.now() < kClockLagMaxMs ? ReplicaRead::kDeadline : ReplicaRead::kLocal;
 }
 

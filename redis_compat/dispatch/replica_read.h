@@ -16,8 +16,8 @@ class Shard;
 enum class ReplicaRead : uint8_t {
   kLocal,
   kNoLease,
-  kSlide,     // the primary must extend the session, or clamp its timeouts
-  kToken,     // the token is not the current one of a live session
+  kSlide,     // the primary must extend the session, clamp its timeouts, or record an address
+  kToken,     // the token or device cookie is not the current one of a live session
   kDeadline,  // the session may have expired by the primary's clock
   kOtherShard,
   kCommand,   // the command is not SESSION.GET

@@ -119,6 +119,8 @@ void AddKeyMetrics(const MetricsSource& source, MetricsText& text) {
   text.Begin(kCounter, "key_lookups_total", "Lookups of keys by commands that read.");
   text.Add(lookups.hits, {{"result", "hit"}});
   text.Add(lookups.misses, {{"result", "miss"}});
+  text.Counter("wrong_device_requests_total",
+               "Reads of a bound session without a valid device cookie.", lookups.wrong_devices);
   for (const RowCount& each : CountRows(keys)) text.Gauge(each.name, each.meaning, each.count);
 }
 

@@ -1,7 +1,11 @@
 #pragma once
 
+#include <absl/strings/escaping.h>
+
 #include <cstddef>
 #include <cstdint>
+#include <string>
+#include <string_view>
 
 #include "store/base/check.h"
 
@@ -21,6 +25,16 @@ inline void PutBase64Url(char* out, const unsigned char* bytes, size_t size) {
     out[2] = kBase64Url[group >> 6 & 63];
     out[3] = kBase64Url[group & 63];
   }
+}
+
+[[nodiscard]] inline std::string ToBase64Url(std::string_view bytes) {
+  return absl::WebSafeBase64Escape({bytes.data(), bytes.size()});
+}
+
+/// Returns "" if `text` is malformed.
+[[nodiscard]] inline std::string FromBase64Url(std::string_view text) {
+  std::string bytes;
+  return absl::WebSafeBase64Unescape({text.data(), text.size()}, &bytes) ? bytes : "";
 }
 
 }  // namespace cloakroom

@@ -79,6 +79,10 @@ struct SessionSlideOp {
   TimeMs idle_ms = 0;
 };
 
+/// The name of the meta item that holds a session's SessionDevice. Clients can neither see nor set
+/// it. It is the first item, and changing it is not a change of the session's version.
+inline constexpr std::string_view kDeviceMeta("\0cloakroom:device", 17);
+
 /// Changes fields and meta of a live session.
 ///   version | deleted: count, names sized | meta, fields: as in SessionPutOp
 struct SessionMergeOp {
@@ -87,6 +91,8 @@ struct SessionMergeOp {
   StringSpan deleted;
   StringSpan meta;
   StringSpan fields;
+
+  [[nodiscard]] bool sets_device() const { return !meta.empty() && meta[0] == kDeviceMeta; }
 };
 
 /// Ends a live session. A tombstone rejects its key until `tombstone_until`.

@@ -32,7 +32,7 @@ void ForEachColumn(const SessionView& session, const Namespace& ns, TimeMs wall_
   number("@abs", ToWall(session.abs(), wall_offset_ms));
   number("@idle", session.idle_ms);
   number("@slot", SessionKey::FromBytes(session.key).slot());
-  ForEachMeta(session, *ns.names, [&](const SessionItem& item) {
+  ForEachClientMeta(session, *ns.names, [&](const SessionItem& item) {
     visit(fmt::format("@meta:{}", item.name), item.value);
   });
   ForEachField(session, *ns.names, [&](const SessionItem& item) {

@@ -66,7 +66,10 @@ std::optional<std::string> RecordOf(const Namespace& ns, const Retention& retent
   std::string meta;
   ForEachMeta(session, *ns.names, [&meta](const SessionItem& item) {
     AppendSized(meta, item.name);
-    AppendSized(meta, item.value);
+    if (item.name != kDeviceMeta) return AppendSized(meta, item.value);
+    SessionDevice device = SessionDevice::Read(item.value);
+    device.binding.reset();
+    AppendSized(meta, device.Encode());
   });
   record.tokens = tokens;
   record.meta = meta;

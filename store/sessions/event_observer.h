@@ -31,18 +31,31 @@ struct Actor {
 };
 
 /// A login, password check or end of a user's session, the end of all sessions of a namespace, or
-/// the reuse of a rotated token.
+/// an event that only the audit log has: the reuse of a rotated token, or the use of a device.
 struct LoginEvent {
-  enum class Kind : uint8_t { kLogin, kReauth, kEnd, kEndAll, kReuse };
+  enum class Kind : uint8_t {
+    kLogin,
+    kReauth,
+    kEnd,
+    kEndAll,
+    kReuse,
+    kBind,
+    kNewAddress,
+    kWrongDevice
+  };
   Kind kind = Kind::kLogin;
   std::string_view ns{};
   std::string_view user{};  // empty for kEndAll
   SessionHandle handle{};
-  std::string_view reason{};   // for kEnd and kEndAll
+  std::string_view reason{};   // for kEnd, kEndAll and kWrongDevice
   std::string_view by{};       // the revoking account
   TimeMs at = 0;               // store time; 0: now
-  std::string_view address{};  // the session's kAddressMeta
+  std::string_view address{};  // the session's kAddressMeta, unless has_own_address()
   const Actor* actor = nullptr;
+
+  /// Whether a command reports it, on the node that runs the command. Ops report the others.
+  [[nodiscard]] bool is_local() const { return kind >= Kind::kReuse; }
+  [[nodiscard]] bool has_own_address() const { return kind >= Kind::kNewAddress; }
 };
 
 /// Observes the events that cannot be derived from a command alone: key expiry, key eviction

@@ -18,6 +18,7 @@
 #include "store/sessions/session_table.h"
 #include "store/sessions/session_writer.h"
 #include "store/sessions/user_sessions.h"
+#include "store/sessions/value/session_device.h"
 #include "store/table/memory_budget.h"
 #include "store/table/table.h"
 
@@ -96,6 +97,10 @@ class SessionSpace final : public SessionTable {
   /// The first `limit` namespaces by name, including those without sessions.
   [[nodiscard]] std::vector<CountedNamespace> CountByName(TimeMs now, size_t limit) const;
   [[nodiscard]] size_t NamespaceCount() const { return namespaces().size(); }
+  /// The views are valid until another session's items are visited.
+  [[nodiscard]] SessionDevice DeviceOf(const SessionView& session) const {
+    return SessionDevice::Read(DeviceBytes(session, *NamespaceOf(session).names));
+  }
   /// Counts and reports the reuse of a rotated token. Counters are local, so readers may do so.
   void CountReuse(const SessionView& session) const {
     ++NamespaceOf(session).counters.reuse;

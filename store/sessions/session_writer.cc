@@ -168,7 +168,7 @@ void SessionWriter::ReportLogin(const SessionView& session, LoginEvent event) co
   event.ns = ns.name;
   event.user = session.user;
   event.handle = session.handle();
-  event.address = address;
+  if (!event.has_own_address()) event.address = address;
   event.actor = actor_;
   ReportLogin(event);
 }
@@ -333,7 +333,7 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
   Entry* const entry = sessions_.At(op.key);
   const SessionView session = sessions_.View(*entry);
   Namespace& ns = sessions_.namespaces().At(session.ns);
-  Report(session, SessionChange::kSet);
+  if (!op.sets_device()) Report(session, SessionChange::kSet);
   const bool was_compressed = entry->compressed();
   constexpr size_t kReplacedStringsMax = 64;  // ReplaceFields compares each name with each field
   if (op.deleted.empty() && op.meta.empty() && op.fields.size() <= kReplacedStringsMax &&
@@ -348,9 +348,9 @@ void SessionWriter::Merge(const SessionMergeOp& op) {
   draft_.SetItems(op);
   const uint8_t dictionary = was_compressed ? entry->trailer().dictionary : 0;
   Entry* const stored = Store(op.key, entry);
-  // A full server takes deletions, so they must not need memory.
-  if (was_compressed && op.meta.empty() && op.fields.empty() && !stored->compressed() &&
-      stored->value_size() <= CompressedTrailer::kPlainBytesMax)
+  // A full server takes deletions and uses of a device, so they must not expand the session.
+  if (was_compressed && (op.meta.empty() || op.sets_device()) && op.fields.empty() &&
+      !stored->compressed() && stored->value_size() <= CompressedTrailer::kPlainBytesMax)
     sessions_.table().Compress(op.key.ref(), stored, HeadBytes(sessions_.View(*stored), *stored),
                                dictionary);
 }
@@ -452,6 +452,7 @@ void SessionWriter::Logout(TimeMs time, const SessionLogoutOp& op) {
     users_.Remove(op.key, old, sessions_.Counted(*entry, old));
 
   draft_.Load(old, *ns.names);
+  draft_.RemoveDevice();
   draft_.own_handle = op.handle;
   SessionView& head = draft_.head;
   head.flags &= SessionView::kByPut;

@@ -36,15 +36,20 @@ uint64_t RandomSecret(Random& random) {
   return secret;
 }
 
-/// Whether `ops`, which are not applied yet, do more to any session than extend it. A replica that
-/// lacks an extension finds it due, and forwards the read.
+/// Whether `ops`, which are not applied yet, do more to any session than extend it or record its
+/// device. A replica that lacks such an op finds it due or the cookie unknown, and forwards the
+/// read.
 bool ChangesSessions(const SessionSpace& sessions, std::string_view ops, TimeMs now) {
   OpReader reader(ops);
+  std::vector<std::string_view> strings;
   for (Op op; reader.Next(op);) {
     SessionSlideOp slide;
+    SessionMergeOp merge;
     const bool extends = op.kind == kOpSessionSlide && Decode(op, slide) &&
                          sessions.Find(slide.key, now).view.idle_ms == slide.idle_ms;
-    if ((op.ForSessions() && !extends) || op.kind == OpKind::kFlushAll) return true;
+    const bool sets_device =
+        op.kind == kOpSessionMerge && Decode(op, merge, strings) && merge.sets_device();
+    if ((op.ForSessions() && !extends && !sets_device) || op.kind == OpKind::kFlushAll) return true;
   }
   return false;
 }

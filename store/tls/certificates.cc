@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "store/base/check.h"
-#include "store/tls/openssl_ptr.h"
+#include "store/tls/ssl_ptr.h"
 
 namespace cloakroom {
 namespace {

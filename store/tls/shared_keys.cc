@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "store/base/check.h"
-#include "store/tls/openssl_ptr.h"
+#include "store/tls/ssl_ptr.h"
 
 namespace cloakroom {
 namespace {

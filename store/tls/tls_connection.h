@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "store/base/result.h"
-#include "store/tls/openssl_ptr.h"
+#include "store/tls/ssl_ptr.h"
 #include "store/tls/tls_context.h"
 #include "store/tls/tls_wire.h"
 

@@ -82,6 +82,8 @@ MAY_INCLUDE = {
                               "store/cluster/logins/user_checks.h", "store/env/process.h",
                               "store/cluster/rows", "store/shard/shard.h", "store/env/clock.h",
                               "store/restore/restore_target.h",
+                              "store/operations/sessions/device_binding.h",
+                              "store/operations/sessions/recent_addresses.h",
                               "store/operations/sessions/session_rules.h", "redis_compat/routing"],
     "redis_compat/acl": ["redis_compat/command", "redis_compat/resp"],
     "redis_compat/modules": ["redis_compat/command"],
@@ -203,7 +205,7 @@ LIBRARY_HOME = {
     r"boost/(?:asio|beast)/.*": ["redis_compat/http"],
     r"CLI/.*": ["client/cli"],
     r"nlohmann/.*": ["client/cli", "client/cli/shell", "client/cli/backup", "client/cli/incident",
-                     "client/cli/table", "redis_compat/modules/cluster"],
+                     "client/cli/table", "redis_compat/modules/cluster", "store/operations"],
     r"thread|mutex|shared_mutex|condition_variable|future|semaphore|barrier|latch|stop_token"
     r"|pthread\.h|threads\.h": ["store/uv"],
 }

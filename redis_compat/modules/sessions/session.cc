@@ -148,7 +148,8 @@ constexpr CommandSpec kSession[] = {
     TokenRow("session.get", -2, kReadonly | kFast, kFirstKey,
              "Reads a session, and resets its idle timeout",
              "token [FIELDS n field [field ...] | NODATA] [NOTOUCH] [IFNEWER version] "
-             "[MAXAUTHAGE seconds | BRIEF | JOINED] [MARK] [NOREUSE] [FOLLOW] [NS ns]",
+             "[MAXAUTHAGE seconds | BRIEF | JOINED] [MARK] [NOREUSE] [FOLLOW] "
+             "[DEVICE cookie] [REPORTONLY] [FROM address] [NS ns]",
              SessionGet),
     TokenRow("session.set", -2, kShrink | kMayGrow, kFirstKey,
              "Changes a session's fields, metadata or timeouts; LOGOUT logs its user out",
@@ -174,6 +175,15 @@ constexpr CommandSpec kSession[] = {
         Limited<SessionRotate>, kRotateRouting)
         .With(SessionRotateFootprint),
     DestroyRow(),
+    // A full server must neither leave a login unbound nor lock out the owner of a bound session.
+    Newer(TokenRow("session.bind", -2, kShrink, kFirstKey,
+                   "Offers the browser of a new login to bind the session to its device",
+                   "token [NS ns]", SessionBind),
+          "0.4.0"),
+    Newer(SessionRow("session.prove", -3, kWrite | kUserSessions | kNoScript | kNoMulti, kSecond,
+                     "Verifies a device's proof, and returns a new device cookie or a challenge",
+                     "ns id [PROOF proof] [FOR seconds]", Limited<SessionProve>, kProveRouting),
+          "0.4.0"),
     Newer(TokenRow("session.load", -3, kReadonly | kFast, kSecond,
                    "Reads the session of a framework's id, without extending it", "ns id [JOINED]",
                    SessionLoad)

@@ -113,6 +113,10 @@ constexpr std::array kRows = {
     NumberRow("BEFORE", kOptBefore, 0, kDeadlineMax, " unix milliseconds", 1, &O::auth_at),
     TextRow("AGENT", kOptAgent, &O::text),
     OptionRow{"WITHCUT", kOptWithCut, Form::kFlag},
+    TextRow("DEVICE", kOptDevice, &O::text),
+    OptionRow{"REPORTONLY", kOptReportOnly, Form::kFlag},
+    TextRow("FROM", kOptFrom, &O::ip),
+    TextRow("PROOF", kOptProof, &O::text),
 };
 
 /// The rows by the number of their option's bit.
@@ -267,6 +271,10 @@ Result<void> ReadOptions(Args args, size_t from, uint64_t taken, SessionOptions&
     if (out.has(each.a) && out.has(each.b)) return Fail(Code::kInvalid, each.message);
   if (out.has(kOptSince) != out.has(kOptUnchanged))
     return Fail(Code::kInvalid, "SINCE and UNCHANGED must be used together");
+  if (out.has(kOptReportOnly) && !out.has(kOptDevice))
+    return Fail(Code::kInvalid, "REPORTONLY needs DEVICE");
+  for (size_t i = 0; i < out.meta.size(); i += 2)
+    if (out.meta[i] == kDeviceMeta) return Fail(Code::kInvalid, "this META name is reserved");
   if (out.has(kOptUser)) TRY_VOID(CheckUser(out.user));
   if (out.has(kOptNs)) TRY_VOID(CheckNamespace(out.ns));
   return {};
@@ -281,14 +289,16 @@ struct ShownArgs {
 };
 constexpr char kOpen = 'o';
 constexpr uint64_t kData = kOptMeta | kOptFields;
-constexpr uint64_t kOptTokens = kOptCurrent | kOptExcept | kOptTo;
+constexpr uint64_t kOptTokens = kOptCurrent | kOptExcept | kOptTo | kOptDevice | kOptProof;
 constexpr ShownArgs kShown[] = {
     {"CREATE", "oo", kData},
     {"ANON", "o", kData},
     {"PUT", "o-o", kData},
     {"LOAD", "o-"},
     {"SAVE", "o-", kData | kOptDel | kOptOrder | kOptUser | kOptIfHandle},
-    {"GET", "-", kOptNames | kOptNs},
+    {"GET", "-", kOptNames | kOptNs | kOptFrom},
+    {"BIND", "-", kOptNs},
+    {"PROVE", "o-"},
     {"SET", "-", kData | kOptDel | kOptUnchanged | kOptNs},
     {"INCR", "---", kOptNs},
     {"TOUCH", "-", kOptNs},

@@ -74,6 +74,10 @@ enum SessionOption : uint64_t {
   kOptBefore = 1ULL << 53,        // BEFORE unix milliseconds
   kOptAgent = 1ULL << 54,         // AGENT pattern
   kOptWithCut = 1ULL << 55,       // WITHCUT
+  kOptDevice = 1ULL << 56,        // DEVICE cookie
+  kOptReportOnly = 1ULL << 57,    // REPORTONLY
+  kOptFrom = 1ULL << 58,          // FROM address
+  kOptProof = 1ULL << 59,         // PROOF proof
 };
 
 /// The parsed options of a command. `given` has a bit set for each option that was present.
@@ -97,8 +101,8 @@ struct SessionOptions {
   int64_t if_newer = 0;
   int64_t above = 0;
   std::string_view handle;  // IFHANDLE, EXCEPTHANDLE
-  std::string_view text;    // STATE, REASON, AGENT
-  std::string_view ip;
+  std::string_view text;    // STATE, REASON, AGENT, DEVICE, PROOF
+  std::string_view ip;      // IP, FROM
   std::string_view user;
   std::string_view cursor = "0";
   size_t count = kCountDefault;

@@ -14,7 +14,14 @@ namespace cloakroom {
 namespace {
 
 void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& reply) {
-  reply.Map(9);
+  std::vector<std::string_view> args;
+  for (ByteReader meta(record.meta); meta.left() > 0;) args.push_back(meta.Sized());
+  std::string_view device;
+  if (args.size() >= 2 && args[0] == kDeviceMeta) {
+    device = args[1];
+    args.erase(args.begin(), args.begin() + 2);
+  }
+  reply.Map(9 + DeviceEntries(device));
   reply.Pair("ns", record.ns);
   reply.Pair("user", record.user);
   WriteHandle(record.handle, reply);
@@ -24,10 +31,9 @@ void WriteEnded(const CommandContext& ctx, const EndedSession& record, Reply& re
   reply.NamedInteger("seen", ctx.ToWall(record.seen));
   reply.NamedInteger("ended", ctx.ToWall(record.ended));
   reply.Bulk("meta");
-  std::vector<std::string_view> args;
-  for (ByteReader meta(record.meta); meta.left() > 0;) args.push_back(meta.Sized());
   reply.Map(args.size() / 2);
   for (const std::string_view arg : args) reply.Bulk(arg);
+  WriteDevice(ctx, device, record.created, reply);
 }
 
 }  // namespace

@@ -7,15 +7,18 @@
 
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/reply.h"
+#include "store/base/text/ip_range.h"
 #include "store/operations/sessions/token.h"
+#include "store/sessions/value/session_device.h"
 #include "store/sessions/value/session_value.h"
 
 namespace cloakroom {
 
 /// Writes a session's metadata as a map.
 inline void WriteMeta(const SessionView& session, const FieldNames& names, Reply& reply) {
-  reply.Map(session.meta_count);
-  ForEachMeta(session, names, [&](const SessionItem& item) { reply.Pair(item.name, item.value); });
+  reply.Map(CountClientMeta(session, names));
+  ForEachClientMeta(session, names,
+                    [&](const SessionItem& item) { reply.Pair(item.name, item.value); });
 }
 
 /// Counts a session's fields, excluding deleted ones.
@@ -46,7 +49,7 @@ inline void WriteJoined(std::initializer_list<std::string_view> head, const Sess
       visit(item.name);
       visit(item.value);
     };
-    if (meta) ForEachMeta(session, names, pair);
+    if (meta) ForEachClientMeta(session, names, pair);
     if (fields) ForEachField(session, names, pair);
   };
   std::string joined;
@@ -73,11 +76,29 @@ inline void WriteHandle(const SessionHandle& handle, Reply& reply) {
   reply.Pair("handle", {text, kHandleChars});
 }
 
+/// How many map entries WriteDevice writes.
+[[nodiscard]] inline size_t DeviceEntries(std::string_view bytes) { return bytes.empty() ? 0 : 2; }
+
+/// Writes the map entries "bound" and "addresses", if `bytes` are those of a SessionDevice.
+inline void WriteDevice(const CommandContext& ctx, std::string_view bytes, TimeMs created,
+                        Reply& reply) {
+  if (bytes.empty()) return;
+  const SessionDevice device = SessionDevice::Read(bytes);
+  reply.NamedInteger("bound", device.is_bound ? 1 : 0);
+  reply.Bulk("addresses");
+  reply.Map(device.addresses.size());
+  for (const SessionDevice::Address& address : device.addresses) {
+    reply.Bulk(UnpackAddress(address.packed));
+    reply.Integer(ctx.ToWall(created + address.used));
+  }
+}
+
 /// Writes a session of a list. The token is never shown.
 inline void WriteListed(const CommandContext& ctx, const SessionView& session,
                         const SessionHandle& handle, TimeMs deadline, const FieldNames& names,
                         bool with_user, bool current, Reply& reply) {
-  reply.Map(with_user ? 9 : 8);
+  const std::string_view device = DeviceBytes(session, names);
+  reply.Map((with_user ? 9 : 8) + DeviceEntries(device));
   if (with_user) reply.Pair("user", session.user);
   WriteHandle(handle, reply);
   reply.NamedInteger("created", ctx.ToWall(session.created));
@@ -88,6 +109,7 @@ inline void WriteListed(const CommandContext& ctx, const SessionView& session,
   reply.Bulk("meta");
   WriteMeta(session, names, reply);
   reply.NamedInteger("current", current ? 1 : 0);
+  WriteDevice(ctx, device, session.created, reply);
 }
 
 }  // namespace cloakroom

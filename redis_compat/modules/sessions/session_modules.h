@@ -30,6 +30,14 @@ Result<void> SessionIncr(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionTouch(CommandContext& ctx, Args args, Reply& reply);
 Result<void> SessionDestroy(CommandContext& ctx, Args args, Reply& reply);
 
+// session_device.cc: device bindings and recent addresses
+Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply);
+Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply);
+/// Applies the options DEVICE and FROM to a read of `opened`.
+///   errors  kVerbatim  WRONGDEVICE
+Result<void> InspectDevice(CommandContext& ctx, const SessionOptions& options,
+                           const OpenedSession& opened);
+
 // session_by_id.cc: commands that identify a session by a web framework's session id
 inline constexpr uint64_t kSaveOptions = kOptNx | kOptXx | kOptIfHandle | kOptReplace |
                                          kOptRestart | kOptUser | kOptLogout | kOptAuthAt |

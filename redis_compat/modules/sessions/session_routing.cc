@@ -217,6 +217,25 @@ bool AllSessionsFound(const ShardReplies& replies) {
   return std::ranges::none_of(ElementsByKeys(replies), IsNilReply);
 }
 
+// SESSION.PROVE. Only the shard of the session replies with anything but nil.
+
+std::optional<std::string> MergePartlyProved(const ShardReplies& replies) {
+  for (const ShardReply& reply : replies.all)
+    if (reply.failed()
+            ? reply.bytes.starts_with("-BADPROOF") || reply.bytes.starts_with("-RATELIMIT")
+            : !IsNilReply(reply.bytes))
+      return std::string(reply.bytes);
+  return std::nullopt;
+}
+
+bool AnyShardHasBinding(const ShardReplies& replies) {
+  return MergePartlyProved(replies).has_value();
+}
+
+std::string MergeProved(const ShardReplies& replies) {
+  return MergePartlyProved(replies).value_or(std::string(replies.all.front().bytes));
+}
+
 // SESSION.ENDED, POLICY and NAMESPACES
 
 // A shard's list begins with history-max if that is not the default. With WITHCUT, the list is the

@@ -66,6 +66,15 @@ inline constexpr Routing kCheckRouting{.is_scattered = SessionsAreScattered,
                                        .on_transit = Routing::OnTransit::kUntilTimeout,
                                        .is_complete = AllSessionsFound};
 
+[[nodiscard]] bool AnyShardHasBinding(const ShardReplies& replies);
+[[nodiscard]] std::string MergeProved(const ShardReplies& replies);
+[[nodiscard]] std::optional<std::string> MergePartlyProved(const ShardReplies& replies);
+inline constexpr Routing kProveRouting{.is_scattered = SessionsAreScattered,
+                                       .merge = MergeProved,
+                                       .merge_failed = MergePartlyProved,
+                                       .on_transit = Routing::OnTransit::kUntilTimeout,
+                                       .is_complete = AnyShardHasBinding};
+
 [[nodiscard]] std::string MergeEnded(const ShardReplies& replies);
 inline constexpr Routing kEndedRouting{.is_scattered = HistoryIsScattered,
                                        .merge = MergeEnded,

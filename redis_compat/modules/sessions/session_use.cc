@@ -93,7 +93,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
       ParseSessionOptions(args, 2,
                           kOptNames | kOptNoData | kOptNoTouch | kOptIfNewer | kOptMaxAuthAge |
                               kOptNs | kOptBrief | kOptMark | kOptJoined | kOptNoReuse |
-                              kOptFollow));
+                              kOptFollow | kOptDevice | kOptReportOnly | kOptFrom));
   const SessionSpace& space = ctx.keys.sessions();
   const PresentedToken token = TokenAt(ctx, args, 1, options);
   const auto opened =
@@ -108,6 +108,8 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
   const SessionView& session = opened->found.view;
   const bool mark = options.has(kOptMark);
   if (mark) TRY_VOID(AwaitDistinctMark(ctx, session));
+  if (options.has(SessionOption{kOptDevice | kOptFrom}))
+    TRY_VOID(InspectDevice(ctx, options, *opened));
   const Namespace& ns = space.NamespaceOf(session);
   const bool data =
       !options.has(kOptNoData) && (!options.has(kOptIfNewer) || session.version > options.if_newer);
@@ -118,7 +120,7 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
     ctx.RecordRead(*session.compressed_entry);
   if (options.has(kOptJoined)) {
     WriteJoined({session.user, std::to_string(session.version), HandleText(session.handle()),
-                 std::to_string(data ? session.meta_count : 0)},
+                 std::to_string(data ? CountClientMeta(session, *ns.names) : 0)},
                 session, *ns.names, data, data, reply);
     return {};
   }

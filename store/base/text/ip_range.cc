@@ -54,4 +54,21 @@ bool IpRange::ContainsAny(std::string_view addresses) const {
   return false;
 }
 
+std::string PackAddress(std::string_view addresses) {
+  const std::optional<IpRange> address =
+      IpRange::Parse(BareAddress(addresses.substr(0, addresses.find(','))));
+  if (!address || address->bits_ != IpRange().bits_) return {};
+  constexpr std::array<uint8_t, kMappedBits / 8> kMapped = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255};
+  const bool is_v4 = std::equal(kMapped.begin(), kMapped.end(), address->bytes_.begin());
+  return {address->bytes_.begin() + (is_v4 ? kMapped.size() : 0), address->bytes_.end()};
+}
+
+std::string UnpackAddress(std::string_view packed) {
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (packed.size() == sizeof(in_addr) || packed.size() == sizeof(in6_addr))
+    inet_ntop(packed.size() == sizeof(in_addr) ? AF_INET : AF_INET6, packed.data(), text.data(),
+              text.size());
+  return text.data();
+}
+
 }  // namespace cloakroom

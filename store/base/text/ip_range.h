@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 namespace cloakroom {
@@ -18,10 +19,16 @@ class IpRange {
   [[nodiscard]] bool ContainsAny(std::string_view addresses) const;
 
  private:
+  friend std::string PackAddress(std::string_view addresses);
   [[nodiscard]] bool Contains(const IpRange& address) const;
 
   std::array<uint8_t, 16> bytes_{};
   unsigned bits_ = 128;
 };
+
+/// The 4 or 16 bytes of the first address in a list as for ContainsAny, or "" if that is malformed.
+[[nodiscard]] std::string PackAddress(std::string_view addresses);
+/// The usual text of a packed address.
+[[nodiscard]] std::string UnpackAddress(std::string_view packed);
 
 }  // namespace cloakroom

@@ -45,6 +45,7 @@ enum class Feature : uint8_t {
   kConfirmations = 9,  // a primary has the sender confirm a revocation that may be late
   kScanByUser = 9,     // SESSION.SCAN asks all shards in a scattered namespace
   kIncidents = 9,      // blocks, SESSION.REVOKEMATCH, history-max, and an Actor in messages
+  kDevices = 9,        // device bindings and recent addresses
 };
 
 /// The first release that has `feature`.

@@ -39,15 +39,19 @@ Result<SessionMatch> SessionMatch::Of(const Conditions& conditions) {
 
 bool SessionMatch::Matches(const SessionSpace& space, const SessionView& session) const {
   if (before_ && LoginTime(session) >= *before_) return false;
-  size_t unmet = (ip_ ? 1 : 0) + (agent_ ? 1 : 0) + meta_.size() / 2;
-  if (unmet == 0) return true;
+  size_t unmet = (agent_ ? 1 : 0) + meta_.size() / 2;
+  bool has_address = !ip_;
+  if (unmet == 0 && has_address) return true;
   ForEachMeta(session, *space.NamespaceOf(session).names, [&](const SessionItem& item) {
-    if (ip_ && item.name == kAddressMeta && ip_->ContainsAny(item.value)) --unmet;
+    if (ip_ && item.name == kAddressMeta) has_address |= ip_->ContainsAny(item.value);
+    if (ip_ && item.name == kDeviceMeta)
+      for (const SessionDevice::Address& address : SessionDevice::Read(item.value).addresses)
+        has_address |= ip_->ContainsAny(UnpackAddress(address.packed));
     if (agent_ && item.name == "agent" && agent_->Matches(InLowerCase(item.value))) --unmet;
     for (size_t i = 0; i < meta_.size(); i += 2)
       if (item.name == meta_[i] && item.value == meta_[i + 1]) --unmet;
   });
-  return unmet == 0;
+  return unmet == 0 && has_address;
 }
 
 }  // namespace cloakroom

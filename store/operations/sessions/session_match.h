@@ -15,7 +15,7 @@ namespace cloakroom {
 class SessionMatch {
  public:
   struct Conditions {
-    std::optional<std::string_view> ip{};     // a range that has the session's address
+    std::optional<std::string_view> ip{};     // a range with one of the session's addresses
     std::optional<TimeMs> before{};           // the login was earlier, in store time
     std::optional<std::string_view> agent{};  // a pattern for the meta `agent`, in any case
     StringSpan meta{};                        // names and their exact values

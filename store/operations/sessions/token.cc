@@ -18,10 +18,46 @@ namespace cloakroom {
 namespace {
 
 constexpr size_t kHashBytes = 32;
-constexpr size_t kSuffixChars = 3;
 constexpr uint32_t kSlotMask = kSlotCount - 1;
 
 using Hash = Sha256Hash;
+
+using Suffix = std::array<char, kSlotSuffixChars>;
+
+// CRC16 is linear and begins with 0: CRC(text + suffix) = CRC(text + "\0\0\0") xor CRC(suffix). So
+// the suffix depends only on the wanted slot and on the slot that the text has with three zero
+// bytes. The 18 bits of a suffix reach all 14 bits of difference.
+std::vector<Suffix> MakeSuffixes() {
+  std::vector<Suffix> suffixes(kSlotCount);
+  uint32_t missing = kSlotCount;
+  for (uint32_t i = 0; i < 64 * 64 * 64 && missing > 0; ++i) {
+    const Suffix suffix = {kBase64Url[i >> 12], kBase64Url[(i >> 6) & 63], kBase64Url[i & 63]};
+    Suffix& place = suffixes[Crc16({suffix.data(), suffix.size()}) & kSlotMask];
+    if (place[0] != 0) continue;
+    place = suffix;
+    --missing;
+  }
+  CHECK(missing == 0);
+  return suffixes;
+}
+
+/// Replaces the zero bytes at the end of `text` by the suffix that gives it the slot `slot`.
+void SetSuffix(std::string& text, uint16_t slot) {
+  static const std::vector<Suffix> suffixes = MakeSuffixes();
+  const Suffix& suffix = suffixes[(Crc16(text) ^ slot) & kSlotMask];
+  std::memcpy(text.data() + text.size() - kSlotSuffixChars, suffix.data(), kSlotSuffixChars);
+  DCHECK(SlotOf(text) == (slot & kSlotMask));
+}
+
+/// A token of slot `slot` with these 24 bytes.
+std::string TokenOf(const unsigned char* bytes, uint16_t slot) {
+  std::string token(kTokenChars, '\0');
+  PutBase64Url(token.data(), bytes, kTokenRandomBytes);
+  SetSuffix(token, slot);
+  return token;
+}
+
+}  // namespace
 
 // Fetching an algorithm and making a context costs several times the hash itself. So one of each is
 // kept. The store runs on one thread.
@@ -43,37 +79,11 @@ Hash HmacSha256(std::string_view key, std::string_view message) {
   return hash;
 }
 
-using Suffix = std::array<char, kSuffixChars>;
-
-// CRC16 is linear and begins with 0: CRC(text + suffix) = CRC(text + "\0\0\0") xor CRC(suffix). So
-// the suffix depends only on the wanted slot and on the slot that the text has with three zero
-// bytes. The 18 bits of a suffix reach all 14 bits of difference.
-std::vector<Suffix> MakeSuffixes() {
-  std::vector<Suffix> suffixes(kSlotCount);
-  uint32_t missing = kSlotCount;
-  for (uint32_t i = 0; i < 64 * 64 * 64 && missing > 0; ++i) {
-    const Suffix suffix = {kBase64Url[i >> 12], kBase64Url[(i >> 6) & 63], kBase64Url[i & 63]};
-    Suffix& place = suffixes[Crc16({suffix.data(), suffix.size()}) & kSlotMask];
-    if (place[0] != 0) continue;
-    place = suffix;
-    --missing;
-  }
-  CHECK(missing == 0);
-  return suffixes;
+std::string EndedInSlot(std::string text, uint16_t slot) {
+  text.append(kSlotSuffixChars, '\0');
+  SetSuffix(text, slot);
+  return text;
 }
-
-/// A token of slot `slot` with these 24 bytes.
-std::string TokenOf(const unsigned char* bytes, uint16_t slot) {
-  static const std::vector<Suffix> suffixes = MakeSuffixes();
-  std::string token(kTokenChars, '\0');
-  PutBase64Url(token.data(), bytes, kTokenRandomBytes);
-  const Suffix& suffix = suffixes[(Crc16(token) ^ slot) & kSlotMask];
-  std::memcpy(token.data() + kTokenChars - kSuffixChars, suffix.data(), kSuffixChars);
-  DCHECK(SlotOf(token) == (slot & kSlotMask));
-  return token;
-}
-
-}  // namespace
 
 SessionKey KeyOfToken(std::string_view token) {
   const Hash hash = Sha256(token);

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "store/base/sha256.h"
 #include "store/env/random.h"
 #include "store/op/session_key.h"
 
@@ -13,9 +14,15 @@ namespace cloakroom {
 /// A server-issued token: 32 base64url characters of 192 random bits, then 3 that set its slot.
 inline constexpr size_t kTokenRandomBytes = 24;
 inline constexpr size_t kTokenChars = 35;
+inline constexpr size_t kSlotSuffixChars = 3;
 
 /// The minimum length of an externally generated token: 132 bits in base64url.
 inline constexpr size_t kForeignTokenCharsMin = 22;
+
+[[nodiscard]] Sha256Hash HmacSha256(std::string_view key, std::string_view message);
+
+/// Appends the characters that give `text`, which has no hash tag, the slot `slot`.
+[[nodiscard]] std::string EndedInSlot(std::string text, uint16_t slot);
 
 /// The stored form of `token`: its slot and the first bytes of its SHA-256. About 70 ns.
 [[nodiscard]] SessionKey KeyOfToken(std::string_view token);

@@ -93,6 +93,12 @@ void SessionItems::RemoveIf(FunctionRef<bool(const SessionItem&)> gone) {
   places_.clear();
 }
 
+void SessionItems::MoveToFront(std::string_view name) {
+  const auto item = std::ranges::find(items_, name, &SessionItem::name);
+  std::rotate(items_.begin(), item, item + 1);
+  places_.clear();
+}
+
 uint64_t SessionItems::Bytes() const {
   uint64_t bytes = 0;
   for (const SessionItem& item : items_) bytes += item.Bytes();
@@ -119,8 +125,9 @@ void SessionDraft::Load(const SessionView& session, const FieldNames& names) {
 }
 
 void SessionDraft::SetItems(const SessionPutOp& op) {
+  if (loaded_ && loaded_->created != op.created) RemoveDevice();
   if (op.has_meta) {
-    meta.Clear();
+    meta.RemoveIf([](const SessionItem& item) { return item.name != kDeviceMeta; });
     for (size_t i = 0; i < op.meta.size(); i += 2) meta.Set(op.meta[i], op.meta[i + 1]);
   }
   if (!op.has_fields) return;
@@ -141,6 +148,7 @@ void SessionDraft::SetItems(const SessionMergeOp& op) {
     if (item != nullptr && !item->deleted) SessionItems::Delete(*item, op.version);
   }
   for (size_t i = 0; i < op.meta.size(); i += 2) meta.Set(op.meta[i], op.meta[i + 1]);
+  if (op.sets_device()) meta.MoveToFront(kDeviceMeta);
   for (size_t i = 0; i < op.fields.size(); i += 2)
     fields.Set(op.fields[i], op.fields[i + 1], op.version);
   if (!op.deleted.empty()) ForgetDeletions();
@@ -156,6 +164,10 @@ void SessionDraft::SetItems(const SessionPlaceOp& op) {
     item.deleted = field.deleted;
     fields.Append(item);
   }
+}
+
+void SessionDraft::RemoveDevice() {
+  meta.RemoveIf([](const SessionItem& item) { return item.name == kDeviceMeta; });
 }
 
 uint64_t SessionDraft::CountedBytes() const {
@@ -183,7 +195,7 @@ void SessionDraft::ForgetDeletions() {
   fields.RemoveIf([&](const SessionItem& item) { return item.deleted && item.version <= newest; });
 }
 
-// Items are only appended and removed. So if there are as many as before, and all of them are
+// Only a new item changes the order. So if there are as many as before, and all of them are
 // stored, they are the same.
 bool SessionDraft::KeepsShape() const {
   return loaded_ && head.ns == loaded_->ns && head.idle_ms == loaded_->idle_ms &&

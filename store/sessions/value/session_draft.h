@@ -27,6 +27,8 @@ class SessionItems {
   /// Marks `item` as deleted, with `version` as the version that deleted it.
   static void Delete(SessionItem& item, uint32_t version);
   void RemoveIf(FunctionRef<bool(const SessionItem&)> gone);
+  /// Precondition: the item exists.
+  void MoveToFront(std::string_view name);
 
   [[nodiscard]] std::vector<SessionItem>& all() { return items_; }
   [[nodiscard]] const std::vector<SessionItem>& all() const { return items_; }
@@ -55,6 +57,8 @@ struct SessionDraft {
   void SetItems(const SessionPutOp& op);
   void SetItems(const SessionMergeOp& op);
   void SetItems(const SessionPlaceOp& op);
+  /// Removes the binding and the recent addresses, for a session that continues as a new one.
+  void RemoveDevice();
   /// The bytes that will be charged to the encoded session. O(items).
   [[nodiscard]] uint64_t CountedBytes() const;
 

@@ -6,6 +6,7 @@
 #include "store/base/check.h"
 #include "store/base/coding.h"
 #include "store/base/prefetch.h"
+#include "store/op/session_op.h"
 #include "store/sessions/value/rotated_token.h"
 #include "store/sessions/value/session_counts.h"
 #include "store/sessions/value/session_text.h"
@@ -82,8 +83,14 @@ const char* PlainValues(const SessionView& session) {
   return session.compressed->PlainRest(entry, HeadBytes(session, entry)).data();
 }
 
+bool HasDevice(const SessionView& session, const FieldNames& names) {
+  const char* first = session.names;
+  return session.meta_count != 0 && names.Read(first) == kDeviceMeta;
+}
+
+template <typename Visit>
 void WalkMeta(const SessionView& session, const FieldNames& names, SessionText* buffer,
-              FunctionRef<void(const SessionItem&)> visit) {
+              Visit visit) {
   if (session.meta_count == 0) return;
   ItemCursor cursor{session.names, PlainValues(session)};
   for (uint32_t left = session.meta_count; left > 0; --left)
@@ -209,7 +216,7 @@ void StoreOrdered(Entry& entry, bool ordered) {
 }
 
 size_t SessionItem::Bytes() const {
-  if (deleted) return 0;
+  if (deleted || name == kDeviceMeta) return 0;
   return name.size() +
          (stored_value.empty() ? value.size() : StoredText(stored_value.data()).TextSize());
 }
@@ -246,6 +253,26 @@ void ForEachMeta(const SessionView& session, const FieldNames& names,
                  FunctionRef<void(const SessionItem&)> visit) {
   SessionText buffer;
   WalkMeta(session, names, &buffer, visit);
+}
+
+void ForEachClientMeta(const SessionView& session, const FieldNames& names,
+                       FunctionRef<void(const SessionItem&)> visit) {
+  SessionText buffer;
+  WalkMeta(session, names, &buffer, [visit](const SessionItem& item) {
+    if (item.name != kDeviceMeta) visit(item);
+  });
+}
+
+uint32_t CountClientMeta(const SessionView& session, const FieldNames& names) {
+  return session.meta_count - (HasDevice(session, names) ? 1 : 0);
+}
+
+std::string_view DeviceBytes(const SessionView& session, const FieldNames& names) {
+  if (!HasDevice(session, names)) return {};
+  // The value is not text, so it is stored verbatim, after its code and size.
+  const StoredText stored(PlainValues(session));
+  return stored.bytes().substr(stored.bytes().size() -
+                               std::min(stored.TextSize(), stored.bytes().size()));
 }
 
 [[gnu::flatten]] void ForEachField(const SessionView& session, const FieldNames& names,

@@ -139,7 +139,7 @@ struct SessionItem {
   std::string_view stored_name;
   std::string_view stored_value;
 
-  /// The size of name and value, which max-bytes limits. 0: the item is deleted.
+  /// The size of name and value, which max-bytes limits. 0: it is deleted, or kDeviceMeta.
   [[nodiscard]] size_t Bytes() const;
 };
 
@@ -161,6 +161,13 @@ void ForEachMeta(const SessionView& session, const FieldNames& names,
 /// Like ForEachMeta, for the fields. Includes deleted ones.
 void ForEachField(const SessionView& session, const FieldNames& names,
                   FunctionRef<void(const SessionItem&)> visit);
+
+/// Like ForEachMeta, but without kDeviceMeta: the meta that clients see.
+void ForEachClientMeta(const SessionView& session, const FieldNames& names,
+                       FunctionRef<void(const SessionItem&)> visit);
+[[nodiscard]] uint32_t CountClientMeta(const SessionView& session, const FieldNames& names);
+/// The value of kDeviceMeta, or "".
+[[nodiscard]] std::string_view DeviceBytes(const SessionView& session, const FieldNames& names);
 
 /// Visit meta or fields without decoding the values: `value` is empty.
 void ForEachStoredMeta(const SessionView& session, const FieldNames& names,

@@ -25,6 +25,7 @@ SECTIONS = {
         r"SESSION\.(LOAD|SAVE)": "drop-in.md#commands",
         r"SESSION\.(DESTROY|REVOKE|REVOKEALL)": "sessions.md#logout",
         r"SESSION\.REVOKEMATCH": "sessions.md#ending-sessions-that-match",
+        r"SESSION\.(BIND|PROVE)": "device-binding.md#commands",
         r"SESSION\.(BLOCK|UNBLOCK|BLOCKED)": "sessions.md#blocking-users",
         r"SESSION\.(LIST|SCAN|NAMESPACES|STATS)": "sessions.md#listing-and-statistics",
         r"SESSION\.CHECK": "sessions.md#liveness-checks",

@@ -7,7 +7,7 @@
 
 #include "store/base/check.h"
 #include "store/tls/certificates.h"
-#include "store/tls/openssl_ptr.h"
+#include "store/tls/ssl_ptr.h"
 
 namespace cloakroom {
 

@@ -2,23 +2,10 @@
 
 #include <openssl/ssl.h>
 
-#include <memory>
-
 #include "store/base/check.h"
+#include "store/base/openssl_ptr.h"
 
 namespace cloakroom {
-
-template <auto Free>
-struct FreeBy {
-  template <typename T>
-  void operator()(T* object) const {
-    Free(object);
-  }
-};
-
-/// Owns an OpenSSL object and releases it with `Free`.
-template <typename T, auto Free>
-using OpenSslPtr = std::unique_ptr<T, FreeBy<Free>>;
 
 using SslPtr = OpenSslPtr<SSL, SSL_free>;
 

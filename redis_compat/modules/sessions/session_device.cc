@@ -1,0 +1,95 @@
+// SESSION.BIND and PROVE, and the options DEVICE and FROM of SESSION.GET.
+
+#include <optional>
+
+#include "redis_compat/dispatch/executor.h"
+#include "redis_compat/modules/sessions/session_modules.h"
+#include "redis_compat/modules/sessions/session_waits.h"
+#include "store/operations/sessions/device_binding.h"
+#include "store/operations/sessions/recent_addresses.h"
+#include "store/operations/sessions/remote_login.h"
+
+namespace cloakroom {
+namespace {
+
+Result<void> AdmitProof(CommandContext& ctx, const SessionHandle& session) {
+  const ProofLimiter::Verdict verdict = ctx.executor.proofs().Admit(session, ctx.shard.steady());
+  if (verdict == ProofLimiter::Verdict::kNow) return {};
+  // A browser does not repeat a registration, so a busy node must not refuse it.
+  if (verdict == ProofLimiter::Verdict::kLater) return ctx.RetryAfter(ProofLimiter::kNodeWindowMs);
+  return Fail(Code::kVerbatim, "RATELIMIT a session may send {} proofs in {} seconds",
+              ProofLimiter::kOfSessionMax, ProofLimiter::kSessionWindowMs / kSecondMs);
+}
+
+}  // namespace
+
+Result<void> InspectDevice(CommandContext& ctx, const SessionOptions& options,
+                           const OpenedSession& opened) {
+  const SessionSpace& space = ctx.keys.sessions();
+  const SessionView& session = opened.found.view;
+  if (options.has(kOptDevice) && !AdmitsDevice(space, session, options.text, ctx.now)) {
+    const bool admits = options.has(kOptReportOnly);
+    ++ctx.lookups.wrong_devices;
+    space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kWrongDevice,
+                                         .reason = admits ? "admitted" : "refused",
+                                         .address = options.ip});
+    if (!admits)
+      return Fail(Code::kVerbatim, "WRONGDEVICE the session is bound, and its device cookie is {}",
+                  options.text.empty() ? "missing" : "not valid");
+  }
+  if (options.has(kOptFrom) && ctx.executor.gate().MayWrite() &&
+      CheckNodesSupport(ctx, "FROM needs", Feature::kDevices)) {
+    const bool is_full = ctx.shard.budget().limited() && ctx.shard.budget().IsOver();
+    RecordAddress(space, opened, options.ip, !is_full, ctx.now, ctx.batch);
+  }
+  return {};
+}
+
+/// SESSION.BIND token [NS ns] -> nil, or id, challenge.
+Result<void> SessionBind(CommandContext& ctx, Args args, Reply& reply) {
+  TRY(const SessionOptions options, ParseSessionOptions(args, 2, kOptNs));
+  TRY_VOID(CheckNodesSupport(ctx, "SESSION.BIND needs", Feature::kDevices));
+  const auto offer = OfferBinding(ctx.keys.sessions(), TokenAt(ctx, args, 1, options), ctx.now,
+                                  ctx.random, ctx.batch);
+  if (!offer) return Refuse(ctx, offer.error(), reply);
+  if (!*offer) return reply.Null();
+  reply.Map(2);
+  reply.Pair("id", (*offer)->id);
+  reply.Pair("challenge", (*offer)->challenge);
+  return {};
+}
+
+/// SESSION.PROVE ns id [PROOF proof] [FOR seconds] -> nil; or challenge; or cookie, max_age.
+Result<void> SessionProve(CommandContext& ctx, Args args, Reply& reply) {
+  TRY_VOID(CheckNamespace(args[1]));
+  TRY(const SessionOptions options, ParseSessionOptions(args, 3, kOptProof | kOptFor));
+  TRY_VOID(CheckNodesSupport(ctx, "SESSION.PROVE needs", Feature::kDevices));
+  // Nil makes the browser discard its key, so no session may be missed.
+  TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
+  const SessionSpace& space = ctx.keys.sessions();
+  const FoundSession found = FindByBindingId(space, args[1], args[2], ctx.now);
+  if (found.state != SessionSpace::TokenState::kLive) return reply.Null();
+  if (!space.OwnsAll() && IsOutgoing(space, found, ctx.now)) return AwaitDeparture(ctx, found.key);
+  if (!space.IsOpen(found.key.slot())) return ctx.Suspend(await::Slot{});
+
+  const auto may_verify = [&] { return AdmitProof(ctx, found.view.handle()); };
+  const ProofRequest request{
+      .id = args[2],
+      .proof = options.get(kOptProof, options.text),
+      .cookie_ms = options.has(kOptFor) ? options.abs_ms : kDeviceCookieMsDefault,
+      .may_verify = may_verify};
+  TRY(const ProofResult result, ProveDevice(space, found, request, ctx.now, ctx.random, ctx.batch));
+  if (result.cookie.empty() && result.challenge.empty()) return reply.Null();
+  if (result.cookie.empty()) {
+    reply.Map(1);
+    reply.Pair("challenge", result.challenge);
+    return {};
+  }
+  ApplyAckPolicy(ctx, args[1]);
+  reply.Map(2);
+  reply.Pair("cookie", result.cookie);
+  reply.NamedInteger("max_age", request.cookie_ms / kSecondMs);
+  return {};
+}
+
+}  // namespace cloakroom

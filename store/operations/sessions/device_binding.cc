@@ -1,0 +1,154 @@
+#include "store/operations/sessions/device_binding.h"
+
+#include <openssl/crypto.h>
+
+#include <algorithm>
+
+#include "store/base/base64url.h"
+#include "store/base/coding.h"
+#include "store/base/hash.h"
+#include "store/base/sha256.h"
+#include "store/operations/sessions/device_proof.h"
+#include "store/operations/sessions/quota.h"
+#include "store/operations/sessions/session_rules.h"
+#include "store/sessions/value/session_device.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kSecretBytes = SessionDevice::kSecretBytes;
+constexpr size_t kBindingIdBytesMax = 2048;  // enough for the longest user name
+constexpr TimeMs kOfferMs = kMinuteMs;
+constexpr TimeMs kChallengeMs = 2 * kMinuteMs;
+// Requests that the browser sends during the registration have no device cookie yet. A cookie with
+// this hash stands for any cookie, or none, during that time.
+constexpr TimeMs kRegistrationGraceMs = 5 * kSecondMs;
+constexpr std::array<char, kSecretBytes> kAnyCookieBytes{};
+constexpr std::string_view kAnyCookie(kAnyCookieBytes.data(), kSecretBytes);
+
+std::string NewSecret(Random& random) {
+  std::string secret(kSecretBytes, '\0');
+  random.Fill(secret.data(), secret.size());
+  return secret;
+}
+
+std::string Truncated(const Sha256Hash& hash) {
+  return {hash.begin(), hash.begin() + kSecretBytes};
+}
+
+bool IsSameSecret(std::string_view a, std::string_view b) {
+  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
+/// The key of an offer's tombstone. It is in the session's slot, so that they migrate together.
+SessionKey OfferKey(const SessionKey& session, std::string_view id, std::string_view challenge) {
+  // Scoped twice, so that no ended session of SESSION.SAVE leaves a tombstone with this key.
+  return InSlot(ScopedKey(ScopedKey(KeyOfToken(id), "offer"), challenge), session.slot());
+}
+
+/// A challenge is its time and an HMAC of that time, so issuing one writes nothing.
+std::string ChallengeAt(const SessionDevice::Binding& binding, TimeMs age) {
+  std::string time;
+  AppendInt(time, age);
+  return ToBase64Url(time + Truncated(HmacSha256(binding.nonce, time)));
+}
+
+bool IsRecentChallenge(const SessionDevice::Binding& binding, std::string_view text, TimeMs age) {
+  const std::string bytes = FromBase64Url(text);
+  const auto issued = ByteReader(bytes).Int<TimeMs>();
+  return issued > age - kChallengeMs && IsSameSecret(text, ChallengeAt(binding, issued));
+}
+
+}  // namespace
+
+Result<std::optional<BindingOffer>> OfferBinding(const SessionSpace& space,
+                                                 const PresentedToken& token, TimeMs now,
+                                                 Random& random, WriteBatch& batch) {
+  TRY(const OpenedSession opened, OpenSession(space, token, false, true, now, batch));
+  const SessionView& session = opened.found.view;
+  if (session.anonymous() || now - session.abs_start > kOfferMs || space.DeviceOf(session).is_bound)
+    return std::nullopt;
+  std::string named(session.handle().view());
+  named.append(NewSecret(random)).append(session.user);
+  BindingOffer offer{.id = EndedInSlot(ToBase64Url(named), SlotOf(session.user)),
+                     .challenge = ToBase64Url(NewSecret(random))};
+  Add(batch, SessionPlaceOp{.key = OfferKey(opened.found.key, offer.id, offer.challenge),
+                            .form = SessionPlaceOp::Form::kEnded,
+                            .until = now + kOfferMs});
+  return offer;
+}
+
+FoundSession FindByBindingId(const SessionSpace& space, std::string_view ns, std::string_view id,
+                             TimeMs now) {
+  const Namespace* const found = space.FindNamespace(ns);
+  if (found == nullptr || id.size() < kSlotSuffixChars || id.size() > kBindingIdBytesMax) return {};
+  const std::string named = FromBase64Url(id.substr(0, id.size() - kSlotSuffixChars));
+  constexpr size_t kUserAt = SessionHandle::kBytes + kSecretBytes;
+  if (named.size() <= kUserAt) return {};
+  const std::optional<SessionKey> key = space.users().FindHandle(
+      *found, std::string_view(named).substr(kUserAt), SessionHandle::FromBytes(named), now);
+  return key ? FindSession(space, *key, now) : FoundSession();
+}
+
+Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& found,
+                                const ProofRequest& request, TimeMs now, Random& random,
+                                WriteBatch& batch) {
+  const SessionView& session = found.view;
+  const TimeMs age = now - session.created;
+  SessionDevice device = space.DeviceOf(session);
+  const std::optional<SessionDevice::Binding> old = device.binding;
+  const std::string id_hash = Truncated(Sha256(request.id));
+  if (old ? !IsSameSecret(old->id_hash, id_hash) : !request.proof) return ProofResult();
+  if (!request.proof) return ProofResult{.challenge = ChallengeAt(*old, age)};
+  TRY(const DeviceProof proof, DeviceProof::Parse(*request.proof));
+  if (old && !IsRecentChallenge(*old, proof.challenge(), age))
+    return ProofResult{.challenge = ChallengeAt(*old, age)};
+  if (!old && space.Find(OfferKey(found.key, request.id, proof.challenge()), now).state !=
+                  SessionSpace::TokenState::kEnded)
+    return ProofResult();
+  const std::string_view key = old ? old->key : proof.key();
+  if (key.empty()) return BadProof("a registration needs jwk");
+  TRY_VOID(request.may_verify());
+  if (!proof.IsSignedBy(key)) {
+    space.writer().ReportLogin(session,
+                               {.kind = LoginEvent::Kind::kWrongDevice, .reason = "signature"});
+    return BadProof("the signature is not valid");
+  }
+
+  ProofResult result{.cookie = ToBase64Url(NewSecret(random))};
+  const std::string nonce = NewSecret(random);
+  const std::string cookie_hash = Truncated(Sha256(result.cookie));
+  // The browser starts to count later than the server, and its last request takes time to arrive.
+  const TimeMs slack_ms = request.cookie_ms / 100 + 500;
+  const SessionDevice::Cookie grace{kAnyCookie,
+                                    age + std::min(kRegistrationGraceMs, request.cookie_ms / 2)};
+  device.is_bound = true;
+  device.binding = {.id_hash = id_hash,
+                    .nonce = nonce,
+                    .cookies = {{{cookie_hash, age + request.cookie_ms + slack_ms},
+                                 old ? old->cookies[0] : grace}},
+                    .key = key};
+  const std::string bytes = device.Encode();
+  const std::string_view meta[] = {kDeviceMeta, bytes};
+  const SessionMergeOp op{found.key, session.version, {}, meta, {}};
+  const Namespace& ns = space.NamespaceOf(session);
+  if (space.PolicyOf(&ns).quota.any()) TRY_VOID(FitQuota(space, {&ns, &found}, op, now, batch));
+  if (!old) space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kBind});
+  Add(batch, op);
+  // After a failover that lost this op, the cookie would be refused and the proof accepted again.
+  batch.Require(AckLevel::kReplicas);
+  return result;
+}
+
+bool AdmitsDevice(const SessionSpace& space, const SessionView& session, std::string_view cookie,
+                  TimeMs now) {
+  const SessionDevice device = space.DeviceOf(session);
+  if (!device.binding) return true;
+  const std::string hash = Truncated(Sha256(cookie));
+  return std::ranges::any_of(device.binding->cookies, [&](const SessionDevice::Cookie& each) {
+    return now - session.created < each.until &&
+           (each.hash == kAnyCookie || IsSameSecret(each.hash, hash));
+  });
+}
+
+}  // namespace cloakroom
