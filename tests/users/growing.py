@@ -16,11 +16,16 @@ from users import UserCase
 USERS = [f"User{number}" for number in range(24)]  # enough for both shards to get sessions
 
 
+class SiteError(AssertionError):
+    """A site has answered with another status than 200."""
+
+
 class Browser:
     """Sends requests to a site that answers with JSON, and keeps its cookies."""
 
-    def __init__(self, site: servers.Server, cookies: str = "") -> None:
+    def __init__(self, site: servers.Server, cookies: str = "", timeout_s: float = 60) -> None:
         self.site = site
+        self.timeout_s = timeout_s
         self.jar = http.cookies.SimpleCookie(cookies)
 
     def cookies(self) -> str:
@@ -29,7 +34,7 @@ class Browser:
     def request(self, path: str, body: str | None = None, kind: str = "application/json"
                 ) -> typing.Any:
         """Sends a GET, or a POST of `body`, which must succeed."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.site.port, timeout=60)
+        connection = http.client.HTTPConnection("127.0.0.1", self.site.port, self.timeout_s)
         try:
             connection.request("GET" if body is None else "POST", path, body, {
                 "Cookie": self.cookies(), "Content-Type": kind,
@@ -38,7 +43,8 @@ class Browser:
             text = response.read()
         finally:
             connection.close()
-        assert response.status == 200, f"{path}: {response.status} {text!r}\n{self.site.log()}"
+        if response.status != 200:
+            raise SiteError(f"{path}: {response.status} {text!r}\n{self.site.log()}")
         for cookie in response.headers.get_all("Set-Cookie", []):
             self.jar.load(cookie)
         return json.loads(text)

@@ -37,12 +37,14 @@ class UserCase(unittest.TestCase):
         line = b"\nblocked_clients:%d\r" % clients
         wait_for(lambda: line in self.client.call("INFO", "clients"))
 
-    def start_console(self, *command: object) -> Callable[[str], typing.Any]:
+    def start_console(self, *command: object, log: typing.IO[str] | None = None
+                      ) -> Callable[[str], typing.Any]:
         """Starts a program that answers each line with a line of JSON. Returns how to ask it."""
         ours, theirs = socket.socketpair()  # unlike a pipe, it has a timeout
         self.enterContext(ours).settimeout(60)
         with theirs:
-            process = subprocess.Popen(list(map(str, command)), stdin=theirs, stdout=theirs)
+            process = subprocess.Popen(list(map(str, command)), stdin=theirs, stdout=theirs,
+                                       stderr=log)
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         answers = self.enterContext(ours.makefile())
