@@ -7,7 +7,11 @@ namespace Cloakroom;
 /** A running session of a user. Times are unix milliseconds. */
 final class Device
 {
-    /** @param array<string, string> $meta `agent` and `ip` */
+    /**
+     * @param array<string, string> $meta `agent` and `ip`
+     * @param bool $bound whether the session is bound to a key in the device
+     * @param list<RecentAddress> $addresses the newest first
+     */
     public function __construct(
         public readonly string $handle,
         public readonly bool $current,
@@ -15,6 +19,8 @@ final class Device
         public readonly int $seen,
         public readonly int $deadline,
         public readonly array $meta,
+        public readonly bool $bound = false,
+        public readonly array $addresses = [],
     ) {
     }
 }

@@ -11,6 +11,8 @@ final class Ended
      * @param string $reason `logout`, `revoked`, `blocked`, `cap`, `reuse`, `idle` or `absolute`
      * @param string $by the account of the store that has revoked the session or blocked its user, or empty
      * @param array<string, string> $meta `agent` and `ip`
+     * @param bool $bound whether the session was bound to a key in the device
+     * @param list<RecentAddress> $addresses the newest first
      */
     public function __construct(
         public readonly string $user,
@@ -21,6 +23,8 @@ final class Ended
         public readonly int $seen,
         public readonly int $ended,
         public readonly array $meta,
+        public readonly bool $bound = false,
+        public readonly array $addresses = [],
     ) {
     }
 }

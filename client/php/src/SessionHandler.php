@@ -73,6 +73,7 @@ final class SessionHandler extends HandlerBase implements
      * @param int $buffer how many bytes of output are held back while the session is open
      * @param string|null $firewall the Symfony firewall or context whose user owns the session
      * @param bool $splitBags false while Symfony workers with version 0.2.0 serve the same sessions
+     * @param bool $recordAddresses sessions keep the recent values of `ip`; `$meta` then runs before each read
      */
     public function __construct(
         \Redis|\Predis\Client $redis,
@@ -85,6 +86,7 @@ final class SessionHandler extends HandlerBase implements
         private readonly int $buffer = 1 << 20,
         ?string $firewall = null,
         private readonly bool $splitBags = true,
+        bool $recordAddresses = false,
     ) {
         parent::__construct();
         $oldKeys = $takeover === null ? null : new OldKeys(
@@ -92,6 +94,8 @@ final class SessionHandler extends HandlerBase implements
             new Connection(static fn () => $takeover->redis ?? $redis),
             $splitBags ? static fn (string $text) => Bags::split(Format::decode($text)) : Format::decode(...),
         );
+        $device = static fn (): array => ($meta ? $meta() : [])
+            + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''];
         $this->site = new Site(
             new Connection(static fn () => $redis),
             $namespace,
@@ -99,12 +103,12 @@ final class SessionHandler extends HandlerBase implements
                 ? $fields[$user] ?? Tokens::user($fields, $firewall)
                 : $user(Bags::join($fields)),
             static fn (): int => (int) (ini_get('session.cookie_lifetime') ?: ini_get('session.gc_maxlifetime')),
-            static fn (): array => ($meta ? $meta() : [])
-                + ['agent' => $_SERVER['HTTP_USER_AGENT'] ?? '', 'ip' => $_SERVER['REMOTE_ADDR'] ?? ''],
+            $device,
             error_log(...),
             $grace,
             $oldKeys,
             housekeeping: [Bags::METADATA],
+            address: $recordAddresses ? static fn (): mixed => $device()['ip'] : null,
         );
         // Only in strict mode does PHP let a handler replace an unknown id.
         if (!self::isStrict() && session_status() === PHP_SESSION_NONE && !headers_sent()) {
@@ -288,7 +292,7 @@ final class SessionHandler extends HandlerBase implements
         try {
             if ($known || $session->origin === null) {
                 $session->reopen();
-            } elseif (!$session->open($id)) {
+            } elseif (!$session->open($id, $this->site->from())) {
                 if ($successor = Ids::successor($id)) {
                     return $request->visits[$id] = $this->find($successor);
                 }

@@ -34,6 +34,13 @@ class DropInTest(Pages):
     def session(self, browser: Browser | None = None) -> typing.Any:
         return self.page("begin(); return $_SESSION;", browser)
 
+    def test_addresses_from_another_store_are_listed(self) -> None:
+        token = self.place.call("SESSION.CREATE", "shop", "ana")[1]
+        self.place.call("SESSION.GET", token, "FROM", "::1")
+        devices = self.page("return store()->devices('ana');")
+        ended = self.page("store()->endAllDevices('ana'); return store()->endedDevices('ana');")
+        self.assertEqual([each["addresses"][0]["address"] for each in devices + ended], ["::1"] * 2)
+
     def script(self, code: str) -> typing.Any:
         """Runs on the command line, and returns the value of the code."""
         source = (f"require '{ROOT}/client/php/autoload.php'; {SETUP} ob_start();"

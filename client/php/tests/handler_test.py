@@ -173,6 +173,18 @@ class Php(Pages):
                          [1, ["revoked", "revoked"]])
         self.assertEqual(self.session(), {"user": "ana"})
 
+    def test_addresses_and_the_binding_are_listed(self) -> None:
+        self.page(self.LOGIN)
+        self.check_addresses("start()", self.id(), "start(recordAddresses: true);")
+
+    def test_addresses_follow_meta_and_skip_calls_by_id(self) -> None:
+        self.page(self.LOGIN)
+        start = "start(recordAddresses: true, meta: fn () => ['ip' => '2001:db8::2'])"
+        self.page(f"{start}->write('{self.id()}', 'user|s:3:\"ana\";');", Browser(self.app))
+        self.assertNotIn("addresses", self.listed())
+        self.page(f"{start};")
+        self.assertEqual(self.listed()["addresses"][::2], [b"2001:db8::2", b"127.0.0.1"])
+
     def test_a_visitor_has_no_devices(self) -> None:
         self.assertEqual(self.page("""$s = start(); return [$s->devices(), $s->endDevice('x'),
             $s->endOtherDevices(), $s->endAllDevices(), $s->endedDevices(), $s->whyEnded()];"""),

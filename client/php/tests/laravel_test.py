@@ -68,6 +68,13 @@ class Laravel(Pages):
         self.page("return null;", config=config)
         self.assertIn("page", self.page("return session()->previousUrl();", config=config))
 
+    def test_addresses_and_the_binding_are_listed(self) -> None:
+        config = json.dumps({"session.cloakroom.record_addresses": True})
+        token = self.page(f"{self.LOGIN} return session()->getId();")
+        as_a_job = f"session()->setId('{token}'); session()->start(); return Auth::id();"
+        self.assertEqual(self.page(as_a_job, Browser(self.app), config=config), "ana")
+        self.check_addresses("session()", token, "", config=config)
+
     def test_the_cookie_is_prolonged_now_and_then(self) -> None:
         token = self.page("Auth::loginUsingId('ana'); return session()->getId();")
         self.browser.cookie_end = 0

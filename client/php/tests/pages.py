@@ -16,6 +16,7 @@ sys.path[:0] = [str(ROOT / "tests" / "stores"), str(ROOT / "tests" / "e2e")]
 
 from apps import NAMESPACE, App, Browser, description  # noqa: E402
 from cases import named  # noqa: E402
+from device_keys import DeviceKey  # noqa: E402
 from places import Place  # noqa: E402
 
 DAY = 86400
@@ -110,6 +111,28 @@ class Pages(unittest.TestCase):
         for name in ("auth_at", "abs"):
             self.assertGreater(after[name], before[name], name)
         self.assertEqual([self.page(who, each) for each in (old, self.browser)], [None, "ana"])
+
+    def check_addresses(self, store: str, token: str, recording: str, **query: str) -> None:
+        """`token` is Ana's session. The expression `store` has the calls for devices, and records
+        nothing. The page `recording` with `query` does."""
+        def seen(call: str) -> list[typing.Any]:
+            found = self.page(f"return {store}->{call};")
+            found = found[0] if isinstance(found, list) else found
+            return [found["bound"], found["addresses"]]
+
+        self.place.call("SESSION.SET", token, "META", 1, "ip", "192.0.2.1")
+        self.assertEqual(seen("devices()"), [False, []])
+        _, binding, _, challenge = self.place.call("SESSION.BIND", token)
+        self.place.call("SESSION.PROVE", NAMESPACE, binding, "PROOF",
+                        DeviceKey().register(challenge))
+        self.page(recording, **query)
+        stored = named(self.listed()["addresses"])
+        self.assertEqual(list(stored), ["127.0.0.1", "192.0.2.1"])
+        expected = [True, [{"address": address, "seen": at} for address, at in stored.items()]]
+        self.assertEqual(seen("devices()"), expected)
+        self.place.call("SESSION.REVOKE", NAMESPACE, "ana", "ALL")
+        for call in ("whyEnded()", "endedDevices('ana')"):
+            self.assertEqual(seen(call), expected, call)
 
     def listed(self) -> dict[str, typing.Any]:
         device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]

@@ -69,6 +69,15 @@ class Symfony(unittest.TestCase):
         self.login().get("/end-others")
         self.assertIsNone(browser.user)
 
+    def test_addresses_are_recorded_with_the_argument(self) -> None:
+        browser = self.login()
+        self.place.call("SESSION.SET", browser.cookie[4:], "META", 1, "ip", "192.0.2.1")
+        with App(ROOT / "tests/stores/symfony", self.place.port, "cloakroom",
+                 more={"RECORD_ADDRESSES": "1"}) as recording:
+            self.assertEqual(browser.copy(recording).user, "ana")
+        device, = self.place.call("SESSION.LIST", NAMESPACE, "ana")[1]
+        self.assertEqual(named(device)["addresses"][::2], [b"127.0.0.1", b"192.0.2.1"])
+
     def test_a_login_at_a_second_firewall_ends_the_old_id(self) -> None:
         logins = [("/login", "ana"), ("/staff/login", "root")]
         for order in (logins, logins[::-1]):

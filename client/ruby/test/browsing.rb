@@ -54,7 +54,7 @@ module Browsing
   end
 
   def cookies_from(app, cookie)
-    env = { "HTTP_COOKIE" => "sid=#{cookie}", "rack.hijack?" => true, "rack.hijack" => -> {} }
+    env = { "HTTP_COOKIE" => "sid=#{cookie}", "rack.hijack?" => true, "rack.hijack" => -> {}, **@env.to_h }
     sent = Rack::MockRequest.new(store(Warden::Manager.new(app))).get("/", env)["set-cookie"]
     sent && Array(sent).join
   end

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "browsing"
+require_relative "address_cases"
 require_relative "by_id_cases"
 require_relative "data_cases"
 require_relative "fault_cases"
@@ -17,8 +18,8 @@ require_relative "user_cases"
 require_relative "devise_test"
 require_relative "cable_test"
 
-CASES = [ByIdCases, DataCases, FaultCases, IdCases, LateCases, LifetimeCases, LoginCases, LogoutCases, NestingCases,
-         ReadCases, ResponseCases, ScopeCases, UserCases].freeze
+CASES = [AddressCases, ByIdCases, DataCases, FaultCases, IdCases, LateCases, LifetimeCases, LoginCases, LogoutCases,
+         NestingCases, ReadCases, ResponseCases, ScopeCases, UserCases].freeze
 
 # The store of Rack.
 class RackTest < Minitest::Test

@@ -46,6 +46,7 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
             $takeover = new Definition(Takeover::class, [(int) getenv('SWITCHED_AT'), $mode === 'keep', 'sf_s']);
             $services->set($handler = SessionHandler::class)
                 ->args([$redis, getenv('STORE_NAMESPACE'), '$takeover' => $mode === 'cloakroom' ? null : $takeover]);
+            getenv('RECORD_ADDRESSES') && $services->get($handler)->arg('$recordAddresses', true);
             match (getenv('UPGRADE_STEP')) {
                 '0' => $services->get($handler)->arg('$chooseIds', false),
                 '1' => $services->get($handler)->arg('$chooseIds', false)->arg('$splitBags', false),

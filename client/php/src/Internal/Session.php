@@ -61,15 +61,19 @@ final class Session
         $this->id = $origin === null ? Ids::make() : '';
     }
 
-    /** Reads the session, and returns whether it exists. An unknown id is never adopted. */
-    public function open(string $id, bool $touch = true): bool
+    /**
+     * Reads the session, and returns whether it exists. An unknown id is never adopted.
+     *
+     * @param list<string> $options of SESSION.GET
+     */
+    public function open(string $id, array $options = []): bool
     {
         $expected = function (mixed $reply) use ($id, &$row, &$record): ?bool {
             $row = is_array($reply) && ($reply[0] ?? null) === 'ns' ? Connection::map($reply) : [];
             $record = Record::parse($row['fields'] ?? null, $this->site->codec);
             return $record || $reply === null ? $record?->belongsTo($id) : false;
         };
-        if ($this->site->call('GET', $id, $touch ? [] : ['NOTOUCH'], $expected) === null) {
+        if ($this->site->call('GET', $id, $options, $expected) === null) {
             $this->reset();
             return false;
         }

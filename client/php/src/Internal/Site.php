@@ -18,6 +18,7 @@ final class Site
      * @param \Closure(string): mixed $log
      * @param int $grace the seconds for which the old id of a user works after a renewal
      * @param list<string> $housekeeping keys that the framework changes by itself, and that grant no rights
+     * @param (\Closure(): mixed)|null $address the client's address, if sessions record it
      */
     public function __construct(
         public readonly Connection $connection,
@@ -30,6 +31,7 @@ final class Site
         public readonly ?OldKeys $oldKeys = null,
         public readonly Codec $codec = new Codec(),
         public readonly array $housekeeping = [],
+        private readonly ?\Closure $address = null,
     ) {
         if ($namespace === '' || strlen($namespace) > 255) {
             throw new \InvalidArgumentException('The namespace must be 1 to 255 bytes long');
@@ -61,7 +63,7 @@ final class Site
     public function read(string $id): ?array
     {
         $session = new Session($this, $id);
-        return $session->open($id, touch: false) ? $session->data() : ($this->oldKeys?->read($id) ?: null);
+        return $session->open($id, ['NOTOUCH']) ? $session->data() : ($this->oldKeys?->read($id) ?: null);
     }
 
     /**
@@ -136,6 +138,13 @@ final class Site
     {
         $cut = static fn (mixed $value): string => substr((string) $value, 0, 512);
         return Connection::pairs('META', array_map($cut, ($this->meta)()));
+    }
+
+    /** @return list<string> the option FROM, for the read of the request's own session */
+    public function from(): array
+    {
+        $address = (string) $this->address?->__invoke();
+        return $address === '' ? [] : ['FROM', substr($address, 0, 512)];
     }
 
     /** The chosen lifetime or the usual one, within the server's range. */

@@ -6,6 +6,7 @@ namespace Cloakroom\Internal;
 
 use Cloakroom\Device;
 use Cloakroom\Ended;
+use Cloakroom\RecentAddress;
 
 /** @internal The commands for all sessions of a user. An empty user has no sessions. */
 final class Users
@@ -29,8 +30,8 @@ final class Users
     public static function endedOf(array $reply): Ended
     {
         $row = Connection::map($reply);
-        $times = [$row['created'], $row['seen'], $row['ended'], Connection::map($row['meta'])];
-        return new Ended($row['user'], $row['handle'], $row['reason'], $row['by'], ...$times);
+        $rest = [$row['created'], $row['seen'], $row['ended'], ...self::deviceOf($row)];
+        return new Ended($row['user'], $row['handle'], $row['reason'], $row['by'], ...$rest);
     }
 
     /** @return list<Device> */
@@ -40,8 +41,8 @@ final class Users
         do {
             [$cursor, $page] = $this->call('LIST', $user, ['CURSOR', $cursor, ...$current]) ?? ['0', []];
             foreach (array_map(Connection::map(...), $page) as $row) {
-                $times = [$row['created'], $row['seen'], $row['deadline'], Connection::map($row['meta'])];
-                $devices[] = new Device($row['handle'], (bool) $row['current'], ...$times);
+                $rest = [$row['created'], $row['seen'], $row['deadline'], ...self::deviceOf($row)];
+                $devices[] = new Device($row['handle'], (bool) $row['current'], ...$rest);
             }
         } while ($cursor !== '0');
         return $devices;
@@ -57,6 +58,17 @@ final class Users
     public function revoke(string $user, array $which): int
     {
         return $this->call('REVOKE', $user, $which) ?? 0;
+    }
+
+    /**
+     * @param array<mixed> $row a listed or ended session
+     * @return array{array<string, string>, bool, list<RecentAddress>} its `meta`, `bound` and `addresses`
+     */
+    private static function deviceOf(array $row): array
+    {
+        $pairs = array_chunk($row['addresses'] ?? [], 2);
+        $addresses = array_map(static fn (array $pair) => new RecentAddress(...$pair), $pairs);
+        return [Connection::map($row['meta']), (bool) ($row['bound'] ?? false), $addresses];
     }
 
     /** @param list<string|int> $words */

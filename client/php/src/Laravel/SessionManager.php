@@ -30,6 +30,8 @@ final class SessionManager extends \Illuminate\Session\SessionManager
         $encrypted = $config['encrypt'] ?? false;
         $json = $this->usesJson();
         $rememberMe = new RememberMe($this->guard);
+        // Jobs and commands have a request without cookies, whose address is made up.
+        $address = static fn (): ?string => request()->cookies->has($config['cookie']) ? request()->ip() : null;
         $site = new Site(
             $this->connection($options['connection'] ?? $config['connection'] ?? null),
             $options['namespace'] ?? (Str::slug($this->config['app.name'] ?? '') ?: 'laravel'),
@@ -46,6 +48,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
                 $json ? [ViewErrorBag::class, MessageBag::class] : null,
             ),
             Store::HOUSEKEEPING,
+            ($options['record_addresses'] ?? false) ? $address : null,
         );
         return new Store($config['cookie'], $site, new Handler($site, $json), $rememberMe);
     }

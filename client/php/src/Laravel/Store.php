@@ -263,7 +263,7 @@ final class Store extends \Illuminate\Session\Store
         $session = new Session($this->site, $this->id === $this->madeId ? null : $this->id, $first);
         if ($session->origin === null) {
             $session->id = $this->id;
-        } elseif (!$session->open($this->id)) {
+        } elseif (!$session->open($this->id, $this->site->from())) {
             $session->takeOver($this->id);
         }
         [$this->visit, $this->id, $this->madeId] = [new Visit($session, $this->received), $session->id, null];

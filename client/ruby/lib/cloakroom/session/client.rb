@@ -8,11 +8,14 @@ require_relative "users"
 module Cloakroom
   # The session store for Rack and Rails.
   module Session
+    # An address from which a session was used, and the time of its last use.
+    RecentAddress = Struct.new(:address, :seen)
+
     # A session in the list of a user.
-    Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta)
+    Device = Struct.new(:handle, :current, :created, :seen, :deadline, :meta, :bound, :addresses)
 
     # A session that has ended, as the policy +history+ remembers it.
-    Ending = Struct.new(:user, :handle, :reason, :by, :created, :seen, :ended, :meta)
+    Ending = Struct.new(:user, :handle, :reason, :by, :created, :seen, :ended, :meta, :bound, :addresses)
 
     # The sessions of one namespace. It needs no request, so jobs and admin pages can use it.
     class Client
@@ -146,14 +149,15 @@ module Cloakroom
       end
 
       def build(type, reply)
-        values = Client.pairs(reply)
+        values = { "bound" => 0, "addresses" => [] }.merge(Client.pairs(reply))
         type.new(*type.members.map { |name| convert(name, values.fetch(name.to_s)) })
       end
 
       def convert(name, value)
         case name
         when *TIMES then Time.at(0, value, :millisecond)
-        when :current then value == 1
+        when :current, :bound then value == 1
+        when :addresses then Client.pairs(value).map { |ip, at| RecentAddress.new(Client.text(ip), convert(:seen, at)) }
         when :meta then Client.pairs(value.to_a.flatten.map { |bytes| Client.text(bytes).scrub }).except(*NOTES)
         else Client.text(value)
         end

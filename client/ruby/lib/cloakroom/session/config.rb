@@ -4,7 +4,7 @@ module Cloakroom
   module Session
     # What all requests of one store share.
     class Config
-      OPTIONS = %i[redis url namespace user grace serializer take_over check_every max_outage].freeze
+      OPTIONS = %i[redis url namespace user grace serializer take_over check_every max_outage record_addresses].freeze
 
       attr_reader :client, :users, :codec, :grace, :lifetime, :watcher
 
@@ -13,6 +13,7 @@ module Cloakroom
         @users = Users.new(options[:user])
         @codec = Codec.new(options.fetch(:serializer, Marshal))
         @takeover = takeover(options[:take_over])
+        @record_addresses = flag(options, :record_addresses)
         @grace = options.fetch(:grace, 30).to_f
         @lifetime = Lifetime.of(options)
         @watcher = Watcher.new(client, **options.slice(:check_every, :max_outage))
@@ -22,7 +23,8 @@ module Cloakroom
       def find(id, browser)
         return unless Ids::FORMAT.match?(id.b)
 
-        (browser.socket? ? HeldRecord : Record).find(client, id) || take_over(id, browser)
+        from = browser.address if @record_addresses
+        (browser.socket? ? HeldRecord : Record).find(client, id, from) || take_over(id, browser)
       rescue Replaced => e
         browser.replaced(e.seconds_ago)
         nil
@@ -46,6 +48,13 @@ module Cloakroom
       end
 
       private
+
+      def flag(options, name)
+        value = options[name]
+        return value if [true, false, nil].include?(value)
+
+        raise ArgumentError, "#{name} must be true or false, not #{value.inspect}"
+      end
 
       def takeover(options)
         Takeover.new(client, **(options == true ? {} : options)) if options

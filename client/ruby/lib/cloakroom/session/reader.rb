@@ -15,12 +15,12 @@ module Cloakroom
 
       # Returns nil, or binary strings: the user, the version, the handle, the number of pairs in the meta, these
       # pairs, and the names and values of the fields. +for_socket+ is NOREUSE or FOLLOW, and extends no session.
-      def read(token, for_socket = nil)
+      # The session records the address +from+, unless the server is older.
+      def read(token, for_socket = nil, from: nil)
         options = for_socket ? ["NOTOUCH"] : []
         return read_named(token, options) if older_server?
 
-        reply = @connection.call("SESSION.GET", token, "JOINED", *options, *for_socket, "NS", @namespace)
-        reply.is_a?(String) ? split(reply.force_encoding(Encoding::BINARY)) : reply&.map(&:b)
+        read_joined(token, [*options, *for_socket, *(["FROM", from] if from)])
       rescue Redis::CommandError => e
         raise unless e.message.start_with?("ERR unknown option 'JOINED'")
 
@@ -34,6 +34,11 @@ module Cloakroom
       private
 
       def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+
+      def read_joined(token, options)
+        reply = @connection.call("SESSION.GET", token, "JOINED", *options, "NS", @namespace)
+        reply.is_a?(String) ? split(reply.force_encoding(Encoding::BINARY)) : reply&.map(&:b)
+      end
 
       # The first byte is the separator. String#split takes " " for any run of whitespace.
       def split(joined) = joined.split(joined.start_with?(" ") ? / / : joined[0], -1).drop(1)

@@ -9,7 +9,7 @@ module Cloakroom
       attr_reader :token, :user, :handle, :notes
       attr_accessor :fields
 
-      def self.find(client, token) = new(client, token).reload
+      def self.find(client, token, from = nil) = new(client, token).reload(from)
 
       # Makes a session that no browser gets, and to which the cap does not apply.
       def self.internal(client, user, *options)
@@ -31,9 +31,9 @@ module Cloakroom
         @notes = {}
       end
 
-      # Returns nil if the session has ended.
-      def reload
-        elements = read or return
+      # Returns nil if the session has ended. The session records the address +from+.
+      def reload(from = nil)
+        elements = read(from) or return
         user, @version, handle, meta_size = elements.shift(4)
         @user = (user.force_encoding(Encoding::UTF_8) unless user.empty?)
         @handle = handle.force_encoding(Encoding::UTF_8)
@@ -123,7 +123,7 @@ module Cloakroom
 
       private
 
-      def read = @client.reader.read(token)
+      def read(from) = @client.reader.read(token, from: from)
 
       # Makes a hash of names and values, and uses up +elements+.
       def named(elements)

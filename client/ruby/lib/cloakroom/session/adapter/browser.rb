@@ -46,6 +46,14 @@ module Cloakroom
 
       def meta = @meta.call(request).compact.transform_values { |value| value.to_s.byteslice(0, 512) }
 
+      # The +ip+ of the meta. If the option +meta+ loads the session, that read gets nil instead of recursing.
+      def address
+        return @address if defined?(@address)
+
+        @address = nil
+        @address = meta.transform_keys(&:to_s)["ip"]
+      end
+
       def warn(text)
         logger = request.get_header("action_dispatch.logger") || request.get_header("rack.logger")
         logger ? logger.warn("cloakroom: #{text}") : request.get_header("rack.errors").puts("cloakroom: #{text}")

@@ -33,6 +33,8 @@ module Cloakroom
 
       def meta = {}
 
+      def address = nil
+
       def socket? = false
 
       def warn(text) = Kernel.warn("cloakroom: #{text}")

@@ -24,7 +24,7 @@ module Cloakroom
 
       private
 
-      def read = @client.reader.read(token, @version ? "FOLLOW" : "NOREUSE")
+      def read(from) = @client.reader.read(token, @version ? "FOLLOW" : "NOREUSE", from: from)
     end
   end
 end
