@@ -30,6 +30,9 @@ ArgList GetArgs(std::string_view token, const GetOptions& options) {
   if (!options.touch) Append(args, "NOTOUCH");
   AppendNumber(args, "IFNEWER", options.if_newer);
   AppendSeconds(args, "MAXAUTHAGE", options.auth_age_max);
+  if (options.device) Append(args, "DEVICE", *options.device);
+  if (options.report_only) Append(args, "REPORTONLY");
+  if (options.from) Append(args, "FROM", *options.from);
   AppendNamespace(args, options.ns);
   return args;
 }
@@ -45,7 +48,14 @@ void AppendChanges(ArgList& args, const Options& options) {
   AppendPairs(args, "FIELDS", options.fields);
 }
 
-/// Reads a value that live and ended sessions have in common, or that all live ones have.
+Result<void> ReadAddresses(const redisReply& reply, std::vector<RecentAddress>& out) {
+  return EachPair(reply, [&out](std::string_view address, const redisReply& seen) {
+    out.push_back({.address = std::string(address)});
+    return ReadNumber(seen, out.back().seen);
+  });
+}
+
+/// Reads a value that several of SessionView, ListedSession and EndedSession have.
 template <typename Session>
 Result<void> ReadCommon(std::string_view name, const redisReply& value, Session& out) {
   if (name == "handle") return ReadText(value, out.handle);
@@ -56,6 +66,10 @@ Result<void> ReadCommon(std::string_view name, const redisReply& value, Session&
     if (name == "auth_at") return ReadNumber(value, out.auth_at);
     if (name == "deadline") return ReadNumber(value, out.deadline);
     if (name == "abs") return ReadNumber(value, out.abs);
+  }
+  if constexpr (!std::is_same_v<Session, SessionView>) {
+    if (name == "bound") return ReadFlag(value, out.bound);
+    if (name == "addresses") return ReadAddresses(value, out.addresses);
   }
   return {};
 }

@@ -149,6 +149,36 @@ TEST_F(SessionClientTest, ListReadsRowsAndTheCursor) {
   EXPECT_EQ(page->sessions[1].meta, (NamedValues{{"agent", "curl"}}));
 }
 
+// An empty device cookie must be sent too, or a copy of the session cookie would pass unchecked.
+TEST_F(SessionClientTest, AReadPassesTheDeviceCookieAndTheAddress) {
+  server.WillReply("-WRONGDEVICE the session is bound\r\n");
+  const Error refusal = client.Get("tok", {.device = "", .from = "::1"}).error();
+  EXPECT_EQ(server.Received(), "SESSION.GET tok DEVICE  FROM ::1");
+  EXPECT_EQ(refusal.code, Code::kVerbatim);
+  EXPECT_EQ(refusal.message, "WRONGDEVICE the session is bound");
+  server.WillReply("$-1\r\n");
+  EXPECT_FALSE(client.GetBrief("tok", {.device = "c", .report_only = true}).value());
+  EXPECT_EQ(server.Received(), "SESSION.GET tok DEVICE c REPORTONLY BRIEF");
+}
+
+TEST_F(SessionClientTest, ListedAndEndedSessionsHaveTheirBindingAndAddresses) {
+  const std::string two = "*2\r\n*4\r\n" + Bulk("bound") + ":1\r\n" + Bulk("addresses") + "*4\r\n" +
+                          Bulk("::2") + ":9\r\n" + Bulk("::1") + ":5\r\n" + Array({"handle", "h"});
+  const auto describe = [](const auto& sessions) {
+    std::string text;
+    for (const auto& session : sessions) {
+      text += session.bound ? "bound" : "; unbound";
+      for (const auto& [address, seen] : session.addresses)
+        text += fmt::format(" {}@{}", address, seen);
+    }
+    return text;
+  };
+  server.WillReply("*2\r\n" + Bulk("0") + two);
+  EXPECT_EQ(describe(client.List("shop", "ana").value().sessions), "bound ::2@9 ::1@5; unbound");
+  server.WillReply(two);
+  EXPECT_EQ(describe(client.Ended("shop", "ana").value()), "bound ::2@9 ::1@5; unbound");
+}
+
 TEST_F(SessionClientTest, EndsSessions) {
   server.WillReply(":2\r\n");
   EXPECT_EQ(client.Destroy(std::vector<std::string>{"t1", "t2"}), 2);

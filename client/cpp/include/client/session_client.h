@@ -44,6 +44,11 @@ struct GetOptions {
   std::optional<uint64_t> if_newer{};  // get meta and fields only if the version is above this
   std::optional<Seconds> auth_age_max{};
   std::optional<std::string> ns{};
+  // The request's device cookie, or "" if it has none. If the session is bound and the cookie is
+  // not valid, the read fails with kVerbatim and a message that begins with WRONGDEVICE.
+  std::optional<std::string> device{};
+  bool report_only = false;           // with `device`: count and audit such a read, but admit it
+  std::optional<std::string> from{};  // the client's IP address, which the session records
 };
 
 struct SetOptions {
@@ -108,6 +113,12 @@ struct BriefSession {
   NamedValues fields;
 };
 
+/// An address that a read has passed as GetOptions::from.
+struct RecentAddress {
+  std::string address;
+  TimeMs seen = 0;  // its last use
+};
+
 /// What the history of a namespace has of a session.
 struct EndedSession {
   std::string ns;
@@ -119,6 +130,8 @@ struct EndedSession {
   TimeMs seen = 0;
   TimeMs ended = 0;
   NamedValues meta;
+  bool bound = false;                      // whether it was bound to a device
+  std::vector<RecentAddress> addresses{};  // the newest first
 };
 
 struct ListedSession {
@@ -130,6 +143,8 @@ struct ListedSession {
   TimeMs abs = 0;
   bool current = false;  // whether this is the session of the token `current`
   NamedValues meta;
+  bool bound = false;                      // whether it is bound to a device
+  std::vector<RecentAddress> addresses{};  // the newest first
 };
 
 struct SessionPage {
