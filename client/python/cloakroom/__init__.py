@@ -8,14 +8,14 @@ from ._errors import (Blocked, CookieNotSendable, Error, Exists, NoCookie, NoSes
                       Partial, Quota, Revoked, SessionLimit, Taken, TooBig, UserMismatch,
                       VersionConflict)
 from ._nodes import any_node
-from ._replies import Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
+from ._replies import Address, Device, Ended, Friend, FriendCounts, FriendState, Page, Session, User
 from ._watcher import AsyncWatch, AsyncWatcher, Watch, Watcher
 from .core import AsyncSessions, Sessions
 
 __all__ = [
-    "AsyncCloakroom", "AsyncSessions", "AsyncWatch", "AsyncWatcher", "Blocked", "Cloakroom",
-    "CookieNotSendable", "Device", "Ended", "Error", "Exists", "Friend", "FriendCounts",
-    "FriendState", "NoCookie", "NoSession", "NoUser", "Page", "Partial", "Quota", "Reason",
-    "Revoked", "Session", "SessionLimit", "Sessions", "Taken", "TooBig", "User", "UserMismatch",
-    "VersionConflict", "Watch", "Watcher", "any_node", "asgi",
+    "Address", "AsyncCloakroom", "AsyncSessions", "AsyncWatch", "AsyncWatcher", "Blocked",
+    "Cloakroom", "CookieNotSendable", "Device", "Ended", "Error", "Exists", "Friend",
+    "FriendCounts", "FriendState", "NoCookie", "NoSession", "NoUser", "Page", "Partial", "Quota",
+    "Reason", "Revoked", "Session", "SessionLimit", "Sessions", "Taken", "TooBig", "User",
+    "UserMismatch", "VersionConflict", "Watch", "Watcher", "any_node", "asgi",
 ]

@@ -13,7 +13,7 @@ from typing import Any
 
 from ._codec import Data, Fields, Fingerprints, fingerprints
 from ._errors import (Blocked, CookieNotSendable, NoSession, Revoked, SessionLimit, UserMismatch,
-                      VersionConflict, log)
+                      VersionConflict, WrongDevice, log)
 from ._hold import Hold
 from ._replies import VALID_UNTIL, named, text
 from ._store import Store, Switch, may_have_run, new_token, send
@@ -81,6 +81,9 @@ class RequestSession:
         self.can_send_cookie = True
         self.is_skipped = False  # by the option `skip`
         self.hold: Hold | None = None  # for a socket, a watched stream, or after the headers
+        self.read_options: list[Word] = []  # DEVICE and FROM
+        self.refused: str | None = None  # the cookie's token, if it is bound to another device
+        self.has_logged_in = self.voids_device_cookie = False
         self._lifetime_of, self._reads_prolong, self._switch = lifetime, reads_prolong, switch
         self._cookie: str | None = None
         self.detach()
@@ -97,6 +100,11 @@ class RequestSession:
         self._version = 0
         self._replaced: list[bytes] = []
         self._saved = _NOTHING
+
+    def drop(self) -> None:
+        """Goes on without the session, which this request has ended."""
+        self.detach()
+        self.voids_device_cookie = True
 
     @property
     def new_cookie(self) -> str | None:
@@ -148,14 +156,21 @@ class RequestSession:
         """Reads the cookie's session. If it has none, `token` is None."""
         for token in cookie.split(EITHER, 1):
             words = (token, "BRIEF") if touch else (token, "BRIEF", "NOTOUCH")
-            reply = yield from (self.hold.read(token) if self.hold else send(
-                "SESSION.GET", *words, "NS", self.store.namespace, resend=False))
-            if reply is None and self._switch and not (self.hold and self.hold.is_replaced):
-                reply = yield from self._take_over(token, self._switch)
+            # A device cookie expires, so it counts only until the token has been admitted.
+            is_admitted = token == self.token or (self.hold and self.hold.follows(token))
+            checks = () if is_admitted else self.read_options
+            try:
+                reply = yield from (self.hold.read(token, *checks) if self.hold else send(
+                    "SESSION.GET", *words, *checks, "NS", self.store.namespace, resend=False))
+                if reply is None and self._switch and not (self.hold and self.hold.is_replaced):
+                    reply = yield from self._take_over(token, self._switch)
+            except WrongDevice:
+                reply, self.refused, self.voids_device_cookie = None, token, True
             if cookie != self.token:  # a reload must not hide that the browser lacks the token
                 self._cookie = cookie
             self.detach()
             if reply is not None and (data := (yield from self._accept(token, reply))) is not None:
+                self.refused = None
                 return data
         return {}
 
@@ -187,6 +202,7 @@ class RequestSession:
                 terms += _limits(named(policy)["idle"])
             with contextlib.suppress(NoSession):  # the password was right all the same
                 yield from self._rotate(user, new, {}, "USER", user, *terms)
+                self.has_logged_in = True
                 return (yield from self._fit())
         yield from self._create(user, new)
 
@@ -202,6 +218,7 @@ class RequestSession:
                                 "AUTHAT", auth_at)
             yield from self._set(self._snapshot(data), **self.meta)
             if not self.overtaken:
+                self.has_logged_in = True
                 return (yield from self._fit())
         yield from self.login(self.user, data)
 
@@ -238,14 +255,15 @@ class RequestSession:
         """Ends the session. With `keep`, it goes on anonymously with these data; NoSession then
         tells that it has ended as a whole."""
         self.require_store()
-        if self._stale:  # such a token gets nobody in, but its logout must count
-            yield from self.destroy(self._stale)
+        for token in filter(None, (self._stale, self.refused)):  # they get nobody in, but log out
+            yield from self.destroy(token)
+        self.refused = None
         if self.hold and not self.token:  # a reload may have failed to reach the session
             yield from self.hold.revoke()
         if keep is None:
             for token in filter(None, (self.token, self.unconfirmed)):
                 yield from self.destroy(token)
-            self.detach()
+            self.drop()
         elif self.token and self.user:
             self._forget_old(self.token)
             new = self._snapshot(keep)
@@ -257,6 +275,7 @@ class RequestSession:
             except NoSession:  # only DESTROY reaches a session from a token without a grace
                 yield from self.destroy(self.token)
                 raise
+            self.voids_device_cookie = True
             yield from self._wrote(self.token, "", new, version)
             if isinstance(new.lifetime, datetime):
                 yield from self._fit()
@@ -272,6 +291,8 @@ class RequestSession:
 
     def increment(self, key: str, by: int) -> Plan[int]:
         """Needs a committed session."""
+        if self.refused:
+            return by
         value: int = yield from self._on("INCR", key, by, resend=False)
         self._saved.fields[key] = self.store.codec.encode(value)
         self._saved.prints.pop(key, None)
@@ -365,6 +386,8 @@ class RequestSession:
 
     def _create(self, user: str, new: _Snapshot) -> Plan[None]:
         """Makes a session in place of the present one, which stays if that is refused."""
+        if self.refused and not user:  # a new cookie would log out an owner whose refresh is late
+            return
         old, namespace = self.token, self.store.namespace
         words = self._terms(user, new.lifetime) + paired(
             "FIELDS", new.fields | self._valid_until(new.lifetime, 1))
@@ -376,6 +399,7 @@ class RequestSession:
             reply = yield from self._issue(None, send("SESSION.ANON", namespace, *words))
             token = text(named(reply)["token"])
         self.detach()
+        self.refused, self.has_logged_in = None, bool(user)
         yield from self._wrote(token, user, new, 1)
         if old:
             yield from self.destroy(old)
@@ -469,7 +493,7 @@ class RequestSession:
                 moved.token, moved.user = token, user
                 moved._saved = _Snapshot({}, {}, user, lifetime)
                 yield from moved._fit()
-        reply = yield from store.on("GET", token, "BRIEF")
+        reply = yield from store.on("GET", token, "BRIEF", *self.read_options)
         if reply is None and (marked or data is not None):
             old.delete(token)
         return reply

@@ -4,6 +4,7 @@ import dataclasses
 from collections.abc import Mapping
 from typing import Any
 
+from ._binding import DeviceCheck
 from ._calls import Cloakroom, SessionPlans
 from ._checker import Audit
 from ._core import RequestSession
@@ -22,6 +23,13 @@ class DeviceCalls:
     _room: Sender
     _core: RequestSession
     _cookie: str | None  # as the request has brought it
+    _device: DeviceCheck | None = None
+
+    @property
+    def wrong_device(self) -> bool:
+        """Whether the cookie's session is bound to another device. Until a login or logout, this
+        request then has an empty session, and stores nothing."""
+        return self._opened().refused is not None
 
     @property
     def _plans(self) -> SessionPlans:

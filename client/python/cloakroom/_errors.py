@@ -27,6 +27,10 @@ class Replaced(NoSession):
         return int(self._word(1)) / 1000
 
 
+class WrongDevice(Error):
+    """The session is bound to a device, and the request lacks a valid device cookie."""
+
+
 class SessionLimit(Error):
     """The user has as many sessions as the policy allows."""
 
@@ -98,5 +102,5 @@ BY_CODE: dict[str, type[Error]] = {
     "NOSESSION": NoSession, "SESSLIMIT": SessionLimit, "VERCONFLICT": VersionConflict,
     "TAKEN": Taken, "REVOKED": Revoked, "USERMISMATCH": UserMismatch, "EXISTS": Exists,
     "NOUSER": NoUser, "TOOBIG": TooBig, "QUOTA": Quota, "PARTIAL": Partial, "REPLACED": Replaced,
-    "BLOCKED": Blocked,
+    "BLOCKED": Blocked, "WRONGDEVICE": WrongDevice,
 }

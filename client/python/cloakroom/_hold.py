@@ -36,11 +36,12 @@ class Hold:
             return self._store.on(command, token, *words, resend=resend)
         return self._store.for_socket("FOLLOW", command, token, *words, resend=resend)
 
-    def read(self, token: str) -> Plan[Any]:
+    def read(self, token: str, *words: Word) -> Plan[Any]:
         """Replies as GET BRIEF does, and does not extend the session."""
         option, self.is_replaced = "FOLLOW" if self.follows(token) else "NOREUSE", False
         try:
-            reply = yield from self._store.for_socket(option, "GET", token, "NOTOUCH", resend=False)
+            reply = yield from self._store.for_socket(option, "GET", token, "NOTOUCH", *words,
+                                                      resend=False)
         except Replaced as replaced:
             self.is_replaced = True
             self.awaits_cookie = replaced.seconds_ago < _COOKIE_IN_TRANSIT_S

@@ -1,6 +1,6 @@
 """What calls return, and how it is read from replies of RESP2 and RESP3."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Callable, Generic, Literal, TypeVar, cast
 
@@ -27,6 +27,12 @@ class Session:
 
 
 @dataclass(frozen=True)
+class Address:
+    address: str
+    seen: datetime  # when the session was last used from there
+
+
+@dataclass(frozen=True)
 class Device:
     handle: str
     current: bool
@@ -34,6 +40,8 @@ class Device:
     created: datetime
     seen: datetime
     deadline: datetime
+    bound: bool = False  # to a key in the device
+    addresses: list[Address] = field(default_factory=list)  # the newest first
 
 
 @dataclass(frozen=True)
@@ -46,6 +54,8 @@ class Ended:
     created: datetime
     seen: datetime
     ended: datetime
+    bound: bool = False
+    addresses: list[Address] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -98,16 +108,22 @@ def _meta(of: dict[str, Any]) -> dict[str, str]:
     return {key: value for key, value in texts(of["meta"]).items() if key != VALID_UNTIL}
 
 
+def _addresses(of: dict[str, Any]) -> list[Address]:
+    return [Address(name, moment(seen)) for name, seen in named(of.get("addresses", ())).items()]
+
+
 def device(reply: Any) -> Device:
     of = named(reply)
     return Device(text(of["handle"]), bool(of["current"]), _meta(of),
-                  moment(of["created"]), moment(of["seen"]), moment(of["deadline"]))
+                  moment(of["created"]), moment(of["seen"]), moment(of["deadline"]),
+                  bool(of.get("bound")), _addresses(of))
 
 
 def ended(reply: Any) -> Ended:
     of = named(reply)
     return Ended(text(of["reason"]), text(of["by"]) or None, text(of["user"]), text(of["handle"]),
-                 _meta(of), moment(of["created"]), moment(of["seen"]), moment(of["ended"]))
+                 _meta(of), moment(of["created"]), moment(of["seen"]), moment(of["ended"]),
+                 bool(of.get("bound")), _addresses(of))
 
 
 def user(reply: Any) -> User:

@@ -152,7 +152,7 @@ class _Session(DeviceCalls):
     @call
     def logout(self, *, keep_data: bool = False) -> Plan[None]:
         """Ends the session. With `keep_data`, it continues anonymously."""
-        if keep_data:
+        if keep_data and not self._core.refused:
             with contextlib.suppress(NoSession):
                 yield from self._write(self._core.logout, "", self._notes)
                 if self._named:  # without a user on the server, reading drops the user's key
@@ -262,7 +262,7 @@ class _Session(DeviceCalls):
         self._named = self._sessions._user_in(stored)
 
     def _drop(self) -> None:
-        self._core.detach()
+        self._core.drop()
         self._ended = True
         self._show({})
 

@@ -5,13 +5,28 @@ from typing import Any
 
 from .._cookies import needs_secure
 from ..core import Cookie
-from ._sockets import Scope
+from ._sockets import Message, Scope
 
 Headers = list[tuple[str, str]]
 
 
 def header(scope: Scope, name: bytes) -> str:
     return "; ".join(value.decode("latin-1") for key, value in scope["headers"] if key == name)
+
+
+def cookies_of(scope: Scope) -> dict[str, str]:
+    """Of several cookies with one name the last counts, as in Starlette and Django."""
+    pairs = (each.partition("=") for each in header(scope, b"cookie").split(";"))
+    return {key.strip(): value.strip() for key, _, value in pairs}
+
+
+def decoded(start: Message) -> Headers:
+    return [(name.decode("latin-1"), value.decode("latin-1"))
+            for name, value in start.get("headers", ())]
+
+
+def encoded(headers: Headers) -> list[tuple[bytes, bytes]]:
+    return [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in headers]
 
 
 def _is_https(scope: Scope) -> bool:
@@ -43,12 +58,10 @@ class CookieFormat:
                        f"SameSite={same_site.title()}", *(["Partitioned"] if partitioned else [])]
 
     def take(self, scope: Scope) -> str | None:
-        """Reads the cookie, and shows an inner middleware its own. Of several cookies with one
-        name the last counts, as in Starlette and Django."""
-        line = header(scope, b"cookie")
-        pairs = (each.partition("=") for each in line.split(";"))
-        cookies = {key.strip(): value.strip() for key, _, value in pairs}
+        """Reads the cookie, and shows an inner middleware its own."""
+        cookies = cookies_of(scope)
         if inner := cookies.get(self._inner_name):
+            line = header(scope, b"cookie")
             scope["headers"] = [*(each for each in scope["headers"] if each[0] != b"cookie"),
                                 (b"cookie", f"{line}; {self._name}={inner}".encode("latin-1"))]
         return cookies.get(self._name, "").strip('"') or None

@@ -4,13 +4,15 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
+from .._binding import DeviceCheck, device_options
 from .._cookies import is_shared, made_private
 from .._devices import device_meta
 from .._hold import Hold
 from .._store import FindUser
 from .._wire import Client
 from ..core import AsyncSessions, MaxAge
-from ._cookie import CookieFormat, Headers, header
+from ._cookie import CookieFormat, cookies_of, decoded, encoded, header
+from ._device import answer_proof, with_device_headers
 from ._session import Session
 from ._sockets import App, Message, Receive, Scope, Send, watch_session
 
@@ -26,17 +28,16 @@ def _is_automatic(scope: Scope) -> bool:
         scope.get("method") == "GET" and header(scope, b"accept") == "text/event-stream")
 
 
-def _encoded(headers: Headers) -> list[tuple[bytes, bytes]]:
-    return [(name.encode("latin-1"), value.encode("latin-1")) for name, value in headers]
-
-
 class SessionMiddleware:
     """Replaces Starlette's middleware of this name, and has its options for the cookie.
 
-    https_only  whether the cookie is Secure; by default, if the request has come over HTTPS
-    user        the key of the session that names the user, or a function of the session
-    meta        a function of the scope that describes the device
-    skip        a function of the scope that tells whether the request needs no session
+    https_only        whether the cookie is Secure; by default, if the request has come over HTTPS
+    user              the key of the session that names the user, or a function of the session
+    meta              a function of the scope that describes the device
+    skip              a function of the scope that tells whether the request needs no session
+    bind_to_device    binds logins to a key in the browser: True, or a dict with any of
+                      `report_only`, `max_age`, `path` and `cookie`
+    record_addresses  lets a session keep the recent values of the meta `ip`
     """
 
     def __init__(self, app: App, client: Client, namespace: str, *, session_cookie: str = "session",
@@ -45,17 +46,26 @@ class SessionMiddleware:
                  https_only: bool | None = None, partitioned: bool = False, serializer: Any = json,
                  user: FindUser | None = None,
                  meta: Callable[[Scope], Mapping[str, str]] = _device,
-                 skip: Callable[[Scope], object] | None = None) -> None:
+                 skip: Callable[[Scope], object] | None = None,
+                 bind_to_device: bool | Mapping[str, Any] = False,
+                 record_addresses: bool = False) -> None:
         self.app, self._meta, self._skip = app, meta, skip
         self._cookie = CookieFormat(session_cookie, path, domain, same_site, https_only,
                                     partitioned)
+        options = device_options(bind_to_device, record_addresses)
+        self._device_options = options and options.beside(session_cookie, {
+            "path": path, "domain": domain, "samesite": same_site.title(),
+            "partitioned": partitioned})
         self._sessions = AsyncSessions(client, namespace, max_age=max_age, serializer=serializer,
                                        user=user)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
-        session, before_headers = await self._open(scope), scope["type"] == "http"
+        session, before_headers = self._new_session(scope), scope["type"] == "http"
+        if await answer_proof(session._device, session._room, scope, send):
+            return
+        await self._open(scope, session)
 
         async def store_logout() -> None:
             """A socket or stream can last long, so its logout does not wait for the end."""
@@ -80,8 +90,9 @@ class SessionMiddleware:
             # The framework's error page is made further out, and would lack the new id.
             if before_headers and (cookie := session.cookie) and cookie.value:
                 headers = [("content-type", "text/plain"), self._cookie.line(scope, cookie)]
-                await send({"type": "http.response.start", "status": 500,
-                            "headers": _encoded(made_private(headers))})
+                await send(await with_device_headers(session._device, session._room, {
+                    "type": "http.response.start", "status": 500,
+                    "headers": encoded(made_private(headers))}))
                 await send({"type": "http.response.body", "body": b"Internal Server Error"})
             if session._cleared:
                 await session.logout()
@@ -90,21 +101,26 @@ class SessionMiddleware:
             session._core.can_send_cookie = False
         await session._finish()  # the changes of a stream, a background task or a WebSocket
 
-    async def _open(self, scope: Scope) -> Session:
-        session, cookie = Session(self._sessions), self._cookie.take(scope)
+    def _new_session(self, scope: Scope) -> Session:
+        session = Session(self._sessions)
+        session._core.meta = self._meta(scope) or {}
+        if self._device_options:
+            session._device = DeviceCheck(self._device_options, session._core, cookies_of(scope),
+                                          scope.get("root_path", ""))
+        return session
+
+    async def _open(self, scope: Scope, session: Session) -> None:
+        cookie = self._cookie.take(scope)
         if self._skip and self._skip(scope):
             cookie, session._core.is_skipped = None, True
         elif _is_automatic(scope):
             session._core.hold = Hold(session._core.store)
-        await session._run(session._open(cookie, self._meta(scope), scope["type"] == "http"))
+        await session._run(session._open(cookie, session._core.meta, scope["type"] == "http"))
         scope["session"] = session
         await watch_session(scope)
-        return session
 
     async def _commit(self, scope: Scope, session: Session, start: Message) -> Message:
-        headers = [(name.decode("latin-1"), value.decode("latin-1"))
-                   for name, value in start.get("headers", ())]
-        inner = scope.get("session")
+        headers, inner = decoded(start), scope.get("session")
         if not isinstance(inner, Session) or inner._room.namespace != session._room.namespace:
             headers = self._cookie.rename_inner(headers)
         elif inner is session and self._cookie.is_deleted_by(headers):
@@ -114,4 +130,5 @@ class SessionMiddleware:
             headers = made_private([*headers, self._cookie.line(scope, cookie)])
         if cookie or session.accessed:
             headers.append(("vary", "Cookie"))
-        return {**start, "headers": _encoded(headers)}
+        return await with_device_headers(session._device, session._room,
+                                         {**start, "headers": encoded(headers)})

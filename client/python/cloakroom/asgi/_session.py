@@ -43,6 +43,12 @@ class Session(AsyncSession, dict[str, Any]):
         self._show({})
         self._cleared = True
 
+    def pop(self, key: str, *default: Any) -> Any:
+        """A request from the wrong device finds no user to remove, but it can still log out."""
+        naming = self._sessions._store.naming
+        self._cleared |= bool(self._core.refused and naming and key == naming.user)
+        return super().pop(key, *default)
+
     async def logout(self, *, keep_data: bool = False) -> None:  # type: ignore[override]
         if keep_data and not self._core.user and not self._sessions._store.naming:
             self.pop(_LOGIN_KEY, None)  # the server does not know of this login

@@ -1,5 +1,5 @@
-"""Tells the session what Django does not tell an engine: that a user logs in, and whether a cookie
-reaches the browser. Sessions of other engines pass through unchanged."""
+"""Tells the session what Django does not tell an engine: which device asks, that a user logs in,
+and whether a cookie reaches the browser. Sessions of other engines pass through unchanged."""
 
 import contextlib
 from typing import Any
@@ -9,30 +9,23 @@ from django.contrib import auth
 from django.contrib.sessions import middleware
 from django.contrib.sessions.exceptions import SessionInterrupted
 from django.core.handlers.exception import response_for_exception
-from django.http.response import HttpResponseBase
-from django.utils.cache import patch_vary_headers
+from django.http.response import HttpResponse, HttpResponseBase
+from django.utils.cache import patch_cache_control, patch_vary_headers
 
-from .._devices import device_meta
+from .._binding import Headers
 from .._errors import Error
-from .._hold import Hold
 from .._redis_py import CLIENT_ERRORS
-from ..asgi._sockets import SOCKET, watch_session
 from ._session import SessionStore
-from ._settings import option
-
-
-def _describe(request: Any) -> None:
-    meta = option("META")
-    request.session._core.meta = meta(request) if meta else device_meta(request.META)
 
 
 class SessionMiddleware(middleware.SessionMiddleware):  # type: ignore[misc]
     """In place of Django's, it gives meta also to sessions that do not come from `auth.login`."""
 
-    def process_request(self, request: Any) -> None:
-        super().process_request(request)
+    def process_request(self, request: Any) -> Any:
+        answer = super().process_request(request)
         if isinstance(request.session, SessionStore):
-            _describe(request)
+            request.session._describe(request)
+        return answer
 
 
 def _store_login(request: Any = None, **_: Any) -> None:
@@ -41,7 +34,7 @@ def _store_login(request: Any = None, **_: Any) -> None:
     session = getattr(request, "session", None)
     if not isinstance(session, SessionStore) or not session.modified:
         return
-    _describe(request)
+    session._describe(request)
     try:
         session._login()
     except Exception:
@@ -65,11 +58,38 @@ def _send_new_cookie(session: SessionStore, response: Any, value: str) -> None:
     patch_vary_headers(response, ["Cookie"])
 
 
+def _add_headers(response: Any, headers: Headers) -> None:
+    for name, value in headers:
+        if name == "Set-Cookie":
+            response.cookies.load(value)
+        else:
+            response[name] = value
+
+
+def _process_request(self: Any, request: Any) -> Any:
+    """Returns the response to a device's proof, which gets no session."""
+    _django_process_request(self, request)
+    if not isinstance(session := request.session, SessionStore):
+        return None
+    session._check_device(request)
+    if not session._device or not session._device.is_proof(request.method, request.path_info):
+        return None
+    session._session_key, session._core.is_skipped = None, True
+    status, headers, body = session._room._run(
+        session._device.answer(request.headers.get, request.META.get("QUERY_STRING", "")))
+    response = HttpResponse(body, status=status)
+    response._has_been_logged = status == 403  # each refresh begins with a challenge
+    _add_headers(response, headers)
+    return response
+
+
 def _process_response(self: Any, request: Any, response: Any) -> Any:
     """Django sends no cookie with a server error, even if the browser's key has been replaced."""
     session = getattr(request, "session", None)
     if not isinstance(session, SessionStore) or not isinstance(response, HttpResponseBase):
         return _django_process_response(self, request, response)
+    if session._core.is_skipped:
+        return response
     try:
         response = _django_process_response(self, request, response)
     except Exception as error:
@@ -80,32 +100,17 @@ def _process_response(self: Any, request: Any, response: Any) -> Any:
     if response.status_code >= 500 and settings.SESSION_COOKIE_NAME not in response.cookies:
         with contextlib.suppress(Error, *CLIENT_ERRORS):  # the response reports a failure already
             session._undo_login()
+    if session._core.refused:
+        response.cookies.pop(settings.SESSION_COOKIE_NAME, None)
     if cookie := session._core.new_cookie:
         _send_new_cookie(session, response, cookie)
+    if session._device and (added := session._room._run(session._device.headers())):
+        _add_headers(response, added)
+        patch_cache_control(response, private=True)
     # Tests often run this middleware without a view, only to give their request a session.
     if response.streaming or getattr(request, "resolver_match", None):
         session._core.can_send_cookie = False
     return response
-
-
-async def _resolve_session(self: Any) -> None:
-    """Channels sends cookies only with the headers of an HTTP response."""
-    await _channels_resolve_session(self)
-    session, send = self.scope["session"], self.real_send
-    if not isinstance(session, SessionStore):
-        return
-
-    async def note_headers(message: Any) -> None:
-        if message["type"] == "http.response.start":
-            session._core.can_send_cookie = False
-        await send(message)
-
-    if self.scope["type"] == "websocket":
-        session._core.can_send_cookie, session._core.hold = False, Hold(session._core.store)
-    self.real_send = note_headers
-    if SOCKET in self.scope:
-        await database_sync_to_async(session._opened)()  # the switch may query the database
-        await watch_session(self.scope)
 
 
 # Other receivers must find the login stored, and must not hear of one that is refused.
@@ -113,11 +118,10 @@ auth.user_logged_in.connect(_store_login)
 with auth.user_logged_in.lock:
     auth.user_logged_in.receivers.insert(0, auth.user_logged_in.receivers.pop())
 
+_django_process_request = middleware.SessionMiddleware.process_request
+middleware.SessionMiddleware.process_request = _process_request
 _django_process_response = middleware.SessionMiddleware.process_response
 middleware.SessionMiddleware.process_response = _process_response
 
 with contextlib.suppress(ImportError):
-    from channels.db import database_sync_to_async
-    from channels.sessions import InstanceSessionWrapper
-    _channels_resolve_session = InstanceSessionWrapper.resolve_session
-    InstanceSessionWrapper.resolve_session = _resolve_session
+    from . import _channels  # noqa: F401

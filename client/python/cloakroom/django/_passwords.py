@@ -4,7 +4,6 @@ which a socket never makes."""
 import asyncio
 import contextvars
 import weakref
-from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from asgiref.sync import sync_to_async
@@ -16,7 +15,7 @@ from django.db.models.signals import post_save
 from .._checker import Reason
 from .._errors import Error, log
 from .._redis_py import CLIENT_ERRORS
-from ._settings import cloakroom, option
+from ._settings import cloakroom, is_engine, option
 
 if TYPE_CHECKING:
     from ._session import SessionStore
@@ -50,18 +49,13 @@ def _user_saved(instance: Any, created: bool, using: str, update_fields: Any, **
     if not (isinstance(instance, auth.get_user_model())
             and type(instance).get_session_auth_hash is AbstractBaseUser.get_session_auth_hash
             and (update_fields is None or "password" in update_fields)
-            and option("USER") == auth.SESSION_KEY and _is_engine()):
+            and option("USER") == auth.SESSION_KEY and is_engine()):
         return
     user = instance._meta.pk.value_to_string(instance)
     for ref in _sessions.get():
         if (session := ref()) is not None and session._core.user == user:
             session._has_new_password = True
     transaction.on_commit(lambda: _end_other_devices(user), using)
-
-
-def _is_engine() -> bool:
-    from ._session import SessionStore  # which imports this module
-    return issubclass(import_module(settings.SESSION_ENGINE).SessionStore, SessionStore)
 
 
 def _is_refused(session: "SessionStore", user: Any) -> bool:

@@ -13,16 +13,17 @@ from django.contrib.sessions.backends.base import CreateError, SessionBase, Upda
 from django.contrib.sessions.exceptions import SessionInterrupted
 from django.utils.module_loading import import_string
 
+from .._binding import DeviceCheck
 from .._calls import Cloakroom
 from .._checker import Audit
 from .._codec import Data
 from .._core import Lifetime, RequestSession
-from .._devices import Devices
+from .._devices import Devices, device_meta
 from .._errors import Blocked, CookieNotSendable, NoSession, SessionLimit
 from .._wire import P, Plan, T
 from . import _passwords
 from ._old import EXPIRY, storable
-from ._settings import configured
+from ._settings import configured, device_settings, option
 
 _ENDED = "The session has ended during the request."
 
@@ -76,9 +77,10 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     @property
     def session_key(self) -> str | None:
-        """Once the data name a new user, this is the key that the login will have."""
-        core, data = self._core, getattr(self, "_session_cache", None)
-        if data and core.token and core.names_new_user(data):
+        """Once the data name a new user, this is the key that the login will have. The wrong
+        device gets a key that is never stored, because views expect one after a save."""
+        core, data = self._core, getattr(self, "_session_cache", {})
+        if core.refused or (data and core.token and core.names_new_user(data)):
             return core.next_token(core.store.user_of(data))
         return self._session_key
 
@@ -181,6 +183,17 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
         return RequestSession(store, _usual_lifetime if is_usual else self._own_lifetime,
                               switch=switch, reads_prolong=settings.SESSION_SAVE_EVERY_REQUEST)
 
+    def _describe(self, request: Any) -> None:
+        meta = option("META")
+        self._core.meta = meta(request) if meta else device_meta(request.META)
+
+    def _check_device(self, request: Any) -> None:
+        if options := device_settings():
+            if options.records_addresses:
+                self._describe(request)
+            self._device = DeviceCheck(options, self._core, request.COOKIES,
+                                       request.META.get("SCRIPT_NAME", ""))
+
     def _own_lifetime(self, data: Data) -> Lifetime:
         if isinstance(data.get(EXPIRY), str):
             return _usual_lifetime(data)
@@ -235,5 +248,5 @@ class SessionStore(Devices, SessionBase):  # type: ignore[misc]
 
     def _drop(self) -> None:
         self.clear()
-        self._core.detach()
+        self._core.drop()
         self._session_key = self._fallback = None

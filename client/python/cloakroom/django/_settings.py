@@ -3,6 +3,7 @@
 import functools
 import json
 from datetime import datetime
+from importlib import import_module
 from typing import Any
 
 import redis
@@ -14,6 +15,7 @@ from django.core.signals import setting_changed
 from django.core.signing import JSONSerializer
 from django.utils.module_loading import import_string
 
+from .._binding import DeviceOptions, device_options
 from .._calls import Cloakroom
 from .._codec import Codec, plain_json
 from .._store import Store, Switch, switch_options
@@ -21,12 +23,18 @@ from ._old import OldEngines
 
 _DEFAULTS: dict[str, Any] = {
     "CLIENT": None, "NAMESPACE": "django", "USER": auth.SESSION_KEY, "META": None,
+    "BIND_TO_DEVICE": False, "RECORD_ADDRESSES": False,
     "TAKE_OVER": None, "SWITCHED_AT": None, "KEEP_OLD": False,
 }
 
 
 def option(name: str) -> Any:
     return getattr(settings, "CLOAKROOM", {}).get(name, _DEFAULTS[name])
+
+
+def is_engine() -> bool:
+    from ._session import SessionStore  # which imports this module
+    return issubclass(import_module(settings.SESSION_ENGINE).SessionStore, SessionStore)
 
 
 def _client() -> Any:
@@ -62,6 +70,17 @@ def configured() -> tuple[Cloakroom, Store, Switch | None]:
             Switch(OldEngines(cloakroom), at, keep) if at else None)
 
 
+@functools.cache
+def device_settings() -> DeviceOptions | None:
+    try:
+        options = device_options(option("BIND_TO_DEVICE"), option("RECORD_ADDRESSES"), str.upper)
+        return options and options.beside(settings.SESSION_COOKIE_NAME, {
+            "path": settings.SESSION_COOKIE_PATH, "domain": settings.SESSION_COOKIE_DOMAIN,
+            "samesite": settings.SESSION_COOKIE_SAMESITE})
+    except ValueError as error:
+        raise ImproperlyConfigured(f"CLOAKROOM: {error}") from None
+
+
 def cloakroom() -> Cloakroom:
     """The typed calls, with the client and the namespace of the settings."""
     return configured()[0]
@@ -70,6 +89,9 @@ def cloakroom() -> Cloakroom:
 def _reconfigure(setting: str, **_: Any) -> None:
     if setting in ("CLOAKROOM", "CACHES", "SESSION_CACHE_ALIAS", "SESSION_SERIALIZER"):
         configured.cache_clear()
+    device_settings.cache_clear()
 
 
 setting_changed.connect(_reconfigure)
+if settings.configured:  # the session middleware imports the engine when the server starts
+    device_settings()

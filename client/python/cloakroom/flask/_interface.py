@@ -5,9 +5,11 @@ from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any
 
+import flask
 from flask import Flask, Request, Response, after_this_request, has_request_context
 from flask.sessions import SessionInterface, SessionMixin, session_json_serializer
 
+from .._binding import DeviceCheck, device_options
 from .._calls import Cloakroom
 from .._cookies import made_private, needs_secure
 from .._core import RequestSession
@@ -23,6 +25,7 @@ from ._session import REMEMBER, CloakroomSession, lifetime
 
 # Flask-SocketIO opens the session for each event, always with the environ of the handshake.
 _HOLD = "cloakroom.hold"
+_ANSWER = "cloakroom.answer"  # the environ's key for the response to a device's proof
 
 
 def _is_socket(request: Request) -> bool:
@@ -39,23 +42,39 @@ def _vary_by_cookie(response: Response) -> None:
         response.headers.add("Vary", "Cookie")
 
 
+@functools.cache
+def _send_answers_first() -> None:
+    """A session interface cannot respond by itself, and a route would come after the application's
+    checks and redirects."""
+    dispatch = Flask.full_dispatch_request
+
+    def answer_or_dispatch(app: Flask, *args: Any) -> Any:
+        return flask.request.environ.get(_ANSWER) or dispatch(app, *args)
+
+    setattr(Flask, "full_dispatch_request", answer_or_dispatch)
+
+
 class CloakroomInterface(SessionInterface):
     """Keeps the sessions of an application in `namespace`.
 
-    user             the key of the session that names the user, or a function of the session
-    meta             a function of the request that gives the meta of a device
-    serializer       has `dumps` and `loads` for each value
-    remember_cookie  lets Flask-Login's second cookie log users in, though no logout can end it
-    skip             a function of the request that tells whether it needs no session
-    take_over        migrates the sessions of Flask-Session: `since` is the time of the switch, and
-                     `keep` leaves their keys to old workers. `switched_at` and `keep_old` are
-                     their older names
+    user              the key of the session that names the user, or a function of the session
+    meta              a function of the request that gives the meta of a device
+    serializer        has `dumps` and `loads` for each value
+    remember_cookie   lets Flask-Login's second cookie log users in, though no logout can end it
+    skip              a function of the request that tells whether it needs no session
+    bind_to_device    binds logins to a key in the browser: True, or a dict with any of
+                      `report_only`, `max_age`, `path` and `cookie`
+    record_addresses  lets a session keep the recent values of the meta `ip`
+    take_over         migrates the sessions of Flask-Session: `since` is the time of the switch, and
+                      `keep` leaves their keys to old workers. `switched_at` and `keep_old` are
+                      their older names
     """
 
     def __init__(self, client: Client, namespace: str = "flask", *, user: FindUser = "_user_id",
                  meta: Callable[[Request], Mapping[str, str]] | None = None,
                  serializer: Any = session_json_serializer, remember_cookie: bool = False,
                  skip: Callable[[Request], object] | None = None,
+                 bind_to_device: bool | Mapping[str, Any] = False, record_addresses: bool = False,
                  take_over: Mapping[str, Any] | None = None,
                  switched_at: datetime | None = None, keep_old: bool = False) -> None:
         self.cloakroom = Cloakroom(client, namespace)
@@ -63,6 +82,9 @@ class CloakroomInterface(SessionInterface):
         self._remember_cookie, self._skip = remember_cookie, skip
         self._switched_at, self._keep_old = switch_options(take_over, switched_at, keep_old)
         self._store = Store(namespace, user, codec(serializer))
+        self._device_options = device_options(bind_to_device, record_addresses)
+        if bind_to_device is not False:
+            _send_answers_first()
 
     def open_session(self, app: Flask, request: Request) -> CloakroomSession:
         name, switch = self.get_cookie_name(app), None
@@ -75,7 +97,8 @@ class CloakroomInterface(SessionInterface):
         cookie = request.cookies.get(name)
         if name.startswith("__"):
             self._flags(app)  # fails before a login can replace the id
-        if self._skip and self._skip(request):
+        device = self._check_device(app, request, core)
+        if _ANSWER in request.environ or (self._skip and self._skip(request)):
             cookie, core.is_skipped, core.can_send_cookie = None, True, False
         elif _is_socket(request):
             core.hold = request.environ.setdefault(_HOLD, Hold(self._store))
@@ -83,6 +106,7 @@ class CloakroomInterface(SessionInterface):
         elif request.method == "GET" and request.environ.get("HTTP_ACCEPT") == "text/event-stream":
             core.hold = Hold(self._store)  # an EventSource reconnects by itself
         session = CloakroomSession(app, request, self.cloakroom, core, cookie)
+        session._device = device
         if core.hold:
             setattr(request, SOCKET_SESSION, session)
         if hasattr(app, "login_manager") and has_request_context():
@@ -120,20 +144,33 @@ class CloakroomInterface(SessionInterface):
                 self._send_cookies(app, session, response)
         core.end_headers()
 
+    def _check_device(self, app: Flask, request: Request,
+                      core: RequestSession) -> DeviceCheck | None:
+        if not self._device_options:
+            return None
+        options = self._device_options.beside(self.get_cookie_name(app), self._flags(app))
+        device = DeviceCheck(options, core, request.cookies, request.script_root)
+        if device.is_proof(request.method, request.path):
+            status, headers, body = self.cloakroom._run(
+                device.answer(request.headers.get, request.query_string.decode("latin-1")))
+            request.environ[_ANSWER] = app.response_class(body, status, headers)
+        return device
+
     def _send_cookies(self, app: Flask, session: CloakroomSession, response: Response) -> None:
         core, name = session._core, self.get_cookie_name(app)
         proof = session._remember_me and session._remember_me.new_proof()
         if session._remember_me and proof:
             response.set_cookie(session._remember_me.proof_name, proof, **self._flags(app))
+        added = self.cloakroom._run(session._device.headers()) if session._device else []
         prolonged = core.token if session._expires != session._sent_expires else None
         if value := core.new_cookie or prolonged:
             response.set_cookie(name, value, expires=session._expires, **self._flags(app))
         elif core.token is None and session._ended and session._cookie:
             response.delete_cookie(name, **self._flags(app))
-        elif not proof:
+        elif not proof and not added:
             return
         _vary_by_cookie(response)
-        headers = made_private(response.headers.items())
+        headers = made_private([*response.headers.items(), *added])
         response.headers.clear()
         response.headers.extend(headers)
 

@@ -115,7 +115,7 @@ class RememberMe:
         """Logs in the user of a cookie from before the switch. It is the same on all devices of
         the user, so it is void as soon as any device that had it is logged out."""
         session = self._session
-        if not self._claim_at or "_user_id" in session or not session._opened().can_send_cookie:
+        if not self._claim_at or "_user_id" in session or not self._may_resume():
             return
         if (user := self._old_user()) and not self._has_ended_device(user):
             identify = getattr(session._app, "login_manager")._session_identifier_generator
@@ -134,7 +134,7 @@ class RememberMe:
         """Runs a login by Flask-Login's own cookie, and stores it before the view gets the user.
         Returns None if the login is refused, or if it cannot be stored, as on a WebSocket."""
         session = self._session
-        if not session._opened().can_send_cookie:
+        if not self._may_resume():
             return None
         before, user = dict(session), load_user()
         try:
@@ -145,6 +145,9 @@ class RememberMe:
                 session["_remember"] = "clear"
             return None
         return user
+
+    def _may_resume(self) -> bool:
+        return self._session._opened().can_send_cookie and not self._session.wrong_device
 
     def _old_user(self) -> str | None:
         cookie = self._old_cookie

@@ -57,9 +57,12 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._logging_in |= key == "_id" and self._remember_me is not None
 
     def pop(self, key: str, *default: Any) -> Any:
-        """A socket finds its session empty if that is out of reach, but it can still log out."""
+        """A socket whose session is out of reach finds it empty, and so does the wrong device.
+        Both can still log out. Flask-Login also pops its key from sessions that it distrusts."""
         core = self._core
-        if key == core.store.user and core.hold and core.hold.token and not core.token:
+        if key == core.store.user and (core.hold and core.hold.token and not core.token
+                                       or core.refused and key != "_user_id"):
+            self._ended |= bool(core.refused)
             self._room._run(core.logout())
         return super().pop(key, *default)
 
@@ -124,6 +127,7 @@ class CloakroomSession(Devices, SecureCookieSession):
         self._write(lambda data: core.login(user, data), new_cookie=True, revert_on=(Exception,))
 
     def _logout(self) -> None:
+        self._ended |= bool(self._core.refused)
         try:
             if not self._core.store.user_of(self):
                 self._write(self._core.logout)
@@ -194,6 +198,6 @@ class CloakroomSession(Devices, SecureCookieSession):
             self._commit()
 
     def _drop(self) -> None:
-        self._core.detach()
+        self._core.drop()
         self._expires, self._ended = None, True
         self._replace({})

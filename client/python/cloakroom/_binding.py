@@ -1,0 +1,173 @@
+"""The options `bind_to_device` and `record_addresses`. The server checks proofs and makes device
+cookies, so this only translates between its commands and HTTP."""
+
+import dataclasses
+import json
+import re
+import urllib.parse
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple
+
+from ._cookies import BROWSER_AGE_MAX_S, needs_secure
+from ._core import RequestSession
+from ._errors import Error, log
+from ._redis_py import CLIENT_ERRORS
+from ._replies import named, text, texts
+from ._store import send
+from ._wire import Plan, option
+
+Headers = list[tuple[str, str]]
+
+_STORE_ERRORS: tuple[type[Exception], ...] = (Error, *CLIENT_ERRORS)
+_STATUS_OF_ERROR = {"BADPROOF": 401, "RATELIMIT": 429}
+
+
+def _matches(pattern: str) -> Callable[[object], object]:
+    return lambda value: isinstance(value, str) and re.fullmatch(pattern, value, re.ASCII)
+
+
+_is_id = _matches(r"[\w-]{1,2048}")
+_DEMANDS: dict[str, tuple[Callable[[Any], object], str]] = {
+    "report_only": (lambda value: type(value) is bool, "True or False"),
+    "max_age": (lambda value: type(value) is int and 0 < value <= BROWSER_AGE_MAX_S,
+                f"1 to {BROWSER_AGE_MAX_S} seconds"),
+    "path": (_matches(r"(/(?!\.\.?(/|$))[\w.~-]+)+/?"), "a path such as /.cloakroom/device"),
+    "cookie": (_matches(r"[\w!#$%&'*+.^`|~-]+"), "the name of a cookie"),
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class DeviceOptions:
+    binds: bool
+    records_addresses: bool
+    report_only: bool = False
+    max_age: int = 600
+    path: str = "/.cloakroom/device"
+    cookie: str = ""
+    attributes: str = ""
+
+    def beside(self, session_cookie: str, flags: Mapping[str, Any]) -> "DeviceOptions":
+        """Gives the device cookie its name, and the scope of the session cookie. Raises ValueError
+        if browsers would refuse it."""
+        if not self.binds:
+            return self
+        name = self.cookie or f"{session_cookie}.device"
+        if name == session_cookie:
+            raise ValueError(f"The device cookie needs another name than the session's, {name}")
+        if flags.get("partitioned"):
+            raise ValueError("Browsers cannot bind a session with a partitioned cookie to a device")
+        needs_secure(name, {**flags, "httponly": True})
+        scope = [f"{each}={flags[each.lower()]}" for each in ("Path", "Domain", "SameSite")
+                 if flags[each.lower()]]
+        return dataclasses.replace(self, cookie=name,
+                                   attributes="; ".join([*scope, "Secure", "HttpOnly"]))
+
+
+def device_options(bind_to_device: bool | Mapping[str, Any], record_addresses: bool,
+                   spell: Callable[[str], str] = str) -> DeviceOptions | None:
+    """None if both are off. Raises ValueError, with the option's name as `spell` writes it."""
+    if type(record_addresses) is not bool:
+        raise ValueError(f"{spell('record_addresses')} is {record_addresses!r}, must be True or "
+                         "False")
+    name, given = spell("bind_to_device"), {} if type(bind_to_device) is bool else bind_to_device
+    if not isinstance(given, Mapping):
+        raise ValueError(f"{name} is {given!r}, must be True, False or a dict")
+    for key, value in given.items():
+        if key not in _DEMANDS:
+            raise ValueError(f"{name} has no option {key!r}, only {', '.join(_DEMANDS)}")
+        is_valid, demand = _DEMANDS[key]
+        if not is_valid(value):
+            raise ValueError(f"{key} of {name} is {value!r}, must be {demand}")
+    binds = bind_to_device is not False
+    return DeviceOptions(binds, record_addresses, **given) if binds or record_addresses else None
+
+
+class Answer(NamedTuple):
+    status: int
+    headers: Headers
+    body: bytes
+
+
+def _answer(status: int, *headers: tuple[str, str], body: str = "") -> Answer:
+    return Answer(status, [("Cache-Control", "no-store"), ("Content-Type", "application/json"),
+                           ("Content-Length", str(len(body))), *headers], body.encode())
+
+
+class DeviceCheck:
+    """Applies the options to one request. Make it after `core` has its meta, and before it reads.
+
+    mount  the path at which the application is mounted
+    """
+
+    def __init__(self, options: DeviceOptions, core: RequestSession, cookies: Mapping[str, str],
+                 mount: str) -> None:
+        self._options, self._core, self._mount = options, core, mount.rstrip("/")
+        self._cookie = cookies.get(options.cookie, "")
+        address = core.meta.get("ip") if options.records_addresses else None
+        core.read_options = option("FROM", address or None)
+        if options.binds:
+            core.read_options += ["DEVICE", self._cookie, *["REPORTONLY"] * options.report_only]
+
+    def is_proof(self, method: str | None, path: str) -> bool:
+        """Whether the request is for `answer`, and not for the application."""
+        return (method == "POST" and self._options.binds
+                and self._mounted(path) == self._mounted(self._options.path))
+
+    def answer(self, header: Callable[[str], str | None], query: str) -> Plan[Answer]:
+        """Registers a browser's key, or refreshes its device cookie. `header` finds a header of the
+        request by its name in lowercase."""
+        options = self._options
+        id = (header("sec-secure-session-id") or "").strip('"') or dict(
+            urllib.parse.parse_qsl(query)).get("id", "")
+        if not _is_id(id):
+            return _answer(401)
+        try:
+            reply = yield from send("SESSION.PROVE", self._core.store.namespace, id,
+                                    *option("PROOF", header("secure-session-response") or None),
+                                    "FOR", options.max_age, resend=False)
+        except _STORE_ERRORS as error:
+            if status := _STATUS_OF_ERROR.get(str(error).partition(" ")[0]):
+                return _answer(status)
+            log().warning("A device's proof cannot be checked: %r", error)
+            return _answer(503)  # after a 4xx, the browser would discard its key
+        if reply is None:
+            return _answer(401)
+        found = named(reply)
+        if "challenge" in found:
+            challenge = f'"{text(found["challenge"])}";id="{id}"'
+            return _answer(403, ("Secure-Session-Challenge", challenge))
+        credential = {"type": "cookie", "name": options.cookie, "attributes": options.attributes}
+        return _answer(200, self._set_cookie(text(found["cookie"]), found["max_age"]),
+                       body=json.dumps({
+                           "session_identifier": id, "refresh_url": self._url(),
+                           "scope": {"include_site": False}, "allowed_refresh_initiators": ["*"],
+                           "credentials": [credential]}))
+
+    def headers(self) -> Plan[Headers]:
+        """What a page's response gains, after its last write. Shared caches must not keep it."""
+        core, options = self._core, self._options
+        if not options.binds:
+            return []
+        headers = [self._set_cookie("", 0)] if core.voids_device_cookie and self._cookie else []
+        has_logged_in, core.has_logged_in = core.has_logged_in, False
+        if has_logged_in and core.user and core.token:
+            try:
+                if reply := (yield from core.store.on("BIND", core.token, resend=False)):
+                    offer = texts(reply)
+                    headers.append(("Secure-Session-Registration",
+                                    f'(ES256 RS256);path="{self._url()}?id={offer["id"]}";'
+                                    f'challenge="{offer["challenge"]}"'))
+            except _STORE_ERRORS as error:
+                log().warning("A login is not bound to its device: %r", error)
+        return headers
+
+    def _mounted(self, path: str) -> str:
+        """Servers disagree on whether a request's path includes the mount."""
+        return path if path.startswith(f"{self._mount}/") else self._mount + path
+
+    def _url(self) -> str:
+        return urllib.parse.quote(self._mounted(self._options.path))
+
+    def _set_cookie(self, value: str, max_age: int) -> tuple[str, str]:
+        options = self._options
+        return "Set-Cookie", f"{options.cookie}={value}; Max-Age={max_age}; {options.attributes}"

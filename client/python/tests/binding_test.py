@@ -1,0 +1,280 @@
+"""`bind_to_device` and `record_addresses`: the same cases in each framework."""
+
+import contextlib
+import importlib.util
+import unittest
+from datetime import datetime, timezone
+
+import binding_sites as sites
+import flask_login
+from binding_sites import KEY, USER, Browser
+from clients import Fault, StoreCase
+from device_keys import DeviceKey
+from django.core.exceptions import ImproperlyConfigured
+from django.test import override_settings
+from starlette import routing
+
+from cloakroom import Cloakroom
+from cloakroom.django._settings import device_settings
+
+OWNER, REFUSED = (USER, 1, False), (None, None, True)
+OFFER = "Secure-Session-Registration"
+
+
+class Cases(StoreCase):
+    def start(self, bind_to_device=True, **options):
+        self.room = Cloakroom(self.client, self.id())
+        self.room.send("SESSION.POLICY", self.id(), "SET", "history", "1d")
+        self.site = self.Site(self, bind_to_device=bind_to_device, **options)
+        return Browser(self.site)
+
+    @contextlib.contextmanager
+    def commands(self):
+        names = []
+        with self.tap.calling(lambda name: names.append(name.decode().partition(".")[2])):
+            yield names
+
+    def test_only_the_response_to_a_login_has_the_offer(self):
+        owner = self.start()
+        with self.commands() as sent:
+            replies = [owner.do(*each) for each in (
+                ["write"], ["login", "renew"], ["look"], ["count"], ["renew"], ["login", "logout"])]
+        self.assertEqual([OFFER in each.headers for each in replies], [0, 1, 0, 0, 0, 0])
+        self.assertEqual(sent.count("BIND"), 1)
+        self.assertIn("private", replies[1].headers["Cache-Control"])
+
+    def test_a_registration_and_a_refresh_give_the_device_cookie(self):
+        owner = self.start()
+        for reply in (owner.register(owner.do("login", "write")), owner.refresh()):
+            self.assertEqual((reply.status, reply.headers["Cache-Control"]), (200, "no-store"))
+            self.assertEqual(reply.json, {
+                "session_identifier": owner.id, "refresh_url": "/.cloakroom/device",
+                "scope": {"include_site": False}, "allowed_refresh_initiators": ["*"],
+                "credentials": [{"type": "cookie", "name": "session.device",
+                                 "attributes": "Path=/; SameSite=Lax; Secure; HttpOnly"}]})
+            [(name, cookie)] = reply.cookies.items()
+            self.assertEqual((name, {key: value for key, value in cookie.items() if value}), (
+                "session.device", {"max-age": "600", "path": "/", "samesite": "Lax",
+                                   "secure": True, "httponly": True}))
+        with self.commands() as sent:
+            self.assertEqual(owner.sees(), OWNER)
+            owner.refresh()
+        self.assertEqual(sent, ["GET", "PROVE", "PROVE"])
+        self.assertNotIn(b"FROM", self.tap.last[b"SESSION.GET"])
+        self.assertEqual([(each.bound, each.addresses) for each in self.room.devices(USER)],
+                         [(True, [])])
+
+    def test_the_options_and_a_mount_reach_the_browser(self):
+        for path in ("/key", "/shop/key"):
+            owner = self.start({"max_age": 90, "path": path, "cookie": "__Host-key"})
+            self.site.mount = "/shop"
+            offer = Browser(self.site).request("GET", self.mounted("/do/login"))
+            self.assertEqual(owner.register(offer).cookies["__Host-key"]["max-age"], "90")
+            self.assertEqual((owner.url, owner.refresh().status), ("/shop/key", 200))
+
+    def mounted(self, path):
+        return self.site.mount + path
+
+    def test_a_copy_sees_nothing_and_changes_nothing(self):
+        owner = self.start().bind()
+        for actions in (["look"], ["write"], ["count"], ["renew", "write"], ["everywhere"]):
+            thief = owner.copy()
+            with self.commands() as sent:
+                reply = thief.do(*actions)
+            self.assertEqual((sent, reply.status, reply.json[::2]), (["GET"], 200, [None, True]))
+            self.assertEqual({name: each.value for name, each in reply.cookies.items()},
+                             {"session.device": ""})
+        self.assertEqual((thief.sees(), thief.do("write").cookies), (REFUSED, {}))
+        self.assertEqual(owner.sees(), OWNER)
+
+    def test_a_second_id_in_the_cookie_gets_nobody_in(self):
+        thief = self.start().bind().copy()
+        thief.cookies["session"] = "unknown~" + thief.cookies["session"]
+        self.assertEqual(thief.sees(), REFUSED)
+
+    def test_report_only_admits_and_counts(self):
+        thief = self.start({"report_only": True}).bind().copy()
+        before = self.client.info("stats")["wrong_device_requests"]
+        self.assertEqual(thief.sees(), OWNER)
+        self.assertEqual(self.client.info("stats")["wrong_device_requests"], before + 1)
+
+    def test_a_logout_deletes_both_cookies_also_of_a_copy(self):
+        for action, is_copy in (("logout", True), ("logout", False), ("everywhere", False)):
+            owner = self.start().bind()
+            browser = owner.copy() if is_copy else Browser(self.site, cookies=owner.cookies)
+            browser.do(action)
+            self.assertNotIn("session.device", browser.cookies)
+            self.assertFalse(is_copy and "session" in browser.cookies)
+            self.assertEqual((owner.sees()[::2], owner.prove().status), ((None, False), 401))
+            self.assertTrue(self.room.ended_devices(USER)[0].bound)
+
+    def test_a_login_on_a_refused_request_leaves_the_old_session(self):
+        owner = self.start().bind()
+        other = owner.copy().bind()
+        self.assertNotEqual(other.cookies["session"], owner.cookies["session"])
+        self.assertEqual((owner.sees(), other.sees(), other.copy().sees()), (OWNER, OWNER, REFUSED))
+
+    def test_renewals_and_second_logins_keep_the_binding(self):
+        owner = self.start().bind()
+        for action in ("renew", "login", "renew"):
+            self.assertNotIn(OFFER, owner.do(action).headers)
+            self.assertEqual((owner.sees(), owner.copy().sees()), (OWNER, REFUSED))
+        self.assertEqual(owner.refresh().status, 200)
+
+    def test_bad_proofs_and_ids_are_refused(self):
+        owner = self.start().bind()
+        for proof in (DeviceKey().prove(owner.challenge()), "\xff"):
+            self.assertEqual(owner.prove(proof).status, 401)
+        with self.tap.calling(lambda _: b"-RATELIMIT of the test\r\n"):
+            self.assertEqual(owner.prove().status, 429)
+        with self.commands() as sent:
+            for query in ("", "?id=a%0d%0aSet-Cookie:b", "?id=%22", "?id=%c3%a9", "?id=a%0a"):
+                self.assertEqual(owner.request("POST", owner.url + query).status, 401)
+        self.assertEqual((sent, owner.sees()), ([], OWNER))
+
+    def test_an_outage_is_503_and_the_proof_is_not_resent(self):
+        owner = self.start().bind()
+        proof = KEY.prove(owner.challenge())
+        with (self.commands() as sent, self.tap.spoiling(Fault.DROPPED, 0, 0),
+              self.assertLogs("cloakroom")):
+            reply = owner.prove(proof)
+        self.assertEqual((reply.status, reply.cookies), (503, {}))
+        self.assertEqual((sent, owner.refresh().status, owner.sees()), (["PROVE"], 200, OWNER))
+
+    def test_a_login_stands_if_the_offer_fails(self):
+        owner = self.start()
+        with (self.tap.calling(lambda name: b"-ERR no\r\n" if name == b"SESSION.BIND" else None),
+              self.assertLogs("cloakroom") as logs):
+            self.assertNotIn(OFFER, owner.do("login", "write").headers)
+        self.assertIn("not bound", logs.output[0])
+        self.assertEqual(owner.sees(), OWNER)
+
+    def test_addresses_are_recorded_by_the_one_read(self):
+        owner = self.start(False, record_addresses=True)
+        self.assertNotIn(OFFER, owner.do("login", "write").headers)
+        owner.address = "2001:db8::7"
+        with self.commands() as sent:
+            self.assertEqual(owner.sees(), OWNER)
+        self.assertEqual((sent, b"DEVICE" in self.tap.last[b"SESSION.GET"]), (["GET"], False))
+        [device] = self.room.devices(USER)
+        self.assertEqual((device.addresses[0].address, device.bound), ("2001:db8::7", False))
+        self.assertLessEqual(device.created, device.addresses[0].seen)
+        self.start(False, record_addresses=True, meta=lambda _: {"ip": "10.0.0.3"})
+        Browser(self.site, cookies=owner.cookies).do("everywhere")
+        self.assertEqual([each.address for each in self.room.ended_devices(USER)[0].addresses[:2]],
+                         ["10.0.0.3", "2001:db8::7"])
+
+    def test_bad_options_name_their_fault(self):
+        for options, fault in (
+                ({"bind_to_device": "yes"}, "True, False or a dict"),
+                ({"bind_to_device": {"maxAge": 1}}, "no option 'maxAge'"),
+                ({"bind_to_device": {"max_age": 0}}, "max_age of .* is 0"),
+                ({"bind_to_device": {"report_only": "no"}}, "report_only"),
+                ({"bind_to_device": {"path": '/a"b'}}, "path"),
+                ({"bind_to_device": {"path": "//a"}}, "path"),
+                ({"bind_to_device": {"cookie": "a;b"}}, "name of a cookie"),
+                ({"bind_to_device": {"cookie": "session"}}, "another name"),
+                ({"record_addresses": 1}, "(?i)record_addresses is 1")):
+            with self.assertRaisesRegex((ValueError, ImproperlyConfigured), fault):
+                self.meet_options(**options)
+
+    def meet_options(self, **options):
+        self.start(**options).sees()
+
+
+class SocketCases(Cases):
+    def test_a_socket_is_checked_only_at_its_handshake(self):
+        owner = self.start().bind()
+        self.assertEqual(self.site.socket(owner.copy(), lambda: None), REFUSED)
+        self.assertEqual(self.site.socket(owner, lambda: (owner.refresh(), owner.refresh())), OWNER)
+
+
+class KeyCases(SocketCases):
+    """For the stores with the options `skip` and `user`."""
+
+    def test_skip_does_not_hide_the_path(self):
+        owner = self.start().bind()
+        owner.site = self.start(skip=lambda _: True).site
+        self.assertEqual(owner.refresh().status, 200)
+
+    def test_a_copy_logs_out_by_the_user_s_key(self):
+        owner = self.start(user="name")
+        owner.register(owner.do("name"))
+        owner.refresh()
+        (thief := owner.copy()).do("pop")
+        self.assertEqual((thief.cookies, self.room.devices(USER)), ({}, []))
+
+
+class Flask(KeyCases, unittest.TestCase):
+    Site = sites.FlaskSite
+
+    def test_no_remember_cookie_logs_a_copy_in(self):
+        for options in ({"remember_cookie": True}, {"switched_at": datetime.now(timezone.utc)}):
+            thief = self.start(**options).bind().copy()
+            with self.site.app.app_context():
+                thief.cookies["remember_token"] = flask_login.encode_cookie(USER)
+            self.assertEqual(thief.sees(), REFUSED)
+
+    def test_strong_protection_does_not_log_the_owner_out(self):
+        owner = self.start().bind()
+        self.site.app.config["SESSION_PROTECTION"] = "strong"
+        self.assertEqual((owner.copy().do("write").json[2], owner.sees()), (True, OWNER))
+
+    def test_the_device_cookie_has_the_scope_of_the_session_cookie(self):
+        owner = self.start()
+        config = self.site.app.config
+        config.update(SESSION_COOKIE_NAME="s", SESSION_COOKIE_DOMAIN="shop.example",
+                      SESSION_COOKIE_PATH="/do", SESSION_COOKIE_SAMESITE=None)
+        self.assertEqual(owner.register(owner.do("login")).json["credentials"], [{
+            "type": "cookie", "name": "s.device",
+            "attributes": "Path=/do; Domain=shop.example; Secure; HttpOnly"}])
+        config["SESSION_COOKIE_PARTITIONED"] = True
+        self.assertRaisesRegex(ValueError, "partitioned", owner.sees)
+
+    @unittest.skipUnless(importlib.util.find_spec("flask_socketio"), "needs Flask-SocketIO")
+    def test_socket_io_reads_on_after_the_device_cookie_has_expired(self):
+        from flask_socketio import SocketIO
+        owner = self.start().bind()
+        sockets = SocketIO(self.site.app, manage_session=False)
+        sockets.on_event("connect", lambda: None)
+        sockets.on_event("look", self.site.view)
+        own, stolen = (sockets.test_client(self.site.app, headers=each.cookie_header)
+                       for each in (owner, owner.copy()))
+        owner.refresh()
+        owner.refresh()
+        self.assertEqual([tuple(each.emit("look", callback=True)) for each in (own, stolen)],
+                         [OWNER, REFUSED])
+
+
+class Starlette(KeyCases, unittest.TestCase):
+    Site = sites.StarletteSite
+
+    def mounted(self, path):
+        """Starlette's router expects the mount in the path from version 0.33 on."""
+        return super().mounted(path) if hasattr(routing, "get_route_path") else path
+
+
+class DjangoCases(Cases):
+    def meet_options(self, **options):
+        self.start(**options)
+        device_settings()
+
+    def test_saving_at_every_request_leaves_the_cookie_alone(self):
+        owner = self.start().bind()
+        self.enterContext(override_settings(SESSION_SAVE_EVERY_REQUEST=True))
+        for action in ("look", "key"):
+            self.assertEqual(list(owner.copy().do(action).cookies), ["session.device"])
+        self.assertEqual(list(owner.refresh().cookies), ["session.device"])
+
+
+class Django(DjangoCases, unittest.TestCase):
+    Site = sites.DjangoSite
+
+
+class AsyncDjango(DjangoCases, unittest.TestCase):
+    Site = sites.AsyncDjangoSite
+
+
+@unittest.skipUnless(importlib.util.find_spec("channels"), "needs Channels")
+class Channels(DjangoCases, SocketCases, unittest.TestCase):
+    Site = sites.ChannelsSite
