@@ -15,10 +15,11 @@ import sys
 
 import redis
 
+from https import HOST, Https
+
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 SHOP = pathlib.Path(__file__).resolve().parent
 CLI = pathlib.Path(os.environ.get("CLOAKROOM_BUILD", ROOT / "build/release"), "cloakroom-cli")
-HOST = "127.0.0.1"
 NODES = 6
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 URL = r"http://[\d.:]+"
@@ -33,10 +34,14 @@ The console  {console}/
 The nodes    {nodes}
   REDISCLI_AUTH={STORE_PASSWORD} {cli} -p {port} cluster status
 
-Log in with two browsers, and log one out from the other.
+{binding}Log in with two browsers, and log one out from the other.
 Then watch the cluster in the console, and end a primary: kill -9 {primary}
 Restart the nodes that you have killed: kill -USR1 {cluster}
 Ctrl-C ends the demo, and deletes its data."""
+BINDING = """For a login that is bound to its device, open the shop in this browser:
+  chromium --user-data-dir="$(mktemp -d)" {flags}
+
+"""
 
 
 def is_free(port: int) -> bool:
@@ -106,9 +111,14 @@ def run(programs: Programs, options: argparse.Namespace) -> None:
                    env=os.environ | environment, start_new_session=True)
     programs.start("the traffic", "running", sys.executable, "-B", SHOP / "traffic.py", *nodes,
                    **environment)
-    site = programs.start("the site", URL, sys.executable, "-B", SHOP / "site.py",
-                          "--port", options.site_port if is_free(options.site_port) else 0, *nodes,
+    site_port, binding = options.site_port if is_free(options.site_port) else 0, ""
+    words = (["--port=0", f"--proxy={HOST}", "--bind-to-device"] if options.bind_to_device
+             else [f"--port={site_port}"])
+    site = programs.start("the site", URL, sys.executable, "-B", SHOP / "site.py", *words, *nodes,
                           STORE_USER="shop", STORE_PASSWORD=passwords["SHOP_PASSWORD"])
+    if options.bind_to_device:
+        proxy = programs.enter_context(Https(int(site.rpartition(":")[2]), site_port))
+        site, binding = proxy.url, BINDING.format(flags=" ".join(proxy.flags))
     listen = f"{HOST}:{options.console_port if is_free(options.console_port) else 0}"
     # With an account, the console learns the other nodes before anybody has logged in.
     console = programs.start("the console", URL, CLI, "-p", ports[0], "--user", "support",
@@ -116,7 +126,7 @@ def run(programs: Programs, options: argparse.Namespace) -> None:
                              REDISCLI_AUTH=passwords["SUPPORT_PASSWORD"])
     print(WELCOME.format(site=site, console=console, nodes=" ".join(nodes), port=ports[-1],
                          cli=os.path.relpath(CLI), primary=primary, cluster=cluster,
-                         **passwords), flush=True)
+                         binding=binding, **passwords), flush=True)
     programs.watch()
 
 
@@ -125,6 +135,8 @@ def main() -> None:
     for name, port in (("site", 8080), ("console", 8081), ("store", 7000)):
         parser.add_argument(f"--{name}-port", type=int, default=port, metavar="PORT",
                             help=f"default: {port}")
+    parser.add_argument("--bind-to-device", action="store_true",
+                        help="serve the site by HTTPS, and bind logins to a key in the browser")
     options = parser.parse_args()
     for each in SIGNALS:
         signal.signal(each, end)

@@ -38,6 +38,10 @@ def main() -> None:
     parser.add_argument("--bind", default="127.0.0.1", help="where the site listens (127.0.0.1)")
     parser.add_argument("--port", type=int, default=8080, help="0: a free one (8080)")
     parser.add_argument("--proxy", metavar="IP", help="the proxy that serves the site by HTTPS")
+    parser.add_argument("--bind-to-device", action="store_true",
+                        help="make copied cookies useless, in browsers that can")
+    parser.add_argument("--device-max-age", type=int, default=600, metavar="SECONDS",
+                        help="how long a copy works all the same (600)")
     options = parser.parse_args()
 
     try:
@@ -48,7 +52,12 @@ def main() -> None:
     except (redis.RedisError, ValueError) as error:
         sys.exit(f"The site cannot use Cloakroom at {' '.join(options.nodes)}: {error}\n"
                  "`./dev run` starts a server. If it has a password, set STORE_PASSWORD.")
-    app.session_interface = CloakroomInterface(client, NAMESPACE, user="user")
+    try:
+        app.session_interface = CloakroomInterface(
+            client, NAMESPACE, user="user", record_addresses=True,
+            bind_to_device=options.bind_to_device and {"max_age": options.device_max_age})
+    except ValueError as error:
+        parser.error(f"--device-max-age: {error}")
     app.config["STORE_USER"] = env("STORE_USER") or "default"
     app.secret_key = env("SITE_SECRET") or secrets.token_hex()
 
