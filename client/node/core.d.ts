@@ -29,6 +29,10 @@ export interface Login {
   meta: Record<string, string>;
   created: Date;
   seen: Date;
+  /** Whether the browser has bound the session to its key. */
+  bound: boolean;
+  /** With `recordAddresses`: where it was last used, the newest first. */
+  addresses: { address: string; seen: Date }[];
 }
 
 export interface Device extends Login {
@@ -61,7 +65,25 @@ export interface Cookie {
   maxAge: number | undefined;
 }
 
-export interface SessionsOptions extends WatchOptions {
+export interface BindingOptions {
+  /** Admits requests without a valid device cookie. The server still counts and audits them. */
+  reportOnly?: boolean;
+  /** The seconds that a device cookie lasts. Default: 600. */
+  maxAge?: number;
+  /** Where the store answers proofs, below its mount path. Default: `/.cloakroom/device`. */
+  path?: string;
+  /** The device cookie's name. Default: that of the session cookie, plus `.device`. */
+  cookie?: string;
+}
+
+export interface DeviceOptions {
+  /** Binds logins to a key in the browser, so that a copy of the cookies soon stops working. */
+  bindToDevice?: boolean | BindingOptions;
+  /** Passes the `ip` of `meta` with each read, for `addresses` in the list of devices. */
+  recordAddresses?: boolean;
+}
+
+export interface SessionsOptions extends WatchOptions, Pick<DeviceOptions, 'recordAddresses'> {
   client: Client;
   namespace: string;
   /**
@@ -82,6 +104,8 @@ export interface OpenOptions {
   meta?: Meta | (() => Meta);
   /** For a handshake: it does not extend the session, counts as no reuse, and sets no cookie. */
   socket?: boolean;
+  /** For the `sessions` of an adapter with `bindToDevice`. Without it, a bound session is refused. */
+  deviceCookie?: string | null;
   /** If it returns false, calls that need a new cookie fail with `NOCOOKIE`. */
   canSetCookie?: () => boolean;
   /** Receives each new cookie at once, even from a call that fails. */
@@ -127,6 +151,8 @@ export interface Session extends SessionData {
   get user(): string | null;
   set user(user: Id | null | undefined);
   data: SessionData;
+  /** Whether the cookie's session is bound, and the request came without a valid device cookie. */
+  readonly wrongDevice: boolean;
   /** Whether `commit` has anything to store, wait for or return. */
   readonly needsCommit: boolean;
   /**
@@ -194,7 +220,7 @@ export interface CookieOptions {
 }
 
 /** The options of the adapters for Fastify, Hono and Fetch. */
-export interface AdapterOptions<Request> extends SessionsOptions {
+export interface AdapterOptions<Request> extends SessionsOptions, DeviceOptions {
   cookie?: CookieOptions;
   /** The default has `agent` and `ip`. */
   meta?(request: Request): Meta;

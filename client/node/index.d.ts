@@ -1,12 +1,21 @@
 import type { IncomingMessage } from 'node:http';
-import type { Request } from 'express';
-import { type SessionData, Store } from 'express-session';
-import type { Client, Device, EndedLogin, Id } from './core.js';
+import type { Request, RequestHandler } from 'express';
+import { type SessionData, type SessionOptions, Store } from 'express-session';
+import type { Client, Device, DeviceOptions, EndedLogin, Id } from './core.js';
 import type { Closable, CloseReason, SocketIoServer, Watch, WatchOptions } from './sockets.js';
 
 export { CloakroomError } from './core.js';
-export type { Client, Device, EndedLogin, Id, Login } from './core.js';
+export type { BindingOptions, Client, Device, EndedLogin, Id, Login } from './core.js';
 export type { CloseReason, Watch };
+
+declare global {
+  namespace Express {
+    interface Request {
+      /** Set if the cookie's session is bound, and the request came without a valid device cookie. */
+      wrongDevice?: true;
+    }
+  }
+}
 
 export interface TakeOver {
   /** When the first worker got this store. It must be the same in all workers, at each start. */
@@ -22,7 +31,7 @@ export interface TakeOver {
   };
 }
 
-export interface StoreOptions extends WatchOptions {
+export interface StoreOptions extends WatchOptions, DeviceOptions {
   client: Client;
   namespace: string;
   /** Who is logged in, if anybody. The default finds the user of Passport. */
@@ -50,6 +59,8 @@ export class CloakroomStore extends Store {
   length(callback?: (error: unknown, length?: number) => void): Promise<number>;
   clear(callback?: (error?: unknown) => void): Promise<void>;
 
+  /** As `session({ store, ...options })`. `bindToDevice` and `recordAddresses` need it. */
+  middleware(options: Omit<SessionOptions, 'store'>): RequestHandler;
   /** Adds to an integer of the session, and loses nothing of what other requests add. */
   increment(req: IncomingMessage, key: string, by?: number): Promise<number>;
   /** After a password check of the user who is logged in: a new id, and a new absolute end. */

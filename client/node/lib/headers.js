@@ -1,6 +1,6 @@
 // Rules about HTTP headers that the adapters of all frameworks share.
 'use strict';
-const { CloakroomError } = require('./link');
+const { CloakroomError, record } = require('./link');
 
 /**
  * @typedef {object} HeaderMap The part of Fetch's Headers that Node's responses can offer too.
@@ -9,6 +9,7 @@ const { CloakroomError } = require('./link');
  * @property {(name: string, value: string) => void} set
  * @property {(name: string) => void} delete
  */
+/** @typedef {[name: string, value: string]} Header */
 
 // The headers that override Cache-Control in a CDN or a reverse proxy.
 const CACHE_OVERRIDE = /cdn-cache-control$|^surrogate-control$|^x-accel-expires$/;
@@ -52,6 +53,23 @@ const headersOf = (res) => ({
   delete: (name) => res.removeHeader(name),
 });
 
+/** Adds headers when the others leave, so that no later hook can drop them or make them public.
+ * @param {import('node:http').ServerResponse} res @param {() => Header[]} headers */
+function addAtWriteHead(res, headers) {
+  const { writeHead } = res;
+  res.writeHead = (/** @type {any[]} */ ...args) => {
+    const added = headers();
+    const given = added.length && typeof args.at(-1) === 'object' ? args.pop() : undefined;
+    for (const [name, value] of Object.entries(record(given))) res.setHeader(name, value);
+    for (const [name, value] of added) {
+      const lines = [res.getHeader(name) ?? []].flat().map(String);
+      res.setHeader(name, [...lines.filter((line) => line !== value), value]);
+    }
+    if (added.length) makePrivate(headersOf(res));
+    return writeHead.apply(res, /** @type {any} */ (args));
+  };
+}
+
 /** Whether a request comes from an EventSource, which reconnects by itself.
  * @param {string} method @param {string} [accept] */
 const isEventStream = (method, accept) => method === 'GET' && accept === 'text/event-stream';
@@ -71,5 +89,6 @@ const noCookie = (subject) => new CloakroomError(`NOCOOKIE ${subject} needs a ne
   + 'must be made in a request, before the headers are sent');
 
 module.exports = {
-  headersOf, isEventStream, isPageHeader, isShared, isStreamed, makePrivate, noCookie,
+  addAtWriteHead, headersOf, isEventStream, isPageHeader, isShared, isStreamed, makePrivate,
+  noCookie,
 };

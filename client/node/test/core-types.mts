@@ -28,6 +28,8 @@ session.cart = ['tea'];
 Fastify().register(plugin, { ...options, meta: (request) => ({ ip: request.ip }) })
   .get('/', (request) => request.server.sessions.devices(request.session.user ?? 1));
 Fastify({ http2: true }).register(namedPlugin, options);
+Fastify().register(plugin, { ...options, bindToDevice: { maxAge: 900 }, recordAddresses: true })
+  .get('/', ({ session }) => session.wrongDevice satisfies boolean);
 // @ts-expect-error: the namespace is required
 Fastify().register(plugin, { client: options.client });
 

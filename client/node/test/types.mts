@@ -32,6 +32,12 @@ new CloakroomStore({ client: new Redis(), namespace: 'shop', meta: (r) => ({ ip:
 new CloakroomStore({
   client: new Redis(), namespace: 'shop', meta: (r: IncomingMessage) => ({ url: r.url }),
 });
+const bound = new CloakroomStore({ client: new Redis(), namespace: 'shop', bindToDevice: true });
+express().use(bound.middleware({ secret: 's' })).get('/', async (req, res) => {
+  res.json(req.wrongDevice ?? (await bound.devices(req))[0].addresses[0].seen.getTime());
+});
+// @ts-expect-error: only the managed store binds sessions
+new DropInStore({ client: new Redis(), namespace: 'shop', bindToDevice: true });
 new Server().on('connection', (socket) => store.closeWith(socket));
 const dropIn = new DropInStore({ client: new Redis(), namespace: 'shop', user: (s) => s.userId });
 express().use(session({ store: dropIn, secret: 's' })).get('/', (req) => dropIn.endOthers(req));

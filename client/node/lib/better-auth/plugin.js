@@ -3,6 +3,7 @@
 'use strict';
 const { unescape } = require('node:querystring');
 const { Sessions } = require('../core/sessions');
+const { refuseDeviceOptions } = require('../device');
 const { SessionModel } = require('./adapter');
 const { Rows, UNLIMITED, parseReference } = require('./rows');
 
@@ -85,7 +86,8 @@ const before = (matcher, prepare) => (
   { matcher, handler: async (/** @type {any} */ request) => prepare(request.context, request) });
 
 /** @param {api.Options} options @returns {any} */
-function cloakroom({ client, namespace }) {
+function cloakroom({ client, namespace, ...others }) {
+  refuseDeviceOptions('the plugin for Better Auth', others);
   const sessions = new Sessions({ client, namespace });
   return {
     id: 'cloakroom',

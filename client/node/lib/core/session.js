@@ -21,6 +21,7 @@ const {
  * @property {string} [newest] the field NEWEST
  * @property {string} [undo] the field UNDO
  * @property {string} [unconfirmedId] may have replaced `id`; the server could not be asked
+ * @property {string} [refusedId] the cookie's id, if its session is bound to another device
  * @property {boolean} [isSuperseded] another request has renewed the id, which is in its grace
  * @property {boolean} [hasEnded] the id or its login has ended since it was loaded
  */
@@ -46,6 +47,8 @@ class Session {
   isHeld = false;
   /** @type {{id: string, agoMs: number} | undefined} a cookie's id that a newer one has replaced */
   replaced;
+  /** @type {import('../device').Device | undefined} learns of logins and logouts */
+  device;
 
   /** @param {Sessions} sessions @param {Stored} [stored] */
   constructor(sessions, stored = nothing()) {
@@ -53,6 +56,16 @@ class Session {
     this.#stored = stored;
     /** What `commit`, `login`, `logout` and `renew` store. */
     this.data = decode(stored.fields);
+  }
+
+  /** For a request that lacks the device cookie of this id. It has no user, and stores nothing
+   * unless it logs in or out. @param {Sessions} sessions @param {string} refusedId */
+  static refused(sessions, refusedId) {
+    return new Session(sessions, { ...nothing(), refusedId });
+  }
+
+  get isRefused() {
+    return Boolean(this.#stored.refusedId);
   }
 
   get id() {
@@ -115,6 +128,11 @@ class Session {
     this.data = decode(stored.fields);
   }
 
+  /** As `reload`, but resolves to whether it has found the session. */
+  isLive() {
+    return this.#ifLive(this.reload());
+  }
+
   /** The keys in which `data` differs from what is stored. @param {Data} data */
   changedKeys(data) {
     return changedNames(this.#stored.fields, encode(data));
@@ -134,6 +152,7 @@ class Session {
   /** Stores the changes. Fails with NOSESSION if the session has ended.
    * @param {string} [id] for a session that has none */
   async commit(id) {
+    if (this.isRefused) return void (this.#stored.fields = encode(this.data));
     if (!this.id) return this.#create('', id ?? newId());
     if (!this.lacksMeta && !this.changedKeys(this.data).length) return;
     const { version } = this.#stored;
@@ -145,6 +164,15 @@ class Session {
   /** Logs in under a new id. Earlier ids stop working at once. @param {string} user
    * @param {Word[]} options for the rotation of an existing session */
   async login(user, id = newId(user), options = []) {
+    try {
+      await this.#login(user, id, options);
+    } finally {
+      if (this.id === id) await this.device?.offer(id); // a login can stand despite an error
+    }
+  }
+
+  /** @param {string} user @param {string} id @param {Word[]} options */
+  async #login(user, id, options) {
     if (this.id && (!this.user || this.user === user)) {
       if (await this.#ifLive(this.#update(user, id, ['USER', user, ...options]))) return;
       // An id in its grace cannot log in, and its session must not stay as a second device.
@@ -166,6 +194,8 @@ class Session {
 
   /** Ends the login. Id and data stay, unless the session has ended already. */
   async logout() {
+    if (this.isRefused) return void await this.destroy();
+    this.device?.deleteCookie();
     if (await this.#ifLive(this.#update('', this.id, ['LOGOUT']))) return;
     const found = await this.#read();
     if (found && !found.user) { // by another request, or by this command before it was repeated
@@ -194,7 +224,10 @@ class Session {
 
   /** Ends the session, and resolves to whether it was live. A later commit begins another one. */
   async destroy() {
-    const wasLive = Boolean(this.id) && await this.end();
+    const { refusedId } = this.#stored;
+    this.device?.deleteCookie();
+    const wasLive = refusedId ? await this.#sessions.destroy(refusedId, this.isHeld)
+      : Boolean(this.id) && await this.end();
     this.#stored = nothing();
     this.lacksMeta = false;
     return wasLive;
@@ -222,6 +255,7 @@ class Session {
 
   /** @param {string} key @param {number} by */
   async increment(key, by) {
+    if (this.isRefused) return (this.data[key] = Number(this.data[key] ?? 0) + by);
     const value = Number(await this.#onToken('INCR', this.id, key, by));
     this.#stored.fields.set(key, String(value));
     this.data[key] = value;

@@ -47,7 +47,10 @@ function loginOf(reply, time) {
   const meta = record(login.meta);
   const dates = ['created', 'seen', time].map((name) => [name, new Date(Number(login[name]))]);
   const { agent, ip } = meta;
-  return { handle: login.handle, agent, ip, meta, ...Object.fromEntries(dates) };
+  const addresses = Object.entries(record(login.addresses))
+    .map(([address, seen]) => ({ address, seen: new Date(Number(seen)) }));
+  const bound = Number(login.bound) === 1;
+  return { handle: login.handle, agent, ip, meta, bound, addresses, ...Object.fromEntries(dates) };
 }
 
 /** @param {any} reply @returns {api.EndedLogin} */
@@ -80,15 +83,17 @@ class Sessions {
   }
 
   /** The session of a cookie. An unknown id gives a blank one.
-   * @param {string} [cookie] @param {Purpose} [purpose] */
-  async open(cookie, purpose) {
+   * @param {string} [cookie] @param {Purpose} [purpose]
+   * @param {() => Word[]} [check] the options of GET that describe the request's device */
+  async open(cookie, purpose, check) {
     let stored;
     /** @type {Session['replaced']} */
     let replaced;
     for (const id of cookie ? idsOf(cookie) : []) {
       try {
-        stored ??= await this.read(id, purpose);
+        stored ??= await this.read(id, purpose, check?.());
       } catch (error) {
+        if (hasCode(error, 'WRONGDEVICE')) return Session.refused(this, id);
         if (!hasCode(error, 'REPLACED')) throw error;
         replaced = { id, agoMs: parseInt(error.message.split(' ')[1]) };
       }
@@ -99,13 +104,14 @@ class Sessions {
   }
 
   /** Unless it is for a page, fails with REPLACED if the session has another id by now.
-   * @param {string} id @param {Purpose} purpose */
-  async read(id, purpose = 'page') {
+   * @param {string} id @param {Purpose} purpose @param {Word[]} check */
+  async read(id, purpose = 'page', check = []) {
     const token = tokenOf(id);
     const options = READ_OPTIONS[purpose];
     const isBrief = options[0] === 'BRIEF';
     const get = (/** @type {string[]} */ words) => this.#call('GET', token,
-      [token, ...words, 'NS', this.#namespace], isBrief ? (found) => hasTag(found, id) : undefined);
+      [token, ...words, ...check, 'NS', this.#namespace],
+      isBrief ? (found) => hasTag(found, id) : undefined);
     const reply = await (purpose === 'page' ? get(options)
       : this.#orOnOlderServer(() => get(options), () => get(options.slice(0, -1))));
     if (reply === null) return undefined;

@@ -3,6 +3,7 @@
 'use strict';
 const { EventEmitter } = require('node:events');
 const { answer } = require('../answer');
+const { refuseDeviceOptions } = require('../device');
 const { defaultMeta, withExpiry } = require('../express/data');
 const { counted, record, text } = require('../link');
 const { addOlderNames } = require('../older-names');
@@ -43,6 +44,7 @@ class DropInStore extends Store {
       }
     }
     if ('takeover' in options) throw new TypeError('the option `takeover` is spelled `takeOver`');
+    refuseDeviceOptions('DropInStore', options);
     this.#options = options;
     this.#records = new Records(options);
     this.#origins = new Origins(this.#records);

@@ -1,54 +1,51 @@
 // The session of one HTTP request and its response: the part that all adapters share.
 'use strict';
-const { headersOf, isEventStream, isShared, isStreamed, makePrivate } = require('../headers');
-const { hasCode, record } = require('../link');
-const { CookieFormat } = require('./cookie');
+const { CookieFormat } = require('../cookie');
+const { Binding } = require('../device');
+const { addAtWriteHead, isEventStream, isShared, isStreamed } = require('../headers');
+const { hasCode } = require('../link');
 const { Sessions } = require('./sessions');
 
-/** @import { ServerResponse } from 'node:http' */
 /** @import * as api from '../../core' */
 
 /**
- * @typedef {object} Http
- * @property {string} method
- * @property {(name: string) => string | undefined} header of the request
+ * @typedef {object} Connection
  * @property {() => boolean} isHttps
  * @property {() => string | undefined} ip
- * @property {ServerResponse} [raw] Node's response, if the runtime has one
+ * @property {import('node:http').ServerResponse} [raw] Node's response, if the runtime has one
  */
-
-/** Adds the cookie when the headers leave, so that no later hook can drop it or make it public.
- * @param {ServerResponse} raw @param {() => string} setCookie */
-function addAtWriteHead(raw, setCookie) {
-  const { writeHead } = raw;
-  raw.writeHead = (/** @type {any[]} */ ...args) => {
-    const given = typeof args.at(-1) === 'object' ? args.pop() : undefined;
-    for (const [name, value] of Object.entries(record(given))) raw.setHeader(name, value);
-    const lines = [raw.getHeader('set-cookie') ?? []].flat().map(String);
-    raw.setHeader('set-cookie', [...lines.filter((line) => line !== setCookie()), setCookie()]);
-    makePrivate(headersOf(raw));
-    return writeHead.apply(raw, /** @type {any} */ (args));
-  };
-}
+/** @typedef {import('../device').Http & Connection} Http */
 
 /** @template Request @param {api.AdapterOptions<Request>} options */
 function exchangesFor(options) {
-  const sessions = new Sessions(options);
+  const sessions = new Sessions(options, true);
   const { warn = console.warn } = options;
   const format = new CookieFormat(options.cookie);
+  const binding = options.bindToDevice ? new Binding(options, options.cookie) : undefined;
   if (options.skip !== undefined && typeof options.skip !== 'function') {
     throw new TypeError('the option skip must be a function of the request');
   }
 
   /** @param {Request} request @param {Http} http */
-  async function open(request, { method, header, isHttps, ip, raw }) {
+  async function open(request, http) {
+    const { method, header, isHttps, ip, raw } = http;
+    const device = binding?.begin(http);
     const isWebSocket = header('upgrade')?.toLowerCase() === 'websocket';
     const isSkipped = Boolean(options.skip && await options.skip(request));
     let setCookie = '';
     let isFinished = false;
+    /** What the response needs, even if it is an error page.
+     * @returns {import('../headers').Header[]} */
+    const added = () => {
+      const headers = device && !isWebSocket ? device.headers() : [];
+      return setCookie ? [['set-cookie', setCookie], ...headers] : headers;
+    };
+    if (raw) addAtWriteHead(raw, added);
 
     const session = await sessions.open(isSkipped ? '' : format.parse(header('cookie')), {
       isSkipped,
+      device,
+      deviceCookie: device?.cookie,
       socket: isWebSocket || isEventStream(method, header('accept')),
       meta: () => options.meta?.(request)
         ?? { agent: header('user-agent')?.slice(0, 256), ip: ip() },
@@ -57,7 +54,6 @@ function exchangesFor(options) {
         // These headers need no trusted proxy: a forged one only restricts the sender's own cookie.
         const isProxiedHttps = /^https\b/i.test(header('x-forwarded-proto') ?? '')
           || /^[^,]*\bproto="?https\b/i.test(header('forwarded') ?? '');
-        if (raw && !setCookie) addAtWriteHead(raw, () => setCookie);
         setCookie = format.serialize(cookie, isHttps() || isProxiedHttps);
       },
     });
@@ -80,8 +76,8 @@ function exchangesFor(options) {
         : new Response(response.body.pipeThrough(new TransformStream({
           transform: (chunk, out) => saveLate().then(() => out.enqueue(chunk)), flush: saveLate,
         })), response)),
-      /** The Set-Cookie value that the response needs, even if it is an error page; or ''. */
-      setCookie: () => setCookie,
+      added,
+      setsCookie: () => setCookie !== '',
       /** Commits once, before the headers are sent. Returns nothing if there is no need to wait.
        * @param {() => Record<string, unknown>} headers of the response */
       finish(headers) {
@@ -95,7 +91,7 @@ function exchangesFor(options) {
     };
   }
 
-  return { sessions: /** @type {Sessions & api.Sessions} */ (sessions), open, warn };
+  return { sessions: /** @type {Sessions & api.Sessions} */ (sessions), binding, open, warn };
 }
 
 module.exports = { exchangesFor };

@@ -40,23 +40,34 @@ function discard(reply, payload) {
 /** @param {FastifyInstance} app @param {Options} options */
 async function cloakroom(app, options) {
   const { user = (data) => passportId(data.passport) } = options;
-  const { sessions, open } = exchangesFor({ ...options, user });
+  const { sessions, binding, open } = exchangesFor({ ...options, user });
   /** @type {WeakMap<object, Awaited<ReturnType<typeof open>>>} */
   const exchanges = new WeakMap();
   app.decorate('sessions', sessions);
   app.decorateRequest('session');
 
   app.addHook('onRequest', async (request, reply) => {
-    const exchange = await open(request, {
+    /** @type {import('./exchange').Http} */
+    const http = {
       method: request.method,
+      url: request.url,
+      mount: () => app.prefix,
       header: (name) => request.headers[name]?.toString(),
       isHttps: () => request.protocol === 'https',
       ip: () => request.ip,
       raw: reply.raw,
-    });
+    };
+    const answering = binding?.answer(http);
+    if (answering) {
+      const { status, headers, body } = await answering;
+      return reply.code(status).headers(headers).send(body);
+    }
+    const exchange = await open(request, http);
     exchanges.set(request, exchange);
     request.session = exchange.session;
   });
+  // A scope's hooks run only for its routes.
+  if (binding) app.post(binding.path, (_, reply) => reply.callNotFound());
 
   app.addHook('onSend', (request, reply, payload, done) => {
     const exchange = exchanges.get(request); // none if an earlier hook has replied, or open failed

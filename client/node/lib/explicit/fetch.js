@@ -6,30 +6,35 @@ const { exchangesFor } = require('./exchange');
 /** @import * as api from '../../fetch' */
 
 /** A copy, because the handler's response may be immutable, or be shared by all requests.
- * @param {Response} response @param {string} line */
-function withCookie(response, line) {
-  if (!line) return response;
+ * @param {Response} response @param {import('../headers').Header[]} headers */
+function withHeaders(response, headers) {
+  if (!headers.length) return response;
   const copy = new Response(response.body, response);
-  copy.headers.append('set-cookie', line);
+  for (const [name, value] of headers) copy.headers.append(name, value);
   makePrivate(copy.headers);
   return copy;
 }
 
 /** @param {api.Options} options @returns {api.WithSession} */
 function cloakroom(options) {
-  const { sessions, open, warn } = exchangesFor(options);
+  const { sessions, binding, open, warn } = exchangesFor(options);
 
   /** @type {api.Wrapper} */
   async function withSession(request, handler, { ip } = {}) {
     if (typeof request?.headers?.get !== 'function' || typeof handler !== 'function') {
       throw new TypeError('withSession needs a Request and a function that returns a Response');
     }
-    const { session, setCookie, finish, savingLate } = await open(request, {
+    /** @type {import('./exchange').Http} */
+    const http = {
       method: request.method,
+      url: request.url,
       header: (name) => request.headers.get(name) ?? undefined,
       isHttps: () => request.url.startsWith('https:'),
       ip: () => ip,
-    });
+    };
+    const answering = binding?.answer(http);
+    if (answering) return answering.then((answer) => new Response(answer.body, answer));
+    const { session, added, setsCookie, finish, savingLate } = await open(request, http);
     const respond = async (/** @type {Response | undefined} */ response) => {
       try {
         await finish(() => Object.fromEntries(response?.headers ?? []));
@@ -37,8 +42,8 @@ function cloakroom(options) {
         response?.body?.cancel().catch(() => {});
         throw error;
       }
-      if (response?.headers) return withCookie(savingLate(response), setCookie());
-      if (setCookie()) throw new TypeError('the handler must return a Response for the cookie');
+      if (response?.headers) return withHeaders(savingLate(response), added());
+      if (setsCookie()) throw new TypeError('the handler must return a Response for the cookie');
       return /** @type {Response} */ (response); // Bun's handlers return nothing after an upgrade
     };
 
@@ -52,9 +57,9 @@ function cloakroom(options) {
       });
     } catch (error) {
       // The framework's error page would lack the cookie, and the browser would lose its session.
-      if (!setCookie() || !session.id || session.id === id) throw error;
+      if (!setsCookie() || !session.id || session.id === id) throw error;
       warn(`cloakroom-session: a request with a new id has failed: ${Object(error).stack}`);
-      return withCookie(new Response('Internal Server Error', { status: 500 }), setCookie());
+      return withHeaders(new Response('Internal Server Error', { status: 500 }), added());
     }
   }
 

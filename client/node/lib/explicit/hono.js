@@ -17,16 +17,22 @@ function discard(c) {
 
 /** @param {Options} options @returns {MiddlewareHandler} */
 function cloakroom(options) {
-  const { sessions, open } = exchangesFor(options);
+  const { sessions, binding, open } = exchangesFor(options);
 
   return async (c, next) => {
-    const exchange = await open(c, {
+    /** @type {import('./exchange').Http} */
+    const http = {
       method: c.req.method,
+      url: c.req.url,
+      mount: () => /^(.*)\/\*$/.exec(c.req.routePath)?.[1] ?? '',
       header: (name) => c.req.header(name),
       isHttps: () => c.req.url.startsWith('https:'),
       ip: () => c.env?.incoming?.socket?.remoteAddress, // @hono/node-server sets these bindings
       raw: c.env?.outgoing,
-    });
+    };
+    const answering = binding?.answer(http);
+    if (answering) return answering.then((answer) => new Response(answer.body, answer));
+    const exchange = await open(c, http);
     c.set('sessions', sessions);
     c.set('session', exchange.session);
     try {
@@ -38,11 +44,9 @@ function cloakroom(options) {
       discard(c);
       throw error;
     } finally {
-      const line = exchange.setCookie();
-      if (line) {
-        c.header('set-cookie', line, { append: true });
-        makePrivate(c.res.headers);
-      }
+      const added = exchange.added();
+      for (const [name, value] of added) c.header(name, value, { append: true });
+      if (added.length) makePrivate(c.res.headers);
     }
   };
 }

@@ -13,7 +13,8 @@ const { LIFETIME, checkMaxAge, cookieAgeOf, isAging, startingNow } = require('./
 /** @import * as core from '../core/session' */
 /** @import { Sessions } from '../core/sessions' */
 /** @import { UserOf } from '../core/users' */
-/** @typedef {api.OpenOptions & {isSkipped?: boolean}} Options */
+/** @import { Device } from '../device' */
+/** @typedef {api.OpenOptions & {isSkipped?: boolean, device?: Device}} Options */
 
 class Session {
   #sessions;
@@ -36,16 +37,21 @@ class Session {
   #isRegenerated = false;
   /** The user whose session `regenerate` has found ended by somebody else. */
   #loggedOutUser = '';
+  /** Whether the logout of `regenerate` waits for the next write, which may be a login instead. */
+  #isLeaving = false;
+  #wasRefused;
   /** @type {Data} */
   data = {};
 
   /** @param {Sessions} sessions @param {core.Session} stored
-   * @param {Options & {cookie: string, maxAge?: number | null, userOf?: UserOf}} options */
+   * @param {Omit<Options, 'meta'> & {cookie: string, meta: () => api.Meta | undefined,
+   *   maxAge?: number | null, userOf?: UserOf}} options */
   constructor(sessions, stored, options) {
     this.#sessions = sessions;
-    this.#core = stored;
+    this.#core = Object.assign(stored, { device: options.device });
     this.#options = options;
-    this.#value = stored.id && options.cookie;
+    this.#wasRefused = stored.isRefused;
+    this.#value = stored.id || stored.isRefused ? options.cookie : '';
     this.#isNamedByData = Boolean(stored.user && options.userOf?.(stored.data));
     this.#show(stored.data);
   }
@@ -57,6 +63,10 @@ class Session {
 
   get id() {
     return this.#core.id || null;
+  }
+
+  get wrongDevice() {
+    return this.#wasRefused;
   }
 
   get sessionId() {
@@ -78,7 +88,8 @@ class Session {
       throw user ? noCookie('a login') : new CloakroomError(
         'NOCOOKIE no response would store this logout, so call session.logout()');
     }
-    const isChange = user !== this.#core.user || this.#isRegenerated;
+    const isChange = user !== this.#core.user || this.#isRegenerated || this.#isLeaving
+      || this.#core.isRefused;
     this.#assignedUser = isChange ? user : undefined;
   }
 
@@ -102,7 +113,7 @@ class Session {
   }
 
   isModified() {
-    return this.#assignedUser !== undefined || Boolean(this.#nextId && !this.id)
+    return this.#assignedUser !== undefined || this.#isLeaving || Boolean(this.#nextId && !this.id)
       || this.#core.changedKeys(this.data).some((key) => key !== LIFETIME);
   }
 
@@ -128,7 +139,7 @@ class Session {
       const user = text(who);
       if (!user) throw new TypeError('the user must not be empty');
       if (!canSetCookie) throw noCookie('a login');
-      if (this.#core.user && this.#core.user !== user) this.#show({});
+      if (this.#core.user && this.#core.user !== user && !this.#isLeaving) this.#show({});
       await this.#login(user, maxAge, meta);
     });
   }
@@ -163,15 +174,24 @@ class Session {
         this.#isRegenerated = true;
         return;
       }
-      if (!await this.#core.destroy()) this.#loggedOutUser ||= user;
-      this.#clear();
+      // A login may follow. It must keep the binding, and must leave a refused session alone.
+      const { isRefused } = this.#core;
+      if (isRefused ? canSetCookie || keys.length
+        : user && canSetCookie && this.#options.device && await this.#core.isLive()) {
+        this.#revert();
+        this.#isLeaving = !isRefused || !keys.length;
+      } else {
+        if (!await this.#core.destroy()) this.#loggedOutUser ||= user;
+        this.#clear();
+      }
       this.#show(kept);
       if (keptUser) this.#assignedUser = keptUser;
     });
   }
 
   reload() {
-    return this.#write(async () => {
+    return this.#write(async (canSetCookie) => {
+      if (this.#isLeaving) await this.#save(canSetCookie);
       if (this.id) await this.#core.reload();
       this.#revert();
     });
@@ -222,6 +242,7 @@ class Session {
       if (this.user && this.#changesUser()) await this.#save(canSetCookie);
       if (!this.#core.user) return 0;
       const count = await this.#sessions.endAll(this.#core.user);
+      this.#options.device?.deleteCookie();
       this.#clear();
       return count;
     });
@@ -287,7 +308,7 @@ class Session {
 
   #revert() {
     this.#assignedUser = this.#nextId = undefined;
-    this.#isRegenerated = false;
+    this.#isRegenerated = this.#isLeaving = false;
     this.#core.data = this.#core.storedData();
     this.#show(this.#core.data);
   }
@@ -300,7 +321,7 @@ class Session {
   }
 
   #clear() {
-    this.#core = this.#sessions.blank();
+    this.#core = Object.assign(this.#sessions.blank(), { device: this.#options.device });
     this.#revert();
   }
 
@@ -311,11 +332,10 @@ class Session {
 
   /** The user that an assignment has chosen, to `user` or to the data. Undefined without one. */
   #pendingUser() {
-    const { userOf } = this.#options;
-    if (this.#assignedUser !== undefined || !userOf) return this.#assignedUser;
-    const named = userOf(this.data);
-    if (named) return named === this.#core.user ? undefined : named;
-    return this.#isNamedByData ? '' : undefined;
+    if (this.#assignedUser !== undefined) return this.#assignedUser;
+    const named = this.#options.userOf?.(this.data);
+    if (named) return named === this.#core.user && !this.#isLeaving ? undefined : named;
+    return this.#isNamedByData || this.#isLeaving ? '' : undefined;
   }
 
   #changesUser() {
@@ -335,7 +355,7 @@ class Session {
 
   async #logOut() {
     const staged = this.#stageFor('');
-    if (staged.user) await staged.logout();
+    if (staged.user || staged.isRefused) await staged.logout();
   }
 
   /** As `#stage`, for a login or logout. @param {string} user @param {api.Meta} [meta] */
@@ -343,7 +363,7 @@ class Session {
     const { userOf } = this.#options;
     for (const key of userOf ? keysOfOtherUser(this.data, userOf, user) : []) delete this.data[key];
     this.#assignedUser = undefined;
-    this.#isRegenerated = false;
+    this.#isRegenerated = this.#isLeaving = false;
     return this.#stage(meta);
   }
 
@@ -351,17 +371,23 @@ class Session {
   #stage(extraMeta) {
     const { meta, maxAge } = this.#options;
     this.#core.data = { ...this.data, [LIFETIME]: this.id ? this.#lifetime : startingNow(maxAge) };
-    this.#core.meta = () => ({ ...(typeof meta === 'function' ? meta() : meta), ...extraMeta });
+    this.#core.meta = () => ({ ...meta(), ...extraMeta });
     return this.#core;
   }
 
   /** @param {boolean} canSetCookie */
   async #save(canSetCookie) {
+    if (this.#isLeaving && !this.user) {
+      const data = { ...this.data };
+      await this.#core.destroy();
+      this.#clear();
+      this.#show(data);
+    }
     if (!this.isModified()) return;
     const { user } = this;
     const id = this.id ? undefined : this.#nextId;
     if (!this.#changesUser()) {
-      if (!this.id && !canSetCookie) throw noCookie('a new session');
+      if (!this.id && !canSetCookie && !this.#core.isRefused) throw noCookie('a new session');
       await this.#stage().commit(id);
     } else if (!user) {
       await this.#logOut();
@@ -377,12 +403,13 @@ class Session {
 
   /** An id that another request has replaced must not overwrite that request's cookie. */
   #isCookieOutdated() {
-    const { cookie, id, isStale } = this.#core;
-    return cookie !== this.#value && !(isStale && idsOf(this.#value).includes(id));
+    const { cookie, id, isStale, isRefused } = this.#core;
+    return !isRefused && cookie !== this.#value && !(isStale && idsOf(this.#value).includes(id));
   }
 
   #isCookieAging() {
-    return !this.#core.isStale && !this.#options.socket && isAging(this.#lifetime);
+    const { isStale, isRefused } = this.#core;
+    return !isStale && !isRefused && !this.#options.socket && isAging(this.#lifetime);
   }
 
   /** Sends the cookie again, so that it lasts while the session is in use. The write shows whether

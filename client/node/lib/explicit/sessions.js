@@ -2,6 +2,7 @@
 'use strict';
 const core = require('../core/sessions');
 const { hideFalseUser, userFinder } = require('../core/users');
+const { deviceCheck, refuseDeviceOptions } = require('../device');
 const { text } = require('../link');
 const { addOlderNames } = require('../older-names');
 const { Sockets } = require('../sockets/sockets');
@@ -16,12 +17,16 @@ const COOKIE_VALUE = /^[\w.~-]{22,256}$/;
 
 class Sessions {
   #core;
+  #check;
   #maxAge;
   #userOf;
   #sockets;
 
-  /** @param {api.SessionsOptions} options */
-  constructor({ maxAge, user, ...options }) {
+  /** @param {api.SessionsOptions & api.DeviceOptions} options
+   * @param {boolean} [hasAdapter] only an adapter answers the browser's proofs */
+  constructor({ maxAge, user, ...options }, hasAdapter) {
+    if (!hasAdapter) refuseDeviceOptions('the core', options, ['bindToDevice']);
+    this.#check = deviceCheck(options);
     this.#core = new core.Sessions({ ...options, lifetime: maxAgeOf });
     this.#maxAge = checkMaxAge(maxAge);
     if (user !== undefined && typeof user !== 'function') {
@@ -35,14 +40,17 @@ class Sessions {
   async open(value, options = {}) {
     const cookie = value && COOKIE_VALUE.test(text(value)) ? value : '';
     const isCookieless = options.canSetCookie?.() === false;
+    const meta = () => (typeof options.meta === 'function' ? options.meta() : options.meta);
     const stored = await this.#core.open(cookie,
-      options.socket ? 'socket' : isCookieless ? 'cookieless' : 'page');
+      options.socket ? 'socket' : isCookieless ? 'cookieless' : 'page',
+      () => this.#check(options.deviceCookie, meta));
+    if (stored.isRefused) options.device?.deleteCookie();
     stored.isHeld = options.socket || isCookieless;
     if (stored.replaced && !options.socket) await stored.reportReuse();
     if (stored.id && this.#userOf) hideFalseUser(stored, this.#userOf);
     return facadeOf(new Session(this.#core, stored, {
       ...(options.socket && { canSetCookie: () => false }),
-      ...options, cookie, maxAge: this.#maxAge, userOf: this.#userOf,
+      ...options, cookie, meta, maxAge: this.#maxAge, userOf: this.#userOf,
     }));
   }
 

@@ -38,7 +38,8 @@ class RequestSession extends Session {
   /** @param {Callback} callback */
   reload(callback) {
     const { req } = this;
-    visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
+    if (visitOf(req).core.isRefused) process.nextTick(callback); // it has stored nothing
+    else visitOf(req).reload(this, (id) => super.reload.call({ req, id }, callback));
     return this;
   }
 
@@ -89,7 +90,7 @@ const ACCESSORS = {
         answer(visitOf(this).login((done) => manager.logIn(...args, done)), callback);
       };
       const logOut = (/** @type {any[]} */ ...args) => {
-        visitOf(this).hasLoggedOut = true;
+        visitOf(this).announceLogout();
         manager.logOut(...args);
       };
       return Object.assign(Object.create(manager), { logIn, logOut });

@@ -1,9 +1,10 @@
 // The store as express-session and applications call it. index.d.ts describes the calls.
 'use strict';
-const { Store } = /** @type {any} */ (require('express-session'));
+const expressSession = /** @type {any} */ (require('express-session'));
 const { answer } = require('../answer');
 const { Sessions } = require('../core/sessions');
 const { hideFalseUser, passportId, userFinder } = require('../core/users');
+const { deviceCheck } = require('../device');
 const { isOwnId } = require('../ids');
 const { CloakroomError, hasCode, record, text } = require('../link');
 const { addOlderNames } = require('../older-names');
@@ -11,6 +12,7 @@ const { Sockets } = require('../sockets/sockets');
 const { stopOnClose } = require('../sockets/watcher');
 const { defaultMeta, isExpired, secondsOf, snapshot, withExpiry } = require('./data');
 const { HeldIds } = require('./held-ids');
+const { showingRequests } = require('./middleware');
 const { OldKeys } = require('./old-keys');
 const { coreOf, setCore, visitOf } = require('./request');
 const { forSockets } = require('./sockets');
@@ -19,22 +21,27 @@ const { write } = require('./write');
 
 /** @import * as api from '../../index' */
 /** @import { Callback } from '../answer' */
+/** @import { Site } from './visit' */
 
-class CloakroomStore extends Store {
+class CloakroomStore extends expressSession.Store {
+  #options;
   #sessions;
   #sockets;
   #held = new HeldIds();
   /** @type {OldKeys | undefined} */
   #oldKeys;
-  /** @type {import('./visit').Site} */
+  /** @type {Site} */
   #site;
   /** @type {import('../core/session').Session | undefined} set only while `get` reports no session.
    * express-session then calls `generate`, which is the first to see the request. */
   #missed;
+  #isMakingMiddleware = false;
 
   /** @param {api.StoreOptions} options */
   constructor(options) {
     super();
+    deviceCheck(options); // refuses bad options
+    this.#options = options;
     this.#sessions = new Sessions({
       ...options, lifetime: secondsOf, retire: (id) => this.#oldKeys?.delete(id),
     });
@@ -44,6 +51,7 @@ class CloakroomStore extends Store {
       userOf: userFinder(options.user ?? ((data) => passportId(data.passport?.user))),
       warn: options.warn ?? console.warn,
       meta: options.meta ?? defaultMeta,
+      devices: new WeakMap(),
       generate() {
         throw new Error('the store is not in use: pass it to express-session as `store`');
       },
@@ -62,9 +70,25 @@ class CloakroomStore extends Store {
     return visit;
   }
 
+  /** @type {api.CloakroomStore['middleware']} */
+  middleware(options) {
+    this.#isMakingMiddleware = true;
+    try {
+      const middleware = expressSession({ ...options, store: this });
+      return showingRequests(this.#site, this.#options, options ?? {}, middleware);
+    } finally {
+      this.#isMakingMiddleware = false;
+    }
+  }
+
   /** express-session assigns this, and calls it for a request without a session.
    * @param {(req: any) => void} generate */
   set generate(generate) {
+    const { bindToDevice, recordAddresses } = this.#options;
+    if ((bindToDevice || recordAddresses) && !this.#isMakingMiddleware) {
+      throw new TypeError('with bindToDevice or recordAddresses, the store must see the request: '
+        + 'replace session({ store, ...options }) with store.middleware(options)');
+    }
     this.#site.generate = generate;
   }
 
@@ -101,8 +125,8 @@ class CloakroomStore extends Store {
     const purpose = this.#site.purpose ?? (callback ? 'unknown' : undefined);
     /** @type {import('../core/session').Session | undefined} */
     let missed;
-    const reading = this.#open(sid, purpose).then((core) => {
-      if (core.replaced) missed = core;
+    const reading = this.#open(sid, purpose, this.#site.check).then((core) => {
+      if (core.replaced || core.isRefused) missed = core;
       return core.id ? setCore(withExpiry(core.data), core) : null;
     });
     return answer(reading, callback && ((error, data) => {
@@ -118,23 +142,25 @@ class CloakroomStore extends Store {
     }));
   }
 
-  /** @param {string} id @param {import('../core/sessions').Purpose} [purpose] */
-  async #open(id, purpose = this.#held.get(id) ? 'unknown' : 'page') {
-    let core = await this.#sessions.open(id, purpose);
-    if (!core.id && !core.replaced && this.#oldKeys && !isOwnId(id)) {
-      core = await this.#takeOver(id, this.#oldKeys);
+  /** @param {string} id @param {import('../core/sessions').Purpose} [purpose]
+   * @param {Site['check']} [check] */
+  async #open(id, purpose = this.#held.get(id) ? 'unknown' : 'page', check = undefined) {
+    let core = await this.#sessions.open(id, purpose, check);
+    if (!core.id && !core.replaced && !core.isRefused && this.#oldKeys && !isOwnId(id)) {
+      core = await this.#takeOver(id, this.#oldKeys, check);
     }
     if (core.id) hideFalseUser(core, this.#site.userOf);
     return core;
   }
 
-  /** @param {string} id @param {OldKeys} oldKeys */
-  async #takeOver(id, oldKeys) {
+  /** @param {string} id @param {OldKeys} oldKeys @param {Site['check']} check */
+  async #takeOver(id, oldKeys, check) {
     const hadKey = await oldKeys.move(id, async (data) => {
       const moving = Object.assign(this.#sessions.blank(), { data: snapshot(data) });
       if (!isExpired(data)) await moving.takeOver(this.#site.userOf(data), id, oldKeys.since);
     });
-    const core = await this.#sessions.open(id); // also without a key: other workers move it, too
+    // Also without a key, because other workers move it too.
+    const core = await this.#sessions.open(id, 'page', check);
     if (core.id) core.lacksMeta = hadKey;
     else if (hadKey) await oldKeys.delete(id);
     return core;
@@ -175,11 +201,14 @@ class CloakroomStore extends Store {
 
   /** @param {string} sid @param {Callback} [callback] */
   destroy(sid, callback) {
-    const destroying = this.#held.get(sid)?.end() ?? this.#sessions.destroy(sid);
+    const req = this.#site.ending?.req;
+    const unset = req && !req.session ? this.#findVisit(req) : undefined;
+    unset?.device?.deleteCookie();
+    const destroying = unset?.core.isRefused ? unset.destroy()
+      : this.#held.get(sid)?.end() ?? this.#sessions.destroy(sid);
     // With `unset: 'destroy'`, express-session writes the response without waiting. It stays in the
     // socket's buffer until `res.end`, so that a failed logout cannot look like a success.
-    const req = this.#site.ending?.req;
-    const socket = req && !req.session && req.httpVersionMajor === 1 ? req.socket : undefined;
+    const socket = unset && req.httpVersionMajor === 1 ? req.socket : undefined;
     socket?.cork();
     destroying.catch(() => socket?.destroy());
     return answer(destroying, callback);

@@ -25,6 +25,8 @@ const { write } = require('./write');
  * @property {{req: any, isSaved: boolean}} [ending] set only during the synchronous `res.end` of
  *   express-session, to tell its calls of the store from the application's
  * @property {import('../core/sessions').Purpose} [purpose] of the `get` that is about to be called
+ * @property {() => import('../link').Word[]} [check] of that `get`, if it is for a request
+ * @property {WeakMap<object, import('../device').Device>} devices by request
  */
 
 class Visit {
@@ -52,7 +54,7 @@ class Visit {
   /** The last user that the session has had in this request. */
   lastUser = '';
   /** Whether the request has called Passport's logout, perhaps without a login. */
-  hasLoggedOut = false;
+  #hasLoggedOut = false;
   /** @type {{id: unknown} | undefined} overrides `req.sessionID` */
   assigned;
 
@@ -66,6 +68,11 @@ class Visit {
     this.#req = req;
     this.#res = responseOf(req);
     this.#isSocket = isSocket(req, this.#res);
+    this.device = site.devices.get(req);
+    if (core.isRefused) {
+      req.wrongDevice = true;
+      this.device?.deleteCookie();
+    }
     attachVisit(req, this);
     if (this.#res) saveBeforeSending(req, this.#res, this);
   }
@@ -94,8 +101,9 @@ class Visit {
   /** Makes up for the fact that the session was read before the request was known. */
   #settleKind() {
     const { core } = this;
+    const keepsCookie = core.replaced || core.isRefused;
     // A long poll can end after the browser has got a newer cookie, so it must set none.
-    if (isPoll(this.#req) || (this.#isSocket && core.replaced)) this.assigned = { id: undefined };
+    if (isPoll(this.#req) || (this.#isSocket && keepsCookie)) this.assigned = { id: undefined };
     else if (this.#isSocket) core.holdHandle().catch(() => {}); // a logout asks again
     else if (core.replaced && !isEventStream(this.#req.method, this.#req.headers?.accept)) {
       this.#enqueue(() => core.reportReuse()).catch(() => {});
@@ -174,6 +182,7 @@ class Visit {
    * @template T @param {() => Promise<T>} step */
   #enqueue(step) {
     this.core.isHeld ||= Boolean(this.#res?.headersSent);
+    this.core.device = this.device;
     if (this.#req.headers) this.core.meta = () => this.site.meta(this.#req);
     const result = (this.#pending ? this.#pending.then(step) : step()).finally(() => {
       if (this.#pending === pending) this.#pending = undefined;
@@ -235,7 +244,7 @@ class Visit {
     }
     this.lastUser = core.user || this.lastUser;
     if (session !== this.#req.session) return;
-    if (core.id && this.#nextId === id) this.#nextId = undefined;
+    if ((core.id || core.isRefused) && this.#nextId === id) this.#nextId = undefined;
     this.#draftId = undefined;
     this.#isRegenerated = false;
   }
@@ -266,10 +275,11 @@ class Visit {
     const isInTime = this.#canSetCookie();
     // Without a new cookie it can only be a logout: on a socket, or the second half of Passport's.
     const isStream = this.#res && !this.#res.writableEnded;
-    const mayLogOut = this.core.user ? !isStream : this.hasLoggedOut || this.lastUser !== '';
+    const mayLogOut = this.core.user ? !isStream : this.#hasLoggedOut || this.lastUser !== '';
     if (!isInTime && this.core.id && !mayLogOut) throw noCookie('a new session');
     this.clear();
     if (this.#event) return; // within `req.login`, whose one command also replaces the id
+    if (this.core.isRefused) return;
     await this.#enqueue(async () => {
       try {
         if (!isInTime) await this.core.destroy();
@@ -292,6 +302,12 @@ class Visit {
       throw error;
     }
     if (this.#event) await this.save();
+  }
+
+  /** The data of a refused request name no user, so they cannot show Passport's logout. */
+  announceLogout() {
+    this.#hasLoggedOut = true;
+    if (this.core.isRefused) this.#enqueue(() => this.core.destroy()).catch(this.failResponse);
   }
 
   async reauth() {
@@ -378,7 +394,7 @@ class Visit {
     const { session } = this.#req;
     if (!session || this.#res.headersSent) return writeHead();
     const isSaved = this.site.ending?.isSaved;
-    const id = isSaved ? core.id : this.id;
+    const id = isSaved || (core.isRefused && !this.#currentUser()) ? core.id : this.id;
     // A stream can last long, so a login, logout or new id does not wait for its end.
     if (!isSaved && (this.#currentUser() !== core.user || (core.id && id !== core.id))) {
       this.save(true).catch((error) => { this.#unreported = error; });

@@ -37,7 +37,7 @@ async function write(session, wanted) {
     await session.destroy();
   }
   if (id) return session.renew(id);
-  if (session.id) return session.commit();
+  if (session.id || session.isRefused) return session.commit();
   if (!isImplicit && !isEmpty(data)) throw noCookie('a new session');
 }
 

@@ -1,9 +1,9 @@
-// The session cookie in the headers Cookie and Set-Cookie.
+// A cookie in the headers Cookie and Set-Cookie.
 'use strict';
 
-/** @import * as api from '../../core' */
+/** @import * as api from '../core' */
 
-const NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+const COOKIE_NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const ATTRIBUTE_VALUE = /^[!-:<-~]*$/; // printable ASCII without a semicolon
 /** @type {Record<string, string | undefined>} */
 const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None' };
@@ -20,7 +20,7 @@ class CookieFormat {
       partitioned = false, ...unknown } = options;
     const site = SAME_SITE[String(sameSite).toLowerCase()];
     const invalid = Object.keys(unknown)[0] ?? Object.entries({
-      name: NAME.test(name),
+      name: COOKIE_NAME.test(name),
       path: ATTRIBUTE_VALUE.test(path),
       domain: ATTRIBUTE_VALUE.test(domain),
       sameSite: site,
@@ -40,6 +40,7 @@ class CookieFormat {
       const kind = partitioned ? 'partitioned cookie' : 'cookie';
       throw new TypeError(`browsers accept the ${kind} ${name} only with ${unmet}`);
     }
+    this.name = name;
     this.#prefix = `${name}=`;
     this.#attributes = [`Path=${path}`, domain && `Domain=${domain}`, httpOnly && 'HttpOnly',
       `SameSite=${site}`, partitioned && 'Partitioned'];
@@ -52,11 +53,16 @@ class CookieFormat {
       .find((pair) => pair.startsWith(this.#prefix))?.slice(this.#prefix.length);
   }
 
-  /** @param {api.Cookie} cookie @param {boolean} isHttps */
+  /** @param {boolean} [isHttps] */
+  attributes(isHttps) {
+    return [...this.#attributes, (this.#secure ?? isHttps) && 'Secure'].filter(Boolean).join('; ');
+  }
+
+  /** @param {api.Cookie} cookie @param {boolean} [isHttps] */
   serialize({ value, maxAge }, isHttps) {
-    return [this.#prefix + value, maxAge !== undefined && `Max-Age=${maxAge}`, ...this.#attributes,
-      (this.#secure ?? isHttps) && 'Secure'].filter(Boolean).join('; ');
+    const age = maxAge === undefined ? '' : `Max-Age=${maxAge}; `;
+    return `${this.#prefix}${value}; ${age}${this.attributes(isHttps)}`;
   }
 }
 
-module.exports = { CookieFormat };
+module.exports = { COOKIE_NAME, CookieFormat };

@@ -1,0 +1,312 @@
+// The options bindToDevice and recordAddresses, in each framework.
+import assert from 'node:assert/strict';
+import { createHmac } from 'node:crypto';
+import { once } from 'node:events';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { CloakroomStore, DropInStore } from 'cloakroom-session';
+import authPlugin from 'cloakroom-session/better-auth';
+import { Sessions } from 'cloakroom-session/core';
+import session from 'express-session';
+import { Server } from 'socket.io';
+import { io } from 'socket.io-client';
+import { WebSocket, WebSocketServer } from 'ws';
+import { FRAMEWORKS, start } from './device-site.mjs';
+import { cut, refuse } from './proxy.js';
+import { CLIENTS, connect } from './server.js';
+import { call } from './site.js';
+
+const ADMITTED = ['ana', 'tea', false];
+const REFUSED = [null, null, true];
+const ATTRIBUTES = 'Path=/; HttpOnly; SameSite=Lax; Secure';
+const DELETION = `sid.device=; Max-Age=0; ${ATTRIBUTES}`;
+const from = (address) => ({ 'x-forwarded-for': address });
+
+for (const name of Object.keys(FRAMEWORKS)) {
+  test(`${name}: a login is offered a binding once, and a page takes one command`, async (t) => {
+    const { browser, pages, commandsOf } = await start(t, name, { recordAddresses: true });
+    const ana = browser();
+    assert.equal((await ana.open(pages.put({ cart: 'tea' }))).offer, undefined);
+    assert.deepEqual((await commandsOf(() => ana.open(pages.login('ana')))).slice(-2),
+      ['ROTATE', 'BIND']);
+    assert.equal((await ana.open(pages.renewals[0])).offer, undefined);
+    assert.deepEqual(await ana.run(pages.show), ADMITTED, 'a browser need not register');
+    const { cookies, headers } = await ana.register();
+    assert.deepEqual([cookies, headers['cache-control']],
+      [[`sid.device=${ana.jar['sid.device']}; Max-Age=600; ${ATTRIBUTES}`], 'no-store']);
+    assert.deepEqual(ana.binding, {
+      session_identifier: ana.offer[0].split('=')[1], refresh_url: '/.cloakroom/device',
+      scope: { include_site: false }, allowed_refresh_initiators: ['*'],
+      credentials: [{ type: 'cookie', name: 'sid.device', attributes: ATTRIBUTES }],
+    });
+    assert.deepEqual(await commandsOf(() => ana.refresh()), ['PROVE', 'PROVE']);
+    assert.deepEqual(await commandsOf(async () => (
+      assert.deepEqual(await ana.run(pages.show, from('10.0.0.1')), ADMITTED))), ['GET']);
+    assert.equal((await ana.send('POST', '/pages/0')).status, 418);
+  });
+
+  test(`${name}: a copy of the cookies gets no user, key or cookie`, async (t) => {
+    const { owner, pages, commandsOf } = await start(t, name,
+      { middleware: { saveUninitialized: true, rolling: true, resave: true } });
+    const ana = await owner();
+    const outdated = ana.jar['sid.device'];
+    await ana.refresh();
+    await ana.refresh();
+    const thief = ana.copy(outdated);
+    const { body, cookies } = await thief.open(pages.show);
+    assert.deepEqual([JSON.parse(body), cookies], [REFUSED, [DELETION]]);
+    for (const page of [pages.show, pages.put({ cart: 'stolen' }), ...pages.writes]) {
+      assert.deepEqual(await commandsOf(async () => {
+        const { status, cookies: set } = await thief.open(page);
+        assert.deepEqual([status, set], [200, []], String(page));
+      }), ['GET'], String(page));
+    }
+    assert.equal((await thief.register(ana.offer)).status, 403);
+    assert.equal((await thief.refresh(ana.binding)).status, 401);
+    assert.deepEqual(await ana.run(pages.show), ADMITTED);
+  });
+
+  test(`${name}: each logout ends the binding, also that of a copy`, async (t) => {
+    const { owner, pages } = await start(t, name);
+    for (const page of pages.logouts) {
+      for (const isCopy of [false, true]) {
+        const ana = await owner();
+        const before = ana.copy(ana.jar['sid.device']);
+        const leaving = isCopy ? ana.copy('outdated') : ana;
+        assert.ok((await leaving.open(page)).cookies.includes(DELETION), String(page));
+        for (const each of [before, leaving]) {
+          const [user, , wrongDevice] = await each.run(pages.show);
+          assert.deepEqual([user, wrongDevice], [null, false], String(page));
+        }
+        assert.equal((await ana.refresh()).status, 401);
+      }
+    }
+  });
+
+  test(`${name}: a login on a refused request leaves the other session alone`, async (t) => {
+    const { owner, pages } = await start(t, name);
+    const ana = await owner();
+    const afterRegenerate = async (subject) => {
+      await call(subject.session ?? subject, 'regenerate');
+      await pages.login('ana')(subject);
+    };
+    for (const page of [pages.login('ana'), afterRegenerate]) {
+      const other = ana.copy();
+      await other.open(page);
+      await other.bind();
+      assert.deepEqual(await other.run(pages.show), ['ana', null, false]);
+      assert.deepEqual(await other.copy().run(pages.show), REFUSED);
+    }
+    assert.deepEqual(await ana.run(pages.show), ADMITTED);
+    assert.deepEqual((await ana.run(pages.devices)).map(({ bound }) => bound), [true, true, true]);
+  });
+
+  test(`${name}: each renewal keeps the binding`, async (t) => {
+    const { owner, pages } = await start(t, name);
+    for (const page of pages.renewals) {
+      const ana = await owner();
+      const { sid } = ana.jar;
+      assert.equal((await ana.open(page)).offer, undefined, String(page));
+      assert.notEqual(ana.jar.sid, sid);
+      assert.deepEqual(await ana.copy().run(pages.show), REFUSED, String(page));
+      assert.equal((await ana.run(pages.show))[0], 'ana');
+      assert.equal((await ana.refresh()).status, 200);
+    }
+  });
+
+  test(`${name}: report-only admits a copy, which the server counts`, async (t) => {
+    const { owner, pages, client } = await start(t, name, { bindToDevice: { reportOnly: true } });
+    const ana = await owner();
+    assert.deepEqual(await ana.copy().run(pages.show, from('10.0.0.9')), ADMITTED);
+    assert.match(await client.info('stats'), /wrong_device_requests:1\r/);
+    assert.deepEqual((await ana.run(pages.devices))[0].addresses, []);
+  });
+
+  test(`${name}: a failing store gives 503, and no proof is sent twice`, async (t) => {
+    const { owner, browser, pages, proxy, warnings, commandsOf } = await start(t, name);
+    const ana = await owner();
+    for (const [fault, expected] of [[refuse('RATELIMIT wait'), 429], [refuse('UNCERTAIN x'), 503],
+      [refuse('CLUSTERDOWN x'), 503], [cut, 503]]) {
+      proxy.spoil('SESSION.PROVE', fault);
+      const sent = await commandsOf(async () => {
+        const { status, headers } = await ana.refresh();
+        assert.deepEqual([status, headers['cache-control']], [expected, 'no-store']);
+      });
+      assert.equal(sent.filter((command) => command === 'PROVE').length, 1);
+    }
+    assert.equal((await ana.refresh()).status, 200);
+    assert.deepEqual(await commandsOf(async () => {
+      for (const query of ['', '?id=', '?id=a%22%0d%0ab']) {
+        assert.equal((await ana.send('POST', `/.cloakroom/device${query}`)).status, 401);
+      }
+    }), []);
+    const bob = browser();
+    proxy.spoil('SESSION.BIND', refuse('ERR no'));
+    assert.equal((await bob.open(pages.login('bob'))).offer, undefined);
+    assert.equal((await bob.run(pages.show))[0], 'bob');
+    assert.match(warnings.at(-1), /not bound.*ERR no/);
+  });
+
+  test(`${name}: options and a mount path set the endpoint and the cookie`, async (t) => {
+    const mount = name === 'Fetch' ? '' : '/shop';
+    const { browser, pages } = await start(t, name, {
+      mount, cookie: { path: mount || '/', domain: 'shop.test', sameSite: 'strict' },
+      bindToDevice: { path: '/key', cookie: '__Secure-key', maxAge: 90 },
+      skip: (subject) => (subject.req ?? subject).method === 'POST',
+    });
+    const ana = browser();
+    await ana.open(pages.login('ana'));
+    await ana.register();
+    assert.deepEqual((await ana.refresh()).cookies, [`__Secure-key=${ana.jar['__Secure-key']}; `
+      + `Max-Age=90; Path=${mount || '/'}; Domain=shop.test; HttpOnly; SameSite=Strict; Secure`]);
+    assert.equal(ana.binding.refresh_url, `${mount}/key`);
+    assert.equal((await ana.run(pages.show))[0], 'ana');
+    assert.deepEqual(await ana.copy().run(pages.show), REFUSED);
+  });
+
+  test(`${name}: bad options fail at the start`, async (t) => {
+    const client = await connect(t);
+    for (const [options, message] of [[{ bindToDevice: 'yes' }, /bindToDevice must/],
+      [{ recordAddresses: 1 }, /recordAddresses must/],
+      [{ cookie: { partitioned: true } }, /partitioned/],
+      [{ cookie: { path: '/a' }, bindToDevice: { cookie: '__Host-d' } }, /only with path/],
+      ...[{ maxage: 1 }, { maxAge: 0.5 }, { path: 'a' }, { path: '/a"' }, { cookie: 'a b' },
+        { cookie: 'sid' }, { reportOnly: 'no' }].map((bindToDevice) => (
+        [{ bindToDevice }, RegExp(`bindToDevice.${Object.keys(bindToDevice)}`)]))]) {
+      await assert.rejects(start(t, name, { client, ...options }), message);
+    }
+  });
+
+  test(`${name}: addresses are listed without a binding too`, async (t) => {
+    const { browser, pages } = await start(t, name, { bindToDevice: false, recordAddresses: true });
+    const ana = browser();
+    assert.equal((await ana.open(pages.login('ana'), from('10.0.0.1'))).offer, undefined);
+    const [{ bound, addresses }] = await ana.run(pages.devices, from('10.0.0.2'));
+    assert.deepEqual([bound, addresses.map(({ address }) => address)],
+      [false, ['10.0.0.2', '10.0.0.1']]);
+  });
+
+  if (name.startsWith('Express')) continue;
+  test(`${name}: a handshake is checked, and a later read is not`, async (t) => {
+    const { owner, pages } = await start(t, name);
+    const ana = await owner();
+    for (const headers of [{ upgrade: 'websocket' }, { accept: 'text/event-stream' }]) {
+      assert.deepEqual(await ana.copy().run(pages.show, headers), REFUSED);
+      assert.deepEqual(await ana.run(async (held) => {
+        await ana.refresh();
+        await ana.refresh();
+        await held.reload();
+        return pages.show(held);
+      }, headers), ADMITTED);
+    }
+  });
+}
+
+// Each returns a function that connects with a cookie, and resolves to the socket's request.
+const socketIo = (transport) => (t, { server, stack, store, port }, cookies) => {
+  const sockets = new Server(server);
+  for (const middleware of stack) sockets.engine.use(middleware);
+  store.guard(sockets);
+  sockets.engine.on('headers', (headers, req) => (
+    cookies.push(...[req.res?.getHeader('set-cookie') ?? headers['Set-Cookie'] ?? []].flat())));
+  t.after(() => sockets.close());
+  return async ({ cookie }) => {
+    const client = io(`http://127.0.0.1:${port}`,
+      { transports: [transport], extraHeaders: { cookie }, forceNew: true });
+    t.after(() => client.close());
+    return (await once(sockets, 'connection'))[0].request;
+  };
+};
+
+function ws(t, { server, stack, store, port }) {
+  const sockets = new WebSocketServer({ server });
+  return async ({ cookie }) => {
+    const client = new WebSocket(`ws://127.0.0.1:${port}`, { headers: { cookie } });
+    t.after(() => client.on('error', () => {}).terminate());
+    const [, req] = await once(sockets, 'connection');
+    for (const middleware of stack) await promisify(store.forSockets(middleware))(req, {});
+    return req;
+  };
+}
+
+for (const [name, serve] of Object.entries(
+  { ws, 'Socket.IO': socketIo('websocket'), 'Socket.IO with polling': socketIo('polling') })) {
+  test(`${name}: a handshake is checked, and a later read is not`, async (t) => {
+    const site = await start(t, 'Express 5', { middleware: { saveUninitialized: true } });
+    const cookies = [];
+    const open = serve(t, site, cookies);
+    const ana = await site.owner();
+    assert.deepEqual(site.pages.show(await open(ana.copy())), REFUSED);
+    const req = await open(ana);
+    await ana.refresh();
+    await ana.refresh();
+    await call(req.session, 'reload');
+    assert.deepEqual([site.pages.show(req), cookies], [ADMITTED, []]);
+  });
+}
+
+test("an adapter's `sessions` refuses a bound session without `deviceCookie`", async (t) => {
+  const { owner, pages, store } = await start(t, 'Fastify 4');
+  const { sid, 'sid.device': deviceCookie } = (await owner()).jar;
+  assert.deepEqual(pages.show(await store.open(sid, { socket: true })), REFUSED);
+  assert.deepEqual(pages.show(await store.open(sid, { socket: true, deviceCookie })), ADMITTED);
+});
+
+test('Express: a refused id is not taken over from connect-redis', async (t) => {
+  const { browser, pages, client, commandsOf } = await start(t, 'Express 5',
+    { takeOver: { since: 1 } });
+  const [ana, id] = [browser(), 'an-id-from-connect-redis'];
+  const signature = createHmac('sha256', 's').update(id).digest('base64').replace('=', '');
+  ana.jar.sid = encodeURIComponent(`s:${id}.${signature}`);
+  await client.sendCommand(['SESSION.PUT', 'shop', id, 'ana']);
+  const [, binding, , challenge] = await client.sendCommand(['SESSION.BIND', id]);
+  ana.offer = [`/.cloakroom/device?id=${binding}`, challenge];
+  await ana.bind();
+  assert.deepEqual(await commandsOf(async () => (
+    assert.deepEqual(await ana.copy().run(pages.show), REFUSED))), ['GET']);
+});
+
+test("Express: the device cookie follows a function's cookie options", async (t) => {
+  const { owner } = await start(t, 'Express 5',
+    { middleware: { cookie: () => ({ sameSite: true }) } });
+  assert.match((await owner()).binding.credentials[0].attributes, /SameSite=Strict/);
+});
+
+test('Express: a login that is saved after the headers is reported as unbound', async (t) => {
+  const { browser, warnings } = await start(t, 'Express 5');
+  const { offer } = await browser().open((req) => {
+    req.session.passport = { user: 'ana' };
+    req.res.flushHeaders();
+  });
+  assert.deepEqual([offer, warnings.length], [undefined, 1]);
+  assert.match(warnings[0], /headers were sent before/);
+});
+
+for (const kind of Object.keys(CLIENTS)) {
+  test(`${kind} binds a session and lists it, also after its end`, async (t) => {
+    const { owner, pages, store, client } = await start(t, 'Express 5',
+      { kind, recordAddresses: true });
+    const words = ['SESSION.POLICY', 'shop', 'SET', 'history', '1d'];
+    await (client.call?.(...words) ?? (client.options.legacyMode ? client.v4 : client)
+      .sendCommand(words));
+    const ana = await owner();
+    assert.deepEqual(await ana.copy().run(pages.show), REFUSED);
+    await ana.open(pages.logouts[1], from('2001:db8::1'));
+    const [{ bound, addresses, created, ended }] = await store.endedDevices('ana');
+    assert.deepEqual([bound, addresses[0].address], [true, '2001:db8::1']);
+    assert.ok(created <= addresses[0].seen && addresses[0].seen <= ended);
+  });
+}
+
+test('what would ignore the options refuses them', async (t) => {
+  const base = { client: await connect(t), namespace: 'shop' };
+  for (const name of ['bindToDevice', 'recordAddresses']) {
+    const options = { ...base, [name]: true };
+    assert.throws(() => new DropInStore(options), RegExp(`DropInStore.*${name}`));
+    assert.throws(() => authPlugin(options), RegExp(`Better Auth.*${name}`));
+    assert.throws(() => session({
+      store: new CloakroomStore(options), secret: 's', resave: false, saveUninitialized: false,
+    }), /store\.middleware\(options\)/);
+  }
+  assert.throws(() => new Sessions({ ...base, bindToDevice: true }), /the core/);
+});
