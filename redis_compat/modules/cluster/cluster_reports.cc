@@ -35,6 +35,14 @@ std::vector<NodeId> ServersOf(const ClusterView& view, const TopologyShard& shar
   return servers;
 }
 
+/// The node that every report names as the shard's primary, or kNoNode. Lettuce fails all commands
+/// for a slot that CLUSTER NODES lists without an owner, and asks again only after 5 seconds.
+NodeId ListedPrimary(const ClusterView& view, const TopologyShard& shard) {
+  if (shard.primary != kNoNode) return shard.primary;
+  const std::vector<NodeId> servers = ServersOf(view, shard);
+  return servers.empty() ? kNoNode : servers.front();
+}
+
 /// A node of a shard, as CLUSTER SHARDS shows it.
 void WriteShardNode(const ClusterView& view, const TopologyNode& node, bool is_primary,
                     bool in_sync, Reply& reply) {
@@ -63,9 +71,10 @@ void WriteShard(const ClusterView& view, const TopologyShard& shard, Reply& repl
   }
   reply.Bulk("nodes");
   reply.Array(shard.replicas.size());
+  const NodeId primary = ListedPrimary(view, shard);
   for (const bool of_primary : {true, false})
     for (const ShardReplica& replica : shard.replicas)
-      if ((replica.node == shard.primary) == of_primary)
+      if ((replica.node == primary) == of_primary)
         WriteShardNode(view, *view.topology().Find(replica.node), of_primary, replica.in_sync,
                        reply);
 }
@@ -73,7 +82,8 @@ void WriteShard(const ClusterView& view, const TopologyShard& shard, Reply& repl
 /// The line of a node in CLUSTER NODES, without its end.
 std::string NodeLine(const ClusterView& view, const TopologyNode& node, TimeMs wall) {
   const TopologyShard* const shard = view.ShardOf(node.id);
-  const bool is_replica = shard != nullptr && shard->primary != node.id;
+  const NodeId primary = shard != nullptr ? ListedPrimary(view, *shard) : node.id;
+  const bool is_replica = primary != node.id;
   const TimeMs since_contact_ms = view.SinceContactMs(node.id);
   const bool is_online = view.IsOnline(node.id);
   const bool is_self = node.id == view.control().self();
@@ -84,12 +94,12 @@ std::string NodeLine(const ClusterView& view, const TopologyNode& node, TimeMs w
                is_online              ? ""
                : since_contact_ms < 0 ? ",fail?"
                                       : ",fail",
-               is_replica && shard->primary != kNoNode ? NodeIdText(shard->primary) : "-",
+               is_replica && primary != kNoNode ? NodeIdText(primary) : "-",
                is_online ? 0 : last_contact_ms, last_contact_ms,
                shard != nullptr ? EpochNumber(shard->epoch) : 0,
                is_online ? "connected" : "disconnected");
   for (const SlotRange& range : view.slots()) {
-    if (ShardWith(view.topology(), range.shard).primary != node.id) continue;
+    if (ListedPrimary(view, ShardWith(view.topology(), range.shard)) != node.id) continue;
     AppendFormat(line, " {}", range.first);
     if (range.last != range.first) AppendFormat(line, "-{}", range.last);
   }
@@ -160,7 +170,7 @@ Result<void> ClusterReplicas(CommandContext& ctx, Args args, Reply& reply) {
   const ClusterView view(ctx);
   TRY(const NodeId primary, view.Named(args[2]));
   const TopologyShard* const shard = view.ShardOf(primary);
-  if (shard != nullptr && shard->primary != primary)
+  if (shard != nullptr && ListedPrimary(view, *shard) != primary)
     return Fail(Code::kInvalid, "The specified node is not a master");
   std::vector<std::string> lines;
   for (const TopologyNode& node : view.topology().nodes)

@@ -128,6 +128,19 @@ TEST_F(ClusterFamilyTest, DuringAFailoverACopyInStepStandsForThePrimary) {
   topology.shards[0].replicas[0].in_sync = false;
   EXPECT_THAT(BulksIn(h.Run("CLUSTER", "SLOTS")), ElementsAre("10.0.0.2", two, "10.0.0.3", three));
   EXPECT_EQ(Lines(h.Run("CLUSTER", "INFO")).front(), "cluster_state:fail");
+
+  // Lettuce and Redisson read CLUSTER NODES instead.
+  const std::vector<std::string> lines = Lines(h.Run("CLUSTER", "NODES"));
+  ASSERT_THAT(lines, ElementsAre(HasSubstr("slave " + two), HasSubstr(" master - "),
+                                 HasSubstr("slave " + two)));
+  EXPECT_TRUE(lines[1].ends_with(" 0-16383")) << lines[1];
+  EXPECT_THAT(BulksIn(h.Run("CLUSTER", "REPLICAS", two)), ElementsAre(lines[0], lines[2]));
+  const std::string shards = h.Run("CLUSTER", "SHARDS");
+  EXPECT_LT(shards.find(two), shards.find("master"));
+  EXPECT_LT(shards.find("master"), shards.find(one));
+
+  topology.shards[0].replicas[1].in_sync = topology.shards[0].replicas[2].in_sync = false;
+  EXPECT_THAT(Lines(h.Run("CLUSTER", "NODES")), testing::Each(HasSubstr("slave - ")));
 }
 
 TEST_F(ClusterFamilyTest, ShardsTellOfEachNode) {
