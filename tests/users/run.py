@@ -15,7 +15,8 @@ def main(names: list[str]) -> int:
     loader = unittest.defaultTestLoader
     tests = loader.loadTestsFromNames(names) if names else loader.discover(str(HERE), "*_test.py")
     result = unittest.TextTestRunner(verbosity=2).run(tests)
-    failed = len({str(test) for test, _ in result.failures + result.errors})
+    failed = len({str(getattr(test, "test_case", test))  # all subtests count as their test
+                  for test, _ in result.failures + result.errors})
     print(f"tests/users: {result.testsRun - failed} passed, {failed} failed", flush=True)
     return 0 if result.testsRun and result.wasSuccessful() else 1
 
