@@ -1,8 +1,10 @@
 """An application under test, and the browsers that use it."""
 
+import atexit
 import contextlib
 import copy
 import email.utils
+import functools
 import http.client
 import json
 import os
@@ -38,15 +40,33 @@ def description(folder: pathlib.Path) -> dict[str, typing.Any]:
     return json.loads((folder / "app.json").read_text("utf-8"))
 
 
+@functools.cache
+class Host:
+    """The one process of a command that serves many applications, because it is slow to start."""
+
+    def __init__(self, *command: str) -> None:
+        self.log = tempfile.NamedTemporaryFile(prefix="cloakroom-host-")
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        stderr=self.log, text=True)
+        atexit.register(self.process.communicate)  # it ends with its input
+
+    def ask(self, **request: object) -> None:
+        print(json.dumps(request), file=self.process.stdin, flush=True)
+        if (answer := self.process.stdout.readline()) != "ok\n":
+            raise Unexpected(answer or pathlib.Path(self.log.name).read_text("utf-8"))
+
+
 class App(contextlib.ExitStack):
     """The process of an application. It starts when made, and serves when entered, so that several
     can start at once. With `installed`, these variables replace those that lead to the checkout.
-    `worker` asks for one long-lived worker, and `sockets` for sockets, with these variables."""
+    `worker` asks for one long-lived worker, and `sockets` for sockets, with these variables.
+    `more` has variables that only this application knows."""
 
     def __init__(self, folder: pathlib.Path, store_port: int, mode: str, client: str = "",
                  installed: dict[str, str] | None = None, *, worker: bool = False,
                  timeout_ms: int = 4000, root: pathlib.Path = servers.ROOT,
-                 sockets: dict[str, str] | None = None, kind: str = "managed") -> None:
+                 sockets: dict[str, str] | None = None, kind: str = "managed",
+                 more: dict[str, str] | None = None) -> None:
         super().__init__()
         self.about = description(folder)
         if worker:
@@ -67,16 +87,29 @@ class App(contextlib.ExitStack):
 
         own = self.about.get("env", {}) | (sockets or {}) | (
             self.about.get("checkout", {}) if installed is None else installed)
-        environment = os.environ | {name: filled(value) for name, value in own.items()} | {
+        variables = {name: filled(value) for name, value in own.items()} | {
             "PORT": str(self.port), "STORE_PORT": str(self.tap.port),
             "STORE_NAMESPACE": NAMESPACE, "STORE_MODE": mode, "STORE_TIMEOUT_MS": str(timeout_ms),
             "STORE_CLIENT": client or self.about["clients"][0], "STORE_KIND": kind,
-            "SWITCHED_AT": str(time.time_ns() // 10**6)}
+            "SWITCHED_AT": str(time.time_ns() // 10**6)} | (more or {})
+        command = list(map(filled, self.about["command"]))
+        if self.about.get("hosted"):
+            self._start_in(Host(*command), variables)
+            return
         with self.log_path.open("ab") as log:
             self.process = subprocess.Popen(
-                list(map(filled, self.about["command"])), cwd=scratch, env=environment, stdout=log,
-                stderr=log, stdin=subprocess.DEVNULL, start_new_session=True)
+                command, cwd=scratch, env=os.environ | variables, stdout=log, stderr=log,
+                stdin=subprocess.DEVNULL, start_new_session=True)
         self.callback(self._kill)
+
+    def _start_in(self, host: Host, variables: dict[str, str]) -> None:
+        self.process, self.log_path = host.process, pathlib.Path(host.log.name)
+        try:
+            host.ask(start=variables)
+        except BaseException:
+            self.close()
+            raise
+        self.callback(host.ask, stop=variables["PORT"])
 
     def _kill(self) -> None:
         with contextlib.suppress(ProcessLookupError):

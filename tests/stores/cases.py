@@ -2,6 +2,7 @@
 spared the parts that need a call or a policy of Cloakroom."""
 
 import contextlib
+import http.client
 import itertools
 import pathlib
 import threading
@@ -276,7 +277,8 @@ class Cases(unittest.TestCase):
         for browser, name in zip(browsers[1:], names[1:]):
             browser.get("/login", user=name)
         self.place.trouble(self.name)
-        read = b"SESSION.GET" if self.kind == "managed" else b"SESSION.LOAD"
+        loads = self.kind == "drop-in" and not self.app.about["drop-in"].get("gets")
+        read = b"SESSION.LOAD" if loads else b"SESSION.GET"
         for browser, name in zip(browsers, names):
             sent: list[bytes] = []
             with self.app.tap.calling(sent.append):
@@ -351,7 +353,9 @@ class Cases(unittest.TestCase):
         for way in ("/logout", "/end"):
             name = self.place.new_user()
             old = self.login(name, app=plain)
-            with old.copy().slow("/set", key="cart", value="4"):
+            # Spring's repository fails on what it has written, and breaks its response off.
+            with (contextlib.suppress(http.client.IncompleteRead),
+                  old.copy().slow("/set", key="cart", value="4")):
                 browser = old.copy(keep)
                 handle = browser.get("/devices")[0]["handle"]
                 (self.login(name, app=keep) if way == "/end" else browser).get(way, handle=handle)

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import tempfile
 import unittest
+import zipfile
 
 import servers
 from apps import HERE, NAMESPACE, App, Browser
@@ -88,6 +89,12 @@ class Install(unittest.TestCase):
                      COMPOSER_HOME=str(self.project / "composer"))
         self.log_in("php", "laravel", "symfony",
                     AUTOLOAD=str(self.project / "vendor" / "autoload.php"))
+
+    def test_the_jar_has_the_pom_by_which_maven_installs_it(self) -> None:
+        """spring/install_test.py installs the jar, which needs the network."""
+        with zipfile.ZipFile(self.archive("cloakroom-spring-session-*.jar")) as jar:
+            self.assertIn("META-INF/maven/cloakroom/cloakroom-spring-session/pom.xml",
+                          jar.namelist())
 
     def test_the_gem(self) -> None:
         home = str(self.project / "gems")

@@ -62,13 +62,14 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
     if "plain" in about and not os.environ.keys() & {"CLOAKROOM_PYTHON", "CLOAKROOM_SYSTEM"}:
         kinds["Plain"] = ours | {"mode": "plain"} | {
             name: measured(case) for name, case in vars(cases.Cases).items() if name[:4] == "test"}
-    found = {name: (cases.Cases, members) for name, members in kinds.items()}
-    if (folder / "api.py").exists():
+    is_managed = about.get("managed", True)
+    found = {name: (cases.Cases, members) for name, members in kinds.items() if is_managed}
+    if is_managed and (folder / "api.py").exists():
         found["Differential"] = differential.Differential, ours
     for release, applications in released.APPLICATIONS.items():
         if folder.name in applications:
             found[f"Released_{release}"] = released.Released, ours | {"release": release}
-    if "package" in about:
+    if is_managed and "package" in about:
         for client in about.get("worker", {}).get("clients", about["clients"]):
             found[f"Faults_{client}"] = faults.Faults, ours | {"client": client}
     if "sockets" in about:
@@ -76,8 +77,12 @@ def suites(folder: pathlib.Path) -> dict[str, type]:
             found[f"Sockets_{client}"] = sockets.Sockets, ours | {"client": client}
         found["SocketsInShards"] = sockets.SocketsInShards, ours | {"place_type": places.Shards}
     if "drop-in" in about:
-        found["DropInSingle"] = drop_in.DropInCases, ours
-        found["DropInShards"] = drop_in.DropInCases, ours | {"place_type": places.Shards}
+        its = ours | {name: case for name, case in vars(cases.Cases).items()
+                      if name[5:7] in about["drop-in"].get("cases", [])}
+        if not is_managed:
+            its[drop_in.DropInCases.test_a_site_switches_between_the_kinds.__name__] = None
+        found["DropInSingle"] = drop_in.DropInCases, its
+        found["DropInShards"] = drop_in.DropInCases, its | {"place_type": places.Shards}
         for kind, base in (("differential", drop_in.DropInDifferential),
                            ("faults", drop_in.DropInFaults)):
             for client in about["drop-in"][kind]:

@@ -81,7 +81,7 @@ class Tap(socketserver.ThreadingTCPServer):
                 words = client.read()
                 name = words[0].upper()
                 self.last[name] = words
-                if name == b"SUBSCRIBE":
+                if name in (b"SUBSCRIBE", b"PSUBSCRIBE"):
                     store.send_bytes(encode(words) + client.buffer[client.at:])
                     return self._relay({client.socket: store.socket, store.socket: client.socket})
                 hook, plan = (None, None) if name in GREETINGS else (self.hook, self.plan)

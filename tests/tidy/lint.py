@@ -24,6 +24,8 @@ PACKAGES = {
     "client/cli/console": [["../../node/node_modules/.bin/eslint", "--max-warnings", "0"],
                            ["../../node/node_modules/.bin/tsc"]],
     "client/python": [["mypy", "cloakroom"]],
+    "client/java": [["mvn", "--batch-mode", "--quiet", "-P", "lint", "compile",
+                     "checkstyle:check"]],
     "client/php": [["phpcs", "-q"]],
     "client/ruby": [
         ["rubocop", "--cache", "false", "-c", ".rubocop.yml", ".", "../../tests/stores/rack",

@@ -21,7 +21,8 @@ def read_tree(root):
     for tree in TREES:
         for folder, folders, names in os.walk(root / tree):
             folders[:] = sorted(f for f in folders
-                                if not f.startswith((".", "__")) and f != "node_modules")
+                                if not f.startswith((".", "__"))
+                                and f not in ("node_modules", "target"))
             for name in sorted(names):
                 path = pathlib.Path(folder, name)
                 is_text = name.endswith(SUFFIXES) and "corpus" not in path.parts

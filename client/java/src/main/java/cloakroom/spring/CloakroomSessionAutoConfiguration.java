@@ -1,0 +1,149 @@
+package cloakroom.spring;
+
+import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
+
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Function;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.annotation.Qualifier;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
+import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.boot.convert.DurationStyle;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Import;
+import org.springframework.dao.DataAccessException;
+import org.springframework.data.redis.connection.RedisConnectionFactory;
+import org.springframework.data.redis.core.RedisTemplate;
+import org.springframework.data.redis.serializer.RedisSerializer;
+import org.springframework.session.FlushMode;
+import org.springframework.session.IndexResolver;
+import org.springframework.session.MapSession;
+import org.springframework.session.PrincipalNameIndexResolver;
+import org.springframework.session.SaveMode;
+import org.springframework.session.Session;
+import org.springframework.session.SessionIdGenerator;
+import org.springframework.session.SessionRepository;
+import org.springframework.session.UuidSessionIdGenerator;
+import org.springframework.session.data.redis.config.annotation.SpringSessionRedisConnectionFactory;
+import org.springframework.util.Assert;
+
+/**
+ * Takes the place of Spring Boot's session repository if {@code cloakroom.session.namespace} is
+ * set. Boot 4 has moved its classes, so they are only named here.
+ */
+@AutoConfiguration(beforeName = {
+    ServletConfiguration.BOOT_3_SESSIONS,
+    ServletConfiguration.BOOT_4_SESSIONS,
+    "org.springframework.boot.session.data.redis.autoconfigure.SessionDataRedisAutoConfiguration",
+    "org.springframework.boot.session.jdbc.autoconfigure.JdbcSessionAutoConfiguration"})
+@ConditionalOnProperty("cloakroom.session.namespace")
+@EnableConfigurationProperties(CloakroomSessionProperties.class)
+@Import(ServletConfiguration.class)
+public final class CloakroomSessionAutoConfiguration {
+  private final ApplicationContext context;
+  private final CloakroomSessionProperties properties;
+  private final Binder binder;
+  private final RedisConnectionFactory factory;
+  private final Records records;
+
+  CloakroomSessionAutoConfiguration(
+      ApplicationContext context, CloakroomSessionProperties properties,
+      @SpringSessionRedisConnectionFactory ObjectProvider<RedisConnectionFactory> forSessions,
+      ObjectProvider<RedisConnectionFactory> forAll) {
+    Assert.state(context.getBeanNamesForType(SessionRepository.class, true, false).length == 1
+        && !context.containsBean(ServletConfiguration.SPRINGS_OWN),
+        "cloakroom.session.namespace is set, but the application sets up Spring Session itself: "
+        + "remove its @Enable...HttpSession annotation and its SessionRepository bean");
+    this.context = context;
+    this.properties = properties;
+    binder = Binder.get(context.getEnvironment());
+    factory = forSessions.getIfAvailable(forAll::getIfAvailable);
+    Assert.state(factory != null, "cloakroom.session.namespace needs a RedisConnectionFactory: "
+        + "add spring-boot-starter-data-redis");
+    records = new Records(new Commands(factory, properties.namespace()));
+    checkServer();
+  }
+
+  /** A server that is away may be back for the first request, so that is only logged. */
+  private void checkServer() {
+    try {
+      records.commands().inNamespace("LOAD", "startup-check");
+    } catch (DataAccessException error) {
+      String reason = Commands.messageOf(error);
+      if (Set.of("ERR", "NOPERM", "NOAUTH", "WRONGPASS").contains(Commands.codeOf(error))) {
+        throw new IllegalStateException("cloakroom.session.namespace needs Cloakroom 0.4.0 or "
+            + "later, and an account with +@session ns:" + properties.namespace()
+            + ". The server says: " + reason);
+      }
+      LogFactory.getLog(getClass()).warn("Cannot reach Cloakroom yet: " + reason);
+    }
+  }
+
+  @Bean
+  @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.REACTIVE)
+  Object cloakroomWebFluxCheck() {
+    throw new IllegalStateException("cloakroom.session.namespace needs servlets, not WebFlux");
+  }
+
+  @Bean
+  SessionWatcher cloakroomSessionWatcher() {
+    return new SessionWatcher(records, context, properties.checkEvery());
+  }
+
+  @Bean
+  CloakroomSessionRepository cloakroomSessionRepository(Backend backend) {
+    return new CloakroomSessionRepository(backend);
+  }
+
+  @Bean
+  Backend cloakroomSessionBackend(
+      SessionWatcher watcher, ObjectProvider<SessionIdGenerator> ids,
+      ObjectProvider<IndexResolver<Session>> indexResolvers,
+      @Qualifier("springSessionDefaultRedisSerializer")
+      ObjectProvider<RedisSerializer<Object>> serializers,
+      @Qualifier("oldSessionsConnectionFactory") ObjectProvider<RedisConnectionFactory> old) {
+    var serializer =
+        serializers.getIfAvailable(() -> RedisSerializer.java(context.getClassLoader()));
+    var indexes = indexResolvers.getIfAvailable(PrincipalNameIndexResolver::new);
+    Function<Session, String> userOf = session ->
+        Objects.toString(indexes.resolveIndexesFor(session).get(PRINCIPAL_NAME_INDEX_NAME), "");
+    OldKeys oldKeys = new OldKeys(properties.takeOver(), bytes(old.getIfAvailable(() -> factory)),
+        redisProperty("namespace", String.class, "spring:session").trim() + ":", serializer,
+        userOf);
+    return new Backend(records, oldKeys, watcher, serializer,
+        ids.getIfAvailable(UuidSessionIdGenerator::getInstance), userOf, timeout(),
+        redisProperty("flush-mode", FlushMode.class, FlushMode.ON_SAVE),
+        redisProperty("save-mode", SaveMode.class, SaveMode.ON_SET_ATTRIBUTE));
+  }
+
+  private static RedisTemplate<String, byte[]> bytes(RedisConnectionFactory factory) {
+    RedisTemplate<String, byte[]> template = new RedisTemplate<>();
+    template.setConnectionFactory(factory);
+    template.setDefaultSerializer(RedisSerializer.byteArray());
+    template.setKeySerializer(RedisSerializer.string());
+    template.setHashKeySerializer(RedisSerializer.string());
+    template.afterPropertiesSet();
+    return template;
+  }
+
+  /** A property of Spring's Redis repositories, by its name in Boot 4 or in Boot 3. */
+  private <T> T redisProperty(String name, Class<T> type, T otherwise) {
+    return binder.bind("spring.session.data.redis." + name, type)
+        .orElseGet(() -> binder.bind("spring.session.redis." + name, type).orElse(otherwise));
+  }
+
+  private Duration timeout() {
+    String text = binder.bind("spring.session.timeout", String.class)
+        .orElseGet(() -> binder.bind("server.servlet.session.timeout", String.class).orElse(""));
+    return text.isEmpty() ? MapSession.DEFAULT_MAX_INACTIVE_INTERVAL
+        : DurationStyle.detectAndParse(text, ChronoUnit.SECONDS);
+  }
+}

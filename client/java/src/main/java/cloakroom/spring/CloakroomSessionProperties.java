@@ -1,0 +1,32 @@
+package cloakroom.spring;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.boot.context.properties.bind.DefaultValue;
+import org.springframework.boot.convert.DurationUnit;
+import org.springframework.util.Assert;
+import org.springframework.util.StringUtils;
+
+/**
+ * The properties {@code cloakroom.session.*}.
+ *
+ * @param namespace the application's name on the server
+ * @param takeOver the stage of the switch from Spring's Redis repositories
+ * @param checkEvery how often the sessions of sockets are checked
+ */
+@ConfigurationProperties(prefix = "cloakroom.session", ignoreUnknownFields = false)
+record CloakroomSessionProperties(
+    String namespace, @DefaultValue("off") TakeOver takeOver,
+    @DefaultValue("10") @DurationUnit(ChronoUnit.SECONDS) Duration checkEvery) {
+  /** Whether old keys are read, and then kept for old workers or deleted. */
+  enum TakeOver { OFF, KEEP, MOVE }
+
+  CloakroomSessionProperties {
+    Assert.isTrue(StringUtils.hasText(namespace) && namespace.getBytes(UTF_8).length <= 255,
+        "cloakroom.session.namespace must have 1 to 255 bytes");
+    Assert.isTrue(checkEvery.toMillis() > 0, "cloakroom.session.check-every must be positive");
+  }
+}

@@ -1,0 +1,96 @@
+package cloakroom.spring;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.locks.LockSupport;
+import org.springframework.core.NestedExceptionUtils;
+import org.springframework.dao.support.DataAccessUtils;
+import org.springframework.data.redis.connection.RedisClusterConnection;
+import org.springframework.data.redis.connection.RedisConnection;
+import org.springframework.data.redis.connection.RedisConnectionFactory;
+import redis.clients.jedis.UnifiedJedis;
+
+/**
+ * Sends the {@code SESSION.*} commands of one namespace. Each must be safe to repeat, because the
+ * clients may do so too. A word is bytes, a list of words, or anything else as text.
+ */
+record Commands(RedisConnectionFactory factory, String namespace) {
+  private static final Set<String> TEMPORARY =
+      Set.of("TRYAGAIN", "PARTIAL", "UNCERTAIN", "CLUSTERDOWN");
+  private static final Duration RETRY_FOR = Duration.ofSeconds(3);
+  private static final Duration RETRY_AFTER = Duration.ofMillis(50);
+
+  /** The message of the server or the client. */
+  static String messageOf(RuntimeException error) {
+    return String.valueOf(NestedExceptionUtils.getMostSpecificCause(error).getMessage());
+  }
+
+  /** The first word of the message, which is the code of an error reply. */
+  static String codeOf(RuntimeException error) {
+    return messageOf(error).split(" ", 2)[0];
+  }
+
+  /** Asks by name, because the application need not have the classes of both clients. */
+  static boolean isJedis(RedisConnection connection) {
+    return connection.getNativeConnection().getClass().getName().contains(".jedis.");
+  }
+
+  /** Sends {@code SESSION.name token words NS namespace}. */
+  Reply onToken(String name, String token, Object... words) {
+    return send(name, 0, List.of(token, Arrays.asList(words), "NS", namespace));
+  }
+
+  /** Sends {@code SESSION.name namespace key words}. */
+  Reply inNamespace(String name, String key, Object... words) {
+    return send(name, 1, List.of(namespace, key, Arrays.asList(words)));
+  }
+
+  private Reply send(String name, int key, List<Object> words) {
+    byte[][] args = flatten(words, new ArrayList<>()).toArray(byte[][]::new);
+    long began = System.nanoTime();
+    while (true) {
+      try (RedisConnection connection = factory.getConnection()) {
+        return new Reply(sendOnce(connection, "SESSION." + name, args, key));
+      } catch (RuntimeException error) {
+        if (!TEMPORARY.contains(codeOf(error)) || System.nanoTime() - began > RETRY_FOR.toNanos()) {
+          throw DataAccessUtils.translateIfNecessary(error, factory);
+        }
+        LockSupport.parkNanos(RETRY_AFTER.toNanos());
+      }
+    }
+  }
+
+  private Object sendOnce(RedisConnection connection, String name, byte[][] args, int key) {
+    if (connection.getNativeConnection().getClass().getName().startsWith("io.lettuce.")) {
+      return new LettuceCommand(name).send(factory, connection, args, key);
+    }
+    if (connection instanceof RedisClusterConnection && isJedis(connection)) {
+      return JedisCluster.send(connection, name, args, key);
+    }
+    return connection.execute(name, args);
+  }
+
+  private static List<byte[]> flatten(List<?> words, List<byte[]> args) {
+    for (Object word : words) {
+      if (word instanceof List<?> more) {
+        flatten(more, args);
+      } else {
+        args.add(word instanceof byte[] bytes ? bytes : word.toString().getBytes(UTF_8));
+      }
+    }
+    return args;
+  }
+
+  /** Spring's {@code execute} would pick any node, even one that is down. */
+  private static final class JedisCluster {
+    static Object send(RedisConnection connection, String name, byte[][] args, int key) {
+      var cluster = (UnifiedJedis) connection.getNativeConnection();
+      return cluster.sendCommand(args[key], () -> name.getBytes(UTF_8), args);
+    }
+  }
+}

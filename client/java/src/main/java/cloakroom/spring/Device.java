@@ -1,0 +1,30 @@
+package cloakroom.spring;
+
+import java.time.Instant;
+import java.util.Map;
+
+/**
+ * A session of a user. The client has chosen {@code agent}, so escape it in a page.
+ *
+ * @param handle the session's public name, which stays the same when its id changes
+ * @param current whether it is the session of this request
+ * @param agent the User-Agent header of the login, or null
+ * @param ip the address of the login, or null
+ * @param created when the session was first stored
+ * @param seen its last recorded use
+ * @param deadline when it expires unless it is used
+ */
+public record Device(
+    String handle, boolean current, String agent, String ip, Instant created, Instant seen,
+    Instant deadline) {
+  static Device of(Map<String, Reply> named, String currentHandle) {
+    String handle = named.get("handle").text();
+    return new Device(handle, handle.equals(currentHandle), meta(named, "agent"), meta(named, "ip"),
+        named.get("created").time(), named.get("seen").time(), named.get("deadline").time());
+  }
+
+  static String meta(Map<String, Reply> named, String name) {
+    Reply value = named.get("meta").map().get(name);
+    return value == null ? null : value.text();
+  }
+}

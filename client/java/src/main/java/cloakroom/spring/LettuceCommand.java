@@ -1,0 +1,89 @@
+package cloakroom.spring;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
+import io.lettuce.core.LettuceFutures;
+import io.lettuce.core.api.async.BaseRedisAsyncCommands;
+import io.lettuce.core.codec.ByteArrayCodec;
+import io.lettuce.core.output.CommandOutput;
+import io.lettuce.core.protocol.CommandArgs;
+import io.lettuce.core.protocol.ProtocolKeyword;
+import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import org.springframework.data.redis.connection.RedisConnection;
+import org.springframework.data.redis.connection.RedisConnectionFactory;
+import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+
+/**
+ * A command that Lettuce does not know. Spring's {@code execute} would route it by its first
+ * argument, and reduce the reply to one string.
+ */
+record LettuceCommand(String name) implements ProtocolKeyword {
+  private static final long DEFAULT_TIMEOUT_MS = 60_000;
+
+  @Override
+  public byte[] getBytes() {
+    return name.getBytes(US_ASCII);
+  }
+
+  @Override
+  public String toString() {
+    return name;
+  }
+
+  @SuppressWarnings("unchecked")
+  Object send(RedisConnectionFactory factory, RedisConnection connection, byte[][] args, int key) {
+    var words = new CommandArgs<>(ByteArrayCodec.INSTANCE);
+    for (int at = 0; at < args.length; at++) {
+      words = at == key ? words.addKey(args[at]) : words.add(args[at]);
+    }
+    var commands = (BaseRedisAsyncCommands<byte[], byte[]>) connection.getNativeConnection();
+    long timeoutMs =
+        factory instanceof LettuceConnectionFactory own ? own.getTimeout() : DEFAULT_TIMEOUT_MS;
+    return LettuceFutures.awaitOrCancel(
+        commands.dispatch(this, new Output(), words), timeoutMs, TimeUnit.MILLISECONDS);
+  }
+
+  /**
+   * Builds a reply of any shape. If a connection breaks within a reply, Lettuce repeats the command
+   * with the same output. The unfinished lists then stay at the bottom of the stack.
+   */
+  private static final class Output extends CommandOutput<byte[], byte[], Object> {
+    private final Deque<List<Object>> lists = new ArrayDeque<>();
+    private boolean isScalar;
+
+    Output() {
+      super(ByteArrayCodec.INSTANCE, null);
+    }
+
+    @Override
+    public void set(ByteBuffer bytes) {
+      output = bytes == null ? null : codec.decodeValue(bytes);
+      isScalar = true;
+    }
+
+    @Override
+    public void set(long number) {
+      output = number;
+      isScalar = true;
+    }
+
+    @Override
+    public void multi(int count) {
+      lists.push(new ArrayList<>());
+    }
+
+    @Override
+    public void complete(int depth) {
+      output = isScalar ? output : lists.poll();
+      isScalar = false;
+      if (depth > 0) {
+        lists.element().add(output);
+      }
+    }
+  }
+}

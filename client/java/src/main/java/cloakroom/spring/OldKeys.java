@@ -1,0 +1,146 @@
+package cloakroom.spring;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME;
+
+import cloakroom.spring.CloakroomSessionProperties.TakeOver;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Function;
+import org.springframework.dao.DataAccessException;
+import org.springframework.data.redis.core.RedisTemplate;
+import org.springframework.data.redis.serializer.RedisSerializer;
+import org.springframework.session.MapSession;
+import org.springframework.session.Session;
+
+/**
+ * The keys of Spring's two Redis repositories, during the switch.
+ *
+ * @param redis has string keys, and bytes as values
+ * @param prefix their namespace, with a colon
+ */
+record OldKeys(
+    TakeOver stage, RedisTemplate<String, byte[]> redis, String prefix,
+    RedisSerializer<Object> serializer, Function<Session, String> userOf) {
+  private static final String ATTRIBUTE = "sessionAttr:";
+
+  /** Old workers extend a kept key, so its mark lives this much longer. */
+  private static final Duration STAGE_MAX = Duration.ofDays(30);
+
+  private boolean isOff() {
+    return stage == TakeOver.OFF;
+  }
+
+  /**
+   * Stores the session of an old key unless it has moved before, or its login has ended. Returns
+   * what the id has now, which another worker may have moved.
+   */
+  Stored move(Records records, String id, List<Object> meta) {
+    if (isOff()) {
+      return null;
+    }
+    Map<String, byte[]> hash = redis.<String, byte[]>opsForHash().entries(keyOf(id));
+    Session old = sessionOf(id, hash);
+    if (old != null && !old.isExpired() && !redis.hasKey(markOf(id))) {
+      put(records, old, hash, meta);
+      if (stage == TakeOver.KEEP) {
+        Duration life = STAGE_MAX.plusSeconds(Records.secondsOf(old.getMaxInactiveInterval()));
+        redis.opsForValue().set(markOf(id), Stored.digits(1), life);
+      }
+    }
+    Stored moved = records.peek(id);
+    if (!hash.isEmpty() && (moved == null || stage == TakeOver.MOVE)) {
+      delete(id, old);
+    }
+    return moved;
+  }
+
+  /** "Log out everywhere" at any time since the session was created refuses it. */
+  private void put(Records records, Session old, Map<String, byte[]> hash, List<Object> meta) {
+    long createdMs = old.getCreationTime().toEpochMilli();
+    Map<String, byte[]> fields = new HashMap<>(Map.of(Stored.CREATED, Stored.digits(createdMs),
+        Stored.INTERVAL, Stored.digits(old.getMaxInactiveInterval().getSeconds())));
+    for (String name : old.getAttributeNames()) {
+      fields.put(Stored.fieldOf(name), hash.get(ATTRIBUTE + name));
+    }
+    String user = userOf.apply(old);
+    try {
+      records.save(old.getId(), "NX", "AUTHAT", createdMs, Records.changing(fields),
+          "IDLE", Records.secondsOf(old.getMaxInactiveInterval()),
+          user.isEmpty() ? List.of() : List.of("USER", user, meta));
+    } catch (DataAccessException error) {
+      if (!Set.of("REVOKED", "SESSLIMIT", "BLOCKED").contains(Commands.codeOf(error))) {
+        throw error;
+      }
+    }
+  }
+
+  /** The ids in the index of RedisIndexedSessionRepository. */
+  List<String> idsOf(String user) {
+    return isOff() ? List.of() : redis.opsForSet().members(indexOf(user)).stream()
+        .map(member -> String.valueOf(serializer.deserialize(member))).toList();
+  }
+
+  void delete(String id) {
+    if (!isOff()) {
+      delete(id, sessionOf(id, redis.<String, byte[]>opsForHash().entries(keyOf(id))));
+    }
+  }
+
+  private void delete(String id, Session old) {
+    redis.delete(prefix + "sessions:expires:" + id);
+    redis.delete(keyOf(id));
+    if (old != null) {
+      redis.opsForSet().remove(indexOf(userOf.apply(old)), (Object) serializer.serialize(id));
+    }
+  }
+
+  /** Null if there is no hash, or only what a late write of an old worker has left. */
+  private Session sessionOf(String id, Map<String, byte[]> hash) {
+    if (!hash.keySet().containsAll(
+        List.of("creationTime", "lastAccessedTime", "maxInactiveInterval"))) {
+      return null;
+    }
+    MapSession session = new MapSession(id);
+    session.setCreationTime(Instant.ofEpochMilli(number(hash.get("creationTime"))));
+    session.setLastAccessedTime(Instant.ofEpochMilli(number(hash.get("lastAccessedTime"))));
+    session.setMaxInactiveInterval(Duration.ofSeconds(number(hash.get("maxInactiveInterval"))));
+    for (Map.Entry<String, byte[]> field : hash.entrySet()) {
+      if (field.getKey().startsWith(ATTRIBUTE)) {
+        session.setAttribute(field.getKey().substring(ATTRIBUTE.length()),
+            serializer.deserialize(field.getValue()));
+      }
+    }
+    return session;
+  }
+
+  private long number(byte[] bytes) {
+    return ((Number) serializer.deserialize(bytes)).longValue();
+  }
+
+  /** An id from a cookie must not name the indexed repository's other keys. */
+  private String keyOf(String id) {
+    return prefix + "sessions:" + (id.startsWith("expires:") ? "" : id);
+  }
+
+  private String indexOf(String user) {
+    return prefix + "index:" + PRINCIPAL_NAME_INDEX_NAME + ":" + user;
+  }
+
+  /** Old workers can write a key again after a logout, so its mark is a key of its own. */
+  private String markOf(String id) {
+    try {
+      byte[] digest = MessageDigest.getInstance("SHA-256").digest(id.getBytes(UTF_8));
+      return prefix + "moved:" + HexFormat.of().formatHex(digest);
+    } catch (NoSuchAlgorithmException impossible) {
+      throw new IllegalStateException(impossible);
+    }
+  }
+}

@@ -1,0 +1,133 @@
+package cloakroom.spring;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.springframework.dao.DataAccessException;
+
+/** The sessions of one namespace on the server. Nothing about a request is kept here. */
+record Records(Commands commands) {
+  /** The longest timeout that the server accepts: ten years. */
+  static final long SECONDS_MAX = 315_360_000;
+
+  /** Makes a short id as long as a token must be. */
+  private static final String PADDING = "short-spring-session-id:";
+
+  private static final int TOKEN_LENGTH_MIN = 22;
+  private static final int ROTATIONS_MAX = 50;
+
+  static String tokenOf(String id) {
+    return id.length() < TOKEN_LENGTH_MIN ? PADDING + id : id;
+  }
+
+  /** The idle timeout. Spring's sessions with a negative interval never expire. */
+  static long secondsOf(Duration interval) {
+    return interval.isNegative() ? SECONDS_MAX : Math.min(interval.getSeconds(), SECONDS_MAX);
+  }
+
+  /** The options that set fields, and delete those whose value is null. */
+  static List<Object> changing(Map<String, byte[]> fields) {
+    List<Object> deleted = new ArrayList<>();
+    List<Object> pairs = new ArrayList<>();
+    fields.forEach(
+        (name, value) ->
+            (value == null ? deleted : pairs).add(value == null ? name : List.of(name, value)));
+    return List.of(counted("DEL", deleted), counted("FIELDS", pairs));
+  }
+
+  static List<Object> counted(String option, List<Object> items) {
+    return items.isEmpty() ? List.of() : List.of(option, items.size(), items);
+  }
+
+  /** Reads the session that a browser presents, and extends it. Null if there is none. */
+  Stored use(String id) {
+    return get(id, List.of());
+  }
+
+  /** Reads a session without extending it. Null if there is none. */
+  Stored peek(String id) {
+    try {
+      return get(id, List.of("NOTOUCH", "NOREUSE"));
+    } catch (DataAccessException error) {
+      if (Commands.codeOf(error).equals("REPLACED")) {
+        return null;
+      }
+      throw error;
+    }
+  }
+
+  private Stored get(String id, List<String> options) {
+    Reply reply = commands.onToken("GET", tokenOf(id), options);
+    if (reply.isNil()) {
+      return null;
+    }
+    Map<String, Reply> named = reply.map();
+    Map<String, byte[]> fields = new HashMap<>();
+    named.get("fields").map().forEach((name, value) -> fields.put(name, value.bytes()));
+    return new Stored(id, named.get("handle").text(), named.get("user").text(),
+        named.get("version").number(), named.get("seen").time(), fields);
+  }
+
+  /** Reads a session again. Null if it has ended, or got another id or user. */
+  Stored reread(Stored read) {
+    Stored now = peek(read.id());
+    return now != null && now.handle().equals(read.handle()) && now.user().equals(read.user())
+        ? now : null;
+  }
+
+  /** Returns the handle, or null if a condition among the options does not hold. */
+  String save(String id, Object... options) {
+    Reply reply = commands.inNamespace("SAVE", tokenOf(id), options);
+    return reply.isNil() ? null : reply.list().get(1).text();
+  }
+
+  /**
+   * Moves the session that was read, and no later one, to a new id. Returns whether it was live.
+   * ROTATE takes no handle, but the version tells when the handle must be compared.
+   */
+  boolean rotate(Stored read, String id, List<Object> options) {
+    for (int attempt = 1; read != null; attempt++) {
+      try {
+        commands.onToken("ROTATE", tokenOf(read.id()), "TO", tokenOf(id), "GRACE", 0,
+            "IFVER", read.version(), options);
+        return true;
+      } catch (DataAccessException error) {
+        String code = Commands.codeOf(error);
+        if (code.equals("NOSESSION")) {
+          return false;
+        }
+        if (!code.equals("VERCONFLICT") || attempt == ROTATIONS_MAX) {
+          throw error;
+        }
+        read = reread(read);
+      }
+    }
+    return false;
+  }
+
+  long destroy(String id) {
+    return commands.onToken("DESTROY", tokenOf(id)).number();
+  }
+
+  long revoke(String user, Object... options) {
+    return commands.inNamespace("REVOKE", user, options).number();
+  }
+
+  /** The user's sessions, the most recently used first. */
+  List<Device> list(String user, String currentHandle) {
+    Map<String, Device> devices = new HashMap<>(); // a listing restarts when slots migrate
+    String cursor = "0";
+    do {
+      List<Reply> page = commands.inNamespace("LIST", user, "CURSOR", cursor).list();
+      cursor = page.get(0).text();
+      for (Reply each : page.get(1).list()) {
+        Device device = Device.of(each.map(), currentHandle);
+        devices.put(device.handle(), device);
+      }
+    } while (!cursor.equals("0"));
+    return devices.values().stream().sorted(Comparator.comparing(Device::seen).reversed()).toList();
+  }
+}

@@ -1,0 +1,50 @@
+package cloakroom.spring;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+
+/** A reply of either client, in RESP2 or RESP3: null, bytes, a Long, or a list of such values. */
+record Reply(Object value) {
+  boolean isNil() {
+    return value == null;
+  }
+
+  byte[] bytes() {
+    return (byte[]) value;
+  }
+
+  String text() {
+    return new String(bytes(), UTF_8);
+  }
+
+  long number() {
+    return (Long) value;
+  }
+
+  Instant time() {
+    return Instant.ofEpochMilli(number());
+  }
+
+  List<Reply> list() {
+    return ((List<?>) value).stream().map(Reply::new).toList();
+  }
+
+  /** Names and values alternate, except that Jedis gives a RESP3 map as a list of entries. */
+  Map<String, Reply> map() {
+    Map<String, Reply> map = new HashMap<>();
+    for (Iterator<?> items = ((List<?>) value).iterator(); items.hasNext(); ) {
+      Object item = items.next();
+      if (item instanceof Map.Entry<?, ?> entry) {
+        map.put(new Reply(entry.getKey()).text(), new Reply(entry.getValue()));
+      } else {
+        map.put(new Reply(item).text(), new Reply(items.next()));
+      }
+    }
+    return map;
+  }
+}

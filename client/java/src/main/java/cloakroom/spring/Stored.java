@@ -1,0 +1,53 @@
+package cloakroom.spring;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
+import java.time.Instant;
+import java.util.HashMap;
+import java.util.Map;
+
+/**
+ * A session as it was last read or written. Each attribute is a field of its name. Two more fields
+ * begin with a dot, so an attribute that does gets a second one.
+ *
+ * @param handle null until the session is stored
+ * @param user empty for an anonymous session
+ * @param version that of the read, so it is too low after a write
+ */
+record Stored(
+    String id, String handle, String user, long version, Instant seen, Map<String, byte[]> fields) {
+  /** The field with the creation time, in Unix milliseconds. */
+  static final String CREATED = ".created";
+
+  /** The field with the maximum inactive interval, in seconds. */
+  static final String INTERVAL = ".interval";
+
+  static Stored unsaved(String id, Map<String, byte[]> fields) {
+    return new Stored(id, null, "", 0, Instant.now(), fields);
+  }
+
+  static String fieldOf(String attribute) {
+    return attribute.startsWith(".") ? "." + attribute : attribute;
+  }
+
+  /** Null for a field that is no attribute. */
+  static String attributeOf(String field) {
+    return field.startsWith("..") ? field.substring(1) : field.startsWith(".") ? null : field;
+  }
+
+  static byte[] digits(long number) {
+    return Long.toString(number).getBytes(US_ASCII);
+  }
+
+  long number(String field, long otherwise) {
+    byte[] digits = fields.get(field);
+    return digits == null ? otherwise : Long.parseLong(new String(digits, US_ASCII));
+  }
+
+  /** The fields after these changes, in which null deletes a field. */
+  Map<String, byte[]> fieldsAfter(Map<String, byte[]> changes) {
+    Map<String, byte[]> after = new HashMap<>(fields);
+    changes.forEach((name, value) -> after.compute(name, (same, old) -> value));
+    return after;
+  }
+}

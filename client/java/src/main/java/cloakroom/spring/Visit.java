@@ -1,0 +1,126 @@
+package cloakroom.spring;
+
+import jakarta.servlet.FilterChain;
+import jakarta.servlet.ServletException;
+import jakarta.servlet.ServletRequest;
+import jakarta.servlet.ServletResponse;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.LongSupplier;
+import org.springframework.dao.DataAccessException;
+
+/** What the store knows about a request, through all its dispatches. */
+final class Visit {
+  private static final ThreadLocal<Visit> CURRENT = new ThreadLocal<>();
+  private static final int AGENT_LENGTH_MAX = 256;
+
+  /** The session behind the request's HttpSession, or null. */
+  CloakroomSession own;
+
+  /** Ids that have no session, or had the request's before it was renewed or deleted. */
+  final Set<String> deadIds = new HashSet<>();
+
+  /** The users whom this request has logged out everywhere. */
+  final Set<String> revokedUsers = new HashSet<>();
+
+  /** Whether somebody else had ended the request's login before the request did. */
+  boolean hasLostLogin;
+
+  /** Whether servlet filters, such as Spring Security's, have not yet passed the request on. */
+  boolean isInFilters;
+
+  private Long beganMs;
+  private final List<Object> meta = new ArrayList<>();
+
+  /** The request of this thread. A call outside a request gets a visit of its own. */
+  static Visit current() {
+    Visit visit = CURRENT.get();
+    return visit == null ? new Visit() : visit;
+  }
+
+  /** The filter before Spring Session's. */
+  static void enter(ServletRequest request, ServletResponse response, FilterChain chain)
+      throws IOException, ServletException {
+    Visit visit = (Visit) request.getAttribute(Visit.class.getName());
+    if (visit == null) {
+      visit = new Visit();
+      visit.begin((HttpServletRequest) request);
+      request.setAttribute(Visit.class.getName(), visit);
+    }
+    Visit outer = CURRENT.get();
+    CURRENT.set(visit);
+    try {
+      chain.doFilter(request, response);
+    } finally {
+      CURRENT.set(outer);
+    }
+  }
+
+  /** The last filter. No controller runs for a login, as by "remember me", that will be refused. */
+  static void handOver(ServletRequest request, ServletResponse response, FilterChain chain)
+      throws IOException, ServletException {
+    Visit visit = current();
+    visit.isInFilters = false;
+    try {
+      visit.saveLogin();
+    } catch (LoginRefusedException refused) {
+      ((HttpServletResponse) response).setStatus(HttpServletResponse.SC_FORBIDDEN);
+      return;
+    }
+    chain.doFilter(request, response);
+  }
+
+  /** Saves the request's session now if its user has changed. */
+  void saveLogin() {
+    if (own != null && own.hasUnsavedLogin()) {
+      own.save();
+    }
+  }
+
+  private void begin(HttpServletRequest request) {
+    beganMs = System.currentTimeMillis() + 1; // a revocation in this millisecond came before
+    isInFilters = true;
+    String agent = request.getHeader("User-Agent");
+    if (agent != null) {
+      meta.add(List.of("agent", agent.substring(0, Math.min(agent.length(), AGENT_LENGTH_MAX))));
+    }
+    if (request.getRemoteAddr() != null) {
+      meta.add(List.of("ip", request.getRemoteAddr()));
+    }
+  }
+
+  /** The option that describes the device. */
+  List<Object> meta() {
+    return Records.counted("META", meta);
+  }
+
+  /** The option by which somebody else's "log out everywhere" wins over this request's login. */
+  List<Object> authAt(String user) {
+    return beganMs == null || revokedUsers.contains(user) ? List.of() : List.of("AUTHAT", beganMs);
+  }
+
+  /** The handle of the request's session if that is the user's, or else null. */
+  String handleOf(String user) {
+    return own != null && own.stored().user().equals(user) ? own.stored().handle() : null;
+  }
+
+  /** Runs a command that ends the request's own session, and returns its count. */
+  long endOwn(Records records, LongSupplier command) {
+    Stored read = own.stored();
+    boolean hasLogin = !read.user().isEmpty() && !own.wasEndedByItsRequest();
+    boolean wasLive = false;
+    try {
+      wasLive = hasLogin && records.reread(read) != null;
+    } catch (DataAccessException unknown) {
+      // The logout must still be tried: the browser is about to lose its cookie.
+    }
+    long count = command.getAsLong();
+    hasLostLogin |= hasLogin && !(wasLive && count > 0);
+    return count;
+  }
+}

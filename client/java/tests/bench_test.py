@@ -1,0 +1,18 @@
+"""The row `spring-page` of ./dev bench, with a tiny input."""
+
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import servers
+
+
+class Bench(unittest.TestCase):
+    def test_both_pages_are_measured_in_both_processes(self) -> None:
+        report = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "figures.md")
+        subprocess.run([sys.executable, "-B", servers.ROOT / "bench" / "rows" / "bench.py",
+                        "spring-page", "--runs", "1", "--scale", "0.001", "--out", report],
+                       check=True, timeout=600)
+        self.assertEqual(report.read_text("utf-8").count("CPU, us |"), 4)

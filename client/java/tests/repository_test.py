@@ -1,0 +1,150 @@
+"""Lifetimes, renewals, listed sessions and late requests."""
+
+import json
+import time
+
+from apps import NAMESPACE, Browser
+from cases import named
+from on_disk import wait_for
+from shop import PRINCIPAL, ShopCase, calls, id_of, sign_in, with_id
+
+YEAR_MS = 365 * 86400 * 1000
+
+
+class Repository(ShopCase):
+    def test_each_attribute_is_a_field_and_a_write_sends_only_its_own(self) -> None:
+        browser = self.login()
+        self.assertEqual(named(self.stored(browser)["fields"]).keys(),
+                         {"cart", "SPRING_SECURITY_CONTEXT", ".created", ".interval"})
+        self.assertEqual(self.sent_by(browser, "/set", key="lang", value="pt"),
+                         [b"SESSION.GET", b"SESSION.SAVE"])
+        self.assertEqual(self.app.tap.last[b"SESSION.SAVE"][3:6], [b"FIELDS", b"1", b"lang"])
+
+    def test_a_page_extends_the_session_and_a_look_up_does_not(self) -> None:
+        self.policy("quantum-ms", 0)
+        browser = self.login()
+
+        def extends(action) -> bool:
+            before = self.stored(browser)
+            wait_for(lambda: time.time() * 1000 > before["seen"] + 5)
+            action()
+            return self.stored(browser)["deadline"] > before["deadline"]
+
+        self.assertTrue(extends(lambda: self.assertEqual(len(self.sent_by(browser, "/me")), 1)))
+        self.assertFalse(extends(lambda: calls(Browser(self.app), ["Find", id_of(browser)])))
+        self.assertTrue(extends(lambda: calls(Browser(self.app), ["Touch", id_of(browser)])))
+
+    def test_a_negative_interval_never_ends_and_zero_ends_at_once(self) -> None:
+        browser = self.visitor()
+        calls(browser, ["setInterval", -1])
+        sign_in(browser, self.name)
+        with browser.slow("/set", key="cart", value="4"):
+            calls(browser, ["setInterval", 60], ["setInterval", -5])
+        self.assertEqual(calls(browser, ["interval"]), [-5])
+        self.assertGreater(self.stored(browser)["deadline"], time.time() * 1000 + 9 * YEAR_MS)
+        calls(browser, ["setInterval", 0])
+        other = self.login()
+        calls(Browser(self.app), ["Backdate", id_of(other)])
+        self.assertEqual((browser.user, other.user), (None, None))
+
+    def test_a_renewal_keeps_the_device_and_concurrent_changes(self) -> None:
+        browser = self.login()
+        old, created = browser.copy(), calls(browser, ["created"])
+        device, = browser.get("/devices")
+        with browser.slow("/renew"):
+            old.get("/set", key="lang", value="pt")
+        self.assertEqual((browser.sees("cart", "lang"), old.user), ((self.name, "3", "pt"), None))
+        self.assertEqual([each["handle"] for each in browser.get("/devices")], [device["handle"]])
+        self.assertEqual(calls(browser, ["created"]), created)
+
+    def test_the_loser_of_two_renewals_leaves_the_cookie_alone(self) -> None:
+        browser = self.login()
+        with browser.slow("/renew"):
+            browser.get("/renew")
+        self.assertEqual(browser.user, self.name)
+
+    def test_the_store_itself_never_reuses_an_old_id(self) -> None:
+        self.policy("on-reuse", "revoke")
+        browser = self.login()
+        old = id_of(browser)
+        calls(browser, ["renew"], ["flush"], ["requested"], ["Find", old], ["Delete", old])
+        self.assertEqual(browser.user, self.name)
+
+    def test_a_logout_ends_a_session_whose_new_id_is_unsaved(self) -> None:
+        browser = self.login()
+        calls(browser.copy(), ["renew"], ["invalidate"])
+        self.assertIsNone(browser.user)
+
+    def test_a_late_request_does_not_reach_the_next_login_of_its_id(self) -> None:
+        for late in ([["renew"]], [["set", "cart", "4"]], [["invalidate"], ["login", self.name]]):
+            browser = self.login()
+            slow = browser.copy()
+            with slow.slow("/calls", calls=json.dumps([["wait"], *late])):
+                browser.get("/leave")
+                calls(browser, ["set", PRINCIPAL, "other"])
+            self.assertEqual(calls(Browser(self.app), ["Count", self.name]), [0], late)
+            if late[0] != ["invalidate"]:
+                self.assertEqual((browser.sees("cart"), slow.cookie), ((None, "3"), browser.cookie))
+
+    def test_a_request_that_logs_out_everywhere_can_keep_its_browser(self) -> None:
+        for then, user in (([["renew"]], self.name), ([["set", "lang", "pt"]], None),
+                           ([["invalidate"], ["login", self.name]], self.name)):
+            browser, other = self.login(), self.login()
+            calls(browser, ["exists"], ["EndAll", self.name], *then)
+            self.assertEqual((browser.user, other.user), (user, None), then)
+
+    def test_a_controller_sees_what_other_requests_have_done(self) -> None:
+        browser = self.login()
+        with browser.slow("/calls", calls=json.dumps(
+                [["wait"], ["SetCart", id_of(browser), "4"]])) as status:
+            browser.copy().get("/logout")
+        self.assertEqual(status, [500], "findById has returned the ended session")
+
+    def test_a_listed_session_is_a_stub_that_no_browser_can_use(self) -> None:
+        self.name += " é/🧀"
+        browser, other = self.login(), self.login()
+        listed = calls(browser, ["exists"], ["List", self.name])[1]
+        self.assertEqual(list(listed.values()), [[PRINCIPAL]] * 2)
+        stub, = listed.keys() - {id_of(browser)}
+        self.assertEqual(calls(browser, ["Find", stub]), [[PRINCIPAL]])
+        self.assertIn("can only be expired", calls(browser, ["SetCart", stub, "4"])[0])
+        thief = with_id(self.app, stub)
+        self.assertEqual(calls(thief, ["exists"], ["isNew"], ["names"], ["invalidate"]),
+                         [False, True, [], None])
+        self.assertEqual(other.sees("cart"), (self.name, "3"))
+
+    def test_a_listed_session_can_be_expired_and_deleted(self) -> None:
+        admin = Browser(self.app)
+        for call in ("Expire", "Delete", "Backdate"):
+            browser = self.login()
+            stub, = calls(admin, ["List", self.name])[0]
+            self.assertEqual(calls(admin, [call, stub], ["Find", stub]), [None, None])
+            self.assertIsNone(browser.user, call)
+
+    def test_a_listing_has_all_pages(self) -> None:
+        for _ in range(120):
+            self.place.call("SESSION.CREATE", NAMESPACE, self.name)
+        self.assertEqual(calls(Browser(self.app), ["Count", self.name], ["Count", ""]), [120, 0])
+
+    def test_odd_ids_and_handles_find_nothing(self) -> None:
+        browser = self.login()
+        for odd in ("", "x", "listed-", "listed-" + "a" * 17, "listed-" + "a" * 19, "{é}" * 100):
+            self.assertEqual(calls(browser, ["Find", odd], ["Delete", odd]), [None, None])
+            self.assertIsNone(with_id(self.app, odd).user)
+            self.assertEqual(browser.get("/end", handle=odd), {"ended": False})
+
+    def test_the_history_has_the_device(self) -> None:
+        self.policy("history", 60)
+        browser = Browser(self.app, "A" * 300)
+        browser.get("/login", user=self.name)
+        browser.get("/logout")
+        ended, = browser.get("/ended", user=self.name)
+        self.assertEqual([ended[key] for key in ("user", "agent", "ip", "reason")],
+                         [self.name, "A" * 256, "127.0.0.1", "logout"])
+
+    def test_a_session_that_is_too_big_fails_and_stays_as_it_was(self) -> None:
+        browser = self.login()
+        self.policy("max-bytes", 3000)
+        self.addCleanup(self.policy, "max-bytes", "1mb")
+        self.assertEqual(browser.status("/set", key="cart", value="x" * 3000), 500)
+        self.assertEqual(browser.sees("cart"), (self.name, "3"))

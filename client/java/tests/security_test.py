@@ -1,0 +1,61 @@
+"""Spring Security's form login, "remember me" and session limit."""
+
+from apps import NAMESPACE, Browser
+from shop import ShopCase, sign_in
+
+FAILED = "/sign-in?error"
+
+
+class Security(ShopCase):
+    client = "lettuce+limit"
+
+    def test_a_third_login_expires_the_least_recently_used_session(self) -> None:
+        self.policy("quantum-ms", 0)
+        first, second = self.login(), self.login()
+        self.assertEqual(sign_in(first, self.name), "/", "the same browser is no third")
+        self.assertEqual((second.user, first.user), (self.name, self.name))
+        third = self.login()
+        self.assertEqual([each.user for each in (first, second, third)],
+                         [self.name, None, self.name])
+
+    def test_a_third_login_is_prevented(self) -> None:
+        app = self.other_app("jedis+limit+prevent")
+        first, second, third = self.login(app), self.login(app), self.visitor(app)
+        self.assertEqual([sign_in(each, self.name) for each in (third, first)], [FAILED, "/"])
+        self.assertEqual([each.user for each in (first, second, third)], [self.name] * 2 + [None])
+        second.status("/sign-out")
+        self.assertEqual(sign_in(third, self.name), "/")
+
+    def test_the_limit_costs_a_page_no_command(self) -> None:
+        self.assertEqual(self.sent_by(self.login(), "/me"), [b"SESSION.GET"])
+
+    def test_a_refused_form_login_fails_and_keeps_the_anonymous_session(self) -> None:
+        self.policy("max", 1, "on-limit", "reject", "strict-login", "yes")
+        for app in (self.app, self.other_app("lettuce+immediate")):
+            self.name, blocked = self.place.new_user(), self.place.new_user()
+            self.login(app)
+            self.place.call("SESSION.BLOCK", NAMESPACE, blocked)
+            for user, error in ((self.name, "SessionLimit"), (blocked, "UserBlocked")):
+                for browser, cart in ((self.visitor(app), "3"), (Browser(app), None)):
+                    self.assertEqual(sign_in(browser, user, "&remember-me=on"), FAILED)
+                    self.assertEqual(browser.sees("cart"), (None, cart))
+                    status, body = browser.receive(browser.send("/login", user=user))
+                    self.assertEqual((status, body), (409, b'{"error":"%bException"}'
+                                                      % error.encode()))
+                    self.assertEqual(browser.sees("cart"), (None, cart))
+
+    def test_remember_me_does_not_get_a_blocked_user_to_a_controller(self) -> None:
+        for app, status in ((self.app, 403), (self.other_app("lettuce+immediate"), 200)):
+            browser, user = Browser(app), self.place.new_user()
+            sign_in(browser, user, "&remember-me=on")
+            browser.cookie = ""
+            self.assertEqual(browser.user, user)
+            self.place.call("SESSION.BLOCK", NAMESPACE, user)
+            found, body = browser.receive(browser.send("/me"))
+            self.assertEqual((found, user.encode() in body), (status, False))
+
+    def test_a_login_can_migrate_the_session(self) -> None:
+        browser = self.login(self.other_app("lettuce+migrating"))
+        old = browser.copy()
+        sign_in(browser, self.name)
+        self.assertEqual((browser.sees("cart"), old.user), ((self.name, "3"), None))

@@ -1,0 +1,152 @@
+"""Settings, connections, and the switch from Spring's Redis repositories."""
+
+import base64
+import pathlib
+import re
+import tempfile
+import unittest
+
+import servers
+from apps import NAMESPACE, Browser, Unexpected
+from cases import named
+from certificates import Authority
+from places import Shards
+from shop import ShopCase, calls, id_of, sign_in, start, with_id
+from sockets_test import Stomp
+
+PRODUCTION = (servers.ROOT / "docs" / "production.md").read_text("utf-8")
+ACCOUNT = ["ACL", "SETUSER", "shop", "on", ">secret",
+           *re.search(r"ACL SETUSER shop on >\$\(.*?\) (.*)", PRODUCTION)[1].split()]
+AS_SHOP = {"spring.data.redis.username": "shop", "spring.data.redis.password": "secret"}
+
+
+def use_all(case: unittest.TestCase, browser: Browser, user: str) -> None:
+    """Causes each command of the store."""
+    browser.get("/set", key="cart", value="3")
+    case.assertEqual(sign_in(browser, user), "/")
+    with Stomp(browser) as socket:
+        browser.get("/renew")
+        case.assertEqual(browser.sees("cart"), (user, "3"))
+        case.assertEqual([each["current"] for each in browser.get("/devices")], [True])
+        case.assertEqual((browser.get("/end-others"), browser.get("/why")),
+                         ({"ended": 0}, {"reason": None}))
+        browser.copy().get("/end-all")
+        socket.await_close()
+    browser.get("/login", user=user)
+    browser.copy().get("/logout")
+    case.assertIsNone(browser.user)
+
+
+class Settings(ShopCase):
+    def test_the_start_fails_with_the_reason(self) -> None:
+        redis = self.enterContext(servers.redis())
+        self.place.call(*ACCOUNT)
+        for port, settings, reason in (
+                (redis.port, {}, "needs Cloakroom 0.4.0 .* unknown command"),
+                (0, AS_SHOP | {"cloakroom.session.namespace": "blog"}, "ns:blog.*NOPERM"),
+                (0, {"cloakroom.session.namespace": ""}, "namespace must have 1 to 255 bytes"),
+                (0, {"cloakroom.session.check-every": "0"}, "check-every must be positive"),
+                (0, {"cloakroom.session.take-over": "yes"}, "TakeOver.yes"),
+                (0, {"cloakroom.session.takeovr": "keep"}, "takeovr.* unbound"),
+                (0, {"shop.annotated": True}, "remove its @Enable")):
+            with self.subTest(reason), self.assertRaisesRegex(Unexpected, reason):
+                start(port or self.place.port, settings=settings).close()
+
+    def test_a_server_that_is_away_does_not_stop_the_start(self) -> None:
+        with self.place.crashed(self.name):
+            app = self.other_app("jedis")
+        self.assertEqual(self.login(app).user, self.name)
+
+    def test_springs_settings_and_beans_apply(self) -> None:
+        app = self.other_app("lettuce+base64", settings={
+            "spring.session.timeout": 90, "server.servlet.session.cookie.same-site": "strict"})
+        browser = self.login(app)
+        self.assertIn("SameSite=Strict", dict(browser.headers)["Set-Cookie"])
+        stored = self.stored(browser)
+        self.assertEqual(stored["deadline"] - stored["seen"], 90_000)
+        self.assertTrue(base64.b64decode(named(stored["fields"])["cart"]).endswith(b"t\0\x013"))
+
+    def test_short_ids_and_a_narrow_account_work(self) -> None:
+        """Without `+subscribe`, the checks close the socket, and Jedis's pool stays usable."""
+        self.place.call(*ACCOUNT, "-subscribe")
+        for client in ("lettuce", "jedis"):
+            with self.subTest(client), start(
+                    self.place.port, f"{client}+short-ids+sockets", settings=AS_SHOP | {
+                        "spring.data.redis.port": self.place.port,
+                        "cloakroom.session.check-every": "200ms"}) as app:
+                use_all(self, Browser(app), client)
+
+    def test_each_client_works_in_the_protocol_that_is_not_its_default(self) -> None:
+        for client, is_resp3 in (("lettuce+resp2", False), ("jedis+resp3", True)):
+            with self.subTest(client), start(self.place.port, f"{client}+sockets") as app:
+                use_all(self, Browser(app), client)
+                self.assertEqual(app.tap.last.get(b"HELLO", [])[1:2] == [b"3"], is_resp3)
+
+    def test_tls_works(self) -> None:
+        authority = Authority(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "ca"))
+        port = servers.free_port()
+        server = self.enterContext(servers.cloakroom(
+            "--tls-port", port, "--tls-cert-file", authority.server.cert,
+            "--tls-key-file", authority.server.key, "--tls-auth-clients", "no"))
+        self.addCleanup((admin := server.connect()).close)
+        admin.call(*ACCOUNT)
+        for client in ("lettuce", "jedis"):
+            with self.subTest(client), start(server.port, f"{client}+sockets", settings=AS_SHOP | {
+                    "spring.data.redis.port": port, "spring.data.redis.ssl.bundle": "store",
+                    "spring.ssl.bundle.pem.store.truststore.certificate": authority.cert}) as app:
+                use_all(self, Browser(app), client)
+
+
+class ClusterMode(unittest.TestCase):
+    def test_both_clients_follow_a_failover(self) -> None:
+        place = self.enterContext(Shards())
+        place.call(*ACCOUNT)
+        settings = AS_SHOP | {
+            "spring.data.redis.cluster.nodes": f"127.0.0.1:{place.node.client_port}",
+            "spring.data.redis.lettuce.cluster.refresh.period": "1s"}
+        apps = [self.enterContext(start(place.port, f"{client}+sockets", settings=settings))
+                for client in ("lettuce", "jedis")]
+        for _ in range(2):
+            for app in apps * 3:
+                use_all(self, Browser(app), place.new_user())
+            place.mend()
+            place.trouble(place.new_user())
+        self.assertEqual([app.tap.last for app in apps], [{}, {}], "not in cluster mode")
+
+
+class TakeOver(ShopCase):
+    """Case 12 of tests/stores covers concurrent requests."""
+
+    def test_from_the_default_repository_on_another_redis(self) -> None:
+        redis = self.enterContext(servers.redis())
+        names = {f"spring.session.{part}redis.namespace": "old" for part in ("", "data.")}
+        old = self.enterContext(start(redis.port, "lettuce+unindexed+base64", "plain", names))
+        app = self.other_app("jedis+base64", "move", names | {"shop.old-port": redis.port})
+        browser, unmoved = self.login(old), self.login(old)
+        calls(browser, ["setInterval", 600], ["set", "lang", "pt"], ["remove", "lang"])
+        asked = [["created"], ["interval"], ["names"], ["get", "cart"]]
+        before = calls(browser, *asked)
+        self.assertEqual(calls(browser.copy(app), *asked), before)
+        browser.copy(app).get("/end-all")
+        self.assertEqual([each.copy(app).user for each in (browser, unmoved)], [None, None])
+        self.addCleanup((admin := redis.connect()).close)
+        self.assertEqual(admin.call("KEYS", "*"), [])
+
+    def test_a_listing_finds_the_sessions_of_the_old_index(self) -> None:
+        old, app = self.other_app("lettuce", "plain"), self.other_app("lettuce", "move")
+        browser, ended = self.login(old), self.login(old)
+        ended.copy().get("/logout")  # the indexed repository keeps its hash for five minutes
+        self.assertIsNone(with_id(app, f"expires:{id_of(browser)}").user)
+        stub, = calls(Browser(app), ["List", self.name])[0]
+        calls(Browser(app), ["Delete", stub])
+        self.assertEqual([each.copy(app).user for each in (browser, ended)], [None, None])
+        self.assertEqual([key for key in self.place.call("KEYS", "*") if b"expirations" not in key],
+                         [])
+        self.assertEqual(self.place.call("SESSION.LIST", NAMESPACE, self.name)[1], [])
+
+    def test_a_logout_of_other_devices_holds_for_old_workers(self) -> None:
+        old, app = self.other_app("lettuce", "plain"), self.other_app("lettuce", "keep")
+        browser, other = self.login(old), self.login(old)
+        browser.copy(app).get("/end-others")
+        self.assertEqual((browser.user, other.user), (self.name, None))
+        self.place.call("FLUSHALL")

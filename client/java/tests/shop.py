@@ -1,0 +1,88 @@
+"""What the tests of this folder share. They drive the application of tests/stores/spring."""
+
+import base64
+import http.client
+import json
+import re
+import typing
+import unittest
+import urllib.parse
+
+from apps import HERE, NAMESPACE, PATIENCE, App, Browser
+from cases import POLICY, named
+from places import Place
+
+PRINCIPAL = "org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME"
+
+
+def start(port: int, client: str = "lettuce", mode: str = "cloakroom",
+          settings: dict[str, object] | None = None) -> App:
+    """`client` has the words that shop/Host.java knows, and `settings` are Spring's properties."""
+    return App(HERE / "spring", port, mode, client, kind="drop-in",
+               more={name: str(value) for name, value in (settings or {}).items()})
+
+
+def id_of(browser: Browser) -> str:
+    return base64.b64decode(browser.cookie.partition("=")[2]).decode()
+
+
+def with_id(app: App, session_id: str) -> Browser:
+    browser = Browser(app)
+    browser.cookie = "SESSION=" + base64.b64encode(session_id.encode()).decode()
+    return browser
+
+
+def calls(browser: Browser, *each: list[object]) -> list[typing.Any]:
+    """The results of calls that shop/Calls.java knows."""
+    return browser.get("/calls", calls=json.dumps(each))
+
+
+def sign_in(browser: Browser, user: str, more: str = "") -> str:
+    """Sends Spring Security's login form, and returns the path to which it redirects."""
+    connection = http.client.HTTPConnection("127.0.0.1", browser.app.port, timeout=PATIENCE)
+    connection.request(
+        "POST", "/sign-in", f"username={urllib.parse.quote(user)}&password=secret{more}",
+        {"Content-Type": "application/x-www-form-urlencoded", "Cookie": browser.cookie})
+    status, body = browser.receive(connection)
+    assert status == 302, (status, body, browser.app.log()[-3000:])
+    return re.sub(r"^http://[^/]+", "", dict(browser.headers)["Location"])
+
+
+class ShopCase(unittest.TestCase):
+    client = "lettuce"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.place = cls.enterClassContext(Place())
+        cls.app = cls.enterClassContext(start(cls.place.port, cls.client))
+
+    def setUp(self) -> None:
+        self.name = self.place.new_user()
+        for name, value in (POLICY | {"quantum-ms": 60000, "on-reuse": "count"}).items():
+            self.policy(name, value)
+
+    def policy(self, *words: object) -> None:
+        self.place.call("SESSION.POLICY", NAMESPACE, "SET", *words)
+
+    def other_app(self, client: str, mode: str = "cloakroom",
+                  settings: dict[str, object] | None = None) -> App:
+        return self.enterContext(start(self.place.port, client, mode, settings))
+
+    def visitor(self, app: App | None = None) -> Browser:
+        browser = Browser(app or self.app)
+        browser.get("/set", key="cart", value="3")
+        return browser
+
+    def login(self, app: App | None = None) -> Browser:
+        browser = self.visitor(app)
+        self.assertEqual(sign_in(browser, self.name), "/")
+        return browser
+
+    def stored(self, browser: Browser) -> dict[str, typing.Any]:
+        return named(self.place.call("SESSION.GET", id_of(browser), "NOTOUCH"))
+
+    def sent_by(self, browser: Browser, path: str, **query: object) -> list[bytes]:
+        sent: list[bytes] = []
+        with browser.app.tap.calling(sent.append):
+            browser.get(path, **query)
+        return sent

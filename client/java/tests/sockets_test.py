@@ -1,0 +1,96 @@
+"""Spring Session's events, and the WebSockets that they close."""
+
+import typing
+
+from apps import NAMESPACE, App, Browser
+from on_disk import wait_for
+from shop import ShopCase, calls, id_of
+from socket_clients import WebSocket
+
+
+class Stomp(WebSocket):
+    def receive(self) -> typing.Any:
+        """Fails unless the socket is open."""
+        self.send("CONNECT\naccept-version:1.2\n\n\0")
+        assert self.read_text().startswith("CONNECTED")
+        return {"user": None}
+
+    def await_close(self) -> None:
+        try:
+            raise RuntimeError(f"an unasked message: {self.read_text()}")
+        except AssertionError as closed:
+            assert closed.args[0].startswith("1008 "), closed
+
+
+class Sockets(ShopCase):
+    """The sockets are in another process than the logouts. It checks so rarely that only a message
+    can close them, unless a test starts one that checks often."""
+
+    holder_client = "lettuce"
+
+    def holder(self, check_every: str = "1h") -> App:
+        return self.other_app(f"{self.holder_client}+sockets",
+                              settings={"cloakroom.session.check-every": check_every})
+
+    def connect(self, app: App) -> tuple[Browser, Stomp, str]:
+        self.name = self.place.new_user()
+        browser = self.login()
+        return browser, self.enterContext(Stomp(browser.copy(app))), id_of(browser)
+
+    def events(self, app: App, session_id: str) -> list[str]:
+        found = wait_for(lambda: Browser(app).get("/events", id=session_id))
+        return [kind.removeprefix("Session").removesuffix("Event") for kind, _ in found]
+
+    def await_watch(self, app: App) -> None:
+        """The watcher works in order, so it has caught up when it has closed a later socket."""
+        browser, socket, _ = self.connect(app)
+        browser.get("/logout")
+        socket.await_close()
+
+    def test_each_end_closes_the_sockets_of_that_session_only(self) -> None:
+        app = self.holder()
+        *_, bystander = self.connect(app)
+        channel = f"__sessions__:{NAMESPACE}"
+        wait_for(lambda: self.connect(app) and self.place.call("PUBSUB", "NUMSUB", channel)[1])
+        for kind, end in (
+                ("Deleted", lambda browser, _: browser.get("/logout")),
+                ("Deleted", lambda browser, _: browser.get("/leave")),
+                ("Deleted", lambda browser, _: browser.copy(app).get("/logout")),
+                ("Deleted", lambda browser, _: [browser.get(p) for p in ("/renew", "/logout")]),
+                ("Deleted", lambda _, user: self.place.call("SESSION.BLOCK", NAMESPACE, user)),
+                ("Expired", lambda browser, _: calls(browser, ["setInterval", 1]))):
+            (browser, socket, session_id), user = self.connect(app), self.name
+            self.await_watch(app)
+            end(browser, user)
+            socket.await_close()
+            self.await_watch(app)
+            self.assertEqual(self.events(app, session_id), [kind])
+        self.assertEqual(Browser(app).get("/events", id=bystander), [])
+        self.place.call("SESSION.REVOKEALL", NAMESPACE)
+        self.assertEqual(self.events(app, bystander), ["Destroyed"])
+
+    def test_checks_make_up_for_lost_messages_and_an_error_closes_nothing(self) -> None:
+        app = self.holder("50ms")
+        with app.tap.without_subscribers():
+            (browser, socket, session_id), (*_, bystander) = self.connect(app), self.connect(app)
+            errors = [b"-ERR out of order\r\n", b"-TRYAGAIN later\r\n"]
+            with app.tap.calling(lambda _: errors.pop() if errors else None):
+                wait_for(lambda: not errors)
+            browser.get("/logout")
+            socket.await_close()
+        self.assertEqual(self.events(app, session_id), ["Destroyed"])
+        self.assertEqual(Browser(app).get("/events", id=bystander), [])
+
+
+class SocketsWithJedis(Sockets):
+    holder_client = "jedis"
+
+
+class LocalEvents(ShopCase):
+    def test_the_process_that_creates_or_deletes_a_session_tells_its_listeners(self) -> None:
+        browser = self.visitor()
+        session_id = id_of(browser)
+        browser.get("/set", key="cart", value="4")
+        browser.get("/logout")
+        self.assertEqual(browser.get("/events", id=session_id),
+                         [["SessionCreatedEvent", "3"], ["SessionDeletedEvent", "4"]])

@@ -1,0 +1,137 @@
+package shop;
+
+import static org.springframework.security.web.context.HttpSessionSecurityContextRepository.SPRING_SECURITY_CONTEXT_KEY;
+
+import cloakroom.spring.CloakroomSessionRepository;
+import cloakroom.spring.Device;
+import cloakroom.spring.EndedDevice;
+import cloakroom.spring.LoginRefusedException;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpSession;
+import java.io.IOException;
+import java.net.Socket;
+import java.security.Principal;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.http.ResponseEntity;
+import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
+import org.springframework.security.core.context.SecurityContextImpl;
+import org.springframework.web.bind.annotation.ExceptionHandler;
+import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.ModelAttribute;
+import org.springframework.web.bind.annotation.RestController;
+
+/** The paths of ../../CONTRACT.md. */
+@RestController
+class Pages {
+  private final ObjectProvider<CloakroomSessionRepository> sessions;
+
+  Pages(ObjectProvider<CloakroomSessionRepository> sessions) {
+    this.sessions = sessions;
+  }
+
+  static void logIn(HttpServletRequest request, String user) {
+    if (request.getSession(false) != null) {
+      request.changeSessionId();
+    }
+    request.getSession().setAttribute(SPRING_SECURITY_CONTEXT_KEY, new SecurityContextImpl(
+        UsernamePasswordAuthenticationToken.authenticated(user, null, List.of())));
+  }
+
+  static void waitAt(HttpServletRequest request, Integer gate) throws IOException {
+    if (gate != null) {
+      request.getUserPrincipal();
+      try (Socket socket = new Socket("127.0.0.1", gate)) {
+        socket.getInputStream().readAllBytes();
+      }
+    }
+  }
+
+  @ModelAttribute
+  void gate(HttpServletRequest request, Integer gate) throws IOException {
+    waitAt(request, gate);
+  }
+
+  @ExceptionHandler
+  ResponseEntity<Object> refused(LoginRefusedException error) {
+    return ResponseEntity.status(409).body(Map.of("error", error.getClass().getSimpleName()));
+  }
+
+  @GetMapping("/me")
+  Object me(HttpServletRequest request, Principal user) {
+    Map<String, Object> me = new HashMap<>();
+    me.put("user", user == null ? null : user.getName());
+    HttpSession session = request.getSession(false);
+    for (String key : List.of("cart", "lang", "flash", "count")) {
+      me.put(key, session == null ? null : session.getAttribute(key));
+    }
+    return me;
+  }
+
+  @GetMapping({"/set", "/unset"})
+  Object set(HttpServletRequest request, String key, String value) {
+    request.getSession().setAttribute(key, value);
+    return Map.of();
+  }
+
+  @GetMapping("/login")
+  Object login(HttpServletRequest request, String user, Integer remember) {
+    logIn(request, user);
+    if (remember != null) {
+      request.getSession().setMaxInactiveInterval(remember);
+    }
+    return Map.of();
+  }
+
+  @GetMapping("/renew")
+  Object renew(HttpServletRequest request) {
+    request.changeSessionId();
+    return Map.of();
+  }
+
+  @GetMapping("/logout")
+  Object logout(HttpServletRequest request) {
+    request.getSession().invalidate();
+    return Map.of();
+  }
+
+  @GetMapping("/leave")
+  Object leave(HttpServletRequest request) {
+    request.getSession().removeAttribute(SPRING_SECURITY_CONTEXT_KEY);
+    return set(request, "flash", "bye");
+  }
+
+  @GetMapping("/devices")
+  List<Device> devices(Principal user) {
+    return sessions.getObject().devices(user.getName());
+  }
+
+  @GetMapping("/end")
+  Object end(Principal user, String handle) {
+    return Map.of("ended", sessions.getObject().endDevice(user.getName(), handle));
+  }
+
+  @GetMapping("/end-others")
+  Object endOthers(Principal user) {
+    return Map.of("ended", sessions.getObject().endOtherDevices(user.getName()));
+  }
+
+  @GetMapping("/end-all")
+  Object endAll(Principal user) {
+    return Map.of("ended", sessions.getObject().endAllDevices(user.getName()));
+  }
+
+  @GetMapping("/ended")
+  List<EndedDevice> ended(String user) {
+    return sessions.getObject().endedDevices(user);
+  }
+
+  @GetMapping("/why")
+  Object why(HttpServletRequest request) {
+    return Collections.singletonMap("reason", sessions.getObject()
+        .whyEnded(request.getRequestedSessionId()).map(EndedDevice::reason).orElse(null));
+  }
+}

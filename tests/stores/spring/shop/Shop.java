@@ -1,0 +1,126 @@
+package shop;
+
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.protocol.ProtocolVersion;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.UUID;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.annotation.Value;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.boot.SpringBootConfiguration;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
+import org.springframework.core.env.Environment;
+import org.springframework.data.redis.connection.RedisStandaloneConfiguration;
+import org.springframework.data.redis.connection.jedis.JedisClientConfiguration;
+import org.springframework.data.redis.connection.jedis.JedisConnectionFactory;
+import org.springframework.data.redis.connection.lettuce.LettuceClientConfiguration;
+import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+import org.springframework.data.redis.listener.RedisMessageListenerContainer;
+import org.springframework.data.redis.serializer.RedisSerializer;
+import org.springframework.security.config.Customizer;
+import org.springframework.security.config.annotation.web.builders.HttpSecurity;
+import org.springframework.security.core.userdetails.User;
+import org.springframework.security.core.userdetails.UserDetailsService;
+import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.session.FindByIndexNameSessionRepository;
+import org.springframework.session.Session;
+import org.springframework.session.SessionIdGenerator;
+import org.springframework.session.data.redis.config.annotation.web.http.EnableRedisHttpSession;
+import org.springframework.session.security.SpringSessionBackedSessionRegistry;
+
+/** The application. Each property {@code shop.*} turns on something that a real one may have. */
+@SpringBootConfiguration(proxyBeanMethods = false)
+@EnableAutoConfiguration
+@Import({Pages.class, Calls.class, Sockets.class})
+class Shop {
+  @Bean
+  UserDetailsService users() {
+    return name -> User.withUsername(name).password("{noop}secret").roles("USER").build();
+  }
+
+  @Bean
+  SecurityFilterChain security(HttpSecurity http, Environment settings,
+      ObjectProvider<FindByIndexNameSessionRepository<? extends Session>> repository)
+      throws Exception {
+    http.csrf(csrf -> csrf.disable()).logout(logout -> logout.logoutUrl("/sign-out"))
+        .formLogin(form -> form.loginPage("/sign-in")).rememberMe(Customizer.withDefaults());
+    if (settings.containsProperty("shop.migrating")) {
+      http.sessionManagement(sessions -> sessions.sessionFixation(way -> way.migrateSession()));
+    }
+    if (settings.containsProperty("shop.limit")) {
+      http.sessionManagement(sessions -> sessions.maximumSessions(2)
+          .maxSessionsPreventsLogin(settings.containsProperty("shop.prevent"))
+          .sessionRegistry(new SpringSessionBackedSessionRegistry<>(repository.getObject())));
+    }
+    return http.build();
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.resp2")
+  LettuceConnectionFactory redisConnectionFactory(@Value("${STORE_PORT}") int port) {
+    var options = ClientOptions.builder().protocolVersion(ProtocolVersion.RESP2).build();
+    return new LettuceConnectionFactory(new RedisStandaloneConfiguration("127.0.0.1", port),
+        LettuceClientConfiguration.builder().clientOptions(options).build());
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.resp3")
+  @SuppressWarnings({"deprecation", "removal"}) // Boot 3 has no other call
+  JedisConnectionFactory jedisConnectionFactory(@Value("${STORE_PORT}") int port) {
+    return new JedisConnectionFactory(new RedisStandaloneConfiguration("127.0.0.1", port),
+        JedisClientConfiguration.builder().readTimeout(Duration.ofMinutes(1))
+            .customize(config -> config.resp3()).usePooling().build());
+  }
+
+  /** The indexed repository's start must not depend on the speed of the machine. */
+  @Bean
+  static BeanPostProcessor patience() {
+    return new BeanPostProcessor() {
+      @Override
+      public Object postProcessBeforeInitialization(Object bean, String name) {
+        if (bean instanceof RedisMessageListenerContainer container) {
+          container.setMaxSubscriptionRegistrationWaitingTime(60_000);
+        }
+        return bean;
+      }
+    };
+  }
+
+  @Bean(defaultCandidate = false)
+  @ConditionalOnProperty("shop.old-port")
+  LettuceConnectionFactory oldSessionsConnectionFactory(@Value("${shop.old-port}") int port) {
+    return new LettuceConnectionFactory("127.0.0.1", port);
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.short-ids")
+  SessionIdGenerator ids() {
+    return () -> UUID.randomUUID().toString().substring(0, 8);
+  }
+
+  @Bean
+  @ConditionalOnProperty("shop.base64")
+  RedisSerializer<Object> springSessionDefaultRedisSerializer() {
+    return new RedisSerializer<>() {
+      @Override
+      public byte[] serialize(Object value) {
+        return Base64.getEncoder().encode(RedisSerializer.java().serialize(value));
+      }
+
+      @Override
+      public Object deserialize(byte[] bytes) {
+        return RedisSerializer.java().deserialize(Base64.getDecoder().decode(bytes));
+      }
+    };
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnProperty("shop.annotated")
+  @EnableRedisHttpSession
+  static class Annotated {}
+}
