@@ -131,6 +131,7 @@ need_linters() {
   need "${lint_packages[@]}"
   need clang-tidy-22 || need clang-tidy
   need_modules client/node
+  need_java
 }
 
 # Installs a cross compiler, and unpacks this Debian's arm64 libraries into build/arm64-root. Some of

@@ -31,7 +31,12 @@ prepare_tests() {
         need_modules client/node
         need_modules tests/stores/express
         ;;
-      php | ruby | packages) [ -n "${on_platform:-}" ] || need_frameworks ;;
+      java) need_java ;;
+      php | ruby) [ -n "${on_platform:-}" ] || need_frameworks ;;
+      packages)
+        need_frameworks
+        need_java
+        ;;
     esac
   done
 }
@@ -123,7 +128,7 @@ run_all() {
   usual_seconds=$((SECONDS - begun))
   check planted -L '^planted$'
   run_users
-  run_stores debian trixie django5 django6
+  run_stores debian trixie django5 django6 boot3
   check release -L '^chart$'
   build fuzz fuzz_targets
   for release in "${releases[@]}"; do run_upgrade "$release"; done
@@ -151,7 +156,7 @@ run_stores() {
         if has_frameworks; then
           check "${stores[@]}"
         else
-          check "${stores[@]}" -L '^(node|python)$'
+          check "${stores[@]}" -L '^(node|python|java)$'
           run_stores trixie
         fi
         ;;
@@ -166,6 +171,7 @@ run_stores() {
           echo "$platform needs micromamba" >&2
         fi
         ;;
+      boot3) CLOAKROOM_BOOT=3 check "${stores[@]}" -R '^(stores_spring|package_java)$' ;;
       *) fail "there is no platform $platform: see ./dev help" ;;
     esac
   done

@@ -96,7 +96,7 @@ function(cloakroom_store_test name language)
   cloakroom_label(${name} FOR client/${language} NEEDS ${programs})
 endfunction()
 foreach(app express:node fastify:node hono:node django:python flask:python fastapi:python
-        recipe:python php:php laravel:php symfony:php rack:ruby rails:ruby)
+        recipe:python php:php laravel:php symfony:php rack:ruby rails:ruby spring:java)
   string(REGEX MATCH "(.*):(.*)" _ ${app})
   cloakroom_store_test(stores_${CMAKE_MATCH_1} ${CMAKE_MATCH_2} stores/run.py ${CMAKE_MATCH_1})
 endforeach()
@@ -106,6 +106,7 @@ foreach(site Allauth:python Devise:ruby DokuWiki:php SimpleSAMLphp:php)
 endforeach()
 cloakroom_script(stores_install "frameworks;packages" stores/install_test.py)
 cloakroom_label(stores_install NEEDS ${programs})
+cloakroom_store_test(stores_spring_install java stores/spring/install_test.py)
 
 # cloakroom_package_test(NAME LANGUAGE COMMAND...) runs a command in the folder of a package.
 function(cloakroom_package_test name language)
@@ -126,6 +127,8 @@ cloakroom_package_test(upstream_django python ${python}
                        ${CMAKE_CURRENT_SOURCE_DIR}/stores/django/upstream_test.py)
 cloakroom_package_test(package_php php python3 -B -m unittest discover -s tests -p *_test.py)
 cloakroom_package_test(package_ruby ruby ruby -I lib test/store_test.rb)
+cloakroom_package_test(package_java java env PYTHONPATH=../../tests/e2e:../../tests/stores python3 -B
+                       -m unittest discover -s tests -p *_test.py)
 
 # The Helm chart. Without helm and the programs of Kubernetes these are skipped.
 foreach(part render kubernetes)
@@ -137,6 +140,7 @@ set_tests_properties(chart_kubernetes PROPERTIES TIMEOUT 1800)
 # The longest begin first. Those that compute run beside those that wait, and keep the cores busy.
 set(cost 100)
 foreach(test stores_express stores_php stores_django stores_laravel stores_rack stores_rails
+        stores_spring package_java
         e2e_bench e2e_cluster_nodes_slow e2e_differential e2e_demo e2e_dump_file_slow e2e_follow
         e2e_table_tool_slow e2e_cluster_cables e2e_cluster_shards_slow e2e_copy_in_slow e2e_install
         e2e_cluster_cli e2e_cluster_nodes e2e_released e2e_cluster_shards e2e_table_tool
