@@ -30,6 +30,7 @@ import results
 import scale_rows
 import script_rows
 import shard_rows
+import spring_rows
 import throughput_rows
 import tls_rows
 import user_rows
@@ -38,8 +39,9 @@ from context import Context
 
 # A file of rows for each kind of question.
 ROW_FILES = [command_rows, collection_rows, script_rows, throughput_rows, express_rows, web_rows,
-             tls_rows, memory_rows, pack_rows, pause_rows, durability_rows, replication_rows,
-             cluster_rows, shard_rows, scale_rows, id_rows, user_rows, friend_rows]
+             spring_rows, tls_rows, memory_rows, pack_rows, pause_rows, durability_rows,
+             replication_rows, cluster_rows, shard_rows, scale_rows, id_rows, user_rows,
+             friend_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 3
 # The page compares with both of these, in this version or a later one.

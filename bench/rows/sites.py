@@ -29,13 +29,18 @@ class Site(typing.Protocol):
         """Has another server become the primary, as planned."""
 
 
+def process_cpu_s(pid: int) -> float:
+    """Of the threads that the process has now."""
+    return sum(int((task / "schedstat").read_text(encoding="ascii").split()[0])
+               for task in pathlib.Path(f"/proc/{pid}/task").iterdir()) / 1e9
+
+
 def cpu_s(running: list[servers.Server]) -> float:
-    total_ns = 0
+    total_s = 0.0
     for server in running:
         assert server.process is not None
-        for task in pathlib.Path(f"/proc/{server.process.pid}/task").iterdir():
-            total_ns += int((task / "schedstat").read_text(encoding="ascii").split()[0])
-    return total_ns / 1e9
+        total_s += process_cpu_s(server.process.pid)
+    return total_s
 
 
 def start_node(stack: contextlib.ExitStack, peer: Peer, *arguments: str) -> Node:
