@@ -75,6 +75,12 @@ class Repository(ShopCase):
         calls(browser.copy(), ["renew"], ["invalidate"])
         self.assertIsNone(browser.user)
 
+    def test_a_late_write_does_not_bring_its_id_back(self) -> None:
+        browser = self.login()
+        with browser.slow("/set", key="cart", value="4"):
+            browser.copy().get("/logout")
+        self.assertEqual(calls(browser, ["exists"]), [False])
+
     def test_a_late_request_does_not_reach_the_next_login_of_its_id(self) -> None:
         for late in ([["renew"]], [["set", "cart", "4"]], [["invalidate"], ["login", self.name]]):
             browser = self.login()
