@@ -9,6 +9,7 @@
 #include "client/cli/format/text_layout.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
+#include "client/cli/shell/session_tables.h"
 #include "store/uv/uv_clock.h"
 
 namespace cloakroom::incident {
@@ -50,7 +51,7 @@ Result<void> SessionSearch::List(bool json, FunctionRef<Result<void>(const std::
       std::string text;
       for (ReplyTree& session : sessions) {
         text += std::exchange(separator, ',');
-        text += ReplyText(WithMaps(std::move(session)), ReplyForm::kJson);
+        text += ReplyText(SessionAsMap(std::move(session)), ReplyForm::kJson);
         text.pop_back();
       }
       return text.empty() ? Result<void>() : print(text);
@@ -62,7 +63,10 @@ Result<void> SessionSearch::List(bool json, FunctionRef<Result<void>(const std::
   std::vector<size_t> widths;
   const auto print_rows = [&](std::vector<ReplyTree>& sessions) -> Result<void> {
     const TimeMs now = UvClock().WallMs();
-    for (const ReplyTree& session : sessions) rows.push_back(MatchCells(session, now));
+    for (const ReplyTree& session : sessions) {
+      rows.push_back(MatchCells(session, now));
+      AppendUseRows(session, 2, rows);
+    }
     if (rows.size() < kRowsAlignedMin) return {};
     return print(TextTable(std::exchange(rows, {}), widths));
   };

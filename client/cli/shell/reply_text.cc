@@ -12,6 +12,7 @@
 #include "client/cli/format/time_text.h"
 #include "redis_compat/resp/inline_args.h"
 #include "store/base/number.h"
+#include "store/base/text/ip_range.h"
 #include "store/base/text/utf8.h"
 
 namespace cloakroom {
@@ -72,13 +73,14 @@ void AppendJson(std::string& out, const ReplyTree& reply) {
   out += is_object ? '}' : ']';
 }
 
-/// Whether a pair of a map is a time of a session or a row. In a policy, `abs` is a small number.
+/// Whether a pair of a map is a time of a session, a row or a recent address. In a policy, `abs` is
+/// a small number.
 bool IsUnixTime(const ReplyTree& name, const ReplyTree& value) {
   constexpr std::string_view kNames[] = {"created", "seen", "auth_at", "deadline", "abs",
                                          "ended",   "at",   "since",   "until"};
   constexpr TimeMs kYear2001 = 1'000'000'000'000;
   return value.kind == kInteger && value.Number() >= kYear2001 &&
-         std::ranges::count(kNames, name.text) > 0;
+         (std::ranges::count(kNames, name.text) > 0 || IpRange::Parse(name.text));
 }
 
 bool TakesLines(const ReplyTree& reply) {

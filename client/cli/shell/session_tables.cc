@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "client/cli/format/agent_text.h"
-#include "client/cli/format/text_layout.h"
 #include "client/cli/format/time_text.h"
 #include "client/cli/shell/reply_text.h"
 #include "store/uv/uv_clock.h"
@@ -37,7 +36,7 @@ Result<ReplyTree> AllSessions(Conversation& server, const SessionsRequest& reque
 
 /// The sessions as a line of JSON. In RESP2, they and their meta have come as flat arrays.
 std::string SessionsAsJson(ReplyTree sessions) {
-  for (ReplyTree& session : sessions.elements) session = WithMaps(std::move(session));
+  for (ReplyTree& session : sessions.elements) session = SessionAsMap(std::move(session));
   return ReplyText(sessions, ReplyForm::kJson);
 }
 
@@ -56,6 +55,7 @@ std::string DeviceTable(const ReplyTree& sessions, const TextRow& more_heads,
                     CellOf(each["meta"]["ip"].text), DescribeDate(each["created"].Number()),
                     Distance(each["seen"])});
     std::ranges::copy(more(each), std::back_inserter(rows.back()));
+    AppendUseRows(each, 1, rows);
   }
   return TextTable(rows);
 }
@@ -96,6 +96,24 @@ Result<RevokedSessions> RevokeOfUser(Conversation& server, const SessionsRequest
 }
 
 }  // namespace
+
+ReplyTree SessionAsMap(ReplyTree session) {
+  using enum ReplyKind;
+  if (!session["addresses"].is_aggregate())
+    session.elements.insert(session.elements.end(),
+                            {{kString, "bound"}, {kInteger, "0"}, {kString, "addresses"}, {kMap}});
+  return WithMaps(std::move(session));
+}
+
+void AppendUseRows(const ReplyTree& session, size_t device_column, std::vector<TextRow>& rows) {
+  const auto append = [&](const TextRow& cells) {
+    std::ranges::copy(cells, std::back_inserter(rows.emplace_back(device_column)));
+  };
+  if (session["bound"].Number() != 0) append({"  bound"});
+  const std::vector<ReplyTree>& uses = session["addresses"].elements;
+  for (size_t i = 0; i + 1 < uses.size(); i += 2)
+    append({"  used from", CellOf(uses[i].text), "", Distance(uses[i + 1])});
+}
 
 Result<std::string> ShowLiveSessions(Conversation& server, UserNames& names,
                                      SessionsRequest request) {

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "client/cli/format/text_layout.h"
 #include "client/cli/shell/conversation.h"
 #include "client/cli/shell/user_names.h"
 
@@ -14,6 +15,14 @@ struct SessionsRequest {
   std::vector<std::string> handles;  // the sessions to revoke; empty: all
   bool json = false;
 };
+
+/// A listed or ended session as it is printed in JSON: a map that always has `bound` and
+/// `addresses`, which the server omits if it has neither.
+[[nodiscard]] ReplyTree SessionAsMap(ReplyTree session);
+
+/// Appends the rows that follow a session's own: one if it is bound, and one for each recent
+/// address. From `device_column` on, the table must have the device, address, a date and last use.
+void AppendUseRows(const ReplyTree& session, size_t device_column, std::vector<TextRow>& rows);
 
 /// The subcommands of `cloakroom-cli sessions` for one user. Each returns the text to print. If the
 /// user has no sessions, each tries the id that `names` finds.

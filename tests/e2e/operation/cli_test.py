@@ -16,6 +16,7 @@ import unittest
 
 import certificates
 import servers
+from device_keys import DeviceKey
 from slow import slow
 
 CLI = str(servers.BUILD / "cloakroom-cli")
@@ -170,6 +171,29 @@ class SessionsTest(CliCase):
         self.assertIsNone(self.call("SESSION.GET", token))
         self.cli("sessions", "revoke", "web", code=2)
 
+    def test_lists_show_bindings_and_recent_addresses(self):
+        def listed(*words):
+            return {each["handle"]: (each["bound"], list(each["addresses"].items()))
+                    for each in json.loads(self.cli("--json", "sessions", *words))}
+
+        self.call("SESSION.POLICY", "web", "SET", "history", "1d")
+        (token, handle), (_, plain) = self.log_in(), self.log_in()
+        _, binding, _, challenge = self.call("SESSION.BIND", token)
+        self.call("SESSION.PROVE", "web", binding, "PROOF", DeviceKey().register(challenge))
+        self.call("SESSION.GET", token, "FROM", "192.0.2.9")
+        uses = max(self.call("SESSION.LIST", "web", "ana")[1], key=len)
+        _, moved, _, began = uses[uses.index(b"addresses") + 1]
+        self.assertRegex(self.prompt().type("session.list web ana\n"), f'"192.0.2.9" => {DATE}')
+        rows = rf"{handle} .*\n +bound\n +used from +192\.0\.2\.9 +\w.*\n +used from +::1 +\w.*\n"
+        for words in (("list", "web", "ana"), ("list", "web"), ("ended", "web", "ana")):
+            if "ended" in words:
+                self.call("SESSION.REVOKE", "web", "ana", "ALL")
+            table = self.cli("sessions", *words)
+            self.assertRegex(table, rows)
+            self.assertEqual(table.count(" bound\n"), 1)
+            self.assertEqual(listed(*words),
+                             {handle: (1, [("192.0.2.9", moved), ("::1", began)]), plain: (0, [])})
+
     def test_a_list_has_all_pages(self):
         self.cli(lines="SESSION.CREATE web ana META 1 ip ::1\n" * 1001)
         listed = json.loads(self.cli("sessions", "list", "web", "ana", "--json"))
@@ -238,6 +262,15 @@ class TerminalTest(CliCase):
         history.write_text("ping\n" * 2000 + "incr n\n")
         self.assertIn("(integer) 2", self.prompt().type(UP + "\n"))
         self.assertEqual(history.read_text().count("\n"), 1000)
+
+    def test_the_history_has_no_secrets_of_a_binding(self):
+        lines = ["session.get % DEVICE % FROM ::1", "session.bind %",
+                 "session.prove web % PROOF % FOR 60"]
+        prompt = self.prompt()
+        for line in lines:
+            prompt.type(line.replace("%", "s3same") + "\n")
+        self.assertEqual((self.home / ".cloakroom_history").read_text().splitlines(),
+                         [line.replace("%", "(redacted)") for line in lines])
 
     def test_account_database_and_maps_outlive_ctrl_c(self):
         self.call("CONFIG", "SET", "requirepass", "s3same")

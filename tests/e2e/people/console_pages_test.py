@@ -12,6 +12,7 @@ from selenium.webdriver.common.keys import Keys
 from browser import Browser
 from clusters import ShardsCase, nodes_of
 from console_test import FIREFOX, Console, packed, populate, single_server
+from device_keys import DeviceKey
 
 MARKUP = "<img src=x onerror=alert(1)>"
 # Answers the next requests that begin with `start`. After a null, a reply waits for `release()`.
@@ -101,6 +102,36 @@ class Pages(ShardsCase):
         page.click("Yes, log out")
         page.sees("Not logged in anywhere")
         self.assertIsNone(call("SESSION.GET", safari))
+        self.assertEqual(page.errors(), [])
+
+    def test_sessions_show_their_binding_and_recent_addresses(self):
+        port, call = single_server(self)
+        firefox = populate(call)[0]
+        _, binding, _, challenge = call("SESSION.BIND", firefox)
+        call("SESSION.PROVE", "shop", binding, "PROOF", DeviceKey().register(challenge))
+        call("SESSION.SET", firefox, "META", 1, "ip", "::ffff:192.0.2.7")
+        addresses = ["203.0.113.50", "2001:db8:85a3:8d3:1319:8a2e:370:7348", "192.0.2.7"]
+        for address in reversed(addresses[:2]):
+            call("SESSION.GET", firefox, "FROM", address)
+        page = self.open(port)
+
+        def check(name, place="main"):
+            page.until(lambda: page.texts(f"{place} .addresses bdi") == addresses, name)
+            self.assertRegex(page.text(".addresses small"), r"^[^·]*(now|ago) · login$")
+            self.assertEqual(page.texts(".bound"), ["Bound"])
+            self.assertIn("192.0.2.8", page.text())
+            self.check_looks(name)
+
+        self.log_in("support")
+        page.click("Sessions")
+        check("addresses-list", ".matches")
+        page.click("1")
+        page.sees("Kiosk")
+        check("addresses-user")
+        page.click("End", beside="Firefox")
+        page.click("Yes, log out")
+        page.sees("Revoked by support")
+        check("addresses-ended")
         self.assertEqual(page.errors(), [])
 
     def test_users_are_listed_in_full_pages_and_found_by_a_part(self):

@@ -8,6 +8,7 @@ import { attempt, named, namespaces } from './store.js';
 import { scan, sessionCount } from './user_list.js';
 import { failure, field, form, go, h, later, make, moment, namespaceField, table }
   from './view.js';
+import { addressList, boundBadge } from './whereabouts.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 /** @typedef {{label: string, shown: string, options: string[]}} Condition */
@@ -56,13 +57,13 @@ const loginTime = ({ user, created, auth_at }) => user ? Math.min(created, auth_
 const sessionsTable = (ns, sessions) => table(
   ['User', 'Device', 'Address', 'Logged in', 'Last used'],
   sessions.sort((a, b) => loginTime(b) - loginTime(a)).map(each => {
-    const { agent = '', ip = '–' } = named(each.meta);
+    const { agent = '' } = named(each.meta);
     return [
       each.user ? make('a', { href: addressOf(ns, each.user, 'id') }, h('bdi', each.user))
         : h('span.badge', 'Anonymous'),
       make('span', { title: agent }, h('bdi', deviceName(each)),
-        agent !== deviceName(each) && h('small', h('bdi', agent))),
-      make('bdi', { title: ip }, ip), moment(loginTime(each)), moment(each.seen)];
+        agent !== deviceName(each) && h('small', h('bdi', agent)), boundBadge(each)),
+      addressList(each), moment(loginTime(each)), moment(each.seen)];
   }));
 
 /** If it is disabled, it says why. @param {string} ns @param {Condition[]} conditions */

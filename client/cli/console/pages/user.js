@@ -5,6 +5,7 @@ import { fieldsCard } from './fields.js';
 import { ONLY_NAMES, addressOf, deviceName, fieldsOf, userName } from './names.js';
 import { allowed, ask, attempt, isDenied, isUnsupported, named, read } from './store.js';
 import { card, confirmThen, count, failure, h, later, make, moment, table } from './view.js';
+import { addressList, boundBadge } from './whereabouts.js';
 
 /** @typedef {import('./store.js').Fields} Fields */
 /** @typedef {{ns: string, id: string}} User */
@@ -18,9 +19,10 @@ const REASONS = {
 
 /** @param {Fields} session */
 function deviceCells(session) {
-  const { agent = '', ip = '–' } = named(session.meta);
+  const { agent = '' } = named(session.meta);
   return [h('span', make('bdi.device', { title: agent }, deviceName(session)),
-    h('small', h('code', session.handle))), h('bdi', ip), moment(session.created)];
+    h('small', h('code', session.handle)), boundBadge(session)),
+  addressList(session), moment(session.created)];
 }
 
 /**

@@ -175,13 +175,18 @@ export function duration(seconds, round = value => value) {
 export const TIME_UNITS = { w: 604800, d: 86400, h: 3600, min: 60, s: 1 };
 
 /** @param {number} ms a unix time */
-export function moment(ms) {
+export function distance(ms) {
   const ahead = (ms - Date.now()) / 1000;
-  const distance = duration(Math.abs(ahead), Math.round);
-  return h('span', ahead > 5 ? `in ${distance}` : ahead > -5 ? 'just now' : `${distance} ago`,
-    h('small', new Date(ms).toLocaleString([],
-      { dateStyle: 'medium', timeStyle: 'short', hourCycle: 'h23' })));
+  const span = duration(Math.abs(ahead), Math.round);
+  return ahead > 5 ? `in ${span}` : ahead > -5 ? 'just now' : `${span} ago`;
 }
+
+/** @param {number} ms a unix time */
+export const date = ms =>
+  new Date(ms).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short', hourCycle: 'h23' });
+
+/** @param {number} ms a unix time */
+export const moment = ms => h('span', distance(ms), h('small', date(ms)));
 
 /** @param {number} used @param {number} max 0: none @param {(value: number) => string} words */
 export const gauge = (used, max, words) => h('span', words(used), max > 0 && ` of ${words(max)}`,
