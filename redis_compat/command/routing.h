@@ -59,6 +59,8 @@ struct Routing {
   // When a command for all shards is retried.
 
   OnTransit on_transit = OnTransit::kNever;
+  /// The user whose sessions count for that, if the key only contains the name. nullptr: the key.
+  std::string (*user_in_key)(std::string_view key) = nullptr;
   /// Whether the replies are final even if sessions are in transit. nullptr: they never are.
   bool (*is_complete)(const ShardReplies& replies) = nullptr;
   /// Whether the replies cannot be merged, although the shards agree on the slot owners.

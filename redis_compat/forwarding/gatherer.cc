@@ -29,11 +29,13 @@ std::string TransitsRequest(const Topology& topology, const CommandSpec& spec, A
   std::string bytes;
   std::vector<size_t> users;
   (void)FindKeys(spec, args, users);
+  std::string user(users.size() == 1 ? args[users[0]] : "");
+  if (spec.routing.user_in_key != nullptr) user = spec.routing.user_in_key(user);
   if (spec.routing.on_transit != Routing::OnTransit::kNever &&
       AllSupport(topology, Feature::kSessionTransits))
-    AppendCommand(bytes,
-                  {"CLUSTER", "TRANSITS", args.size() > 1 && UsesNamespace(spec) ? args[1] : "",
-                   users.size() == 1 ? args[users[0]] : "", std::to_string(delay_ms)});
+    AppendCommand(
+        bytes, {"CLUSTER", "TRANSITS", args.size() > 1 && UsesNamespace(spec) ? args[1] : "", user,
+                std::to_string(delay_ms)});
   return bytes;
 }
 

@@ -88,7 +88,7 @@ inline void WriteDevice(const CommandContext& ctx, std::string_view bytes, TimeM
   reply.Bulk("addresses");
   reply.Map(device.addresses.size());
   for (const SessionDevice::Address& address : device.addresses) {
-    reply.Bulk(UnpackAddress(address.packed));
+    reply.Bulk(BinaryAddressText(address.binary));
     reply.Integer(ctx.ToWall(created + address.used));
   }
 }

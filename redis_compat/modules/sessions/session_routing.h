@@ -8,6 +8,7 @@
 #include "redis_compat/command/routing.h"
 #include "redis_compat/routing/merge.h"
 #include "redis_compat/routing/split.h"
+#include "store/operations/sessions/device_binding.h"
 
 namespace cloakroom {
 
@@ -73,6 +74,7 @@ inline constexpr Routing kProveRouting{.is_scattered = SessionsAreScattered,
                                        .merge = MergeProved,
                                        .merge_failed = MergePartlyProved,
                                        .on_transit = Routing::OnTransit::kUntilTimeout,
+                                       .user_in_key = UserOfBindingId,
                                        .is_complete = AnyShardHasBinding};
 
 [[nodiscard]] std::string MergeEnded(const ShardReplies& replies);

@@ -54,7 +54,7 @@ bool IpRange::ContainsAny(std::string_view addresses) const {
   return false;
 }
 
-std::string PackAddress(std::string_view addresses) {
+std::string BinaryAddress(std::string_view addresses) {
   const std::optional<IpRange> address =
       IpRange::Parse(BareAddress(addresses.substr(0, addresses.find(','))));
   if (!address || address->bits_ != IpRange().bits_) return {};
@@ -63,10 +63,10 @@ std::string PackAddress(std::string_view addresses) {
   return {address->bytes_.begin() + (is_v4 ? kMapped.size() : 0), address->bytes_.end()};
 }
 
-std::string UnpackAddress(std::string_view packed) {
+std::string BinaryAddressText(std::string_view binary) {
   std::array<char, INET6_ADDRSTRLEN> text{};
-  if (packed.size() == sizeof(in_addr) || packed.size() == sizeof(in6_addr))
-    inet_ntop(packed.size() == sizeof(in_addr) ? AF_INET : AF_INET6, packed.data(), text.data(),
+  if (binary.size() == sizeof(in_addr) || binary.size() == sizeof(in6_addr))
+    inet_ntop(binary.size() == sizeof(in_addr) ? AF_INET : AF_INET6, binary.data(), text.data(),
               text.size());
   return text.data();
 }

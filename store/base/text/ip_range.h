@@ -19,7 +19,7 @@ class IpRange {
   [[nodiscard]] bool ContainsAny(std::string_view addresses) const;
 
  private:
-  friend std::string PackAddress(std::string_view addresses);
+  friend std::string BinaryAddress(std::string_view addresses);
   [[nodiscard]] bool Contains(const IpRange& address) const;
 
   std::array<uint8_t, 16> bytes_{};
@@ -27,8 +27,8 @@ class IpRange {
 };
 
 /// The 4 or 16 bytes of the first address in a list as for ContainsAny, or "" if that is malformed.
-[[nodiscard]] std::string PackAddress(std::string_view addresses);
-/// The usual text of a packed address.
-[[nodiscard]] std::string UnpackAddress(std::string_view packed);
+[[nodiscard]] std::string BinaryAddress(std::string_view addresses);
+/// The usual text of a binary address.
+[[nodiscard]] std::string BinaryAddressText(std::string_view binary);
 
 }  // namespace cloakroom

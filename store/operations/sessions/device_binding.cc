@@ -40,6 +40,12 @@ bool IsSameSecret(std::string_view a, std::string_view b) {
   return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
+/// The handle, the secret and the user, or "" if `id` is malformed.
+std::string DecodedId(std::string_view id) {
+  if (id.size() < kSlotSuffixChars || id.size() > kBindingIdBytesMax) return {};
+  return FromBase64Url(id.substr(0, id.size() - kSlotSuffixChars));
+}
+
 /// The key of an offer's tombstone. It is in the session's slot, so that they migrate together.
 SessionKey OfferKey(const SessionKey& session, std::string_view id, std::string_view challenge) {
   // Scoped twice, so that no ended session of SESSION.SAVE leaves a tombstone with this key.
@@ -78,15 +84,17 @@ Result<std::optional<BindingOffer>> OfferBinding(const SessionSpace& space,
   return offer;
 }
 
+std::string UserOfBindingId(std::string_view id) {
+  return DecodedId(id).erase(0, SessionHandle::kBytes + kSecretBytes);
+}
+
 FoundSession FindByBindingId(const SessionSpace& space, std::string_view ns, std::string_view id,
                              TimeMs now) {
   const Namespace* const found = space.FindNamespace(ns);
-  if (found == nullptr || id.size() < kSlotSuffixChars || id.size() > kBindingIdBytesMax) return {};
-  const std::string named = FromBase64Url(id.substr(0, id.size() - kSlotSuffixChars));
-  constexpr size_t kUserAt = SessionHandle::kBytes + kSecretBytes;
-  if (named.size() <= kUserAt) return {};
-  const std::optional<SessionKey> key = space.users().FindHandle(
-      *found, std::string_view(named).substr(kUserAt), SessionHandle::FromBytes(named), now);
+  const std::string user = UserOfBindingId(id);
+  if (found == nullptr || user.empty()) return {};
+  const std::optional<SessionKey> key =
+      space.users().FindHandle(*found, user, SessionHandle::FromBytes(DecodedId(id)), now);
   return key ? FindSession(space, *key, now) : FoundSession();
 }
 

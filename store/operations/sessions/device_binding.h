@@ -29,6 +29,8 @@ struct BindingOffer {
                                                                TimeMs now, Random& random,
                                                                WriteBatch& batch);
 
+/// The user that an untrusted id names, or "".
+[[nodiscard]] std::string UserOfBindingId(std::string_view id);
 /// The session that an untrusted id names, without checking its secret.
 [[nodiscard]] FoundSession FindByBindingId(const SessionSpace& space, std::string_view ns,
                                            std::string_view id, TimeMs now);

@@ -46,7 +46,7 @@ bool SessionMatch::Matches(const SessionSpace& space, const SessionView& session
     if (ip_ && item.name == kAddressMeta) has_address |= ip_->ContainsAny(item.value);
     if (ip_ && item.name == kDeviceMeta)
       for (const SessionDevice::Address& address : SessionDevice::Read(item.value).addresses)
-        has_address |= ip_->ContainsAny(UnpackAddress(address.packed));
+        has_address |= ip_->ContainsAny(BinaryAddressText(address.binary));
     if (agent_ && item.name == "agent" && agent_->Matches(InLowerCase(item.value))) --unmet;
     for (size_t i = 0; i < meta_.size(); i += 2)
       if (item.name == meta_[i] && item.value == meta_[i + 1]) --unmet;

@@ -26,7 +26,7 @@ std::string SessionDevice::Encode() const {
   DCHECK(addresses.size() <= kAddressesMax && (is_bound || !binding));
   std::string out(1, static_cast<char>(addresses.size()));
   for (const Address& address : addresses) {
-    AppendSized(out, address.packed);
+    AppendSized(out, address.binary);
     AppendVarint(out, static_cast<uint64_t>(address.used));
   }
   if (is_bound) out += '\1';

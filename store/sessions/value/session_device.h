@@ -25,7 +25,7 @@ struct SessionDevice {
   static constexpr size_t kSecretBytes = 16;
 
   struct Address {
-    std::string_view packed;  // see PackAddress
+    std::string_view binary;  // see BinaryAddress
     TimeMs used = 0;
   };
   struct Cookie {

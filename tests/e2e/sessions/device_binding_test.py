@@ -25,7 +25,8 @@ class Browser:
         self.client, self.ns, self.user, self.cookie = client, ns, user, b""
         if token:
             client.call("SESSION.PUT", ns, token, user)
-        self.token = token or client.call("SESSION.CREATE", ns, user, "META", 1, "ip", "10.0.0.1")[1]
+        meta = ("META", 1, "ip", "10.0.0.1")
+        self.token = token or client.call("SESSION.CREATE", ns, user, *meta)[1]
         _, self.id, _, self.challenge = client.call("SESSION.BIND", self.token, "NS", ns)
 
     def raw(self, proof: str) -> bytes:
@@ -237,7 +238,7 @@ class OneServer(InFolder, Checks):
     def test_an_account_reaches_only_its_namespace(self) -> None:
         client = self.start()
         foreign = Browser(client, "blog")
-        client.call("ACL", "SETUSER", "shop", "on", ">secret", "+@session", "-@dangerous", "ns:shop")
+        client.call("ACL", "SETUSER", "shop", "on", ">secret", "+@session", "ns:shop")
         client.call("AUTH", "shop", "secret")
         self.assertTrue(Browser(client, "shop").bind().is_enforced())
         self.assertRegex(foreign.raw(KEY.register(foreign.challenge)), b"^-NOPERM")

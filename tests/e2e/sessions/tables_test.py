@@ -356,7 +356,7 @@ class KeepingTest(TablesCase):
         client = self.start("--admin-port", port)
         Tables(client, "web")
         counts = {"users": 20, "unique_index_entries": 20, "friend_lists": 60, "outbox_entries": 0,
-                  "sequences": 1}
+                  "sequences": 1, "blocked_users": 0}
         self.assertEqual(figures(client), counts)
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as page:
             text = page.read().decode()

@@ -124,6 +124,12 @@ void LiftBlock(Episode& episode);
 /// SESSION.REVOKEMATCH ends exactly the matching sessions, also those that change shards.
 void RevokeMatches(Episode& episode);
 
+// device_episodes.cc
+
+/// No fault, rotation or slot migration loses a binding or its newest cookie, or lets a proof be
+/// replayed. A refresh finds its session in any shard.
+void RefreshDevice(Episode& episode);
+
 // login_episodes.cc
 
 /// Concurrent logins and rotations keep a cap. Only a failover may exceed it, by one and until the

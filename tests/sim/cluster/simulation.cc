@@ -54,6 +54,7 @@ const std::vector<Workload>& Workloads() {
       {"LateRevocations", {RepeatRevocationElsewhere}},
       {"Blocks", {RaceBlock, RaceBlock, RaceBlock, LiftBlock}},
       {"Matches", {RevokeMatches}},
+      {"Devices", {RefreshDevice}},
       {"Backups", {RaceBackup}},
       {"Reuse", {ReuseOldId}},
       {"ReplicaReads", {ReadEverywhere, ReadEverywhere, ReadEverywhere, ExtendAtReplica}},
@@ -80,7 +81,7 @@ const Workload& WorkloadNamed(std::string_view name) {
 bool HasReplicaReads(std::string_view workload, uint64_t seed) {
   constexpr std::string_view kOfSessions[] = {"Transit", "LatePuts",  "StaleLogins", "FirstStray",
                                               "Caps",    "Evictions", "Pipelines",   "Atomic",
-                                              "Reuse",   "Sockets"};
+                                              "Reuse",   "Sockets",   "Devices"};
   return workload == "ReplicaReads" ||
          (seed % 7 == 3 && std::ranges::count(kOfSessions, workload) > 0);
 }
@@ -93,8 +94,8 @@ void SpawnMixedEpisodes(World& world, bool may_set_events) {
   std::erase_if(stories, [](Story story) { return story == RaceBlock || story == LiftBlock; });
   std::erase(stories, NameEvicted);  // it checks nothing under faults
   // These cut links, move slots or take long.
-  for (const char* const name :
-       {"Detours", "LateRevocations", "Except", "FinalRevocations", "ReplicaReads", "Sockets"})
+  for (const char* const name : {"Detours", "LateRevocations", "Except", "FinalRevocations",
+                                 "ReplicaReads", "Sockets", "Devices"})
     for (const Story story : WorkloadNamed(name).stories) std::erase(stories, story);
   if (!may_set_events) std::erase(stories, Subscribe);
   PlayEpisodes(world, 2, stories);

@@ -1,0 +1,88 @@
+// The time limits of device bindings and recent addresses.
+
+#include <gtest/gtest.h>
+
+#include <optional>
+#include <string>
+
+#include "store/operations/sessions/device_binding.h"
+#include "store/operations/sessions/recent_addresses.h"
+#include "tests/support/device_key.h"
+#include "tests/unit/store/operations/sessions/session_fixture.h"
+
+namespace cloakroom {
+namespace {
+
+class DeviceTest : public SessionTest {
+ protected:
+  std::optional<BindingOffer> Offer() {
+    const auto offer = OfferBinding(space(), token, shard.now, shard.random, shard.batch);
+    shard.Commit();
+    return offer.value();
+  }
+  ProofResult Prove(const std::string& id, const std::optional<std::string>& proof) {
+    const auto may_verify = [] { return Result<void>(); };
+    const auto result = ProveDevice(space(), FindByBindingId(space(), "shop", id, shard.now),
+                                    {.id = id, .proof = proof, .may_verify = may_verify}, shard.now,
+                                    shard.random, shard.batch);
+    shard.Commit();
+    return result.value();
+  }
+  bool Admits(std::string_view cookie) {
+    return AdmitsDevice(space(), View(token), cookie, shard.now);
+  }
+  /// Whether a read from `address` that does not extend the session writes.
+  bool Writes(const std::string& address) {
+    const bool is_due = IsAddressDue(space(), View(token), address, shard.now);
+    RecordAddress(space(), Get(token, false).value(), address, true, shard.now, shard.batch);
+    EXPECT_EQ(is_due, !shard.batch.empty());
+    shard.Commit();
+    return is_due;
+  }
+
+  const std::string token = Create("ana").token;
+};
+
+TEST_F(DeviceTest, AnOfferLastsAMinuteAndFollowsALogin) {
+  const BindingOffer offer = Offer().value();
+  shard.now += kMinuteMs + 1;
+  EXPECT_EQ(Prove(offer.id, SignedProof(offer.challenge)).cookie, "");
+  EXPECT_FALSE(Offer().has_value());
+  EXPECT_TRUE(Admits(""));
+}
+
+TEST_F(DeviceTest, RequestsThatRaceTheRegistrationAreAdmitted) {
+  const BindingOffer offer = Offer().value();
+  const std::string cookie = Prove(offer.id, SignedProof(offer.challenge)).cookie;
+  shard.now += 5 * kSecondMs - 1;
+  EXPECT_TRUE(Admits("") && Admits("of the last login"));
+  shard.now += 1;
+  EXPECT_FALSE(Admits("") || Admits("of the last login"));
+  shard.now += 10 * kMinuteMs;
+  EXPECT_TRUE(Admits(cookie));
+  shard.now += 1500;
+  EXPECT_FALSE(Admits(cookie));
+}
+
+TEST_F(DeviceTest, AChallengeLastsTwoMinutesAndOutlivesNewerOnes) {
+  const BindingOffer offer = Offer().value();
+  Prove(offer.id, SignedProof(offer.challenge));
+  const std::string first = Prove(offer.id, std::nullopt).challenge;
+  shard.now += 1;
+  const std::string second = Prove(offer.id, std::nullopt).challenge;
+  shard.now += 2 * kMinuteMs - 1;
+  EXPECT_NE(Prove(offer.id, SignedProof(first)).challenge, "");
+  EXPECT_NE(Prove(offer.id, SignedProof(second)).cookie, "");
+}
+
+TEST_F(DeviceTest, ANewAddressReplacesOnlyOneThatIsAMinuteOld) {
+  for (int i = 1; i <= 5; ++i, shard.now += kSecondMs)
+    EXPECT_TRUE(Writes("10.0.0." + std::to_string(i)));
+  EXPECT_FALSE(Writes("10.0.0.1") || Writes("10.0.0.6"));
+  shard.now += 55 * kSecondMs;
+  EXPECT_TRUE(Writes("10.0.0.6"));
+  EXPECT_FALSE(Writes("10.0.0.1") || Writes("10.0.0.2"));
+}
+
+}  // namespace
+}  // namespace cloakroom
