@@ -77,6 +77,7 @@ function locate({ url, mount }) {
 
 class Binding {
   #sessions;
+  #namespace;
   #warn;
   #maxAge;
   #format;
@@ -90,6 +91,7 @@ class Binding {
     if (cookie === name) throw new TypeError("bindToDevice.cookie is the session cookie's name");
     this.#format = new CookieFormat({ name: cookie, path, domain, sameSite, secure: true });
     this.#sessions = new Sessions(options);
+    this.#namespace = options.namespace;
     this.#warn = options.warn ?? console.warn;
     this.#maxAge = settings.maxAge;
     this.path = settings.path;
@@ -101,9 +103,7 @@ class Binding {
     if (http.method !== 'POST') return undefined;
     const { base, below, query } = locate(http);
     if (below !== this.path) return undefined;
-    const id = http.header('sec-secure-session-id')?.replace(/^"(.*)"$/, '$1')
-      ?? new URLSearchParams(query).get('id') ?? '';
-    return this.#prove(id, http.header('secure-session-response'), base).catch((error) => {
+    return this.#prove(http, new URLSearchParams(query).get('id') ?? '', base).catch((error) => {
       if (hasCode(error, 'BADPROOF')) return { status: 401, headers: {} };
       if (hasCode(error, 'RATELIMIT')) return { status: 429, headers: {} };
       this.#warn(`cloakroom-session: a device's proof could not be checked: ${error}`);
@@ -111,25 +111,30 @@ class Binding {
     }).then((made) => ({ ...made, headers: { ...made.headers, 'cache-control': 'no-store' } }));
   }
 
-  /** @param {string} id @param {string | undefined} proof @param {string} base
-   * @returns {Promise<Answer>} */
-  async #prove(id, proof, base) {
+  /** @param {Http} http @param {string} id @param {string} base @returns {Promise<Answer>} */
+  async #prove(http, id, base) {
+    const proof = http.header('secure-session-response');
     const words = [id, ...option('PROOF', proof), 'FOR', this.#maxAge];
     const reply = /^[\w-]+$/.test(id) && await this.#sessions.inNamespace('PROVE', ...words);
     if (!reply) return { status: 401, headers: {} };
     const { challenge, cookie: value, max_age: maxAge } = record(reply);
-    if (challenge) {
-      return { status: 403, headers: { 'secure-session-challenge': `"${challenge}";id="${id}"` } };
-    }
     const format = this.#format;
+    const known = http.header('sec-secure-session-id');
+    // All logins at a site use one name, so a browser replaces its earlier binding.
+    const name = (known ?? `${http.header('host') ?? ''}${base}/${this.#namespace}/${format.name}`)
+      .replace(/[^\w./-]/g, '');
+    if (challenge) {
+      const headers = { 'secure-session-challenge': `"${challenge}";id="${name}"` };
+      return { status: 403, headers };
+    }
+    const headers = { 'set-cookie': format.serialize({ value, maxAge }) };
+    if (known !== undefined) return { status: 200, headers };
     return {
       status: 200,
-      headers: {
-        'content-type': 'application/json', 'set-cookie': format.serialize({ value, maxAge }),
-      },
+      headers: { ...headers, 'content-type': 'application/json' },
       body: JSON.stringify({
-        session_identifier: id,
-        refresh_url: base + this.path,
+        session_identifier: name,
+        refresh_url: `${base}${this.path}?id=${id}`,
         scope: { include_site: false },
         allowed_refresh_initiators: ['*'],
         credentials: [{ type: 'cookie', name: format.name, attributes: format.attributes() }],

@@ -35,10 +35,11 @@ for (const name of Object.keys(FRAMEWORKS)) {
     assert.deepEqual([cookies, headers['cache-control']],
       [[`sid.device=${ana.jar['sid.device']}; Max-Age=600; ${ATTRIBUTES}`], 'no-store']);
     assert.deepEqual(ana.binding, {
-      session_identifier: ana.offer[0].split('=')[1], refresh_url: '/.cloakroom/device',
+      session_identifier: ana.binding.session_identifier, refresh_url: ana.offer[0],
       scope: { include_site: false }, allowed_refresh_initiators: ['*'],
       credentials: [{ type: 'cookie', name: 'sid.device', attributes: ATTRIBUTES }],
     });
+    assert.match(ana.binding.session_identifier, /^[\w./-]+\/sid\.device$/);
     assert.deepEqual(await commandsOf(() => ana.refresh()), ['PROVE', 'PROVE']);
     assert.deepEqual(await commandsOf(async () => (
       assert.deepEqual(await ana.run(pages.show, from('10.0.0.1')), ADMITTED))), ['GET']);
@@ -159,7 +160,7 @@ for (const name of Object.keys(FRAMEWORKS)) {
     await ana.register();
     assert.deepEqual((await ana.refresh()).cookies, [`__Secure-key=${ana.jar['__Secure-key']}; `
       + `Max-Age=90; Path=${mount || '/'}; Domain=shop.test; HttpOnly; SameSite=Strict; Secure`]);
-    assert.equal(ana.binding.refresh_url, `${mount}/key`);
+    assert.equal(ana.binding.refresh_url.split('?')[0], `${mount}/key`);
     assert.equal((await ana.run(pages.show))[0], 'ana');
     assert.deepEqual(await ana.copy().run(pages.show), REFUSED);
   });

@@ -116,13 +116,12 @@ class DeviceCheck:
     def answer(self, header: Callable[[str], str | None], query: str) -> Plan[Answer]:
         """Registers a browser's key, or refreshes its device cookie. `header` finds a header of the
         request by its name in lowercase."""
-        options = self._options
-        id = (header("sec-secure-session-id") or "").strip('"') or dict(
-            urllib.parse.parse_qsl(query)).get("id", "")
+        options, namespace = self._options, self._core.store.namespace
+        id = dict(urllib.parse.parse_qsl(query)).get("id", "")
         if not _is_id(id):
             return _answer(401)
         try:
-            reply = yield from send("SESSION.PROVE", self._core.store.namespace, id,
+            reply = yield from send("SESSION.PROVE", namespace, id,
                                     *option("PROOF", header("secure-session-response") or None),
                                     "FOR", options.max_age, resend=False)
         except _STORE_ERRORS as error:
@@ -132,14 +131,17 @@ class DeviceCheck:
             return _answer(503)  # after a 4xx, the browser would discard its key
         if reply is None:
             return _answer(401)
-        found = named(reply)
+        found, known = named(reply), header("sec-secure-session-id")
+        # All logins at a site use one name, so a browser replaces its earlier binding.
+        name = re.sub(r"[^\w./-]", "", known or (
+            f"{header('host') or ''}{self._mount}/{namespace}/{options.cookie}"), flags=re.ASCII)
         if "challenge" in found:
-            challenge = f'"{text(found["challenge"])}";id="{id}"'
+            challenge = f'"{text(found["challenge"])}";id="{name}"'
             return _answer(403, ("Secure-Session-Challenge", challenge))
         credential = {"type": "cookie", "name": options.cookie, "attributes": options.attributes}
         return _answer(200, self._set_cookie(text(found["cookie"]), found["max_age"]),
-                       body=json.dumps({
-                           "session_identifier": id, "refresh_url": self._url(),
+                       body="" if known else json.dumps({
+                           "session_identifier": name, "refresh_url": f"{self._url()}?id={id}",
                            "scope": {"include_site": False}, "allowed_refresh_initiators": ["*"],
                            "credentials": [credential]}))
 

@@ -45,13 +45,15 @@ class Cases(StoreCase):
 
     def test_a_registration_and_a_refresh_give_the_device_cookie(self):
         owner = self.start()
-        for reply in (owner.register(owner.do("login", "write")), owner.refresh()):
+        registered = owner.register(owner.do("login", "write"))
+        self.assertEqual(registered.json, {
+            "session_identifier": owner.id, "refresh_url": owner.url,
+            "scope": {"include_site": False}, "allowed_refresh_initiators": ["*"],
+            "credentials": [{"type": "cookie", "name": "session.device",
+                             "attributes": "Path=/; SameSite=Lax; Secure; HttpOnly"}]})
+        self.assertRegex(owner.id, r"^[\w./-]+/session\.device$")
+        for reply in (registered, owner.refresh()):
             self.assertEqual((reply.status, reply.headers["Cache-Control"]), (200, "no-store"))
-            self.assertEqual(reply.json, {
-                "session_identifier": owner.id, "refresh_url": "/.cloakroom/device",
-                "scope": {"include_site": False}, "allowed_refresh_initiators": ["*"],
-                "credentials": [{"type": "cookie", "name": "session.device",
-                                 "attributes": "Path=/; SameSite=Lax; Secure; HttpOnly"}]})
             [(name, cookie)] = reply.cookies.items()
             self.assertEqual((name, {key: value for key, value in cookie.items() if value}), (
                 "session.device", {"max-age": "600", "path": "/", "samesite": "Lax",
@@ -70,7 +72,7 @@ class Cases(StoreCase):
             self.site.mount = "/shop"
             offer = Browser(self.site).request("GET", self.mounted("/do/login"))
             self.assertEqual(owner.register(offer).cookies["__Host-key"]["max-age"], "90")
-            self.assertEqual((owner.url, owner.refresh().status), ("/shop/key", 200))
+            self.assertEqual((owner.url[:13], owner.refresh().status), ("/shop/key?id=", 200))
 
     def mounted(self, path):
         return self.site.mount + path
@@ -129,7 +131,8 @@ class Cases(StoreCase):
             self.assertEqual(owner.prove().status, 429)
         with self.commands() as sent:
             for query in ("", "?id=a%0d%0aSet-Cookie:b", "?id=%22", "?id=%c3%a9", "?id=a%0a"):
-                self.assertEqual(owner.request("POST", owner.url + query).status, 401)
+                path = owner.url.partition("?")[0]
+                self.assertEqual(owner.request("POST", path + query).status, 401)
         self.assertEqual((sent, owner.sees()), ([], OWNER))
 
     def test_an_outage_is_503_and_the_proof_is_not_resent(self):

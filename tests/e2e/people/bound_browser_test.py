@@ -112,6 +112,22 @@ class BoundBrowserTest(ClusterCase):
         self.assertEqual(other.texts("#devices mark"), ["this device", "bound to its device"])
 
     @slow
+    def test_a_new_login_replaces_the_binding_of_a_session_that_lives_on(self):
+        self.open_site(self.form(1))
+        owner = self.owner
+        self.sign_up()
+        for _ in range(2):
+            owner.delete_cookie(SESSION_COOKIE)
+            owner.get(owner.home)
+            owner.follow("Log in")
+            owner.fill(email="ana@example.org", password="first of Ana")
+            owner.follow("Log in")
+            for _ in range(2):
+                self.assert_refreshes()
+        owner.follow("Account")
+        self.assertEqual(len(owner.texts("#devices li")), 3)
+
+    @slow
     def test_only_the_owner_stays_logged_in(self):
         nodes = self.form(3)
         self.open_site(nodes)
