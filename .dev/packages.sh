@@ -17,7 +17,7 @@ store_packages=(python3-redis python3-django python3-django-redis python3-flask
   python3-flask-login python3-flask-session python3-blinker python3-hiredis python3-django-channels
   python3-flask-socketio python3-fastapi python3-uvicorn python3-wsproto)
 site_packages=(python3-redis python3-flask python3-flaskext.wtf python3-argon2 python3-waitress
-  python3-ua-parser)
+  python3-ua-parser openssl)
 browser_packages=(chromium chromium-driver python3-selenium "${site_packages[@]}")
 framework_packages=(php-cli php-redis php-predis php-laravel-framework php-igbinary php-msgpack
   ruby ruby-redis ruby-rack ruby-warden ruby-webrick ruby-connection-pool ruby-redis-rack
@@ -92,6 +92,13 @@ need_node() {
 need_java() {
   command -v javac >/dev/null || need default-jdk-headless
   command -v mvn >/dev/null || need maven
+}
+
+# Go, from wherever it has come. Debian's is too old for the modules of tests/users.
+need_go() {
+  PATH=$PATH:$PWD/build/go/bin
+  command -v go >/dev/null || from_conda "$PWD/build/go" go-nocgo ||
+    fail "these tests need Go: install it, or micromamba"
 }
 
 # Installs in a folder what its package-lock.json lists, unless that has been done.

@@ -141,6 +141,9 @@ run_users() {
   mkdir -p build/users
   cp tests/users/package{,-lock}.json build/users/
   need_modules build/users
+  need_java
+  need_go
+  need_requirements build/users/python tests/users/drivers/python/requirements.txt
   /usr/bin/python3 -B tests/users/run.py || has_failed=1  # Debian's python3 has the packages
 }
 

@@ -44,7 +44,7 @@ STUBS = {"dpkg-query": "exit 1", "sudo": '"$@"', "ctest": CTEST, "nproc": "echo 
          "npm": 'mkdir node_modules; echo "npm $1 $2 in ${PWD##*/}" >&2',
          "tests/stores/platforms.py": 'echo "ctest on $1"',
          **dict.fromkeys("ccache tar git systemctl service apt-get apt-cache node ln micromamba "
-                         "ninja".split(), "")}
+                         "ninja go".split(), "")}
 
 
 class Run:
@@ -65,7 +65,9 @@ class Run:
                     (folder / path).mkdir(parents=True, exist_ok=True)
                     for file in ("package.json", "package-lock.json"):
                         (folder / path / file).write_text("{}")
-            for path in ("client/python/tests/current/requirements.txt", "build/python/.installed"):
+            for path in ("client/python/tests/current/requirements.txt", "build/python/.installed",
+                         "tests/users/drivers/python/requirements.txt",
+                         "build/users/python/.installed"):
                 (folder / path).parent.mkdir(parents=True, exist_ok=True)
                 (folder / path).touch()
             (folder / "tests/users/run.py").write_text("print('The users ran')")
