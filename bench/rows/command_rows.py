@@ -146,11 +146,14 @@ def run_pipelined(words: tuple, context: Context) -> tuple[dict, dict]:
         for name, server in with_strings(context).items()}), {}
 
 
-def run_get(context: Context) -> tuple[dict, dict]:
-    sides = {name: {"cpu_us": functools.partial(hit_cpu_us, context, server, GET, 1)}
+def run_get(clients: int, context: Context) -> tuple[dict, dict]:
+    keys, requests = context.count(KEYS), clients * context.count(min(10_000 // clients, 2500), 2)
+    sides = {name: {"cpu_us": functools.partial(checked_cpu_us, server, GET, requests, keys,
+                                                clients=clients)}
              for name, server in with_strings(context).items()}
     with Peer("+OK", servers.BUILD / "ok_server").start() as floor:
-        sides["+OK"] = {"cpu_us": functools.partial(cpu_us, context, floor, GET, 1)}
+        sides["+OK"] = {"cpu_us": lambda: benchmark(floor, requests, "-r", keys, *GET,
+                                                    clients=clients).cpu_us}
         measured = in_turns(context, TURNS, sides)
     floor_us = measured.pop("+OK")["cpu_us"]
     for peer in context.builds:
@@ -177,6 +180,8 @@ ROWS = [
         run_session_connect, {f"cpu_us_{n}": f"{n} clients: CPU, us" for n in CONNECTING}),
     *(Row(f"{words[0].lower()}-p16", f"{words[0]}; {MANY}", functools.partial(run_pipelined, words),
           CPU) for words in (GET, SET)),
-    Row("get-p1", f"GET; {CLIENTS} clients, no pipelining", run_get,
-        {**CPU, "floor_times": "relative to a server that only replies +OK"}),
+    *(Row(name, f"GET; {clients} client{'s' * (clients > 1)}, no pipelining",
+          functools.partial(run_get, clients),
+          {**CPU, "floor_times": "relative to a server that only replies +OK"})
+      for name, clients in (("get-c1", 1), ("get-c4", 4), ("get-p1", CLIENTS))),
 ]

@@ -33,33 +33,29 @@ struct Owned {
 
 constexpr uint64_t kYieldMaxNs = 300'000;  // see Timer::StartAfterInput
 
-/// libuv's timers may run a timer without a delay again in the same iteration. So one that starts
-/// itself anew would keep the loop from polling. An idle handle runs once in each iteration.
+/// A timer without a delay is an idle handle, which runs once in each iteration. So one that starts
+/// itself anew does not keep the loop from polling.
 class UvTimer final : public Timer {
  public:
-  UvTimer(uv_loop_t* loop, std::function<void()> fire)
+  UvTimer(uv_loop_t* loop, DeadlineQueue& deadlines, std::function<void()> fire)
       : loop_(loop),
-        delayed_(new Owned<uv_timer_t>(std::move(fire))),
-        next_(new Owned<uv_idle_t>([this] {
-          if (YieldsToInput()) return;
-          Stop();
-          delayed_->fire();
-        })) {
-    CHECK(uv_timer_init(loop, &delayed_->handle) == 0);
+        deadlines_(deadlines),
+        next_(new Next{.timer = this, .fire = std::move(fire)}) {
     CHECK(uv_idle_init(loop, &next_->handle) == 0);
+    next_->handle.data = next_;
   }
   ~UvTimer() override {
-    delayed_->Close();
-    next_->Close();
+    deadlines_.Remove(position_);
+    uv_close(reinterpret_cast<uv_handle_t*>(&next_->handle),
+             [](uv_handle_t* closed) { delete static_cast<Next*>(closed->data); });
   }
 
   void Start(TimeMs delay_ms) override {
     Stop();
     if (delay_ms == 0)
-      uv_idle_start(&next_->handle, Owned<uv_idle_t>::Fire);
+      uv_idle_start(&next_->handle, FireUnlessYielding);
     else
-      uv_timer_start(&delayed_->handle, Owned<uv_timer_t>::Fire, static_cast<uint64_t>(delay_ms),
-                     0);
+      position_ = deadlines_.Add(delay_ms, &next_->fire);
   }
   void StartRound(TimeMs period_ms) override {
     Start(period_ms - static_cast<TimeMs>(uv_now(loop_)) % period_ms);
@@ -70,19 +66,34 @@ class UvTimer final : public Timer {
   }
   void Stop() override {
     yields_until_ns_ = 0;
-    uv_timer_stop(&delayed_->handle);
+    deadlines_.Remove(std::exchange(position_, {}));
     uv_idle_stop(&next_->handle);
   }
 
  private:
+  /// Lives until libuv has closed the handle, so `fire` may destroy the timer.
+  struct Next {
+    uv_idle_t handle{};
+    UvTimer* timer;
+    std::function<void()> fire;
+  };
+
+  static void FireUnlessYielding(uv_idle_t* handle) {
+    const Next& next = *static_cast<Next*>(handle->data);
+    if (next.timer->YieldsToInput()) return;
+    next.timer->Stop();
+    next.fire();
+  }
+
   [[nodiscard]] bool YieldsToInput() const {
     return yields_until_ns_ != 0 && uv_hrtime() < yields_until_ns_ &&
            UvLoop::Of(loop_).MayBatchInput();
   }
 
   uv_loop_t* loop_;
-  Owned<uv_timer_t>* delayed_;
-  Owned<uv_idle_t>* next_;  // for a delay of 0
+  DeadlineQueue& deadlines_;
+  DeadlineQueue::Position position_{};
+  Next* next_;
   uint64_t yields_until_ns_ = 0;
 };
 
@@ -117,6 +128,7 @@ UvLoop::UvLoop() {
   CHECK(uv_loop_init(&loop_) == 0);
   CHECK(uv_check_init(&loop_, &check_) == 0);
   CHECK(uv_idle_init(&loop_, &awake_) == 0);
+  deadlines_.Open(&loop_);
   check_.data = this;
   loop_.data = this;
   // By default the kernel may prolong a pause of 20 us by 50 us.
@@ -125,6 +137,7 @@ UvLoop::UvLoop() {
 
 UvLoop::~UvLoop() {
   standby_.reset();
+  deadlines_.Close();
   uv_close(reinterpret_cast<uv_handle_t*>(&check_), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&awake_), nullptr);
   uv_walk(&loop_, CloseRest, nullptr);
@@ -134,7 +147,7 @@ UvLoop::~UvLoop() {
 }
 
 std::unique_ptr<Timer> UvLoop::MakeTimer(std::function<void()> fire) {
-  return std::make_unique<UvTimer>(&loop_, std::move(fire));
+  return std::make_unique<UvTimer>(&loop_, deadlines_, std::move(fire));
 }
 
 void UvLoop::SetIteration(std::function<bool()> iteration) {
@@ -232,7 +245,10 @@ void UvLoop::LendCoreTo(uv_sem_t* thread) {
 
 /// Runs one iteration. Returns whether the loop goes on.
 bool UvLoop::Iterate() {
-  return !stopped_ && uv_run(&loop_, own_job_ ? UV_RUN_NOWAIT : UV_RUN_ONCE) != 0 && !stopped_;
+  if (stopped_) return false;
+  // Timers follow the input that has woken the loop, so a stalled process sees no peer as silent.
+  deadlines_.FireDue();
+  return uv_run(&loop_, own_job_ ? UV_RUN_NOWAIT : UV_RUN_ONCE) != 0 && !stopped_;
 }
 
 void UvLoop::Run() {
@@ -243,7 +259,11 @@ void UvLoop::Run() {
   if (const std::optional<Job> left = std::exchange(own_job_, {})) Submit(*left, Length::kAny);
 }
 
-void UvLoop::RunOnce() { uv_run(&loop_, UV_RUN_NOWAIT); }
+void UvLoop::RunOnce() {
+  uv_update_time(&loop_);
+  deadlines_.FireDue();
+  uv_run(&loop_, UV_RUN_NOWAIT);
+}
 
 void UvLoop::Stop() {
   stopped_ = true;

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "store/env/scheduler.h"
+#include "store/uv/deadline_queue.h"
 #include "store/uv/poll_coalescer.h"
 #include "store/uv/standby_thread.h"
 
@@ -85,6 +86,7 @@ class UvLoop final : public Scheduler {
   uv_loop_t loop_{};
   uv_check_t check_{};
   uv_idle_t awake_{};  // while active, polls do not block
+  DeadlineQueue deadlines_;
   std::function<bool()> iteration_;
   bool stopped_ = false;
   bool takes_job_ = false;      // whether the main thread is in Run, and not in a job

@@ -61,11 +61,11 @@ TEST(UvListenerTest, WithoutADescriptorPeersWaitAndTheLoopSleeps) {
     bool woken = false;
     const std::unique_ptr<Timer> timer = loop.MakeTimer([&] { woken = true; });
     timer->Start(30);
-    while (!woken) uv_run(loop.raw(), UV_RUN_ONCE);
+    while (!woken) loop.RunOnce();
     EXPECT_LE(accepts, 2) << "it asks ten times a second";
     EXPECT_EQ(stream, nullptr);
     shortage = 0;
-    while (stream == nullptr) uv_run(loop.raw(), UV_RUN_ONCE);
+    while (stream == nullptr) loop.RunOnce();
     close(peer);
   }
 }
