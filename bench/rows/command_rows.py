@@ -152,9 +152,8 @@ def run_get(clients: int, context: Context) -> tuple[dict, dict]:
                                                 clients=clients)}
              for name, server in with_strings(context).items()}
     with Peer("+OK", servers.BUILD / "ok_server").start() as floor:
-        sides["+OK"] = {"cpu_us": lambda: benchmark(floor, requests, "-r", keys, *GET,
-                                                    clients=clients).cpu_us}
-        measured = in_turns(context, TURNS, sides)
+        measured = in_turns(context, TURNS, {**sides, "+OK": {"cpu_us": lambda: benchmark(
+            floor, requests, "-r", keys, *GET, clients=clients).cpu_us}})
     floor_us = measured.pop("+OK")["cpu_us"]
     for peer in context.builds:
         its = measured[peer.name]

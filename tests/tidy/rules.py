@@ -100,6 +100,7 @@ MAY_INCLUDE = {
                                      "store/cluster/slots/slot_plan.h",
                                      "store/keyspace/restore_mark.h"],
     "redis_compat/modules/server": [*COMMANDS, *STATE, "redis_compat/modules/data",
+                                    "redis_compat/config/config_options.h",
                                     "redis_compat/tracking", "redis_compat/modules/sessions",
                                     "redis_compat/script", "store/snapshot", "store/shard",
                                     "store/rows", "redis_compat/dispatch/script_runner.h",

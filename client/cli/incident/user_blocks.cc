@@ -26,7 +26,7 @@ Result<std::string> IdToBlock(UserNames& names, const BlockRequest& request) {
                 "{0} has sessions, but is also the {1} of user {2}: give {2}, or {0} with --id",
                 request.name, user.field, user.id);
   }
-  if (!user.refusal.empty() && LooksLikeEmail(request.name))
+  if ((!user.refusal.empty() && LooksLikeEmail(request.name)) || !names.CheckIsLoggedOut(user))
     return Fail(Code::kInvalid, "{}. Give the id, or add --id if this is one", names.Explain(user));
   names.Tell(user);
   return user.id;

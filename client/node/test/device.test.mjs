@@ -115,6 +115,15 @@ for (const name of Object.keys(FRAMEWORKS)) {
     }
   });
 
+  test(`${name}: a second login does not replace an ended bound session`, async (t) => {
+    const { owner, pages, proxy, commandsOf } = await start(t, name);
+    const ana = await owner();
+    proxy.spoil('SESSION.ROTATE', refuse('NOSESSION no such session'));
+    const sent = await commandsOf(async () => (
+      assert.equal((await ana.open(pages.login('ana'))).offer, undefined)));
+    assert.ok(!sent.includes('PUT'), String(sent));
+  });
+
   test(`${name}: report-only admits a copy, which the server counts`, async (t) => {
     const { owner, pages, client } = await start(t, name, { bindToDevice: { reportOnly: true } });
     const ana = await owner();

@@ -106,6 +106,7 @@ class DeviceCheck:
         address = core.meta.get("ip") if options.records_addresses else None
         core.read_options = option("FROM", address or None)
         if options.binds:
+            core.has_device_cookie = bool(self._cookie)
             core.read_options += ["DEVICE", self._cookie, *["REPORTONLY"] * options.report_only]
 
     def is_proof(self, method: str | None, path: str) -> bool:

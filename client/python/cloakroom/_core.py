@@ -82,6 +82,7 @@ class RequestSession:
         self.is_skipped = False  # by the option `skip`
         self.hold: Hold | None = None  # for a socket, a watched stream, or after the headers
         self.read_options: list[Word] = []  # DEVICE and FROM
+        self.has_device_cookie = False
         self.refused: str | None = None  # the cookie's token, if it is bound to another device
         self.has_logged_in = self.voids_device_cookie = False
         self._lifetime_of, self._reads_prolong, self._switch = lifetime, reads_prolong, switch
@@ -200,7 +201,9 @@ class RequestSession:
                 # A second login would keep the idle time that the first one has set.
                 policy = yield from send("SESSION.POLICY", self.store.namespace)
                 terms += _limits(named(policy)["idle"])
-            with contextlib.suppress(NoSession):  # the password was right all the same
+            # An ended session is replaced, since the password was right. But this may be no
+            # password check, so it must not trade a bound session for an unbound one.
+            with contextlib.suppress(*[] if self.user and self.has_device_cookie else [NoSession]):
                 yield from self._rotate(user, new, {}, "USER", user, *terms)
                 self.has_logged_in = True
                 return (yield from self._fit())

@@ -10,11 +10,11 @@ import flask_login
 from binding_sites import KEY, USER, Browser
 from clients import Fault, StoreCase
 from device_keys import DeviceKey
-from django.core.exceptions import ImproperlyConfigured
+from django.core.exceptions import ImproperlyConfigured, SuspiciousOperation
 from django.test import override_settings
 from starlette import routing
 
-from cloakroom import Cloakroom
+from cloakroom import Cloakroom, NoSession
 from cloakroom.django._settings import device_settings
 
 OWNER, REFUSED = (USER, 1, False), (None, None, True)
@@ -115,6 +115,16 @@ class Cases(StoreCase):
         other = owner.copy().bind()
         self.assertNotEqual(other.cookies["session"], owner.cookies["session"])
         self.assertEqual((owner.sees(), other.sees(), other.copy().sees()), (OWNER, OWNER, REFUSED))
+
+    def test_a_second_login_does_not_replace_an_ended_bound_session(self):
+        def refuse(name):
+            sent.append(name)
+            return None if name in (b"SESSION.GET", b"SESSION.PUT") else b"-NOSESSION ended\r\n"
+
+        owner, sent = self.start().bind(), []
+        with self.tap.calling(refuse), contextlib.suppress(NoSession, SuspiciousOperation):
+            self.assertNotIn(OFFER, owner.do("login").headers)
+        self.assertEqual((b"SESSION.ROTATE" in sent, b"SESSION.PUT" in sent), (True, False))
 
     def test_renewals_and_second_logins_keep_the_binding(self):
         owner = self.start().bind()

@@ -15,6 +15,7 @@
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/server.h"
 #include "store/base/text/glob.h"
+#include "redis_compat/config/config_options.h"
 
 namespace cloakroom {
 namespace {
@@ -64,11 +65,12 @@ Result<void> ConfigSet(CommandContext& ctx, Args args, Reply& reply) {
   return reply.Ok();
 }
 
-/// If the arguments are not in pairs, a password with a blank may have come as several arguments.
+/// An unknown option may be a guess at the name of a secret. If the arguments are not in pairs, a
+/// password with a blank may have come as several arguments.
 void RedactConfigSet(std::span<std::string> args) {
   const bool in_pairs = args.size() % 2 == 0;
   for (size_t i = 2; i + 1 < args.size(); i += 2) {
-    if (!IsSecretOption(args[i])) continue;
+    if (!IsSecretOption(args[i]) && FindOption(args[i]) != nullptr) continue;
     const std::span<std::string> rest = args.subspan(i + 1);
     for (std::string& arg : in_pairs ? rest.first(1) : rest) arg = kRedacted;
   }

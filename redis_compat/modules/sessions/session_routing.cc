@@ -121,6 +121,12 @@ std::string MergeListed(const ShardReplies& replies) {
 // SESSION.SCAN and REVOKEMATCH
 
 std::optional<uint32_t> LocateCursorOption(Args args) {
+  const auto count_at = [args](size_t i) {
+    int64_t count = 0;
+    return ParseInteger(args[i], count) && count > 0
+               ? std::min(static_cast<size_t>(count), args.size())
+               : 0;
+  };
   std::string_view cursor;
   for (size_t i = 2; i + 1 < args.size(); ++i) {
     // A field or a pattern may be spelled like an option.
@@ -132,10 +138,10 @@ std::optional<uint32_t> LocateCursorOption(Args args) {
       ++i;
     else if (args.Is(i, "MATCH"))
       i += 2;
-    else if (int64_t count = 0; args.Is(i, "FIELDS") && ParseInteger(args[++i], count) && count > 0)
-      i += static_cast<size_t>(count);
-    else if (args.Is(i, "META") && ParseInteger(args[++i], count) && count > 0)
-      i += 2 * std::min(static_cast<size_t>(count), args.size());
+    else if (args.Is(i, "FIELDS"))
+      i += 1 + count_at(i + 1);
+    else if (args.Is(i, "META"))
+      i += 1 + 2 * count_at(i + 1);
   }
   return SlotOfCursor(cursor);
 }

@@ -46,10 +46,19 @@ std::string DecodedId(std::string_view id) {
   return FromBase64Url(id.substr(0, id.size() - kSlotSuffixChars));
 }
 
-/// The key of an offer's tombstone. It is in the session's slot, so that they migrate together.
-SessionKey OfferKey(const SessionKey& session, std::string_view id, std::string_view challenge) {
+/// The key of an offer's tombstone. It is in the user's slot, like the id.
+SessionKey OfferKey(std::string_view id, std::string_view challenge) {
   // Scoped twice, so that no ended session of SESSION.SAVE leaves a tombstone with this key.
-  return InSlot(ScopedKey(ScopedKey(KeyOfToken(id), "offer"), challenge), session.slot());
+  return ScopedKey(ScopedKey(KeyOfToken(id), "offer"), challenge);
+}
+
+/// If the user's slot is in another shard, the offer is in the session's slot instead.
+bool IsOffered(const SessionSpace& space, const SessionKey& session, const SessionKey& offer,
+               TimeMs now) {
+  return std::ranges::any_of(
+      std::array{offer, InSlot(offer, session.slot())}, [&](const auto& key) {
+        return space.Find(key, now).state == SessionSpace::TokenState::kEnded;
+      });
 }
 
 /// A challenge is its time and an HMAC of that time, so issuing one writes nothing.
@@ -78,9 +87,11 @@ Result<std::optional<BindingOffer>> OfferBinding(const SessionSpace& space,
   named.append(NewSecret(random)).append(session.user);
   BindingOffer offer{.id = EndedInSlot(ToBase64Url(named), SlotOf(session.user)),
                      .challenge = ToBase64Url(NewSecret(random))};
-  Add(batch, SessionPlaceOp{.key = OfferKey(opened.found.key, offer.id, offer.challenge),
-                            .form = SessionPlaceOp::Form::kEnded,
-                            .until = now + kOfferMs});
+  const SessionKey key = OfferKey(offer.id, offer.challenge);
+  Add(batch,
+      SessionPlaceOp{.key = space.IsOpen(key.slot()) ? key : InSlot(key, opened.found.key.slot()),
+                     .form = SessionPlaceOp::Form::kEnded,
+                     .until = now + kOfferMs});
   return offer;
 }
 
@@ -111,8 +122,7 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
   TRY(const DeviceProof proof, DeviceProof::Parse(*request.proof));
   if (old && !IsRecentChallenge(*old, proof.challenge(), age))
     return ProofResult{.challenge = ChallengeAt(*old, age)};
-  if (!old && space.Find(OfferKey(found.key, request.id, proof.challenge()), now).state !=
-                  SessionSpace::TokenState::kEnded)
+  if (!old && !IsOffered(space, found.key, OfferKey(request.id, proof.challenge()), now))
     return ProofResult();
   const std::string_view key = old ? old->key : proof.key();
   if (key.empty()) return BadProof("a registration needs jwk");

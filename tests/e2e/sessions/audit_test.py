@@ -82,6 +82,8 @@ class OneServer(InFolder):
         commands = {"ACL SETUSER extra on >secret +get": "ACL SETUSER extra on >(redacted) +get",
                     "ACL SETUSER x secret":
                         "ACL SETUSER (redacted) (redacted), with the result: err",
+                    "CONFIG SET cluster-key secret":
+                        "CONFIG SET cluster-key (redacted), with the result: err",
                     "CONFIG SET requirepass secret": "CONFIG SET requirepass (redacted)"}
         for command in ("SESSION.POLICY web SET history 0", "SESSION.REVOKEALL web", "FLUSHALL",
                         "SESSION.REVOKEMATCH web IP 10.0.0.1", "SESSION.BLOCK web ana", "SAVE"):

@@ -197,6 +197,11 @@ class OneServer(InFolder, Checks):
             browser.client = client
             self.assertTrue(browser.is_enforced() and browser.refresh().is_enforced())
 
+    def test_an_offer_outlives_a_renewal(self) -> None:
+        browser = Browser(self.start(), "web", token=next(IDS))
+        browser.token = browser.client.call("SESSION.ROTATE", browser.token, "TO", next(IDS))[1]
+        self.assertTrue(browser.bind().is_enforced())
+
     def test_an_offer_does_not_enlarge_the_session(self) -> None:
         client = self.start()
         Browser(client, "offered")

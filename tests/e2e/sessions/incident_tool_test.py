@@ -205,6 +205,7 @@ class NamesTest(ToolCase):
             self.assertEqual(self.result("sessions", "revoke", "web", 1), {"revoked": revoked})
 
     def test_a_block_is_set_shown_kept_and_lifted(self) -> None:
+        self.assertIn("--id", self.cli("users", "block", "web", "ana@y.org", code=1))
         self.assertIn("not a duration", self.cli("users", "block", "web", "1", "--for=2", code=2))
         self.assertEqual(self.result("users", "block", "web", "ana@x.org", "--for", "2h",
                                      "--reason", "spam\x1b"), {"user": "1", "revoked": 1})

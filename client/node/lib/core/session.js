@@ -174,7 +174,10 @@ class Session {
   /** @param {string} user @param {string} id @param {Word[]} options */
   async #login(user, id, options) {
     if (this.id && (!this.user || this.user === user)) {
-      if (await this.#ifLive(this.#update(user, id, ['USER', user, ...options]))) return;
+      const rotation = this.#update(user, id, ['USER', user, ...options]);
+      // This may be no password check, so it must not trade a bound session for an unbound one.
+      if (this.user && this.device?.cookie) return void await rotation;
+      if (await this.#ifLive(rotation)) return;
       // An id in its grace cannot log in, and its session must not stay as a second device.
       if (this.user) await this.destroy();
     }
