@@ -133,7 +133,7 @@ class PipeTest(CliCase):
         for page in pages:
             tool = [CLI] if "ring" in page else self.tool
             text = subprocess.check_output([*tool, *page, "--help"], text=True)
-            text = text.replace("--map SOURCE=FIELD", "--map")  # users do type this "="
+            text = re.sub("SOURCE=FIELD|NAME=VALUE", "", text)  # users do type this "="
             self.assertNotRegex(text, r"\b(TEXT|U?INT|FLOAT|REQUIRED|POSITIVE|SUBCOMMAND)\b|[{}]"
                                       r"|Needs:|Excludes:|Positionals|\w=\w| in \[")
             commands = text.partition("its own --help:\n")[2].partition("\n\n")[0]
