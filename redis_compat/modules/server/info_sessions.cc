@@ -21,14 +21,13 @@ constexpr size_t kListedMax = 100;
 // among them.
 constexpr std::string_view kPrefixes =
     "acl active allocator aof arch async atomicvar audit backup blocked cgroup client clients "
-    "cloakroom "
-    "cluster cmdstat config configured connected copy current db disk dump errorstat eventloop "
-    "evicted "
-    "executable expire expired gcc hz image instantaneous io keyspace last latency latest lazyfree "
-    "lazyfreed loading log lru master maxclients maxmemory mem migrate min module monotonic "
-    "multiplexing namespaces number os pack packed process pubsub pubsubshard rdb redis rejected "
-    "repl replica replication reply role rss run second sentinel server slave slowest sync table "
-    "tcp total tracking unexpected upkeep uptime used warning";
+    "cloakroom cluster cmdstat config configured connected copy current db disk dump errorstat "
+    "eventloop evicted executable expire expired gcc hz image instantaneous io keyspace last "
+    "latency latest lazyfree lazyfreed loading log lru master maxclients maxmemory mem migrate "
+    "min module monotonic multiplexing namespaces number os pack packed process pubsub "
+    "pubsubshard rdb redis rejected repl replica replication reply role rss run second sentinel "
+    "server slave slowest sync table tcp total tracking unexpected upkeep uptime used warning "
+    "wrong";
 
 constexpr std::string_view kWholeNames =
     "executable hz loading maxclients maxmemory module os role";
