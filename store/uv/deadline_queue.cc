@@ -6,15 +6,22 @@
 #include "store/base/check.h"
 
 namespace cloakroom {
+namespace {
+
+constexpr uint64_t kNsPerMs = 1'000'000;
+constexpr uint64_t kNsPerSecond = 1000 * kNsPerMs;
+
+}  // namespace
 
 void DeadlineQueue::Open(uv_loop_t* loop) {
   descriptor_ = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
   CHECK(descriptor_ >= 0 && uv_poll_init(loop, &poll_, descriptor_) == 0);
   poll_.data = this;
-  // FireDue sets the descriptor again before the next poll, so it need not be read.
+  // The descriptor is set again before the next poll, so it need not be read.
   const auto rang = [](uv_poll_t* poll, int /*status*/, int /*events*/) {
     auto* const queue = static_cast<DeadlineQueue*>(poll->data);
-    queue->rang_ms_ = std::min(queue->armed_ms_, uv_hrtime() / 1'000'000);
+    queue->rang_ms_ = std::min(queue->armed_ms_, uv_hrtime() / kNsPerMs);
+    if (queue->rang_ms_ < queue->armed_ms_) queue->Arm(queue->armed_ms_);
   };
   CHECK(uv_poll_start(&poll_, UV_READABLE, rang) == 0);
   KeepLoopAlive();
@@ -51,10 +58,14 @@ void DeadlineQueue::FireAndArm() {
 void DeadlineQueue::Arm(uint64_t due_ms) {
   armed_ms_ = due_ms;
   itimerspec once{};  // zero disarms it
-  if (due_ms != kNever)
-    once.it_value = {static_cast<time_t>(due_ms / 1000),
-                     static_cast<long>(due_ms % 1000 * 1'000'000)};
-  CHECK(timerfd_settime(descriptor_, TFD_TIMER_ABSTIME, &once, nullptr) == 0);
+  if (due_ms != kNever) {
+    // A relative time also works if a preloaded library changes the clock of this process.
+    const uint64_t now_ns = uv_hrtime();
+    const uint64_t in_ns = std::max(due_ms * kNsPerMs, now_ns + 1) - now_ns;
+    once.it_value = {static_cast<time_t>(in_ns / kNsPerSecond),
+                     static_cast<long>(in_ns % kNsPerSecond)};
+  }
+  CHECK(timerfd_settime(descriptor_, 0, &once, nullptr) == 0);
 }
 
 void DeadlineQueue::KeepLoopAlive() {
