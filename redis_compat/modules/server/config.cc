@@ -10,12 +10,12 @@
 #include "redis_compat/command/context.h"
 #include "redis_compat/command/secret_args.h"
 #include "redis_compat/command/server_control.h"
+#include "redis_compat/config/config_options.h"
 #include "redis_compat/dispatch/executor.h"
 #include "redis_compat/modules/await_job.h"
 #include "redis_compat/modules/help_reply.h"
 #include "redis_compat/modules/server/server.h"
 #include "store/base/text/glob.h"
-#include "redis_compat/config/config_options.h"
 
 namespace cloakroom {
 namespace {
