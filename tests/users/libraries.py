@@ -62,13 +62,13 @@ def driver_commands(authority: str) -> dict[str, list[object]]:
 
 @dataclasses.dataclass
 class Site:
-    library: str
+    product: str
     mode: str
     port: int
     timeout_s: float = 60  # how long its visitors wait for a page
 
     def __str__(self) -> str:
-        return f"{self.library} {self.mode}"
+        return f"{self.product} {self.mode}"
 
     def log(self) -> str:
         """Nothing, because the sites of a driver share its log."""

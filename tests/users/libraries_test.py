@@ -98,7 +98,7 @@ class DefaultSettings(ShardsCase):
         for site in sites:
             with self.subTest(str(site)):
                 self.assertEqual(site.come_and_go("ana"), ["ana", "", ""])
-                if site.library.startswith("spring-indexed"):
+                if site.product.startswith("spring-indexed"):
                     self.check_index_and_events(site)
 
     def test_one_server(self) -> None:
