@@ -58,6 +58,13 @@ AFTER_REDIS_7_0 = {
     "CLIENT NO-TOUCH", "CLIENT SETINFO", "DELEX", "DELIFEQ", "DIGEST", "HEXPIRE", "HEXPIREAT",
     "HEXPIRETIME", "HGETDEL", "HGETEX", "HPERSIST", "HPEXPIRE", "HPEXPIREAT", "HPEXPIRETIME",
     "HPTTL", "HSETEX", "HTTL", "MSETEX", "WAITAOF"}
+# Commands that the server knows only to explain why it rejects them.
+REJECTED = {
+    "CLUSTER ADDSLOTS", "CLUSTER ADDSLOTSRANGE", "CLUSTER BUMPEPOCH",
+    "CLUSTER COUNT-FAILURE-REPORTS", "CLUSTER DELSLOTS", "CLUSTER DELSLOTSRANGE",
+    "CLUSTER FLUSHSLOTS", "CLUSTER REPLICATE", "CLUSTER RESET", "CLUSTER SAVECONFIG",
+    "CLUSTER SET-CONFIG-EPOCH", "CLUSTER SETSLOT", "MODULE LOAD", "MODULE LOADEX", "MODULE UNLOAD",
+    "PSYNC", "SCRIPT DEBUG"}
 NO_BREAK = "\N{NO-BREAK SPACE}"
 
 Table = dict[str, dict[str, Any]]  # {"CLIENT ID": its COMMAND DOCS, flags and categories}
@@ -85,9 +92,9 @@ def command_table(server: servers.Server) -> Table:
             for name, info in zip(names, infos)}
 
 
-def grouped(table: Table) -> Commands:
+def grouped(table: Table, names: set[str]) -> Commands:
     groups: Commands = {}
-    for name in table:
+    for name in sorted(names):
         command, *subcommand = name.split()
         groups.setdefault(table[command]["group"], {}).setdefault(command, []).extend(subcommand)
     return groups
@@ -167,12 +174,12 @@ def generate() -> dict[pathlib.Path, str]:
     """Each page with the text that it must have."""
     with servers.cloakroom() as server:
         ours = command_table(server)
-    lists = {"commands": list_commands(grouped(ours))}
+    lists = {"commands": list_commands(grouped(ours, ours.keys() - REJECTED))}
     with servers.redis() as server, contextlib.closing(server.connect()) as client:
         if "redis_version:7.0." in client.call("INFO", "server").decode():
-            missing = {name: about for name, about in command_table(server).items()
-                       if name not in ours and " " not in name}
-            lists["missing commands"] = list_commands(grouped(missing))
+            theirs = command_table(server)
+            missing = {name for name in theirs if name not in ours and " " not in name} | REJECTED
+            lists["missing commands"] = list_commands(grouped(theirs, missing))
     return {REFERENCE: with_blocks(REFERENCE, {"own commands": reference(ours)}),
             COMPATIBILITY: with_blocks(COMPATIBILITY, lists)}
 
