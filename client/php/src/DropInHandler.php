@@ -29,18 +29,18 @@ final class DropInHandler implements \SessionHandlerInterface, \SessionUpdateTim
     /**
      * @param string|(\Closure(array<mixed>): (string|int|null))|null $user the key of the user's id in `$_SESSION`, or
      *     a function that finds it
-     * @param Takeover|null $takeover moves the running sessions of phpredis
+     * @param Takeover|null $takeOver moves the running sessions of phpredis
      * @param (\Closure(): array<string, string>)|null $meta adds to or replaces `agent` and `ip`
      */
     public function __construct(
         \Redis|\Predis\Client $redis,
         string $namespace,
         string|\Closure|null $user = null,
-        ?Takeover $takeover = null,
+        ?Takeover $takeOver = null,
         ?\Closure $meta = null,
     ) {
-        $oldKeys = $takeover
-            ? new OldKeys($takeover, new Connection(static fn () => $takeover->redis ?? $redis), Fields::ofText(...))
+        $oldKeys = $takeOver
+            ? new OldKeys($takeOver, new Connection(static fn () => $takeOver->redis ?? $redis), Fields::ofText(...))
             : null;
         $this->records = new Records(new Connection(static fn () => $redis), $namespace, $user, $meta, $oldKeys);
     }

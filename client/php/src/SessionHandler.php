@@ -66,7 +66,7 @@ final class SessionHandler extends HandlerBase implements
 
     /**
      * @param string|\Closure(array<mixed>): mixed $user the key of the user in `$_SESSION`, or a function that finds it
-     * @param Takeover|null $takeover moves the running sessions of phpredis
+     * @param Takeover|null $takeover the name of `$takeOver` in version 0.3.0
      * @param (\Closure(): array<string, string>)|null $meta adds to or replaces `agent` and `ip`
      * @param int $grace the seconds for which the old id of a user works after session_regenerate_id()
      * @param bool $chooseIds false where a framework sets the cookie from session_id()
@@ -74,6 +74,7 @@ final class SessionHandler extends HandlerBase implements
      * @param string|null $firewall the Symfony firewall or context whose user owns the session
      * @param bool $splitBags false while Symfony workers with version 0.2.0 serve the same sessions
      * @param bool $recordAddresses sessions keep the recent values of `ip`; `$meta` then runs before each read
+     * @param Takeover|null $takeOver moves the running sessions of phpredis
      */
     public function __construct(
         \Redis|\Predis\Client $redis,
@@ -87,11 +88,13 @@ final class SessionHandler extends HandlerBase implements
         ?string $firewall = null,
         private readonly bool $splitBags = true,
         bool $recordAddresses = false,
+        ?Takeover $takeOver = null,
     ) {
         parent::__construct();
-        $oldKeys = $takeover === null ? null : new OldKeys(
-            $takeover,
-            new Connection(static fn () => $takeover->redis ?? $redis),
+        $takeOver ??= $takeover;
+        $oldKeys = $takeOver === null ? null : new OldKeys(
+            $takeOver,
+            new Connection(static fn () => $takeOver->redis ?? $redis),
             $splitBags ? static fn (string $text) => Bags::split(Format::decode($text)) : Format::decode(...),
         );
         $device = static fn (): array => ($meta ? $meta() : [])

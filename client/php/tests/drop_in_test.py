@@ -123,7 +123,7 @@ class DropInTest(Pages):
         self.assertEqual(self.script(f"""
             store('wiki')->write('{name}', '');
             store('wiki')->destroy('{name}');
-            $store = store(takeover: new Cloakroom\\Takeover(10 ** 12));
+            $store = store(takeOver: new Cloakroom\\Takeover(10 ** 12));
             return $store->read('{name}');"""), "a|i:1;")
         self.assertGreater(self.place.call("SESSION.LOAD", "shop", name)[1], 80000)
 

@@ -35,6 +35,14 @@ class Php(Pages):
                                  ["Big", -7, True])
                 self.assertEqual((self.stored()["user"], self.stored()["version"]), (b"ana", 2))
 
+    def test_take_over_also_has_its_older_name(self) -> None:
+        for name in ("takeOver", "takeover"):
+            self.browser.cookie = f"PHPSESSID={name * 4}"
+            self.place.call("SET", f"PHPREDIS_SESSION:{name * 4}", "cart|i:3;")
+            self.assertEqual(self.page(
+                f"start({name}: new Cloakroom\\Takeover(10 ** 12)); return $_SESSION;"),
+                {"cart": 3})
+
     def test_a_damaged_old_key_is_no_session(self) -> None:
         for text in ('user|s:99:"ana";', "user|a:1:{", "user", 'a:1:{s:4:"user"', "user|}"):
             self.browser.cookie = "PHPSESSID=" + "a" * 26

@@ -241,12 +241,13 @@ class Laravel(Pages):
         self.assertEqual(self.page("return session()->increment('pin');", config=config), 123457)
 
     def test_encrypted_and_packed_old_keys_are_taken_over(self) -> None:
-        for packing in ({}, {"database.redis.options.serializer": 1}):
+        for packing, name in (({}, "take_over"), ({}, "takeover"),
+                              ({"database.redis.options.serializer": 1}, "take_over")):
             self.browser = Browser(self.app)
             both = packing | {"session.encrypt": True}
             self.page("Auth::loginUsingId('ana');",
                       config=json.dumps(both | {"session.driver": "redis"}))
-            config = json.dumps(both | {"session.cloakroom.takeover.since": 10**12})
+            config = json.dumps(both | {f"session.cloakroom.{name}.since": 10**12})
             self.assertEqual(self.page("return Auth::id();", config=config), "ana")
             self.assertEqual(self.place.call("KEYS", "*"), [])
 

@@ -244,6 +244,12 @@ class SwitchFromTheDatabase(DjangoCase):
         old.save()
         return old.session_key
 
+    def test_take_over_replaces_the_two_older_options(self):
+        for keep in (False, True):
+            key = self.old_key(db)
+            self.configure(TAKE_OVER={"since": timezone.now(), "keep": keep})
+            self.assertEqual((stored(key)["cart"], db.SessionStore().exists(key)), (3, keep))
+
     def test_a_session_moves_once(self):
         for engine, keep in itertools.product((db, cached_db), (False, True)):
             key = self.old_key(engine, keep)

@@ -233,6 +233,13 @@ class RememberMe(FlaskCase):
         self.cookies = {"remember_token": self.visit(lambda: flask_login.encode_cookie("ana"))}
         return dict(self.cookies)
 
+    def test_take_over_replaces_the_two_older_options(self):
+        self.switch()
+        self.configure(take_over={"since": datetime.now(timezone.utc) - timedelta(1)})
+        self.assertEqual(self.visit(who), "ana")
+        with self.assertRaisesRegex(ValueError, "since"):
+            self.configure(take_over={"keep": True})
+
     def test_the_switch_turns_the_second_cookie_into_a_session(self):
         old = self.switch()
         self.visit(lambda: None)

@@ -27,6 +27,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
     {
         $config = $this->config['session'];
         $options = $config['cloakroom'] ?? [];
+        $takeOver = $options['take_over'] ?? $options['takeover'] ?? null; // the latter as in version 0.3.0
         $encrypted = $config['encrypt'] ?? false;
         $json = $this->usesJson();
         $rememberMe = new RememberMe($this->guard);
@@ -41,7 +42,7 @@ final class SessionManager extends \Illuminate\Session\SessionManager
                 + $rememberMe->meta($this->driver('cloakroom')->all()),
             fn (string $line) => $this->container['log']->warning($line),
             (int) ($options['grace'] ?? 30),
-            isset($options['takeover']) ? $this->oldKeys($options['takeover']) : null,
+            $takeOver === null ? null : $this->oldKeys($takeOver),
             new Codec(
                 $encrypted ? $this->container['encrypter']->encryptString(...) : null,
                 $encrypted ? fn (string $text): ?string => $this->decrypt($text, false) : null,
