@@ -1,5 +1,5 @@
 // usage: node session_site.js PORT REDIS_PORT: an express site whose express-session keeps its
-// sessions in connect-redis, as docs/clients.md sets it up. POST /login?user=... logs in, and POST
+// sessions in connect-redis, which docs/clients.md lists. POST /login?user=... logs in, and POST
 // /logout logs out. POST /visit answers the user and the number of visits, or 401 without a login.
 'use strict';
 const { RedisStore } = require('connect-redis');
