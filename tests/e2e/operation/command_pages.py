@@ -1,5 +1,6 @@
 """Generates the parts of docs/commands.md and docs/redis-compatibility.md that come from the
-server's command table. `docs_test.py --write-commands` writes them."""
+server's command table and from command_reference.toml. `docs_test.py --write-commands` writes
+them."""
 
 import contextlib
 import pathlib
@@ -7,6 +8,7 @@ import re
 import textwrap
 from typing import Any
 
+import command_examples
 import servers
 
 REFERENCE = servers.ROOT / "docs" / "commands.md"
@@ -23,8 +25,7 @@ SECTIONS = {
         r"SESSION\.ROTATE": "sessions.md#token-rotation",
         r"SESSION\.PUT": "sessions.md#custom-session-ids",
         r"SESSION\.(LOAD|SAVE)": "drop-in.md#commands",
-        r"SESSION\.(DESTROY|REVOKE|REVOKEALL)": "sessions.md#logout",
-        r"SESSION\.REVOKEMATCH": "sessions.md#ending-sessions-that-match",
+        r"SESSION\.(DESTROY|REVOKE|REVOKEALL|REVOKEMATCH)": "sessions.md#logout",
         r"SESSION\.(BIND|PROVE)": "device-binding.md#commands",
         r"SESSION\.(BLOCK|UNBLOCK|BLOCKED)": "sessions.md#blocking-users",
         r"SESSION\.(LIST|SCAN|NAMESPACES|STATS)": "sessions.md#listing-and-statistics",
@@ -128,6 +129,31 @@ def syntax_of(flat: list[Any]) -> str:
     return f"[{text}]" if "optional" in flags else text
 
 
+def wrapped(markdown: str) -> str:
+    """Paragraphs and list items of one line each, broken into lines of a readable length."""
+    glued = re.sub(r"`[^`]*`|\[[^]]*\]\(", lambda span: span[0].replace(" ", NO_BREAK), markdown)
+    return "".join(
+        textwrap.fill(line, 140, subsequent_indent="  " if line.startswith("- ") else "",
+                      break_long_words=False, break_on_hyphens=False) + "\n"
+        for line in glued.strip().splitlines()).replace(NO_BREAK, " ")
+
+
+def error_table(described: command_examples.Entry) -> str:
+    rows = "".join(f"| `{command_examples.with_values(code)}` | {cause} |\n"
+                   for code, cause in command_examples.errors_of(described).items())
+    return f"| Error | Cause |\n|---|---|\n{rows}"
+
+
+def behavior(described: command_examples.Entry) -> str:
+    """The notes, replies and errors of a command."""
+    notes = wrapped(described["notes"]) + "\n" if "notes" in described else ""
+    replies = "".join("| `{}` | {} |\n".format(shape.replace("|", "\\|"), meaning)
+                      for shape, meaning in described["replies"])
+    errors = (error_table(described) if "errors" in described
+              else "It has only the [common errors](#common-errors).\n")
+    return f"{notes}| Reply | Meaning |\n|---|---|\n{replies}\n{errors}"
+
+
 def entry(name: str, about: dict[str, Any], page: str) -> str:
     syntax = textwrap.fill(" ".join([name, *map(syntax_of, about.get("arguments", []))]), 100,
                            subsequent_indent="    ", break_long_words=False, break_on_hyphens=False)
@@ -136,6 +162,7 @@ def entry(name: str, about: dict[str, Any], page: str) -> str:
     title = page.partition("#")[0].removeprefix("../")
     return (f"\n### {name}\n\n{about['summary'].rstrip('.')}. See [{title}]({page}).\n\n"
             f"```text\n{syntax.replace(NO_BREAK, ' ')}\n```\n\n"
+            f"{behavior(command_examples.COMMANDS[name])}\n"
             f"Flags: {flags}. ACL categories: {categories}.\n")
 
 
@@ -156,7 +183,7 @@ def reference(table: Table) -> str:
         index += f"| {link_to(section)} | {', '.join(map(link_to, commands))} |\n"
         entries += f"\n## {section}\n"
         entries += "".join(entry(name, table[name], page) for name, page in commands.items())
-    return index + entries
+    return f"{index}\n## Common errors\n\n{error_table(command_examples.COMMON)}{entries}"
 
 
 def with_blocks(page: pathlib.Path, blocks: dict[str, str]) -> str:
@@ -191,3 +218,11 @@ def unlisted_commands() -> set[str]:
     own = {name for section in SECTIONS for name in own_commands(ours, section)}
     containers = {name.split()[0] for name in own}
     return ours.keys() - theirs.keys() - AFTER_REDIS_7_0 - own - containers
+
+
+def undescribed_commands() -> set[str]:
+    """Commands that only one of the reference and command_reference.toml has."""
+    with servers.cloakroom() as server:
+        table = command_table(server)
+    own = {name for section in SECTIONS for name in own_commands(table, section)}
+    return own ^ command_examples.COMMANDS.keys()

@@ -13,6 +13,7 @@ import tempfile
 import unittest
 from collections.abc import Iterator
 
+import command_examples
 import command_pages
 import examples
 import servers
@@ -194,6 +195,44 @@ class Docs(unittest.TestCase):
     def test_every_command_that_redis_lacks_is_in_the_reference(self) -> None:
         self.assertEqual(command_pages.unlisted_commands(), set(),
                          "add it to SECTIONS or AFTER_REDIS_7_0 in command_pages.py")
+
+    def test_every_command_of_the_reference_has_replies_and_errors(self) -> None:
+        self.assertEqual(command_pages.undescribed_commands(), set(),
+                         "add it to command_reference.toml, or remove it there")
+
+    def test_the_reference_has_the_error_codes_of_the_source(self) -> None:
+        self.assertEqual(command_examples.listed_codes(),
+                         command_examples.codes_in_the_source() - command_examples.CODES_OF_REDIS)
+
+    def check_entries(self, in_cluster: bool) -> None:
+        for name, entry in {"": command_examples.COMMON, **command_examples.COMMANDS}.items():
+            if command_examples.needs_cluster(entry) == in_cluster:
+                with self.subTest(name or "common errors"):
+                    self.assertEqual(command_examples.faults(name, entry), [])
+
+    def test_commands_reply_as_the_reference_says(self) -> None:
+        self.check_entries(in_cluster=False)
+
+    @slow
+    def test_commands_of_a_cluster_reply_as_the_reference_says(self) -> None:
+        self.check_entries(in_cluster=True)
+
+    def test_what_is_wrong_in_the_reference_is_found(self) -> None:
+        right = command_examples.COMMANDS["SESSION.BIND"]
+        offer, nil = right["replies"]
+        for fault, change in (
+                ("unlisted reply", {"replies": [offer]}),
+                ("unlisted reply", {"replies": [["{id: string, nonce: string}", ""], nil]}),
+                ("unlisted reply", {"replies": [["{id: integer, challenge: string}", ""], nil]}),
+                ("unlisted reply", {"replies": [["{id: string}", ""], nil]}),
+                ("no example shows ttl",
+                 {"replies": [["{id: string, challenge: string, ttl?: integer}", ""], nil]}),
+                ("unlisted error", {"errors": []}),
+                ("no example returns QUOTA", {"errors": ["NOSESSION", "QUOTA"]}),
+                ("no such session", {"examples": "SESSION.BIND unknown => QUOTA"})):
+            with self.subTest(change):
+                found = command_examples.faults("SESSION.BIND", {**right, **change})
+                self.assertIn(fault, "\n".join(found))
 
     def test_every_option_has_one_row_with_its_default(self) -> None:
         options = options_of_the_server()
