@@ -152,6 +152,7 @@ Result<ProofResult> ProveDevice(const SessionSpace& space, const FoundSession& f
   const Namespace& ns = space.NamespaceOf(session);
   if (space.PolicyOf(&ns).quota.any()) TRY_VOID(FitQuota(space, {&ns, &found}, op, now, batch));
   if (!old) space.writer().ReportLogin(session, {.kind = LoginEvent::Kind::kBind});
+  RecordUseInMemory(found, now);  // or a move that is withdrawn would restore the old cookie
   Add(batch, op);
   // After a failover that lost this op, the cookie would be refused and the proof accepted again.
   batch.Require(AckLevel::kReplicas);

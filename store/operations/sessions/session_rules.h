@@ -6,6 +6,7 @@
 #include <algorithm>
 #include "store/operations/sessions/policy.h"
 #include "store/operations/sessions/session.h"
+#include "store/table/access_clock.h"
 
 namespace cloakroom {
 
@@ -21,6 +22,11 @@ namespace cloakroom {
 [[nodiscard]] inline bool SlideIsDue(const SessionView& session, TimeMs deadline,
                                      const SessionPolicy& policy, TimeMs now) {
   return UntilSlide(session, deadline, policy, now) <= 0;
+}
+
+/// Records a use for eviction and IsArrivalFinal, only in the entry's local access clock.
+inline void RecordUseInMemory(const FoundSession& found, TimeMs now) {
+  found.entry->set_clock(AccessClock::Idle(0, now));
 }
 
 /// The handle of the session that continues at `key` when the one with `handle` has ended.

@@ -12,17 +12,11 @@
 #include "store/operations/sessions/token.h"
 #include "store/operations/sessions/undelivered.h"
 #include "store/sessions/value/session_draft.h"
-#include "store/table/access_clock.h"
 
 namespace cloakroom {
 namespace {
 
 using TokenState = SessionSpace::TokenState;
-
-/// Records a use for eviction. Between slides it is stored only in the entry's local access clock.
-void RecordUseInMemory(const OpenedSession& opened, TimeMs now) {
-  opened.found.entry->set_clock(AccessClock::Idle(0, now));
-}
 
 /// Records a use at `now`, if it is due, and also that the session's lifetimes were cut.
 void RecordUse(const SessionSpace& space, OpenedSession& opened, TimeMs now, WriteBatch& batch) {
@@ -37,7 +31,7 @@ void RecordUse(const SessionSpace& space, OpenedSession& opened, TimeMs now, Wri
 }
 
 void Slide(const SessionSpace& space, OpenedSession& opened, TimeMs now, WriteBatch& batch) {
-  RecordUseInMemory(opened, now);
+  RecordUseInMemory(opened.found, now);
   RecordUse(space, opened, now, batch);
 }
 
@@ -125,7 +119,7 @@ void SlideWith(const SessionSpace& space, OpenedSession& opened, const SetSessio
   SetLifetimes(request, space.PolicyOf(&space.NamespaceOf(view)), now, op);
   if (op.idle_ms == view.idle_ms && op.abs_ms == view.abs_ms)
     return Slide(space, opened, now, batch);
-  RecordUseInMemory(opened, now);
+  RecordUseInMemory(opened.found, now);
   op.seen = now;
   Add(batch, op);
 }
@@ -159,7 +153,7 @@ Result<OpenedSession> OpenSession(const SessionSpace& space, const PresentedToke
   opened.seen = opened.found.view.seen;
   opened.deadline =
       opened.found.cut ? opened.found.view.deadline() : opened.found.entry->deadline();
-  if (slide && record_use) RecordUseInMemory(opened, now);
+  if (slide && record_use) RecordUseInMemory(opened.found, now);
   if (slide && may_write) RecordUse(space, opened, now, batch);
   return opened;
 }
@@ -211,7 +205,7 @@ Result<TimeMs> TouchSession(const SessionSpace& space, const PresentedToken& tok
   SessionView& view = opened.found.view;
   if (idle_ms) CutToPreset(space.PolicyOf(&space.NamespaceOf(view)), *idle_ms, view.abs_ms);
   if (idle_ms && *idle_ms != view.idle_ms) {
-    RecordUseInMemory(opened, now);
+    RecordUseInMemory(opened.found, now);
     if (opened.found.cut) AddCut(space, opened.found, now, batch);
     view.idle_ms = *idle_ms;
     Add(batch, SessionSlideOp{opened.found.key, now, view.idle_ms});

@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "store/operations/sessions/device_binding.h"
+#include "tests/support/device_key.h"
 #include "tests/unit/store/operations/sessions/session_fixture.h"
 
 namespace cloakroom {
@@ -118,6 +120,26 @@ TEST_F(FarChoiceTest, ATokenCanBeTriedAgainAfterItsTicketWasRefused) {
   Begin();
   ASSERT_TRUE(Arrive().has_value());
   EXPECT_EQ(View(kForeign).user, "ana");
+}
+
+// The parked copy in the other shard does not know the new device cookie.
+TEST_F(FarChoiceTest, AnAcceptedProofMakesTheArrivalFinal) {
+  ASSERT_TRUE(Arrive().has_value());
+  const BindingOffer offer =
+      *OfferBinding(space(), kForeign, shard.now, shard.random, shard.batch).value();
+  shard.Commit();
+  ASSERT_FALSE(IsArrivalFinal(space(), leaving.next, 0, shard.now));
+  const std::string proof = SignedProof(offer.challenge);
+  const auto may_verify = [] { return Result<void>(); };
+  shard.now += 1;
+  ASSERT_NE(ProveDevice(space(), FindByBindingId(space(), "shop", offer.id, shard.now),
+                        {.id = offer.id, .proof = proof, .may_verify = may_verify}, shard.now,
+                        shard.random, shard.batch)
+                .value()
+                .cookie,
+            "");
+  shard.Commit();
+  EXPECT_TRUE(IsArrivalFinal(space(), leaving.next, 0, shard.now));
 }
 
 // The other shard would get the revocation when the session has left it.
