@@ -148,7 +148,9 @@ TEST_F(AdminPagesTest, CountsErrorsByWordsThatScriptsCannotAddTo) {
   h.dispatcher.meter().CountError("-OOM command not allowed\r\n");
   h.dispatcher.meter().CountError("-OOPS of a script\r\n");
   h.dispatcher.meter().CountError("-AHA of a script\r\n");
+  h.dispatcher.meter().CountError("-BLOCKED the user is blocked\r\n");
   const std::string text = Metrics();
+  EXPECT_EQ(ValueOf(text, "errors_total{error=\"BLOCKED\"}"), "1");
   EXPECT_EQ(ValueOf(text, "errors_total{error=\"OOM\"}"), "1");
   EXPECT_EQ(ValueOf(text, "errors_total{error=\"MISCONF\"}"), "0")
       << "an alert needs the value before the first error";
