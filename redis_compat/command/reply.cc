@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <cmath>
 #include <cstdio>
 
@@ -181,6 +182,16 @@ Result<void> Reply::Verbatim(std::string_view text) {
 Result<void> Reply::Error(const cloakroom::Error& error) {
   AppendError(out(), error);
   return {};
+}
+
+void Reply::UncountPairs(size_t place, size_t pairs) {
+  Flush();
+  if (is_cut()) return;
+  const char* const digits = &out_[place + 1];
+  size_t count = 0;
+  const char* const end = std::from_chars(digits, out_.data() + out_.size(), count).ptr;
+  out_.replace(place + 1, static_cast<size_t>(end - digits),
+               std::to_string(count - (out_[place] == '%' ? pairs : 2 * pairs)));
 }
 
 size_t Reply::DeferArray() { return out().size(); }

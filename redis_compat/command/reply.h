@@ -73,6 +73,11 @@ class Reply {
   [[nodiscard]] size_t DeferArray();
   void SettleArray(size_t place, size_t count);
 
+  /// Where the next element begins.
+  [[nodiscard]] size_t place() const { return out_.size() + used_; }
+  /// Corrects the header at `place`, whose array or map has `pairs` fewer than announced.
+  void UncountPairs(size_t place, size_t pairs);
+
   /// Appends the buffer to the output.
   void Flush() {
     if (used_ == 0) return;

@@ -68,13 +68,14 @@ Result<void> SessionLoad(CommandContext& ctx, Args args, Reply& reply) {
                 session, *ns.names, false, true, reply);
     return {};
   }
-  reply.Array(5 + 2 * CountFields(session, *ns.names));
+  const size_t header = reply.place();
+  reply.Array(5 + size_t{2} * session.field_count);
   reply.Bulk(id.text);
   reply.Integer(idle_seconds);
   reply.Integer(quiet_ms);
   reply.Bulk(HandleText(session.handle()));
   reply.Bulk(session.user);
-  WriteFields(session, *ns.names, reply);
+  WriteFields(session, *ns.names, header, reply);
   return {};
 }
 

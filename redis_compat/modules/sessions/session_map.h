@@ -1,7 +1,5 @@
 #pragma once
 
-#include <algorithm>
-#include <array>
 #include <string>
 #include <vector>
 
@@ -21,20 +19,25 @@ inline void WriteMeta(const SessionView& session, const FieldNames& names, Reply
                     [&](const SessionItem& item) { reply.Pair(item.name, item.value); });
 }
 
-/// Counts a session's fields, excluding deleted ones.
-[[nodiscard]] inline size_t CountFields(const SessionView& session, const FieldNames& names) {
-  size_t live = session.field_count;
-  if (session.may_have_deleted())
-    ForEachStoredField(session, names,
-                       [&](const SessionItem& item) { live -= item.deleted ? 1 : 0; });
-  return live;
+/// Writes the name and the value of each existing field for which `is_wanted(name)`. The header at
+/// `header` has announced all stored fields, and is corrected. Counting first would read a large
+/// session twice.
+template <typename IsWanted>
+void WriteFields(const SessionView& session, const FieldNames& names, size_t header, Reply& reply,
+                 IsWanted is_wanted) {
+  size_t omitted = 0;
+  ForEachField(session, names, [&](const SessionItem& item) {
+    if (!item.deleted && is_wanted(item.name))
+      reply.Pair(item.name, item.value);
+    else
+      ++omitted;
+  });
+  if (omitted > 0) reply.UncountPairs(header, omitted);
 }
 
-/// Writes the name and the value of each field of a session.
-inline void WriteFields(const SessionView& session, const FieldNames& names, Reply& reply) {
-  ForEachField(session, names, [&](const SessionItem& item) {
-    if (!item.deleted) reply.Pair(item.name, item.value);
-  });
+inline void WriteFields(const SessionView& session, const FieldNames& names, size_t header,
+                        Reply& reply) {
+  WriteFields(session, names, header, reply, [](std::string_view /*name*/) { return true; });
 }
 
 /// Writes `head` and the requested meta and field pairs as one string, which clients in scripting
@@ -58,15 +61,13 @@ inline void WriteJoined(std::initializer_list<std::string_view> head, const Sess
     separators.push_back(joined.size());
     joined.append(1, '\xff').append(text);
   });
-  std::array<bool, 256> is_used{};
-  for (const char byte : joined) is_used[static_cast<uint8_t>(byte)] = true;
-  const auto unused = std::ranges::find(is_used, false);
-  if (unused == is_used.end()) {
-    reply.Array(separators.size());
-    return for_each([&reply](std::string_view text) { reply.Bulk(text); });
+  for (int byte = 0; byte < 255; ++byte) {
+    if (joined.find(static_cast<char>(byte)) != std::string::npos) continue;
+    for (const size_t at : separators) joined[at] = static_cast<char>(byte);
+    return static_cast<void>(reply.Bulk(joined));
   }
-  for (const size_t at : separators) joined[at] = static_cast<char>(unused - is_used.begin());
-  reply.Bulk(joined);
+  reply.Array(separators.size());
+  for_each([&reply](std::string_view text) { reply.Bulk(text); });
 }
 
 /// Writes the map entry "handle".

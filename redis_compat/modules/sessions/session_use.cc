@@ -23,23 +23,6 @@ void BeginFields(const SessionView& session, bool brief, size_t count, Reply& re
   reply.Integer(session.version);
 }
 
-/// Writes the existing fields among `wanted`, in the session's order.
-void WriteWantedFields(const SessionView& session, const FieldNames& names, StringSpan wanted,
-                       bool brief, Reply& reply) {
-  std::vector<std::string_view> sorted(wanted.begin(), wanted.end());
-  std::sort(sorted.begin(), sorted.end());
-  const auto is_wanted = [&](const SessionItem& item) {
-    return !item.deleted && std::binary_search(sorted.begin(), sorted.end(), item.name);
-  };
-  size_t found = 0;
-  ForEachStoredField(session, names,
-                     [&](const SessionItem& item) { found += is_wanted(item) ? 1 : 0; });
-  BeginFields(session, brief, found, reply);
-  ForEachField(session, names, [&](const SessionItem& item) {
-    if (is_wanted(item)) reply.Pair(item.name, item.value);
-  });
-}
-
 /// Writes the names, numbers and times of a session. `data`: meta and fields follow.
 void WriteHead(const CommandContext& ctx, const OpenedSession& opened, const Namespace& ns,
                bool data, bool reauth, bool mark, Reply& reply) {
@@ -132,11 +115,16 @@ Result<void> SessionGet(CommandContext& ctx, Args args, Reply& reply) {
     WriteMeta(session, *ns.names, reply);
     reply.Bulk("fields");
   }
+  const size_t header = reply.place();
+  BeginFields(session, brief, session.field_count, reply);
   if (options.has(kOptNames)) {
-    WriteWantedFields(session, *ns.names, options.fields, brief, reply);
+    std::vector<std::string_view> wanted(options.fields.begin(), options.fields.end());
+    std::ranges::sort(wanted);
+    WriteFields(session, *ns.names, header, reply, [&wanted](std::string_view name) {
+      return std::ranges::binary_search(wanted, name);
+    });
   } else {
-    BeginFields(session, brief, CountFields(session, *ns.names), reply);
-    WriteFields(session, *ns.names, reply);
+    WriteFields(session, *ns.names, header, reply);
   }
   return {};
 }

@@ -17,9 +17,9 @@ namespace {
 
 constexpr uint64_t kU40Mask = (uint64_t{1} << 40) - 1;
 
-// A lookup prefetches only the start of an entry. After a long value, a walk prefetches further.
-constexpr size_t kLongValueBytes = 256;
-constexpr size_t kPrefetchAheadBytes = 2048;
+// A lookup prefetches only the start of an entry. A walk prefetches the rest as it advances.
+constexpr size_t kPrefetchedBytes = 512;
+constexpr size_t kPrefetchAheadBytes = 1536;
 
 /// Reads what SessionDraft::Encode has written, from front to back. It checks nothing again.
 class Cursor {
@@ -99,20 +99,19 @@ void WalkMeta(const SessionView& session, const FieldNames& names, SessionText* 
 
 void WalkFields(const SessionView& session, const FieldNames& names, SessionText* buffer,
                 FunctionRef<void(const SessionItem&)> visit) {
-  ItemCursor cursor{session.names, PlainValues(session)};
+  const char* const values = PlainValues(session);
+  ItemCursor cursor{session.names, values};
   for (uint32_t left = session.meta_count; left > 0; --left) {
     FieldNames::Skip(cursor.name);
     cursor.value += StoredText(cursor.value).bytes().size();
   }
   const bool versions = (session.flags & SessionView::kVersions) != 0;
-  const char* prefetched = cursor.value;
+  const size_t size = session.compressed_entry == nullptr ? session.end - values : 0;
+  size_t prefetched = kPrefetchedBytes;
   for (uint32_t left = session.field_count; left > 0; --left) {
+    const size_t ahead = std::min(cursor.value - values + kPrefetchAheadBytes, size);
+    for (; prefetched < ahead; prefetched += 64) Prefetch(values + prefetched);
     const SessionItem item = NextItem(cursor, names, versions, buffer);
-    if (item.stored_value.size() > kLongValueBytes && left > 1) {
-      prefetched = std::max(prefetched, cursor.value);
-      for (; prefetched < cursor.value + kPrefetchAheadBytes; prefetched += 64)
-        Prefetch(prefetched);
-    }
     visit(item);
   }
 }
@@ -169,6 +168,7 @@ SessionView ViewSession(const Entry& entry, const SessionShapes& shapes,
     session.logged_out = static_cast<uint32_t>(both >> 32);
   }
   session.values = in.at();
+  session.end = entry.stored().end();
   if (entry.compressed()) [[unlikely]] {
     session.compressed_entry = &entry;
     session.compressed = compressed;

@@ -82,6 +82,7 @@ struct SessionView {
   std::string_view description;  // of the shape
   const char* names = nullptr;   // in `description`
   const char* values = nullptr;  // in the entry, so they may be compressed
+  const char* end = nullptr;     // of the entry
   // Both are nullptr unless the values are compressed.
   const Entry* compressed_entry = nullptr;
   CompressedValues* compressed = nullptr;

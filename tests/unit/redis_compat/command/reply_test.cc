@@ -69,6 +69,18 @@ TEST(ReplyTest, PairsAndIntegersOfEverySizeFollowOneAnother) {
   EXPECT_TRUE(reply.out() == expected);
 }
 
+TEST(ReplyTest, AHeaderLosesThePairsThatWereOmitted) {
+  const auto write = [](Reply& reply) {
+    static_cast<void>(reply.Integer(1));
+    const size_t header = reply.place();
+    static_cast<void>(reply.Map(10));
+    static_cast<void>(reply.Pair("a", "b"));
+    reply.UncountPairs(header, 9);
+  };
+  EXPECT_EQ(Written(2, write), ":1\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n");
+  EXPECT_EQ(Written(3, write), ":1\r\n%1\r\n$1\r\na\r\n$1\r\nb\r\n");
+}
+
 // The size of an inner array is known before that of the outer one. Each must get into its own
 // header.
 TEST(ReplyTest, DeferredCountsNest) {
