@@ -55,7 +55,7 @@ def parse_arguments(arguments):
         prog="./dev bench",
         description=__doc__,
         epilog="`./dev bench list` lists the rows, `./dev bench micro` runs the microbenchmarks. "
-               "Rows that are not measured keep their figures.")
+               "A page keeps the figures of other rows only if their setup is the same.")
     parser.add_argument("rows", nargs="*", metavar="ROW", help="rows to measure (default: all)")
     parser.add_argument("--peer", action="append", default=[], metavar="NAME=BINARY",
                         help="a server to compare with, started with redis-server's options; it "
@@ -68,8 +68,8 @@ def parse_arguments(arguments):
                         help="fraction of the entries and requests, for a quick look (default 1)")
     parser.add_argument("--out", type=pathlib.Path,
                         help="the page for the figures, with the raw results beside it (default: "
-                             "docs/performance.md, or build/bench/figures.md for a quick look, "
-                             "for old peers and for a tree with changes; raw results in "
+                             "docs/performance.md, or build/bench/figures.md for some of the rows, "
+                             "a quick look, old peers or a tree with changes; raw results in "
                              "build/bench)")
     parser.add_argument("--quiet", action="store_true", help="print the figures only")
     options = parser.parse_args(arguments)
@@ -93,7 +93,13 @@ def parse_arguments(arguments):
         options.peers.append(peers.Peer(peers.BASELINE, options.baseline))
     compared = [peer.version() for peer in options.peers if not peer.is_cloakroom]
     print(f"compares with: {'; '.join(compared)}", file=sys.stderr)
+    options.conditions = {"runs": options.runs, "scale": options.scale,
+                          "baseline": options.baseline, "commit": results.commit_of(peers.ROOT),
+                          "versions": versions(options)}
     unfit = unfit_for_report(options.scale, compared)
+    if not (unfit or len(options.rows) == len(ROWS)
+            or page.has_setup(REPORT.read_text("utf-8"), options.conditions)):
+        unfit = "docs/performance.md holds one run of all rows"
     if options.out is None:
         options.out = ASIDE if unfit else REPORT
         if unfit:
@@ -207,8 +213,6 @@ def main(arguments):
     if peers.SERVER_CORE is None:
         print("one core, or no taskset: nothing is pinned", file=sys.stderr)
     context = Context(options.peers, options.runs, options.scale, options.quiet)
-    conditions = {"runs": options.runs, "scale": options.scale, "baseline": options.baseline,
-                  "commit": results.commit_of(peers.ROOT), "versions": versions(options)}
     failed, no_baseline = [], []
     for row in options.rows:
         context.say(row.name)
@@ -218,7 +222,7 @@ def main(arguments):
             if options.baseline and peers.BASELINE not in measured:
                 no_baseline.append(row.name)
             stored = results.save(options.raw, row, measured, curves,
-                                  {**conditions, "tools": row.tools()})
+                                  {**options.conditions, "tools": row.tools()})
             print_row(row, measured, time.monotonic() - began)
             page.write(options.out, row, ROWS, stored)
         except Exception:  # the other rows are still worth measuring

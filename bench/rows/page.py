@@ -1,7 +1,8 @@
 """Writes the figures of a row into the tables of a page, and leaves the rest of the page alone.
 
 A row has one line that says how it was measured, and below it one line for each figure. It stays
-in the table in which it stands, so people arrange the tables and write the text between them."""
+in the table in which it stands, so people arrange the tables and write the text between them. All
+figures of a page are from one setup."""
 
 import pathlib
 import re
@@ -14,8 +15,8 @@ from peers import OURS  # type: ignore[attr-defined]  # see tls_rows.py
 from row import Row
 
 HEAD = "| Row | Figure | Cloakroom | Best other | Ratio |\n|---|---|---|---|---|\n"
-SETUPS = re.compile(r"(?<=<!-- setups -->\n).*?(?=<!-- end -->\n)", re.DOTALL)
-EMPTY = f"# Figures\n\n{HEAD}\n<!-- setups -->\n<!-- end -->\n"
+SETUP = re.compile(r"(?<=<!-- setup -->\n).*?(?=<!-- end -->\n)", re.DOTALL)
+EMPTY = f"# Figures\n\n{HEAD}\n<!-- setup -->\n<!-- end -->\n"
 
 Stored = dict[str, typing.Any]  # what results.save returns
 
@@ -37,9 +38,9 @@ def figure_lines(row: Row, measured: dict) -> str:
     return "".join(figure_line(row, metric, measured) for metric in row.metrics)
 
 
-def lines_of(row: Row, stored: Stored, setup: int) -> str:
-    tools = "".join(f"{tool} {version}, " for tool, version in stored["tools"].items())
-    return (f"| **{row.name}** | *{row.title}* ({tools}setup {setup}) | | | |\n"
+def lines_of(row: Row, stored: Stored) -> str:
+    tools = ", ".join(f"{tool} {version}" for tool, version in stored["tools"].items())
+    return (f"| **{row.name}** | *{row.title}*{tools and f' ({tools})'} | | | |\n"
             + figure_lines(row, stored["measured"]))
 
 
@@ -60,6 +61,10 @@ def setup_of(stored: Stored, **more: str) -> str:
         *(f"{what}: {version}" for what, version in (stored["versions"] | more).items())])
 
 
+def has_setup(text: str, stored: Stored) -> bool:
+    return f"\nMeasured at {setup_of(stored)}.\n" in text
+
+
 def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> None:
     """Enters a row's own table between its marks, in `page` or a page beside it. Without marks it
     goes to the end of `page`."""
@@ -77,19 +82,16 @@ def write_table(page: pathlib.Path, row: Row, table: str, stored: Stored) -> Non
 
 
 def write(page: pathlib.Path, row: Row, rows: list[Row], stored: Stored) -> None:
-    """Enters `row`, which is one of `rows`, and its setup. Draws its plot if the page shows it."""
+    """Enters `row`, which is one of `rows`, and removes the figures of another setup. Draws its
+    plot if the page shows it."""
     if row.table:
         write_table(page, row, row.table(stored["measured"]), stored)
         return
     text = page.read_text("utf-8") if page.exists() else EMPTY
-    listed = re.findall(r"^- Setup (\d+): (.*)$", text, re.MULTILINE)
-    setups = {words: int(number) for number, words in listed}
-    setup = setup_of(stored)
-    setups.setdefault(setup, max(setups.values(), default=0) + 1)
+    if not has_setup(text, stored):
+        text = re.sub(r"(?m)^(\| \*\*.*\n)(?:\| \| .*\n)*", r"\1", text)
+        text = SETUP.sub(lambda _: f"Measured at {setup_of(stored)}.\n", text)
     begin, end = place_of(text, row, rows)
-    text = text[:begin] + lines_of(row, stored, setups[setup]) + text[end:]
-    used = "".join(f"- Setup {number}: {words}\n" for words, number in setups.items()
-                   if f"setup {number})" in text)
-    page.write_text(SETUPS.sub(lambda _: used, text), "utf-8")
+    page.write_text(text[:begin] + lines_of(row, stored) + text[end:], "utf-8")
     if f"(plots/{row.name}.svg)" in text:
         results.draw(page.parent / "plots", stored)

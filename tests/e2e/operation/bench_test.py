@@ -354,7 +354,7 @@ class Page(unittest.TestCase):
         self.write("set-p16")
         before = self.write("get-p16", redis={"cpu_us": [14]}).splitlines()
         after = self.write("get-p16").splitlines()
-        self.assertTrue(after[-2].endswith(": commit c0ffee; 1 run; kernel: k"), "the last setup")
+        self.assertTrue(after[-2].endswith("at commit c0ffee; 1 run; kernel: k."))
         self.assertEqual([pair for pair in zip(before, after, strict=True) if len(set(pair)) > 1], [
             ("| | CPU, us | 7.00 | 14.0 redis | 0.500 |",
              "| | CPU, us | 7.00 | 10.0 redis | 0.700 |")])
@@ -369,10 +369,10 @@ class Page(unittest.TestCase):
         stored = json.loads((self.folder / "raw" / "get-p16.json").read_text("utf-8"))
         self.assertEqual(stored["baseline_ratios"], {"cpu_us": [3.5]})
 
-    def test_what_a_row_had_from_its_last_run_goes(self):
+    def test_the_figures_of_another_setup_are_removed(self):
         self.assertRegex(self.write("get-p16", kernel="old", other={"cpu_us": [8]}),
                          "(?s)8.00 other.*kernel: old")
-        self.assertNotRegex(self.write("get-p16"), "8.00 other|kernel: old")
+        self.assertNotRegex(self.write("set-p16"), "8.00 other|kernel: old")
 
     def test_a_new_row_follows_the_one_before_it(self):
         first = self.rows["get-p16"]
@@ -442,7 +442,7 @@ class Orchestrator(unittest.TestCase):
             self.assertRegex(stored["commit"], "^([0-9a-f]{10}(-dirty)?|unknown)$")
             text = report.read_text("utf-8")
             for expected in ("| **get-p16** |", "| **rss-sessions** |", "redis: Redis server",
-                             f"Setup 1: commit {stored['commit']}; 1 run at scale 0.001"):
+                             f"Measured at commit {stored['commit']}; 1 run at scale 0.001"):
                 self.assertIn(expected, text)
 
     def test_a_baseline_is_compared_in_each_kind_of_row_that_it_supports(self):
