@@ -14,7 +14,6 @@
 #include "store/op/op_databases.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_space.h"
-#include "store/sessions/value/session_draft.h"
 
 namespace cloakroom {
 namespace {
@@ -25,7 +24,6 @@ constexpr size_t kBytesPerTimer = 8;  // in the expiry wheel
 constexpr size_t kTableBytes = 4096;  // an empty collection
 constexpr size_t kSessionBytes = 256;  // a session without fields, with its user's index
 constexpr size_t kMergeBytes = 64;
-constexpr size_t kLogoutBytes = 256;  // what a logout may add at the limit, such as a flash message
 
 /// How much malloc allocates for `bytes`. It has four sizes between a power of two and the next.
 size_t Allocated(size_t bytes) {
@@ -47,18 +45,6 @@ size_t EntryMemory(size_t key_bytes, size_t value_bytes) {
   return Allocated(Entry::BlockBytes(key_bytes, value_bytes)) + kIndexBytes;
 }
 
-/// Whether a logout's merge is small enough to be exempt from the memory limit. That happens
-/// once per login, and a full shard accepts no logins.
-bool FitsLogout(const SessionSpace& sessions, const SessionMergeOp& merge) {
-  const Entry& entry = *sessions.At(merge.key);
-  const SessionView session = sessions.View(entry);
-  const uint64_t bytes_max = sessions.BytesOf(entry) + kLogoutBytes;
-  SessionDraft draft;
-  draft.Load(session, *sessions.NamespaceOf(session).names);
-  draft.SetItems(merge);
-  return !session.anonymous() && draft.CountedBytes() <= bytes_max;
-}
-
 size_t MemoryForSession(const SessionSpace& sessions, const Op& op, bool follows_logout) {
   std::vector<std::string_view> strings;
   const size_t whole = Allocated(op.payload.size() + kSessionBytes);
@@ -77,7 +63,7 @@ size_t MemoryForSession(const SessionSpace& sessions, const Op& op, bool follows
   SessionMergeOp merge;
   CHECK(Decode(op, merge, strings));
   if (merge.meta.empty() && merge.fields.empty()) return 0;
-  if (follows_logout && FitsLogout(sessions, merge)) return 0;
+  if (follows_logout && sessions.FitsLogout(merge)) return 0;
   return op.payload.size() + kMergeBytes + sessions.SavedBytes(merge.key);
 }
 

@@ -6,6 +6,7 @@
 
 #include "store/base/check.h"
 #include "store/base/format.h"
+#include "store/sessions/value/session_draft.h"
 #include "store/table/access_clock.h"
 
 namespace cloakroom {
@@ -131,6 +132,16 @@ void SessionTable::RecordRemoteReuse(const SessionKey& session, std::string_view
 
 std::set<SessionTable::Reuse> SessionTable::TakeReusedElsewhere() const {
   return std::exchange(reused_elsewhere_, {});
+}
+
+bool SessionTable::FitsLogout(const SessionMergeOp& merge) const {
+  constexpr uint64_t kLogoutBytes = 256;
+  const Entry& entry = *At(merge.key);
+  const SessionView session = View(entry);
+  SessionDraft draft;
+  draft.Load(session, *NamespaceOf(session).names);
+  draft.SetItems(merge);
+  return !session.anonymous() && draft.CountedBytes() <= BytesOf(entry) + kLogoutBytes;
 }
 
 TimeMs SessionTable::LastUse(const Entry& entry, const SessionView& session, TimeMs now) {

@@ -129,6 +129,9 @@ class SessionTable {
   [[nodiscard]] uint64_t BytesOf(const Entry& session) const {
     return Counted(session, View(session)).bytes;
   }
+  /// Whether a logout's merge, such as a flash message, is small enough to be exempt from the
+  /// memory limit and the quota. That happens once per login, and logins are subject to both.
+  [[nodiscard]] bool FitsLogout(const SessionMergeOp& merge) const;
   /// When a session was last used: the later of its last recorded use, and the end of the second
   /// that its entry's access clock shows.
   [[nodiscard]] static TimeMs LastUse(const Entry& entry, const SessionView& session, TimeMs now);

@@ -166,7 +166,7 @@ Result<uint32_t> SetSession(const SessionSpace& space, const PresentedToken& tok
   TRY_VOID(CheckVersions(view, *ns.names, request));
   const SessionPolicy& policy = space.PolicyOf(&ns);
   TRY(const std::optional<SessionMergeOp> merge, MergeOf(space, opened.found, request));
-  if (merge && policy.quota.any()) [[unlikely]]
+  if (merge && policy.quota.any() && !(request.logout && space.FitsLogout(*merge))) [[unlikely]]
     TRY_VOID(FitQuota(space, {&ns, &opened.found}, *merge, now, batch));
   if (request.logout) [[unlikely]] {
     ForgetUndeliveredRotation(space, opened.found, now, batch);

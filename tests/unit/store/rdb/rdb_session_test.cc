@@ -14,6 +14,8 @@
 namespace cloakroom {
 namespace {
 
+using ArgList = std::vector<std::string_view>;
+
 class RdbSessionTest : public SessionTest {
  protected:
   /// The words of the hash that is exported of the only session.

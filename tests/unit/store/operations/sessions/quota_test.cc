@@ -7,6 +7,8 @@
 namespace cloakroom {
 namespace {
 
+using ArgList = std::vector<std::string_view>;
+
 class QuotaTest : public SessionTest {
  protected:
   std::vector<std::string> CreateMany(size_t count, std::string_view user) {
@@ -76,6 +78,20 @@ TEST_F(QuotaTest, FindsVisitorsBeforeAnySweep) {
   EXPECT_EQ(Living(CreateMany(3, "ana")), 3U);
   EXPECT_EQ(Living(visitors), 0U);
   EXPECT_EQ(space().CountsOf(space().FindNamespace("blog"), shard.now).live, 30'000U);
+}
+
+TEST_F(QuotaTest, ALogoutMayAddAFlashMessageOnce) {
+  ASSERT_TRUE(Put(kForeign, Request("ana")).has_value());
+  FillMemory();
+  const std::string text(300, '\1');
+  const ArgList large = {"flash", text};
+  const ArgList small = {"flash", "goodbye"};
+  const ArgList more = {"more", "goodbye"};
+  EXPECT_EQ(Set(kForeign, {.fields = large, .logout = true}), Failure(Code::kVerbatim));
+  EXPECT_EQ(Set(kForeign, {.fields = small, .logout = true}), 2);
+  EXPECT_TRUE(View(kForeign).anonymous());
+  EXPECT_EQ(Set(kForeign, {.if_version = 2, .fields = more, .logout = true}),
+            Failure(Code::kVerbatim));
 }
 
 TEST_F(QuotaTest, EachWayToGrowCountsAndNothingElse) {

@@ -14,6 +14,8 @@
 namespace cloakroom {
 namespace {
 
+using ArgList = std::vector<std::string_view>;
+
 // ---- caps and revocation
 
 // The index of a user changes its form when it grows. Sessions that are not freed must stay known.

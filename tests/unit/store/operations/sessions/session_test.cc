@@ -11,6 +11,8 @@
 namespace cloakroom {
 namespace {
 
+using ArgList = std::vector<std::string_view>;
+
 // ---- life
 
 TEST_F(SessionTest, MintedTokenStandsInItsUsersSlot) {
