@@ -231,7 +231,7 @@ ROWS = [
         functools.partial(run_failover, lambda site: site.hand_over()),
         {**WAITS, "errors": "errors"}),
     Row("cluster-forward", f"GET that a replica forwards to the primary; {CLIENTS} clients: CPU of "
-        "all nodes, relative to a GET at the primary", builds_in_turns(3, forwarding),
+        "all nodes, relative to a GET at the primary", builds_in_turns(9, forwarding),
         {"single": "no pipelining", "pipelined": f"pipeline {PIPELINE}"}),
     Row("cluster-reads", f"{READS_A_SECOND:,} SESSION.GET per second at a replica with "
         f"`replica-reads yes`; {CLIENTS} clients, {READS_A_QUANTUM} reads per session in a quantum "

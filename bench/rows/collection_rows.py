@@ -32,7 +32,7 @@ def run_times(context: Context) -> tuple[dict, dict]:
         return {name: pipelined_cpu_us(server, requests, size, *words)
                 for name, words in COMMANDS.items()}
 
-    return in_turns(context, 3, {name: {"all": functools.partial(turn, server)}
+    return in_turns(context, 12, {name: {"all": functools.partial(turn, server)}
                                  for name, server in context.filled(fill).items()}), {}
 
 
