@@ -33,7 +33,7 @@ def run_times(context: Context) -> tuple[dict, dict]:
                 for name, words in COMMANDS.items()}
 
     return in_turns(context, 12, {name: {"all": functools.partial(turn, server)}
-                                 for name, server in context.filled(fill).items()}), {}
+                                  for name, server in context.filled(fill).items()}), {}
 
 
 ROWS = [
