@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <any>
+#include <deque>
 #include <string>
 #include <vector>
 
@@ -142,49 +143,61 @@ Result<void> UserCount(CommandContext& ctx, Args args, Reply& reply) {
 struct UserPage {
   UserFilter filter;
   int64_t cursor = 0;
-  std::vector<RowKey> keys{};
-  size_t examined = 0;  // of the keys
-  std::string row{};    // a copy of the one that is being filtered; empty: none is
-  std::string found{};  // the encoded users that have passed
+  size_t scanned = 0;
+  std::deque<RowKey> keys{};  // of the rows that are left for later iterations
+  std::string row{};          // a copy of the first of them, or empty
+  std::string found{};        // the encoded users that have passed
   size_t found_count = 0;
 };
 
-Result<UserPage> BeginUserPage(const CommandContext& ctx, std::string_view ns,
-                               const SessionOptions& options) {
-  TRY(UserFilter filter, UserFilter::Parse(options.matches, options.has(kOptNoCase)));
-  TRY(const RowPage rows, ScanRows(ctx.keys, ctx.now, kUsersDb, ns, options.cursor, options.count,
-                                   kRowPageBytes / filter.Cost()));
-  UserPage page{std::move(filter), rows.cursor};
-  page.keys.reserve(rows.entries.size());
-  for (const Entry* const entry : rows.entries)
-    page.keys.push_back({kUsersDb, std::string(entry->key())});
-  return page;
-}
+/// Examines the rows of a page for about 4 ms.
+class UserSlice {
+ public:
+  UserSlice(const CommandContext& ctx, const SessionOptions& options, UserPage& page)
+      : keys_(ctx.keys), wanted_(options), page_(page), found_(page.found, ctx.client.protocol) {}
 
-/// Examines rows for about 4 ms. Returns whether the page is complete.
-bool ContinueUserPage(const CommandContext& ctx, const WantedFields& wanted, UserPage& page) {
-  constexpr size_t kSliceNs = 4'000'000;
-  constexpr size_t kFieldNs = 20;
-  Reply found(page.found, ctx.client.protocol);
-  for (size_t work_ns = 0; page.examined < page.keys.size() && work_ns < kSliceNs;) {
-    const RowKey& key = page.keys[page.examined];
-    if (page.row.empty()) page.row = UserRow::At(ctx.keys, key).bytes();
-    if (!page.row.empty()) {
-      const UserRow row(page.row);
-      const std::optional<bool> passes = page.filter.Step(key.name().user, row, work_ns);
-      if (!passes.has_value()) continue;
-      if (*passes) {
-        wanted.Write(key.name().user, row, std::nullopt, found);
-        ++page.found_count;
-      }
-      work_ns += page.row.size() + kFieldNs * row.size();
-      page.row.clear();
-    }
-    ++page.examined;
+  void Begin(const RowPage& rows) {
+    for (const Entry* const entry : rows.entries)
+      if (!page_.keys.empty() || !Examine(entry->key(), UserRow(keys_.Plain(*entry).value())))
+        page_.keys.push_back({kUsersDb, std::string(entry->key())});
   }
-  found.Flush();
-  return page.examined == page.keys.size();
-}
+
+  void Continue() {
+    for (; !page_.keys.empty(); page_.keys.pop_front()) {
+      const RowKey& key = page_.keys.front();
+      const UserRow row = page_.row.empty() ? UserRow::At(keys_, key) : UserRow(page_.row);
+      if (row.exists() && !Examine(key.bytes, row)) return;
+    }
+  }
+
+ private:
+  /// Returns false if the time is up before the filter has decided.
+  bool Examine(std::string_view key, const UserRow& row) {
+    constexpr size_t kSliceNs = 4'000'000;
+    constexpr size_t kFieldNs = 20;
+    const std::string_view id = RowName::Of(key).user;
+    std::optional<bool> passes;
+    while (!passes.has_value() && work_ns_ < kSliceNs)
+      passes = page_.filter.Step(id, row, work_ns_);
+    if (!passes.has_value()) {
+      if (page_.row.empty()) page_.row = row.bytes();
+      return false;
+    }
+    if (*passes) {
+      wanted_.Write(id, row, std::nullopt, found_);
+      ++page_.found_count;
+    }
+    work_ns_ += row.bytes().size() + kFieldNs * row.size();
+    page_.row.clear();
+    return true;
+  }
+
+  const Keyspace& keys_;
+  const WantedFields wanted_;
+  UserPage& page_;
+  Reply found_;
+  size_t work_ns_ = 0;
+};
 
 /// USER.SCAN ns [CURSOR c] [COUNT n] [MATCH f pattern ...] [NOCASE] [WITHSCANNED] [FIELDS n f ...]
 /// -> cursor, users; with WITHSCANNED also how many users were examined.
@@ -200,15 +213,21 @@ Result<void> UserScan(CommandContext& ctx, Args args, Reply& reply) {
   // A row that has moved to another shard since the last iteration must not count as deleted.
   const auto is_here = [&ctx](const RowKey& key) { return ctx.keys.sessions().Owns(key.slot()); };
   if (is_first_run || page == nullptr || !std::ranges::all_of(page->keys, is_here)) {
-    TRY(UserPage first, BeginUserPage(ctx, args[1], options));
-    page = &progress.emplace<UserPage>(std::move(first));
+    TRY(UserFilter filter, UserFilter::Parse(options.matches, options.has(kOptNoCase)));
+    TRY(const RowPage rows, ScanRows(ctx.keys, ctx.now, kUsersDb, args[1], options.cursor,
+                                     options.count, kRowPageBytes / filter.Cost()));
+    page =
+        &progress.emplace<UserPage>(UserPage{std::move(filter), rows.cursor, rows.entries.size()});
+    UserSlice(ctx, options, *page).Begin(rows);
+  } else {
+    UserSlice(ctx, options, *page).Continue();
   }
-  if (!ContinueUserPage(ctx, WantedFields(options), *page)) return ctx.RetryAfter(1);
+  if (!page->keys.empty()) return ctx.RetryAfter(1);
   reply.Array(options.has(kOptScanned) ? 3 : 2);
   reply.BulkInteger(page->cursor);
   reply.Array(page->found_count);
   reply.Put(page->found);
-  if (options.has(kOptScanned)) reply.Integer(std::ssize(page->keys));
+  if (options.has(kOptScanned)) reply.Integer(static_cast<int64_t>(page->scanned));
   return {};
 }
 
