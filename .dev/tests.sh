@@ -77,7 +77,7 @@ end_with_summary() {
 
 summarize() {
   local passed failed skipped
-  read -r passed failed skipped < <(awk -v status=$(($1 || has_failed)) -f .dev/count_tests.awk "$results")
+  read -r passed failed skipped < <(awk -v status=$(($1 || has_failed)) -f .ci/count_tests.awk "$results")
   rm -f "$results"
   echo "$passed passed, $failed failed, $skipped skipped"
   exit $((failed > 0))
