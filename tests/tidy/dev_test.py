@@ -22,7 +22,8 @@ TOLD = ["2000 seeds: records 9, recoveries 5", "100 seeds: 7 entries in images, 
 def install(folder, stubs):
     """Puts ./dev into the folder, and shell scripts with these names and bodies."""
     shutil.copy(ROOT / "dev", folder)
-    os.symlink(ROOT / ".dev", f"{folder}/.dev")
+    for parts in (".dev", ".ci"):
+        os.symlink(ROOT / parts, f"{folder}/{parts}")
     for name, body in stubs.items():
         path = pathlib.Path(folder, name)
         path.parent.mkdir(parents=True, exist_ok=True)
