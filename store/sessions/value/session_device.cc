@@ -18,7 +18,7 @@ SessionDevice SessionDevice::Read(std::string_view bytes) {
   Binding binding{.id_hash = in.Bytes(kSecretBytes), .nonce = in.Bytes(kSecretBytes)};
   for (Cookie& cookie : binding.cookies) cookie = {in.Bytes(kSecretBytes), in.Int<TimeMs>()};
   binding.key = in.Bytes(in.left());
-  if (in.ok()) device.binding = binding;
+  if (in.ok() && device.is_bound) device.binding = binding;
   return device;
 }
 

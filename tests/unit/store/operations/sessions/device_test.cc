@@ -7,6 +7,7 @@
 
 #include "store/operations/sessions/device_binding.h"
 #include "store/operations/sessions/recent_addresses.h"
+#include "store/sessions/value/session_device.h"
 #include "tests/support/device_key.h"
 #include "tests/unit/store/operations/sessions/session_fixture.h"
 
@@ -42,6 +43,11 @@ class DeviceTest : public SessionTest {
 
   const std::string token = Create("ana").token;
 };
+
+TEST(SessionDeviceTest, BytesAfterAnUnsetFlagAreNoBinding) {
+  const std::string bytes(100, '\0');
+  EXPECT_FALSE(SessionDevice::Read(bytes).binding.has_value());
+}
 
 TEST_F(DeviceTest, AnOfferLastsAMinuteAndFollowsALogin) {
   const BindingOffer offer = Offer().value();
