@@ -42,6 +42,8 @@ class Writer(threading.Thread):
                 self.errors.append(str(error))
             except (OSError, EOFError):
                 self.lost += 1
+                if client is not None:
+                    client.close()
                 client = None
                 time.sleep(0.01)  # the node is down
         if client is not None:
@@ -162,13 +164,15 @@ class ClusterTest(ClusterCase):
         primary = primary_of(nodes)
         other = next(node for node in nodes if node is not primary)
         epoch = other.status()["shards"][0]["epoch"]
-        script = ("redis.call('INCR', KEYS[1]) for i = 1, ARGV[1] do end "
-                  "return redis.call('INCR', KEYS[1])")
+        script = """
+            local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
+            redis.call('INCR', KEYS[1])
+            local ends = now() + 3
+            repeat for i = 1, 1e7 do end until now() > ends
+            return redis.call('INCR', KEYS[1])"""
+        primary.call("CONFIG", "SET", "busy-reply-threshold", 60_000)  # GET waits for the script
         runs, waits = other.connect(), primary.connect()
-        began = time.monotonic()
-        runs.call("EVAL", script, 1, "other", 10 ** 7)
-        rounds = int(3 / (time.monotonic() - began) * 10 ** 7)  # for three seconds
-        runs.send("EVAL", script, 1, "k", rounds)
+        runs.send("EVAL", script, 1, "k")
         wait_for(lambda: waits.call("GET", "k") == b"2")  # the script has begun and ended
         self.assertEqual(runs.read(), 2)
         self.assertEqual(other.status()["shards"][0]["epoch"], epoch)
