@@ -43,7 +43,10 @@ class Cases(unittest.TestCase):
     def setUp(self) -> None:
         self.place.mend()
         self.place.call("SESSION.REVOKEALL", NAMESPACE)
+        # After a failover, a login just after the revocation may count as one from before it.
+        logins_from = time.time() + self.place.clock_shift_ms / 1000
         self.policy(POLICY)
+        wait_for(lambda: time.time() > logins_from)
         self.name = self.place.new_user()
 
     def policy(self, values: dict[str, typing.Any]) -> None:
