@@ -225,17 +225,25 @@ bool AllSessionsFound(const ShardReplies& replies) {
 
 // SESSION.PROVE. Only the shard of the session replies with anything but nil.
 
-std::optional<std::string> MergePartlyProved(const ShardReplies& replies) {
-  for (const ShardReply& reply : replies.all)
-    if (reply.failed()
-            ? reply.bytes.starts_with("-BADPROOF") || reply.bytes.starts_with("-RATELIMIT")
-            : !IsNilReply(reply.bytes))
-      return std::string(reply.bytes);
-  return std::nullopt;
+namespace {
+
+bool HasBinding(const ShardReply& reply) {
+  if (!reply.failed()) return !IsNilReply(reply.bytes);
+  return reply.bytes.starts_with("-BADPROOF") || reply.bytes.starts_with("-RATELIMIT");
 }
 
+}  // namespace
+
 bool AnyShardHasBinding(const ShardReplies& replies) {
-  return MergePartlyProved(replies).has_value();
+  return std::ranges::any_of(replies.all, HasBinding);
+}
+
+// A shard that replied nil has changed nothing, so another shard's error is not PARTIAL.
+std::optional<std::string> MergePartlyProved(const ShardReplies& replies) {
+  const auto found = std::ranges::find_if(replies.all, HasBinding);
+  const ShardReply* const reply = found != replies.all.end() ? &*found : replies.FirstFailed();
+  if (reply == nullptr) return std::nullopt;
+  return std::string(reply->bytes);
 }
 
 std::string MergeProved(const ShardReplies& replies) {

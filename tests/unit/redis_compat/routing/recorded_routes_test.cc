@@ -47,6 +47,7 @@ std::string AnswerSessions(ShardId shard, const RoutedRequest& request, bool dif
   if (name == "SESSION.POLICY") return RespArrayOf({BulkOf("max"), BulkOf(differs ? "9" : "3")});
   if (name == "SESSION.NAMESPACES") return RespArrayOf({BulkOf("web"), BulkOf(own)});
   if (name == "SESSION.STATS") return fmt::format("*2\r\n$4\r\nlive\r\n:{}\r\n", shard + 1);
+  if (name == "SESSION.PROVE") return shard == 2 && request[2] == "bound" ? ":1\r\n" : "$-1\r\n";
   if (name != "SESSION.CHECK") return fmt::format(":{}\r\n", shard + 1);
   std::vector<std::string> marks;
   for (const std::string& handle : request)
@@ -157,6 +158,8 @@ TEST_F(RecordedRoutesTest, CommandsAcrossShards) {
         "SESSION.CHECK web USERS 3 a s2 b s1 a s9", "SESSION.CHECK web PARTIAL USERS 2 a s2 c s1",
         "SESSION.CHECK web USERS 2 a s2 b s0 PARTIAL", "SESSION.CHECK web USERS 2 PARTIAL s2 c s1"})
     Record(request, users);
+  for (const std::string id : {"bound", "unknown"})
+    Record("SESSION.PROVE web " + id, "scattered, scattered error, scattered broken");
   Record("SESSION.REVOKE web c ALL", "scattered transits");
   Record("CLUSTER OWNERS; SESSION.LIST web c", "scattered primary forwarded");
 
