@@ -27,7 +27,8 @@ def main(mode: str, key: str, *ports: str) -> None:
             # Only the connection that has written can wait for its replicas.
             if mode == "aware" or client.execute_command("WAIT", 1, 1000) > 0:
                 print(number, flush=True)
-        except (redis.RedisError, RedisClusterException) as error:
+        # redis-py 4.3 keeps a node's first role, and raises IndexError if it knows no primary.
+        except (redis.RedisError, RedisClusterException, IndexError) as error:
             print("error", error, flush=True)
             client = None
             time.sleep(0.01)

@@ -20,6 +20,7 @@ import redis.clients.jedis.RedisClient;
 import redis.clients.jedis.RedisClusterClient;
 import redis.clients.jedis.Response;
 import redis.clients.jedis.UnifiedJedis;
+import redis.clients.jedis.exceptions.JedisMovedDataException;
 import redis.clients.jedis.util.JedisURIHelper;
 
 /** Keeps the user of each session in a hash. The user of a missing session is null. */
@@ -39,6 +40,10 @@ record Store(BiConsumer<String, String> put, UnaryOperator<String> get, Consumer
             List.of(pipeline.hset(key, "user", user), pipeline.expire(key, IDLE.toSeconds()));
         pipeline.sync();
         replies.forEach(Response::get);
+      } catch (JedisMovedDataException moved) {
+        // Only single commands follow a redirection and refresh the slot map.
+        client.hset(key, "user", user);
+        client.expire(key, IDLE.toSeconds());
       }
     }, key -> client.hget(key, "user"), client::del);
   }
