@@ -101,6 +101,15 @@ need_go() {
     fail "these tests need Go: install it, or micromamba"
 }
 
+# Helm and the programs of Kubernetes, unless CLOAKROOM_KUBE_BIN has them. Without micromamba, the
+# tests of the chart look on PATH.
+need_kubernetes() {
+  local home=$PWD/build/kubernetes
+  [ -z "${CLOAKROOM_KUBE_BIN:-}" ] || return 0
+  [ -x "$home/bin/helm" ] || from_conda "$home" etcd kubernetes-{helm,client,server} || return 0
+  export CLOAKROOM_KUBE_BIN=$home/bin
+}
+
 # Installs in a folder what its package-lock.json lists, unless that has been done.
 need_modules() {
   need_node
@@ -118,10 +127,10 @@ need_requirements() {
   cp "$2" "$1/.installed"
 }
 
-# Installs a package of conda-forge, or fails: from_conda FOLDER PACKAGE.
+# Installs packages of conda-forge, or fails: from_conda FOLDER PACKAGE...
 from_conda() {
   command -v micromamba >/dev/null &&
-    micromamba create -qy -p "$1" --override-channels -c conda-forge "$2" >&2
+    micromamba create -qy -p "$1" --override-channels -c conda-forge "${@:2}" >&2
 }
 
 # Adds a server of conda-forge to `peers`, if micromamba can get it and no argument names another:

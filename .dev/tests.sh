@@ -23,7 +23,11 @@ prepare_tests() {
     case $label in
       needs:*) targets+=("${label#needs:}") ;;
       tidy) need python3 git ;;
-      e2e | frameworks | chart) need "${test_packages[@]}" ;;
+      e2e | frameworks) need "${test_packages[@]}" ;;
+      chart)
+        need "${test_packages[@]}"
+        need_kubernetes
+        ;;
       browser) need "${browser_packages[@]}" ;;
       python) need_python_stores ;;
       pypi) need_requirements build/python client/python/tests/current/requirements.txt ;;
@@ -144,7 +148,8 @@ run_users() {
   need_java
   need_go
   need_requirements build/users/python tests/users/drivers/python/requirements.txt
-  /usr/bin/python3 -B tests/users/run.py || has_failed=1  # Debian's python3 has the packages
+  # Debian's python3 has the packages.
+  /usr/bin/python3 -B tests/users/run.py | tee -a "$results" || has_failed=1
 }
 
 # Tests the session stores with the frameworks of each named platform. `debian` is this machine.

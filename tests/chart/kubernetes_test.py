@@ -188,7 +188,11 @@ class ReleaseCase(unittest.TestCase):
                          (shards, pods, 0), status)
         self.assertEqual(min(shard["slots"] for shard in status["shards"]), 16384 // shards)
         self.await_pods(pods)
-        self.until(lambda: not self.status()["warnings"])
+        try:
+            self.until(lambda: not self.status()["warnings"])
+        except AssertionError as error:
+            error.add_note(str(self.status()))
+            raise
         visits = self.visitor.visits
         self.until(lambda: self.visitor.visits > visits or self.visitor.complaints)
         self.assertEqual(self.visitor.complaints, [])
@@ -312,8 +316,9 @@ class Chart(ReleaseCase):
 
     def test_own_secrets_are_used_and_the_data_outlasts_the_release(self) -> None:
         authority = Authority(kubelet.folder / self.namespace)
+        days = 20  # the cluster warns of a certificate that expires within a week
         own = authority.sign("store", f"DNS:cloakroom-clients.{self.namespace}.{DOMAIN},"
-                                      f"DNS:*.cloakroom.{self.namespace}.{DOMAIN}")
+                                      f"DNS:*.cloakroom.{self.namespace}.{DOMAIN}", days)
         self.kubectl("create", "secret", "generic", "certificate",
                      f"--from-file=tls.crt={own.cert}", f"--from-file=tls.key={own.key}",
                      f"--from-file=ca.crt={authority.cert}")
@@ -323,7 +328,7 @@ class Chart(ReleaseCase):
                   "tls.existingSecret=certificate,tls.authClients=true")
         notes = self.helm("install", values)
         self.cli = re.findall(r"-- (cloakroom-cli.*) cluster status", notes)[0].split()
-        self.tls = authority.context(authority.client)
+        self.tls = authority.context(authority.sign("client", days=days))
         self.visit(3)
         self.assert_cluster(1, 3)
         self.assertNotEqual(self.running()["cloakroom-0"].execute(
