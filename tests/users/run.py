@@ -17,7 +17,10 @@ def main(names: list[str]) -> int:
     result = unittest.TextTestRunner(verbosity=2).run(tests)
     failed = len({str(getattr(test, "test_case", test))  # all subtests count as their test
                   for test, _ in result.failures + result.errors})
-    print(f"tests/users: {result.testsRun - failed} passed, {failed} failed", flush=True)
+    # The skip of a whole class is not among the tests that ran.
+    skipped_runs = sum(isinstance(test, unittest.TestCase) for test, _ in result.skipped)
+    print(f"tests/users: {result.testsRun - failed - skipped_runs} passed, {failed} failed, "
+          f"{len(result.skipped)} skipped", flush=True)
     return 0 if result.testsRun and result.wasSuccessful() else 1
 
 
