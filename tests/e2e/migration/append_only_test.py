@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 import servers
-from migration.follow_test import Writer, contents, fill
+from migration.follow_test import Writer, contents, fill, lasting
 from on_disk import InFolder, info, kill, tool, wait_for
 from resp import Connection, ReplyError, encode
 from slow import slow
@@ -85,12 +85,7 @@ class AppendOnlyTest(InFolder):
             shutil.copytree(folder, copy, dirs_exist_ok=True)
             _, theirs = self.redis(folder, *options)
             ours = self.start(folder=copy)
-            try:  # what lives for some milliseconds ends meanwhile
-                wait_for(lambda: contents(theirs) == contents(ours), 10)
-            except AssertionError:
-                pass
-            expected, found = contents(theirs), contents(ours)
-            self.assertGreater(len(expected), 0)
+            expected, found = lasting(lambda: contents(theirs)), contents(ours)
             self.assertEqual(sorted(found), sorted(expected))
             for key, value in expected.items():
                 self.assertEqual(found[key], value, key)

@@ -145,11 +145,8 @@ class CopyOutTest(unittest.TestCase):
         return client
 
     def compare(self, client, copy):
-        client.call("SELECT", 0)
-        wait_for(lambda: (follow_test.contents(client) | sessions(client)).keys()
-                 == follow_test.contents(copy).keys())
-        expected = follow_test.contents(client) | sessions(client)
-        found = follow_test.contents(copy)
+        expected = follow_test.lasting(lambda: follow_test.contents(client) | sessions(client))
+        found = follow_test.lasting(lambda: follow_test.contents(copy))
         self.assertGreater(len(expected), 100)
         self.assertEqual(sorted(found), sorted(expected))
         for key, value in expected.items():

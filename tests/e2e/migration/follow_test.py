@@ -5,6 +5,7 @@ replica of it, across a failover; what it holds and what we hold is the same, ke
 import os
 import random
 import threading
+import time
 import unittest
 
 from migration import rdb_test
@@ -152,6 +153,16 @@ def contents(client):
             continue  # LOADING, or a key that ended meanwhile
 
 
+def lasting(read):
+    """The contents that `read` returns once no key is about to expire. Some random writes set
+    deadlines of a second or less, and such a key would vanish between the reads of two servers."""
+    def attempt():
+        held = read()
+        soon = 1000 * (time.time() + 10)
+        return all(not 0 < deadline < soon for _, deadline, _ in held.values()) and held
+    return wait_for(attempt)
+
+
 def replication(client):
     """INFO replication, as a dictionary."""
     return dict(line.split(":", 1) for line in
@@ -188,11 +199,10 @@ class FollowTest(unittest.TestCase):
         wait_for(lambda: server.log().count(text) >= count)
 
     def compare(self, primary, copy):
-        """Once all that is to end has ended, they are the same."""
+        """Once the short-lived keys have expired, both hold the same."""
+        expected = lasting(lambda: contents(primary))
         wait_for(lambda: in_sync(primary))
-        wait_for(lambda: contents(primary) == contents(copy) or not in_sync(primary), 10)
-        expected, found = contents(primary), contents(copy)
-        self.assertGreater(len(expected), 0)
+        found = lasting(lambda: contents(copy))
         self.assertEqual(sorted(found), sorted(expected))
         for key, value in expected.items():
             self.assertEqual(found[key], value, key)
