@@ -142,6 +142,7 @@ class Browser:
         self.agent = agent
         self.cookie = ""  # the session's, as name=value
         self.cookie_end = 0.0
+        self.sent_at = 0.0  # a cookie that ends later was not deleted, however late it arrives
         self.other_cookies: dict[str, str] = {}
         self.headers: list[tuple[str, str]] = []  # of the last response
 
@@ -152,6 +153,7 @@ class Browser:
         return other
 
     def send(self, path: str, **query: object) -> http.client.HTTPConnection:
+        self.sent_at = time.time()
         connection = http.client.HTTPConnection("127.0.0.1", self.app.port, timeout=PATIENCE)
         headers = {"User-Agent": self.agent, "Connection": "close"}
         cookies = "; ".join(filter(None, (self.cookie, *self.other_cookies.values())))
@@ -169,13 +171,13 @@ class Browser:
     def _keep(self, line: str) -> None:
         cookie, *rest = (part.strip() for part in line.split(";"))
         attributes = {name.lower(): value for name, _, value in (a.partition("=") for a in rest)}
-        end = float("inf")
+        now, end = self.sent_at or time.time(), float("inf")
         if "max-age" in attributes:
-            end = time.time() + int(attributes["max-age"])
+            end = now + int(attributes["max-age"])
         elif "expires" in attributes:
             end = email.utils.parsedate_to_datetime(attributes["expires"]).timestamp()
         name, _, value = cookie.partition("=")
-        kept = cookie if value and end > time.time() else ""
+        kept = cookie if value and end > now else ""
         if name == self.app.about.get("cookie", name):
             self.cookie, self.cookie_end = kept, end
         else:

@@ -43,10 +43,8 @@ class Cases(unittest.TestCase):
     def setUp(self) -> None:
         self.place.mend()
         self.place.call("SESSION.REVOKEALL", NAMESPACE)
-        # After a failover, a login just after the revocation may count as one from before it.
-        logins_from = time.time() + self.place.clock_shift_ms / 1000
         self.policy(POLICY)
-        wait_for(lambda: time.time() > logins_from)
+        self.place.pass_clock_shift()
         self.name = self.place.new_user()
 
     def policy(self, values: dict[str, typing.Any]) -> None:
@@ -88,6 +86,8 @@ class Cases(unittest.TestCase):
         for browser in browsers:
             self.assertIsNone(browser.user, f"logged in again after {way}")
         self.assertEqual(self.listed(), [], way)
+        if way == "/end-all":  # a login may follow
+            self.place.pass_clock_shift()
 
     def test_01_a_visitor_with_a_cart_logs_in(self) -> None:
         for strict in ("no", "yes"):
@@ -259,7 +259,7 @@ class Cases(unittest.TestCase):
             browser.get("/set", key="cart", value="3")
             self.assertEqual(browser.user, self.name)
         self.assertAlmostEqual(end(), time.time() + 3600, delta=SLACK)
-        wait_for(lambda: "preset" in self.app.log(), 5)
+        wait_for(lambda: "preset" in self.app.log())
         self.assertEqual(sum("preset" in line for line in self.app.log().splitlines()), 1)
 
     def test_10_a_visitor_stores_nothing(self) -> None:
@@ -418,7 +418,7 @@ class Cases(unittest.TestCase):
         browser.get("/login", user=self.name)
         browser.get("/renew")
         self.assertEqual(len(browser.get("/devices")), 1)
-        wait_for(lambda: not named(self.place.call("SESSION.STATS", NAMESPACE))["scattered"], 5)
+        wait_for(lambda: not named(self.place.call("SESSION.STATS", NAMESPACE))["scattered"])
         with self.place.without_another_shard() as name:
             browsers = [self.login(name) for _ in range(8)]  # a random id may miss that shard
             for browser in browsers:

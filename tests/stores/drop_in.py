@@ -96,6 +96,7 @@ class DropInCases(Cases):
     def test_a_logout_everywhere_wins_over_a_login_that_is_under_way(self) -> None:
         for browser in (Browser(self.app), self.visitor()):
             with browser.slow("/login", user=self.name):
+                self.place.pass_clock_shift()
                 self.login().get("/end-all")
             self.assert_out("/end-all", browser)
         self.assertEqual(self.login().user, self.name)

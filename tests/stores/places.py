@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import signal
+import time
 import typing
 from collections.abc import Iterator
 
@@ -32,6 +33,12 @@ class Place(contextlib.ExitStack):
 
     def mend(self) -> None:
         """Waits until the last fault is over."""
+
+    def pass_clock_shift(self) -> None:
+        """After a failover, the store can tell the order of a login and a revocation only if this
+        comes between them."""
+        until = time.time() + self.clock_shift_ms / 1000
+        wait_for(lambda: time.time() >= until)
 
     def trouble(self, user: str) -> None:
         """A fault in the middle of a case, of which the application must notice nothing."""

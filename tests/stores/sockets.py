@@ -219,14 +219,14 @@ class Sockets(SocketCase):
         self.assert_open(sockets)
 
     def test_a_store_that_does_not_answer_closes_them_without_a_logout(self) -> None:
-        with self.start(HOUR_MS, max_outage_ms=1500) as app:
+        with self.start(HOUR_MS, max_outage_ms=3500) as app:
             browser, sockets = self.login(self.name, app)
             sockets += self.login(self.name, app)[1]
             self.await_checks(app)
             with app.tap.stalled():
                 began = time.monotonic()
                 self.assert_closed(sockets, "unavailable")
-            self.assertGreater(time.monotonic() - began, 0.5)
+            self.assertGreater(time.monotonic() - began, 1)
         self.assertEqual(browser.user, self.name)
 
 
