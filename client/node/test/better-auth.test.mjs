@@ -253,11 +253,13 @@ test("a session lasts until its expiresAt, and the server's lists show no secret
   const client = await connect(t);
   const { auth, browser } = await application(client);
   const { token } = (await browser('Tablet').login('ana')).body;
-  const expiresAt = new Date(Date.now() + 90 * DAY_MS);
+  const began = Date.now();
+  const expiresAt = new Date(began + 90 * DAY_MS);
   const row = await (await auth.$context).internalAdapter.updateSession(token, { expiresAt });
   assert.equal(row.secret, 'hidden');
   const [, [listed]] = await client.sendCommand(['SESSION.LIST', 'shop', 'ana']);
-  assert.ok(Math.abs(listed[listed.indexOf('deadline') + 1] - expiresAt) <= 1000);
+  const late = listed[listed.indexOf('deadline') + 1] - expiresAt;
+  assert.ok(late >= -1000 && late <= 1000 + Date.now() - began, String(late));
   assert.match(listed.join(), /agent,Tablet/);
   assert.doesNotMatch(listed.join(), /hidden/);
 });

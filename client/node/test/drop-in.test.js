@@ -3,6 +3,7 @@
 const assert = require('node:assert/strict');
 const { AsyncResource } = require('node:async_hooks');
 const { test } = require('node:test');
+const { setImmediate: turnOfLoop } = require('node:timers/promises');
 const { CloakroomStore, DropInStore } = require('cloakroom-session');
 const { RedisStore } = require('connect-redis');
 const { record, sender } = require('../lib/link');
@@ -169,6 +170,9 @@ test('a request is exempt from its own logout everywhere, and only from that', a
     assert.deepEqual(await (await after(...earlier, reset)).run(read), { userId: 'ana' });
   }
   const overtaken = await after(async (req) => {
+    // A revocation in the request's first millisecond came before it, and the server rounds too.
+    const began = Date.now();
+    while (Date.now() <= began + 2) await turnOfLoop();
     await after(() => store.endAll('ana'));
     await put({ userId: 'ana' })(req);
   });

@@ -11,10 +11,13 @@ const { setTimeout: sleep } = require('node:timers/promises');
 const BUILD = process.env.CLOAKROOM_BUILD ?? path.join(__dirname, '../../../build/release');
 const host = '127.0.0.1';
 
+/** The probe closes a connection first. Its TIME_WAIT keeps the kernel from giving the port to
+ * another test, while a server with SO_REUSEADDR can still listen on it. */
 async function freePort() {
-  const probe = net.createServer().listen(0, host);
+  const probe = net.createServer((socket) => socket.destroy()).listen(0, host);
   await once(probe, 'listening');
   const { port } = probe.address();
+  await once(net.connect(port, host).resume(), 'close');
   await once(probe.close(), 'close');
   return port;
 }

@@ -77,10 +77,12 @@ class DjangoTest(DjangoCase):
     def test_a_datetime_is_an_absolute_end(self):
         for data in ({}, {auth.SESSION_KEY: "1"}):
             session, end = saved(cart=3, **data), timezone.now() + timedelta(days=1)
+            began = time.monotonic()
             session.set_expiry(end)
             session.save()
             self.assertEqual(SessionStore(session.session_key).get_expiry_date(), end)
-            self.assertAlmostEqual(self.absolute_end(session), end.timestamp(), delta=2)
+            self.assertAlmostEqual(self.absolute_end(session), end.timestamp(),
+                                   delta=2 + time.monotonic() - began)
             session.set_expiry(None)
             session.save()
             self.assertGreater(self.absolute_end(session), time.time() + 13 * 86400)
