@@ -125,9 +125,12 @@ class BlockingTest(unittest.TestCase):
     @slow
     def test_who_waits_is_not_idle(self) -> None:
         waiter, idle = self.waiter("BLPOP k 0"), self.connect(self.front)
-        idle.call("CONFIG", "SET", "timeout", 1)
+        admin = self.connect(self.front)
+        admin.call("HELLO", 3)
+        admin.call("SUBSCRIBE", "nothing")  # a subscriber has no timeout
+        admin.call("CONFIG", "SET", "timeout", 1)
         self.assertTrue(idle.at_end())
-        self.connect(self.front).call("CONFIG", "SET", "timeout", 0)
+        admin.call("CONFIG", "SET", "timeout", 0)
         self.connect(self.executor).call("RPUSH", "k", "a")
         self.assert_replies([waiter], ["k", "a"])
 

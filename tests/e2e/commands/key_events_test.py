@@ -227,8 +227,8 @@ class BesideRedis(unittest.TestCase):
             for side in self.sides:
                 side.client.call("FLUSHALL")
                 side.client.call("SET", "other", "v")
+                side.events()  # not later: the key may expire at any moment
                 side.client.call("SET", "k", "1", "PX", 20)
-                side.events()
             got = []
             for side in self.sides:
                 clock_passes(side.client, 25)
@@ -351,7 +351,7 @@ class Sessions(unittest.TestCase):
     def test_a_session_is_told_of_by_namespace_and_handle(self):
         with servers.cloakroom("--notify-keyspace-events", "KEA") as server:
             side = Listening(server)
-            made = as_map(side.client.call("SESSION.CREATE", "web", "ana", "IDLE", 1))
+            made = as_map(side.client.call("SESSION.CREATE", "web", "ana"))
             name = b"web:" + made[b"handle"]
             wanted = [(b"__keyspace@0__:" + name, b"session.create"),
                       (b"__keyevent@0__:session.create", name)]
@@ -363,6 +363,7 @@ class Sessions(unittest.TestCase):
             self.assertEqual([payload for _, payload in told[::2]],
                              [b"session.rotate", b"session.set"])
             # Its idle time runs out without anybody asking.
+            side.client.call("SESSION.TOUCH", rotated[b"token"], "IDLE", 1)
             self.assertEqual(side.listener.read()[2:], [b"__keyspace@0__:" + name,
                                                         b"session.expired"])
             self.assertEqual(side.listener.read()[2:], [b"__keyevent@0__:session.expired", name])

@@ -8,6 +8,7 @@ import tempfile
 import unittest
 
 import servers
+from on_disk import info, wait_for
 from resp import Connection, ReplyError
 from slow import slow
 
@@ -24,7 +25,10 @@ def wait_until_busy(asks: Connection, runs: Connection) -> None:
 
 class LongScripts(unittest.TestCase):
     def start(self, *options: object, **more: object) -> servers.Server:
-        return self.enterContext(servers.cloakroom("--busy-reply-threshold", 1, *options, **more))
+        server = self.enterContext(servers.cloakroom("--busy-reply-threshold", 1, *options, **more))
+        client = self.connect(server)
+        wait_for(lambda: info(client, "loading") == "0")
+        return server
 
     def connect(self, server: servers.Server) -> Connection:
         client = server.connect()
@@ -102,9 +106,12 @@ class LongScripts(unittest.TestCase):
         server = self.start(folder=folder)
         runs, asks = self.connect(server), self.connect(server)
         runs.send("EVAL", "redis.call('SET', 'a', 1) local t = redis.call('TIME')[1] + 2 repeat "
-                  "until tonumber(redis.call('TIME')[1]) >= t return redis.call('SET', 'b', 2)", 0)
+                  "until tonumber(redis.call('TIME')[1]) >= t "
+                  "and redis.call('INFO', 'errorstats'):find('UNKILLABLE') "
+                  "return redis.call('SET', 'b', 2)", 0)
         wait_until_busy(asks, runs)
         server.process.send_signal(signal.SIGTERM)
+        self.assertRegex(asks.raw("SCRIPT", "KILL"), b"^-UNKILLABLE")  # lets the script end
         self.assertEqual(runs.read(), b"OK")
         self.assertEqual(server.process.wait(30), 0, server.log())
         again = self.start(folder=folder)

@@ -77,7 +77,7 @@ class Terminal:
         os.write(self.screen, text.encode())
 
     def wait_for(self, text):
-        """Reads the screen until `text` was drawn; what came before it is forgotten."""
+        """Reads the screen until `text` was drawn. Returns what it has read, and forgets it."""
         deadline = time.monotonic() + WAIT_S
         wanted = text.encode()
         while wanted not in CONTROL.sub(b"", self.seen):
@@ -88,7 +88,8 @@ class Terminal:
                 self.seen += os.read(self.screen, 1 << 16)
             except OSError:
                 raise AssertionError(f"redis-cli ended: {self.seen[-2000:]!r}") from None
-        self.seen = b""
+        seen, self.seen = self.seen, b""
+        return seen
 
     def close(self):
         if self.screen is not None:
@@ -188,9 +189,9 @@ class RedisCli(unittest.TestCase):
         self.assertRegex(printed, r'Biggest string found .*"large".* has 1\d{4} bytes')
 
     def test_latency_measures(self):
-        printed = redis_cli(self.ours, "--raw", "--latency", "-i", "0.2")
-        least, most, average, samples = map(float, printed.split())
-        self.assertGreater(samples, 5)
+        printed = self.terminal("--latency").wait_for("(6 samples)")
+        found = re.search(rb"min: (\d+), max: (\d+), avg: ([\d.]+) \(6 samples\)", printed)
+        least, most, average = map(float, found.groups())
         self.assertLessEqual(least, average)
         self.assertLessEqual(average, most)
 

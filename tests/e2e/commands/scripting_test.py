@@ -206,8 +206,8 @@ class Scripts(Compared):
         for connection in (*self.both, *other):
             self.addCleanup(connection.close)
             connection.call("CONFIG", "SET", "busy-reply-threshold", 1)
-        writes = "redis.call('SET', 'n', 1) local t = redis.call('TIME') repeat local n = " \
-                 "redis.call('TIME') until (n[1] - t[1]) * 1e6 + n[2] - t[2] > 2e6 return 'done'"
+        writes = "redis.call('SET', 'n', 1) " \
+                 "repeat until redis.call('INFO', 'errorstats'):find('UNKILLABLE') return 'done'"
         replies = []
         for runs, asks in zip(self.both, other):
             got = []

@@ -91,6 +91,7 @@ class ServerTest(unittest.TestCase):
         cache.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "16mb")
         for number in range(40):
             cache.call("SETRANGE", number, 1 << 20, "x")
+        cache.call("CONFIG", "SET", "maxmemory", 0)  # or eviction may go on between the two reads
         self.assertEqual(len(cache.take()), 41 - cache.call("DBSIZE"))
 
     def test_a_full_table_invalidates_its_oldest_keys(self) -> None:

@@ -90,6 +90,7 @@ class OneServer(InFolder):
             commands[command] = command
         for command in (*commands, "SESSION.POLICY web", "CONFIG GET port", "ACL LIST"):
             client.raw(*command.split())
+        wait_for(lambda: " ran SAVE\n" in self.server.log())
         said = [line.split(" ran ")[1] for line in self.server.log().splitlines()
                 if "Account oncall at 127.0.0.1:" in line]
         self.assertEqual(said, list(commands.values()))
@@ -110,7 +111,8 @@ class OneServer(InFolder):
         client = self.start("--audit-log", "audit.log", "--appendonly", "no", "--save", "")
         pid = int(info(client, "server")["process_id"])
         resource.prlimit(pid, resource.RLIMIT_FSIZE, (10_000, resource.RLIM_INFINITY))
-        send_all(client, 500 * [("SESSION.CREATE", "web", "ana")])
+        # In one write to the file. A second one would lose the notice of the first loss too.
+        send_all(client, [("MULTI",), *500 * [("SESSION.CREATE", "web", "ana")], ("EXEC",)])
         wait_for(lambda: b"audit log has dropped" in client.call("INFO", "warnings"))
         resource.prlimit(pid, resource.RLIMIT_FSIZE, 2 * (resource.RLIM_INFINITY,))
         events = collections.Counter(line["event"] for line in lines_of(client, self.folder))

@@ -65,8 +65,10 @@ class OneServer(ReplicaCase):
         self.assertTrue(all(check(limited, "ana", handle)))
         self.assertRegex(limited.raw(*touch), b"^-NOPERM")
         self.assertEqual(self.client.call("SESSION.GET", token, "NOTOUCH"), before)
-        self.connect().call(*touch)
-        self.assertNotEqual(self.client.call("SESSION.GET", token, "NOTOUCH"), before)
+        allowed = self.connect()
+        # A use in the millisecond of the login changes nothing.
+        wait_for(lambda: allowed.call(*touch)
+                 and self.client.call("SESSION.GET", token, "NOTOUCH") != before)
 
     def test_refusals(self) -> None:
         for pairs in ((), ("", "h"), ("ana", "h", "bob"), ("ana", "h") * 1001):

@@ -102,7 +102,7 @@ class KeyOfLogins(InFolder):
         self.assertEqual(live(client), 1)
         with self.assertRaisesRegex(ReplyError, "^NOSESSION"):
             client.call("SESSION.ROTATE", token, "USER", "ana")
-        self.assertIn(OTHER_KEY, self.server.log())
+        wait_for(lambda: OTHER_KEY in self.server.log())
         self.assertEqual(len(self.key().read_bytes()), 48)
 
     def test_a_lost_key_costs_no_session(self) -> None:
@@ -209,6 +209,7 @@ class OtherNodes(ReplicaCase):
         with servers.cloakroom("--save", "", folder=folder) as thief:
             stolen = thief.connect()
             self.addCleanup(stolen.close)
+            wait_for(lambda: info(stolen, "persistence")["loading"] == "0")
             self.assertEqual(live(stolen), 1)
             with self.assertRaisesRegex(ReplyError, "^NOSESSION"):
                 stolen.call("SESSION.ROTATE", token, "USER", "ana")

@@ -9,7 +9,7 @@ import unittest
 import servers
 from clusters import Node, ShardsCase, is_level, nodes_of, shard_of
 from holdings import named
-from on_disk import wait_for
+from on_disk import info, wait_for
 from resp import Connection, ReplyError
 from slow import slow
 
@@ -78,6 +78,7 @@ class Cases(unittest.TestCase):
             self.assertEqual(self.call("DESTROY", old), 0, "the id is from before the login")
 
     def check_a_renewed_id_is_one_device(self) -> None:
+        began = now_ms()
         token = self.put("renew", "ana")
         first = named(self.call("GET", token))
         for _ in range(20):
@@ -86,7 +87,8 @@ class Cases(unittest.TestCase):
                 made = named(self.call("ROTATE", old, "TO", token, "GRACE", 60_000))
                 self.assertEqual(made[b"token"], token.encode())
                 self.assertEqual((made[b"handle"], made[b"version"]), (first[b"handle"], 1))
-                self.assertAlmostEqual(made[b"abs"], first[b"abs"], delta=2000)
+                # Each move to another shard shifts the times by as long as it took.
+                self.assertAlmostEqual(made[b"abs"], first[b"abs"], delta=2000 + now_ms() - began)
             self.refused("NOSESSION", "ROTATE", old, "TO", new_id())
             self.refused("NOSESSION", "ROTATE", old)
         self.assertEqual(len(self.call("LIST", "renew", "ana")[1]), 1)
@@ -201,6 +203,7 @@ class OneServer(Cases):
         self.addCleanup(server.stop)
         self.client = server.connect()
         self.addCleanup(self.client.close)
+        wait_for(lambda: info(self.client, "loading") == "0")
         return server
 
     def test_the_cases(self) -> None:
