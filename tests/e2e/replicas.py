@@ -1,6 +1,7 @@
 """Primaries and replicas as real processes, and links between them that can be cut."""
 
 import contextlib
+import pathlib
 import random
 import socket
 import threading
@@ -31,6 +32,13 @@ def dump(client):
             state[key] = (kind, value_of(client, kind, key), client.call("PEXPIRETIME", key))
         if cursor == b"0":
             return state
+
+
+def wait_delayed_on_disk(server, text):
+    """Until a delayed replica has written the record that holds `text`, and so all before it.
+    INFO counts a record as received earlier than that."""
+    wait_for(lambda: any(text in file.read_bytes()
+                         for file in pathlib.Path(server.folder, "delayed").glob("*.wal")))
 
 
 def shut(end):
@@ -109,6 +117,7 @@ class ReplicaCase(unittest.TestCase):
     def start(self, *arguments, folder=None, port=None):
         server = servers.cloakroom(*QUIET, *arguments, folder=folder, port=port)
         self.addCleanup(server.__exit__)
+        wait_for(lambda: "Ready to accept connections" in server.log())  # it listens while it loads
         client = server.connect()
         self.addCleanup(client.close)
         return server, client
@@ -118,11 +127,13 @@ class ReplicaCase(unittest.TestCase):
 
     def wait_level(self, primary, *replicas):
         """Until every replica has what the primary has now."""
-        newest = int(info(primary)["master_repl_offset"])
+        wanted = info(primary)
+        newest = int(wanted["master_repl_offset"])
         for replica in replicas:
             def level():
                 state = info(replica)
                 return (state["role"] == "slave" and state["master_link_status"] == "up"
+                        and state["master_replid"] == wanted["master_replid"]
                         and int(state["slave_repl_offset"]) >= newest)
             wait_for(level)
 

@@ -10,7 +10,7 @@ import unittest
 import servers
 from migration.follow_test import Writer, contents, fill, lasting
 from on_disk import InFolder, info, kill, tool, wait_for
-from resp import Connection, ReplyError, encode
+from resp import Connection, encode, send_all
 from slow import slow
 
 NEWEST = "appendonlydir/appendonly.aof.1.incr.aof"
@@ -82,7 +82,9 @@ class AppendOnlyTest(InFolder):
     def compare(self, folder: str, *options: str) -> None:
         """Expects that both servers load the same state from the folder."""
         with tempfile.TemporaryDirectory() as copy:
-            shutil.copytree(folder, copy, dirs_exist_ok=True)
+            # The child of a killed Redis goes on with its rewrite, and then renames that file.
+            shutil.copytree(folder, copy, dirs_exist_ok=True,
+                            ignore=shutil.ignore_patterns("temp-rewriteaof-[0-9]*", "temp-*.rdb"))
             _, theirs = self.redis(folder, *options)
             ours = self.start(folder=copy)
             expected, found = lasting(lambda: contents(theirs)), contents(ours)
@@ -118,7 +120,7 @@ class AppendOnlyTest(InFolder):
         client.call("SET", "a", "3")
         client = self.restart()
         self.assertEqual(client.call("GET", "a"), b"3")
-        self.assertIn("appendonly.aof.manifest is ignored", self.server.log())
+        wait_for(lambda: "appendonly.aof.manifest is ignored" in self.server.log())
         after = files(self.folder)
         self.assertEqual({name: after[name] for name in before}, before)
 
@@ -126,7 +128,7 @@ class AppendOnlyTest(InFolder):
         self.write_some()
         client = self.start()
         self.assertEqual(client.call("GET", "a"), b"2")
-        self.assertIn("appendonly.aof.manifest instead of ./dump.rdb", self.server.log())
+        wait_for(lambda: "appendonly.aof.manifest instead of ./dump.rdb" in self.server.log())
         self.server.stop()
         with tempfile.TemporaryDirectory() as folder:
             for name, text in files(self.folder).items():
@@ -138,8 +140,8 @@ class AppendOnlyTest(InFolder):
                 os.utime(path, (1, 1))  # it was switched off long before the dump was saved
             client = self.start(folder=folder)
             self.assertEqual(client.call("GET", "a"), b"1")
-            self.assertIn("dump.rdb instead of ./appendonlydir/appendonly.aof.manifest",
-                          self.server.log())
+            wait_for(lambda: "dump.rdb instead of ./appendonlydir/appendonly.aof.manifest"
+                     in self.server.log())
             self.server.stop()
 
     def test_the_file_to_import_can_be_named(self) -> None:
@@ -159,7 +161,7 @@ class AppendOnlyTest(InFolder):
                 self.server.stop()
         client = self.start("--import-rdb", self.folder + "/dump.rdb")
         self.assertEqual(client.call("GET", "a"), b"1")
-        self.assertIn("manifest is ignored: another file was specified", self.server.log())
+        wait_for(lambda: "manifest is ignored: another file was specified" in self.server.log())
         self.server.stop()
         code, said = tool(self.folder, "--port", servers.free_port(), "--import-aof", manifest)
         self.assertEqual(code, 1, said)
@@ -193,7 +195,7 @@ class AppendOnlyTest(InFolder):
         self.assertIn("option aof-load-truncated yes leaves it out", said)
         client = self.start()
         self.assertEqual(client.call("GET", "a"), b"2")
-        self.assertIn("the last 15 of its", self.server.log())
+        wait_for(lambda: "the last 15 of its" in self.server.log())
 
     def test_what_is_missing_stops_the_start(self) -> None:
         self.write_some()
@@ -214,11 +216,11 @@ class AppendOnlyTest(InFolder):
         self.server = servers.cloakroom("--dir", self.folder, folder=self.folder)
         client = self.server.connect()
         self.addCleanup(client.close)
-        with self.assertRaises(ReplyError) as refused:
-            client.call("GET", "0000000001")
-        self.assertIn("LOADING", str(refused.exception))
-        self.assertEqual(info(client, "loading_total_bytes"), str(size))
-        self.assertIn(int(info(client, "loading_loaded_bytes")), range(size + 1))
+        refused, text = send_all(client, [("GET", "0000000001"), ("INFO", "persistence")])
+        self.assertIn("LOADING", str(refused))
+        state = dict(line.partition(":")[::2] for line in text.decode().splitlines())
+        self.assertEqual(state["loading_total_bytes"], str(size))
+        self.assertIn(int(state["loading_loaded_bytes"]), range(size + 1))
         wait_for(lambda: info(client, "loading") == "0", 120)
         self.assertEqual(client.call("DBSIZE"), 3000000)
 

@@ -215,8 +215,10 @@ class CopyOutTest(unittest.TestCase):
             with self.subTest(name):
                 copy.call(*refuse)
                 client.call("SET", name, "v")
-                wait_for(lambda: status(client)["state"] == "paused")
-                self.assertEqual(status(client)["error"].split()[0], word)
+                # Each new attempt clears the error for a moment.
+                error = wait_for(lambda: (now := status(client))["state"] == "paused"
+                                 and now["error"])
+                self.assertEqual(error.split()[0], word)
                 copy.call(*allow)
                 wait_for(lambda: copy.call("GET", name) == b"v")
                 wait_for(lambda: status(client)["state"] == "following")

@@ -14,7 +14,7 @@ import unittest
 
 import servers
 from on_disk import SERVER, InFolder, info, kill, tool, wait_for
-from resp import ReplyError
+from resp import send_all
 from slow import slow
 
 
@@ -40,7 +40,7 @@ class DumpTest(InFolder):
         client.call("SET", "mine", "1")
         client = self.restart()
         self.assertEqual(client.call("GET", "mine"), b"1")
-        self.assertIn("is ignored", self.server.log())
+        wait_for(lambda: "is ignored" in self.server.log())
         self.server.stop()
         code, text = tool(self.folder, "--port", servers.free_port(), "--import-rdb",
                           self.folder + "/other.rdb")
@@ -67,7 +67,7 @@ class DumpTest(InFolder):
         client = self.start()
         for _ in range(3):
             self.assertEqual(client.call("DBSIZE"), 0)
-            self.assertIn("dump.rdb is ignored: a full sync has replaced", self.server.log())
+            wait_for(lambda: "dump.rdb is ignored: a full sync has replaced" in self.server.log())
             client = self.restart()
         client = self.restart("--import-rdb", self.folder + "/dump.rdb")
         self.assertEqual(client.call("GET", "old"), b"1", "unless it is named")
@@ -108,7 +108,7 @@ class DumpTest(InFolder):
         self.assertIn("Nothing was imported", said)
         client = self.start("--import-other-types", "skip", folder=folder)
         self.assertEqual(client.call("GET", "a"), b"1")
-        self.assertIn(f"Left out: {what}", self.server.log())
+        wait_for(lambda: f"Left out: {what}" in self.server.log())
         self.server.stop()
 
     def test_an_import_tells_what_it_brought(self):
@@ -136,13 +136,13 @@ class DumpTest(InFolder):
         self.server = servers.cloakroom("--dir", self.folder, folder=self.folder)
         client = self.server.connect()
         self.addCleanup(client.close)
-        with self.assertRaises(ReplyError) as refused:
-            client.call("GET", "00000001")
-        self.assertIn("LOADING", str(refused.exception))
-        self.assertEqual(info(client, "loading"), "1")
+        refused, text = send_all(client, [("GET", "00000001"), ("INFO", "persistence")])
+        self.assertIn("LOADING", str(refused))
+        state = dict(line.partition(":")[::2] for line in text.decode().splitlines())
+        self.assertEqual(state["loading"], "1")
         total = os.path.getsize(self.folder + "/dump.rdb")
-        self.assertEqual(info(client, "loading_total_bytes"), str(total))
-        self.assertIn(int(info(client, "loading_loaded_bytes")), range(total + 1))
+        self.assertEqual(state["loading_total_bytes"], str(total))
+        self.assertIn(int(state["loading_loaded_bytes"]), range(total + 1))
         wait_for(lambda: info(client, "loading") == "0", 120)
         self.assertEqual(client.call("DBSIZE"), 6000000)
         self.assertEqual(info(client, "rdb_saves"), "1")

@@ -143,7 +143,7 @@ class PeersCase(unittest.TestCase):
     def ours(self, *arguments: str) -> tuple[servers.Server, Connection]:
         server, client = self.connected(
             servers.cloakroom("--appendonly", "no", "--save", "", *arguments))
-        wait_for(lambda: b"loading:0" in client.call("INFO", "persistence"))
+        wait_for(lambda: b"\nloading:0" in client.call("INFO", "persistence"))
         return server, client
 
     def follow(self, port: int, *arguments: str) -> tuple[servers.Server, Connection]:

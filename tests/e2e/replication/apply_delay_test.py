@@ -5,7 +5,7 @@ import os
 import unittest
 
 from on_disk import kill, wait_for
-from replicas import ReplicaCase, info
+from replicas import ReplicaCase, info, wait_delayed_on_disk
 from resp import ReplyError
 from slow import slow
 
@@ -57,12 +57,12 @@ class ApplyDelayTest(ReplicaCase):
         self.assertEqual(replica.call("CONFIG", "GET", "replicaof")[1], b"")
         kept = [name for name in os.listdir(server.folder) if name.startswith("diverged-")]
         self.assertEqual(len(kept), 1)
-        self.assertIn(kept[0], server.log())
+        wait_for(lambda: kept[0] in server.log())
 
     def test_what_is_old_enough_is_applied(self):
         _, primary, _, replica = self.start_pair("--replica-apply-delay", "1")
         self.write(primary, 2)
-        wait_for(lambda: held_back(replica) > 0)
+        wait_for(lambda: primary.call("INCR", "more") and held_back(replica) > 0)
         self.wait_level(primary, replica)
         self.assertEqual(digest(replica), digest(primary))
 
@@ -80,7 +80,8 @@ class ApplyDelayTest(ReplicaCase):
     def test_held_back_records_survive_kills_of_primary_and_replica(self):
         server, primary, replica_server, replica = self.start_pair(*HOUR)
         self.write(primary, 2, 20_000)
-        self.wait_received(primary, replica)
+        primary.call("SET", "the last record", 1)
+        wait_delayed_on_disk(replica_server, b"the last record")
         before = digest(primary)
         kill(server)
         kill(replica_server)
@@ -106,7 +107,7 @@ class ApplyDelayTest(ReplicaCase):
         self.assertEqual(replica.call("GET", "mark"), b"one")
         with self.assertRaisesRegex(ReplyError, "primary already"):
             replica.call("PROMOTE", "ALL")
-        self.assertIn("are kept in", server.log())
+        wait_for(lambda: "are kept in" in server.log())
 
     def test_promote_none_applies_no_held_back_record(self):
         _, primary, _, replica = self.start_pair(*HOUR)

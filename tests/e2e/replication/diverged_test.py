@@ -51,7 +51,7 @@ class DivergedTest(ReplicaCase):
         self.wait_level(primary, replica)
         self.assertEqual(replica.call("DBSIZE"), 0)
         copy, = self.copies(replica_server.folder)
-        self.assertIn(copy.name, replica_server.log())
+        wait_for(lambda: copy.name in replica_server.log())
         kept_in = info(replica)["diverged_kept_in"]
         self.assertEqual(pathlib.Path(replica_server.folder, kept_in), copy)
         image, = copy.iterdir()
@@ -82,13 +82,20 @@ class DivergedTest(ReplicaCase):
             primary.call("MSET", *(word for number in range(start, start + 10_000)
                                    for word in (f"key{number}", number)))
         self.wait_level(primary, replica)
-        self.reborn(server)
+        kill(server)
+        # The first attempt comes at once, and the next one leaves a second to begin reading.
+        wait_for(lambda: "refused" in info(replica).get("master_link_error", ""))
+        self.start(port=server.port)
         reads = 0
-        while not self.copies(replica_server.folder):
-            self.assertEqual(replica.call("GET", f"key{reads}"), str(reads).encode())
+        while True:
+            replica.send("GET", f"key{reads}")
+            value = replica.read()
+            if self.copies(replica_server.folder):  # the state may be replaced from then on
+                break
+            self.assertEqual(value, str(reads).encode())
             reads += 1
         self.assertGreater(reads, 0)
-        wait_for(lambda: not self.refused(replica, "DBSIZE") and replica.call("DBSIZE") == 0)
+        wait_for(lambda: replica.raw("DBSIZE") == b":0\r\n")
 
     @slow
     def test_a_replica_without_persistence_keeps_a_copy_too(self) -> None:
@@ -161,7 +168,7 @@ class DivergedTest(ReplicaCase):
                                 "--repl-diskless-sync-delay", "0"],
                                redis_server.port, redis_server.folder, False)
         self.addCleanup(again.stop)
-        wait_for(lambda: not self.refused(copy, "DBSIZE") and copy.call("DBSIZE") == 0)
+        wait_for(lambda: copy.raw("DBSIZE") == b":0\r\n")
         kept, = self.copies(copy_server.folder)
         _, restored = self.start("--restore", kept)
         self.assertEqual(dump(restored), state)

@@ -90,11 +90,11 @@ class FailoverTest(ReplicaCase):
             wait_for(lambda: self.ended(primary, "slave"))
             self.assertEqual(info(servers[to][1])["role"], "master")
             at = to
+        wait_for(lambda: all(writer.problem or writer.moves >= 9 for writer in writers))
         for writer in writers:
             writer.goes_on = False
             writer.join()
             self.assertIsNone(writer.problem)
-            self.assertGreaterEqual(writer.moves, 9)
         primary = servers[at][1]
         others = [client for _, client in servers if client is not primary]
         self.wait_level(primary, *others)

@@ -5,7 +5,7 @@ has not."""
 import signal
 import unittest
 
-from on_disk import kill
+from on_disk import kill, wait_for
 from replicas import Relay, ReplicaCase
 from resp import ReplyError
 
@@ -37,8 +37,13 @@ class ReplicaAckTest(ReplicaCase):
         self.follow(replica, server.port)
         self.wait_level(primary, replica)
         self.ask_for(primary, 2, 100)
-        with self.assertRaisesRegex(ReplyError, "^NOREPLICAS .* 1 of 2 replicas .* 100 ms"):
-            primary.call("SESSION.PUT", "web", TOKEN, "ana")
+
+        def counts_the_replica():  # which may need more than 100 ms
+            reply = primary.raw("SESSION.PUT", "web", TOKEN, "ana").decode()
+            self.assertRegex(reply, "^-NOREPLICAS .* [01] of 2 replicas .* 100 ms")
+            return " 1 of 2 " in reply
+
+        wait_for(counts_the_replica)
         self.assertIsNotNone(primary.call("SESSION.GET", TOKEN))
         self.ask_for(primary, 1, 60_000)
         primary.call("SESSION.PUT", "web", TOKEN, "ana")

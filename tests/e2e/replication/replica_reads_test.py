@@ -26,17 +26,20 @@ class ReplicaReadsTest(ReplicaCase):
         server, primary = self.start()
         _, replica = self.start()
         self.follow(replica, server.port)
+        lasting = primary.call("SESSION.CREATE", "web", "bob", "IDLE", 2000)[1]
+        primary.call("SET", "lasting", "x", "EX", 2000)
+        self.wait_level(primary, replica)
         token = primary.call("SESSION.CREATE", "web", "ana", "IDLE", 2)[1]
         primary.call("SET", "k", "x", "PX", 2000)
         self.wait_level(primary, replica)
         server.process.send_signal(signal.SIGSTOP)
         self.addCleanup(server.process.send_signal, signal.SIGCONT)
-        self.assertEqual(replica.call("GET", "k"), b"x")
-        self.assertIsNotNone(replica.call("SESSION.GET", token))
         newest = info(replica)["slave_repl_offset"]
         wait_for(lambda: replica.call("GET", "k") is None)
         wait_for(lambda: replica.call("SESSION.GET", token) is None)
         self.assertEqual(info(replica)["slave_repl_offset"], newest, "nobody has ended them")
+        self.assertEqual(replica.call("GET", "lasting"), b"x")
+        self.assertIsNotNone(replica.call("SESSION.GET", lasting))
 
     def test_reading_a_session_on_a_replica_slides_nothing(self):
         def deadline(client, token, *more):
@@ -67,13 +70,13 @@ class ReplicaReadsTest(ReplicaCase):
         _, last = self.start("--replica-max-lag", "1500")
         self.follow(last, middle.port)
         self.wait_level(primary, last)
-        self.assertEqual(replica.call("GET", "a"), b"1")
+        wait_for(lambda: replica.raw("GET", "a") == b"$1\r\n1\r\n")  # STALE after any pause
         relay.cut()
+        wait_for(lambda: info(replica)["master_link_status"] == "down")
         wait_for(lambda: self.refused(replica, "GET", "a"))
         wait_for(lambda: self.refused(last, "GET", "a"))  # though its own link is up
         with self.assertRaisesRegex(ReplyError, "^STALE"):
             replica.call("GET", "a")
-        self.assertEqual(info(replica)["master_link_status"], "down")
         relay.mend()
         wait_for(lambda: not self.refused(replica, "GET", "a"))
         wait_for(lambda: not self.refused(last, "GET", "a"))

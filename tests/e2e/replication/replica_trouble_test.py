@@ -112,6 +112,7 @@ class ReplicaTroubleTest(ReplicaCase):
         for number in range(400):
             primary.call("SET", f"k{number % 10}", f"{number}" + "x" * 100_000)
         newest = int(info(primary)["master_repl_offset"])
+        wait_for(lambda: replica.call("EXISTS", "k1"))
         self.assertEqual(primary.call("WAIT", 1, 300), 0)
         self.assertEqual(replica.call("PING"), b"PONG")
         self.assertLess(int(info(replica)["slave_repl_offset"]), newest)

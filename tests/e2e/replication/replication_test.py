@@ -152,7 +152,7 @@ class ReplicationTest(ReplicaCase):
         self.assertEqual(primary.call("EXISTS", "never there"), 0)
         kept = [name for name in os.listdir(server.folder) if name.startswith("diverged-")]
         self.assertEqual(len(kept), 1)
-        self.assertIn(kept[0], server.log())
+        wait_for(lambda: kept[0] in server.log())
         self.assertEqual(info(other, "stats")["sync_partial_err"], "1")
 
     def test_a_former_primary_that_wrote_nothing_more_goes_on(self):
@@ -428,7 +428,7 @@ class ReplicationTest(ReplicaCase):
         self.assertIn(f" addr=127.0.0.1:{server.port} ", line)
         self.assertIn(" flags=M ", line)
         self.assertEqual(primary.call("CLIENT", "KILL", "TYPE", "slave"), 1)
-        wait_for(lambda: info(replica)["master_link_status"] == "down")
+        wait_for(lambda: info(primary, "stats")["sync_partial_ok"] == "1")
         self.wait_level(primary, replica)
         self.assertEqual(replica.call("CLIENT", "KILL", "TYPE", "master"), 1)
         wait_for(lambda: info(primary, "stats")["sync_partial_ok"] == "2")

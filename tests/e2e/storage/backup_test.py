@@ -9,7 +9,7 @@ import tempfile
 import unittest
 
 import servers
-from on_disk import InFolder, tool
+from on_disk import InFolder, tool, wait_for
 from resp import Connection, ReplyError, encode
 
 
@@ -101,6 +101,7 @@ class Backups(InFolder):
             with self.subTest(revoked), tempfile.TemporaryDirectory() as other:
                 client = self.start("--restore", backup, "--restore-revoked", revoked, folder=other)
                 lives = revoked == "no"
+                wait_for(lambda: "Ready to accept connections" in self.server.log())
                 self.assertEqual("--restore-revoked yes" in self.server.log(), lives)
                 self.assertEqual(client.call("SESSION.GET", token) is not None, lives)
                 self.server.stop()

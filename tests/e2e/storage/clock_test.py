@@ -12,7 +12,7 @@ from typing import Any
 
 import servers
 from on_disk import kill, wait_for
-from replicas import ReplicaCase, info
+from replicas import ReplicaCase, info, wait_delayed_on_disk
 
 HOUR = 3_600_000
 YEAR = 365 * 24 * HOUR
@@ -136,6 +136,7 @@ class ClockTest(ReplicaCase):
         wait_for(lambda: int(primary.call("TIME")[0]) > until)
         primary.call("FLUSHALL")
         wait_for(lambda: int(info(replica)["replica_held_back_records"]) >= 2)
+        wait_delayed_on_disk(late, b"good")
         kill(first)
         kill(late)
         _, replica = self.start_with_clock(*delayed, folder=late.folder)

@@ -106,10 +106,11 @@ class Cron(InFolder):
         client = self.start("--save", "3600 1")
         self.background(client, "BGREWRITEAOF")
         self.assertEqual(self.file.read_bytes(), original, "nobody has asked for the file")
-        self.assertIn("stays unchanged until the first BGSAVE", self.server.log())
+        wait_for(lambda: "stays unchanged until the first BGSAVE" in self.server.log())
         self.file.chmod(0o640)
         self.background(client, "BGSAVE")
-        self.assertIn("dump.rdb is an RDB file written by Redis: renamed to", self.server.log())
+        wait_for(lambda: "dump.rdb is an RDB file written by Redis: renamed to"
+                 in self.server.log())
         client.call("SET", "new", 1)
         client = self.restart("--save", "3600 1")
         self.assertEqual(client.call("MGET", "old", "new"), [b"1", b"1"])

@@ -185,7 +185,7 @@ class ImageTest(InFolder):
         data[len(data) // 2] ^= 1
         newest.write_bytes(data)
         self.check(self.start("--save", ""), token)
-        self.assertIn("falling back", self.server.log())
+        wait_for(lambda: "falling back" in self.server.log())
 
     def test_what_only_a_damaged_image_had_is_told_of(self):
         client = self.start("--save", "", "--appendonly", "no")
@@ -196,12 +196,12 @@ class ImageTest(InFolder):
         os.truncate(self.images()[-1], 100)
         client = self.start("--save", "", "--appendonly", "no")
         self.assertEqual(client.call("KEYS", "*"), [b"a"])
+        wait_for(lambda: "Ready to accept connections" in self.server.log())
         self.assertRegex(self.server.log(), "records [0-9]+ to [0-9]+: they are LOST")
 
     def test_rules_begin_images(self):
         client = self.start("--save", "1 5")
-        for number in range(6):
-            client.call("SET", f"k{number}", 1)
+        client.call("MSET", *(word for number in range(6) for word in (f"k{number}", 1)))
         wait_for(lambda: info(client, "rdb_saves") == "1")
         self.assertEqual(info(client, "rdb_changes_since_last_save"), "0")
 
@@ -278,7 +278,7 @@ class ImageTest(InFolder):
             wait_for(lambda: "another cloakroom-server uses" in self.server.log())
             with self.assertRaisesRegex(ReplyError, "another cloakroom-server uses"):
                 theirs.call("SAVE")
-        self.assertEqual(info(client, "aof_enabled"), "0")
+            self.assertEqual(info(client, "aof_enabled"), "0")
         wait_for(lambda: info(client, "aof_enabled") == "1")
 
     def test_shutdown_save_leaves_an_image(self):
@@ -320,6 +320,7 @@ class LogTest(InFolder):
         log.write_bytes(log.read_bytes().rstrip(b"\0")[:-60])
         client = self.start("--save", "")
         self.assertEqual(client.call("DBSIZE"), 10, "but for the last")
+        wait_for(lambda: "Ready to accept connections" in self.server.log())
         told = self.server.log()
         self.assertRegex(told, rf"tail is torn: .*{log.name} at offset \d+: .* dropped")
         self.assertRegex(told, r"Loaded 1 entries from a snapshot and 9 records from the log in "
@@ -355,7 +356,8 @@ class LogTest(InFolder):
         for number in range(10):
             client.call("SET", f"k{number}", 1)
         client.call("SAVE")
-        moment = int(client.call("TIME")[0]) * 1000 + int(client.call("TIME")[1]) // 1000
+        seconds, micros = client.call("TIME")
+        moment = int(seconds) * 1000 + int(micros) // 1000
         while int(client.call("TIME")[0]) * 1000 + int(client.call("TIME")[1]) // 1000 <= moment:
             pass
         client.call("FLUSHALL")

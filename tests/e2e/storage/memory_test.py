@@ -47,10 +47,11 @@ class BesideRedis(unittest.TestCase):
         for client in self.clients:
             client.close()
 
-    def both_idle(self, key):
-        """Compares the idle times of a new key, which may differ by a second."""
-        ours, theirs = (client.raw("OBJECT", "IDLETIME", key).replace(b":1", b":0")
-                        for client in self.clients)
+    def both_idle(self, key, began):
+        """Compares the idle times of a key set after `began`. Each may be a second too high."""
+        replies = [client.raw("OBJECT", "IDLETIME", key) for client in self.clients]
+        possible = [b":%d\r\n" % idle for idle in range(int(time.monotonic() - began) + 2)]
+        ours, theirs = (b":0\r\n" if reply in possible else reply for reply in replies)
         self.assertEqual(ours, theirs, key)
 
     def both(self, *command):
@@ -132,14 +133,16 @@ class BesideRedis(unittest.TestCase):
         self.both("INFO", "nonsense")
 
     def test_clocks(self):
+        began = time.monotonic()
+        self.both("CONFIG", "SET", "lfu-decay-time", "0")  # or counters fall at each full minute
         self.both("SET", "s", "1")
-        self.both_idle("s")
+        self.both_idle("s", began)
         for policy in POLICIES:
             self.both("CONFIG", "SET", "maxmemory-policy", policy)
             key = "new-" + policy
             self.both("SET", key, "text")  # small integers are shared there, and never used
             self.both("OBJECT", "FREQ", key)
-            self.both_idle(key)
+            self.both_idle(key, began)
             for what in ["FREQ", "IDLETIME"]:
                 self.both("OBJECT", what, "none")
             self.both("GET", key)
@@ -292,7 +295,7 @@ class Limits(unittest.TestCase):
         keys = 20_000
         self.fill(keys, 200)
         hot = [f"key{i}" for i in range(keys // 2)]
-        while self.client.call("OBJECT", "IDLETIME", "key0") < 2:  # it counts seconds
+        while self.client.call("OBJECT", "IDLETIME", f"key{keys - 1}") < 2:  # it counts seconds
             pass
         for key in range(0, len(hot), 500):
             self.client.call("TOUCH", *hot[key:key + 500])

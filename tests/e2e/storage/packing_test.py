@@ -27,6 +27,12 @@ def figure(client: Connection, name: str) -> int:
     return int(next(line for line in lines if line.startswith(name + ":")).split(":")[1])
 
 
+def counted_bytes(client: Connection) -> int:
+    """The memory that maxmemory counts. Both figures must be of one moment."""
+    memory = info(client, "memory")
+    return int(memory["used_memory"]) - int(memory["mem_not_counted_for_evict"])
+
+
 class PackingTest(unittest.TestCase):
     def setUp(self) -> None:
         self.draw = random.Random(1)
@@ -141,16 +147,14 @@ class PackingTest(unittest.TestCase):
                             folder=folder)
         client.call("DEL", "nothing")
         self.assertEqual(client.call("DEBUG", "DIGEST"), digest)
-        self.assertLess(figure(client, "used_memory") - figure(client, "mem_not_counted_for_evict"),
-                        limit)
+        self.assertLess(counted_bytes(client), limit)
 
     @slow
     def test_a_nearly_full_server_evicts_nothing_for_packing(self) -> None:
         client = self.start("--maxmemory-policy", "allkeys-lru")
         call_all(client, [("SET", f"site{i % 30}:{i}", blobs.express(self.draw)[1])
                           for i in range(5 * COUNT)])
-        used = figure(client, "used_memory") - figure(client, "mem_not_counted_for_evict")
-        client.call("CONFIG", "SET", "maxmemory", used + 300_000)
+        client.call("CONFIG", "SET", "maxmemory", counted_bytes(client) + 300_000)
         self.pack(client, 5 * COUNT)
         self.assertEqual(client.call("DBSIZE"), 5 * COUNT)
 

@@ -175,9 +175,8 @@ class ClusterTest(ShardsCase):
         with stalled(hung.server, "writes"), stalled(hung.server, "lines"):
             other.insist("SET", "key", "new")
             self.assertEqual(hung.insist("GET", "key"), b"new")
-            for node in nodes:
-                self.assertIn(f"{hung.port} cannot write to its disk: the disk is hung",
-                              str(node.status()["warnings"]))
+            warning = f"{hung.port} cannot write to its disk: the disk is hung"
+            wait_for(lambda: all(warning in str(node.status()["warnings"]) for node in nodes))
         wait_for(lambda: is_whole(other, 3) and "hung" not in str(other.status()))
 
     def test_reads_of_other_shards_pass_a_node_whose_write_stalls(self):
