@@ -75,6 +75,10 @@ class Node:
         wait_for(lambda: self.call("SESSION.GET", token)
                  and self.info("session_reads_local") != before)
 
+    def keep_primaries(self) -> None:
+        """From now on, a primary that the machine pauses is not replaced."""
+        self.call("CLUSTER", "SET", "FAILOVER-TIMEOUT", 60_000)
+
     def info(self, name: str) -> str:
         lines = self.call("INFO", "everything").decode().splitlines()
         return dict(line.split(":", 1) for line in lines if ":" in line).get(name, "")
@@ -101,6 +105,11 @@ def is_whole(node: Node, count: int) -> bool:
             and sum(1 for each in listed if each["voter"]) == voters)
 
 
+def are_whole(nodes: list[Node]) -> bool:
+    """Asks all nodes. One may lag, and after a restart it shows the topology on its disk."""
+    return all(is_whole(node, len(nodes)) for node in nodes)
+
+
 def primary_of(nodes: list[Node]) -> Node:
     """The primary among the nodes. During a failover there is none, and this waits for the next."""
     def find() -> Node | None:
@@ -124,13 +133,12 @@ class ClusterCase(unittest.TestCase):
 
     def join(self, nodes: list[Node], *arguments: str) -> None:
         """Starts the nodes, and makes them a cluster whose copies are all in step."""
-        count = len(nodes)
         first = nodes[0]
         first.start(*arguments)
         first.call("CLUSTER", "CREATE")
         for node in nodes[1:]:
             node.start("--cluster-join", f"{first.host}:{first.link_port}", *arguments)
-        wait_for(lambda: is_whole(first, count))
+        wait_for(lambda: are_whole(nodes))
 
     @staticmethod
     def end(node: Node) -> None:
@@ -172,7 +180,7 @@ class ShardsCase(ClusterCase):
         nodes[0].start("--cluster-replicas", str(replicas))
         nodes[0].call("CLUSTER", "CREATE")
         self.add(nodes[0], nodes[1:])
-        wait_for(lambda: is_level(nodes[0], count // (replicas + 1)))
+        wait_for(lambda: all(is_level(node, count // (replicas + 1)) for node in nodes))
         return nodes
 
     def connect(self, node: Node) -> Connection:

@@ -8,10 +8,10 @@ import unittest
 
 from migration import follow_test
 import servers
-from clusters import Node, ShardsCase, is_level, nodes_of, shard_of
+from clusters import Node, ShardsCase, is_level, nodes_of
 from holdings import value_of
 from migration.copy_out_test import status
-from on_disk import wait_for
+from on_disk import info, wait_for
 from resp import Connection, ReplyError
 from slow import slow
 
@@ -75,6 +75,7 @@ class ImportTest(ShardsCase):
         cluster.call("SELECT", 5)
         cluster.call("MSET", *(word for i in range(30) for word in (f"other:{i}", i)))
         bridge = self.bridge("--import-rdb", dump)
+        wait_for(lambda: info(bridge, "loading") == "0")
         with self.assertRaisesRegex(ReplyError, "holds 30 keys that were not copied"):
             bridge.call("COPYOUT", "START", f"redis://127.0.0.1:{nodes[1].port}")
         with self.assertRaisesRegex(ReplyError, "cluster-client-port"):
@@ -104,7 +105,7 @@ class ImportTest(ShardsCase):
         self.add(nodes[0], more)
         write_until(lambda: is_level(nodes[0], 3))
         copies = status(bridge)["copies"]
-        nodes_of(nodes + more, shard_of(more[0]))[0].kill()
+        nodes_of(nodes + more, 2)[0].kill()
         write_until(lambda: status(bridge)["copies"] > copies
                     and status(bridge)["state"] == "following")
         # Keys that end by themselves could not be compared.

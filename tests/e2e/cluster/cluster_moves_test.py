@@ -6,6 +6,7 @@ import itertools
 import os
 import pty
 import random
+import re
 import shutil
 import subprocess
 import threading
@@ -19,6 +20,8 @@ from moving_slots import BALLAST, BALLAST_BYTES, MB, PACE, STANDSTILL, MovesCase
 from on_disk import wait_for
 from resp import Connection, ReplyError
 from slow import slow
+
+PROGRESS = r"\[[#.]+\] +\d+ % .* MB/s: \d+ s"
 
 
 class MovesTest(MovesCase):
@@ -69,7 +72,7 @@ class MovesTest(MovesCase):
         self.assertEqual(self.client.call("DBSIZE"), 0)
 
     def shown_by(self, *words: str | int) -> str:
-        """What `cloakroom-cli cluster` prints to a terminal."""
+        """What `cloakroom-cli cluster` prints to a terminal. Its progress bar lifts the limit."""
         screen, terminal = pty.openpty()
         shown = b""
         with subprocess.Popen(self.nodes[0].cli(*words), stdout=terminal, stderr=terminal) as cli:
@@ -77,15 +80,17 @@ class MovesTest(MovesCase):
             with open(screen, "rb", buffering=0) as file, contextlib.suppress(OSError):
                 while data := file.read(4096):  # Linux reports the end as an error
                     shown += data
+                    if re.search(PROGRESS.encode(), shown):
+                        self.limit(0)
         self.assertEqual(cli.returncode, 0, shown)
         return shown.decode()
 
     def test_the_cli_reweighs_and_drains(self) -> None:
         self.assertEqual(self.nodes[0].manage("reweigh", self.target, 3),
                          f"shard {self.target} has 12288 slots\n")
-        self.limit(BALLAST_BYTES // 8)
+        self.limit(BALLAST_BYTES // 80)
         shown = self.shown_by("drain", self.source)
-        self.assertRegex(shown, r"\[[#.]+\] +\d+ % .* MB/s: \d+ s")
+        self.assertRegex(shown, PROGRESS)
         self.assertIn(f"shard {self.source} has 0 slots", shown)
         self.assert_ballast()
 
@@ -385,7 +390,8 @@ class MovesTest(MovesCase):
             primary.call("CLUSTER", "FORGET", leaving)
         for node in self.nodes:
             self.addCleanup(node.call, "CONFIG", "SET", "maxmemory", 0)
-        limit = max(int(node.info("used_memory")) for node in self.nodes) + MB
+        # Nodes that have yet to sweep the slots that they gave away use more.
+        limit = min(int(node.info("used_memory")) for node in self.nodes) + MB
         for node in self.nodes:  # one at a time, because concurrent changes share a version
             version = primary.status()["version"]
             node.call("CONFIG", "SET", "maxmemory", limit)

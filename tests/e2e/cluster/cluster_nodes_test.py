@@ -6,7 +6,8 @@ import threading
 import time
 import unittest
 
-from clusters import ClusterCase, Node, ShardsCase, is_level, is_whole, nodes_of, primary_of
+from clusters import (ClusterCase, Node, ShardsCase, are_whole, is_level, is_whole, nodes_of,
+                      primary_of)
 from holdings import Holdings
 from on_disk import wait_for
 from resp import Connection, ReplyError
@@ -73,6 +74,7 @@ class ClusterTest(ClusterCase):
 
     def test_cluster_aware_clients_are_redirected(self) -> None:
         nodes = self.form()
+        nodes[0].keep_primaries()
         primary = primary_of(nodes)
         other = next(node for node in nodes if node is not primary)
         client = Connection(other.client_port)
@@ -96,7 +98,7 @@ class ClusterTest(ClusterCase):
                 victim.kill()
                 wait_for(lambda: all(writers[at].answered > before[at] + 10 for at in others))
                 victim.start()
-                wait_for(lambda: is_whole(victim, 3))
+                wait_for(lambda: are_whole(nodes))
         for writer in writers:
             writer.goes_on = False
         for writer in writers:
@@ -129,6 +131,7 @@ class ClusterTest(ClusterCase):
 
     def test_a_planned_failover_costs_no_error(self) -> None:
         nodes = self.form()
+        nodes[0].keep_primaries()
         writers = [Writer(node, f"w{number}") for number, node in enumerate(nodes)]
         for writer in writers:
             writer.start()
@@ -137,7 +140,7 @@ class ClusterTest(ClusterCase):
             successor = next(node for node in nodes if node is not primary)
             self.assertEqual(successor.call("CLUSTER", "FAILOVER"), b"OK")
             wait_for(lambda: primary_of(nodes) is successor)
-            wait_for(lambda: is_whole(successor, 3))
+            wait_for(lambda: are_whole(nodes))
         for writer in writers:
             writer.goes_on = False
         for writer in writers:
@@ -207,6 +210,7 @@ class ClusterTest(ClusterCase):
             wait_for(lambda: self.is_primary(other))
             self.assertEqual(delayed.call("GET", "k"), str(number).encode())
             primary.start()
+            wait_for(lambda: primary.info("loading") == "0")
 
     @staticmethod
     def is_primary(node: Node) -> bool:
@@ -300,6 +304,7 @@ class ClusterTest(ClusterCase):
             node.kill()
         for node in nodes:
             node.start()
+        wait_for(lambda: all(node.info("loading") == "0" for node in nodes))
         self.assertEqual(nodes[1].call("GET", "k"), b"v")
 
 

@@ -11,8 +11,9 @@ from slow import slow
 
 
 def owners(node: Node) -> list[int]:
+    ranges = sorted(node.call("CLUSTER", "SLOTS"))  # first, because a node may join meanwhile
     shards = {each["id"].encode(): each["shard"] for each in node.status()["nodes"]}
-    return [shards[primary[2]] for first, last, primary, *_ in sorted(node.call("CLUSTER", "SLOTS"))
+    return [shards[primary[2]] for first, last, primary, *_ in ranges
             for _ in range(first, last + 1)]
 
 

@@ -3,6 +3,7 @@
 
 import hashlib
 import itertools
+import select
 import signal
 import unittest
 
@@ -55,6 +56,7 @@ class TwoShardsTest(ScriptsCase):
         former = ShardsCase()
         cls.addClassCleanup(former.doCleanups)
         cls.nodes = former.grow(4, 1)
+        cls.nodes[0].keep_primaries()
         shards = [nodes_of(cls.nodes, each["id"]) for each in cls.nodes[0].status()["shards"]]
         cls.primaries, cls.replicas = zip(*shards)
 
@@ -156,8 +158,17 @@ class TwoShardsTest(ScriptsCase):
                 replies = [client.raw(*words) for client in (ours, theirs)]
                 self.assertEqual(*(b"-" if each[:1] == b"-" else each for each in replies), words)
 
+    def await_relays(self):
+        """A node tells the other primaries of its subscribers only after it has answered them."""
+        for sender, receiver in itertools.permutations(self.primaries):
+            key, probe = self.keys_of(sender)[0], self.connect(receiver)
+            probe.call("SUBSCRIBE", key)
+            wait_for(lambda: sender.call("EVAL", "redis.call('PUBLISH', KEYS[1], '')", 1, key)
+                     or select.select([probe.socket], [], [], 0)[0])
+
     def hear(self, listeners, channel="__keyevent@0__:set"):
         """What each gets of a write to all KEYS, and of a message from a script in each shard."""
+        self.await_relays()
         client = self.connect(self.nodes[0])
         pipeline(client, [("SET", key, 1) for key in KEYS])
         for key in KEYS:

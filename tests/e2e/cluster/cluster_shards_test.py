@@ -204,9 +204,11 @@ class ShardsTest(ShardsCase):
         client.call("SET", "a", 1)
         client.call("PUBLISH", "news", "from exec")
         client.call("EXEC")
-        client.call("PUBLISH", "news", "end")
+        # A plain PUBLISH takes another way, so it can overtake this message, and a probe too.
+        client.call("EVAL", "return redis.call('PUBLISH', 'news', 'end')", 1, "a")
         for listener in listeners:
-            self.assertEqual(self.until_end(listener), [b"from exec"])
+            self.assertEqual([each for each in self.until_end(listener) if each != b"probe"],
+                             [b"from exec"])
 
     @staticmethod
     def until_end(listener: Connection) -> list[bytes]:
@@ -253,7 +255,7 @@ class ShardsTest(ShardsCase):
             if message[2] == b"__keyevent@0__:end":
                 if message[3] == end:
                     return heard
-            elif message[2] == b"__keyevent@0__:set":
+            elif message[2] == b"__keyevent@0__:set" and message[3].endswith(b"}" + end):
                 heard.append(message[3])
 
     def test_a_user_has_sessions_in_all_shards(self) -> None:
@@ -358,7 +360,8 @@ class ShardsTest(ShardsCase):
             nodes[0].call("CLUSTER", "FORGET", name)
         for node in lost:
             node.start()
-        wait_for(lambda: is_level(nodes[0], 2))
+        wait_for(lambda: is_level(nodes[0], 2)
+                 and all(shard["primary"] for shard in nodes[0].status()["shards"]))
         self.assertEqual(nodes[0].call("DBSIZE"), 200)
         self.assertEqual(nodes[0].call("MGET", *names), [name.encode() for name in names])
 

@@ -54,6 +54,7 @@ class StatusTest(ClusterCase):
             client.call("SET", "k", "v")
             client.close()
         node.start("--cluster-join", f"127.0.0.1:{servers.free_port()}")
+        wait_for(lambda: node.info("loading") == "0")
         node.manage("create")
         wait_for(lambda: is_whole(node, 1))
         self.assertEqual(node.call("GET", "k"), b"v")

@@ -113,7 +113,9 @@ class ClusterTest(unittest.TestCase):
         for line in lines:
             protocol, *words = self.with_ids(line, self.ids).split()
             self.clients[0].call("HELLO", protocol)
-            theirs.append(self.clients[0].raw(*words))
+            # A link has the events "rw" while a ping waits in its buffer.
+            theirs.append(wait_for(
+                lambda: b"\nrw\r" not in (reply := self.clients[0].raw(*words)) and reply))
         ours = self.ours([self.with_ids(line, OUR_IDS) for line in lines])
         self.assertEqual(len(ours), len(theirs))
         for line, our, their in zip(lines, ours, theirs):

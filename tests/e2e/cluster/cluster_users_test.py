@@ -7,6 +7,7 @@ import unittest
 
 from clusters import ShardsCase, nodes_of, shard_of
 from holdings import named
+from on_disk import wait_for
 from resp import Connection, ReplyError
 
 
@@ -33,6 +34,9 @@ class UsersTest(ShardsCase):
         client.call("SESSION.POLICY", "evict", "SET", "max", 3)
         for i in range(30):
             self.clients[i % 3].call("SESSION.PUT", "evict", token("ana", i), "ana")
+            # Shards compare times in whole milliseconds, and each rounds its clock in its own way.
+            later = time.time() + 0.005
+            wait_for(lambda: time.time() > later)
             live = [each for each in range(i + 1)
                     if client.call("SESSION.GET", token("ana", each), "NOTOUCH") is not None]
             self.assertEqual(live, list(range(max(i - 2, 0), i + 1)))
