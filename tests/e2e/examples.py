@@ -274,8 +274,8 @@ class Page:
         found = self.bash.read_until(re.compile(r"(.*?)\n<(\d+) ended>\n", re.DOTALL))
         return found[1], int(found[2])
 
-    def jobs(self) -> int:
-        return len(self.shell("jobs -rp")[0].split())
+    def jobs(self) -> set[str]:
+        return set(self.shell("jobs -rp")[0].split())
 
     def serve(self) -> None:
         """Starts the server that the page takes for granted."""

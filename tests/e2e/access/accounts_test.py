@@ -15,6 +15,7 @@ from resp import Connection, ReplyError
 from slow import slow
 
 FOREIGN_ID = "an-id-of-a-framework-0123456789"
+PIN = b"47:11"  # cannot be a part of a time or a handle
 
 
 def documented_accounts() -> list[list[str]]:
@@ -51,7 +52,7 @@ class FourAccountsTest(AccountsCase):
         self.assertEqual(list(self.users), ["admin", "shop", "support", "dashboard"])
         self.admin = self.users["admin"]
         self.admin.call("ACL", "SETUSER", "default", "off")
-        self.token = self.admin.call("SESSION.CREATE", "bank", "ana", "FIELDS", 1, "pin", "4711")[1]
+        self.token = self.admin.call("SESSION.CREATE", "bank", "ana", "FIELDS", 1, "pin", PIN)[1]
 
     def test_the_shop_has_its_own_namespace_alone(self) -> None:
         shop = self.users["shop"]
@@ -70,7 +71,7 @@ class FourAccountsTest(AccountsCase):
 
     def test_a_foreign_token_is_an_unknown_one(self) -> None:
         shop = self.users["shop"]
-        self.admin.call("SESSION.PUT", "bank", FOREIGN_ID, "ben", "FIELDS", 1, "pin", "4711")
+        self.admin.call("SESSION.PUT", "bank", FOREIGN_ID, "ben", "FIELDS", 1, "pin", PIN)
         before = [self.admin.call("SESSION.GET", each, "NOTOUCH")
                   for each in (self.token, FOREIGN_ID)]
         for name, *rest in (("GET",), ("SET", "FIELDS", 1, "pin", 0), ("INCR", "pin", 1),
@@ -89,7 +90,7 @@ class FourAccountsTest(AccountsCase):
         support = self.users["support"]
         listed = support.raw("SESSION.LIST", "bank", "ana")
         self.assertIn(b"handle", listed)
-        for secret in (b"4711", self.token):
+        for secret in (PIN, self.token):
             self.assertNotIn(secret, listed)
         self.assert_refused(support, "SESSION.GET", self.token)
         self.assert_refused(support, "SESSION.CREATE", "bank", "ana")

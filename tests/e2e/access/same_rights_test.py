@@ -64,6 +64,7 @@ class SameRightsTest(ShardsCase):
                             "--user", "default", "on", "nopass", *NARROW)
         wait_for(lambda: is_level(first, 2))
         self.admin = self.connect(first)
+        self.admin.call("CLUSTER", "SET", "FAILOVER-TIMEOUT", 60_000)  # a pause is no failure
         self.admin.call("ACL", "SETUSER", "admin", "on", ">pw", "~*", "&*", "+@all")
         self.admin.call("ACL", "SETUSER", "narrow", "on", ">pw", *NARROW)
         for node in self.nodes:

@@ -88,8 +88,9 @@ class Replicas(TlsCase):
             with contextlib.suppress(ReplyError):  # it does not know the replica yet
                 return bool(call(sentinel, "SENTINEL", "FAILOVER", "s"))
             return False
-        wait_for(begins)
-        wait_for(lambda: "+promoted-slave" in sentinel.log())
+        # After a pause of two seconds, a Sentinel does nothing for 30 (TILT mode).
+        wait_for(begins, 90)
+        wait_for(lambda: "+promoted-slave" in sentinel.log(), 90)
         self.assertEqual(call(replica, "INFO")["role"], "master")
 
 

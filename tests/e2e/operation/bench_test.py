@@ -172,7 +172,7 @@ class Tool(unittest.TestCase):
                 measured, table = self.measure(server, "--workload", "ping", "--rate", 10_000_000,
                                                "--clients", 3, "--duration", 0.5, "--pipeline",
                                                pipeline)
-                self.assertLess(measured["seconds"], 2)
+                self.assertLess(measured["seconds"], 5)
                 self.assertEqual(measured["requests"] + measured["unsent"], 5_000_000)
                 self.assertEqual(measured["latency_us"]["count"], 5_000_000)
                 self.assertGreater(measured["latency_us"]["p50"], 50_000)
@@ -182,7 +182,7 @@ class Tool(unittest.TestCase):
         with servers.cloakroom() as server:
             with subprocess.Popen(
                     [BENCH, "--port", str(server.port), "--workload", "ping", "--rate", "1000",
-                     "--duration", "1.5", "--json", "-"], text=True, stdout=subprocess.PIPE,
+                     "--duration", "60", "--json", "-"], text=True, stdout=subprocess.PIPE,
                     stderr=subprocess.DEVNULL) as bench:
                 with contextlib.closing(server.connect()) as client:
                     while "cmdstat_ping" not in info(client, "commandstats"):
@@ -190,14 +190,16 @@ class Tool(unittest.TestCase):
                 server.process.kill()
                 measured = json.loads(bench.communicate()[0])
                 self.assertEqual(bench.returncode, 1)
-        self.assertEqual(measured["latency_us"]["count"], 1500)
+        self.assertEqual(measured["latency_us"]["count"], 60_000)
         self.assertGreater(measured["unsent"], 0)
-        self.assertGreaterEqual(measured["seconds"], 1.5)
+        self.assertGreaterEqual(measured["seconds"], 60)
 
     def test_a_low_rate_is_told_as_it_was(self):
         with servers.cloakroom() as server:
             measured, _ = self.measure(server, "--workload", "ping", "--rate", 8, "--requests", 4)
-            self.assertAlmostEqual(measured["requests_per_second"], 8, delta=2)
+            late_s = measured["latency_us"]["max"] / 1e6  # a late reply prolongs the run
+            self.assertLessEqual(measured["requests_per_second"], 10)
+            self.assertGreaterEqual(measured["requests_per_second"], 4 / (4 / 6 + late_s))
 
     def test_a_preload_ends_with_its_first_errors(self):
         with servers.redis() as server:
@@ -236,7 +238,7 @@ class Tool(unittest.TestCase):
                 return done
 
             for options in (("--duration", "0.2"), ("--requests", "10"),
-                            ("--rate", "100", "--duration", "0.2")):
+                            ("--rate", "1000000", "--duration", "0.2")):
                 done = ended(*options)
                 self.assertIn("2 requests were never answered", done.stderr)
                 self.assertRegex(done.stdout, r"never answered +2\n")

@@ -53,6 +53,8 @@ class Dashboards(ReplicaCase):
         client.call("CONFIG", "SET", "latency-monitor-threshold", 10)
         for busy_us in (30_000, 12_000):
             client.call("EVAL", BUSY, 0, busy_us)
+        # On a busy machine, the commands that read the events could be events themselves.
+        client.call("CONFIG", "SET", "latency-monitor-threshold", 60_000)
         latest = {row[0]: row[1:] for row in client.call("LATENCY", "LATEST")}
         when, newest_ms, longest_ms = latest[b"command"]
         self.assertAlmostEqual(when, time.time(), delta=60)

@@ -61,6 +61,8 @@ systemctl() (
 """
 # A person is slower than the cluster, which still hands out votes when `cluster apply` returns.
 SETTLE = "while cloakroom-cli $CONNECT cluster status | grep ^warning; do sleep 0.1; done\n"
+# A busy machine pauses nodes, which must cause no failover between two steps.
+PATIENCE = "cloakroom-cli $CONNECT cluster set --failover-timeout 60000\n"
 
 
 def follow(steps: list[str], then: str = "") -> subprocess.CompletedProcess[str]:
@@ -68,7 +70,7 @@ def follow(steps: list[str], then: str = "") -> subprocess.CompletedProcess[str]
     for block in (block for step in steps for block in STEPS[step]):
         if block.startswith("ADDRESS="):
             block = f"for ADDRESS in $NODES; do (ROOT=$TOP/$ADDRESS\n{ON_A_NODE}) done\n"
-        script += block + (SETTLE if "cluster apply" in block else "")
+        script += block + (PATIENCE + SETTLE if "cluster apply" in block else "")
     with tempfile.TemporaryDirectory() as folder:
         return subprocess.run(
             [*own_spaces("--net", "--pid", "--mount-proc", "--kill-child"), "bash", "-ec",

@@ -13,8 +13,10 @@ from browser import Browser
 from clusters import ShardsCase, nodes_of
 from console_test import FIREFOX, Console, packed, populate, single_server
 from device_keys import DeviceKey
+from on_disk import wait_for
 
 MARKUP = "<img src=x onerror=alert(1)>"
+SET_BEFORE = "return document.querySelector('[name=before]').value = arguments[0]"
 # Answers the next requests that begin with `start`. After a null, a reply waits for `release()`.
 FAKE_REPLIES = """const [start, replies] = arguments, real = window.realFetch ??= fetch;
     window.fetch = async (path, request) => {
@@ -117,9 +119,9 @@ class Pages(ShardsCase):
 
         def check(name, place="main"):
             page.until(lambda: page.texts(f"{place} .addresses bdi") == addresses, name)
+            page.sees("192.0.2.8")
             self.assertRegex(page.text(".addresses small"), r"^[^·]*(now|ago) · login$")
             self.assertEqual(page.texts(".bound"), ["Bound"])
-            self.assertIn("192.0.2.8", page.text())
             self.check_looks(name)
 
         self.log_in("support")
@@ -173,13 +175,13 @@ class Pages(ShardsCase):
     def test_a_user_is_edited_and_erased(self):
         port, call = single_server(self)
         token = populate(call)[0]
-        call("USER.SET", "shop", 1, "FIELDS", 3, "bio", b"a\r\n\xff", "apiKey", "k-1", "zip", 1)
+        call("USER.SET", "shop", 1, "FIELDS", 3, "bio", b"a\r\n\xff", "apiKey", "k#1", "zip", 1)
         call("FRIEND.ADD", "shop", "8\u202e", 1, "ASK")
         call("FRIEND.ADD", "shop", 1, 9, "ASK")
         page = self.open(port)
         self.log_in("admin")
         self.find("1", r"Requests received User 8\u202e Requests sent User 9")
-        self.assertNotRegex(page.page_source, "argon2|k-1|\u202e")
+        self.assertNotRegex(page.page_source, "argon2|k#1|\u202e")
         self.check_looks("user")
         page.click("Show")
         page.sees("$argon2id$abc")
@@ -195,7 +197,7 @@ class Pages(ShardsCase):
         page.fill(**{"field-username": "Anna", "new-name": "city", "new-value": "Rome\n"})
         page.sees("Anna", "h2")
         self.assertEqual(call("USER.GET", "shop", 1)[5], [
-            b"apiKey", b"k-1", b"bio", b"a\r\n\xff", b"city", b"Rome", b"email", b"ana@example.org",
+            b"apiKey", b"k#1", b"bio", b"a\r\n\xff", b"city", b"Rome", b"email", b"ana@example.org",
             b"pw", b"$argon2id$abc", b"username", b"Anna"])
         page.click("Erase user")
         page.click("Yes, erase")
@@ -256,6 +258,7 @@ class Pages(ShardsCase):
         for i in range(2500):
             call(*(("SESSION.CREATE", "shop", i) if i % 5 else ("SESSION.ANON", "shop")), "META", 3,
                  "ip", f"198.51.100.{i % 250}", "agent", f"Bot {MARKUP}", "team", f"a={i % 100}")
+        wait_for(lambda: '"user":"2499"' in audit.read_text())  # a thread writes the log
         page, before = self.open(port), audit.read_text()
         self.log_in("support")
         page.click("Sessions")
@@ -268,9 +271,9 @@ class Pages(ShardsCase):
         self.filter("must be an address or a range", ip="192.0.2")
         self.filter("must be NAME=VALUE", meta="team")
         self.filter("of 2 results", ip="192.0.2.0/24")
-        page.execute_script("document.querySelector('[name=before]').value = '2001-02-03T04:05'")
+        page.until(lambda: page.execute_script(SET_BEFORE, "2001-02-03T04:05"), "filter")
         self.filter("No session matches")
-        page.execute_script("document.querySelector('[name=before]').value = '2999-02-03T04:05'")
+        page.until(lambda: page.execute_script(SET_BEFORE, "2999-02-03T04:05"), "filter")
         self.filter("of 25 results", agent="bot*", meta="team=a=1")
         self.assertEqual(page.text("tbody").count(MARKUP), 25)
         self.check_looks("sessions")

@@ -150,6 +150,7 @@ class DemoTest(unittest.TestCase):
         self.log_in(phone, EMAIL, PASSWORD)
         desk.get(self.console)
         desk.fill(account="support", password=self.password_of("support") + "\n")
+        desk.until(lambda: desk.texts("header + main:not([aria-busy]) h1"), "page")
         desk.fill(ns="shop", user=EMAIL + "\n")
         desk.click("End all sessions")
         desk.click("Yes, log out")
