@@ -41,11 +41,13 @@ class FakeNode(socketserver.ThreadingTCPServer):
         self.status = alone(self.port)
         self.error = None  # what it answers to each change
         self.asked = []
+        self.reports = 0  # how often it has answered CLUSTER STATUS
         self.may_answer = threading.Event()  # a change
         self.may_answer.set()
 
     def answer(self, words):
         if words == ["CLUSTER", "STATUS"]:
+            self.reports += 1
             text = json.dumps(self.status)
             return f"${len(text)}\r\n{text}\r\n".encode()
         self.note(" ".join(words))

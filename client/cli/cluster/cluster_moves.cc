@@ -32,6 +32,17 @@ Result<std::string> NameWithDate(Link& link, const std::string& name) {
   return name.substr(0, file) + pattern.At(seconds * 1000);
 }
 
+/// Whether a new shard is about to get its first slots. None are counted as moving to it until its
+/// replicas are in sync.
+bool HasFormingShard(const ClusterReport& report) {
+  return std::ranges::any_of(report.shards, [&report](const ClusterReport::Shard& shard) {
+    return shard.slots + shard.friend_slots == 0 && shard.weight > 0 && !shard.leaves &&
+           std::ranges::any_of(report.nodes, [&shard](const ClusterReport::Node& node) {
+             return node.shard == shard.id && !node.in_sync && node.IsReachable();
+           });
+  });
+}
+
 }  // namespace
 
 Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
@@ -39,7 +50,7 @@ Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
   Progress progress("slots to move", quiet_ms);
   for (int calm = 0; calm < kLevelLooks;) {
     TRY(const ClusterReport report, AskReport(link));
-    calm = report.slots_to_move > 0 ? 0 : calm + 1;
+    calm = report.slots_to_move > 0 || HasFormingShard(report) ? 0 : calm + 1;
     if (report.moves_stopped)
       return Fail(Code::kUnavailable, "slot migration is stopped: run cluster rebalance");
     if (calm <= 1) progress.Show(report);

@@ -27,6 +27,9 @@ struct ClusterReport {
     std::optional<int64_t> since_contact_ms;  // time since the last contact; nullopt: never
     std::optional<uint64_t> newest;           // the node's last log record; nullopt: unknown
     uint64_t newest_epoch = 0;  // that record's epoch; set only for the reporting node
+
+    /// Whether the reporting node has had contact with it in the last two seconds.
+    [[nodiscard]] bool IsReachable() const { return since_contact_ms && *since_contact_ms <= 2000; }
   };
   struct Shard {
     uint64_t id = 0;

@@ -118,7 +118,6 @@ Result<std::string> Add(const Endpoint& endpoint, const std::string& address) {
 
 /// Removes a node. A person who takes a node for dead or alive by mistake is told so.
 Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bool is_dead) {
-  constexpr int64_t kDeadAfterMs = 2000;
   TRY(Link link, Link::Open(endpoint));
   TRY(const ClusterReport report, AskReport(link));
   TRY(const ClusterReport::Node node, NodeNamed(report, name));
@@ -127,12 +126,11 @@ Result<std::string> Remove(const Endpoint& endpoint, const std::string& name, bo
                 "{} is the node you are connected to, and it cannot remove itself: connect to "
                 "another one with -h and -p",
                 NameOf(node));
-  // Without a value it may have joined a moment ago, or have been dead for long.
-  const bool is_reachable = node.since_contact_ms && *node.since_contact_ms <= kDeadAfterMs;
-  if (is_dead && is_reachable)
+  if (is_dead && node.IsReachable())
     return Fail(Code::kUnavailable, "{} is alive: use cluster remove, which moves its roles first",
                 NameOf(node));
-  if (!is_dead && node.since_contact_ms && !is_reachable)
+  // A node without any contact may have joined a moment ago, or have been dead for long.
+  if (!is_dead && node.since_contact_ms && !node.IsReachable())
     return Fail(
         Code::kUnavailable,
         "{} is unreachable: start it again, or use cluster forget if it is permanently lost",

@@ -106,6 +106,21 @@ class ToolTest(unittest.TestCase):
         self.assertIn("create one with cluster create", error)
         self.assertEqual(run("add", "127.0.0.1", port=member.port)[0], 2)
 
+    @slow
+    def test_add_waits_for_the_replica_of_a_new_shard_unless_it_is_dead(self):
+        for change in ({"in_step": True}, {"silent_ms": 60000}):
+            member, new = self.member(), self.node()
+            member.status["shards"].append({"id": 1, "slots": 0})
+            member.status["nodes"][1].update(shard=1, in_step=False)
+            command = [CLI, "-p", str(member.port), "cluster", "add", f"127.0.0.1:{new.port}"]
+            with subprocess.Popen(command, stdout=subprocess.DEVNULL,
+                                  stderr=subprocess.DEVNULL) as tool:
+                self.addCleanup(tool.kill)
+                wait_for(lambda: member.reports > 20 or tool.poll() is not None)
+                self.assertIsNone(tool.poll())
+                member.status["nodes"][1].update(change)
+                self.assertEqual(tool.wait(WAIT_S), 0)
+
     def test_a_dead_node_is_forgotten_and_a_live_one_removed(self):
         for silent_ms, right, wrong in ((5, "remove", "forget"), (60000, "forget", "remove")):
             with self.subTest(silent_ms):
