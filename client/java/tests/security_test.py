@@ -1,6 +1,7 @@
 """Spring Security's form login, "remember me" and session limit."""
 
 from apps import NAMESPACE, Browser
+from on_disk import wait_for
 from shop import ShopCase, sign_in
 
 FAILED = "/sign-in?error"
@@ -13,7 +14,9 @@ class Security(ShopCase):
         self.policy("quantum-ms", 0)
         first, second = self.login(), self.login()
         self.assertEqual(sign_in(first, self.name), "/", "the same browser is no third")
-        self.assertEqual((second.user, first.user), (self.name, self.name))
+        self.assertEqual(second.user, self.name)
+        last_use = self.stored(second)["seen"]
+        wait_for(lambda: first.user == self.name and self.stored(first)["seen"] > last_use)
         third = self.login()
         self.assertEqual([each.user for each in (first, second, third)],
                          [self.name, None, self.name])

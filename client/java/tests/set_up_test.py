@@ -10,7 +10,7 @@ import servers
 from apps import NAMESPACE, Browser, Unexpected
 from cases import named
 from certificates import Authority
-from places import Shards
+from places import Place, Shards
 from shop import ShopCase, calls, id_of, sign_in, start, with_id
 from sockets_test import Stomp
 
@@ -20,7 +20,8 @@ ACCOUNT = ["ACL", "SETUSER", "shop", "on", ">secret",
 AS_SHOP = {"spring.data.redis.username": "shop", "spring.data.redis.password": "secret"}
 
 
-def use_all(case: unittest.TestCase, browser: Browser, user: str) -> None:
+def use_all(case: unittest.TestCase, browser: Browser, user: str,
+            place: Place | None = None) -> None:
     """Causes each command of the store."""
     browser.get("/set", key="cart", value="3")
     case.assertEqual(sign_in(browser, user), "/")
@@ -32,6 +33,8 @@ def use_all(case: unittest.TestCase, browser: Browser, user: str) -> None:
                          ({"ended": 0}, {"reason": None}))
         browser.copy().get("/end-all")
         socket.await_close()
+    if place:
+        place.pass_clock_shift()
     browser.get("/login", user=user)
     browser.copy().get("/logout")
     case.assertIsNone(browser.user)
@@ -108,7 +111,7 @@ class ClusterMode(unittest.TestCase):
                 for client in ("lettuce", "jedis")]
         for _ in range(2):
             for app in apps * 3:
-                use_all(self, Browser(app), place.new_user())
+                use_all(self, Browser(app), place.new_user(), place)
             place.mend()
             place.trouble(place.new_user())
         self.assertEqual([app.tap.last for app in apps], [{}, {}], "not in cluster mode")
