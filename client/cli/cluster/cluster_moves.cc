@@ -15,6 +15,7 @@ namespace cloakroom {
 namespace {
 
 constexpr int kLevelLooks = 8;              // the nodes decide about further moves within that time
+constexpr int kFormingLooks = 100;          // a limit, because a delayed replica is never in sync
 constexpr int64_t kDownPrimaryMs = 10'000;  // of silence
 
 /// The name of a backup, with the time of the node in place of %F and the like. So the files of all
@@ -48,14 +49,19 @@ bool HasFormingShard(const ClusterReport& report) {
 Result<void> AwaitMoves(const Endpoint& endpoint, int quiet_ms) {
   TRY(Link link, Link::Open(endpoint));
   Progress progress("slots to move", quiet_ms);
-  for (int calm = 0; calm < kLevelLooks;) {
+  bool is_forming = false;
+  for (int calm = 0; calm < (is_forming ? kFormingLooks : kLevelLooks);) {
     TRY(const ClusterReport report, AskReport(link));
-    calm = report.slots_to_move > 0 || HasFormingShard(report) ? 0 : calm + 1;
+    calm = report.slots_to_move > 0 ? 0 : calm + 1;
+    is_forming = HasFormingShard(report);
     if (report.moves_stopped)
       return Fail(Code::kUnavailable, "slot migration is stopped: run cluster rebalance");
-    if (calm <= 1) progress.Show(report);
+    if (calm <= 1 || is_forming) progress.Show(report);
     poll(nullptr, 0, Progress::kLookEachMs);
   }
+  if (is_forming)
+    progress.Say(
+        "warning: a shard has no slots, and a node that is not in sync: see cluster status");
   return {};
 }
 

@@ -2,6 +2,7 @@
 """`cloakroom-cli cluster ...`: what it asks of which node, what it prints, and how it ends.
 Stand-ins play the nodes, except for `apply` and `shrink`."""
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -107,19 +108,18 @@ class ToolTest(unittest.TestCase):
         self.assertEqual(run("add", "127.0.0.1", port=member.port)[0], 2)
 
     @slow
-    def test_add_waits_for_the_replica_of_a_new_shard_unless_it_is_dead(self):
-        for change in ({"in_step": True}, {"silent_ms": 60000}):
+    def test_add_waits_for_the_replica_of_a_new_shard_but_not_forever(self):
+        for change in ({"in_step": True}, {"silent_ms": 60000}, {}):
             member, new = self.member(), self.node()
             member.status["shards"].append({"id": 1, "slots": 0})
             member.status["nodes"][1].update(shard=1, in_step=False)
-            command = [CLI, "-p", str(member.port), "cluster", "add", f"127.0.0.1:{new.port}"]
-            with subprocess.Popen(command, stdout=subprocess.DEVNULL,
-                                  stderr=subprocess.DEVNULL) as tool:
-                self.addCleanup(tool.kill)
-                wait_for(lambda: member.reports > 20 or tool.poll() is not None)
-                self.assertIsNone(tool.poll())
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                tool = pool.submit(run, "add", f"127.0.0.1:{new.port}", port=member.port)
+                wait_for(lambda: member.reports > 12 or tool.done())
+                self.assertGreater(member.reports, 12)
                 member.status["nodes"][1].update(change)
-                self.assertEqual(tool.wait(WAIT_S), 0)
+                code, _, error = tool.result()
+            self.assertEqual((code, "a shard has no slots" in error), (0, not change))
 
     def test_a_dead_node_is_forgotten_and_a_live_one_removed(self):
         for silent_ms, right, wrong in ((5, "remove", "forget"), (60000, "forget", "remove")):
