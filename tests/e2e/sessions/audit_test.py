@@ -88,7 +88,7 @@ class OneServer(InFolder):
         for command in ("SESSION.POLICY web SET history 0", "SESSION.REVOKEALL web", "FLUSHALL",
                         "SESSION.REVOKEMATCH web IP 10.0.0.1", "SESSION.BLOCK web ana", "SAVE"):
             commands[command] = command
-        for command in (*commands, "SESSION.POLICY web", "CONFIG GET port", "ACL LIST"):
+        for command in ("SESSION.POLICY web", "CONFIG GET port", "ACL LIST", *commands):
             client.raw(*command.split())
         wait_for(lambda: " ran SAVE\n" in self.server.log())
         said = [line.split(" ran ")[1] for line in self.server.log().splitlines()

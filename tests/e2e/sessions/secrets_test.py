@@ -208,8 +208,9 @@ class Secrets(unittest.TestCase):
                           ("HELLO", 3, "AUTH", "default", "my-passwort")] * 20:
                 with self.assertRaisesRegex(ReplyError, "WRONGPASS"):
                     client.call(*words)
-            wait_for(lambda: f"Authentication failed: client {address}" in server.log())
+            server.stop()  # only then is the log complete
             log = server.log()
+            self.assertIn(f"Authentication failed: client {address}", log)
             self.assertLess(log.count("Authentication failed"), 30)
             for secret in ("my-passwor", "my-user"):
                 self.assertNotIn(secret, log)

@@ -135,8 +135,8 @@ class ClockTest(ReplicaCase):
         until = int(primary.call("TIME")[0]) + 1
         wait_for(lambda: int(primary.call("TIME")[0]) > until)
         primary.call("FLUSHALL")
-        wait_for(lambda: int(info(replica)["replica_held_back_records"]) >= 2)
-        wait_delayed_on_disk(late, b"good")
+        primary.call("SET", "after the mistake", "v")
+        wait_delayed_on_disk(late, b"after the mistake")
         kill(first)
         kill(late)
         _, replica = self.start_with_clock(*delayed, folder=late.folder)
