@@ -8,6 +8,7 @@ import re
 import select
 import socket
 import socketserver
+import struct
 import threading
 import typing
 from collections.abc import Callable, Iterator
@@ -16,6 +17,7 @@ from resp import Connection, encode
 
 # What clients send by themselves when they connect.
 GREETINGS = (b"HELLO", b"CLIENT", b"SELECT", b"INFO", b"PING", b"ECHO", b"QUIT")
+RESET = b""  # in place of a reply: the connection is reset, as when its server is killed
 
 
 class Fault(enum.Enum):
@@ -86,6 +88,9 @@ class Tap(socketserver.ThreadingTCPServer):
                     return self._relay({client.socket: store.socket, store.socket: client.socket})
                 hook, plan = (None, None) if name in GREETINGS else (self.hook, self.plan)
                 reply = hook(name) if hook else None
+                if reply == RESET:
+                    request.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                    return request.close()
                 if reply is None:
                     store.send_bytes(encode(words))
                     reply = store.read_raw()

@@ -13,6 +13,7 @@ from certificates import Authority
 from places import Place, Shards
 from shop import ShopCase, calls, id_of, sign_in, start, with_id
 from sockets_test import Stomp
+from tap import RESET
 
 PRODUCTION = (servers.ROOT / "docs" / "production.md").read_text("utf-8")
 ACCOUNT = ["ACL", "SETUSER", "shop", "on", ">secret",
@@ -100,6 +101,16 @@ class Settings(ShopCase):
                 use_all(self, Browser(app), client)
 
 
+class Resets(ShopCase):
+    def test_a_command_is_repeated_once_after_a_reset(self) -> None:
+        for app in (self.app, self.other_app("jedis")):
+            browser, replies = self.login(app), [RESET]
+            with app.tap.calling(lambda _: replies.pop() if replies else None):
+                self.assertEqual((browser.user, replies), (self.name, []))
+        with app.tap.calling(lambda _: RESET):
+            self.assertEqual(browser.status("/me"), 500)
+
+
 class ClusterMode(unittest.TestCase):
     def test_both_clients_follow_a_failover(self) -> None:
         place = self.enterContext(Shards())
@@ -109,11 +120,12 @@ class ClusterMode(unittest.TestCase):
             "spring.data.redis.lettuce.cluster.refresh.period": "1s"}
         apps = [self.enterContext(start(place.port, f"{client}+sockets", settings=settings))
                 for client in ("lettuce", "jedis")]
-        for _ in range(2):
+        for is_after_failover in (False, True):
+            if is_after_failover:
+                place.trouble(place.new_user())
+                place.mend()
             for app in apps * 3:
                 use_all(self, Browser(app), place.new_user(), place)
-            place.mend()
-            place.trouble(place.new_user())
         self.assertEqual([app.tap.last for app in apps], [{}, {}], "not in cluster mode")
 
 

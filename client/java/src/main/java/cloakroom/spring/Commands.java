@@ -2,6 +2,7 @@ package cloakroom.spring;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.net.SocketException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -53,11 +54,14 @@ record Commands(RedisConnectionFactory factory, String namespace) {
   private Reply send(String name, int key, List<Object> words) {
     byte[][] args = flatten(words, new ArrayList<>()).toArray(byte[][]::new);
     long began = System.nanoTime();
-    while (true) {
+    for (boolean isFirst = true; ; isFirst = false) {
       try (RedisConnection connection = factory.getConnection()) {
         return new Reply(sendOnce(connection, "SESSION." + name, args, key));
       } catch (RuntimeException error) {
-        if (!TEMPORARY.contains(codeOf(error)) || System.nanoTime() - began > RETRY_FOR.toNanos()) {
+        // A killed server resets its connections, and the clients may notice only with a command.
+        boolean isReset = NestedExceptionUtils.getRootCause(error) instanceof SocketException;
+        boolean mayPass = (isFirst && isReset) || TEMPORARY.contains(codeOf(error));
+        if (!mayPass || System.nanoTime() - began > RETRY_FOR.toNanos()) {
           throw DataAccessUtils.translateIfNecessary(error, factory);
         }
         LockSupport.parkNanos(RETRY_AFTER.toNanos());
