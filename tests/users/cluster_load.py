@@ -3,6 +3,7 @@
 import collections
 import http.client
 import random
+import signal
 import subprocess
 import threading
 import time
@@ -42,11 +43,19 @@ class Writer(Load):
     def __init__(self, name: str, program: list[str], mode: str, ports: list[int]) -> None:
         super().__init__(f"{name}-{mode}")
         self.is_plain = mode == "plain"
-        self.process = subprocess.Popen([*program, mode, self.name, *map(str, ports)],
-                                        stdout=subprocess.PIPE, text=True)
+        self.command = [*program, mode, self.name, *map(str, ports)]
+        self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, text=True)
         self.newest: dict[str, int] = {}  # the last number that was answered for each key
 
     def run(self) -> None:
+        """Restarts after a crash, as PHP-FPM would: phpredis 5.3 can crash when a shard is down."""
+        self.read_output()
+        while self.process.wait() == -signal.SIGSEGV:
+            self.errors["crashed"] += 1
+            self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, text=True)
+            self.read_output()
+
+    def read_output(self) -> None:
         assert self.process.stdout is not None
         with self.process.stdout as lines:
             for line in lines:

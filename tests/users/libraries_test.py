@@ -131,6 +131,7 @@ class DefaultSettings(ShardsCase):
 
         for site in sites:
             site.timeout_s = Site.timeout_s
+        self.await_good_rounds("Errors until the requests with the short timeout end", crowds, 1)
         victim.start()
         wait_for(lambda: is_level(entry, 3))
         for crowd in crowds:
