@@ -172,7 +172,7 @@ class Tool(unittest.TestCase):
                 measured, table = self.measure(server, "--workload", "ping", "--rate", 10_000_000,
                                                "--clients", 3, "--duration", 0.5, "--pipeline",
                                                pipeline)
-                self.assertLess(measured["seconds"], 5)
+                self.assertLess(measured["seconds"], 2)
                 self.assertEqual(measured["requests"] + measured["unsent"], 5_000_000)
                 self.assertEqual(measured["latency_us"]["count"], 5_000_000)
                 self.assertGreater(measured["latency_us"]["p50"], 50_000)
