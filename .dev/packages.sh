@@ -8,7 +8,7 @@ libraries=(libuv1-dev libhiredis-dev libjemalloc-dev libfmt-dev libcli11-dev
 server_packages=(g++ cmake ninja-build pkg-config mold "${libraries[@]}")
 # What compiling the tests and the benchmarks needs besides.
 check_packages=(libgtest-dev libgmock-dev libbenchmark-dev)
-test_packages=(redis-server redis-tools python3 curl git iproute2 openssl sqlite3 restic)
+test_packages=(redis-server redis-tools python3 curl git iproute2 openssl sqlite3 restic haproxy)
 user_packages=(php-cli php-redis python3-redis python3-django-redis prometheus
   prometheus-redis-exporter ruby-sidekiq python3-kombu python3-channels-redis mediawiki
   apache2 php-sqlite3)
@@ -18,6 +18,8 @@ store_packages=(python3-redis python3-django python3-django-redis python3-flask
   python3-flask-socketio python3-fastapi python3-uvicorn python3-wsproto)
 site_packages=(python3-redis python3-flask python3-flaskext.wtf python3-argon2 python3-waitress
   python3-ua-parser openssl)
+soak_packages=(prometheus python3-matplotlib python3-yaml python3-hiredis "${site_packages[@]}"
+  "${test_packages[@]}")
 browser_packages=(chromium chromium-driver python3-selenium "${site_packages[@]}")
 framework_packages=(php-cli php-redis php-predis php-laravel-framework php-igbinary php-msgpack
   ruby ruby-redis ruby-rack ruby-warden ruby-webrick ruby-connection-pool ruby-redis-rack
@@ -50,7 +52,7 @@ need() {
   locked apt "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq \
     --no-install-recommends "${missing[@]}" >&2 || return
   # The tests start servers of their own; the packaged services would only hold their ports.
-  for package in redis-server prometheus prometheus-redis-exporter apache2; do
+  for package in redis-server prometheus prometheus-redis-exporter apache2 haproxy; do
     [[ " ${missing[*]} " == *" $package "* ]] || continue
     "${sudo[@]}" systemctl disable --now "$package" >/dev/null 2>&1 ||
       "${sudo[@]}" service "$package" stop >/dev/null 2>&1 || true

@@ -2,7 +2,7 @@
 # ./dev sources this file.
 # shellcheck shell=bash disable=SC2154
 
-releases=(8550a00d c870e252 998edde0)  # those with clusters, the newest first
+releases=(1eed5be8 8550a00d c870e252 998edde0)  # those with clusters, the newest first
 all_seconds=$((43 * 60))  # how long `./dev test all` may take
 not_quick='slow|frameworks|planted|upgrade|chart|further'  # what `./dev test` leaves out
 tsan_targets=(uv_test cloakroom-server stalled_disk)
@@ -28,6 +28,7 @@ prepare_tests() {
         need "${test_packages[@]}"
         need_kubernetes
         ;;
+      soak) need "${soak_packages[@]}" ;;
       browser) need "${browser_packages[@]}" ;;
       python) need_python_stores ;;
       pypi) need_requirements build/python client/python/tests/current/requirements.txt ;;

@@ -11,7 +11,7 @@ endforeach()
 set(patterns docs/*.md store/*.md redis_compat/*.md client/*.md bench/*.md docs/*.svg tests/*.md
     docker/*.md docker/*.yml docker/*.yaml docker/*.json docker/Dockerfile client/examples/shop/*.py
     client/examples/shop/*.html client/examples/shop/*.css client/examples/shop/*.svg
-    client/examples/shop/*.js docs/*.png
+    client/examples/shop/*.js docs/*.png docker/haproxy.cfg
     docker/chart/*.tpl docker/chart/*.txt)
 list(TRANSFORM patterns PREPEND ${PROJECT_SOURCE_DIR}/)
 file(GLOB_RECURSE pages RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS ${patterns})

@@ -2,17 +2,30 @@
 
 #include <utility>
 
+#include "redis_compat/command/cluster/cluster_control.h"
 #include "redis_compat/http/metrics_page.h"
 #include "redis_compat/http/readiness.h"
 
 namespace cloakroom {
+namespace {
+
+bool HasPrimaryRole(const ServerControl& server) {
+  if (server.cluster == nullptr) return !server.replication.status().is_replica;
+  const Topology* const topology = server.cluster->topology();
+  const NodeId self = server.cluster->self();
+  const TopologyShard* const shard = topology == nullptr ? nullptr : topology->ShardWith(self);
+  return shard != nullptr && shard->primary == self;
+}
+
+}  // namespace
 
 AdminPages::AdminPages(Clock& clock, ServerControl& server, Dispatcher& dispatcher)
     : clock_(clock), server_(server), dispatcher_(dispatcher), started_wall_ms_(clock.WallMs()) {}
 
 HttpResponse AdminPages::Answer(const HttpRequest& request) {
   const bool metrics = request.path == "/metrics";
-  const bool ready = request.path == "/readyz";
+  const bool primary = request.path == "/readyz/primary";
+  const bool ready = primary || request.path == "/readyz";
   if (!metrics && !ready && request.path != "/healthz")
     return {.status = 404, .body = "Not found. Try /metrics, /healthz or /readyz\n"};
   if (request.method != "GET" && request.method != "HEAD")
@@ -24,6 +37,7 @@ HttpResponse AdminPages::Answer(const HttpRequest& request) {
   std::string body = why_not.empty() ? "ok" : why_not;
   if (!fault.empty() && fault != why_not) body += "; " + fault;
   if (!why_not.empty()) return {.status = 503, .body = body + "\n"};
+  if (primary && !HasPrimaryRole(server_)) return {.status = 404, .body = "not a primary\n"};
   return {.body = body + "\n"};
 }
 

@@ -12,9 +12,11 @@ namespace cloakroom {
 
 /// Serves the HTTP endpoints on admin-port:
 ///
-///   /metrics   metrics for Prometheus
-///   /healthz   200 if the process is responsive
-///   /readyz    200 if clients are being served, or else 503 with the reason
+///   /metrics         metrics for Prometheus
+///   /healthz         200 if the process is responsive
+///   /readyz          200 if clients are being served, or else 503 with the reason
+///   /readyz/primary  like /readyz, but 404 if the server is ready and not a primary. HAProxy then
+///                    keeps the open connections. Versions without this route also answer 404
 class AdminPages {
  public:
   /// How long the metrics page is cached, which keeps frequent scrapes cheap.

@@ -122,17 +122,25 @@ class NodeExam {
   }
 
   void Add(const std::string& check, const std::string& problem, std::string remedy) {
-    auto& findings = diagnosis_.findings;
-    const auto same = std::ranges::find(findings, problem, &DoctorFinding::problem);
-    if (same == findings.end())
-      findings.push_back({check, problem, std::move(remedy), {name_}});
-    else
-      same->nodes.push_back(name_);
+    Merge({check, problem, std::move(remedy), {name_}}, diagnosis_.findings);
   }
 
   [[nodiscard]] const std::string& version() { return fields_["cloakroom_version"]; }
 
  private:
+  /// Adds information that does not make doctor fail.
+  void Note(const std::string& check, const std::string& text, std::string advice) {
+    Merge({check, text, std::move(advice), {name_}}, diagnosis_.notes);
+  }
+
+  void Merge(DoctorFinding entry, std::vector<DoctorFinding>& list) const {
+    const auto same = std::ranges::find(list, entry.problem, &DoctorFinding::problem);
+    if (same == list.end())
+      list.push_back(std::move(entry));
+    else
+      same->nodes.push_back(name_);
+  }
+
   /// Turns the failure to check `subject` into a finding. Returns whether there was none.
   bool Checked(std::string_view subject, const Result<void>& result) {
     if (result) return true;
@@ -243,8 +251,13 @@ class NodeExam {
           "Set maxmemory to at most 75 % of the memory of the machine or container");
     else if (Number("used_memory") > limit / 10 * 9)
       Add("memory", "Over 90 % of maxmemory is in use", "Raise maxmemory, or add a shard");
-    if (fields_["maxmemory_policy"] != "noeviction")
-      Add("memory", "A full node evicts keys and sessions", "Set maxmemory-policy noeviction");
+    constexpr const char* kSetPolicy =
+        "Set maxmemory-policy sessions-anonymous-first, or noeviction if a drop-in store has no "
+        "user option";
+    if (fields_["maxmemory_policy"] == "noeviction")
+      Note("memory", "A flood of anonymous sessions can fill the node and stop logins", kSetPolicy);
+    else if (fields_["maxmemory_policy"] != "sessions-anonymous-first")
+      Add("memory", "A full node evicts keys, which may hold logins or jobs", kSetPolicy);
     if (fields_["appendonly"] != "yes")
       Add("persistence", "The log is off, so a crash loses recent writes", "Set appendonly yes");
     else if (fields_["appendfsync"] == "no")

@@ -16,9 +16,11 @@ Result<void> Target::Greet() {
   if (InfoField(info, "redis_mode") == "cluster")
     return Fail(Code::kInvalid,
                 "{} is the cluster-client-port of a node: use its main port instead", peer_.name());
-  if (InfoNumber(info, "maxmemory") > 0 && InfoField(info, "maxmemory_policy") != "noeviction")
+  if (const auto policy = InfoField(info, "maxmemory_policy"); InfoNumber(info, "maxmemory") > 0 &&
+                                                               policy != "noeviction" &&
+                                                               policy != "sessions-anonymous-first")
     Log(LogLevel::kWarning, "The target evicts keys if they do not fit (maxmemory-policy {})",
-        InfoField(info, "maxmemory_policy"));
+        policy);
   peer_.Add({"CLUSTER", "STATUS"});
   TRY(const ReplyPtr status, peer_.Next());
   if (status->type != REDIS_REPLY_ERROR) {
