@@ -171,7 +171,6 @@ Result<void> OtherShards::CheckUserElsewhere(std::string_view ns, std::string_vi
                                       .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
                                       .cap = cap,
                                       .self = self,
-                                      .destination = destination_,
                                       .actor = ActorOf(ctx_)});
   if (!outcome) return ctx_.Suspend(await::RemoteCall{ctx_.client.id});
   TRY_VOID(*outcome);
@@ -278,7 +277,6 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
     TRY_VOID(CheckNodesSupport(ctx_, "a login that changes the session needs"));
   const std::string_view user = request.user.value_or(found.view.user);
   is_remote_ = !request.to || request.to->key.slot() == SlotOf(user);
-  destination_ = request.to ? request.to->key : InSlot({}, SlotOf(user));
   // These refusals come before those of the cap, as within one shard.
   if (IsLive(found) && (IsScattered(cluster_->topology()->settings, ns) || request.to)) {
     TRY_VOID(CheckRotation(found, request));
@@ -287,14 +285,15 @@ Result<void> OtherShards::StartRemoteLogin(const PresentedToken& token,
   }
   TRY_VOID(AgreeToRotate(token));
   const bool has_quota = sessions.PolicyOf(sessions.FindNamespace(ns)).quota.any();
-  const std::optional<SessionCap> part_of_cap =
-      has_quota && NeedsEvictions() ? checks_->CapOfDestination(ctx_.client.id) : std::nullopt;
+  std::vector<SessionHandle> victims;
+  if (has_quota && NeedsEvictions()) victims = checks_->Victims(ctx_.client.id);
   Wait::Call& call = ctx_.client.wait.Progress<Wait::Call>();
   call.id = logins()->Start({.token = std::string(token.text),
                              .ns = ns,
                              .user = std::string(options_.user),
                              .auth_at = request.auth_at,
-                             .cap = part_of_cap ? part_of_cap : request.cap,
+                             .cap = request.cap,
+                             .victims = std::move(victims),
                              .login_key = std::string(request.login_key),
                              .auth_wall = options_.get(kOptAuthAt, options_.auth_at),
                              .to = std::string(options_.token),

@@ -92,12 +92,11 @@ class OtherShards {
 
   CommandContext& ctx_;
   const SessionOptions& options_;
-  ClusterControl* const cluster_;          // nullptr: there is no cluster, or EXEC is only probing
-  UserChecks* const checks_;               // nullptr: no other shard can be asked
-  uint64_t successors_job_ = 0;            // started by EndSuccessors in a transaction
-  std::string_view ns_;                    // see ExpectLogin
-  std::string_view user_;                  // the same, or the user whom other shards have checked
-  std::optional<SessionKey> destination_;  // see UserChecks::Request
+  ClusterControl* const cluster_;  // nullptr: there is no cluster, or EXEC is only probing
+  UserChecks* const checks_;       // nullptr: no other shard can be asked
+  uint64_t successors_job_ = 0;    // started by EndSuccessors in a transaction
+  std::string_view ns_;            // see ExpectLogin
+  std::string_view user_;          // the same, or the user whom other shards have checked
   bool needs_evictions_ = false;
   bool is_remote_ = false;  // the session moves to the user's shard, which checks AUTHAT
 };

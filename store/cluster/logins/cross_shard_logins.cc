@@ -369,6 +369,8 @@ std::string CrossShardLogins::EncodeArrival(const Job& job, LoginMessage message
   message.auth = job.request.auth_at;
   message.auth_wall = job.request.auth_wall;
   message.cap = job.request.cap;
+  if (AllSupport(rpc_.peers.topology(), Feature::kNamedVictims))
+    message.victims = job.request.victims;
   message.is_login = job.request.is_login;
   // Where transits are reported, a revocation that overlaps with this one is repeated.
   message.knows_revocation =

@@ -32,6 +32,7 @@ class CrossShardLogins {
     std::string user{};
     std::optional<AuthTime> auth_at{};
     std::optional<SessionCap> cap{};
+    std::vector<SessionHandle> victims{};  // see ArrivalRequest
     std::string login_key{};
     std::optional<TimeMs> auth_wall{};  // `auth_at` as the client's wall-clock time
     std::string to{};                   // the chosen token; with one, `user` may be empty

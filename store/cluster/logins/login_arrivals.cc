@@ -193,6 +193,7 @@ std::optional<Result<IssuedSession>> LoginArrivals::Arrive(const LoginMessage& m
   ShiftTimes(described, shift);
   described.tokens = {};
   ArrivalRequest request{.user = message.user, .auth_at = std::nullopt, .cap = message.cap};
+  request.victims = message.victims;
   request.to = message.to;
   request.is_login = message.is_login;
   request.knows_revocation = message.knows_revocation;

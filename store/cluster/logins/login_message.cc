@@ -18,6 +18,7 @@ constexpr uint64_t kHasIdle = 16;
 constexpr uint64_t kHasAbs = 32;
 constexpr uint64_t kIsNoLogin = 64;
 constexpr uint64_t kKnowsRevocation = 128;
+constexpr uint64_t kHasVictims = 256;
 
 // The refusals that have their own error codes for clients. The numbers are part of the protocol.
 constexpr std::pair<uint64_t, Code> kRefusals[] = {
@@ -51,7 +52,8 @@ std::string Encode(const LoginMessage& message) {
                         (message.auth_wall ? kHasAuthWall : 0) | (message.to ? kHasTo : 0) |
                         (message.idle_ms ? kHasIdle : 0) | (message.abs_ms ? kHasAbs : 0) |
                         (message.is_login ? 0 : kIsNoLogin) |
-                        (message.knows_revocation ? kKnowsRevocation : 0));
+                        (message.knows_revocation ? kKnowsRevocation : 0) |
+                        (message.victims.empty() ? 0 : kHasVictims));
   if (message.to) out += message.to->view();
   if (message.idle_ms) AppendVarint(out, static_cast<uint64_t>(*message.idle_ms));
   if (message.abs_ms) AppendVarint(out, static_cast<uint64_t>(*message.abs_ms));
@@ -63,6 +65,7 @@ std::string Encode(const LoginMessage& message) {
     AppendVarint(out, message.cap->max);
     AppendVarint(out, static_cast<uint64_t>(message.cap->on_limit));
   }
+  if (!message.victims.empty()) AppendHandles(out, message.victims);
   out += message.op;
   if (message.auth_wall) AppendInt(out, static_cast<uint64_t>(*message.auth_wall));
   return out;
@@ -137,6 +140,7 @@ Result<LoginMessage> DecodeLoginMessage(std::string_view bytes) {
       if (max > UINT32_MAX || on_limit > static_cast<uint64_t>(OnLimit::kReject)) in.Fail();
       message.cap = SessionCap{static_cast<uint32_t>(max), static_cast<OnLimit>(on_limit)};
     }
+    if ((parts & kHasVictims) != 0) message.victims = ReadHandles(in);
     const size_t behind = (parts & kHasAuthWall) != 0 ? sizeof(uint64_t) : 0;
     message.op = in.Bytes(in.left() - std::min(behind, in.left()));
     if (behind > 0)

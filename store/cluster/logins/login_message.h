@@ -51,6 +51,7 @@ struct LoginMessage {
   bool knows_revocation = false;
   std::optional<TimeMs> idle_ms{};
   std::optional<TimeMs> abs_ms{};
+  std::vector<SessionHandle> victims{};  // with Feature::kNamedVictims
 
   /// kEnd, kRepeat: the session must be in one of these namespaces. Empty: any namespace.
   std::vector<std::string> namespaces{};

@@ -61,23 +61,6 @@ bool UserChecks::NeedsEvictions(uint64_t client) const {
   return known != jobs_.end() && !known->second.evicted.empty();
 }
 
-ShardId UserChecks::DestinationOf(const Job& job) const {
-  const std::optional<SessionKey>& key = job.request.destination;
-  const TopologyShard* const owner = key ? rpc_.peers.topology().OwnerOf(key->slot()) : nullptr;
-  return owner == nullptr ? kNoShard : owner->id;
-}
-
-std::optional<SessionCap> UserChecks::CapOfDestination(uint64_t client) const {
-  if (!NeedsEvictions(client)) return std::nullopt;
-  const Job& job = jobs_.at(client);
-  const auto victims =
-      static_cast<uint64_t>(std::ranges::count(job.counted, DestinationOf(job), &Counted::shard));
-  if (victims == 0 || victims > job.count_of_destination) return std::nullopt;
-  const uint64_t max =
-      std::min<uint64_t>(job.count_of_destination - victims + 1, job.request.cap.max);
-  return SessionCap{static_cast<uint32_t>(max), OnLimit::kEvict};
-}
-
 std::shared_ptr<const Evictions> UserChecks::EvictAfter(uint64_t client, LoginOutcome login) {
   auto node = jobs_.extract(client);
   node.key() = node.mapped().client = UINT64_MAX - node.mapped().number;
@@ -95,7 +78,7 @@ bool UserChecks::IsEvicting(std::string_view ns, std::string_view user) const {
 
 std::optional<Result<SessionKey>> UserChecks::Resolve(uint64_t client, std::string_view user,
                                                       const SessionKey& token) {
-  const Request request{.ns = "", .user = std::string(user), .destination = token};
+  const Request request{.ns = "", .user = std::string(user), .old_token = token};
   if (const auto known = jobs_.find(client);
       known != jobs_.end() && known->second.request == request) {
     const Job& job = known->second;
@@ -260,7 +243,6 @@ CallStatus UserChecks::OnCounted(Job& job, const UserAnswer& answer) {
   if (answer.owners != owners_ || job.waiting.erase(answer.from) == 0)
     return CallStatus::kRetrySoon;
   job.count += answer.count;
-  if (answer.from == DestinationOf(job)) job.count_of_destination = answer.count;
   // The other wall clock is believed as far as the times of question and answer allow.
   const TimeMs answered = std::max(std::min(answer.wall, rpc_.ReadAt()), job.asked_wall);
   for (const UserAnswer::Session& each : answer.sessions) {

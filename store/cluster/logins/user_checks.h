@@ -35,7 +35,7 @@ class UserChecks {
     SessionCap cap{};                   // the session limit across all shards
     /// The session being rotated, which is counted but never evicted. No value: a session is added.
     std::optional<SessionHandle> self{};
-    std::optional<SessionKey> destination{};  // a key in the remote shard that gets the session
+    std::optional<SessionKey> old_token{};  // set only by Resolve
     Actor actor{};
     friend bool operator==(const Request&, const Request&) = default;
   };
@@ -53,11 +53,11 @@ class UserChecks {
   [[nodiscard]] std::optional<Result<void>> Check(uint64_t client, const Request& request);
   /// Whether the client's successful check has found that the login needs evictions.
   [[nodiscard]] bool NeedsEvictions(uint64_t client) const;
-  /// The limit with which the destination evicts its own victims atomically with the login, so that
-  /// the login can use the quota that they free. No value: the destination has no victims.
-  /// It evicts one session too many if another has moved there since the count, so use it only
-  /// where a quota is set.
-  [[nodiscard]] std::optional<SessionCap> CapOfDestination(uint64_t client) const;
+  /// The sessions that the client's login would evict, least recently seen first.
+  ///   precondition  NeedsEvictions
+  [[nodiscard]] const std::vector<SessionHandle>& Victims(uint64_t client) const {
+    return jobs_.at(client).evicted;
+  }
   /// Returns the new session's handle or the login's error. No value: not known yet.
   using LoginOutcome = std::function<std::optional<Result<SessionHandle>>()>;
   /// Ends the client's check. If the login succeeds, its evictions follow, even without the client.
@@ -104,7 +104,6 @@ class UserChecks {
     TimeMs asked_wall = 0;
     int64_t asked_us = 0;
     uint64_t count = 0;
-    uint64_t count_of_destination = 0;
     std::vector<Counted> counted{};  // when evicting: the victims whose shards have not answered
     bool counts_again = false;       // after this round
     std::optional<Result<void>> outcome{};
@@ -116,7 +115,6 @@ class UserChecks {
   [[nodiscard]] UserMessage MessageOf(const Job& job, UserMessage::Operation operation) const;
   void Call(Job& job, ShardId shard, UserMessage message, OnAnswer on_answer);
   void CancelRound(Job& job);
-  [[nodiscard]] ShardId DestinationOf(const Job& job) const;
   void AskToResolve(Job& job, const SessionKey& token);
   CallStatus OnResolved(Job& job, const UserAnswer& answer);
   void Lock(Job& job);

@@ -10,7 +10,7 @@
 namespace cloakroom {
 
 /// The build that this node announces in the topology.
-inline constexpr uint32_t kNodeBuild = 9;
+inline constexpr uint32_t kNodeBuild = 10;
 
 /// Ops, messages and settings that older nodes lack. Each value is the first build with support.
 enum class Feature : uint8_t {
@@ -46,13 +46,17 @@ enum class Feature : uint8_t {
   kScanByUser = 9,     // SESSION.SCAN asks all shards in a scattered namespace
   kIncidents = 9,      // blocks, SESSION.REVOKEMATCH, history-max, and an Actor in messages
   kDevices = 9,        // device bindings and recent addresses
+  kNamedVictims = 10,  // a cross-shard login names the sessions that it evicts
 };
 
 /// The first release that has `feature`.
 [[nodiscard]] constexpr std::string_view ReleaseOf(Feature feature) {
-  static_assert(kNodeBuild == 9, "name the release of the new build");
+  static_assert(kNodeBuild == 10, "name the release of the new build");
   const auto build = static_cast<uint32_t>(feature);
-  return build <= 3 ? "0.1.0" : build <= 7 ? "0.2.0" : build == 8 ? "0.3.0" : "0.4.0";
+  if (build <= 3) return "0.1.0";
+  if (build <= 7) return "0.2.0";
+  if (build == 8) return "0.3.0";
+  return build == 9 ? "0.4.0" : "0.5.0";
 }
 
 [[nodiscard]] inline bool Supports(const TopologyNode& node, Feature feature) {

@@ -53,6 +53,23 @@ bool ChangesItems(const SetSessionRequest& changes, const SessionPlaceOp& sessio
          });
 }
 
+/// Ends those of `victims` that this shard serves, and appends them to `evicted`. Sessions that are
+/// already in `evicted` count towards their number.
+void EndVictims(const SessionSpace& space, const Namespace& ns, std::string_view user,
+                std::span<const SessionHandle> victims, TimeMs now,
+                std::vector<SessionHandle>& evicted, WriteBatch& batch) {
+  for (const SessionHandle& victim : victims) {
+    if (evicted.size() >= victims.size()) return;
+    const std::optional<SessionKey> key = space.users().FindHandle(ns, user, victim, now);
+    if (!key || !space.IsOpen(key->slot()) || std::ranges::count(evicted, victim) > 0 ||
+        FindSession(space, *key, now).state != SessionSpace::TokenState::kLive)
+      continue;
+    batch.Require(AckLevel::kReplicas);
+    AddEnd(space, ns, *key, SessionEnd::kEvicted, now, batch);
+    evicted.push_back(victim);
+  }
+}
+
 }  // namespace
 
 bool IsOutgoing(const SessionSpace& space, const SessionSpace::Found& found, TimeMs now) {
@@ -208,6 +225,7 @@ Result<IssuedSession> AddArrived(const SessionSpace& space, const SessionPlaceOp
   if (gets_user || request.cap) {
     TRY(issued.evicted, EnforceLimit(space, ns, op.user, request.cap, nullptr, now, batch));
   }
+  if (ns != nullptr) EndVictims(space, *ns, op.user, request.victims, now, issued.evicted, batch);
   const SetSessionRequest& changes = request.changes;
   const bool merges = ChangesItems(changes, op);
   if (gets_user || merges) ++op.version;

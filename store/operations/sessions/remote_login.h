@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -73,6 +74,9 @@ struct ArrivalRequest {
   bool is_login = true;
   bool knows_revocation = false;  // no revocation in progress can miss the session
   SetSessionRequest changes{};
+  /// The sessions that exceed the user's limit across all shards. Those in this shard end with the
+  /// login, which can then use the quota that they free.
+  std::span<const SessionHandle> victims{};
 };
 /// Whether the user's sessions were revoked so recently that other shards may not know of it yet.
 [[nodiscard]] bool WasJustRevoked(const SessionSpace& space, const SessionPlaceOp& session,

@@ -257,7 +257,9 @@ Result<std::vector<SessionHandle>> EnforceLimit(const SessionSpace& space, const
       return *std::move(trimmed);
   for (const UserSession& oldest :
        space.users().Oldest(*ns, user, now, self, std::min(over + cut.size(), kEndedAtOnceMax))) {
-    if (cut.count(oldest.key) > 0) continue;
+    // A change to a held slot would not reach its next owner. Such a session is outside the slot
+    // of the login, so the cross-shard check that follows the login evicts it.
+    if (cut.count(oldest.key) > 0 || !space.IsOpen(oldest.key.slot())) continue;
     AddEnd(space, *ns, oldest.key, SessionEnd::kEvicted, now, batch);
     evicted.push_back(oldest.handle);
   }

@@ -19,6 +19,7 @@ LoginMessage Arrival() {
   message.now = 1000;
   message.auth = AuthTime(900, 800);
   message.cap = SessionCap{5, OnLimit::kReject};
+  message.victims.resize(2);
   message.op = "op";
   return message;
 }
@@ -38,6 +39,7 @@ TEST(LoginMessageTest, WhatWasWrittenIsRead) {
   EXPECT_EQ(read->auth->earliest, 800);
   EXPECT_EQ(read->cap->max, 5U);
   EXPECT_EQ(read->cap->on_limit, OnLimit::kReject);
+  EXPECT_EQ(read->victims, message.victims);
   EXPECT_EQ(read->op, "op");
 }
 

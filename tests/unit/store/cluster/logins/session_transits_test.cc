@@ -93,6 +93,33 @@ class SessionTransitsTest : public TwoPrimariesTest {
     return at_b.checks.EvictAfter(
         1, [handle] { return std::optional(Result<SessionHandle>(handle)); });
   }
+  /// Logs in from shard a into b with a limit of `max`. `meanwhile` runs after the count.
+  /// Returns how many sessions shard b has evicted with the login.
+  size_t LogInRemotely(uint32_t max, FunctionRef<void()> meanwhile) {
+    const SessionCap cap{max, OnLimit::kEvict};
+    const std::string anonymous_session = IdIn(a);
+    Put(a, anonymous_session, "");
+    while (!at_a.checks.Check(1, {.ns = "web", .user = "ana", .cap = cap})) RunFor(1);
+    meanwhile();
+    const uint64_t job = at_a.logins.Start({.token = anonymous_session,
+                                            .ns = "web",
+                                            .user = "ana",
+                                            .cap = cap,
+                                            .victims = at_a.checks.Victims(1),
+                                            .to = IdIn(b)});
+    while (!at_a.logins.OutcomeOf(job, 0)) RunFor(1);
+    return at_a.logins.OutcomeOf(job, 0)->value().evicted.size();
+  }
+  /// Leaves ana with only a session in `slot` of shard b, which is older than any later one.
+  std::string OldestIn(uint16_t slot) {
+    const PresentedToken token(old_id);
+    EXPECT_EQ(DestroySessions(a.rpc.sessions(), {&token, 1}, a.shard.now(), batch), 1U);
+    a.shard.Commit(batch);
+    std::string id = IssueToken(slot, random);
+    Put(b, id, "ana");
+    RunFor(100);
+    return id;
+  }
 
   Parts at_a{a, random};
   Parts at_b{b, random};
@@ -236,6 +263,33 @@ TEST_F(SessionTransitsTest, AnEvictionFollowsItsLogin) {
   EXPECT_TRUE(Lives(b, new_id));
   ASSERT_TRUE(evictions->outcome && *evictions->outcome);
   EXPECT_EQ((*evictions->outcome)->size(), 1U);
+}
+
+TEST_F(SessionTransitsTest, ALoginSparesASessionThatHasMovedSinceTheCount) {
+  const std::string oldest = OldestIn(kSlotCount - 1);
+  const std::string moving = IdIn(a);
+  for (const std::string& id : {moving, IdIn(a)}) Put(a, id, "ana");
+  const auto renew = [&] {
+    EXPECT_NE(at_a.logins.Start({.token = moving, .ns = "web", .to = new_id, .is_login = false}),
+              0U);
+    RunFor(10);
+  };
+  EXPECT_EQ(LogInRemotely(3, renew), 1U);
+  EXPECT_FALSE(Lives(b, oldest));
+  EXPECT_TRUE(Lives(b, new_id));
+}
+
+TEST_F(SessionTransitsTest, AVictimThatAlsoExceedsTheLimitInItsShardEndsOnce) {
+  const std::string oldest = OldestIn(kSlotCount - 1);
+  EXPECT_EQ(LogInRemotely(1, [] {}), 1U);
+  EXPECT_FALSE(Lives(b, oldest));
+}
+
+// The slot's next owner would still have the session.
+TEST_F(SessionTransitsTest, ALoginLeavesAVictimInAHeldSlotForLater) {
+  const std::string oldest = OldestIn(kSlotCount - 2);
+  EXPECT_EQ(LogInRemotely(1, [this] { b.held.set(kSlotCount - 2); }), 0U);
+  EXPECT_TRUE(Lives(b, oldest));
 }
 
 // The next owner of the user's slot may have revoked the login already.
