@@ -169,9 +169,12 @@ Topology ForecastGrowth(Topology topology, size_t count) {
 
 Result<void> CheckCapacity(const Topology& topology, const std::map<ShardId, NodeMemory>& memory) {
   constexpr double kMib = 1 << 20;
-  const auto memory_of = [&memory](ShardId shard) {
-    const auto found = memory.find(shard);
-    return found == memory.end() ? NodeMemory() : found->second;
+  const auto memory_of = [&memory](ShardId shard) -> Result<NodeMemory> {
+    if (const auto found = memory.find(shard); found != memory.end()) return found->second;
+    return Fail(Code::kUnavailable,
+                "cannot check that the data fits: the primary of shard {} has not reported its "
+                "memory usage. Try again when it responds",
+                shard);
   };
   std::map<ShardId, uint32_t> slots;
   for (const auto* const ranges : {&topology.slots, &topology.friend_slots})
@@ -179,12 +182,13 @@ Result<void> CheckCapacity(const Topology& topology, const std::map<ShardId, Nod
   std::map<ShardId, double> gains_mib;
   for (const SlotMove& move : MovesOf(topology)) {
     if (move.from == kNoShard) continue;
-    gains_mib[move.to] +=
-        static_cast<double>(memory_of(move.from).data_bytes) / kMib / slots[move.from];
+    TRY(const NodeMemory source, memory_of(move.from));
+    gains_mib[move.to] += static_cast<double>(source.data_bytes) / kMib / slots[move.from];
   }
   for (const auto& [shard, gain_mib] : gains_mib) {
     const auto limit_mib = static_cast<double>(MemoryOf(topology, *topology.FindShard(shard)));
-    const double used_mib = static_cast<double>(memory_of(shard).used_bytes) / kMib;
+    TRY(const NodeMemory target, memory_of(shard));
+    const double used_mib = static_cast<double>(target.used_bytes) / kMib;
     const double free_mib = std::max(limit_mib - limit_mib / kFreePart - used_mib, 0.0);
     if (limit_mib > 0 && gain_mib > free_mib)
       return Fail(Code::kUnavailable,

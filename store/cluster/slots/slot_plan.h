@@ -40,8 +40,9 @@ inline constexpr uint64_t kFreePart = 10;
 
 /// Checks that each shard has memory for its incoming slots. Assumes that all slots of a shard are
 /// equally large.
-///   memory  the usage of each primary. An unlisted shard counts as empty
-///   errors  kUnavailable  the message names a shard, its incoming size, and its capacity
+///   memory  the usage of each primary. An unlisted shard has not reported it
+///   errors  kUnavailable  the message names a shard, its incoming size, and its capacity.
+///                         Or it names an unlisted shard on which the result depends
 [[nodiscard]] Result<void> CheckCapacity(const Topology& topology,
                                          const std::map<ShardId, NodeMemory>& memory);
 

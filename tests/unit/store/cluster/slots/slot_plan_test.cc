@@ -127,7 +127,8 @@ TEST_F(SlotPlanTest, ADrainFitsIfATenthOfEachShardStaysFree) {
   Level();
   topology.shards[0].weight = 0;
   constexpr uint64_t kMib = 1 << 20;
-  std::map<ShardId, NodeMemory> memory{{0, {60 * kMib, 70 * kMib}}, {2, {50 * kMib, 59 * kMib}}};
+  std::map<ShardId, NodeMemory> memory{
+      {0, {60 * kMib, 70 * kMib}}, {1, {}}, {2, {50 * kMib, 59 * kMib}}};
   EXPECT_TRUE(CheckCapacity(topology, memory));
   memory[2].used_bytes = 61 * kMib;
   const Result<void> refused = CheckCapacity(topology, memory);
@@ -135,6 +136,23 @@ TEST_F(SlotPlanTest, ADrainFitsIfATenthOfEachShardStaysFree) {
   EXPECT_EQ(refused.error().message,
             "the data does not fit: shard 2 would get 30.0 MiB, and has memory for 29.0 MiB more. "
             "Add nodes or raise maxmemory first");
+}
+
+// A silent shard may be full. Shard 2 has no slots and gets none, so it need not report.
+TEST_F(SlotPlanTest, ADrainNeedsTheUsageOfItsSourceAndItsTargets) {
+  for (int i = 0; i < 3; ++i) AddShard(100);
+  topology.shards[2].weight = 0;
+  Level();
+  topology.shards[0].weight = 0;
+  for (const ShardId silent : {ShardId{0}, ShardId{1}}) {
+    std::map<ShardId, NodeMemory> memory{{0, {}}, {1, {}}};
+    EXPECT_TRUE(CheckCapacity(topology, memory));
+    memory.erase(silent);
+    const Result<void> refused = CheckCapacity(topology, memory);
+    ASSERT_FALSE(refused);
+    EXPECT_TRUE(refused.error().message.starts_with(
+        "cannot check that the data fits: the primary of shard " + std::to_string(silent)));
+  }
 }
 
 }  // namespace
