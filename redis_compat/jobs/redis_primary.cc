@@ -19,8 +19,6 @@ ShardTarget::Options TargetOptions(Replication& replication, const Settings& set
 
 FollowerLink::Options LinkOptions(const Replication& replication, const Settings& settings) {
   FollowerLink::Options options{.primary = replication.link()->primary(), .follower = {}};
-  options.follower.user = settings.primary_user;
-  options.follower.password = settings.primary_password;
   options.follower.listening_port = replication.options().port;
   options.follower.announce_ip = replication.options().host;
   options.follower.refuse_unsupported = !settings.import_skips_other_types;
@@ -28,13 +26,19 @@ FollowerLink::Options LinkOptions(const Replication& replication, const Settings
   return options;
 }
 
+Network& NetworkToPrimary(const ServerEnv& env) {
+  return env.tls != nullptr ? env.tls->to_primary() : env.network;
+}
+
 }  // namespace
 
 RedisPrimary::RedisPrimary(const ServerEnv& env, Shard& shard, Dispatcher& dispatcher,
                            Replication& replication, const Settings& settings)
     : target_(shard, dispatcher, TargetOptions(replication, settings)),
-      link_(env.clock, env.scheduler, env.tls != nullptr ? env.tls->to_primary() : env.network,
-            target_, LinkOptions(replication, settings), FollowerLink::Events{}) {
+      link_(env.clock, env.scheduler, NetworkToPrimary(env), target_,
+            LinkOptions(replication, settings), FollowerLink::Events{}),
+      probe_(env.clock, env.scheduler, NetworkToPrimary(env), link_.primary()) {
+  SetAuth(settings);
   target_.OnPublish(
       [&dispatcher](std::string_view channel, std::string_view message, bool sharded) {
         dispatcher.pubsub().Publish(channel, message, sharded);
@@ -42,9 +46,10 @@ RedisPrimary::RedisPrimary(const ServerEnv& env, Shard& shard, Dispatcher& dispa
   link_.Start();
 }
 
-TimeMs RedisPrimary::LagMs() const {
-  const FollowerLink::Status redis = link_.status();
-  return (redis.up ? redis.since_contact_s : redis.down_s) * 1000;
+bool RedisPrimary::Iterate() {
+  const bool more = link_.Iterate();
+  probe_.Step(link_.status());
+  return more;
 }
 
 void RedisPrimary::Describe(ReplicationStatus& status) const {

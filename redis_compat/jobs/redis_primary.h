@@ -4,6 +4,7 @@
 #include "redis_compat/connections/server_env.h"
 #include "redis_compat/dispatch/dispatcher.h"
 #include "redis_compat/migrate/follower_link.h"
+#include "redis_compat/migrate/lag_probe.h"
 #include "redis_compat/migrate/shard_target.h"
 #include "store/base/time.h"
 #include "store/replication/replication.h"
@@ -23,22 +24,24 @@ class RedisPrimary {
                const Settings& settings);
 
   /// Executes the received commands. Called in each iteration. Returns whether more work is ready.
-  [[nodiscard]] bool Iterate() { return link_.Iterate(); }
+  [[nodiscard]] bool Iterate();
   /// Sets the user and the password for future connections.
   void SetAuth(const Settings& settings) {
     link_.SetPrimaryAuth(settings.primary_user, settings.primary_password);
+    probe_.SetAuth(settings.primary_user, settings.primary_password);
   }
 
   /// Whether this server receives the Redis's changes as they happen.
   [[nodiscard]] bool up() const { return link_.status().up; }
-  /// The time since the last contact with the Redis, which estimates the staleness of reads.
-  [[nodiscard]] TimeMs LagMs() const;
+  /// How stale reads may be.
+  [[nodiscard]] TimeMs LagMs() const { return probe_.LagMs(); }
   /// Fills in the INFO replication fields about the link to the primary.
   void Describe(ReplicationStatus& status) const;
 
  private:
   ShardTarget target_;
   FollowerLink link_;
+  LagProbe probe_;
 };
 
 }  // namespace cloakroom

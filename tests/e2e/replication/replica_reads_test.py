@@ -4,6 +4,7 @@
 import signal
 import unittest
 
+import servers
 from on_disk import wait_for
 from replicas import Relay, ReplicaCase, info
 from resp import ReplyError
@@ -80,6 +81,20 @@ class ReplicaReadsTest(ReplicaCase):
         relay.mend()
         wait_for(lambda: not self.refused(replica, "GET", "a"))
         wait_for(lambda: not self.refused(last, "GET", "a"))
+
+    def test_a_replica_of_an_idle_redis_is_stale_only_while_the_redis_hangs(self):
+        redis = self.enterContext(servers.redis(
+            "--repl-diskless-sync-delay", 0, "--repl-ping-replica-period", 3600,
+            "--requirepass", "secret"))
+        _, replica = self.start("--replica-max-lag", "500", "--masterauth", "secret")
+        self.follow(replica, redis.port)
+        wait_for(lambda: int(info(replica)["master_last_io_seconds_ago"]) >= 1)
+        wait_for(lambda: not self.refused(replica, "GET", "a"))
+        redis.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(redis.process.send_signal, signal.SIGCONT)
+        wait_for(lambda: replica.raw("GET", "a").startswith(b"-STALE"))
+        redis.process.send_signal(signal.SIGCONT)
+        wait_for(lambda: not self.refused(replica, "GET", "a"))
 
 
 if __name__ == "__main__":

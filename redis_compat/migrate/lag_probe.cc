@@ -1,0 +1,148 @@
+#include "redis_compat/migrate/lag_probe.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "redis_compat/resp/command_text.h"
+#include "store/base/number.h"
+
+namespace cloakroom {
+namespace {
+
+constexpr size_t kSamplesMax = 36'000;  // an hour of polls; a longer lag is overestimated
+
+/// The value of a field in the reply to INFO. Empty if there is none.
+std::string_view InfoValue(std::string_view info, std::string_view name) {
+  const std::string start = fmt::format("\n{}:", name);
+  const size_t at = info.find(start);
+  if (at == std::string_view::npos) return {};
+  info.remove_prefix(at + start.size());
+  return info.substr(0, info.find('\r'));
+}
+
+}  // namespace
+
+LagProbe::LagProbe(Clock& clock, Scheduler& scheduler, Network& network, PeerAddress primary)
+    : clock_(clock),
+      scheduler_(scheduler),
+      network_(network),
+      primary_(std::move(primary)),
+      timer_(scheduler.MakeTimer([this] {
+        is_poll_due_ = true;
+        timer_->Start(kPollMs);
+        scheduler_.RequestIteration();
+      })) {
+  timer_->Start(kPollMs);
+}
+
+void LagProbe::SetAuth(std::string_view user, std::string_view password) {
+  auth_.clear();
+  if (!password.empty()) AppendAuth(auth_, user, password);
+}
+
+void LagProbe::Step(const FollowerLink::Status& link) {
+  const bool has_advanced = std::exchange(offset_, link.offset) != link.offset;
+  if (has_advanced || !link.up) advanced_ms_ = NowMs();
+  if (!link.up) {
+    samples_.clear();  // the next connection may follow another history
+    return Close();
+  }
+  Converse(link);
+  for (; !samples_.empty() && samples_.front().offset <= link.offset; samples_.pop_front())
+    current_at_ms_ = std::max(current_at_ms_, samples_.front().asked_ms);
+  if (!gets_offsets_ && samples_.empty() && has_advanced && link.offset == link.read_offset)
+    current_at_ms_ = NowMs();
+}
+
+/// Takes the awaited reply, and connects or polls if that is due.
+void LagProbe::Converse(const FollowerLink::Status& link) {
+  std::string_view input(input_.data(), size_);
+  if (const ReplyToken reply = TakeReplyToken(input); reply.kind != ReplyKind::kIncomplete) {
+    if (!input.empty() || !TakeReply(reply, link)) is_broken_ = true;
+    size_ = 0;
+    awaited_ = Awaited::kNothing;
+  }
+  const bool is_late = awaited_ != Awaited::kNothing && NowMs() - asked_ms_ > kReplyTimeoutMs;
+  if (is_broken_ || is_late || size_ == input_.size()) {
+    gets_offsets_ = false;
+    Close();
+  }
+  if (awaited_ != Awaited::kNothing) return;
+  if (stream_ == nullptr) {
+    if (NowMs() >= connects_from_ms_) Connect();
+  } else if (std::exchange(is_poll_due_, false)) {
+    std::string poll;
+    is_info_denied_ ? AppendCommand(poll, {"PING"}) : AppendCommand(poll, {"INFO", "replication"});
+    Ask(Awaited::kPoll, std::move(poll));
+  }
+}
+
+/// Returns false if the connection is of no use.
+bool LagProbe::TakeReply(const ReplyToken& reply, const FollowerLink::Status& link) {
+  if (awaited_ != Awaited::kPoll)
+    return awaited_ == Awaited::kAuth && reply.kind == ReplyKind::kStatus;
+  if (reply.is_error()) {
+    if (reply.text.starts_with("BUSY")) return true;  // a script is running
+    if (is_info_denied_ || !(reply.text.starts_with("NOPERM") || reply.text.starts_with("ERR")))
+      return false;
+    is_info_denied_ = is_poll_due_ = true;
+    return true;
+  }
+  auto offset = static_cast<int64_t>(link.read_offset);
+  const bool is_valid =
+      is_info_denied_
+          ? reply.text == "PONG"
+          : InfoValue(reply.text, "master_replid") == link.replication_id &&
+                ParseInteger(InfoValue(reply.text, "master_repl_offset"), offset) && offset >= 0;
+  if (!is_valid) return false;
+  gets_offsets_ = !is_info_denied_;
+  // Neither PONG nor the offset of a replica shows that the primary's writes still get through.
+  const bool is_credible = InfoValue(reply.text, "role") == "master" ||
+                           (InfoValue(reply.text, "master_link_status") != "down" &&
+                            NowMs() - advanced_ms_ <= kSilenceMaxMs);
+  if (is_credible && samples_.size() < kSamplesMax)
+    samples_.push_back({asked_ms_, static_cast<uint64_t>(offset)});
+  return true;
+}
+
+void LagProbe::Connect() {
+  awaited_ = Awaited::kConnection;
+  asked_ms_ = NowMs();
+  connects_from_ms_ = asked_ms_ + kReconnectMs;
+  connecting_ = network_.Connect(primary_, [this](Result<StreamPtr> stream) {
+    if (!stream) return Broken();
+    stream_ = *std::move(stream);
+    stream_->SetEvents(this);
+    stream_->StartReading();
+    awaited_ = Awaited::kNothing;
+    if (!auth_.empty()) Ask(Awaited::kAuth, auth_);
+    scheduler_.RequestIteration();
+  });
+}
+
+void LagProbe::Ask(Awaited awaited, std::string request) {
+  awaited_ = awaited;
+  asked_ms_ = NowMs();
+  stream_->Send(request);
+}
+
+void LagProbe::Received(size_t size_bytes) {
+  size_ += size_bytes;
+  scheduler_.RequestIteration();
+}
+
+void LagProbe::Broken() {
+  is_broken_ = true;
+  scheduler_.RequestIteration();
+}
+
+void LagProbe::Close() {
+  connecting_.reset();
+  stream_.reset();
+  awaited_ = Awaited::kNothing;
+  is_broken_ = is_info_denied_ = false;
+  is_poll_due_ = true;
+  size_ = 0;
+}
+
+}  // namespace cloakroom
