@@ -100,6 +100,24 @@ class SeveralShards(UpgradeCase):
                          list(range(20)))
 
 
+class From040(SeveralShards):
+    def test_the_session_limit_holds_between_old_and_new_primaries(self) -> None:
+        """An old primary could not read a login that names the sessions to evict."""
+        with unittest.mock.patch.object(servers, "BUILD", pathlib.Path(OLD_BUILD)):
+            nodes = self.grow(2, 0)
+        call = nodes[0].insist
+        call("SESSION.POLICY", "web", "SET", "max", 3, "max-sessions", 1000)
+        for node in nodes:
+            node.server.stop()
+            node.start()
+            wait_for(lambda: all(is_level(each, 2) for each in nodes))
+            for number in range(40):
+                old, new = os.urandom(16).hex(), os.urandom(16).hex()
+                call("SESSION.PUT", "web", old, "")
+                call("SESSION.ROTATE", old, "TO", new, "USER", node.port)
+                self.assertEqual(len(call("SESSION.LIST", "web", node.port)[1]), min(number + 1, 3))
+
+
 class From030(SeveralShards):
     def test_the_commands_of_drop_in_stores_wait_for_the_last_old_node(self) -> None:
         """As a primary, it would not find the session of a short id to destroy it."""
