@@ -236,7 +236,7 @@ Result<JobId> NodeRequests::BeginIfFits(ClusterJobs::Job job, bool awaits_slots)
 std::optional<NodeMemory> NodeRequests::MeasureMemory() {
   if (shard_ == nullptr) return std::nullopt;
   const MemoryBudget& budget = shard_->Measure();
-  return NodeMemory{budget.Counted() - budget.outside(), budget.Counted()};
+  return NodeMemory{budget.Needed() - std::min(budget.Needed(), budget.outside()), budget.Needed()};
 }
 
 /// Refuses to give up a cluster that can go on.

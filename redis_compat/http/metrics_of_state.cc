@@ -87,6 +87,15 @@ void AddMemoryMetrics(const MetricsSource& source, MetricsText& text) {
   text.Gauge("memory_clients_bytes", "Memory of connections and their buffers.", memory.clients);
 
   Shard& shard = source.dispatcher.shard();
+  const SessionHistory& history = shard.keys().sessions().history();
+  text.Gauge("memory_history_bytes", "Memory of the history of ended sessions.", history.bytes());
+  text.Gauge("memory_history_ordinary_bytes",
+             "Memory of the history of expiries and logouts, which is dropped first.",
+             history.bytes(HistoryRank::kOrdinary));
+  text.Gauge("memory_evictable_bytes", "Memory of the anonymous sessions that may be evicted.",
+             shard.evictor().EvictableSessionBytes());
+  text.Counter("history_records_evicted_total", "History records that were dropped to free memory.",
+               shard.evictor().history().counters().records);
   const IdleCompressor::Figures compression = shard.keys().compressor().figures();
   text.Gauge("packed_entries", "Keys and sessions whose values are compressed.",
              compression.entries);

@@ -104,6 +104,7 @@ std::vector<ServerWarning> ServerWarnings::Shared() {
   std::vector<ServerWarning> warnings;
   WarnOfRefusals(warnings);
   WarnOfAuditLosses(warnings);
+  WarnOfHistoryLosses(warnings);
   WarnOfPasswords(warnings);
   if (env_.tls != nullptr)
     env_.tls->Warn(parts_.cluster == nullptr ? "" : ClusterHostOf(parts_.settings), warnings);
@@ -180,6 +181,23 @@ void ServerWarnings::WarnOfAuditLosses(std::vector<ServerWarning>& warnings) {
     warnings.push_back({"audit_log",
                         "The audit log has dropped lines in the last minute: " + losses.cause,
                         "Free space for audit-log, or move it to a faster disk"});
+}
+
+void ServerWarnings::WarnOfHistoryLosses(std::vector<ServerWarning>& warnings) {
+  constexpr const char* kProblem =
+      "History records of revoked sessions were dropped to free memory, so remembered devices may "
+      "log in again";
+  const TimeMs now = env_.clock.WallMs();
+  const uint64_t losses = parts_.dispatcher.shard().evictor().history().counters().revocations;
+  const auto is_recent = [&] { return std::abs(now - history_lost_ms_) < kRefusalWarnsMs; };
+  if (std::exchange(history_losses_, losses) < losses) {
+    if (!is_recent()) Log(LogLevel::kWarning, "{}", kProblem);
+    history_lost_ms_ = now;
+  }
+  if (losses > 0 && is_recent())
+    warnings.push_back({"memory_history", kProblem,
+                        "Replace the application's remember tokens. Then raise maxmemory, add a "
+                        "shard, or shorten the policy's history"});
 }
 
 void ServerWarnings::WarnOfPasswords(std::vector<ServerWarning>& warnings) const {

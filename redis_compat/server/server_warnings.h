@@ -53,15 +53,18 @@ class ServerWarnings final : public WarningControl {
   [[nodiscard]] std::vector<ServerWarning> Shared();
   void WarnOfRefusals(std::vector<ServerWarning>& warnings);
   void WarnOfAuditLosses(std::vector<ServerWarning>& warnings);
+  void WarnOfHistoryLosses(std::vector<ServerWarning>& warnings);
   void WarnOfPasswords(std::vector<ServerWarning>& warnings) const;
   void WarnOfSecrets(std::vector<ServerWarning>& warnings) const;
 
   ServerEnv env_;
   const Parts parts_;
   std::map<std::string_view, Refusals> refusals_;
-  uint64_t audit_losses_ = 0;  // at the last sample
-  TimeMs audit_lost_ms_ = 0;   // when they last rose, by the wall clock
-  uint64_t calls_ = 0;         // the number of Housekeep calls
+  uint64_t audit_losses_ = 0;    // at the last sample
+  TimeMs audit_lost_ms_ = 0;     // when they last rose, by the wall clock
+  uint64_t history_losses_ = 0;  // dropped revocation records, at the last sample
+  TimeMs history_lost_ms_ = 0;   // when they last rose, by the wall clock
+  uint64_t calls_ = 0;           // the number of Housekeep calls
 };
 
 }  // namespace cloakroom

@@ -27,7 +27,7 @@ struct StatePart {
     kSession,      // `key` is a SessionKey
     kRevoked,      // when the sessions of the user `key` in the namespace `element` were revoked
     kPolicy,       // the policy of the namespace `key`
-    kHistory,      // the history of the user `key` in the namespace `element`
+    kHistory,      // the history of the user `key` in the namespace `element`, or a loss
   };
   Kind kind = Kind::kKey;
   uint32_t db = 0;

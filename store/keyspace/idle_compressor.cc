@@ -156,7 +156,9 @@ bool IdleCompressor::CompressWhileLoading(size_t used_bytes, bool is_complete) {
   hurried_bytes_ = std::min(hurried_bytes_, used_bytes);
   if (!hurries_) {
     const size_t growth_min = limit / (is_complete ? 256 : 32);
-    if (used_bytes <= limit / 4 * 3 || used_bytes <= hurried_bytes_ + growth_min) return false;
+    if (used_bytes + sessions_.history().bytes() <= limit / 4 * 3 ||
+        used_bytes <= hurried_bytes_ + growth_min)
+      return false;
     hurried_bytes_ = used_bytes;
     Hurry();
   }

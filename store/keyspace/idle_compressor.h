@@ -47,9 +47,10 @@ class IdleCompressor {
   /// Schedules a pass that treats all entries as idle, for incoming data that only fits
   /// compressed.
   void Hurry();
+  [[nodiscard]] bool hurries() const { return hurries_; }
   /// Compresses data during loading, idle or not, once it approaches `table_bytes_max`, since
   /// it may only fit compressed. The work is proportional to the growth since the last call.
-  ///   used_bytes   of the keyspace
+  ///   used_bytes   of the keyspace without history, which shrinks as other data grows
   ///   is_complete  loading has finished
   ///   returns      whether a pass is under way. Another call continues it, and so does Step
   bool CompressWhileLoading(size_t used_bytes, bool is_complete);

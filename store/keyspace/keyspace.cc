@@ -364,7 +364,8 @@ size_t Keyspace::Impl::SweepDue(TimeMs now, size_t budget, bool& done) {
 
 bool Keyspace::RelieveLoading(bool is_complete) {
   const MemoryUse use = Use();
-  return impl_->compressor.CompressWhileLoading(use.used - use.freeing, is_complete);
+  return impl_->compressor.CompressWhileLoading(
+      use.used - use.freeing - sessions().history().memory().InUse(), is_complete);
 }
 
 void Keyspace::MarkStablePages() {

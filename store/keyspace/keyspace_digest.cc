@@ -76,6 +76,7 @@ class DigestSink final : public CaptureSink {
   [[nodiscard]] Sum sum() {
     Sum all = sum_;
     for (auto& [user, records] : ended_) {
+      if (ended_.contains({"", user.first})) continue;  // see EndedSession::is_loss
       KeepNewest(records, HistoryMaxOf(user.first));
       for (const std::string& record : records)
         if (!ViewEnded(record).is_gap())  // older versions have no gaps

@@ -11,7 +11,8 @@ namespace cloakroom {
 
 /// A digest of everything that readers can see in a keyspace at one moment, taken while the
 /// keyspace continues to change. It covers keys and fields with their deadlines, sessions with
-/// all their parts, tombstones, revocations and policies. It does not cover access clocks.
+/// all their parts, tombstones, revocations and policies. It does not cover access clocks, or
+/// the history of a namespace that has dropped records, because each node drops its own.
 /// Equal states have equal digests, in whatever order they were built and however they are
 /// stored. The digest of an empty keyspace is 0.
 class KeyspaceDigest {

@@ -83,9 +83,12 @@ void LiveCopier::Scan(TimeMs now) {
       AddFound({.kind = PartKind::kSession, .key = key.view()});
     });
   } else if (walk.of == Walk::Of::kHistory) {
-    walk.cursor = sessions.history().Scan(walk.cursor, [&](std::string_view record) {
-      const SessionKey key = ViewEnded(record).key;
-      if ((*slots)[key.slot()]) AddFound({.kind = PartKind::kSession, .key = key.view()});
+    walk.cursor = sessions.history().Scan(walk.cursor, [&](std::string_view bytes) {
+      const EndedSession record = ViewEnded(bytes);
+      if (record.is_loss())
+        AddFound({.kind = PartKind::kHistory, .key = record.user});
+      else if ((*slots)[record.key.slot()])
+        AddFound({.kind = PartKind::kSession, .key = record.key.view()});
     });
   } else {
     walk.cursor =

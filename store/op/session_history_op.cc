@@ -12,12 +12,29 @@ bool EndedSession::Has(const SessionKey& token) const {
 
 EndedSession EndedSession::AsGap() const {
   EndedSession gap;
+  // Slot migration finds records by their keys, so the gaps of a slot need different ones.
   gap.key = InSlot({}, key.slot());
+  StoreInt(gap.key.bytes.data() + sizeof(uint16_t), HashBytes(user, HashBytes(ns, 0)));
   gap.ns = ns;
   gap.user = user;
   gap.created = gap.seen = gap.ended = ended;
   gap.until = until;
   return gap;
+}
+
+EndedSession EndedSession::AsLoss() const {
+  EndedSession loss = *this;
+  loss.key = InSlot({}, SlotOf(ns));
+  loss.ns = {};
+  loss.user = ns;
+  return loss.AsGap();
+}
+
+HistoryRank EndedSession::rank() const {
+  if (is_loss()) return HistoryRank::kLoss;
+  const bool is_ordinary =
+      cause == EndCause::kLogout || cause == EndCause::kIdle || cause == EndCause::kAbsolute;
+  return is_ordinary ? HistoryRank::kOrdinary : HistoryRank::kRevocation;
 }
 
 std::string_view EndCauseName(EndCause cause) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -27,6 +28,14 @@ enum class EndCause : uint8_t {
   kBlocked = 6,
 };
 
+/// The order in which history records give way when memory is short.
+enum class HistoryRank : uint8_t {
+  kOrdinary,    // expiries, logouts and gaps
+  kRevocation,  // all other causes: stores read these records to keep remembered devices out
+  kLoss,        // never dropped: see EndedSession::is_loss
+};
+inline constexpr size_t kHistoryRanks = 3;
+
 /// The name that clients see.
 [[nodiscard]] std::string_view EndCauseName(EndCause cause);
 
@@ -53,6 +62,14 @@ struct EndedSession {
   [[nodiscard]] bool is_gap() const { return handle == SessionHandle(); }
   /// The gap that replaces this record and all older ones.
   [[nodiscard]] EndedSession AsGap() const;
+
+  /// A *loss* stands for all records that a namespace has dropped to free memory. It is a gap with
+  /// an empty `ns` and with the namespace as its `user`, which older versions store but never list.
+  /// It concerns all slots.
+  [[nodiscard]] bool is_loss() const { return ns.empty(); }
+  /// The loss that remains when this record is dropped.
+  [[nodiscard]] EndedSession AsLoss() const;
+  [[nodiscard]] HistoryRank rank() const;
 
   /// Newer records compare greater. They also expire later, so a user's newest records do not
   /// depend on the order in which records are added and removed.

@@ -103,6 +103,10 @@ Result<bool> StateLoading::Step() {
 // What the directory holds
 
 Result<bool> StateLoading::StepKept() {
+  // The log's later records have fitted only because the entries that had ended were freed.
+  if (shard_.budget().limited() && shard_.Measure().IsOver() &&
+      !shard_.keys().Sweep(shard_.newest().time_ms, kSweepUnits))
+    return true;
   const auto continue_behind = [this](const RecordHeader& newest) { shard_.Continue(newest); };
   Result<void> fits;
   const auto replay = [this, &fits](const RecordHeader& header, std::string_view ops) {

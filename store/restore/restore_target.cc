@@ -122,7 +122,12 @@ Result<void> RestoreTarget::Apply(const RestoreRequest& request) {
 Result<void> RestoreTarget::CheckMemory(size_t bytes) {
   if (shard_.keys().Detached() > 0)
     return Fail(Code::kVerbatim, "TRYAGAIN the data of an earlier run is being freed");
-  if (!shard_.budget().limited() || shard_.Measure().HasCapacityFor(2 * bytes)) return {};
+  // History gives way. The tolerance admits the backup of a server that was full.
+  constexpr uint64_t kTolerancePart = 50;
+  const MemoryBudget& budget = shard_.Measure();
+  if (!budget.limited() || budget.Excess() <= shard_.keys().sessions().history().bytes() +
+                                                  budget.limit() / kTolerancePart + bytes)
+    return {};
   shard_.keys().compressor().Hurry();  // values arrive plain, and may fit only compressed
   return Fail(Code::kNoMemory, "the backup does not fit into a shard's memory limit of {} bytes",
               shard_.budget().limit());

@@ -75,7 +75,7 @@ uint64_t IdScan::ScanOnce(const Keyspace& keys, TimeMs now) {
     case Stage::kHistory:
       return sessions.history().Scan(cursor_, [this](std::string_view record) {
         const EndedSession ended = ViewEnded(record);
-        RecordId(ended.ns, ended.user);
+        if (!ended.is_loss()) RecordId(ended.ns, ended.user);
       });
     case Stage::kRevocations:
       return sessions.users().ScanRevoked(

@@ -2,157 +2,129 @@
 
 #include <algorithm>
 
-#include "store/base/hash.h"
-
 namespace cloakroom {
 namespace {
 
-constexpr size_t kRecordNodesBytes = 288;  // of the map and the three indexes, as malloc gives them
-constexpr size_t kTokenNodeBytes = 64;
 constexpr size_t kScannedAtOnce = 64;
 constexpr size_t kRewrittenAtOnce = 128;
 
 }  // namespace
 
-EndedSession SessionHistory::First() const {
-  return ViewEnded(records_.at(by_until_.begin()->second));
+std::optional<std::string> SessionHistory::First(HistoryRank rank) const {
+  const Number number = records_.FirstToExpire(rank).second;
+  if (number == 0) return std::nullopt;
+  return EncodeEnded(Shortened(number, ViewEnded(records_.At(number)), shortenings_));
 }
 
-EndedSession SessionHistory::Shortened(Number number, const Shortenings& shortenings) const {
-  EndedSession record = ViewEnded(records_.at(number));
+bool SessionHistory::HasLoss(std::string_view ns, TimeMs now) const {
+  bool has_loss = false;
+  ForEachOfUser({}, ns, [&](std::string_view loss) { has_loss = ViewEnded(loss).until > now; });
+  return has_loss;
+}
+
+EndedSession SessionHistory::Shortened(Number number, EndedSession record,
+                                       const Shortenings& shortenings) {
   for (const Shortening& each : shortenings)
     if (number <= each.last && record.ended + each.history_ms < record.until &&
-        each.applies(record.ns))
+        each.applies(record.is_loss() ? record.user : record.ns))
       record.until = each.history_ms == 0 ? 0 : record.ended + each.history_ms;
   return record;
 }
 
 void SessionHistory::Read(Number number, const Shortenings& shortenings, Visit visit) const {
-  if (shortenings.empty()) return visit(records_.at(number));
-  if (const EndedSession record = Shortened(number, shortenings); record.until != 0)
+  const std::string_view bytes = records_.At(number);
+  if (shortenings.empty()) return visit(bytes);
+  if (const EndedSession record = Shortened(number, ViewEnded(bytes), shortenings);
+      record.until != 0)
     visit(EncodeEnded(record));
 }
 
 void SessionHistory::ForEachOfUser(std::string_view ns, std::string_view user, Visit visit) const {
-  const User wanted(ns, user);
-  for (auto at = by_user_.lower_bound({wanted, 0}); at != by_user_.end() && at->first == wanted;
-       ++at)
-    Read(at->second, shortenings_, visit);
+  for (const auto& [number, record] : records_.OfUser(ns, user)) Read(number, shortenings_, visit);
 }
 
 void SessionHistory::ForEachOfToken(const SessionKey& token, Visit visit) const {
-  for (auto at = by_token_.lower_bound({token, 0}); at != by_token_.end() && at->first == token;
-       ++at)
-    Read(at->second, shortenings_, visit);
+  for (const auto& [number, record] : records_.OfToken(token)) Read(number, shortenings_, visit);
 }
 
 uint64_t SessionHistory::Scan(uint64_t cursor, Visit visit) const {
-  auto at = records_.lower_bound(cursor);
-  for (size_t left = kScannedAtOnce; left > 0 && at != records_.end(); --left, ++at)
-    Read(at->first, shortenings_, visit);
-  return at == records_.end() ? 0 : at->first;
-}
-
-void SessionHistory::Index(Number number, std::string_view bytes, bool adds) {
-  const EndedSession record = ViewEnded(bytes);
-  const auto change = [adds, number](auto& index, const auto& key) {
-    if (adds)
-      index.emplace(key, number);
-    else
-      index.erase({key, number});
-  };
-  change(by_user_, User(record.ns, record.user));
-  change(by_until_, record.until);
-  change(by_token_, record.key);
-  size_t size = kRecordNodesBytes + bytes.size();
-  for (size_t at = 0; at < record.tokens.size(); at += SessionKey::kBytes) {
-    change(by_token_, SessionKey::FromBytes(record.tokens.substr(at)));
-    size += kTokenNodeBytes;
+  for (size_t left = kScannedAtOnce; left > 0; --left) {
+    cursor = records_.After(cursor);
+    if (cursor == 0) break;
+    Read(cursor, shortenings_, visit);
   }
-  bytes_ = adds ? bytes_ + size : bytes_ - size;
-  if (SlotOf(record.user) == record.key.slot()) return;
-  const auto scattered = scattered_.try_emplace(std::string(record.ns)).first;
-  scattered->second = adds ? scattered->second + 1 : scattered->second - 1;
-  if (scattered->second == 0) scattered_.erase(scattered);
+  return cursor;
 }
 
 void SessionHistory::Erase(Number number) {
-  const auto at = records_.find(number);
-  if (capture_ && number >= capture_->next && number <= capture_->last)
+  if (capture_ && number > capture_->emitted && number <= capture_->last)
     Read(number, capture_->shortenings, capture_->take);
-  Index(number, at->second, false);
-  records_.erase(at);
+  records_.Erase(number);
 }
 
-void SessionHistory::Insert(std::string record) {
-  record.shrink_to_fit();
-  const std::string& bytes = records_.emplace(++last_, std::move(record)).first->second;
-  Index(last_, bytes, true);
-}
-
-void SessionHistory::Add(std::string record, size_t records_max) {
+void SessionHistory::Add(std::string_view record, size_t records_max) {
   const EndedSession added = ViewEnded(record);
-  if (!added.is_gap()) Forget({added.ns, added.user, added.handle});
-  const std::string ns(added.ns);
-  const std::string user(added.user);
-  Insert(std::move(record));
-  Trim(ns, user, records_max);
+  if (added.is_gap())
+    records_.Insert(EncodeEnded(added.AsGap()));  // version 0.4.0 gave all gaps of a slot one key
+  else
+    records_.Insert(record);
+  HistoryRecords::Found records = records_.OfUser(added.ns, added.user);
+  const auto first =
+      std::ranges::find(records, added.handle, [](const auto& each) { return each.second.handle; });
+  if (added.is_gap() || first->first == records_.last())
+    return TrimRecords(std::move(records), records_max);
+  Erase(first->first);
+  Trim(added.ns, added.user, records_max);
 }
 
 void SessionHistory::Trim(std::string_view ns, std::string_view user, size_t records_max) {
-  const User wanted(ns, user);
-  std::vector<std::pair<EndedSession, Number>> records;
-  for (auto at = by_user_.lower_bound({wanted, 0}); at != by_user_.end() && at->first == wanted;
-       ++at)
-    records.emplace_back(Shortened(at->second, shortenings_), at->second);
-  std::ranges::sort(records, std::greater(), [](const auto& each) { return each.first.order(); });
+  TrimRecords(records_.OfUser(ns, user), records_max);
+}
+
+void SessionHistory::TrimRecords(HistoryRecords::Found records, size_t records_max) {
+  const auto is_gap = [](const auto& each) { return each.second.is_gap(); };
+  if (records.size() <= records_max && std::ranges::none_of(records, is_gap)) return;
+  for (auto& [number, record] : records) record = Shortened(number, record, shortenings_);
+  std::ranges::sort(records, std::greater(), [](const auto& each) { return each.second.order(); });
   size_t kept = 0;
-  while (kept < std::min(records.size(), records_max) && !records[kept].first.is_gap()) ++kept;
-  if (kept == records.size()) return;
-  if (const EndedSession& dropped = records[kept].first; dropped.is_gap())
+  while (kept < records_max && !is_gap(records[kept])) ++kept;
+  if (const EndedSession& dropped = records[kept].second; dropped.is_gap())
     ++kept;
   else if (dropped.until != 0)
-    Insert(EncodeEnded(dropped.AsGap()));
-  for (size_t i = kept; i < records.size(); ++i) Erase(records[i].second);
+    records_.Insert(EncodeEnded(dropped.AsGap()));
+  for (size_t i = kept; i < records.size(); ++i) Erase(records[i].first);
 }
 
 void SessionHistory::TrimAll(FunctionRef<size_t(std::string_view ns)> records_max) {
-  for (auto at = by_user_.begin(); at != by_user_.end();) {
-    const std::string ns(at->first.first);
-    const std::string user(at->first.second);
-    Trim(ns, user, records_max(ns));
-    at = by_user_.upper_bound({User(ns, user), last_});
-  }
+  records_.ForEachUser(
+      [&](std::string_view ns, std::string_view user) { Trim(ns, user, records_max(ns)); });
 }
 
 void SessionHistory::Forget(const SessionForgetOp& op) {
-  const User user(op.ns, op.user);
-  for (auto at = by_user_.lower_bound({user, 0}); at != by_user_.end() && at->first == user;) {
-    const Number number = at++->second;
-    if (!op.handle || ViewEnded(records_.at(number)).handle == *op.handle) Erase(number);
-  }
+  for (const auto& [number, record] : records_.OfUser(op.ns, op.user))
+    if (!op.handle || record.handle == *op.handle) Erase(number);
 }
 
 void SessionHistory::Shorten(TimeMs history_ms, std::function<bool(std::string_view ns)> applies) {
-  shortenings_.push_back({last_, history_ms, std::move(applies)});
+  shortenings_.push_back({records_.last(), history_ms, std::move(applies)});
   Rewrite(kRewrittenAtOnce);
 }
 
 bool SessionHistory::Rewrite(size_t budget) {
   for (; !shortenings_.empty() && budget > 0; --budget) {
     if (in_pass_ == 0) in_pass_ = shortenings_.size();
-    const auto at = records_.upper_bound(rewritten_);
-    if (at == records_.end() || at->first > shortenings_[in_pass_ - 1].last) {
+    rewritten_ = records_.After(rewritten_);
+    if (rewritten_ == 0 || rewritten_ > shortenings_[in_pass_ - 1].last) {
       shortenings_.erase(shortenings_.begin(),
                          shortenings_.begin() + static_cast<ptrdiff_t>(in_pass_));
       in_pass_ = 0;
       rewritten_ = 0;
       continue;
     }
-    rewritten_ = at->first;
-    const EndedSession record = Shortened(rewritten_, shortenings_);
-    if (record.until == ViewEnded(at->second).until) continue;
-    if (record.until != 0) Insert(EncodeEnded(record));
+    const EndedSession stored = ViewEnded(records_.At(rewritten_));
+    const EndedSession record = Shortened(rewritten_, stored, shortenings_);
+    if (record.until == stored.until) continue;
+    if (record.until != 0) records_.Insert(EncodeEnded(record));
     Erase(rewritten_);
   }
   return shortenings_.empty();
@@ -161,23 +133,23 @@ bool SessionHistory::Rewrite(size_t budget) {
 bool SessionHistory::Sweep(TimeMs now, size_t budget) {
   for (; !empty() && NextDue() <= now; --budget) {
     if (budget == 0) return false;
-    Erase(by_until_.begin()->second);
+    Erase(records_.FirstToExpire().second);
   }
   return Rewrite(budget);
 }
 
 void SessionHistory::BeginCapture(std::function<void(std::string_view record)> take) {
-  capture_ = {std::move(take), 0, last_, shortenings_};
+  capture_ = {std::move(take), 0, records_.last(), shortenings_};
 }
 
 bool SessionHistory::StepCapture(size_t& budget) {
-  for (auto at = records_.lower_bound(capture_->next);
-       at != records_.end() && at->first <= capture_->last; ++at, --budget) {
+  for (;; --budget) {
+    const Number next = records_.After(capture_->emitted);
+    if (next == 0 || next > capture_->last) return true;
     if (budget == 0) return false;
-    Read(at->first, capture_->shortenings, capture_->take);
-    capture_->next = at->first + 1;
+    Read(next, capture_->shortenings, capture_->take);
+    capture_->emitted = next;
   }
-  return true;
 }
 
 // HistoryCuts

@@ -5,7 +5,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -14,6 +13,7 @@
 #include "store/base/function_ref.h"
 #include "store/base/time.h"
 #include "store/op/session_history_op.h"
+#include "store/sessions/history_records.h"
 
 namespace cloakroom {
 
@@ -24,15 +24,25 @@ class SessionHistory {
  public:
   using Visit = FunctionRef<void(std::string_view record)>;
 
+  /// `seed` keys the hashes of users and tokens.
+  explicit SessionHistory(uint64_t seed) : records_(seed) {}
+
   [[nodiscard]] bool empty() const { return records_.empty(); }
-  /// Approximate memory of the records.
-  [[nodiscard]] size_t bytes() const { return bytes_; }
-  /// The number of records outside their user's slot, by namespace. Has no zero counts.
-  [[nodiscard]] const std::map<std::string, size_t>& scattered() const { return scattered_; }
+  [[nodiscard]] Table::Memory memory() const { return records_.memory(); }
+  /// Approximate memory of the records of one rank.
+  [[nodiscard]] size_t bytes(HistoryRank rank) const { return records_.bytes(rank); }
+  /// Approximate memory of the records that may be dropped.
+  [[nodiscard]] size_t bytes() const {
+    return bytes(HistoryRank::kOrdinary) + bytes(HistoryRank::kRevocation);
+  }
+  /// See HistoryRecords::scattered.
+  [[nodiscard]] const auto& scattered() const { return records_.scattered(); }
   /// The earliest expiry time of a record, or kNoDeadline.
-  [[nodiscard]] TimeMs NextDue() const { return empty() ? kNoDeadline : by_until_.begin()->first; }
-  /// The record that expires first. Precondition: not empty.
-  [[nodiscard]] EndedSession First() const;
+  [[nodiscard]] TimeMs NextDue() const { return records_.FirstToExpire().first; }
+  /// The record of `rank` that expires first. Its `until` is 0 if Shorten has erased it.
+  [[nodiscard]] std::optional<std::string> First(HistoryRank rank) const;
+  /// Whether `ns` has dropped a record to free memory, and would otherwise still have it at `now`.
+  [[nodiscard]] bool HasLoss(std::string_view ns, TimeMs now) const;
 
   void ForEachOfUser(std::string_view ns, std::string_view user, Visit visit) const;
   void ForEachOfToken(const SessionKey& token, Visit visit) const;
@@ -40,7 +50,7 @@ class SessionHistory {
   uint64_t Scan(uint64_t cursor, Visit visit) const;
 
   /// Adds a record, which replaces one with the same user and handle, and then calls Trim.
-  void Add(std::string record, size_t records_max);
+  void Add(std::string_view record, size_t records_max);
   /// Replaces a user's records beyond the newest `records_max` by a gap. O(the user's records).
   void Trim(std::string_view ns, std::string_view user, size_t records_max);
   /// Calls Trim for every user. O(all).
@@ -54,6 +64,8 @@ class SessionHistory {
   /// Erases expired records and rewrites shortened ones, up to `budget` in total. Returns false
   /// if work remains.
   bool Sweep(TimeMs now, size_t budget);
+  /// See Table::Compact.
+  bool Compact(size_t budget) { return records_.Compact(budget); }
 
   /// Passes each current record to `take` once: in StepCapture, or just before it is erased.
   void BeginCapture(std::function<void(std::string_view record)> take);
@@ -63,8 +75,7 @@ class SessionHistory {
   [[nodiscard]] bool captured() const { return capture_.has_value(); }
 
  private:
-  using Number = uint64_t;  // counts the records as they are added, from 1
-  using User = std::pair<std::string_view, std::string_view>;  // namespace and name, in a record
+  using Number = HistoryRecords::Number;
   struct Shortening {
     Number last = 0;  // the newest record that it affects
     TimeMs history_ms = 0;
@@ -73,28 +84,22 @@ class SessionHistory {
   using Shortenings = std::vector<Shortening>;
   struct Capture {
     std::function<void(std::string_view record)> take;
-    Number next = 0;  // earlier records have been emitted
+    Number emitted = 0;  // all records up to this one
     Number last = 0;
     Shortenings shortenings;  // as of the start of the capture
   };
   /// A record with `shortenings` applied. Its `until` is 0 if one of them erases it.
-  [[nodiscard]] EndedSession Shortened(Number number, const Shortenings& shortenings) const;
+  [[nodiscard]] static EndedSession Shortened(Number number, EndedSession record,
+                                              const Shortenings& shortenings);
   /// Visits a record with `shortenings` applied, unless one of them erases it.
   void Read(Number number, const Shortenings& shortenings, Visit visit) const;
   /// Applies the shortenings to up to `budget` records. Returns false if work remains.
   bool Rewrite(size_t budget);
-  /// Adds a record to the indexes, or removes it.
-  void Index(Number number, std::string_view bytes, bool adds);
-  void Insert(std::string record);
+  /// Trims `records`, which are all of one user's.
+  void TrimRecords(HistoryRecords::Found records, size_t records_max);
   void Erase(Number number);
 
-  std::map<Number, std::string> records_;
-  std::set<std::pair<User, Number>> by_user_;
-  std::set<std::pair<SessionKey, Number>> by_token_;
-  std::set<std::pair<TimeMs, Number>> by_until_;
-  std::map<std::string, size_t> scattered_;
-  Number last_ = 0;
-  size_t bytes_ = 0;
+  HistoryRecords records_;
   Shortenings shortenings_;  // those that are not applied to all records yet, oldest first
   size_t in_pass_ = 0;       // how many of them the current pass of Rewrite completes
   Number rewritten_ = 0;     // the last record that this pass has visited

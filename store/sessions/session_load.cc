@@ -56,7 +56,7 @@ Result<void> SessionLoader::AddShape(const Shape& shape) {
   Loaded loaded{ns, 0, {}, whole.meta_count, whole.field_count};
   whole.AppendHead(loaded.description);
   for (const std::string_view name : shape.names) names.Append(loaded.description, name);
-  loaded.id = space_.namespaces().shapes().Use(loaded.description, names);
+  loaded.id = space_.namespaces().shapes().Use(loaded.description, names, shape.is_shared);
   if (loaded.id != 0) loaded.description.clear();
   shapes_.push_back(std::move(loaded));
   return {};
@@ -157,7 +157,7 @@ Result<void> SessionLoader::AddTombstone(const SessionKey& key, TimeMs until,
 Result<void> SessionLoader::AddEnded(std::string_view record) {
   if (EndedSession read; !DecodeEnded(record, read) || read.until <= time_)
     return Fail(Code::kDamaged, "the record of an ended session is malformed");
-  space_.AddEnded(std::string(record));
+  space_.AddEnded(record);
   return {};
 }
 

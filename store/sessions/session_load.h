@@ -39,6 +39,7 @@ class SessionLoader {
     uint64_t abs_ms = 0;
     uint32_t meta_count = 0;
     std::span<const std::string_view> names;  // of meta, then of fields
+    bool is_shared = false;                   // whether it was shared when it was captured
   };
   /// Adds a shape for the sessions that follow. Shapes are numbered from 1.
   [[nodiscard]] Result<void> AddShape(const Shape& shape);

@@ -112,7 +112,7 @@ void SessionSpace::ApplyToHistory(TimeMs time, const Op& op) {
   CHECK(Decode(op, record));
   RecordStoreFeature();
   FreeDeadOf(record.ns, record.user, time);
-  AddEnded(std::string(op.payload));
+  AddEnded(op.payload);
 }
 
 void SessionSpace::Place(TimeMs time, const SessionPlaceOp& op) {
@@ -213,10 +213,17 @@ bool SessionSpace::Sweep(TimeMs now, size_t budget) {
                     quotas_.FindAnonymous(left);
   EndRotatedTokens(now);
   if (fired && !revoker_.busy()) history_cuts().RecordSwept(now);
-  if (!fired || !forgotten || !done) return false;
+  if (fired && forgotten && done) return Compact(budget);
+  // The records of freed sessions need the pages of these sessions, so compaction must keep pace.
+  constexpr size_t kMovesPerUnit = 4;
+  if (!history().empty()) Compact(std::min(budget, table().size()) * kMovesPerUnit);
+  return false;
+}
+
+bool SessionSpace::Compact(size_t budget) {
   const bool compacted_sessions = table().Compact(budget);
   const bool compacted_users = users_.index().Compact(budget);
-  return compacted_sessions && compacted_users;
+  return history().Compact(budget) && compacted_sessions && compacted_users;
 }
 
 bool SessionSpace::SweepFlushed(size_t& budget) {
@@ -251,18 +258,21 @@ Table::Memory SessionSpace::memory() const {
   Table::Memory sum;
   sum += table().memory();
   sum += users_.index().memory();
+  sum += history().memory();
   for (const FlushedSpace& old : flushed_) {
     sum += old.sessions.table->memory();
     sum += old.users.index->memory();
-    sum.index_bytes += old.anonymous_order->bytes() + old.sessions.history->bytes();
+    sum += old.sessions.history->memory();
+    sum.index_bytes += old.anonymous_order->bytes();
   }
-  sum.index_bytes += namespaces().bytes() + quotas_.bytes() + history().bytes();
+  sum.index_bytes += namespaces().bytes() + quotas_.bytes();
   return sum;
 }
 
 SessionSpace::Parts SessionSpace::MemoryParts() const {
-  Parts parts = {table().memory(), users_.index().memory(), namespaces().bytes()};
-  parts.user_index.index_bytes += quotas_.bytes() + history().bytes();
+  Parts parts = {table().memory(), users_.index().memory(), history().memory(),
+                 namespaces().bytes()};
+  parts.user_index.index_bytes += quotas_.bytes();
   return parts;
 }
 
@@ -270,10 +280,11 @@ MemoryUse SessionSpace::Use() const {
   MemoryUse use;
   for (const FlushedSpace& old : flushed_)
     use.freeing += old.sessions.table->memory().InUse() + old.users.index->memory().InUse() +
-                   old.anonymous_order->bytes() + old.sessions.history->bytes();
+                   old.anonymous_order->bytes() + old.sessions.history->memory().InUse();
   const Table::Memory sessions = table().memory();
   use.used = use.freeing + sessions.InUse() + users_.index().memory().InUse() + quotas_.bytes() +
-             history().bytes();
+             history().memory().InUse();
+  use.ordinary_history = history().bytes(HistoryRank::kOrdinary);
   use.freeing += sessions.freeing_bytes + users_.SetAsideBytes();
   return use;
 }
@@ -284,6 +295,16 @@ size_t SessionSpace::StoredAnonymous() const {
   size_t anonymous = 0;
   namespaces().ForEach([&](const Namespace& ns) { anonymous += ns.counts.anonymous; });
   return anonymous;
+}
+
+// The counts ignore compression, so they only give the share of the table.
+size_t SessionSpace::AnonymousBytes() const {
+  SessionCounts sum;
+  namespaces().ForEach([&sum](const Namespace& ns) { sum += ns.counts; });
+  if (sum.anonymous == 0) return 0;
+  const size_t used = table().memory().InUse();
+  const double share = static_cast<double>(sum.anonymous_bytes) / static_cast<double>(sum.bytes);
+  return static_cast<size_t>(share * static_cast<double>(used - std::min(used, TombstoneBytes())));
 }
 
 bool SessionSpace::SampleAnonymous(TimeMs now, size_t count, RandomBits random,

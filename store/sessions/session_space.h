@@ -60,6 +60,7 @@ class SessionSpace final : public SessionTable {
   struct Parts {
     Table::Memory sessions;
     Table::Memory user_index;
+    Table::Memory history;
     size_t dictionary_bytes = 0;  // namespaces, names of fields, shapes
   };
   [[nodiscard]] Parts MemoryParts() const;
@@ -71,6 +72,8 @@ class SessionSpace final : public SessionTable {
 
   /// The number of anonymous sessions in memory, including some that have ended. O(namespaces).
   [[nodiscard]] size_t StoredAnonymous() const;
+  /// About how much memory they take. O(namespaces).
+  [[nodiscard]] size_t AnonymousBytes() const;
   using VisitAnonymous = FunctionRef<void(const Entry&, TimeMs last_use)>;
   /// Visits about `count` random live anonymous sessions. Returns false if it finds too few.
   bool SampleAnonymous(TimeMs now, size_t count, RandomBits random, VisitAnonymous visit) const;
@@ -125,6 +128,8 @@ class SessionSpace final : public SessionTable {
       return sessions.table->captured() || users.index->captured() || sessions.history->captured();
     }
   };
+  /// Compacts the tables. Returns false if work remains.
+  bool Compact(size_t budget);
   bool SweepFlushed(size_t& budget);
   /// Frees about `budget` expired entries. Returns false if more are due.
   bool FreeDue(TimeMs now, size_t budget);

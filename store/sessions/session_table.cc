@@ -58,7 +58,7 @@ SessionTable::Flushed SessionTable::Flush() {
   history_cuts_ = {};
   departing_.clear();
   return {std::exchange(table_, MakeSessionTable(compressed_)), namespaces_.Flush(),
-          std::exchange(history_, std::make_unique<SessionHistory>())};
+          std::exchange(history_, std::make_unique<SessionHistory>(seed_))};
 }
 
 // Tokens
@@ -297,12 +297,11 @@ void SessionTable::AddRotated(const SessionKey& key, const RotatedToken& rotated
   RecordRotated(rotated);
 }
 
-void SessionTable::AddEnded(std::string record) {
+void SessionTable::AddEnded(std::string_view record) {
   const EndedSession added = ViewEnded(record);
   RecordStoreFeature();
   if (added.cause == EndCause::kBlocked) RecordIncidentFeature();
-  const size_t records_max = HistoryMaxOf(added.ns);
-  history_->Add(std::move(record), records_max);
+  history_->Add(record, HistoryMaxOf(added.ns));
 }
 
 void SessionTable::RecordRotated(const RotatedToken& rotated) {

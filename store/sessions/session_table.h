@@ -239,7 +239,7 @@ class SessionTable {
   void RecordIncidentFeature() { used_incident_features_ = true; }
 
   /// Adds a record to the history, within its namespace's limit.
-  void AddEnded(std::string record);
+  void AddEnded(std::string_view record);
 
   /// Call this for each rotated token that its session lists, unless AddRotated added it.
   void RecordRotated(const RotatedToken& rotated);
@@ -291,7 +291,7 @@ class SessionTable {
   const SlotSet* held_slots_ = nullptr;
   std::vector<std::pair<SessionKey, TimeMs>> ended_rotated_;  // key, tombstone's end
   Namespaces namespaces_;
-  std::unique_ptr<SessionHistory> history_ = std::make_unique<SessionHistory>();
+  std::unique_ptr<SessionHistory> history_ = std::make_unique<SessionHistory>(seed_);
   HistoryCuts history_cuts_;
   std::set<SessionKey> departing_;
   mutable WorkLimit work_;

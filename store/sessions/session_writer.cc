@@ -149,8 +149,7 @@ bool SessionWriter::Withdraw(const SessionKey& key, const Entry& entry,
 }
 
 void SessionWriter::Remember(const SessionView& session, const SessionEnding& ending, TimeMs now) {
-  if (auto record = RecordOf(sessions_, session, ending, now))
-    sessions_.AddEnded(*std::move(record));
+  if (const auto record = RecordOf(sessions_, session, ending, now)) sessions_.AddEnded(*record);
 }
 
 void SessionWriter::ReportTokens(std::string_view keys) const {

@@ -69,9 +69,8 @@ Evictor::Outcome Evictor::FreeMemory(size_t bytes, TimeMs now, MayLog may_log, C
       outcome = freed >= bytes ? Outcome::kEnough : Outcome::kPart;
       break;
     }
-    const bool may_end =
-        options_.enabled && !HasRestoreMark(keys_) &&
-        (options_.policy != EvictionPolicy::kNone || !keys_.sessions().history().empty());
+    const bool may_end = !HasRestoreMark(keys_) &&
+                         (options_.policy != EvictionPolicy::kNone || history_.HasRecords());
     log_refuses = may_end && !may_log();
     if (!may_end || log_refuses || !EvictOne(now, commit)) {
       if (budget_.promised() == 0) {
@@ -89,23 +88,37 @@ Evictor::Outcome Evictor::FreeMemory(size_t bytes, TimeMs now, MayLog may_log, C
 }
 
 bool Evictor::EvictOne(TimeMs now, Commit commit) {
-  if (const SessionHistory& history = keys_.sessions().history(); !history.empty()) {
-    const EndedSession first = history.First();
-    Add(batch_, SessionForgetOp{first.ns, first.user, first.handle});
-    commit(batch_);
+  if (history_.Evict(HistoryRank::kOrdinary, commit)) return true;
+  if (options_.policy == EvictionPolicy::kSessionsAnonymousFirst && !SparesAnonymous() &&
+      (EvictCrowded(now, commit) || EvictSession(now, commit)))
     return true;
-  }
+  if (history_.Evict(HistoryRank::kRevocation, commit)) return true;
   switch (options_.policy) {
     case EvictionPolicy::kNone:
+    case EvictionPolicy::kSessionsAnonymousFirst:
       return false;
     case EvictionPolicy::kAllKeysRandom:
     case EvictionPolicy::kVolatileRandom:
       return EvictAny(now, commit);
-    case EvictionPolicy::kSessionsAnonymousFirst:
-      return EvictCrowded(now, commit) || EvictSession(now, commit);
     default:
       return EvictBest(now, commit);
   }
+}
+
+// Revocation records can fill all free memory for months. Each write would then evict the only
+// anonymous session, and no login form would keep its CSRF token. So once these records have
+// displaced all anonymous sessions, new ones get a small share.
+bool Evictor::SparesAnonymous() const {
+  constexpr size_t kAnonymousPart = 64;
+  return history_.counters().revocations > 0 &&
+         EvictableSessionBytes() <
+             std::min<size_t>(budget_.limit() / kAnonymousPart, keys_.sessions().history().bytes());
+}
+
+size_t Evictor::EvictableSessionBytes() const {
+  return options_.policy == EvictionPolicy::kSessionsAnonymousFirst
+             ? keys_.sessions().AnonymousBytes()
+             : 0;
 }
 
 bool Evictor::NeedsDeadline() const { return options_.policy <= EvictionPolicy::kVolatileTtl; }
@@ -305,6 +318,7 @@ int64_t Evictor::ExceededUs() const {
 
 void Evictor::ResetCounters() {
   counters_ = {};
+  history_.ResetCounters();
   if (exceeded_since_us_ >= 0) exceeded_since_us_ = clock_.MonotonicUs();
 }
 

@@ -12,6 +12,7 @@
 #include "store/keyspace/keyspace.h"
 #include "store/op/write_batch.h"
 #include "store/sessions/value/session_value.h"
+#include "store/shard/history_evictor.h"
 #include "store/table/memory_budget.h"
 
 namespace cloakroom {
@@ -40,9 +41,9 @@ class Evictor {
     EvictionPolicy policy = EvictionPolicy::kNone;
     uint32_t samples = 5;    // sampled from each database per eviction
     uint32_t tenacity = 10;  // 0 to 100: time budget per iteration; 10 means 500 us
-    bool enabled = true;     // false: nothing is evicted, not even session history
+    bool enabled = true;     // false: only history is evicted, whatever the policy
   };
-  using Commit = FunctionRef<void(WriteBatch& batch)>;
+  using Commit = HistoryEvictor::Commit;
   /// Returns whether the log can accept another eviction. Eviction stops if not.
   using MayLog = FunctionRef<bool()>;
 
@@ -70,8 +71,13 @@ class Evictor {
   /// Whether memory is over its limit, and the last attempt has found nothing to evict.
   [[nodiscard]] bool IsStuck() const {
     return budget_.limited() && budget_.IsOver() &&
-           (options_.policy == EvictionPolicy::kNone || stuck_);
+           (options_.policy == EvictionPolicy::kNone || stuck_) && !history_.HasRecords();
   }
+  /// About how much memory the anonymous sessions take, if the policy evicts them. O(namespaces).
+  [[nodiscard]] size_t EvictableSessionBytes() const;
+
+  [[nodiscard]] HistoryEvictor& history() { return history_; }
+  [[nodiscard]] const HistoryEvictor& history() const { return history_; }
 
   struct Counters {
     uint64_t evicted_keys = 0;  // includes sessions
@@ -98,6 +104,7 @@ class Evictor {
 
   [[nodiscard]] int64_t IterationUs() const;
   [[nodiscard]] bool EvictOne(TimeMs now, Commit commit);
+  [[nodiscard]] bool SparesAnonymous() const;
   [[nodiscard]] bool EvictBest(TimeMs now, Commit commit);
   [[nodiscard]] bool EvictAny(TimeMs now, Commit commit);
   [[nodiscard]] bool EvictSession(TimeMs now, Commit commit);
@@ -117,6 +124,7 @@ class Evictor {
   Keyspace& keys_;
   MemoryBudget& budget_;
   Clock& clock_;
+  HistoryEvictor history_{keys_, budget_};
   Options options_;
   uint64_t random_;
   std::vector<Candidate> pool_;      // ascending by score

@@ -9,6 +9,7 @@
 #include "store/base/inject_bug.h"
 #include "store/keyspace/idle_compressor.h"
 #include "store/keyspace/memory_plan.h"
+#include "store/keyspace/restore_mark.h"
 #include "store/op/session_op.h"
 #include "store/sessions/session_space.h"
 #include "store/wal/group_commit.h"
@@ -29,6 +30,12 @@ constexpr TimeMs kPromiseMs = 100;
 constexpr size_t kEndBytes = 256;
 // Values are expanded for good only while this part of the limit stays free for writes.
 constexpr uint64_t kLimitsAReserve = 32;
+// A primary keeps this part of the limit free of ordinary history. Writes then rarely wait for an
+// eviction, and replicas with the same limit rarely drop records by themselves.
+constexpr uint64_t kFreeOfHistoryPart = 64;
+// The part of the limit by which history may exceed it: see EvictHistoryLocally.
+constexpr uint64_t kHistoryExcessPart = 8;
+constexpr size_t kHistoryBytesPerUnit = 256;
 
 uint64_t RandomSecret(Random& random) {
   uint64_t secret = 0;
@@ -69,7 +76,7 @@ Shard::~Shard() = default;
 void Shard::BeginIteration() {
   CHECK(!open_);
   evictor_.BeginIteration();
-  if (budget_.limited()) Measure();
+  if (budget_.limited()) OffsetGrowth();
   clock_.Read(log_.last_time());
 }
 
@@ -147,11 +154,11 @@ void Shard::AbandonRecord() {
 
 bool Shard::Sweep(size_t budget) {
   const bool freed = SweepDead(budget);
-  const bool swept = CompressIdle(budget) && freed;
-  if (following_ || time_held_) return swept;
-  if (!budget_.limited() || !budget_.IsOver() || evictor_.IsStuck()) return swept;
-  // If the log cannot take the evictions, all later replies would wait for them.
-  if (durability_.Refuses()) return swept;
+  bool swept = CompressIdle(budget) && freed;
+  if (!budget_.limited()) return swept;
+  if (!LogsEvictions()) return EvictHistoryLocally(budget * kHistoryBytesPerUnit) && swept;
+  swept = EvictOrdinaryHistory(budget) && swept;
+  if (!budget_.IsOver() || evictor_.IsStuck()) return swept;
   evictor_.ProtectNone();
   return !FreeMemory() || (swept && !budget_.IsOver());
 }
@@ -286,7 +293,7 @@ void Shard::SetMemoryOptions(const MemoryOptions& options) {
   evictor_.set_options(options.eviction);
   keys_.access_clock().set_options(options.access);
   keys_.compressor().set_options(options.compress);
-  Measure();
+  counted_before_ = Measure().Counted();
 }
 
 const MemoryBudget& Shard::Measure() {
@@ -294,6 +301,46 @@ const MemoryBudget& Shard::Measure() {
   budget_.Measured(keys_.Use());
   evictor_.RecordMeasured();
   return budget_;
+}
+
+// If the log could not take the evictions, all later replies would wait for them.
+bool Shard::LogsEvictions() const {
+  return !following_ && !loading_ && !time_held_ && !durability_.Refuses() &&
+         !HasRestoreMark(keys_);
+}
+
+/// Data from a file, a primary or a backup arrives faster than the sweep could make room for it.
+/// This does work in proportion to what the last iteration has added.
+void Shard::OffsetGrowth() {
+  if (!loading_ && HasRestoreMark(keys_)) [[unlikely]]
+    keys_.RelieveLoading(/*is_complete=*/!RestoreMark::Of(keys_).is_partial());
+  if (Measure().IsOver() && budget_.Counted() > counted_before_ && !LogsEvictions())
+    EvictHistoryLocally(budget_.Counted() - counted_before_);
+  counted_before_ = budget_.Counted();
+}
+
+/// Returns false if more than `budget` records must go.
+bool Shard::EvictOrdinaryHistory(size_t budget) {
+  HistoryEvictor& history = evictor_.history();
+  for (; budget > 0; --budget)
+    if (!history.HasRecords() || Measure().HasCapacityFor(budget_.limit() / kFreeOfHistoryPart) ||
+        !durability_.CanAccept(kEndBytes) ||
+        !history.Evict(HistoryRank::kOrdinary, [this](WriteBatch& batch) { Commit(batch); }))
+      return true;
+  return false;
+}
+
+/// Returns false if more than `bytes_max` must go. History may exceed the limit for two reasons.
+/// Loaded values arrive uncompressed, and will shrink. And anonymous sessions must go before
+/// revocation records, but only a serving primary can evict them.
+bool Shard::EvictHistoryLocally(size_t bytes_max) {
+  if (!evictor_.history().HasRecords() || !Measure().IsOver()) return true;
+  const size_t excess_max = budget_.limit() / kHistoryExcessPart;
+  const bool will_shrink = loading_ || keys_.compressor().hurries() || HasRestoreMark(keys_);
+  return evictor_.history().EvictLocally(
+      {.excess_bytes = will_shrink ? excess_max : 0,
+       .revocation_bytes = std::min(evictor_.EvictableSessionBytes(), excess_max)},
+      bytes_max);
 }
 
 // On a replica, an eviction would be a record that the primary lacks.
@@ -348,7 +395,7 @@ bool Shard::CompressIdle(size_t budget) {
   if (loading_ || !compressor.IsDue(now())) return true;
   size_t available = SIZE_MAX;
   if (budget_.limited()) {
-    available = Measure().headroom();
+    available = Measure().Available();
     available -= std::min<size_t>(available, budget_.limit() / kLimitsAReserve);
   }
   const int64_t began_us = machine_clock_.MonotonicUs();

@@ -108,7 +108,7 @@ class Shard {
 
   // Replication.
 
-  /// A shard that follows a primary creates no records of its own and evicts nothing.
+  /// A shard that follows a primary creates no records of its own and evicts only history.
   void BeginFollowing() { following_ = true; }
   /// Switches store time to the local clocks, and resets the replicas' acknowledgement counts.
   void EndFollowing();
@@ -206,6 +206,10 @@ class Shard {
   void Write(const RecordHeader& header, std::string_view ops);
   [[nodiscard]] Evictor::Outcome EvictFor(size_t bytes);
   [[nodiscard]] Evictor::Outcome RunEvictor(size_t bytes);
+  [[nodiscard]] bool LogsEvictions() const;
+  void OffsetGrowth();
+  [[nodiscard]] bool EvictOrdinaryHistory(size_t budget);
+  bool EvictHistoryLocally(size_t bytes_max);
   [[nodiscard]] bool SweepDead(size_t budget);
   [[nodiscard]] bool CompressIdle(size_t budget);
 
@@ -232,6 +236,7 @@ class Shard {
 
   MemoryBudget budget_;
   Evictor evictor_;
+  size_t counted_before_ = 0;  // the counted memory when the last iteration began
   TimeMs promised_until_ = 0;  // when memory reserved for a waiting command is released
   int64_t compressing_us_ = 0;
 };

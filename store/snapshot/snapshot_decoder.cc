@@ -52,7 +52,7 @@ Result<void> SnapshotDecoder::Item(ItemKind kind) {
     case ItemKind::kMember:
       return Part(kind);
     case ItemKind::kShape:
-      return Shape();
+      return Shape(/*is_shared=*/true);
     case ItemKind::kNamespace:
       return Namespace();
     case ItemKind::kOrigin: {
@@ -99,8 +99,9 @@ Result<void> SnapshotDecoder::Namespace() {
   return loader_->sessions().AddNamespace(id, name, bytes.empty() ? nullptr : &policy);
 }
 
-Result<void> SnapshotDecoder::Shape() {
+Result<void> SnapshotDecoder::Shape(bool is_shared) {
   SessionLoader::Shape shape;
+  shape.is_shared = is_shared;
   shape.ns = U32();
   shape.idle_ms = in_.Varint();
   shape.abs_ms = in_.Varint();
@@ -119,7 +120,7 @@ Result<void> SnapshotDecoder::Shape() {
 Result<void> SnapshotDecoder::Session(bool lone) {
   SessionLoader::Session session;
   if (lone) {
-    TRY_VOID(Shape());
+    TRY_VOID(Shape(/*is_shared=*/false));
     session.shape = shapes_;
   } else {
     session.shape = in_.Varint();

@@ -34,7 +34,7 @@ class SnapshotDecoder {
  private:
   [[nodiscard]] Result<void> Item(ItemKind kind);
   [[nodiscard]] Result<void> Namespace();
-  [[nodiscard]] Result<void> Shape();
+  [[nodiscard]] Result<void> Shape(bool is_shared);
   [[nodiscard]] Result<void> Session(bool lone);
   [[nodiscard]] Result<void> Tombstone(bool is_rotated);
   [[nodiscard]] Result<void> Ended();

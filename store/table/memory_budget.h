@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 
@@ -9,7 +10,8 @@ namespace cloakroom {
 /// space in slab pages is excluded, because compaction reclaims it.
 struct MemoryUse {
   size_t used = 0;
-  size_t freeing = 0;  // the part of `used` that is being freed incrementally
+  size_t freeing = 0;           // the part of `used` that is being freed incrementally
+  size_t ordinary_history = 0;  // the part of `used` that gives way to all other data
 };
 
 /// Tracks a shard's memory limit and the remaining headroom.
@@ -52,15 +54,22 @@ class MemoryBudget {
   /// Memory as of the last measurement. Counted() leaves out what is being freed.
   [[nodiscard]] size_t Used() const { return use_.used + outside_; }
   [[nodiscard]] size_t Counted() const { return Used() - use_.freeing; }
+  /// Counted() without ordinary history, which takes whatever memory is free.
+  [[nodiscard]] size_t Needed() const {
+    return Counted() - std::min(Counted(), use_.ordinary_history);
+  }
+  /// By how much Counted() exceeds the limit. Precondition: limited().
+  [[nodiscard]] size_t Excess() const { return Counted() - std::min<size_t>(Counted(), limit_); }
   [[nodiscard]] bool IsOver() const { return headroom_ < 0; }
   /// Whether `bytes` fit in the headroom.
   [[nodiscard]] bool HasCapacityFor(size_t bytes) const {
     return headroom_ >= 0 && bytes <= static_cast<uint64_t>(headroom_);
   }
 
-  /// The bytes that can still be allocated within the limit.
-  [[nodiscard]] size_t headroom() const {
-    return headroom_ < 0 ? 0 : static_cast<size_t>(headroom_);
+  /// The bytes that can still be allocated within the limit, if ordinary history gives way.
+  [[nodiscard]] size_t Available() const {
+    return static_cast<size_t>(
+        std::max<int64_t>(headroom_ + static_cast<int64_t>(use_.ordinary_history), 0));
   }
 
   /// Returns true, and deducts an estimate from the headroom, if a batch of `batch_bytes` is

@@ -15,9 +15,16 @@ namespace {
 constexpr uint64_t kReferenceSeed = 12345;
 constexpr size_t kLoadBytes = 1 << 20;
 
-std::vector<std::string> SessionLines(const Keyspace& keys, TimeMs now) {
+/// Whether history was dropped to free memory, which a node with a full disk does not log.
+bool HasHistoryLoss(const Keyspace& keys) {
+  return keys.sessions().history().bytes(HistoryRank::kLoss) > 0;
+}
+
+std::vector<std::string> SessionLines(const Keyspace& keys, TimeMs now, bool with_history) {
   std::vector<std::string> lines;
-  keys.sessions().Describe(now, [&lines](std::string_view line) { lines.emplace_back(line); });
+  keys.sessions().Describe(now, [&](std::string_view line) {
+    if (with_history || !line.starts_with("record ")) lines.emplace_back(line);
+  });
   std::sort(lines.begin(), lines.end());
   return lines;
 }
@@ -50,7 +57,9 @@ std::string KeyspaceDifference(const Keyspace& is, const Keyspace& should, TimeM
     if (dump[db] != expected[db])
       return fmt::format("db {} {}", db,
                          FirstDifference(KeyLines(dump[db]), KeyLines(expected[db])));
-  const std::string sessions = FirstDifference(SessionLines(is, now), SessionLines(should, now));
+  const bool with_history = !HasHistoryLoss(is);
+  const std::string sessions =
+      FirstDifference(SessionLines(is, now, with_history), SessionLines(should, now, with_history));
   if (!sessions.empty()) return "sessions: " + sessions;
   const std::vector<std::string> wrong = is.sessions().Inconsistencies();
   return wrong.empty() ? "" : "index: " + wrong.front();

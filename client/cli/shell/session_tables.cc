@@ -141,8 +141,11 @@ Result<std::string> ShowEndedSessions(Conversation& server, UserNames& names,
   const ReplyTree& sessions = history["sessions"];
   const bool is_cut = history["cut"].Number() != 0;
   const std::string notice =
-      fmt::format("Older records were dropped: the policy history-max keeps {} for each user.",
-                  history["max"].Number());
+      std::ssize(sessions.elements) < history["max"].Number()
+          ? "The list may be incomplete: records were dropped for maxmemory or history-max."
+          : fmt::format(
+                "Older records were dropped: the policy history-max keeps {} for each user.",
+                history["max"].Number());
   if (request.json && is_cut) warn(notice);
   if (request.json) return SessionsAsJson(sessions);
   if (sessions.elements.empty()) {
@@ -151,7 +154,8 @@ Result<std::string> ShowEndedSessions(Conversation& server, UserNames& names,
       return fmt::format(
           "{0} remembers no ended sessions. To change that:\n  SESSION.POLICY {0} SET history 7d\n",
           PrintableText(request.ns));
-    return fmt::format("There are no ended sessions {}.\n", Whose(request));
+    return fmt::format("There are no ended sessions {}.\n{}", Whose(request),
+                       is_cut ? notice + '\n' : "");
   }
   const std::string table = DeviceTable(sessions, {"ended", "why"}, [](const ReplyTree& each) {
     const std::string& by = each["by"].text;

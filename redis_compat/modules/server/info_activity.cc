@@ -92,6 +92,8 @@ void InfoStats(CommandContext& ctx, const InfoFields& /*fields*/, InfoText& info
   info.Field("expired_time_cap_reached_count", metrics.loop.sweeps_cut);
   info.Field("expire_cycle_cpu_milliseconds", metrics.loop.sweep_sum_us / 1000);
   info.Field("evicted_keys", evictor.counters().evicted_keys);
+  info.Field("evicted_history_records", evictor.history().counters().records);
+  info.Field("evicted_revocation_records", evictor.history().counters().revocations);
   info.Field("evicted_clients", metrics.evicted_clients);
   info.Field("audit_dropped_lines", metrics.audit_dropped_lines);
   info.Field("wrong_device_requests", ctx.lookups.wrong_devices);

@@ -24,6 +24,9 @@ void Usage(const MemoryFigures& figures, InfoText& info) {
   info.Field("used_memory_dataset", figures.dataset);
   const uint64_t since_start = process.used - std::min(process.used, process.startup);
   info.Field("used_memory_dataset_perc", PercentText(figures.dataset, since_start));
+  info.Bytes("used_memory_history", figures.history);
+  info.Field("used_memory_history_ordinary", figures.ordinary_history);
+  info.Field("used_memory_evictable", figures.evictable);
   info.Field("allocator_allocated", process.allocator_allocated);
   info.Field("allocator_active", process.allocator_active);
   info.Field("allocator_resident", process.allocator_resident);

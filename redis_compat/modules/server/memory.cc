@@ -82,6 +82,8 @@ void WriteStructures(const MemoryFigures& figures, MapWriter& map) {
   map.Bytes("sessions.bytes", figures.sessions.sessions.InUse());
   map.Bytes("sessions.user-index", figures.sessions.user_index.InUse());
   map.Bytes("sessions.dictionaries", figures.sessions.dictionary_bytes);
+  map.Bytes("sessions.history", figures.history);
+  map.Bytes("sessions.history.ordinary", figures.ordinary_history);
   map.Bytes("buffers.shared", figures.process.shared_buffers);
   map.Bytes("freeing.bytes", figures.freeing);
   map.Bytes("packed.count", figures.compression.entries);

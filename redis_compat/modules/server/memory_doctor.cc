@@ -106,7 +106,8 @@ void CheckCompression(const IdleCompressor::Figures& compression, std::string& f
 
 void CheckLimits(const MemoryFigures& figures, std::string& findings) {
   const MemoryMetrics& process = figures.process;
-  const uint64_t counted = process.used - std::min(process.used, figures.uncounted());
+  const uint64_t counted =
+      process.used - std::min(process.used, figures.uncounted() + figures.ordinary_history);
   if (figures.replica && figures.limit > 0 && Ratio(counted, figures.limit) > kOverLimit)
     findings += fmt::format(
         " * Over the limit on a replica: {} are in use, and maxmemory is {}. A replica holds all "

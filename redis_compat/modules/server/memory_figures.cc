@@ -17,6 +17,9 @@ MemoryFigures MeasureMemory(CommandContext& ctx) {
   figures.compression = ctx.keys.compressor().figures();
   figures.compression_us = ctx.shard.compressing_us();
   figures.tombstones = sessions.TombstoneBytes();
+  figures.history = sessions.history().bytes();
+  figures.ordinary_history = sessions.history().bytes(HistoryRank::kOrdinary);
+  figures.evictable = ctx.shard.evictor().EvictableSessionBytes();
   const MemoryBudget& budget = ctx.shard.budget();
   figures.freeing = budget.Used() - budget.Counted();
   figures.limit = ctx.shard.evictor().options().enabled ? budget.limit() : 0;
@@ -26,7 +29,7 @@ MemoryFigures MeasureMemory(CommandContext& ctx) {
   figures.overhead = process.startup + process.clients + process.shared_buffers + process.log +
                      process.io_buffers + figures.index_bytes() + figures.wheel_bytes() +
                      figures.sessions.user_index.InUse() + figures.sessions.dictionary_bytes +
-                     figures.compression.overhead_bytes;
+                     figures.compression.overhead_bytes + figures.history;
   figures.overhead = std::min(figures.overhead, process.used);
   figures.dataset = process.used - figures.overhead;
   return figures;

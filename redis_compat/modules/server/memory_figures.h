@@ -16,9 +16,12 @@ struct MemoryFigures {
   Table::Memory databases;  // including their collections
   SessionSpace::Parts sessions;
   IdleCompressor::Figures compression;
-  int64_t compression_us = 0;  // see Shard::compressing_us
-  uint64_t tombstones = 0;     // in bytes
-  uint64_t freeing = 0;        // used memory that is being freed incrementally
+  int64_t compression_us = 0;     // see Shard::compressing_us
+  uint64_t tombstones = 0;        // in bytes
+  uint64_t freeing = 0;           // used memory that is being freed incrementally
+  uint64_t history = 0;           // in bytes
+  uint64_t ordinary_history = 0;  // the part of `history` that is dropped first
+  uint64_t evictable = 0;         // see Evictor::EvictableSessionBytes
   uint64_t keys = 0;
   uint64_t sessions_live = 0;
   uint64_t overhead = 0;  // used memory other than keys, sessions and their values
@@ -37,17 +40,20 @@ struct MemoryFigures {
     return databases.wheel_bytes + sessions.sessions.wheel_bytes;
   }
   [[nodiscard]] uint64_t slab_bytes() const {
-    return databases.slab_bytes + sessions.sessions.slab_bytes + sessions.user_index.slab_bytes;
+    return databases.slab_bytes + sessions.sessions.slab_bytes + sessions.user_index.slab_bytes +
+           sessions.history.slab_bytes;
   }
   /// The part of slab_bytes() that entries use.
   [[nodiscard]] uint64_t slab_used_bytes() const {
     const auto used = [](const Table::Memory& table) {
       return table.block_bytes - table.large_bytes;
     };
-    return used(databases) + used(sessions.sessions) + used(sessions.user_index);
+    return used(databases) + used(sessions.sessions) + used(sessions.user_index) +
+           used(sessions.history);
   }
   [[nodiscard]] uint64_t large_bytes() const {
-    return databases.large_bytes + sessions.sessions.large_bytes + sessions.user_index.large_bytes;
+    return databases.large_bytes + sessions.sessions.large_bytes + sessions.user_index.large_bytes +
+           sessions.history.large_bytes;
   }
 };
 

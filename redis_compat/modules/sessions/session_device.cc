@@ -39,7 +39,7 @@ Result<void> InspectDevice(CommandContext& ctx, const SessionOptions& options,
   }
   if (options.has(kOptFrom) && ctx.executor.gate().MayWrite() &&
       CheckNodesSupport(ctx, "FROM needs", Feature::kDevices)) {
-    const bool is_full = ctx.shard.budget().limited() && ctx.shard.budget().IsOver();
+    const bool is_full = ctx.shard.budget().limited() && ctx.shard.budget().Available() == 0;
     RecordAddress(space, opened, options.ip, !is_full, ctx.now, ctx.batch);
   }
   return {};

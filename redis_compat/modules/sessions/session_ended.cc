@@ -65,8 +65,9 @@ Result<void> SessionEnded(CommandContext& ctx, Args args, Reply& reply) {
     TRY_VOID(CheckNodesSupport(ctx, "WITHCUT needs", Feature::kIncidents));
   TRY_VOID(AwaitCurrentTopology(ctx, args[1]));
   std::vector<std::string> records = EndedOfUser(ctx.keys.sessions(), args[1], args[2], ctx.now);
-  const bool is_cut = !records.empty() && ViewEnded(records.back()).is_gap();
-  if (is_cut) records.pop_back();
+  const bool has_gap = !records.empty() && ViewEnded(records.back()).is_gap();
+  if (has_gap) records.pop_back();
+  const bool is_cut = has_gap || ctx.keys.sessions().history().HasLoss(args[1], ctx.now);
   const auto max = static_cast<int64_t>(ctx.keys.sessions().HistoryMaxOf(args[1]));
   if (options.has(kOptWithCut)) {
     reply.Map(3);

@@ -60,6 +60,7 @@ void OpSink::PutSessionPart(const StatePart& part) {
     const Namespace* const ns = sessions.FindNamespace(part.key);
     if (ns != nullptr && ns->policy) Add(out_, SessionPolicyOp{ns->name, *ns->policy});
   } else if (part.kind == StatePart::Kind::kHistory) {
+    if (part.element.empty()) return PutLoss(part.key);
     Add(out_, SessionForgetOp{part.element, part.key});
     for (const std::string& bytes : EndedOfUser(sessions, part.element, part.key, now_))
       if (const EndedSession record = ViewEnded(bytes); slots_[record.key.slot()])
@@ -68,6 +69,18 @@ void OpSink::PutSessionPart(const StatePart& part) {
     const UserRevokedOp revoked = sessions.users().RevocationOf(*ns, part.key, now_);
     if (revoked.at != 0) Add(out_, revoked);
   }
+}
+
+/// A loss concerns all slots, but the receiver accepts only records of the slots that migrate.
+void OpSink::PutLoss(std::string_view ns) {
+  uint16_t slot = 0;
+  while (slot < kSlotCount && !slots_[slot]) ++slot;
+  if (slot == kSlotCount) return;
+  keys_.sessions().history().ForEachOfUser({}, ns, [&](std::string_view bytes) {
+    EndedSession loss = ViewEnded(bytes);
+    loss.key = InSlot(loss.key, slot);
+    Add(out_, loss);
+  });
 }
 
 void OpSink::PutSession(const SessionKey& key) {

@@ -37,6 +37,7 @@ class OpSink final : public CopySink {
   void PutSessionPart(const StatePart& part) override;
 
  private:
+  void PutLoss(std::string_view ns);
   void PutSession(const SessionKey& key);
 
   const Keyspace& keys_;

@@ -76,8 +76,9 @@ bool SlotImports::HasMemoryFor(size_t bytes) {
     recent_us_ += span_us;
   }
   const uint64_t unmeasured = recent_bytes_[0] + recent_bytes_[1];
+  const MemoryBudget& budget = shard_.Measure();
   const bool has_capacity =
-      shard_.Measure().HasCapacityFor(2 * bytes + unmeasured + shard_.budget().limit() / kFreePart);
+      budget.Available() >= 2 * bytes + unmeasured + budget.limit() / kFreePart;
   // Values arrive plain, and may fit only compressed.
   if (std::exchange(had_capacity_, has_capacity) && !has_capacity)
     shard_.keys().compressor().Hurry();

@@ -66,7 +66,7 @@ void SlotSweeper::SweepHistory() {
   const SessionHistory& history = std::as_const(shard_).keys().sessions().history();
   cursor_ = history.Scan(cursor_, [this](std::string_view bytes) {
     const EndedSession record = ViewEnded(bytes);
-    if (passing_[record.key.slot()])
+    if (passing_[record.key.slot()] && !record.is_loss())
       cloakroom::Add(batch_, SessionForgetOp{record.ns, record.user, record.handle});
   });
 }

@@ -55,7 +55,7 @@ bool SessionShapes::SeenBefore(std::string_view description) {
   return before == fingerprint;
 }
 
-uint32_t SessionShapes::Use(std::string_view description, FieldNames& names) {
+uint32_t SessionShapes::Use(std::string_view description, FieldNames& names, bool is_common) {
   if (const auto it = ids_.find(description); it != ids_.end()) {
     Shared& shared = *shapes_[it->second - 1];
     ++shared.uses;
@@ -65,7 +65,7 @@ uint32_t SessionShapes::Use(std::string_view description, FieldNames& names) {
   const uint32_t ns = SessionShape::Read(description).ns;
   if (ns >= of_namespace_.size()) of_namespace_.resize(ns + size_t{1});
   if (description.size() > kDescriptionBytesMax || of_namespace_[ns] >= kShapesMax) return 0;
-  if (!SeenBefore(description)) return 0;
+  if (!is_common && !SeenBefore(description)) return 0;
   ++of_namespace_[ns];
   if (free_.empty()) {
     shapes_.emplace_back();

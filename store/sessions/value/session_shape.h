@@ -57,7 +57,9 @@ class SessionShapes {
   /// Adds a reference to a shape and returns its id (from 1). The shape takes over the name
   /// references that `description` holds. Returns 0 if the shape is not shared, in which case
   /// the caller keeps those references.
-  [[nodiscard]] uint32_t Use(std::string_view description, FieldNames& names);
+  ///   is_common  shares the shape from its first use
+  [[nodiscard]] uint32_t Use(std::string_view description, FieldNames& names,
+                             bool is_common = false);
   /// Adds a reference to a shape that is already shared.
   void UseAgain(uint32_t id) { ++shapes_[id - 1]->uses; }
   /// The shape that was used last, which most likely fits the next session too. 0: there is none.

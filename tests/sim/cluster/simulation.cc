@@ -170,9 +170,14 @@ void CheckCopies(World& world) {
     }
     return digests.size() == 1;
   };
+  // Replicas drop history by themselves. Once all nodes have dropped it, the digests ignore it.
+  const std::vector<Host*> full =
+      world.Hosts([&](Host& host) { return host.runs() && !world.keeps_history(); });
+  for (Host* const host : full) host->Configure("maxmemory", "1");
   if (!world.Await(
           5000, [&] { return std::ranges::all_of(Topology(world.topology()).shards, are_equal); }))
     world.Problem("the copies of a shard differ");
+  for (Host* const host : full) host->Configure("maxmemory", "0");
 }
 
 void CheckReadLeases(World& world) {

@@ -75,8 +75,9 @@ async function ended({ ns, id }) {
     : table(['Device', 'Address', 'Logged in', 'Ended', 'Why'], sessions.map(named).map(each => [
       ...deviceCells(each), moment(each.ended),
       h('span.badge', REASONS[each.reason] ?? each.reason, each.by && ` by ${each.by}`)])),
-  cut === 1 && h('p.notice.warn', 'This list is cut: older sessions were dropped. ',
-    `The policy’s “history-max” keeps ${max} per user.`));
+  cut === 1 && h('p.notice.warn', sessions.length === max
+    ? `This list is cut: older sessions were dropped. The policy’s “history-max” keeps ${max} per user.`
+    : 'This list may be cut: records were dropped for “maxmemory” or “history-max”.'));
 }
 
 /** @param {User} user @param {boolean} withNames */

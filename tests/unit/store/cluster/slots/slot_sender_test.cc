@@ -88,7 +88,8 @@ TEST(SlotSenderTest, AnErasedHistoryConcernsOnlyTheSlotsThatCome) {
   log.Apply();
   EXPECT_TRUE(sender.IsCaughtUp());
   ASSERT_FALSE(log.keys.sessions().history().empty());
-  EXPECT_EQ(log.keys.sessions().history().First().key, KeyOfToken("stays"));
+  EXPECT_EQ(ViewEnded(log.keys.sessions().history().First(HistoryRank::kOrdinary).value()).key,
+            KeyOfToken("stays"));
 }
 
 TEST(SlotSenderTest, LargeValuesGetTheirChangesAndAtLastTheirDeadlines) {

@@ -1,0 +1,150 @@
+#include "store/sessions/history_records.h"
+
+#include <cstring>
+
+#include "store/base/coding.h"
+#include "store/base/hash.h"
+#include "store/base/random_bits.h"
+#include "store/table/slab_heap.h"
+
+namespace cloakroom {
+namespace {
+
+// The memory of a record in the indexes, at their usual fill.
+constexpr size_t kRecordTreeBytes = 76;
+constexpr size_t kTokenTreeBytes = 23;  // for each earlier token
+constexpr size_t kRecordTableBytes = 12;
+
+Position LocateRecord(const void* /*context*/, std::string_view key) {
+  return PositionOfHash(MixBits(LoadInt<uint64_t>(key.data())));
+}
+
+/// A record's number as a key of the table.
+class RecordKey {
+ public:
+  explicit RecordKey(uint64_t number) { StoreInt(bytes_.data(), number); }
+  [[nodiscard]] KeyRef ref() const {
+    const std::string_view key(bytes_.data(), bytes_.size());
+    return {key, LocateRecord(nullptr, key)};
+  }
+
+ private:
+  std::array<char, sizeof(uint64_t)> bytes_{};
+};
+
+}  // namespace
+
+HistoryRecords::HistoryRecords(uint64_t seed)
+    : seed_(seed), table_({.count_slots = false, .expires = false, .locate = LocateRecord}) {}
+
+void HistoryRecords::Insert(std::string_view bytes) {
+  const RecordKey key(++last_);
+  Entry* const entry = table_.Insert(key.ref(), ValueType::kString, Encoding::kPlain, bytes.size());
+  std::memcpy(entry->value_data(), bytes.data(), bytes.size());
+  numbers_.insert(numbers_.end(), last_);
+  Index(last_, *entry, true);
+}
+
+void HistoryRecords::Erase(Number number) {
+  const RecordKey key(number);
+  Entry* const entry = table_.Find(key.ref());
+  Index(number, *entry, false);
+  numbers_.erase(number);
+  table_.Erase(key.ref(), entry);
+}
+
+void HistoryRecords::Index(Number number, const Entry& entry, bool adds) {
+  const EndedSession record = ViewEnded(entry.value());
+  const auto change = [adds, number](auto& index, auto key) {
+    if (adds)
+      index.insert({key, number});
+    else
+      index.erase({key, number});
+  };
+  const auto count = [adds](size_t& sum, size_t part) { sum = adds ? sum + part : sum - part; };
+  Rank& rank = ranks_[static_cast<size_t>(record.rank())];
+  change(rank.by_expiry, record.until);
+  change(by_user_, UserHash(record.ns, record.user));
+  change(by_token_, HashBytes(record.key.view(), seed_));
+  size_t tree_bytes = kRecordTreeBytes;
+  for (size_t at = 0; at < record.tokens.size(); at += SessionKey::kBytes) {
+    change(by_token_, HashBytes(record.tokens.substr(at, SessionKey::kBytes), seed_));
+    tree_bytes += kTokenTreeBytes;
+  }
+  count(tree_bytes_, tree_bytes);
+  count(rank.bytes, tree_bytes + kRecordTableBytes + SlabHeap::RoundUp(entry.BlockBytes()));
+  if (record.is_loss() || SlotOf(record.user) == record.key.slot()) return;
+  const auto scattered = scattered_.try_emplace(std::string(record.ns)).first;
+  count(scattered->second, 1);
+  if (scattered->second == 0) scattered_.erase(scattered);
+}
+
+std::string_view HistoryRecords::At(Number number) const {
+  return table_.Find(RecordKey(number).ref())->value();
+}
+
+HistoryRecords::Number HistoryRecords::After(Number number) const {
+  const auto at = numbers_.upper_bound(number);
+  return at == numbers_.end() ? 0 : *at;
+}
+
+uint64_t HistoryRecords::UserHash(std::string_view ns, std::string_view user) const {
+  return HashBytes(user, HashBytes(ns, seed_));
+}
+
+HistoryRecords::Found HistoryRecords::Matching(
+    const HashIndex& index, uint64_t hash, FunctionRef<bool(const EndedSession&)> matches) const {
+  Found found;
+  for (auto at = index.lower_bound({hash, 0}); at != index.end() && at->first == hash; ++at)
+    if (const EndedSession record = ViewEnded(At(at->second)); matches(record))
+      found.emplace_back(at->second, record);
+  return found;
+}
+
+HistoryRecords::Found HistoryRecords::OfUser(std::string_view ns, std::string_view user) const {
+  return Matching(by_user_, UserHash(ns, user), [&](const EndedSession& record) {
+    return record.ns == ns && record.user == user;
+  });
+}
+
+HistoryRecords::Found HistoryRecords::OfToken(const SessionKey& token) const {
+  return Matching(by_token_, HashBytes(token.view(), seed_),
+                  [&](const EndedSession& record) { return record.Has(token); });
+}
+
+void HistoryRecords::ForEachUser(
+    FunctionRef<void(std::string_view ns, std::string_view user)> visit) const {
+  std::string ns;
+  std::string user;
+  for (auto at = by_user_.begin(); at != by_user_.end();) {
+    const auto place = *at;
+    if (const EndedSession record = ViewEnded(At(place.second));
+        record.ns != ns || record.user != user) {
+      ns = record.ns;
+      user = record.user;
+      visit(ns, user);
+    }
+    at = by_user_.upper_bound(place);
+  }
+}
+
+HistoryRecords::Expiry HistoryRecords::FirstToExpire(HistoryRank rank) const {
+  const auto& by_expiry = ranks_[static_cast<size_t>(rank)].by_expiry;
+  return by_expiry.empty() ? Expiry(kNoDeadline, 0) : *by_expiry.begin();
+}
+
+HistoryRecords::Expiry HistoryRecords::FirstToExpire() const {
+  Expiry first(kNoDeadline, 0);
+  for (const Rank& rank : ranks_)
+    if (!rank.by_expiry.empty() && (first.second == 0 || *rank.by_expiry.begin() < first))
+      first = *rank.by_expiry.begin();
+  return first;
+}
+
+Table::Memory HistoryRecords::memory() const {
+  Table::Memory sum = table_.memory();
+  sum.index_bytes += tree_bytes_;
+  return sum;
+}
+
+}  // namespace cloakroom
