@@ -4,7 +4,7 @@
 
 releases=(1eed5be8 8550a00d c870e252 998edde0)  # those with clusters, the newest first
 all_seconds=$((43 * 60))  # how long `./dev test all` may take
-not_quick='slow|frameworks|planted|upgrade|chart|further'  # what `./dev test` leaves out
+not_quick='slow|frameworks|planted|upgrade|chart|systemd|further'  # what `./dev test` leaves out
 tsan_targets=(uv_test cloakroom-server stalled_disk)
 
 # Prints the labels of the tests that ctest's options select: labels PRESET [OPTION ...].
@@ -30,6 +30,7 @@ prepare_tests() {
         ;;
       soak) need "${soak_packages[@]}" ;;
       browser) need "${browser_packages[@]}" ;;
+      systemd) need systemd-container mmdebstrap debian-archive-keyring dpkg-dev file procps ;;
       python) need_python_stores ;;
       pypi) need_requirements build/python client/python/tests/current/requirements.txt ;;
       node)
@@ -135,6 +136,7 @@ run_all() {
   run_users
   run_stores debian trixie django5 django6 boot3
   check release -L '^chart$'
+  check release -L '^systemd$'
   build fuzz fuzz_targets
   for release in "${releases[@]}"; do run_upgrade "$release"; done
   run_random

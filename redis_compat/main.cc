@@ -355,8 +355,11 @@ int Main(std::vector<std::string> arguments) {
     for (const ConfigReader::Remark& remark : invocation.remarks)
       LogLine(remark.level, remark.text);
   }
+  const bool has_log_on_stdout = settings.log_file.empty();  // Serve consumes the settings
   if (const Result<void> served = Serve(invocation, supervisor, lock); !served) {
     Log(LogLevel::kWarning, "{}", served.error().message);
+    // A terminal or systemd's journal shows only the standard streams.
+    if (!has_log_on_stdout) std::fprintf(stderr, "%s\n", served.error().message.c_str());
     return 1;
   }
   return 0;

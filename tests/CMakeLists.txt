@@ -15,6 +15,7 @@ endif()
 #   slow        runs in `./dev slow-test`, not in `./dev test`
 #   frameworks  runs in `./dev stores-test`, not in `./dev test`
 #   pypi        needs build/python, which has current libraries
+#   systemd     boots a container, and runs in `./dev test all`, not in `./dev test`
 #   further     runs only in `./dev test all`
 function(cloakroom_label test)
   cmake_parse_arguments(PARSE_ARGV 1 is "" "" "FOR;NEEDS")

@@ -5,6 +5,7 @@ stops, and it begins a new log file if the old one was moved."""
 import contextlib
 import pathlib
 import socket
+import subprocess
 import tempfile
 import unittest
 
@@ -58,6 +59,14 @@ class Service(unittest.TestCase):
                     systemd.hear("STOPPING=1")
                     self.assertEqual(server.process.wait(60), 0)
                 systemd.socket.close()
+
+    def test_a_failed_start_prints_its_reason_once_wherever_the_log_goes(self) -> None:
+        port = self.enterContext(servers.cloakroom()).port
+        for log in ("", "log"):
+            done = subprocess.run(
+                [servers.BUILD / "cloakroom-server", "--port", str(port), "--logfile", log],
+                cwd=self.folder, capture_output=True, text=True, timeout=60, check=False)
+            self.assertEqual((done.stdout + done.stderr).count("already in use"), 1, done)
 
     def test_without_a_manager_it_serves_all_the_same(self) -> None:
         for how in ("systemd", "upstart", "auto", "no"):
