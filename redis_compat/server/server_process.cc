@@ -1,6 +1,7 @@
 #include "redis_compat/server/server_process.h"
 
 #include <fmt/format.h>
+#include <openssl/crypto.h>
 #include <sys/utsname.h>
 #include <algorithm>
 #include <utility>
@@ -161,9 +162,15 @@ void ServerProcess::ForEachInfoField(
   visit("executable", origin_.executable);
   visit("config_file", origin_.config_file);
   visit("mem_allocator", env_.process.AllocatorName());
+  if (parts_.settings.tls.port != 0)
+    visit("tls_openssl_version", OpenSSL_version(OPENSSL_VERSION_STRING));
   if (env_.tls != nullptr) env_.tls->ForEachInfoField(visit);
-  if (parts_.replication != nullptr)
-    visit("diverged_kept_in", parts_.replication->diverged().kept());
+  if (parts_.replication == nullptr) return;
+  // Diverged data is reported until the operator deletes it. A stalled disk would block the check.
+  const std::string& diverged = parts_.replication->diverged().kept();
+  if (diverged.empty() || parts_.persistence->disk_watch().stalls()) return;
+  if (const auto files = env_.disk->ListNow(diverged); files && !files->empty())
+    visit("diverged_kept_in", diverged);
 }
 
 }  // namespace cloakroom

@@ -26,9 +26,11 @@ CAUSES = {
     "CloakroomLogFails": {"cloakroom_log_ok": "1x15 0x5"},
     "CloakroomDiskHung": {"cloakroom_disk_hung": "0x15 1x5"},
     "CloakroomDiskFull": {"cloakroom_disk_full": "0x15 1x5"},
+    "CloakroomDiskSmall": {'cloakroom_warning{kind="persistence_space"}': "0 1x20"},
+    "CloakroomHistoryDropped": {'cloakroom_warning{kind="memory_history"}': "0x17 1 0x5"},
     "CloakroomImageFailed": {"cloakroom_last_image_ok": "1x15 0x5"},
     "CloakroomBackupFailed": {"cloakroom_last_backup_ok": "1x15 0x5"},
-    "CloakroomBackupTooOld": {"cloakroom_last_backup_time_seconds": "-93600x20"},
+    "CloakroomBackupTooOld": {"cloakroom_last_backup_time_seconds": "1 -93600x20"},
     "CloakroomMemoryAlmostFull": {"cloakroom_memory_used_bytes": "80 91x20",
                                   "cloakroom_memory_limit_bytes": "100x20"},
     "CloakroomEvicts": {"cloakroom_keys_evicted_total": "0x17 1x5"},
@@ -51,7 +53,7 @@ CAUSES = {
     "CloakroomRefusesLogins": {'cloakroom_warning{kind="logins_refused"}': "0x17 1 0x5"},
     "CloakroomAuditLogDropsLines": {'cloakroom_warning{kind="audit_log"}': "0x17 1 0x5"},
     "CloakroomCopyOutEnded": {'cloakroom_warning{kind="copyout"}': "0 1x20"},
-    "CloakroomPasswordHasNewline": {'cloakroom_warning{kind="password"}': "1x20"},
+    "CloakroomPasswordHasNewline": {'cloakroom_warning{kind="password"}': "0 1x20"},
     "CloakroomQuotaAlmostFull": {"cloakroom_sessions": "100x20",
                                  "cloakroom_sessions_limit": "100x20",
                                  "cloakroom_anonymous_sessions": "50 5x20"},
@@ -91,6 +93,12 @@ PLANNED = {
         "cloakroom_sessions": "100x20", "cloakroom_anonymous_sessions": "50x20",
         "cloakroom_sessions_limit": "100x20", "cloakroom_sessions_memory_bytes": "9000x20",
         "cloakroom_sessions_memory_limit_bytes": "9000x20"},
+    "a delayed replica": {"cloakroom_replica_lag_seconds": "3601x20",
+                          "cloakroom_replica_apply_delay_seconds": "3600x20"},
+    "history and anonymous sessions fill the memory": {
+        "cloakroom_memory_used_bytes": "100x20", "cloakroom_memory_limit_bytes": "100x20",
+        "cloakroom_memory_history_ordinary_bytes": "6x20",
+        "cloakroom_memory_evictable_bytes": "6x20"},
     "a failover": {"cloakroom_is_replica": "0x5 1x15", "cloakroom_connected_replicas": "1x5 0x15"},
     "a replica goes to a new shard": {
         "cloakroom_cluster_nodes": "3x5 4x15", "cloakroom_connected_replicas": "2x5 1x15",
@@ -101,13 +109,21 @@ PLANNED = {
 }
 
 
-def alerts() -> set[str]:
-    return set(re.findall(r"- alert: (\w+)", RULES.read_text("utf-8")))
+def alerts() -> dict[str, str]:
+    """The remedy of each alert."""
+    return {rule.split()[0]: re.search(r'remedy: "(.+)"', rule)[1]
+            for rule in RULES.read_text("utf-8").split("- alert: ")[1:]}
+
+
+def repaired(name: str, values: str) -> str:
+    """Continues a series of CAUSES: a counter stays, and a gauge returns to its first value."""
+    stays = re.search("_total|_count|_bucket|start_time|connected_replicas", name)
+    return f"{values} {values.split()[-1 if stays else 0].split('x')[0]}x90"
 
 
 class Alerts(unittest.TestCase):
-    def check(self, wanted: str | None, series: dict[str, str]) -> None:
-        """Has promtool play the series, and look after 20 minutes which alerts there are."""
+    def check(self, wanted: str | None, series: dict[str, str], minutes: int = 20) -> None:
+        """Has promtool play the series, and look after `minutes` which alerts there are."""
         with tempfile.TemporaryDirectory() as folder:
             seen = pathlib.Path(folder, "seen.yml")
             seen.write_text(json.dumps({
@@ -118,7 +134,7 @@ class Alerts(unittest.TestCase):
                                      for name, values in series.items()],
                     "promql_expr_test": [{
                         "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
-                        "eval_time": "20m",
+                        "eval_time": f"{minutes}m",
                         "exp_samples": [{"labels": f'{{alertname="{wanted}"}}', "value": 1}]
                         if wanted else []}]}]}), encoding="utf-8")
             done = subprocess.run(["promtool", "test", "rules", str(seen)], capture_output=True,
@@ -126,10 +142,17 @@ class Alerts(unittest.TestCase):
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def test_each_comes_for_its_cause_alone(self) -> None:
-        self.assertEqual(alerts(), set(CAUSES))
+        self.assertEqual(set(alerts()), set(CAUSES))
         for alert, series in CAUSES.items():
             with self.subTest(alert):
                 self.check(alert, series)
+
+    def test_each_ends_when_its_remedy_says(self) -> None:
+        for alert, remedy in alerts().items():
+            window = re.search(r"nds after (\d+) minutes", remedy.replace("an hour", "60 minutes"))
+            series = {name: repaired(name, values) for name, values in CAUSES[alert].items()}
+            with self.subTest(alert):
+                self.check(None, series, 20 + int(window[1]) if window else 23)
 
     def test_a_backup_that_never_ran_is_too_old(self) -> None:
         self.check("CloakroomBackupTooOld", {"cloakroom_last_backup_time_seconds": "0x20"})
@@ -148,7 +171,8 @@ class Alerts(unittest.TestCase):
 
     def test_each_is_explained(self) -> None:
         page = (servers.ROOT / "docs" / "operations.md").read_text("utf-8")
-        for alert in alerts():
+        for alert, remedy in alerts().items():
+            self.assertIn(remedy, page.replace("`", ""))
             self.assertIn(f"`{alert.removeprefix('Cloakroom')}`", page)
 
 

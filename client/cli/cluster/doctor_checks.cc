@@ -21,6 +21,11 @@ namespace cloakroom {
 namespace {
 
 constexpr int64_t kBackupAgeHoursMax = 26;  // as in docker/alerts.yml
+constexpr int64_t kSaveIntervalSecondsMin = 3600;
+
+std::string MegabytesText(int64_t bytes) {
+  return fmt::format("{:.1f} MB", static_cast<double>(bytes) / 1e6);
+}
 
 /// Whether a list of addresses, as in option `bind`, has only loopback addresses.
 bool IsLoopbackOnly(const std::string& addresses) {
@@ -79,7 +84,10 @@ class NodeExam {
     if (!Checked("the node", informed)) return std::nullopt;
     if (Checked("the configuration", ReadOptions(*link))) {
       CheckTls();
-      CheckMemory();
+      if (fields_["cluster-witness"] != "yes") {
+        CheckMemory();
+        CheckPersistence();
+      }
       CheckMonitoring();
     }
     CheckWarnings();
@@ -163,7 +171,7 @@ class NodeExam {
   /// Asks for the options by name, so that no password is sent.
   Result<void> ReadOptions(Link& link) {
     TRY(const auto pairs, AskStrings(link, {"CONFIG", "GET", "port", "tls-port", "bind", "admin-*",
-                                            "cluster-*", "appendonly", "appendfsync"}));
+                                            "cluster-*", "appendonly", "appendfsync", "save"}));
     for (size_t i = 0; i + 1 < pairs.size(); i += 2) fields_[pairs[i]] = pairs[i + 1];
     return {};
   }
@@ -178,6 +186,10 @@ class NodeExam {
     if (Number("port") != 0)
       Add("tls", "Clients can connect without TLS",
           "Set port 0, and tls-port to the former port, with a certificate; then restart");
+    if (fields_["tls_openssl_version"].starts_with("3.0."))
+      Note("tls", "OpenSSL 3.0 has slow handshakes, which delays clients that reconnect at once",
+           "With thousands of connections, use OpenSSL 3.5 or later, as in Debian 13 and the "
+           "container image");
     // A node without warnings, as of version 0.3.0, reports only its own certificates.
     for (const char* const role : {"server", "client"}) {
       const std::string field = fmt::format("tls_{}_cert_expires_in_seconds", role);
@@ -241,16 +253,27 @@ class NodeExam {
   }
 
   void CheckMemory() {
-    if (fields_["cluster-witness"] == "yes") return;
     const int64_t limit = Number("maxmemory");
     int64_t available = Number("total_system_memory");
     if (const int64_t cgroup = Number("cgroup_memory_limit"))
       available = std::min(available, cgroup);
+    const int64_t ordinary = Number("used_memory_history_ordinary");
+    const int64_t used = Number("used_memory") - ordinary;
     if (limit == 0 || limit > available / 4 * 3)
       Add("memory", limit == 0 ? "maxmemory is not set" : "maxmemory leaves too little headroom",
           "Set maxmemory to at most 75 % of the memory of the machine or container");
-    else if (Number("used_memory") > limit / 10 * 9)
+    else if (used - Number("used_memory_evictable") > limit / 10 * 9)
       Add("memory", "Over 90 % of maxmemory is in use", "Raise maxmemory, or add a shard");
+    else if (used > limit / 10 * 9)
+      Note("memory", "Anonymous sessions fill the memory, and will be evicted for new sessions",
+           "Unless this is a flood, raise maxmemory or shorten their lifetime");
+    if (const int64_t history = Number("used_memory_history"))
+      Note(
+          "memory",
+          fmt::format(
+              "The history of ended sessions takes {}, of which expiries and logouts take {}",
+              MegabytesText(history), MegabytesText(ordinary)),
+          "It gives way to logins. To keep less, lower history or history-max with SESSION.POLICY");
     constexpr const char* kSetPolicy =
         "Set maxmemory-policy sessions-anonymous-first, or noeviction if a drop-in store has no "
         "user option";
@@ -258,10 +281,27 @@ class NodeExam {
       Note("memory", "A flood of anonymous sessions can fill the node and stop logins", kSetPolicy);
     else if (fields_["maxmemory_policy"] != "sessions-anonymous-first")
       Add("memory", "A full node evicts keys, which may hold logins or jobs", kSetPolicy);
+  }
+
+  void CheckPersistence() {
     if (fields_["appendonly"] != "yes")
-      Add("persistence", "The log is off, so a crash loses recent writes", "Set appendonly yes");
-    else if (fields_["appendfsync"] == "no")
+      return Add("persistence", "The log is off, so a crash loses recent writes",
+                 "Set appendonly yes");
+    if (fields_["appendfsync"] == "no")
       Add("persistence", "The log is not synced to disk", "Set appendfsync everysec");
+    const std::vector<std::string> rules =
+        absl::StrSplit(fields_["save"], ' ');  // seconds, changes
+    int64_t interval_s = kSaveIntervalSecondsMin;
+    for (size_t i = 0; i < rules.size(); i += 2)
+      if (int64_t seconds = 0; ParseInteger(rules[i], seconds))
+        interval_s = std::clamp<int64_t>(seconds, 1, interval_s);
+    if (interval_s == kSaveIntervalSecondsMin) return;
+    const int64_t bytes = Number(Number("image_bytes") > 0 ? "image_bytes" : "used_memory");
+    Add("persistence",
+        fmt::format("The save rules rewrite all data as often as every {} s, up to {} of disk "
+                    "writes a day, although the log already protects it",
+                    interval_s, MegabytesText(bytes * 86'400 / interval_s)),
+        "Set save \"3600 1\"");
   }
 
   void CheckDisk() {

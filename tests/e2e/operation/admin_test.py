@@ -89,15 +89,18 @@ class Ready(AdminCase):
         return done.returncode, done.stdout
 
     def test_a_replica_is_ready_while_it_may_serve_reads(self) -> None:
-        server, primary, _ = self.serve()
+        server, primary, primary_port = self.serve()
         _, replica, port = self.serve("--replicaof", f"127.0.0.1 {server.port}",
                                       "--replica-serve-stale-data", "no")
         primary.call("SET", "k", "v")
         self.wait_level(primary, replica)
         self.assertEqual(self.get(port, "/readyz"), (200, "ok\n"))
         self.assertEqual(self.ask_with_cli(port), (0, "ok\n"))
+        self.assertEqual(self.get(primary_port, "/readyz/primary"), (200, "ok\n"))
+        self.assertEqual(self.get(port, "/readyz/primary"), (404, "not a primary\n"))
         server.stop()
         wait_for(lambda: self.get(port, "/readyz")[0] == 503)
+        self.assertEqual(self.get(port, "/readyz/primary")[0], 503)
         self.assertIn("no link to its primary", self.get(port, "/readyz")[1])
         self.assertEqual(self.ask_with_cli(port), (1, self.get(port, "/readyz")[1]))
         self.assertEqual(self.get(port, "/healthz"), (200, "ok\n"))

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import subprocess
 import unittest
 
@@ -9,16 +10,23 @@ import servers
 from certificates import TlsCase
 from clusters import ClusterCase, Node
 from on_disk import wait_for
+from replicas import info
 from slow import slow
 from storage.clock_test import HOUR, Clock
 
 
 class Doctor(TlsCase, ClusterCase):
-    def findings(self, port: int, *options: str) -> str:
+    def diagnose(self, port: int, *options: str) -> dict:
         done = subprocess.run([str(servers.BUILD / "cloakroom-cli"), "-p", str(port), *options,
                                "doctor", "--json"], capture_output=True, timeout=60, check=False)
         self.assertEqual(done.returncode, 1, done.stderr)
-        found = json.loads(done.stdout)["findings"]
+        return json.loads(done.stdout)
+
+    def notes(self, port: int, *options: str) -> str:
+        return "\n".join(each["text"] for each in self.diagnose(port, *options)["notes"])
+
+    def findings(self, port: int, *options: str) -> str:
+        found = self.diagnose(port, *options)["findings"]
         self.assertTrue(all(each["remedy"] for each in found))
         return "".join("{check}: {problem} {nodes}\n".format(**each) for each in found)
 
@@ -39,6 +47,7 @@ class Doctor(TlsCase, ClusterCase):
                 ("USER.CREATE shop 1 FIELDS 1 email a@example.org", "may run USER.FIND"),
                 ("ACL SETUSER wiki on >pw +@all ns:wiki", "wiki may run SESSION.REVOKEALL"),
                 ("ACL SETUSER guest on nopass", "guest needs no password"),
+                ("CONFIG SET save '3600 1 60 10000'", "as often as every 60 s"),
                 ("CONFIG SET appendfsync no", "not synced"),
                 ("CONFIG SET appendonly no", "log is off"),
                 ("CONFIG SET maxmemory-policy allkeys-lru", "evicts"),
@@ -46,8 +55,34 @@ class Doctor(TlsCase, ClusterCase):
                 ("CONFIG SET maxmemory 1mb", "Over 90 %"),
                 (f"REPLICAOF 127.0.0.1 {servers.free_port()}", "lost its primary")):
             self.assertNotIn(problem, self.findings(server.port))
-            client.call(*command.split())
+            client.call(*shlex.split(command))
             self.assertIn(problem, self.findings(server.port))
+
+    def test_a_flood_is_a_finding_only_if_it_can_stop_logins(self) -> None:
+        server = self.enterContext(servers.cloakroom("--maxmemory", "32mb"))
+        client = server.connect()
+        self.addCleanup(client.close)
+        self.assertNotIn("memory:", self.findings(server.port))
+        self.assertIn("stop logins", self.notes(server.port))
+        client.call("CONFIG", "SET", "maxmemory-policy", "sessions-anonymous-first")
+        for _ in range(2000):
+            client.call("SESSION.ANON", "shop", "FIELDS", 1, "cart", os.urandom(20_000))
+        client.call("SESSION.CREATE", "shop", "ana")
+        self.assertNotIn("memory:", self.findings(server.port))
+        self.assertRegex(self.notes(server.port), "^Anonymous sessions fill.*$")
+        client.call("CONFIG", "SET", "maxmemory-policy", "noeviction")
+        self.assertIn("Over 90 %", self.findings(server.port))
+
+    def test_history_and_a_slow_openssl_are_notes(self) -> None:
+        server = self.start()
+        client = server.connect()
+        self.addCleanup(client.close)
+        client.call("SESSION.POLICY", "shop", "SET", "history", "1d")
+        client.call("SESSION.DESTROY", client.call("SESSION.CREATE", "shop", "ana")[1])
+        notes = self.notes(server.port, *self.ca.cli_options())
+        self.assertIn("The history of ended sessions takes", notes)
+        version = info(client, "server")["tls_openssl_version"]
+        self.assertEqual("OpenSSL" in notes, version.startswith("3.0."))
 
     def test_a_backup_counts_for_26_hours(self) -> None:
         clock = Clock()
