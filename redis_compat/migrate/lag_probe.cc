@@ -99,7 +99,7 @@ bool LagProbe::TakeReply(const ReplyToken& reply, const FollowerLink::Status& li
   // Neither PONG nor the offset of a replica shows that the primary's writes still get through.
   const bool is_credible = InfoValue(reply.text, "role") == "master" ||
                            (InfoValue(reply.text, "master_link_status") != "down" &&
-                            NowMs() - advanced_ms_ <= kSilenceMaxMs);
+                            NowMs() - advanced_ms_ <= kPingGapMaxMs);
   if (is_credible && samples_.size() < kSamplesMax)
     samples_.push_back({asked_ms_, static_cast<uint64_t>(offset)});
   return true;

@@ -30,7 +30,7 @@ class LagProbe final : private StreamEvents {
   static constexpr TimeMs kReconnectMs = 1000;
   static constexpr TimeMs kReplyTimeoutMs = 5000;
   /// The default repl-ping-replica-period of Redis, with a margin.
-  static constexpr TimeMs kSilenceMaxMs = 12'000;
+  static constexpr TimeMs kPingGapMaxMs = 12'000;
 
   LagProbe(Clock& clock, Scheduler& scheduler, Network& network, PeerAddress primary);
 

@@ -75,7 +75,7 @@ TEST_F(LagProbeTest, ASlowStreamLagsByTheAgeOfWhatItLacks) {
 TEST_F(LagProbeTest, WithoutThePrimarysOffsetTheStreamMustDeliverItsPings) {
   for (const std::string& info : {Info(100, "slave"), std::string("-NOPERM no\r\n")}) {
     link.read_offset = ++link.offset;
-    EXPECT_LT(LagAfter(LagProbe::kSilenceMaxMs, info), kHealthyMs);
+    EXPECT_LT(LagAfter(LagProbe::kPingGapMaxMs, info), kHealthyMs);
     EXPECT_GE(LagAfter(3000, info), 3000);
   }
 }
