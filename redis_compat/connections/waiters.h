@@ -30,6 +30,9 @@ class Waiters {
 
   /// A connection whose deadline has passed, or nullptr. The caller must wake it.
   [[nodiscard]] Connection* FirstTimedOut();
+  [[nodiscard]] bool AnyAwaits(const WaitReason& reason) const {
+    return by_reason_.contains(KeyOf(reason));
+  }
   /// Whether a client waits for eviction, which needs more iterations. Waits for log space do not
   /// count, because the log schedules its own iterations.
   [[nodiscard]] bool AnyAwaitsMemory() const;

@@ -21,6 +21,8 @@
 #include "store/cluster/logins/user_checks.h"
 #include "store/cluster/rows/shard_rows.h"
 #include "store/cluster/topology/features.h"
+#include "store/op/op_reader.h"
+#include "store/op/session_op.h"
 #include "store/restore/restore_target.h"
 
 namespace cloakroom {
@@ -62,6 +64,13 @@ void AskForRequired(Shard& shard, AckDemand& acks, AckLevel required) {
   if (!shard.replica_acks().commit_index()) return;
   acks.AskFor(AckLevel::kReplicas);
   shard.replica_acks().Await(shard.last_change());
+}
+
+bool OnlySlides(const WriteBatch& batch) {
+  OpReader reader(batch.bytes());
+  for (Op op; reader.Next(op);)
+    if (op.kind != kOpSessionSlide) return false;
+  return true;
 }
 
 }  // namespace
@@ -182,6 +191,9 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
   } else if (!batch_.empty()) {
     buffers_.Debit(kBatchCopies * batch_.bytes().size());
     const AckLevel required = batch_.required();
+    if ((command.spec->flags & kReadonly) != 0 && !of_script && !client.multi.in_exec &&
+        OnlySlides(batch_))
+      ++read_slides_;
     client.reply.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
     acks_.RecordChange(ctx.ack);
     if (required != AckLevel::kMemory) [[unlikely]]

@@ -87,6 +87,8 @@ class Executor {
   /// The secret from which login tokens are derived. See LoginToken.
   void set_login_key(std::string key) { login_key_ = std::move(key); }
   [[nodiscard]] std::string_view login_key() const { return login_key_; }
+  /// How many records have been logged that only extend a session because it was read.
+  [[nodiscard]] uint64_t read_slides() const { return read_slides_; }
   /// What the reply of the current or last command waits for.
   [[nodiscard]] AckDemand& acks() { return acks_; }
   [[nodiscard]] const Registry& registry() const { return registry_; }
@@ -137,6 +139,7 @@ class Executor {
   int64_t last_reading_us_ = 0;
   bool chained_ = false;
   AckDemand acks_;
+  uint64_t read_slides_ = 0;
   std::string login_key_;
   std::unique_ptr<ScriptRunner> scripts_;
   ProofLimiter proofs_;

@@ -41,6 +41,8 @@ ServerReplication::ServerReplication(const ServerEnv& env, const Parts& parts, s
 }
 
 void ServerReplication::Wire(const Parts& parts) {
+  slides_ = std::make_unique<SlideBatching>(env_.scheduler, dispatcher_, iteration_,
+                                            replication_->streams());
   replication_->SetEvents(
       {.wake = [this] { env_.scheduler.RequestIteration(); },
        .acknowledged = [this] { iteration_.waiters().Wake(await::Event::kAcknowledged); },
@@ -110,16 +112,17 @@ Replication::Options ServerReplication::ReplicationOptions() const {
 void ServerReplication::OnPublished(std::string_view channel, std::string_view payload,
                                     bool sharded) {
   replication_->streams().SendPublished({channel, payload, sharded});
+  slides_->Expedite();
 }
 
 void ServerReplication::SendRecords() {
   if (replication_ == nullptr || shard_.following() || dispatcher_.busy()) return;
-  if (shard_.durability().promised() == AckLevel::kMemory && !slides_.Defers())
-    replication_->streams().SendRecords();
+  if (shard_.durability().promised() == AckLevel::kMemory)
+    slides_->Send([this] { replication_->streams().SendRecords(); });
 }
 
 bool ServerReplication::Step() {
-  const bool more = replication_ != nullptr && !slides_.Defers() && StepReplication();
+  const bool more = replication_ != nullptr && StepReplication();
   return copy_out_.Step() || more;
 }
 
@@ -136,7 +139,8 @@ void ServerReplication::Stop() {
 }
 
 bool ServerReplication::StepReplication() {
-  bool more = replication_->Step();
+  bool more = false;
+  slides_->Send([this, &more] { more = replication_->Step(); });
   const ReplicaLink* const link = replication_->link();
   if (redis_ == nullptr && link != nullptr && link->found_redis()) FollowRedis();
   if (redis_ != nullptr && redis_->Iterate()) more = true;

@@ -97,7 +97,7 @@ class ServerReplication final : public ReplicationControl, private PublishObserv
   std::unique_ptr<StandaloneRole> standalone_;
   std::unique_ptr<RedisPrimary> redis_;  // set only while the primary is a Redis server
   CopyOutJobs copy_out_;
-  SlideBatching slides_{env_.scheduler, dispatcher_};
+  std::unique_ptr<SlideBatching> slides_;  // nullptr if replication_ is
 };
 
 }  // namespace cloakroom

@@ -4,31 +4,49 @@
 
 namespace cloakroom {
 
-SlideBatching::SlideBatching(Scheduler& scheduler, Dispatcher& dispatcher)
+SlideBatching::SlideBatching(Scheduler& scheduler, Dispatcher& dispatcher, Iteration& iteration,
+                             ReplicationStreams& streams)
     : dispatcher_(dispatcher),
-      get_(dispatcher.registry().FindOriginal("session.get")),
-      timer_(scheduler.MakeTimer([this, &scheduler] {
-        state_ = State::kDue;
-        scheduler.RequestIteration();
-      })) {}
+      iteration_(iteration),
+      streams_(streams),
+      timer_(scheduler.MakeTimer([this] { Flush(); })) {}
 
-bool SlideBatching::Defers() {
-  const Shard& shard = dispatcher_.shard();
-  const ReplicaAcks& acks = shard.replica_acks();
-  if (!acks.has_readers() || shard.following() || get_ == nullptr) return false;
-  const Counts now{shard.last_change(), dispatcher_.meter().counters().commands, get_->stats.calls};
-  const uint64_t unsent = now.records - sent_.records;
-  const bool only_slides =
-      unsent > 0 && now.commands - sent_.commands == unsent && now.gets - sent_.gets == unsent;
-  const bool is_awaited = acks.readers_lag() || acks.awaited() > sent_.records ||
-                          shard.durability().promised() >= AckLevel::kReplicas;
-  if (only_slides && !is_awaited && state_ != State::kDue) {
-    if (std::exchange(state_, State::kOpen) == State::kEmpty) timer_->Start(kDelayMaxMs);
-    return true;
+void SlideBatching::Send(FunctionRef<void()> write) {
+  const Counts now = Count();
+  const bool waits = (is_open_ || now.slides > written_.slides) && MayWait(now);
+  if (waits && !std::exchange(is_open_, true)) {
+    streams_.SetCorked(true);
+    timer_->Start(kDelayMaxMs);
   }
-  if (std::exchange(state_, State::kEmpty) == State::kOpen) timer_->Stop();
-  sent_ = now;
-  return false;
+  written_ = now;
+  is_urgent_ = false;
+  write();
+  if (!waits) Flush();
+}
+
+void SlideBatching::Flush() {
+  if (!std::exchange(is_open_, false)) return;
+  streams_.SetCorked(false);
+  timer_->Stop();
+}
+
+SlideBatching::Counts SlideBatching::Count() const {
+  return {.records = dispatcher_.shard().newest().sequence,
+          .slides = dispatcher_.executor().read_slides(),
+          .commands = dispatcher_.meter().counters().commands};
+}
+
+bool SlideBatching::MayWait(const Counts& now) const {
+  const Shard& shard = dispatcher_.shard();
+  if (streams_.size() == 0 || is_urgent_ || shard.following()) return false;
+  const uint64_t slides = now.slides - written_.slides;
+  if (now.records - written_.records != slides) return false;
+  const ReplicaAcks& acks = shard.replica_acks();
+  // Any other command may be a read that a replica has forwarded because it lacks the batch.
+  if (acks.has_readers() && now.commands - written_.commands != slides) return false;
+  return acks.IsCommitted(acks.awaited()) && !acks.readers_lag() &&
+         shard.durability().promised() < AckLevel::kReplicas && !iteration_.acks().waits() &&
+         !iteration_.waiters().AnyAwaits(await::Event::kAcknowledged);
 }
 
 }  // namespace cloakroom

@@ -3,37 +3,50 @@
 #include <cstdint>
 #include <memory>
 
+#include "redis_compat/connections/iteration.h"
 #include "redis_compat/dispatch/dispatcher.h"
+#include "store/base/function_ref.h"
 #include "store/env/scheduler.h"
+#include "store/replication/replication_streams.h"
 
 namespace cloakroom {
 
-/// Batches the replication of session extensions (sliding expiry) on a primary whose replicas
-/// serve reads. Sending each one separately would cost the primary more than serving the read.
+/// Batches the replication of the session extensions (slides) that reads log. They are most of a
+/// site's records, and waking the replicas for each costs several times as much as the read.
+///
+/// A batch waits in the kernel, which still sends it if this process crashes. In this process, it
+/// would leave the primary with diverged data after most crashes.
 class SlideBatching {
  public:
   static constexpr TimeMs kDelayMaxMs = 10;
 
-  SlideBatching(Scheduler& scheduler, Dispatcher& dispatcher);
+  SlideBatching(Scheduler& scheduler, Dispatcher& dispatcher, Iteration& iteration,
+                ReplicationStreams& streams);
 
-  /// Whether the unsent records may be delayed: no reply depends on them, and every command since
-  /// the last batch was a SESSION.GET that logged one. A read that a replica forwards because it
-  /// lacks the batch therefore ends the delay. On false, the caller must send the records.
-  [[nodiscard]] bool Defers();
+  /// Calls `write`, which writes the new records to the streams. They join the batch if all are
+  /// such extensions and no reply waits for replicas. Otherwise they leave at once, with the batch.
+  void Send(FunctionRef<void()> write);
+  /// Keeps the next Send from waiting, because it writes something other than records.
+  void Expedite() { is_urgent_ = true; }
 
  private:
-  enum class State : uint8_t { kEmpty, kOpen, kDue };
   struct Counts {
     uint64_t records = 0;
+    uint64_t slides = 0;
     uint64_t commands = 0;
-    uint64_t gets = 0;
   };
 
+  [[nodiscard]] Counts Count() const;
+  [[nodiscard]] bool MayWait(const Counts& now) const;
+  void Flush();
+
   Dispatcher& dispatcher_;
-  const Command* const get_;  // nullptr: the server has no SESSION.GET
+  Iteration& iteration_;
+  ReplicationStreams& streams_;
   std::unique_ptr<Timer> timer_;
-  State state_ = State::kEmpty;
-  Counts sent_;  // the counts when the last batch was sent
+  bool is_open_ = false;  // the streams are corked, and timer_ runs
+  bool is_urgent_ = false;
+  Counts written_;  // the counts at the last Send
 };
 
 }  // namespace cloakroom

@@ -70,6 +70,9 @@ class Stream {
 
   /// Enables TCP keepalive probes after `seconds` of inactivity. 0 disables them.
   virtual void SetKeepAlive(int seconds) = 0;
+  /// While a stream is corked, the kernel may hold small writes for up to 200 ms to send them
+  /// together. Uncorking sends them. This is a hint, which only TCP connections follow.
+  virtual void SetCorked(bool /*corked*/) {}
 
   /// A human-readable reason for the failure. Valid only after the Broken event.
   [[nodiscard]] virtual std::string failure() const { return "the connection broke"; }

@@ -170,6 +170,10 @@ void ReplicationStreams::SendRecords() {
       static_cast<void>(StepStream(*stream, 0));
 }
 
+void ReplicationStreams::SetCorked(bool corked) {
+  for (const auto& stream : streams_) stream->stream->SetCorked(corked);
+}
+
 /// Keeps records in memory that replicas have not been sent yet, and that no log on disk has. The
 /// backlog is not enough, because one iteration may write more than it holds.
 /// client-output-buffer-limit limits that memory. Replicas can wait for the log's next write,

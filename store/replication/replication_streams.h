@@ -74,6 +74,8 @@ class ReplicationStreams final : public StreamSource {
   bool Step(int64_t slice_us);
   /// Issues one write to each replica that lacks records. Everything else is left to Step.
   void SendRecords();
+  /// Corks or uncorks the connections of the present replicas. See Stream::SetCorked.
+  void SetCorked(bool corked);
   void Housekeep();
   /// From now on, syncs the log before sending a snapshot. The replica discards its own state for
   /// the snapshot, and that state may be the only other copy of the newest records.

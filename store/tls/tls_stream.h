@@ -37,6 +37,7 @@ class TlsStream final : public Stream, private StreamEvents {
   void Write(std::string bytes, size_t from) override;
   [[nodiscard]] size_t Unwritten() const override;
   void SetKeepAlive(int seconds) override { wire_.plain().SetKeepAlive(seconds); }
+  void SetCorked(bool corked) override { wire_.plain().SetCorked(corked); }
   [[nodiscard]] std::string failure() const override { return failure_; }
   void Close() override;
 

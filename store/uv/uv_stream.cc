@@ -198,6 +198,12 @@ void UvStream::SetKeepAlive(int seconds) {
   if (std::exchange(keep_alive_s_, seconds) != seconds) SetSocketKeepAlive(fd, seconds);
 }
 
+void UvStream::SetCorked(bool corked) {
+  int fd = -1;
+  if (is_pipe() || uv_fileno(reinterpret_cast<uv_handle_t*>(handle()), &fd) != 0) return;
+  SetSocketOption(fd, IPPROTO_TCP, TCP_CORK, corked ? 1 : 0);
+}
+
 void UvStream::Close() {
   events_ = nullptr;
   uv_close(reinterpret_cast<uv_handle_t*>(handle()),

@@ -37,6 +37,7 @@ class UvStream final : public Stream {
   void Write(std::string bytes, size_t from) override;
   [[nodiscard]] size_t Unwritten() const override;
   void SetKeepAlive(int seconds) override;
+  void SetCorked(bool corked) override;
   void Close() override;
 
  private:

@@ -37,6 +37,7 @@ class SimPeer {
   uint64_t writes = 0;                 // how often the server has written
   uint64_t reads = 0;                  // how often the server has read
   int keep_alive_s = -1;               // set by the server
+  bool corked = false;                 // set by the server; it delays nothing here
   std::function<void()> before_write;  // if set, it is called whenever the server writes
 };
 using SimPeerPtr = std::shared_ptr<SimPeer>;
@@ -212,6 +213,7 @@ class SimNetwork final : public Network, public Scheduler {
     void Write(std::string bytes, size_t from) override { pending_ = bytes.substr(from); }
     [[nodiscard]] size_t Unwritten() const override { return pending_.size() - pending_sent_; }
     void SetKeepAlive(int seconds) override { peer_->keep_alive_s = seconds; }
+    void SetCorked(bool corked) override { peer_->corked = corked; }
     void Close() override {
       peer_->closed = true;
       events_ = nullptr;

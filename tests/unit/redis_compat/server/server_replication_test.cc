@@ -1,5 +1,6 @@
 // A server and its replicas, or the Redis that it follows. The test plays the others.
 
+#include "redis_compat/server/slide_batching.h"
 #include "store/replication/protocol/messages.h"
 #include "tests/unit/redis_compat/server/server_fixture.h"
 
@@ -77,6 +78,48 @@ TEST_F(ServerReplicationTest, ARecordIsSentToReplicasBeforeItsReply) {
   client->before_write = [&] { replicated = replica->Take(); };
   EXPECT_EQ(Ask(client, "SET colour green\r\n"), "+OK\r\n");
   EXPECT_NE(replicated.find("green"), std::string::npos);
+}
+
+class SlideBatchingTest : public ServerReplicationTest {
+ protected:
+  SlideBatchingTest() {
+    Start();
+    replica = ConnectReplica();
+    client = Connect();
+    Ask(client, "SESSION.POLICY web SET quantum-ms 1\r\nSESSION.PUT web " + token + " ana\r\n");
+  }
+
+  /// Sends `requests` when the session's next extension is due. Returns whether a batch waits.
+  bool WaitsAfter(const std::string& requests) {
+    network.Pass(1);
+    Ask(client, requests);
+    return replica->corked;
+  }
+
+  const std::string token = "JDqhLwmGSItipfuNupt0gwl000000000001";
+  const std::string read = "SESSION.GET " + token + "\r\n";
+  SimPeerPtr replica;
+  SimPeerPtr client;
+};
+
+// The kernel must have each extension at once, so that a crash of the process does not lose it.
+TEST_F(SlideBatchingTest, ExtensionsWaitInTheKernelUntilTheFirstIsDue) {
+  for (TimeMs waited_ms = 0; waited_ms < SlideBatching::kDelayMaxMs; ++waited_ms) {
+    replica->Take();
+    EXPECT_TRUE(WaitsAfter(read + "GET other\r\n"));
+    EXPECT_NE(replica->Take(), "");
+  }
+  EXPECT_FALSE(WaitsAfter("PING\r\n"));
+}
+
+TEST_F(SlideBatchingTest, NothingElseWaitsWithThem) {
+  const std::vector<std::string> others{"SET k v\r\n" + read, "SESSION.TOUCH " + token + "\r\n",
+                                        "PUBLISH news hello\r\n" + read,
+                                        "MULTI\r\n" + read + "SET k v\r\nEXEC\r\n", "WAIT 1 0\r\n"};
+  for (const std::string& requests : others) {
+    EXPECT_TRUE(WaitsAfter(read));
+    EXPECT_FALSE(WaitsAfter(requests)) << requests;
+  }
 }
 
 TEST_F(ServerReplicationTest, AReadSeesTheRecordsThatArriveInTheSamePoll) {
