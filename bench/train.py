@@ -94,6 +94,34 @@ def train_cluster() -> None:
             ShardsCase.end(node)
 
 
+def train_site() -> None:
+    """Trains three nodes with the settings of docs/production.md, where each page wakes the primary
+    and some extend their session. Then a node restarts from its snapshot and log."""
+    options = ("--maxmemory", "1gb", "--maxmemory-policy", "sessions-anonymous-first",
+               "--audit-log", "audit.log")
+    nodes = [Node() for _ in range(3)]
+    try:
+        nodes[0].start(*options)
+        nodes[0].call("CLUSTER", "CREATE")
+        nodes[0].keep_primaries()
+        for node in nodes[1:]:
+            node.start(*options, "--cluster-join", f"127.0.0.1:{nodes[0].link_port}")
+        wait_for(lambda: is_whole(nodes[0], 3))
+        primary, replica = nodes[0], nodes[-1]
+        primary.call("SESSION.POLICY", "web", "SET", "history", "90d", "quantum-ms", 1000)
+        benchmark(primary.port, "-r 50000 -P 16 -n 100000", f"SESSION.CREATE web {NUMBER} {FIELDS}")
+        replica.call("SAVE")
+        train(primary.port, SESSION_LOAD, text_fields(3, 2000), share=0.5)
+        benchmark(primary.port, f"-r {KEYS // 2} -c 1 -n 50000", f"SESSION.GET {TOKEN} BRIEF")
+        assert replica.server is not None
+        replica.server.stop()
+        replica.start(*options)
+        wait_for(lambda: replica.info("loading") == "0")
+    finally:
+        for node in reversed(nodes):
+            ShardsCase.end(node)
+
+
 def main() -> None:
     for log in ("yes", "no"):
         with (servers.cloakroom("--appendonly", log) as server,
@@ -104,6 +132,7 @@ def main() -> None:
             benchmark(server.port, "-r 1000 -c 20 -k 0 -n 5000", f"SESSION.GET {TOKEN} BRIEF")
             train(server.port, LOAD)
     train_cluster()
+    train_site()
 
 
 if __name__ == "__main__":

@@ -30,6 +30,7 @@ import results
 import scale_rows
 import script_rows
 import shard_rows
+import site_rows
 import spring_rows
 import throughput_rows
 import tls_rows
@@ -41,7 +42,7 @@ from context import Context
 ROW_FILES = [command_rows, collection_rows, script_rows, throughput_rows, express_rows, web_rows,
              spring_rows, tls_rows, memory_rows, pack_rows, pause_rows, durability_rows,
              replication_rows, cluster_rows, shard_rows, scale_rows, id_rows, user_rows,
-             friend_rows]
+             friend_rows, site_rows]
 ROWS = [row for file in ROW_FILES for row in file.ROWS]
 RUNS = 3
 # The page compares with both of these, in this version or a later one.
@@ -97,7 +98,8 @@ def parse_arguments(arguments):
                           "baseline": options.baseline, "commit": results.commit_of(peers.ROOT),
                           "versions": versions(options)}
     unfit = unfit_for_report(options.scale, compared)
-    if not (unfit or len(options.rows) == len(ROWS)
+    # A row with a table of its own states its own setup.
+    if not (unfit or len(options.rows) == len(ROWS) or all(row.table for row in options.rows)
             or page.has_setup(REPORT.read_text("utf-8"), options.conditions)):
         unfit = "docs/performance.md holds one run of all rows"
     if options.out is None:

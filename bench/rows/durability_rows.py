@@ -20,14 +20,14 @@ DISTURBANCE = {"seconds": "duration, s", "during_us": "p99.9 latency, us",
                "rss_times": "peak memory relative to normal"}
 
 
-def sessions_of(context, server):
+def sessions_of(context, server, sessions=SESSIONS):
     kind = (("session-mix", "--tokens", os.path.join(server.folder, "tokens"))
             if server.peer.is_cloakroom else ("plain-mix",))
-    return ("--workload", *kind, "--keys", context.count(SESSIONS), "--expire", 86400)
+    return ("--workload", *kind, "--keys", context.count(sessions), "--expire", 86400)
 
 
-def fill_sessions(context, server):
-    load(server, *sessions_of(context, server), "--preload-only", "--pipeline", 64)
+def fill_sessions(context, server, sessions=SESSIONS):
+    load(server, *sessions_of(context, server, sessions), "--preload-only", "--pipeline", 64)
 
 
 def disturbance(context, server, event, curves):
@@ -95,23 +95,23 @@ def run_image(context):
     return context.each(measure), curves
 
 
-def run_recovery(context):
+def run_recovery(context, sessions=SESSIONS, tail=TAIL):
     folders = {}
     for peer in context.peers:
         folder = folders[peer.name] = context.stack.enter_context(
             tempfile.TemporaryDirectory(prefix="cloakroom-bench-"))
         with peer.start(*LOG, folder=folder) as server:
-            fill_sessions(context, server)
+            fill_sessions(context, server, sessions)
             save(server, "BGREWRITEAOF")
-            load(server, "--keys", context.count(TAIL), "--preload-only", "--pipeline", 64)
+            load(server, "--keys", context.count(tail), "--preload-only", "--pipeline", 64)
 
     def measure(peer):
         began = time.monotonic()
         with peer.start(*LOG, folder=folders[peer.name]) as server:
             wait_for(lambda: server.info("persistence")["loading"] == "0", 600)
-            seconds = time.monotonic() - began
+            found = {"load_s": time.monotonic() - began, "rss_mib": server.rss() / 2**20}
             server.process.kill()
-        return {"load_s": seconds}
+        return found
 
     return context.each(measure), {}
 

@@ -11,7 +11,7 @@ import typing
 
 import figures
 import results
-from peers import OURS  # type: ignore[attr-defined]  # see tls_rows.py
+from peers import BUILDS, OURS  # type: ignore[attr-defined]  # see tls_rows.py
 from row import Row
 
 HEAD = "| Row | Figure | Cloakroom | Best other | Ratio |\n|---|---|---|---|---|\n"
@@ -21,21 +21,38 @@ EMPTY = f"# Figures\n\n{HEAD}\n<!-- setup -->\n<!-- end -->\n"
 Stored = dict[str, typing.Any]  # what results.save returns
 
 
-def figure_line(row: Row, metric: str, measured: dict) -> str:
-    """The line that compares Cloakroom with the best other server. Where it loses, the ratio is
-    bold."""
-    ours = measured[OURS][metric]
-    peer, theirs = results.best_peer(measured, metric)
+def ratio_cell(ours: list[float], theirs: list[float]) -> str:
+    """The ratio is bold where Cloakroom loses."""
     ratios = figures.ratios(ours, theirs)
     bold = "**" if ratios and statistics.median(ratios) > 1 else ""
+    return f"{bold}{figures.spread_text(ratios)}{bold}" if ratios else ""
+
+
+def figure_line(row: Row, metric: str, measured: dict) -> str:
+    """The line that compares Cloakroom with the best other server."""
+    ours = measured[OURS][metric]
+    peer, theirs = results.best_peer(measured, metric)
     cells = [row.metrics[metric], figures.number(statistics.median(ours)),
              f"{figures.number(statistics.median(theirs))} {peer}" if theirs else "",
-             f"{bold}{figures.spread_text(ratios)}{bold}" if ratios else ""]
+             ratio_cell(ours, theirs)]
     return "| | " + " | ".join(cells) + " |\n"
 
 
 def figure_lines(row: Row, measured: dict) -> str:
     return "".join(figure_line(row, metric, measured) for metric in row.metrics)
+
+
+def table_of_all_servers(metrics: dict[str, str], measured: dict) -> str:
+    """A Row.table that compares Cloakroom with each other server."""
+    others = [name for name in measured if name not in BUILDS]
+    head = ["Figure", "Cloakroom", *map(str.title, others),
+            *(f"Ratio to {name.title()}" for name in others)]
+    lines = [head, ["---"] * len(head)]
+    for metric, label in metrics.items():
+        ours, theirs = measured[OURS][metric], [measured[name][metric] for name in others]
+        lines.append([label, *(figures.number(statistics.median(each)) for each in (ours, *theirs)),
+                      *(ratio_cell(ours, each) for each in theirs)])
+    return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
 
 
 def lines_of(row: Row, stored: Stored) -> str:

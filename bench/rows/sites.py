@@ -43,12 +43,13 @@ def cpu_s(running: list[servers.Server]) -> float:
     return total_s
 
 
-def start_node(stack: contextlib.ExitStack, peer: Peer, *arguments: str) -> Node:
+def start_node(stack: contextlib.ExitStack, peer: Peer, *arguments: str,
+               options: tuple[str, ...] = peers.LOG) -> Node:
     """Starts a cluster node of a Cloakroom build. It is killed when `stack` closes."""
     node = Node()
     node.binary = peer.binary
     stack.callback(shutil.rmtree, node.folder, ignore_errors=True)
-    node.start(*arguments, *peers.LOG)
+    node.start(*arguments, *options)
     stack.callback(node.kill)
     return node
 
@@ -56,11 +57,12 @@ def start_node(stack: contextlib.ExitStack, peer: Peer, *arguments: str) -> Node
 class Cluster:
     """Three nodes of ours. Any of them takes writes."""
 
-    def __init__(self, stack: contextlib.ExitStack, peer: Peer) -> None:
-        first = start_node(stack, peer)
+    def __init__(self, stack: contextlib.ExitStack, peer: Peer,
+                 options: tuple[str, ...] = peers.LOG) -> None:
+        first = start_node(stack, peer, options=options)
         first.call("CLUSTER", "CREATE")
         joins = ("--cluster-join", f"127.0.0.1:{first.link_port}")
-        self.nodes = [first, *(start_node(stack, peer, *joins) for _ in range(2))]
+        self.nodes = [first, *(start_node(stack, peer, *joins, options=options) for _ in range(2))]
         wait_for(lambda: is_whole(first, 3))
 
     def connect(self) -> Connection:
@@ -90,8 +92,10 @@ class SentinelSite:
     write."""
     NAME = "site"
 
-    def __init__(self, stack: contextlib.ExitStack, binary: str, *settings: str) -> None:
+    def __init__(self, stack: contextlib.ExitStack, binary: str, *settings: str,
+                 options: tuple[str, ...] = peers.LOG) -> None:
         self.binary = binary
+        self.options = options
         self.folders = [tempfile.mkdtemp(prefix="cloakroom-bench-") for _ in range(6)]
         self.ports = [servers.free_port() for _ in range(6)]
         self.running: list[servers.Server] = []
@@ -112,7 +116,7 @@ class SentinelSite:
 
     def start(self, number: int, *arguments: str) -> servers.Server:
         command = [self.binary, "--port", str(self.ports[number]), "--dir", self.folders[number],
-                   "--repl-diskless-sync-delay", "0", *peers.LOG, *arguments]
+                   "--repl-diskless-sync-delay", "0", *self.options, *arguments]
         return servers.Server(command, self.ports[number], self.folders[number], True)
 
     def ask(self, number: int, *words: str) -> typing.Any:

@@ -503,6 +503,18 @@ class Orchestrator(unittest.TestCase):
         self.assertIn("MULTI-INDEX OR", text)
         self.assertEqual(" postgresql |" in text, postgres.programs() is not None)
 
+    def test_a_site_and_a_restart_are_compared_with_each_server(self):
+        with tempfile.TemporaryDirectory() as folder:
+            report = pathlib.Path(folder, "figures.md")
+            done = self.run_bench("site", "restart", "--runs", 1, "--scale", 0.0001,
+                                  "--out", report)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            text = report.read_text("utf-8")
+        self.assertEqual(text.count("| Cloakroom | Redis | Ratio to Redis |"), 2)
+        self.assertIn("| Disk writes", text)  # a tmpfs counts none
+        for label in ("CPU, ms", "CPU while", "RSS before", "Time to load"):
+            self.assertRegex(text, rf"\| {label}[^|]*(\| [*0-9.,]+ ){{3}}\|")
+
     def test_an_express_page_is_measured_with_both_stores(self):
         with tempfile.TemporaryDirectory() as folder:
             report = pathlib.Path(folder, "figures.md")
