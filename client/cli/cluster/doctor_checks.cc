@@ -137,8 +137,8 @@ class NodeExam {
 
  private:
   /// Adds information that does not make doctor fail.
-  void Note(const std::string& check, const std::string& text, std::string advice) {
-    Merge({check, text, std::move(advice), {name_}}, diagnosis_.notes);
+  void Remark(const std::string& check, const std::string& text, std::string advice) {
+    Merge({check, text, std::move(advice), {name_}}, diagnosis_.remarks);
   }
 
   void Merge(DoctorFinding entry, std::vector<DoctorFinding>& list) const {
@@ -187,9 +187,9 @@ class NodeExam {
       Add("tls", "Clients can connect without TLS",
           "Set port 0, and tls-port to the former port, with a certificate; then restart");
     if (fields_["tls_openssl_version"].starts_with("3.0."))
-      Note("tls", "OpenSSL 3.0 has slow handshakes, which delays clients that reconnect at once",
-           "With thousands of connections, use OpenSSL 3.5 or later, as in Debian 13 and the "
-           "container image");
+      Remark("tls", "OpenSSL 3.0 has slow handshakes, which delays clients that reconnect at once",
+             "With thousands of connections, use OpenSSL 3.5 or later, as in Debian 13 and the "
+             "container image");
     // A node without warnings, as of version 0.3.0, reports only its own certificates.
     for (const char* const role : {"server", "client"}) {
       const std::string field = fmt::format("tls_{}_cert_expires_in_seconds", role);
@@ -265,10 +265,10 @@ class NodeExam {
     else if (used - Number("used_memory_evictable") > limit / 10 * 9)
       Add("memory", "Over 90 % of maxmemory is in use", "Raise maxmemory, or add a shard");
     else if (used > limit / 10 * 9)
-      Note("memory", "Anonymous sessions fill the memory, and will be evicted for new sessions",
-           "Unless this is a flood, raise maxmemory or shorten their lifetime");
+      Remark("memory", "Anonymous sessions fill the memory, and will be evicted for new sessions",
+             "Unless this is a flood, raise maxmemory or shorten their lifetime");
     if (const int64_t history = Number("used_memory_history"))
-      Note(
+      Remark(
           "memory",
           fmt::format(
               "The history of ended sessions takes {}, of which expiries and logouts take {}",
@@ -278,7 +278,8 @@ class NodeExam {
         "Set maxmemory-policy sessions-anonymous-first, or noeviction if a drop-in store has no "
         "user option";
     if (fields_["maxmemory_policy"] == "noeviction")
-      Note("memory", "A flood of anonymous sessions can fill the node and stop logins", kSetPolicy);
+      Remark("memory", "A flood of anonymous sessions can fill the node and stop logins",
+             kSetPolicy);
     else if (fields_["maxmemory_policy"] != "sessions-anonymous-first")
       Add("memory", "A full node evicts keys, which may hold logins or jobs", kSetPolicy);
   }

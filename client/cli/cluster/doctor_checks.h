@@ -18,7 +18,7 @@ struct DoctorFinding {
 struct Diagnosis {
   std::vector<std::string> nodes;  // every node that was tried
   std::vector<DoctorFinding> findings;
-  std::vector<DoctorFinding> notes;  // information and advice about a correct set-up
+  std::vector<DoctorFinding> remarks;  // information and advice about a correct set-up
 };
 
 /// Checks the server at `given`, or all nodes of its cluster. Changes nothing.

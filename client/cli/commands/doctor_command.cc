@@ -26,7 +26,7 @@ void PrintDiagnosisAsJson(const Diagnosis& diagnosis) {
                                {"problem", each.problem},
                                {"remedy", each.remedy},
                                {"nodes", each.nodes}});
-  for (const DoctorFinding& each : diagnosis.notes)
+  for (const DoctorFinding& each : diagnosis.remarks)
     all["notes"].push_back({{"check", each.check},
                             {"text", each.problem},
                             {"advice", each.remedy},
@@ -39,7 +39,7 @@ void PrintDiagnosis(const Diagnosis& diagnosis) {
     fmt::print("{}: {}\n  nodes:  {}\n  remedy: {}\n\n", each.check, PrintableText(each.problem),
                PrintableText(fmt::to_string(fmt::join(each.nodes, ", "))),
                PrintableText(each.remedy));
-  for (const DoctorFinding& each : diagnosis.notes)
+  for (const DoctorFinding& each : diagnosis.remarks)
     fmt::print(
         "note on {}: {}\n  nodes:  {}\n  advice: {}\n\n", each.check, PrintableText(each.problem),
         PrintableText(fmt::to_string(fmt::join(each.nodes, ", "))), PrintableText(each.remedy));
