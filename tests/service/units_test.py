@@ -50,8 +50,8 @@ class Units(unittest.TestCase):
         unit = [] if os.path.isdir("/run/systemd/system") else ["--keep-unit"]
         container = cls.enterClassContext(subprocess.Popen(
             ["systemd-nspawn", "--quiet", "--boot", "--private-network", "--register=no", *unit,
-             "--link-journal=no", "--console=passive", f"--machine=cloakroom-{os.getpid()}",
-             "--directory", root], stdin=subprocess.DEVNULL))
+             "--link-journal=no", "--console=read-only", f"--machine=cloakroom-{os.getpid()}",
+             "--directory", root], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL))
         cls.addClassCleanup(container.terminate)
 
         def find_systemd() -> str:

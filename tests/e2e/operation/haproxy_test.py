@@ -1,0 +1,128 @@
+"""docker/haproxy.cfg, unchanged, in a network namespace that has its addresses."""
+
+import contextlib
+import secrets
+import signal
+import subprocess
+import unittest
+
+import servers
+from certificates import TlsCase
+from clusters import ClusterCase, Node, are_whole, is_level, primary_of
+from isolation import isolate
+from on_disk import wait_for
+from resp import Connection
+from slow import slow
+
+HOSTS = ("10.0.0.1", "10.0.0.2", "10.0.0.3")
+
+
+class ProxiedNode(Node):
+    def __init__(self, host: str, options: list[str]) -> None:
+        super().__init__()
+        self.host, self.options = host, options
+
+    def start(self, *arguments: str) -> None:
+        super().start("--bind", self.host, "--admin-bind", self.host, "--admin-port", "9121",
+                      "--protected-mode", "no", "--tls-port", "6379", "--tls-auth-clients", "no",
+                      *self.options, *arguments)
+
+
+class Proxy(TlsCase, ClusterCase):
+    def set_up(self, *arguments: str) -> list[Node]:
+        secret = self.folder / "secret"
+        secret.touch(0o600)
+        secret.write_text(secrets.token_hex(32))
+        options = [*self.ca.server_options(), "--cluster-secret-file", str(secret)]
+        nodes = [ProxiedNode(host, options) for host in HOSTS]
+        for node in nodes:
+            self.addCleanup(self.end, node)
+        self.join(nodes, *arguments)
+        proxy = self.enterContext(
+            subprocess.Popen(["/usr/sbin/haproxy", "-f", servers.ROOT / "docker" / "haproxy.cfg"]))
+        self.addCleanup(proxy.kill)
+        return nodes
+
+    def connect(self) -> Connection:
+        return Connection(6379, tls=self.ca.context(None))
+
+    def await_targets(self, *nodes: Node) -> None:
+        """Waits until new connections reach exactly these nodes."""
+        def targets() -> set[bytes] | None:
+            with contextlib.suppress(OSError, EOFError), contextlib.ExitStack() as stack:
+                return {stack.enter_context(contextlib.closing(self.connect()))
+                        .call("CLUSTER", "MYID") for _ in range(6)}
+
+        wanted = {node.call("CLUSTER", "MYID") for node in nodes}
+        wait_for(lambda: targets() == wanted)
+
+    def test_a_planned_failover_moves_new_connections_and_keeps_open_ones(self) -> None:
+        nodes = self.set_up()
+        nodes[0].keep_primaries()
+        self.await_targets(old := primary_of(nodes))
+        subscriber = self.enterContext(contextlib.closing(self.connect()))
+        subscriber.call("SUBSCRIBE", "news")
+        new = next(node for node in nodes if node is not old)
+        old.manage("failover", f"{new.host}:{new.port}")
+        self.await_targets(new)
+        new.call("PUBLISH", "news", "hello")
+        self.assertIn(b"hello", subscriber.read_raw())
+
+    @slow
+    def test_reads_and_backups_work_at_once_when_any_node_dies(self) -> None:
+        nodes = self.set_up()
+        token = nodes[0].insist("SESSION.CREATE", "shop", "ana")[1]
+        nodes[0].insist("SESSION.REVOKE", "shop", "bob", "ALL")  # waits for the replicas
+        self.await_targets(primary_of(nodes))
+        for node in nodes:
+            node.kill()
+            with contextlib.closing(self.connect()) as client:
+                self.assertIn(b"ana", client.call("SESSION.GET", token))
+            subprocess.run([servers.BUILD / "cloakroom-cli", *self.ca.cli_options(), "backup",
+                            "create", self.folder / node.host], timeout=120, check=True)
+            node.start()
+            wait_for(lambda: are_whole(nodes))
+
+    @slow
+    def test_the_clients_of_a_frozen_primary_are_disconnected(self) -> None:
+        nodes = self.set_up()
+        nodes[0].keep_primaries()
+        self.await_targets(primary := primary_of(nodes))
+        client = self.enterContext(contextlib.closing(self.connect()))
+        primary.server.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(primary.kill)
+        self.assertRaises((EOFError, ConnectionError), client.read_raw)
+
+    @slow
+    def test_replicas_serve_while_the_proxy_finds_no_primary(self) -> None:
+        nodes = self.set_up()
+        hidden = nodes[2]
+        hidden.server.stop()
+        hidden.start("--admin-port", "0")
+        wait_for(lambda: are_whole(nodes))
+        nodes[0].keep_primaries()
+        nodes[0].manage("failover", f"{hidden.host}:{hidden.port}")
+        self.await_targets(*nodes[:2])
+
+    @slow
+    def test_a_connection_reaches_a_node_only_with_its_first_bytes(self) -> None:
+        primary = primary_of(self.set_up())
+        self.await_targets(primary)
+        for _ in range(100):
+            self.addCleanup(Connection(6379).close)
+        self.connect().close()
+        self.assertLess(int(primary.info("connected_clients")), 50)
+
+    @slow
+    def test_all_primaries_get_connections(self) -> None:
+        nodes = self.set_up("--cluster-replicas", "0")
+        wait_for(lambda: is_level(nodes[0], 3))
+        self.await_targets(*nodes)
+
+
+if __name__ == "__main__":
+    isolate("--net")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    for address in HOSTS:
+        subprocess.run(["ip", "address", "add", address, "dev", "lo"], check=True)
+    unittest.main()
