@@ -363,6 +363,7 @@ size_t Keyspace::Impl::SweepDue(TimeMs now, size_t budget, bool& done) {
 }
 
 bool Keyspace::RelieveLoading(bool is_complete) {
+  if (is_complete) impl_->sessions.RepackIndexes();
   const MemoryUse use = Use();
   return impl_->compressor.CompressWhileLoading(
       use.used - use.freeing - sessions().history().memory().InUse(), is_complete);

@@ -128,6 +128,7 @@ Result<void> RestoreTarget::CheckMemory(size_t bytes) {
   if (!budget.limited() || budget.Excess() <= shard_.keys().sessions().history().bytes() +
                                                   budget.limit() / kTolerancePart + bytes)
     return {};
+  shard_.keys().sessions().RepackIndexes();
   shard_.keys().compressor().Hurry();  // values arrive plain, and may fit only compressed
   return Fail(Code::kNoMemory, "the backup does not fit into a shard's memory limit of {} bytes",
               shard_.budget().limit());

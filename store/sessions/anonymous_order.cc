@@ -2,6 +2,8 @@
 
 #include <absl/container/btree_map.h>
 
+#include "store/sessions/repack_tree.h"
+
 namespace cloakroom {
 
 struct AnonymousOrder::Trees {
@@ -55,6 +57,8 @@ size_t AnonymousOrder::bytes() const {
   constexpr size_t kMovedBytesEach = 24;
   return trees_->order.size() * kOrderBytesEach + trees_->moved.size() * kMovedBytesEach;
 }
+
+void AnonymousOrder::Repack() { RepackTree(trees_->order); }
 
 bool AnonymousOrder::Drain(size_t budget) {
   auto& [order, moved] = *trees_;

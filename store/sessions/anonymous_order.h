@@ -51,6 +51,8 @@ class AnonymousOrder {
   [[nodiscard]] size_t size() const;
   /// Approximate memory of the order. O(1).
   [[nodiscard]] size_t bytes() const;
+  /// See SessionSpace::RepackIndexes.
+  void Repack();
   /// Removes up to `budget` sessions. Returns true when none is left.
   bool Drain(size_t budget);
 

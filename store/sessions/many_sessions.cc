@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "store/base/check.h"
+#include "store/sessions/repack_tree.h"
 #include "store/table/slab_allocator.h"
 
 namespace cloakroom {
@@ -192,6 +193,11 @@ size_t ManySessions::memory_bytes() const {
   constexpr size_t kBytesEach = 120;
   constexpr size_t kSummaryBytesEach = 36;
   return size() * (kBytesEach + (trees_->summary != nullptr ? kSummaryBytesEach : 0));
+}
+
+void ManySessions::Repack() {
+  RepackTree(trees_->by_seen);
+  if (trees_->summary != nullptr) RepackTree(trees_->summary->by_deadline);
 }
 
 bool ManySessions::Add(const UserSession& session) {

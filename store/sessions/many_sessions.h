@@ -71,6 +71,8 @@ class ManySessions {
   /// ends. Returns the number visited. O(sqrt(count * n)) at worst.
   size_t LastRevoked(TimeMs time, size_t count, VisitKey visit) const;
 
+  /// See SessionSpace::RepackIndexes.
+  void Repack();
   /// Approximate memory of the indexes.
   [[nodiscard]] size_t memory_bytes() const;
 

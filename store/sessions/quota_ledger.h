@@ -65,6 +65,8 @@ class QuotaLedger {
   void RemoveAnonymous(const SessionView& session);
   /// Indexes anonymous sessions that predate their quota. Returns false if work remains.
   bool FindAnonymous(size_t& budget) const;
+  /// See SessionSpace::RepackIndexes.
+  void Repack() { anonymous_order_->Repack(); }
   /// Approximate memory of the histograms and the LRU order. O(1).
   [[nodiscard]] size_t bytes() const { return histogram_bytes_ + anonymous_order_->bytes(); }
   /// Resets the ledger, and returns the old LRU order for incremental freeing.

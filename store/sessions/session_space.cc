@@ -243,6 +243,12 @@ bool SessionSpace::SweepFlushed(size_t& budget) {
   return true;
 }
 
+void SessionSpace::RepackIndexes() {
+  if (std::exchange(repacked_serial_, serial()) == serial()) return;
+  users_.index().Repack();
+  quotas_.Repack();
+}
+
 void SessionSpace::MarkStablePages() {
   table().MarkStablePages();
   users_.index().MarkStablePages();

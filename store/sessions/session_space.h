@@ -51,6 +51,10 @@ class SessionSpace final : public SessionTable {
   bool Sweep(TimeMs now, size_t budget);
   /// Whether sessions of a bulk revocation are still waiting to be freed.
   [[nodiscard]] bool IsFreeingRevoked() const { return revoker_.busy(); }
+  /// Shrinks the indexes that order sessions by time. Sessions are created in that order, which
+  /// fills the nodes of a tree, but loaded in random order. O(those indexes), unless no session was
+  /// added since the last call.
+  void RepackIndexes();
   /// See Keyspace::MarkStablePages.
   void MarkStablePages();
   /// The earliest deadline, or kNoDeadline.
@@ -151,6 +155,7 @@ class SessionSpace final : public SessionTable {
   SessionWriter writer_{*this, users_, quotas_};
   SessionRevoker revoker_{*this, users_, quotas_, writer_};
   bool has_lowered_history_max_ = false;  // so a user may have more records than readers see
+  uint64_t repacked_serial_ = 0;
   std::deque<FlushedSpace> flushed_;
   std::vector<std::string_view> strings_;  // reused buffer for the current op's strings
 };

@@ -240,6 +240,11 @@ bool UserIndex::Compact(size_t budget) {
   return refs_.Compact(budget) && table;
 }
 
+void UserIndex::Repack() {
+  for (const auto& [ns, slot, tag, user] : ordered_users_)
+    ReadValue(*table_.Find(Ref(ns, user))).many->Repack();
+}
+
 bool UserIndex::Drain(size_t budget, FunctionRef<void(std::unique_ptr<ManySessions>)> take) {
   const bool drained = table_.Drain(budget, [&](Entry* entry) {
     const Value value = ReadValue(*entry);

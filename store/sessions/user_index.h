@@ -111,6 +111,8 @@ class UserIndex {
   bool Sweep(TimeMs now, size_t budget);
   [[nodiscard]] TimeMs NextDue() const { return table_.NextDue(); }
   bool Compact(size_t budget);
+  /// See SessionSpace::RepackIndexes.
+  void Repack();
   void MarkStablePages() { table_.MarkStablePages(); }
   /// Frees up to `budget` users of a flushed index. Returns true when none is left. Passes
   /// ordered sessions to `take`, because even one user's may be too many to free in one step.

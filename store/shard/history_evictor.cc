@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "store/sessions/session_space.h"
 
@@ -28,16 +29,25 @@ bool HistoryEvictor::Evict(HistoryRank rank, Commit commit) {
   });
 }
 
+void HistoryEvictor::SampleBuffers(TimeMs steady_ms, bool is_loading) {
+  period_bytes_ = std::min(period_bytes_, budget_.outside());
+  if (is_loading || steady_ms < period_end_ms_) return;
+  lasting_bytes_ = std::exchange(period_bytes_, budget_.outside());
+  period_end_ms_ = steady_ms + kSecondMs;
+}
+
 bool HistoryEvictor::EvictLocally(const Allowance& allowance, size_t bytes_max) {
   SessionHistory& history = keys_.sessions().history();
   const auto drop = [&history](const EndedSession& record) {
     history.Forget({record.ns, record.user, record.handle});
     if (record.until != 0) history.Add(EncodeEnded(record.AsLoss()), 0);
   };
-  for (const size_t before = history.bytes(); budget_.Excess() > allowance.excess_bytes;) {
+  const size_t allowed =
+      allowance.excess_bytes + budget_.outside() - std::min(budget_.outside(), lasting_bytes_);
+  for (const size_t before = history.bytes(); budget_.Excess() > allowed;) {
     if (before - history.bytes() >= bytes_max) return false;
     if (DropFirst(HistoryRank::kOrdinary, drop)) continue;
-    const size_t excess = std::min(budget_.Excess() - allowance.excess_bytes, history.bytes());
+    const size_t excess = std::min(budget_.Excess() - allowed, history.bytes());
     if (excess <= allowance.revocation_bytes) break;
     DropFirst(HistoryRank::kRevocation, drop);
   }

@@ -31,6 +31,10 @@ class HistoryEvictor {
   /// Drops records on this node alone, until memory is within its limit. Returns false if it has
   /// stopped after `bytes_max`. This is safe because no op requires a record to exist.
   bool EvictLocally(const Allowance& allowance, size_t bytes_max);
+  /// Call this in each iteration. EvictLocally ignores memory outside the tables that loading has
+  /// added, or that is less than a second old. The buffers of a resync would otherwise displace
+  /// history just before they are freed.
+  void SampleBuffers(TimeMs steady_ms, bool is_loading);
 
   struct Counters {
     uint64_t records = 0;
@@ -47,6 +51,10 @@ class HistoryEvictor {
   MemoryBudget& budget_;
   WriteBatch batch_;
   Counters counters_;
+  // The least memory outside the tables in the last complete period, and in the current one.
+  size_t lasting_bytes_ = 0;
+  size_t period_bytes_ = 0;
+  TimeMs period_end_ms_ = 0;
 };
 
 }  // namespace cloakroom

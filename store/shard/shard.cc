@@ -22,8 +22,8 @@ constexpr TimeMs kIdleTimeMs = 1000;
 // For how long a deadline may still arrive that a client has computed by a wall clock which was
 // since set back.
 constexpr TimeMs kSetBackMs = 60'000;
-// A larger buffer was made by one huge EXEC, and is freed.
-constexpr size_t kKeepBytesMax = 1 << 20;
+// A larger buffer was made by one huge EXEC or by a restore, and is freed.
+constexpr size_t kKeepBytesMax = 128 << 10;
 // For how long memory is kept for a command that waits for it but does not return.
 constexpr TimeMs kPromiseMs = 100;
 // The size of the ops that one eviction logs, unless its key is large.
@@ -312,10 +312,11 @@ bool Shard::LogsEvictions() const {
 /// Data from a file, a primary or a backup arrives faster than the sweep could make room for it.
 /// This does work in proportion to what the last iteration has added.
 void Shard::OffsetGrowth() {
+  evictor_.history().SampleBuffers(steady(), loading_);
   if (!loading_ && HasRestoreMark(keys_)) [[unlikely]]
     keys_.RelieveLoading(/*is_complete=*/!RestoreMark::Of(keys_).is_partial());
   if (Measure().IsOver() && budget_.Counted() > counted_before_ && !LogsEvictions())
-    EvictHistoryLocally(budget_.Counted() - counted_before_);
+    EvictHistoryLocally(2 * (budget_.Counted() - counted_before_));
   counted_before_ = budget_.Counted();
 }
 

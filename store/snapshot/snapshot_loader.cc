@@ -30,13 +30,14 @@ Result<bool> SnapshotLoader::Step(Keyspace& keys, size_t bytes) {
     decoder_.emplace(header().time_ms, loader_.get(), now_);
   }
   const uint64_t until = read_bytes() + bytes;
+  size_t blocks = bytes >> 16;  // a block has about 64 KiB of items, however well they compress
   do {
     TRY(const bool more, ReadBlock(reader_, *decoder_));
     if (more) continue;
     done_ = true;
     loader_.reset();
     return false;
-  } while (read_bytes() < until);
+  } while (read_bytes() < until && blocks-- > 0);
   return true;
 }
 

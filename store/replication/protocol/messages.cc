@@ -213,7 +213,7 @@ Result<Record> DecodeRecord(std::string_view payload) {
 void MessageReader::Append(std::string_view bytes) {
   // A full resync leaves a buffer of megabytes, which maxmemory would count after a promotion. It
   // is freed when the link is calm again.
-  constexpr size_t kKeptBytesMax = 1 << 20;
+  constexpr size_t kKeptBytesMax = 256 << 10;
   constexpr size_t kCalmBytesMax = 256;
   if (at_ == bytes_.size()) {
     ClearBuffer(bytes_, bytes.size() <= kCalmBytesMax ? kKeptBytesMax : SIZE_MAX);

@@ -175,6 +175,21 @@ TEST_F(HistoryEvictorTest, HistoryIsBoundedWhileLoading) {
   }
 }
 
+TEST_F(HistoryEvictorTest, OnlyLastingBuffersDisplaceTheHistoryOfAReplica) {
+  AddRecords(100, SessionEnd::kRevoked);
+  Lack(0);
+  shard.BeginFollowing();
+  shard.set_loading(true);
+  shard.SetOutsideBytes(1 << 20);
+  for (int i = 0; i < 5; ++i) Advance(kSecondMs);
+  shard.set_loading(false);
+  SweepAll();
+  EXPECT_EQ(LostRevocations(), 0U);
+  Advance(kSecondMs);
+  SweepAll();
+  EXPECT_EQ(LostRevocations(), 100U);
+}
+
 TEST_F(HistoryEvictorTest, ScatteredSurvivorsDoNotPinThePagesOfDroppedRecords) {
   for (int i = 0; i < 2000; ++i) {
     AddRecords(19, SessionEnd::kDestroyed);

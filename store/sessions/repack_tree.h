@@ -1,0 +1,14 @@
+#pragma once
+
+namespace cloakroom {
+
+/// Rebuilds a B-tree with full nodes, without needing memory for a second copy. O(n).
+template <typename Tree>
+void RepackTree(Tree& tree) {
+  Tree packed(tree.key_comp(), tree.get_allocator());
+  for (auto at = tree.begin(); at != tree.end(); at = tree.erase(at))
+    packed.insert(packed.end(), *at);
+  tree.swap(packed);
+}
+
+}  // namespace cloakroom
