@@ -45,12 +45,26 @@ tl::unexpected<Error> SetFailed(const std::string& name, std::string_view why) {
 }  // namespace
 
 Config::Config() : values_(AllOptions().size()) {
-  for (const Option& option : AllOptions()) {
-    Result<OptionValue> value = ReadOptionValue(
-        option, ArgsOf(option, std::string(option.default_text)), values_[IndexOf(option)]);
-    CHECK(value.has_value());
-    Assign(option, *std::move(value));
-  }
+  for (const Option& option : AllOptions()) AssignDefault(option, option.default_text);
+}
+
+void Config::AssignDefault(const Option& option, std::string_view text) {
+  Result<OptionValue> read =
+      ReadOptionValue(option, ArgsOf(option, std::string(text)), value(option));
+  CHECK(read.has_value());
+  Assign(option, *std::move(read));
+}
+
+/// Without a log, only snapshots protect the data, so they are as frequent as in Redis.
+void Config::UpdateDefaultSaveRules() {
+  if (save_given_) return;
+  const Option& save = *FindOption("save");
+  AssignDefault(save, settings_.persistence.log ? save.default_text : "3600 1 300 100 60 10000");
+}
+
+bool Config::IsDefault(const Option& option) const {
+  if (option.kind == OptionKind::kSaveRules) return !save_given_;
+  return value(option).text == option.default_text;
 }
 
 void Config::Assign(const Option& option, OptionValue value) {
@@ -60,6 +74,7 @@ void Config::Assign(const Option& option, OptionValue value) {
 
 void Config::Change(const Option& option, OptionValue value) {
   if (value.text != this->value(option).text) changed_.insert(&option);
+  if (option.kind == OptionKind::kSaveRules) save_given_ = true;
   Assign(option, std::move(value));
 }
 
@@ -89,6 +104,7 @@ Result<void> Config::Direct(std::span<const std::string> args) {
   }
   TRY(OptionValue read, ReadOptionValue(*option, given, value(*option)));
   Assign(*option, std::move(read));
+  UpdateDefaultSaveRules();
   return {};
 }
 
@@ -120,6 +136,7 @@ Result<void> Config::Set(const std::vector<std::pair<std::string, std::string>>&
     read[i] = *std::move(value);
   }
   for (size_t i = 0; i < options.size(); ++i) Change(*options[i], std::move(read[i]));
+  UpdateDefaultSaveRules();
   return {};
 }
 

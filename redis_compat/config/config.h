@@ -51,6 +51,9 @@ class Config {
   void ForEach(FunctionRef<void(std::string_view name, const std::string& value)> visit) const;
   /// `option` must be an element of AllOptions().
   [[nodiscard]] const OptionValue& value(const Option& option) const;
+  /// Whether a config file without the option means the same. Explicit `save` rules never do,
+  /// because only the default follows `appendonly`.
+  [[nodiscard]] bool IsDefault(const Option& option) const;
   /// Whether a command has changed the option since startup.
   [[nodiscard]] bool changed(const Option& option) const { return changed_.contains(&option); }
   /// Records whether an included file sets the option. Setting it on the command line clears this.
@@ -63,13 +66,15 @@ class Config {
  private:
   void Assign(const Option& option, OptionValue value);
   void Change(const Option& option, OptionValue value);
+  void AssignDefault(const Option& option, std::string_view text);
+  void UpdateDefaultSaveRules();
 
   std::vector<OptionValue> values_;  // parallel to AllOptions()
   Settings settings_;
   std::set<const Option*> changed_;
   std::set<const Option*> included_;
   AclUsers users_;
-  bool save_given_ = false;  // whether a config file has set `save`
+  bool save_given_ = false;  // whether `save` was set explicitly
 };
 
 }  // namespace cloakroom

@@ -323,7 +323,7 @@ constexpr Option kOptions[] = {
     {"replicaof", "slaveof", kPeer, kImmutable, "", 0, 0, "", Primary},
     {"requirepass", "", kText, 0, "", 0, 0, "", Text<&Settings::required_password>},
     {"sanitize-dump-payload", "", kChoice, kNoEffect, "no", 0, 0, "no yes clients"},
-    {"save", "", kSaveRules, 0, "3600 1 300 100 60 10000", 0, 0, "", SaveRules},
+    {"save", "", kSaveRules, 0, "3600 1", 0, 0, "", SaveRules},
     {"script-memory-max", "", kMemory, 0, "268435456", 1024 * 1024, kInt64Max, "",
      Number<&Settings::script_bytes_max>},
     {"set-max-intset-entries", "", kInteger, 0, "512", 0, kInt64Max, "",

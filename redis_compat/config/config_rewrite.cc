@@ -106,9 +106,8 @@ class Rewriter {
   [[nodiscard]] std::string Finish() {
     for (const Option& option : AllOptions()) {
       if (IsLeftToFiles(option)) continue;
-      const OptionValue& value = config_.value(option);
       const size_t written = written_[&option];
-      const bool is_said = before_include_.contains(&option) || value.text == option.default_text;
+      const bool is_said = before_include_.contains(&option) || config_.IsDefault(option);
       if (written == 0 && is_said && !MustOverrule(option)) continue;
       const std::vector<std::string> lines = LinesFor(option);
       for (const std::string& line : std::span(lines).subspan(written)) Generate(line);

@@ -37,6 +37,15 @@ TEST_F(ConfigRewriteTest, RewrittenTextReadsBack) {
   });
 }
 
+// Written default rules would stop following appendonly.
+TEST_F(ConfigRewriteTest, OnlyExplicitSaveRulesAreWritten) {
+  ASSERT_TRUE(config.Set({{"appendonly", "no"}}));
+  EXPECT_THAT(Rewritten(""), testing::Not(HasSubstr("save")));
+  ASSERT_TRUE(config.Set({{"save", "3600 1"}}));
+  ASSERT_EQ(Apply(Rewritten("")), "");
+  EXPECT_EQ(config.Get("save"), "3600 1");
+}
+
 // The file must still do for a Redis what it did.
 TEST_F(ConfigRewriteTest, LinesWithoutEffectStay) {
   const std::string text =

@@ -171,7 +171,6 @@ TEST(ConfigTest, EventClassesAreLetters) {
 // The first line of a file replaces the rules of the default, each further one adds to them.
 TEST(ConfigTest, SaveLinesAddUp) {
   Config config;
-  EXPECT_EQ(config.Get("save"), "3600 1 300 100 60 10000");
   EXPECT_EQ(DirectError(config, {"save", "900", "1"}), "");
   EXPECT_EQ(DirectError(config, {"save", "300 10"}), "");
   EXPECT_EQ(config.Get("save"), "900 1 300 10");
@@ -185,6 +184,19 @@ TEST(ConfigTest, SaveLinesAddUp) {
   EXPECT_TRUE(config.settings().persistence.save_rules.empty());
   for (const std::string_view bad : {"900", "0 1", "-1 1", "900 x", "900 1 3"})
     EXPECT_NE(SetError(config, {{"save", std::string(bad)}}), "") << bad;
+}
+
+// Frequent snapshots are needed only where no log protects the data.
+TEST(ConfigTest, OnlyTheDefaultSaveRulesFollowTheLog) {
+  Config config;
+  EXPECT_EQ(config.Get("save"), "3600 1");
+  EXPECT_EQ(DirectError(config, {"appendonly", "no"}), "");
+  EXPECT_EQ(config.Get("save"), "3600 1 300 100 60 10000");
+  EXPECT_EQ(config.settings().persistence.save_rules.size(), 3U);
+  EXPECT_EQ(SetError(config, {{"appendonly", "yes"}}), "");
+  EXPECT_EQ(config.settings().persistence.save_rules.size(), 1U);
+  EXPECT_EQ(SetError(config, {{"save", "3600 1"}, {"appendonly", "no"}}), "");
+  EXPECT_EQ(config.Get("save"), "3600 1");
 }
 
 // The log is kept for a time, up to a size, or both.
