@@ -302,9 +302,10 @@ class ProcessControl {
 /// A problem that rejects clients now or will cause a failure later, although the server is ready.
 struct ServerWarning {
   /// Label values of the metric cloakroom_warning. Each begins with the name of a `doctor` check.
-  static constexpr std::array<std::string_view, 10> kKinds = {
-      "tls_expiry", "tls_address",    "tls_files",      "cluster_secret", "password",
-      "copyout",    "logins_refused", "logins_limited", "audit_log",      "memory_history"};
+  static constexpr std::array<std::string_view, 11> kKinds = {
+      "tls_expiry", "tls_address",       "tls_files",      "cluster_secret",
+      "password",   "copyout",           "logins_refused", "logins_limited",
+      "audit_log",  "persistence_space", "memory_history"};
 
   std::string_view kind;
   std::string problem;  // a printable sentence without a full stop, as is the remedy

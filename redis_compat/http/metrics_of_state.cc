@@ -159,6 +159,10 @@ void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
              status.disk_state == DiskState::kFull ? 1 : 0);
   text.Gauge("disk_wait_seconds", "Age of the oldest unfinished write or sync.",
              SecondsOfMs(status.disk_wait_ms));
+  text.Gauge("disk_available_bytes", "Free disk space plus the snapshots and the log; 0: unknown.",
+             status.disk_available_bytes);
+  text.Gauge("disk_recommended_bytes", "Disk space that the snapshots and the log should have.",
+             status.disk_recommended_bytes);
   text.Gauge("log_enabled", "Whether the write-ahead log is enabled.", status.log ? 1 : 0);
   text.Gauge("log_ok", "0 while the log cannot be written, and writes are refused.",
              status.log_refuses ? 0 : 1);
@@ -173,7 +177,8 @@ void AddDiskMetrics(const MetricsSource& source, MetricsText& text) {
   text.Gauge("image_size_bytes", "Size of the newest snapshot.", status.snapshot_bytes);
   text.Gauge("changes_since_image", "Changes since the newest snapshot.",
              status.changes_since_save);
-  text.Gauge("last_backup_ok", "0 if the last backup has failed.", status.last_backup_good ? 1 : 0);
+  text.Gauge("last_backup_ok", "0 if the last backup has failed.",
+             IsLastBackupGood(status, source.server.cluster) ? 1 : 0);
   text.Gauge("last_backup_time_seconds", "Unix time of the last complete backup; 0: never.",
              SecondsOfMs(LastBackupMs(status, source.server.cluster)));
 }
@@ -191,6 +196,8 @@ void AddReplicationMetrics(const MetricsSource& source, MetricsText& text) {
     if (status.lag_ms >= 0)
       text.Gauge("replica_lag_seconds", "How far this replica is behind its primary.",
                  SecondsOfMs(status.lag_ms));
+    text.Gauge("replica_apply_delay_seconds", "replica-apply-delay, which is part of the lag.",
+               SecondsOfMs(status.apply_delay_ms));
   }
   AddReplicas(status, text);
   text.Gauge("failover_in_progress", "Whether a planned failover from this primary is in progress.",

@@ -76,7 +76,7 @@ void DumpSaves::RecordSnapshots() {
   if (persistence_ == nullptr) return;
   const TimeMs snapshot_ms = persistence_->status().last_save_ms;
   if (std::exchange(snapshot_ms_, snapshot_ms) == snapshot_ms || stage_ != Stage::kNone ||
-      dump_failed_)
+      dump_failed())
     return;
   saved_ms_ = snapshot_ms;
   took_ms_ = -1;
@@ -84,12 +84,17 @@ void DumpSaves::RecordSnapshots() {
 
 /// Whether an automatic snapshot also refreshes the dump file.
 bool DumpSaves::Renews() const {
-  if (dump_failed_) return true;
+  if (dump_failed()) return true;
   if (settings_.persistence.save_rules.empty() || settings_.dump_file.empty() ||
       env_.disk == nullptr)
     return false;
   const Result<DumpHead> head = ReadDumpHead(*env_.disk, Path());
   return head && head->is_own && CheckName();
+}
+
+bool DumpSaves::IsRetryDue() const {
+  return dump_failed() && env_.clock.MonotonicUs() >= retry_us_ && settings_.persistence.keeps() &&
+         !settings_.dump_file.empty() && CheckName();
 }
 
 void DumpSaves::JobEnded() {
@@ -123,6 +128,9 @@ bool DumpSaves::Step() {
   } else if (stage_ == Stage::kNone && std::exchange(scheduled_, false)) {
     if (const Result<bool> begun = Schedule(); !begun)
       Log(LogLevel::kWarning, "The scheduled save did not start: {}", begun.error().message);
+  } else if (stage_ == Stage::kNone && IsRetryDue()) {
+    began_us_ = env_.clock.MonotonicUs();
+    BeginDump();
   }
   return false;
 }
@@ -147,7 +155,8 @@ bool DumpSaves::StepDump() {
 void DumpSaves::End(const Result<void>& result) {
   took_ms_ = (env_.clock.MonotonicUs() - began_us_) / 1000;
   if (stage_ == Stage::kDump) {
-    dump_failed_ = !result;
+    dump_failures_ = result ? 0 : dump_failures_ + 1;
+    retry_us_ = env_.clock.MonotonicUs() + SaveBackoffUs(dump_failures_);
     if (result)
       Log(LogLevel::kNotice, "RDB file {}: {} bytes", Path(), saver_->size_bytes());
     else
@@ -165,10 +174,10 @@ void DumpSaves::End(const Result<void>& result) {
 }
 
 void DumpSaves::Describe(PersistenceStatus& status) const {
-  const bool follows_snapshots = stage_ == Stage::kNone && !dump_failed_;
+  const bool follows_snapshots = stage_ == Stage::kNone && !dump_failed();
   if (!follows_snapshots || status.last_save_ms == snapshot_ms_) status.last_save_ms = saved_ms_;
   if (took_ms_ >= 0) status.last_took_ms = took_ms_;
-  if (dump_failed_) status.last_save_good = false;
+  if (dump_failed()) status.last_save_good = false;
   if (scheduled_) status.save_scheduled = true;
   if (stage_ == Stage::kNone) return;
   status.saving = true;

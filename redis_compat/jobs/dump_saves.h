@@ -59,6 +59,8 @@ class DumpSaves {
   [[nodiscard]] std::string Path() const;
   [[nodiscard]] Result<void> CheckName() const;
   [[nodiscard]] bool Renews() const;
+  [[nodiscard]] bool dump_failed() const { return dump_failures_ > 0; }
+  [[nodiscard]] bool IsRetryDue() const;
   [[nodiscard]] Result<void> BeginSnapshot();
   void BeginDump();
   bool StepDump();
@@ -79,10 +81,11 @@ class DumpSaves {
   std::unique_ptr<DumpSaver> saver_;  // in kDump
   std::unique_ptr<DumpJob> dump_;     // in kDump
 
-  bool dump_failed_ = false;  // the file is older than the newest snapshot
-  TimeMs snapshot_ms_ = 0;    // when the newest snapshot was saved
-  TimeMs saved_ms_ = 0;       // the value of LASTSAVE
-  TimeMs took_ms_ = -1;       // of the newest save; -1: none, or a snapshot has followed it
+  uint64_t dump_failures_ = 0;  // RDB files that failed in a row
+  int64_t retry_us_ = 0;        // when a failed RDB file is written again
+  TimeMs snapshot_ms_ = 0;      // when the newest snapshot was saved
+  TimeMs saved_ms_ = 0;         // the value of LASTSAVE
+  TimeMs took_ms_ = -1;         // of the newest save; -1: none, or a snapshot has followed it
 };
 
 }  // namespace cloakroom

@@ -30,6 +30,7 @@
 #include "redis_compat/jobs/upkeep_slices.h"
 #include "redis_compat/migrate/aof_loader.h"
 #include "redis_compat/script/script_engine.h"
+#include "redis_compat/server/absent_replicas.h"
 #include "redis_compat/server/account_keeper.h"
 #include "redis_compat/server/graceful_shutdown.h"
 #include "redis_compat/server/server_options.h"
@@ -129,6 +130,7 @@ class ServerImpl final : public Server {
   Saves saves_;
   LoginKeyKeeper login_key_;
   ServerReplication role_;
+  std::unique_ptr<AbsentReplicas> absent_replicas_;  // nullptr without persistence or replication
   GracefulShutdown stop_;
   ServerProcess process_;
   ServerWarnings warnings_;
@@ -195,7 +197,7 @@ ServerImpl::ServerImpl(const ServerEnv& env, ServerSetup&& setup, const Registry
                {run_id_, std::move(setup.executable), options_.file(), setup.supervisor},
                [this] { Stop(); }),
       warnings_(env, {options_.settings(), dispatcher_, users_.accounts(), iteration_.counters(),
-                      role_.copy_out(), cluster}),
+                      role_.copy_out(), persistence, cluster}),
       control_{options_,         users_,   clients_, saves_,   role_,
                role_.copy_out(), process_, jobs_,    slow_log_} {
   control_.warnings = &warnings_;
@@ -227,6 +229,10 @@ void ServerImpl::WirePersistence() {
                            .skip_other_types = first.skip_other_types,
                            .refuse_torn_end = options_.Get("aof-load-truncated") == "no"});
   });
+  if (replication_ == nullptr) return;
+  absent_replicas_ = std::make_unique<AbsentReplicas>(env_.clock, *replication_, cluster_);
+  persistence_->SetReplicaCheck(
+      [this](uint64_t sequence) { return absent_replicas_->MayLack(sequence); });
 }
 
 void ServerImpl::WireCluster() {
@@ -578,6 +584,7 @@ void ServerImpl::Housekeep() {
   if (cluster_ != nullptr && !cluster_->may_answer() && persistence_->disk_watch().is_hung())
     iteration_.replies().CloseHeld();
   role_.Housekeep();
+  if (absent_replicas_ != nullptr) absent_replicas_->Update();
   clients_.Housekeep();
   users_.Housekeep(now_us);
   warnings_.Housekeep();

@@ -13,6 +13,7 @@
 #include "store/base/format.h"
 #include "store/base/log.h"
 #include "store/base/text/utf8.h"
+#include "store/persistence/persistence.h"
 
 namespace cloakroom {
 namespace {
@@ -105,6 +106,7 @@ std::vector<ServerWarning> ServerWarnings::Shared() {
   WarnOfRefusals(warnings);
   WarnOfAuditLosses(warnings);
   WarnOfHistoryLosses(warnings);
+  WarnOfDiskSpace(warnings);
   WarnOfPasswords(warnings);
   if (env_.tls != nullptr)
     env_.tls->Warn(parts_.cluster == nullptr ? "" : ClusterHostOf(parts_.settings), warnings);
@@ -198,6 +200,21 @@ void ServerWarnings::WarnOfHistoryLosses(std::vector<ServerWarning>& warnings) {
     warnings.push_back({"memory_history", kProblem,
                         "Replace the application's remember tokens. Then raise maxmemory, add a "
                         "shard, or shorten the policy's history"});
+}
+
+void ServerWarnings::WarnOfDiskSpace(std::vector<ServerWarning>& warnings) const {
+  if (parts_.persistence == nullptr || parts_.settings.cluster.witness) return;
+  const PersistenceStatus status = parts_.persistence->status();
+  if (!status.disk_is_small) return;
+  // The size is rounded up, because each new text is sent to all nodes.
+  constexpr uint64_t kStepMb = 32;
+  const uint64_t size_mb =
+      ((status.disk_recommended_bytes >> 20) + kStepMb - 1) / kStepMb * kStepMb;
+  warnings.push_back(
+      {"persistence_space",
+       fmt::format("The disk is too small for the snapshots and the log{}",
+                   status.reclaimed ? ", so an older snapshot was removed to make room" : ""),
+       fmt::format("Give them at least {} MB of space, or lower maxmemory or log-keep", size_mb)});
 }
 
 void ServerWarnings::WarnOfPasswords(std::vector<ServerWarning>& warnings) const {

@@ -17,6 +17,7 @@
 namespace cloakroom {
 
 class ClusterNode;
+class Persistence;
 
 /// Collects a server's warnings for INFO, metrics and CLUSTER STATUS, and shares them with the
 /// other nodes.
@@ -28,7 +29,8 @@ class ServerWarnings final : public WarningControl {
     const Accounts& accounts;
     const ConnectionCounters& connections;
     const CopyOutJobs& copy_out;
-    ClusterNode* cluster;  // nullptr on a standalone server
+    const Persistence* persistence;  // nullptr: there is none
+    ClusterNode* cluster;            // nullptr on a standalone server
   };
   ServerWarnings(const ServerEnv& env, const Parts& parts) : env_(env), parts_(parts) {}
 
@@ -54,6 +56,7 @@ class ServerWarnings final : public WarningControl {
   void WarnOfRefusals(std::vector<ServerWarning>& warnings);
   void WarnOfAuditLosses(std::vector<ServerWarning>& warnings);
   void WarnOfHistoryLosses(std::vector<ServerWarning>& warnings);
+  void WarnOfDiskSpace(std::vector<ServerWarning>& warnings) const;
   void WarnOfPasswords(std::vector<ServerWarning>& warnings) const;
   void WarnOfSecrets(std::vector<ServerWarning>& warnings) const;
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -81,12 +82,21 @@ class Disk {
  public:
   using Done = DiskFile::Done;
   using OpenDone = std::function<void(Result<DiskFilePtr> file)>;
+  using MeasureDone = std::function<void(Result<uint64_t> free_bytes)>;
 
   enum class Mode : uint8_t {
     kRead,    // an existing file, read-only
     kWrite,   // an existing file
     kCreate,  // created or truncated, with mode 0600
+    /// Like kCreate, for a large file that must not take the last free space from the log. A write
+    /// fails with kNoSpace if it would leave less than BulkSpareBytes.
+    kCreateBulk,
   };
+  [[nodiscard]] static constexpr bool Creates(Mode mode) { return mode >= Mode::kCreate; }
+  /// A small file leaves less, so that a small snapshot can still replace a long log.
+  [[nodiscard]] static constexpr uint64_t BulkSpareBytes(uint64_t file_bytes) {
+    return std::min(file_bytes, uint64_t{8} << 20);
+  }
 
   virtual ~Disk() = default;
 
@@ -96,6 +106,8 @@ class Disk {
   virtual void Rename(std::string from, std::string to, Done done) = 0;
   virtual void Remove(std::string path, Done done) = 0;
   virtual void SyncDirectory(std::string directory, Done done) = 0;
+  /// Measures the free space of the file system that holds `directory`, as df shows it.
+  virtual void MeasureFree(std::string directory, MeasureDone done) = 0;
 
   // Blocking operations, for startup and tools.
   [[nodiscard]] virtual Result<DiskFilePtr> OpenNow(const std::string& path, Mode mode) = 0;

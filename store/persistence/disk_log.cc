@@ -173,7 +173,7 @@ bool DiskLog::Has(uint64_t sequence) const {
 }
 
 void DiskLog::RecordSnapshot() {
-  if (log_) bytes_at_snapshot_ = log_->writer().bytes();
+  if (log_) bytes_at_snapshot_ = log_->writer().cumulative_bytes();
 }
 
 void DiskLog::EndSegment() {
@@ -185,8 +185,7 @@ uint64_t DiskLog::KeptFrom() const {
 }
 
 uint64_t DiskLog::GrownBytes() const {
-  if (!log_) return 0;
-  return log_->writer().bytes() - std::min(log_->writer().bytes(), bytes_at_snapshot_);
+  return log_ ? log_->writer().cumulative_bytes() - bytes_at_snapshot_ : 0;
 }
 
 bool DiskLog::IsLong(uint64_t snapshot_bytes) const {
@@ -229,8 +228,8 @@ void DiskLog::Join(const std::function<void()>& done) {
                       }));
 }
 
-void DiskLog::DropBefore(uint64_t sequence) {
-  if (log_) log_->writer().DropBefore(sequence, shard_.newest().time_ms);
+void DiskLog::DropBefore(uint64_t sequence, uint64_t target_bytes) {
+  if (log_) log_->writer().DropBefore(sequence, shard_.newest().time_ms, target_bytes);
 }
 
 LogStatus DiskLog::status() const {

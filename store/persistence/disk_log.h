@@ -84,11 +84,19 @@ class DiskLog {
   /// Makes a loose log recoverable by removing the older log and then the marker. Always calls
   /// `done`, even if a disk error leaves the log loose.
   void Join(const std::function<void()>& done);
-  /// Drops the records before `sequence`, except for those that the options retain.
-  void DropBefore(uint64_t sequence);
+  /// Drops the records before `sequence`, except for those that the options retain, until the log
+  /// is no longer than `target_bytes`.
+  void DropBefore(uint64_t sequence, uint64_t target_bytes);
   /// See GroupCommit::EndSegment and WalWriter::KeptFrom.
   void EndSegment();
   [[nodiscard]] uint64_t KeptFrom() const;
+
+  /// See WalWriter.
+  [[nodiscard]] uint64_t bytes() const { return log_ ? log_->writer().bytes() : 0; }
+  [[nodiscard]] uint64_t allocated_bytes() const {
+    return log_ ? log_->writer().allocated_bytes() : 0;
+  }
+  [[nodiscard]] bool is_removing() const { return log_ && log_->writer().is_removing(); }
 
   [[nodiscard]] LogStatus status() const;
   /// Memory used by records waiting to be written.
@@ -114,7 +122,7 @@ class DiskLog {
   std::function<void(Result<void> result)> stopped_;  // waits for ending_log_
   uint64_t loose_from_ = 0;         // the first record of a loose log; 0: not loose
   int64_t not_before_us_ = 0;       // earliest retry after the log failed to start
-  uint64_t bytes_at_snapshot_ = 0;  // the length of the log when the last snapshot was saved
+  uint64_t bytes_at_snapshot_ = 0;  // WalWriter::cumulative_bytes at the last snapshot
 };
 
 }  // namespace cloakroom

@@ -27,6 +27,12 @@ void KeptSnapshots::Add(const SnapshotFile& snapshot) {
   snapshots_.insert(snapshots_.begin(), snapshot);
 }
 
+uint64_t KeptSnapshots::bytes() const {
+  uint64_t bytes = 0;
+  for (const SnapshotFile& snapshot : snapshots_) bytes += snapshot.bytes;
+  return bytes;
+}
+
 std::optional<uint64_t> KeptSnapshots::NewestUpTo(uint64_t sequence) const {
   for (const SnapshotFile& snapshot : snapshots_)
     if (snapshot.sequence <= sequence) return snapshot.sequence;
@@ -43,8 +49,7 @@ Result<void> KeptSnapshots::RemoveAfter(uint64_t sequence) {
 
 /// The next snapshot to remove, or nullptr. Retained log can only be replayed onto a snapshot from
 /// before it. So up to two more snapshots stay: that base, and the one that will succeed it.
-const SnapshotFile* KeptSnapshots::Surplus() const {
-  const size_t kept = std::max<uint32_t>(options_.snapshots_kept, 1);
+const SnapshotFile* KeptSnapshots::Surplus(size_t kept) const {
   if (snapshots_.size() <= kept) return nullptr;
   if (snapshots_[snapshots_.size() - 2].sequence < kept_from_()) return &snapshots_.back();
   return snapshots_.size() > kept + 2 ? &snapshots_[kept] : nullptr;
@@ -52,18 +57,18 @@ const SnapshotFile* KeptSnapshots::Surplus() const {
 
 void KeptSnapshots::Trim() {
   if (busy_) return;
-  if (const SnapshotFile* const surplus = Surplus()) {
-    busy_ = true;
-    const std::string path = surplus->path;
-    disk_.Remove(path, [this, path](const Result<void>& result) {
-      if (!result) Log(LogLevel::kWarning, "{}", result.error().message);
-      std::erase_if(snapshots_,
-                    [&](const SnapshotFile& snapshot) { return snapshot.path == path; });
-      Release();
-    });
-    return;
-  }
+  if (const SnapshotFile* const surplus = Surplus(std::max<uint32_t>(options_.snapshots_kept, 1)))
+    return Remove(*surplus);
   if (!snapshots_.empty()) trimmed_(snapshots_.back().sequence);
+}
+
+void KeptSnapshots::Remove(const SnapshotFile& snapshot) {
+  busy_ = true;
+  disk_.Remove(snapshot.path, [this, path = snapshot.path](const Result<void>& result) {
+    if (!result) Log(LogLevel::kWarning, "{}", result.error().message);
+    std::erase_if(snapshots_, [&](const SnapshotFile& other) { return other.path == path; });
+    Release();
+  });
 }
 
 bool KeptSnapshots::Hold() { return !std::exchange(busy_, true); }

@@ -33,6 +33,12 @@ class KeptSnapshots {
   [[nodiscard]] uint64_t newest_bytes() const {
     return snapshots_.empty() ? 0 : snapshots_.front().bytes;
   }
+  /// The total size of the snapshots.
+  [[nodiscard]] uint64_t bytes() const;
+  /// Precondition: there is a snapshot.
+  [[nodiscard]] const SnapshotFile& newest() const { return snapshots_.front(); }
+  /// An older snapshot that `log-keep` does not need, or nullptr.
+  [[nodiscard]] const SnapshotFile* Expendable() const { return Surplus(1); }
 
   /// The record of the newest snapshot taken at or before record `sequence`, if any.
   [[nodiscard]] std::optional<uint64_t> NewestUpTo(uint64_t sequence) const;
@@ -46,12 +52,14 @@ class KeptSnapshots {
   [[nodiscard]] bool Hold();
   /// Ends Hold, and trims.
   void Release();
+  /// Ends Hold once `snapshot` has been removed.
+  void Remove(const SnapshotFile& snapshot);
   /// Whether a removal is running or Hold is in effect. No snapshot may start meanwhile, because it
   /// could have the same name as the file being removed.
   [[nodiscard]] bool busy() const { return busy_; }
 
  private:
-  [[nodiscard]] const SnapshotFile* Surplus() const;
+  [[nodiscard]] const SnapshotFile* Surplus(size_t kept) const;
 
   Disk& disk_;
   const PersistenceOptions& options_;

@@ -1,5 +1,6 @@
 #include "store/persistence/persistence.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -19,13 +20,14 @@ Persistence::Persistence(Clock& clock, Random& random, Scheduler& scheduler, Dis
       disk_watch_(clock, disk, shard.durability(), options_.directory),
       directory_(clock, random, disk, shard, options_),
       snapshots_(
-          disk, options_, [this](uint64_t oldest) { log_.DropBefore(oldest + 1); },
+          disk, options_, [this](uint64_t oldest) { TrimLog(oldest); },
           [this] { return log_.KeptFrom(); }),
       log_(clock, scheduler, disk, shard, directory_, options_,
            {.changed = [this] { events_.changed(); },
             .failed = [this](const Error& error) { events_.failed(error); }}),
+      space_(clock, disk, log_, snapshots_, options_, [this] { rules_.RetrySoon(); }),
       rules_(clock, shard, options_),
-      jobs_(clock, disk, shard, directory_, log_, snapshots_, options_,
+      jobs_(clock, disk, shard, directory_, log_, snapshots_, space_, options_,
             {.changed = [this] { events_.changed(); },
              .snapshot_ended =
                  [this](const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result) {
@@ -41,6 +43,7 @@ void Persistence::SetOptions(const Options& options) {
   options_.first = std::move(first);
   log_.ApplyOptions();
   rules_.ApplyToWrites();
+  rules_.RetrySoon();
   if (!loading()) snapshots_.Trim();
 }
 
@@ -189,15 +192,29 @@ void Persistence::Housekeep() {
   if (loading()) return;
   disk_watch_.Sample();
   log_.FollowMemoryLimit();
+  if (!jobs_.captures() && !shard_.loading() && !rewinding_ && !disk_watch_.stalls())
+    space_.Housekeep();
   if (!jobs_.Housekeep()) return;
   // A segment can be dropped only once its successor is durable, and log-keep has passed.
-  if (snapshots_.has_enough() && log_.get() != nullptr && !rewinding_) snapshots_.Trim();
-  const bool is_needed =
-      directory_.replacing() || log_.is_loose() || log_.IsLong(rules_.snapshot_bytes());
+  if (log_.get() != nullptr && !rewinding_) snapshots_.Trim();
+  const bool is_needed = directory_.replacing() || log_.is_loose() ||
+                         log_.IsLong(rules_.snapshot_bytes()) || space_.NeedsSnapshot();
   if (!rules_.IsDue(is_needed)) return;
   if (const auto begun = BeginSnapshot(); begun)
     Log(LogLevel::kNotice, "{} changes and {} MB of log since the last snapshot: saving",
         rules_.ChangesSince(), log_.GrownBytes() >> 20);
+}
+
+/// Drops the log before the oldest snapshot, except for a part that is useful and has room.
+void Persistence::TrimLog(uint64_t oldest_snapshot) {
+  // With too few snapshots, a short log is the fallback for a damaged one.
+  uint64_t useful_bytes = snapshots_.has_enough() ? 0 : options_.log_segment_bytes;
+  // Beyond this size, a full resync is cheaper. Keeping one snapshot is the way to purge deleted
+  // data, which must not wait for a replica.
+  if (options_.snapshots_kept > 1 && replica_may_lack_ && replica_may_lack_(oldest_snapshot))
+    useful_bytes = 2 * std::max(snapshots_.newest_bytes(), options_.log_segment_bytes);
+  const uint64_t bytes_max = rules_.lacks_space() ? 0 : space_.LogBytesMax();
+  log_.DropBefore(oldest_snapshot + 1, std::min(useful_bytes, bytes_max));
 }
 
 void Persistence::SnapshotEnded(const SnapshotAttempt& attempt,
@@ -210,8 +227,7 @@ void Persistence::SnapshotEnded(const SnapshotAttempt& attempt,
     shard_.durability().set_disk_incomplete(log_.is_loose());
     events_.changed();
   }
-  // Otherwise deleted data would stay in the log until its segment is full. With too few snapshots,
-  // the log is the fallback for a damaged one.
+  // Otherwise data that was deleted just before the snapshot could stay until the segment is full.
   if (snapshots_.has_enough()) log_.EndSegment();
   // While the loose log is joined to the snapshots, none may be removed.
   if (log_.CanJoin(result->sequence) && snapshots_.Hold())
@@ -220,8 +236,12 @@ void Persistence::SnapshotEnded(const SnapshotAttempt& attempt,
 }
 
 PersistenceStatus Persistence::status() const {
-  PersistenceStatus status{loading() ? loading_->status() : loaded_, jobs_.status(),
-                           rules_.status(), log_.status(), disk_watch_.status()};
+  PersistenceStatus status{loading() ? loading_->status() : loaded_,
+                           jobs_.status(),
+                           rules_.status(),
+                           log_.status(),
+                           disk_watch_.status(),
+                           space_.status(shard_.budget().limited() ? shard_.budget().limit() : 0)};
   status.loading = loading();
   status.last_backup_ms = last_backup_.time_ms();
   return status;

@@ -15,6 +15,7 @@
 #include "store/env/random.h"
 #include "store/env/scheduler.h"
 #include "store/persistence/disk_log.h"
+#include "store/persistence/disk_space.h"
 #include "store/persistence/disk_watch.h"
 #include "store/persistence/kept_snapshots.h"
 #include "store/persistence/last_backup.h"
@@ -36,6 +37,7 @@ namespace cloakroom {
 ///     StateLoading     loads the state at startup
 ///     DiskLog          starts and stops the write-ahead log
 ///     DiskWatch        detects a hung or full disk
+///     DiskSpace        divides a small disk between the log and the snapshots
 ///     SnapshotJobs     runs snapshots and backups
 ///     SnapshotRules    decides when a snapshot is due
 ///     KeptSnapshots    removes old snapshots
@@ -62,6 +64,10 @@ class Persistence {
   void SetEvents(Events events) { events_ = std::move(events); }
   /// Must be called before Open if the options name a file that `make` reads.
   void SetCommandImport(CommandImport make) { import_commands_ = std::move(make); }
+  /// `may_lack` returns whether a replica may still need the log up to record `sequence`.
+  void SetReplicaCheck(std::function<bool(uint64_t sequence)> may_lack) {
+    replica_may_lack_ = std::move(may_lack);
+  }
   /// Changes the options at runtime, except for paths and startup options. A later Step starts or
   /// stops the log if necessary.
   void SetOptions(const Options& options);
@@ -161,6 +167,7 @@ class Persistence {
 
  private:
   [[nodiscard]] Result<void> EndLoading();
+  void TrimLog(uint64_t oldest_snapshot);
   void SnapshotEnded(const SnapshotAttempt& attempt, const Result<SnapshotInfo>& result);
 
   Clock& clock_;
@@ -169,11 +176,13 @@ class Persistence {
   Options options_;
   Events events_;
   CommandImport import_commands_;
+  std::function<bool(uint64_t sequence)> replica_may_lack_;
 
   DiskWatch disk_watch_;
   StateDirectory directory_;
   KeptSnapshots snapshots_;
   DiskLog log_;
+  DiskSpace space_;
   SnapshotRules rules_;
   SnapshotJobs jobs_;
   LastBackup last_backup_{clock_, disk_, options_};

@@ -58,7 +58,7 @@ struct PersistenceOptions {
   /// memory in use. See SnapshotSaver::WaitingBytes.
   uint64_t snapshot_waiting_bytes = uint64_t{64} << 20;
   /// Whether writes are refused after a snapshot has failed, until one succeeds. This applies only
-  /// if there are save rules.
+  /// if there are save rules, and not to a lack of space while the log protects the writes.
   bool stop_writes_on_failure = true;
 
   RecoverUntil until;  // point-in-time recovery at startup

@@ -33,8 +33,9 @@ struct SnapshotJobStatus {
   uint64_t save_memory_peak_bytes = 0;
   uint64_t last_memory_bytes = 0;  // the peak of the last snapshot or backup
   bool last_backup_good = true;
-  std::string last_backup;    // its path; empty: there was none
-  TimeMs last_backup_ms = 0;  // see LastBackup
+  std::string last_backup;          // its path; empty: there was none
+  TimeMs last_backup_ended_ms = 0;  // by the wall clock, even if it failed
+  TimeMs last_backup_ms = 0;        // see LastBackup
 };
 
 /// Statistics on the snapshots saved in the data directory.
@@ -85,11 +86,20 @@ struct DiskStatus {
   }
 };
 
+/// Whether the disk is large enough. See DiskSpace. The sizes are 0 if that is unknown.
+struct SpaceStatus {
+  uint64_t disk_available_bytes = 0;
+  uint64_t disk_recommended_bytes = 0;
+  bool disk_is_small = false;
+  bool reclaimed = false;  // an older snapshot was removed early within the last hour
+};
+
 /// What INFO persistence shows.
 struct PersistenceStatus : LoadingStatus,
                            SnapshotJobStatus,
                            SavedSnapshotStatus,
                            LogStatus,
-                           DiskStatus {};
+                           DiskStatus,
+                           SpaceStatus {};
 
 }  // namespace cloakroom

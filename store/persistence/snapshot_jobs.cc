@@ -37,7 +37,7 @@ struct SnapshotJobs::Job {
 };
 
 SnapshotJobs::SnapshotJobs(Clock& clock, Disk& disk, Shard& shard, StateDirectory& directory,
-                           const DiskLog& log, const KeptSnapshots& snapshots,
+                           DiskLog& log, const KeptSnapshots& snapshots, DiskSpace& space,
                            const PersistenceOptions& options, Events events)
     : clock_(clock),
       disk_(disk),
@@ -45,6 +45,7 @@ SnapshotJobs::SnapshotJobs(Clock& clock, Disk& disk, Shard& shard, StateDirector
       directory_(directory),
       log_(log),
       snapshots_(snapshots),
+      space_(space),
       options_(options),
       events_(std::move(events)) {}
 
@@ -115,12 +116,17 @@ bool SnapshotJobs::Step() {
 }
 
 bool SnapshotJobs::MayCapture(Job& job) {
+  if (!job.backup && !space_.FitsSnapshot()) space_.Reclaim();
+  if (snapshots_.busy()) return false;
   if (job.sequence == 0) {
+    // The log is dropped in whole segments, so one must end before the snapshot's record.
+    if (!job.backup) log_.EndSegment();
+    job.log_awaited_us = clock_.MonotonicUs();
     job.sequence = shard_.newest().sequence;
     shard_.durability().NeedDisk(job.sequence, SyncFor::kBackground);
   }
   if (shard_.has_interruptible_capture()) job.log_awaited_us = clock_.MonotonicUs();
-  return log_.Has(job.sequence) && !shard_.has_interruptible_capture() && !snapshots_.busy();
+  return log_.Has(job.sequence) && !shard_.has_interruptible_capture();
 }
 
 void SnapshotJobs::BeginCapture(Job& job) {
@@ -133,9 +139,15 @@ void SnapshotJobs::BeginCapture(Job& job) {
       disk_, shard_.keys(), HeaderNow(),
       SnapshotSaver::Options{
           .path = job.snapshot.path, .zstd_level = options_.zstd_level, .wake = events_.changed},
-      [this](const Result<SnapshotInfo>& result) { End(result); });
+      [this](const Result<SnapshotInfo>& result) { OnSaved(result); });
   job.log_awaited_us = now.began_us;
   shard_.durability().NeedDisk(job.sequence, SyncFor::kBackground);
+}
+
+void SnapshotJobs::OnSaved(const Result<SnapshotInfo>& result) {
+  if (job_->backup || !LacksSpace(result) || !space_.Reclaim()) return End(result);
+  job_->sequence = 0;
+  job_->saver.reset();
 }
 
 bool SnapshotJobs::captures() const { return job_ && job_->saver != nullptr; }
@@ -210,6 +222,7 @@ void SnapshotJobs::DropAll(std::string_view reason) {
     events_.job_done();
   }
   scheduled_ = false;
+  space_.Cancel();
 }
 
 // Snapshots that are not jobs
@@ -240,8 +253,11 @@ Result<void> SnapshotJobs::SaveNow() {
     job_.reset();
   }
   const SnapshotAttempt attempt = AttemptNow();
-  const Result<SnapshotInfo> result =
-      SaveSnapshotNow(disk_, shard_.keys(), HeaderNow(), attempt.path, options_.zstd_level);
+  space_.Cancel();
+  Result<SnapshotInfo> result;
+  do {
+    result = SaveSnapshotNow(disk_, shard_.keys(), HeaderNow(), attempt.path, options_.zstd_level);
+  } while (LacksSpace(result) && space_.ReclaimNow());
   events_.snapshot_ended(attempt, result);
   if (replaces_job) events_.job_done();
   if (!result) return tl::unexpected(result.error());

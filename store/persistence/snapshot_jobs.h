@@ -13,6 +13,7 @@
 #include "store/env/clock.h"
 #include "store/env/disk.h"
 #include "store/persistence/disk_log.h"
+#include "store/persistence/disk_space.h"
 #include "store/persistence/kept_snapshots.h"
 #include "store/persistence/persistence_options.h"
 #include "store/persistence/persistence_status.h"
@@ -28,7 +29,8 @@ namespace cloakroom {
 ///
 /// During a job, the old values of modified entries are buffered until they are written. A job
 /// therefore starts only once the log is synced up to its record, which shows that the disk works.
-/// A job that uses too much memory, or waits too long for the log, is aborted.
+/// A job that uses too much memory, or waits too long for the log, is aborted. A snapshot that runs
+/// out of space starts again if an older one can make room.
 class SnapshotJobs {
  public:
   struct Events {
@@ -41,9 +43,9 @@ class SnapshotJobs {
     std::function<void()> job_done;
   };
 
-  SnapshotJobs(Clock& clock, Disk& disk, Shard& shard, StateDirectory& directory,
-               const DiskLog& log, const KeptSnapshots& snapshots,
-               const PersistenceOptions& options, Events events);
+  SnapshotJobs(Clock& clock, Disk& disk, Shard& shard, StateDirectory& directory, DiskLog& log,
+               const KeptSnapshots& snapshots, DiskSpace& space, const PersistenceOptions& options,
+               Events events);
   ~SnapshotJobs();
   SnapshotJobs(const SnapshotJobs&) = delete;
   SnapshotJobs& operator=(const SnapshotJobs&) = delete;
@@ -90,6 +92,7 @@ class SnapshotJobs {
   void RecordBackupFile(const std::string& path, bool good) {
     status_.last_backup = path;
     status_.last_backup_good = good;
+    status_.last_backup_ended_ms = clock_.WallMs();
   }
   [[nodiscard]] SnapshotJobStatus status() const;
   /// Memory used by snapshot data waiting to be written.
@@ -108,6 +111,7 @@ class SnapshotJobs {
   void BeginScheduled();
   [[nodiscard]] bool MayCapture(Job& job);
   void BeginCapture(Job& job);
+  void OnSaved(const Result<SnapshotInfo>& result);
   void GiveUpIfStuck(Job& job);
   void GiveUp(std::string_view reason);
   void End(const Result<SnapshotInfo>& result);
@@ -119,8 +123,9 @@ class SnapshotJobs {
   Disk& disk_;
   Shard& shard_;
   StateDirectory& directory_;
-  const DiskLog& log_;
+  DiskLog& log_;
   const KeptSnapshots& snapshots_;
+  DiskSpace& space_;
   const PersistenceOptions& options_;
   const Events events_;
 

@@ -1,5 +1,7 @@
 #include "store/persistence/snapshot_rules.h"
 
+#include <algorithm>
+
 #include "store/base/log.h"
 
 namespace cloakroom {
@@ -11,6 +13,10 @@ double Seconds(int64_t us) { return static_cast<double>(us) / 1e6; }
 
 }  // namespace
 
+int64_t SaveBackoffUs(uint64_t failures) {
+  return kSnapshotRetryUs << (std::clamp<uint64_t>(failures, 1, 6) - 1);
+}
+
 SnapshotRules::SnapshotRules(Clock& clock, Shard& shard, const PersistenceOptions& options)
     : clock_(clock), shard_(shard), options_(options), saved_us_(clock.MonotonicUs()) {
   status_.last_save_ms = clock_.WallMs();
@@ -21,11 +27,13 @@ void SnapshotRules::RecordEnd(const SnapshotAttempt& attempt, const Result<Snaps
   status_.last_took_ms = took_us / 1000;
   // Once a disk error has caused writes to be refused, only a successful snapshot ends the refusal.
   gave_up_ = attempt.given_up && !RefusesWrites();
+  lacks_space_ = LacksSpace(result);
   status_.last_save_good = result.has_value();
   status_.failed_in_a_row = result ? 0 : status_.failed_in_a_row + 1;
   ApplyToWrites();
   if (!result) {
     not_before_us_ = clock_.MonotonicUs() + kSnapshotRetryUs;
+    retry_us_ = clock_.MonotonicUs() + SaveBackoffUs(status_.failed_in_a_row);
     Log(LogLevel::kWarning, "The snapshot {} could not be saved: {}",
         attempt.path.empty() ? "that was requested" : attempt.path, result.error().message);
     return;
@@ -40,8 +48,10 @@ void SnapshotRules::RecordEnd(const SnapshotAttempt& attempt, const Result<Snaps
   changes_ = attempt.changes;
 }
 
-/// A snapshot aborted for its memory use is no reason to refuse writes.
+/// A snapshot aborted for its memory use is no reason to refuse writes. Nor is one that has left
+/// the remaining space to a log that protects them.
 bool SnapshotRules::RefusesWrites() const {
+  if (lacks_space_ && options_.log && shard_.durability().Reached(AckLevel::kOs) > 0) return false;
   return !status_.last_save_good && !gave_up_ && options_.stop_writes_on_failure &&
          !options_.save_rules.empty();
 }
@@ -50,7 +60,10 @@ void SnapshotRules::ApplyToWrites() { shard_.durability().set_snapshots_fail(Ref
 
 bool SnapshotRules::IsDue(bool is_needed) const {
   if (clock_.MonotonicUs() < not_before_us_) return false;
-  if (is_needed || RefusesWrites()) return true;  // until one succeeds
+  if (RefusesWrites()) return true;  // until one succeeds
+  if (!status_.last_save_good && options_.keeps() && clock_.MonotonicUs() >= retry_us_) return true;
+  if (lacks_space_) return false;  // each attempt writes until the disk is almost full
+  if (is_needed) return true;
   const TimeMs since_ms = (clock_.MonotonicUs() - saved_us_) / 1000;
   for (const SaveRule& rule : options_.save_rules)
     if (ChangesSince() >= rule.changes && since_ms >= rule.after_ms) return true;

@@ -20,6 +20,13 @@ struct SnapshotAttempt {
   bool given_up = false;  // aborted by the server, not by a disk error
 };
 
+[[nodiscard]] inline bool LacksSpace(const Result<SnapshotInfo>& result) {
+  return !result && result.error().code == Code::kNoSpace;
+}
+
+/// The pause before a save is retried after `failures` in a row. It doubles up to a few minutes.
+[[nodiscard]] int64_t SaveBackoffUs(uint64_t failures);
+
 /// Tracks the outcome of the last snapshot. Decides when the next one is due, and whether the shard
 /// must refuse writes because snapshots are failing.
 class SnapshotRules {
@@ -32,6 +39,10 @@ class SnapshotRules {
   void RecordFound(uint64_t snapshot_bytes) { status_.snapshot_bytes = snapshot_bytes; }
   /// Updates whether the shard refuses writes. Call when the options change.
   void ApplyToWrites();
+  /// Ends the backoff after a failed snapshot, because the cause may be gone.
+  void RetrySoon() { retry_us_ = 0; }
+  /// Whether the last snapshot has failed for lack of space.
+  [[nodiscard]] bool lacks_space() const { return lacks_space_; }
 
   /// Whether a snapshot should start now. Always false for a few seconds after a failure.
   /// `is_needed` requests one even if no save rule applies.
@@ -55,7 +66,9 @@ class SnapshotRules {
   uint64_t changes_ = 0;        // Shard::changes when the last good snapshot began
   int64_t saved_us_ = 0;        // start of the last good snapshot, or of the process
   int64_t not_before_us_ = 0;   // earliest retry after a failure
-  bool gave_up_ = false;        // the last snapshot was aborted while writes were accepted
+  int64_t retry_us_ = 0;        // when a failed snapshot is retried even if no rule asks for one
+  bool lacks_space_ = false;
+  bool gave_up_ = false;  // the last snapshot was aborted while writes were accepted
 };
 
 }  // namespace cloakroom

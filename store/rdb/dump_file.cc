@@ -94,7 +94,7 @@ DumpSaver::DumpSaver(Disk& disk, std::string path, std::function<void()> wake)
       wake_(std::move(wake)) {
   // A dump that was given up may still have a write to a file of this name under way.
   disk_.Remove(unfinished_, [](const Result<void>& /*gone*/) {});
-  disk_.Open(unfinished_, Disk::Mode::kCreate,
+  disk_.Open(unfinished_, Disk::Mode::kCreateBulk,
              [this, alive = std::weak_ptr<bool>(alive_)](Result<DiskFilePtr> file) {
                if (alive.expired()) return;
                if (!file) return End(tl::unexpected(file.error()));

@@ -39,7 +39,7 @@ SnapshotSaver::SnapshotSaver(Disk& disk, Keyspace& keys, const SnapshotHeader& h
 
 void SnapshotSaver::Open() {
   // If the saver is destroyed before the file is open, the file must be removed too.
-  disk_.Open(Unfinished(), Disk::Mode::kCreate,
+  disk_.Open(Unfinished(), Disk::Mode::kCreateBulk,
              [this, disk = &disk_, path = Unfinished(),
               alive = std::weak_ptr<bool>(alive_)](Result<DiskFilePtr> file) {
                if (!alive.expired()) return Opened(std::move(file));

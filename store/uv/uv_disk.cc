@@ -26,11 +26,11 @@ namespace {
 Result<DiskFilePtr> OpenFile(uv_loop_t* loop, const std::string& path, Disk::Mode mode) {
   int flags = O_CLOEXEC;
   flags |= mode == Disk::Mode::kRead ? O_RDONLY : O_RDWR;
-  if (mode == Disk::Mode::kCreate) flags |= O_CREAT | O_TRUNC;
+  if (Disk::Creates(mode)) flags |= O_CREAT | O_TRUNC;
   int fd = -1;
   while ((fd = open(path.c_str(), flags, S_IRUSR | S_IWUSR)) < 0)
     if (errno != EINTR) return FileFailure("open", path, errno);
-  return DiskFilePtr(new UvFile(loop, fd, path));
+  return DiskFilePtr(new UvFile(loop, fd, path, mode == Disk::Mode::kCreateBulk));
 }
 
 Result<void> RenameFile(const std::string& from, const std::string& to) {
@@ -104,7 +104,7 @@ void UvDisk::SubmitChange(std::string from, std::string to, Work work, Callback 
 
 void UvDisk::Open(std::string path, Mode mode, OpenDone done) {
   const auto open = [loop = loop_, path, mode] { return OpenFile(loop, path, mode); };
-  if (mode == Mode::kCreate) return SubmitChange(std::move(path), "", open, std::move(done));
+  if (Creates(mode)) return SubmitChange(std::move(path), "", open, std::move(done));
   FinishChangesOf(path);
   SubmitJob(loop_, *calls_, open, std::move(done));
 }
@@ -122,6 +122,18 @@ void UvDisk::Remove(std::string path, Done done) {
 void UvDisk::SyncDirectory(std::string directory, Done done) {
   SubmitJob(
       loop_, *calls_, [directory = std::move(directory)] { return SyncNames(directory); },
+      std::move(done));
+}
+
+void UvDisk::MeasureFree(std::string directory, MeasureDone done) {
+  SubmitJob(
+      loop_, *calls_,
+      [directory = std::move(directory)]() -> Result<uint64_t> {
+        struct statvfs status {};
+        if (statvfs(directory.c_str(), &status) != 0)
+          return FileFailure("measure", directory, errno);
+        return FreeBytesOf(status);
+      },
       std::move(done));
 }
 

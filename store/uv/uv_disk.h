@@ -23,6 +23,7 @@ class UvDisk final : public Disk {
   void Rename(std::string from, std::string to, Done done) override;
   void Remove(std::string path, Done done) override;
   void SyncDirectory(std::string directory, Done done) override;
+  void MeasureFree(std::string directory, MeasureDone done) override;
 
   [[nodiscard]] Result<DiskFilePtr> OpenNow(const std::string& path, Mode mode) override;
   [[nodiscard]] Result<void> RenameNow(const std::string& from, const std::string& to) override;

@@ -44,6 +44,11 @@ tl::unexpected<Error> FileFailure(const char* operation, const std::string& path
   return Fail(code, "cannot {} {}: {}", operation, path, std::strerror(error));
 }
 
+Result<uint64_t> FreeBytesOf(const struct statvfs& status) {
+  if (status.f_blocks == 0) return Fail(Code::kUnavailable, "the file system reports no size");
+  return uint64_t{status.f_bavail} * status.f_frsize;
+}
+
 // Everything that matters was synced before.
 UvFile::~UvFile() { close(fd_); }
 
@@ -153,6 +158,11 @@ Result<size_t> UvFile::ReadNow(uint64_t offset, std::span<char> space) {
 }
 
 Result<void> UvFile::WriteNow(uint64_t offset, std::string_view bytes) {
+  if (struct statvfs status{}; is_bulk_ && fstatvfs(fd_, &status) == 0) {
+    const uint64_t needed = bytes.size() + Disk::BulkSpareBytes(offset + bytes.size());
+    if (FreeBytesOf(status).value_or(needed) < needed)
+      return FileFailure("write to", path_, ENOSPC);
+  }
   while (!bytes.empty()) {
     const ssize_t put = pwrite(fd_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
     if (put < 0 && errno == EINTR) continue;

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <sys/statvfs.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -14,14 +16,18 @@ namespace cloakroom {
 [[nodiscard]] tl::unexpected<Error> FileFailure(const char* operation, const std::string& path,
                                                 int error);
 
+/// Fails with kUnavailable for a file system that reports no size, such as ramfs.
+[[nodiscard]] Result<uint64_t> FreeBytesOf(const struct statvfs& status);
+
 /// Implements DiskFile. Slow calls run on libuv's thread pool.
 ///
 /// The kernel reports a writeback error only once per open file, to the first call that checks.
 /// Only SyncNow and WriteOut check. An error seen by either fails all running and later syncs.
 class UvFile final : public DiskFile, public JobOwner {
  public:
-  UvFile(uv_loop_t* loop, int fd, std::string path)
-      : loop_(loop), fd_(fd), path_(std::move(path)) {}
+  /// For `is_bulk`, see Disk::Mode::kCreateBulk.
+  UvFile(uv_loop_t* loop, int fd, std::string path, bool is_bulk)
+      : loop_(loop), fd_(fd), path_(std::move(path)), is_bulk_(is_bulk) {}
   UvFile(const UvFile&) = delete;
   UvFile& operator=(const UvFile&) = delete;
 
@@ -50,6 +56,7 @@ class UvFile final : public DiskFile, public JobOwner {
   uv_loop_t* const loop_;
   const int fd_;
   const std::string path_;
+  const bool is_bulk_;
   std::atomic<int> lost_ = 0;                // errno of a lost write, or 0
   std::atomic<uint32_t> write_outs_ = 0;     // counts WriteOut starts and ends; odd while one runs
   std::atomic<bool> wrote_quickly_ = false;  // whether the last Write took only microseconds

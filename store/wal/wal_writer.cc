@@ -10,8 +10,6 @@
 namespace cloakroom {
 namespace {
 
-// Space is reserved in growing steps up to this size, so that a small log stays small.
-constexpr uint64_t kStepBytesMax = uint64_t{32} << 20;
 // Synced pages of the file are given back to the kernel in steps of this size. The next writes then
 // reuse the same memory. Fresh pages cost three times as much.
 constexpr uint64_t kForgetBytes = uint64_t{4} << 20;
@@ -205,9 +203,7 @@ void WalWriter::Reserve(uint64_t ahead, uint64_t asked) {
   if (reserving_ || making_ || !can_reserve_ || allocated_ >= wanted + asked) return;
   // Reserves no more than the segment's final size, and takes small steps while space is short.
   const uint64_t step =
-      fill_ == DiskFile::Fill::kZeros
-          ? options_.reserve_bytes / 4
-          : std::max(2 * options_.reserve_bytes, std::min(offset_, kStepBytesMax));
+      fill_ == DiskFile::Fill::kZeros ? options_.reserve_bytes / 4 : 2 * options_.reserve_bytes;
   const uint64_t generous = std::min(allocated_ + step, options_.segment_bytes);
   reserving_ = true;
   denied_ = 0;
@@ -290,18 +286,26 @@ uint64_t WalWriter::KeptFrom(TimeMs now) const {
   return segments_[kept].first;
 }
 
-void WalWriter::DropBefore(uint64_t sequence, TimeMs now) {
+void WalWriter::DropBefore(uint64_t sequence, TimeMs now, uint64_t target_bytes) {
   sequence = std::min(sequence, KeptFrom(now));
   const bool idle = removing_.empty();
   while (segments_.size() >= 2 + (older_ ? size_t{1} : size_t{0})) {
     const Segment& oldest = segments_.front();
     const Segment& next = segments_[1];
-    if (next.first > sequence) break;
+    if (next.first > sequence || bytes() <= target_bytes) break;
     older_bytes_ -= oldest.bytes;
+    dropped_bytes_ += oldest.bytes;
     removing_.push_back(oldest.path);
     segments_.pop_front();
   }
   if (idle && !removing_.empty()) Remove();
+}
+
+uint64_t WalWriter::BytesFrom(uint64_t sequence) const {
+  uint64_t bytes = offset_;
+  for (size_t i = segments_.size() - 1; i > 0 && segments_[i].first > sequence; --i)
+    bytes += segments_[i - 1].bytes;
+  return bytes;
 }
 
 std::optional<WalTail::SegmentFile> WalWriter::Find(uint64_t sequence) const {

@@ -84,8 +84,10 @@ class WalWriter {
   [[nodiscard]] const std::string& full_reason() const { return full_reason_; }
 
   /// Drops the segments that contain only records before `sequence`, unless Options retains them.
-  /// `now` is store time.
-  void DropBefore(uint64_t sequence, TimeMs now);
+  /// Stops once the log is no longer than `target_bytes`. `now` is store time.
+  void DropBefore(uint64_t sequence, TimeMs now, uint64_t target_bytes = 0);
+  /// Whether the files of dropped segments are still being removed.
+  [[nodiscard]] bool is_removing() const { return !removing_.empty(); }
   /// The first record of the segments that Options retains, or UINT64_MAX if there are none.
   [[nodiscard]] uint64_t KeptFrom(TimeMs now) const;
   /// kZeros halves the sync time but doubles the bytes written. For logs that sync every write.
@@ -94,6 +96,12 @@ class WalWriter {
 
   /// The total size of the segments, excluding reserved space.
   [[nodiscard]] uint64_t bytes() const { return older_bytes_ + offset_; }
+  /// The size of the segments that DropBefore(sequence) leaves at least.
+  [[nodiscard]] uint64_t BytesFrom(uint64_t sequence) const;
+  /// bytes() plus the reserved space.
+  [[nodiscard]] uint64_t allocated_bytes() const { return older_bytes_ + allocated_; }
+  /// bytes() plus the segments that this writer has dropped. It never decreases.
+  [[nodiscard]] uint64_t cumulative_bytes() const { return dropped_bytes_ + bytes(); }
   /// The oldest record in the log.
   [[nodiscard]] uint64_t first() const { return segments_.front().first; }
   [[nodiscard]] size_t segments() const { return segments_.size(); }
@@ -134,6 +142,7 @@ class WalWriter {
 
   std::deque<Segment> segments_;  // oldest first
   uint64_t older_bytes_ = 0;
+  uint64_t dropped_bytes_ = 0;
   DiskFilePtr newest_;
   DiskFilePtr older_;  // the segment before the newest, until it is durable
   bool names_unsynced_ = false;

@@ -114,6 +114,11 @@ uint64_t SimDisk::UsedBytes() const {
   return used;
 }
 
+uint64_t SimDisk::FreeBytes() const {
+  const uint64_t size = std::min(capacity_bytes, uint64_t{1} << 50);
+  return size - std::min(size, UsedBytes());
+}
+
 const std::string& SimDisk::Contents(const std::string& path) const {
   const auto found = names_.find(path);
   CHECK(found != names_.end() && found->second);
@@ -146,17 +151,17 @@ Result<DiskFilePtr> SimDisk::OpenNow(const std::string& path, Mode mode) {
 Result<DiskFilePtr> SimDisk::OpenFile(const std::string& path, Mode mode) {
   const auto found = names_.find(path);
   InodePtr inode = found == names_.end() ? nullptr : found->second;
-  if (mode == Mode::kCreate) {
+  if (Creates(mode)) {
     TRY_VOID(UsePower());
   }
   if (inode == nullptr) {
-    if (mode != Mode::kCreate || !IsDirectory(DirectoryOf(path))) return Missing("open", path);
+    if (!Creates(mode) || !IsDirectory(DirectoryOf(path))) return Missing("open", path);
     inode = std::make_shared<SimInode>();
     Change({.directory = DirectoryOf(path), .from = "", .to = path, .inode = inode});
-  } else if (mode == Mode::kCreate) {
+  } else if (Creates(mode)) {
     inode->Truncate(0);
   }
-  return DiskFilePtr(new SimFile(*this, path, std::move(inode), mode != Mode::kRead));
+  return DiskFilePtr(new SimFile(*this, path, std::move(inode), mode));
 }
 
 Result<void> SimDisk::RenameNow(const std::string& from, const std::string& to) {
@@ -244,7 +249,7 @@ void SimDisk::FinishChangesOf(const std::string& path) {
 
 void SimDisk::Open(std::string path, Mode mode, OpenDone done) {
   const auto open = [this, path, mode] { return OpenFile(path, mode); };
-  if (mode == Mode::kCreate) return BeginChange(path, "", open, std::move(done));
+  if (Creates(mode)) return BeginChange(path, "", open, std::move(done));
   FinishChangesOf(path);
   Begin([open, done = std::move(done)] { done(open()); }, [] {});
 }
@@ -265,6 +270,12 @@ void SimDisk::SyncDirectory(std::string directory, Done done) {
           if (Chance(500)) std::ignore = SyncDirectoryNow(directory);
         },
         kSyncs);
+}
+
+void SimDisk::MeasureFree(std::string /*directory*/, MeasureDone done) {
+  // The kernel answers from memory, so this is never slow.
+  calls_.push_back({next_number_++, clock_.MonotonicUs(), 0, kOthers,
+                    [this, done = std::move(done)] { done(FreeBytes()); }, [] {}});
 }
 
 // Contents

@@ -73,6 +73,7 @@ class SimDisk final : public Disk {
   bool reserves = true;
 
   [[nodiscard]] uint64_t UsedBytes() const;
+  [[nodiscard]] uint64_t FreeBytes() const;
   [[nodiscard]] const SimDiskCounts& counts() const { return counts_; }
   /// The contents of a file as processes see them. The file must exist.
   [[nodiscard]] const std::string& Contents(const std::string& path) const;
@@ -82,6 +83,7 @@ class SimDisk final : public Disk {
   void Rename(std::string from, std::string to, Done done) override;
   void Remove(std::string path, Done done) override;
   void SyncDirectory(std::string directory, Done done) override;
+  void MeasureFree(std::string directory, MeasureDone done) override;
   [[nodiscard]] Result<DiskFilePtr> OpenNow(const std::string& path, Mode mode) override;
   [[nodiscard]] Result<void> RenameNow(const std::string& from, const std::string& to) override;
   [[nodiscard]] Result<void> RemoveNow(const std::string& path) override;

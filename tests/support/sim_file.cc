@@ -28,10 +28,14 @@ void SimFile::Write(uint64_t offset, std::string bytes, Then then, WriteDone don
     if (size == shared->size()) std::ignore = part(size);
   };
   const auto end = [this_disk = &disk_, inode = inode_, path = path_, open = open_, offset, shared,
-                    part, writable = writable_, then, done = std::move(done)] {
+                    part, writable = writable_, is_bulk = is_bulk_, then, done = std::move(done)] {
     Result<void> result;
     if (!writable) {
       result = Fail(Code::kIo, "cannot write to {}: Bad file descriptor", path);
+    } else if (is_bulk && this_disk->FreeBytes() <
+                              shared->size() + Disk::BulkSpareBytes(offset + shared->size())) {
+      ++this_disk->counts_.full;
+      result = Fail(Code::kNoSpace, "cannot write to {}: No space left on device", path);
     } else if (this_disk->Chance(this_disk->faults.write_fails)) {
       const uint64_t size = this_disk->random_.Below(shared->size() + 1);
       std::ignore = part(SimInode::WholeSectors(offset, size));

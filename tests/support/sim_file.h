@@ -10,11 +10,12 @@ namespace cloakroom {
 /// An open file of a SimDisk. The disk must exist longer.
 class SimFile final : public DiskFile {
  public:
-  SimFile(SimDisk& disk, std::string path, std::shared_ptr<SimInode> inode, bool writable)
+  SimFile(SimDisk& disk, std::string path, std::shared_ptr<SimInode> inode, Disk::Mode mode)
       : disk_(disk),
         path_(std::move(path)),
         inode_(std::move(inode)),
-        writable_(writable),
+        writable_(mode != Disk::Mode::kRead),
+        is_bulk_(mode == Disk::Mode::kCreateBulk),
         open_(std::make_shared<bool>(true)) {}
 
   void Write(uint64_t offset, std::string bytes, Then then, WriteDone done) override;
@@ -39,6 +40,7 @@ class SimFile final : public DiskFile {
   const std::string path_;
   const std::shared_ptr<SimInode> inode_;
   const bool writable_;
+  const bool is_bulk_;
   const std::shared_ptr<bool> open_;  // false after Close: then operations do not call back
 };
 

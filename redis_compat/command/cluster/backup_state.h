@@ -50,4 +50,10 @@ inline constexpr const char* kLastBackupSetting = "last-backup";
   return {};
 }
 
+/// False from a failed backup on this node until the next good one, wherever that is taken.
+[[nodiscard]] inline bool IsLastBackupGood(const PersistenceStatus& status,
+                                           const ClusterControl* cluster) {
+  return status.last_backup_good || LastBackupMs(status, cluster) > status.last_backup_ended_ms;
+}
+
 }  // namespace cloakroom

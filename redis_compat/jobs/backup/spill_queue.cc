@@ -20,7 +20,7 @@ void SpillQueue::Push(std::string bytes) {
 }
 
 void SpillQueue::OpenFile() {
-  env_.disk->Open(path_, Disk::Mode::kCreate,
+  env_.disk->Open(path_, Disk::Mode::kCreateBulk,
                   [this, alive = std::weak_ptr(alive_)](Result<DiskFilePtr> file) {
                     if (!alive.expired() && file) file_ = *std::move(file);
                   });

@@ -58,8 +58,6 @@ void WriteSnapshots(const PersistenceStatus& status, InfoText& info) {
   info.Field("rdb_last_load_keys_loaded", status.loaded_entries);
   info.Field("image_bytes", status.snapshot_bytes);
   info.Field("backup_in_progress", status.saving_backup ? 1 : 0);
-  info.Field("last_backup_status", Outcome(status.last_backup_good));
-  info.Field("last_backup", status.last_backup);
 }
 
 void WriteLog(const PersistenceStatus& status, InfoText& info) {
@@ -95,9 +93,13 @@ void InfoPersistence(CommandContext& ctx, const InfoFields& /*fields*/, InfoText
   info.Field("loading", status.loading ? 1 : 0);
   info.Field("async_loading", 0);
   WriteSnapshots(status, info);
+  info.Field("last_backup_status", Outcome(IsLastBackupGood(status, ctx.server.cluster)));
+  info.Field("last_backup", status.last_backup);
   info.Field("last_backup_time", LastBackupMs(status, ctx.server.cluster) / 1000);
   WriteLog(status, info);
   info.Field("disk_status", DiskStateName(status.disk_state));
+  info.Field("disk_available_bytes", status.disk_available_bytes);
+  info.Field("disk_recommended_bytes", status.disk_recommended_bytes);
   if (status.loading) WriteLoading(status, info);
 }
 

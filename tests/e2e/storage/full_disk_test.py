@@ -19,10 +19,10 @@ from slow import slow
 
 class FullDiskTest(InFolder):
     @contextlib.contextmanager
-    def small_disk(self):
+    def small_disk(self, size="24m"):
         mount = os.path.join(self.folder, "small")
         os.mkdir(mount)
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=24m", "tmpfs", mount], check=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", mount], check=True)
         try:
             yield mount
         finally:
@@ -135,6 +135,36 @@ class FullDiskTest(InFolder):
             client = self.start("--save", "", folder=mount)
             self.assertEqual(client.call("GET", "after"), b"1")
             self.assertEqual(client.call("EXISTS", f"k{written - 1}"), 1)
+            self.server.stop()
+
+    def test_a_disk_for_two_snapshots_is_enough_but_raises_a_warning(self):
+        with self.small_disk("72m") as mount:
+            client = self.start("--maxmemory", "72mb", "--auto-aof-rewrite-percentage", "0",
+                                folder=mount)
+            wait_for(lambda: b"disk is too small" in client.call("INFO", "warnings"))
+            for number in range(36):
+                client.call("SET", number % 24, os.urandom(1 << 20))
+                if number % 4 == 3:
+                    client.call("BGREWRITEAOF")
+                    wait_for(lambda: info(client, "rdb_changes_since_last_save") == "0")
+            self.assertIn(b"removed to make room", client.call("INFO", "warnings"))
+            subprocess.run(["mount", "-o", "remount,size=360m", mount], check=True)
+            wait_for(lambda: b"warning_count:0" in client.call("INFO", "warnings"))
+            kill(self.server)
+            self.assertEqual(self.start(folder=mount).call("DBSIZE"), 24)
+            self.server.stop()
+
+    def test_snapshots_and_backups_leave_the_last_space_to_the_log(self):
+        with self.small_disk("46m") as mount:
+            client = self.start("--auto-aof-rewrite-percentage", "0", folder=mount)
+            for number in range(20):
+                client.call("SET", number, os.urandom(1 << 20))
+            for command in (("SAVE",), ("BACKUP", "copy")):
+                with self.assertRaises(ReplyError):
+                    client.call(*command)
+                self.assertEqual(client.call("SET", "a", os.urandom(1 << 20)), b"OK")
+            self.assertIn("No space left", self.server.log())
+            self.assertNotIn("Writes are refused", self.server.log())
             self.server.stop()
 
 

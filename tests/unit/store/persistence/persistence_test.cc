@@ -99,6 +99,17 @@ TEST_F(PersistenceTest, ALongLogAsksForAnImage) {
   EXPECT_EQ(node.persistence->status().saves, 1U);
 }
 
+// Dropped segments must not hide the log's growth, or each restart would replay more than the last.
+TEST_F(PersistenceTest, TheLogSinceTheNewestSnapshotStaysShort) {
+  node.options.log_bytes_min = 4000;
+  ASSERT_TRUE(node.Start());
+  for (int i = 0; i < 300; ++i) {
+    const uint64_t sequence = node.Put("key", std::string(400, 'v'));
+    node.Pass(50);
+    ASSERT_LE(sequence - node.persistence->status().last_save_sequence, 10U);
+  }
+}
+
 // The directory keeps `images_kept` images, and the log since the oldest of them. An older image
 // can replace a newer one that is damaged.
 TEST_F(PersistenceTest, KeepsImagesAndTheLogBehindTheOldest) {
