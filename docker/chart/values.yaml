@@ -4,7 +4,7 @@ shards: 2  # the largest tested cluster has 256 pods
 replicas: 1  # per shard, besides the primary. There are shards * (1 + replicas) pods, at least 3
 maxmemory: 1gb  # per pod, in mb or gb
 
-# Additional server options, such as `maxmemory-policy: allkeys-lru`.
+# Additional server options, such as `maxmemory-policy: sessions-anonymous-first`.
 config: {}
 
 # Cluster-wide settings, applied with CLUSTER SET.
@@ -30,7 +30,7 @@ tls:
 
 persistence:
   enabled: true  # false: a replaced pod starts empty and does a full resync
-  size: 10Gi
+  size: 10Gi  # five times maxmemory, or more
   storageClass: ""
 
 # A CronJob that runs `cloakroom-cli backup create`.

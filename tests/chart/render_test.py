@@ -3,6 +3,7 @@
 
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -77,6 +78,19 @@ class Render(unittest.TestCase):
                        "image.repository=host/store:1@sha256,image.tag=abc"):
             with self.subTest(values):
                 self.render("--set", values)
+
+    def test_the_notes_warn_of_a_small_volume(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            # helm template leaves out the notes, so a copy of the chart puts them into an object.
+            chart = shutil.copytree(CHART, pathlib.Path(folder, "chart"))
+            (chart / "templates/notes.yaml").write_text(
+                'notes: {{ include "cloakroom/templates/NOTES.txt" . | quote }}')
+            for values, advice in (("maxmemory=2gb", []), ("maxmemory=10gb", ["51200Mi"]),
+                                   ("maxmemory=160mb,persistence.size=160Mi", ["800Mi"]),
+                                   ("maxmemory=10gb,persistence.enabled=false", [])):
+                text = self.run_program("helm", "template", chart, "--kube-version=1.35.0",
+                                        "--set", values)
+                self.assertEqual(re.findall(r"persistence.size to at least (\w+)", text), advice)
 
     def test_generated_secrets_are_protected_and_say_how_to_keep_them(self) -> None:
         text = self.render("--show-only=templates/secrets.yaml", "--set=tls.enabled=true")
