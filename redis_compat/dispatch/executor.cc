@@ -128,6 +128,23 @@ void Executor::AskForSafety(const CommandContext& ctx, size_t from, size_t to) {
   }
 }
 
+/// Commits the batch of a handler that has succeeded.
+inline void Executor::Commit(const CommandContext& ctx, Args args, bool of_script) {
+  buffers_.Debit(kBatchCopies * batch_.bytes().size());
+  const AckLevel required = batch_.required();
+  if ((ctx.command.spec->flags & kReadonly) != 0 && !of_script && !ctx.client.multi.in_exec &&
+      OnlySlides(batch_))
+    ++read_slides_;
+  ctx.client.reply.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
+  acks_.RecordChange(ctx.ack);
+  if (required != AckLevel::kMemory) [[unlikely]]
+    AskForRequired(shard_, acks_, required);
+  if (ctx.free_at_once) [[unlikely]]
+    shard_.keys().SweepDetached();
+  if (ctx.restored_clock) [[unlikely]]
+    RestoreAccessClock(ctx, args[static_cast<size_t>(ctx.command.spec->keys.first)]);
+}
+
 void Executor::Call(ClientState& client, Args args, const Command& command, const KeyRef& first_key,
                     const SessionKey* first_token, std::string& out) {
   const int64_t began_us = StartTiming();
@@ -189,19 +206,7 @@ void Executor::Call(ClientState& client, Args args, const Command& command, cons
     key_events_.pending().KeepMisses(start);
     AppendError(out, done.error());
   } else if (!batch_.empty()) {
-    buffers_.Debit(kBatchCopies * batch_.bytes().size());
-    const AckLevel required = batch_.required();
-    if ((command.spec->flags & kReadonly) != 0 && !of_script && !client.multi.in_exec &&
-        OnlySlides(batch_))
-      ++read_slides_;
-    client.reply.written = of_script ? scripts_->Commit(batch_) : shard_.Commit(batch_);
-    acks_.RecordChange(ctx.ack);
-    if (required != AckLevel::kMemory) [[unlikely]]
-      AskForRequired(shard_, acks_, required);
-    if (ctx.free_at_once) [[unlikely]]
-      shard_.keys().SweepDetached();
-    if (ctx.restored_clock) [[unlikely]]
-      RestoreAccessClock(ctx, args[static_cast<size_t>(command.spec->keys.first)]);
+    Commit(ctx, args, of_script);
   }
   if (((command.spec->flags & (kEndsSessions | kTableCommand)) != 0 || ctx.ends_login) && done)
       [[unlikely]]

@@ -111,6 +111,7 @@ class Executor {
   [[nodiscard]] bool FitsLog() const {
     return batch_.empty() || shard_.HasLogSpace(batch_.bytes().size());
   }
+  void Commit(const CommandContext& ctx, Args args, bool of_script);
   void AskForSafety(const CommandContext& ctx, size_t from, size_t to);
   void BeginAudit(const ClientState& client, const Command& command, Args args);
   void TrackRead(const ClientState& client, const CommandSpec& spec, Args args);
