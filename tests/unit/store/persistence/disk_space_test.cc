@@ -56,7 +56,8 @@ TEST_F(DiskSpaceTest, OlderSnapshotStaysWhileThreeFit) {
 }
 
 TEST_F(DiskSpaceTest, OlderSnapshotGoesOnlyWhenItsSpaceIsNeeded) {
-  StartWithTwoSnapshots(kMb + kMb / 16);
+  node.options.log_reserve_bytes = kMb / 2;
+  StartWithTwoSnapshots(2 * kMb);
   node.Pass(3000);
   EXPECT_THAT(node.Files(), ElementsAre(older, newer));
   const std::string third = Save();
