@@ -35,6 +35,8 @@ def main() -> None:
     parser.add_argument("nodes", nargs="*", metavar="HOST:PORT",
                         default=[f"{env('STORE_HOST', '127.0.0.1')}:{env('STORE_PORT', '6379')}"],
                         help="a server, or nodes of a cluster (127.0.0.1:6379)")
+    parser.add_argument("--cacert", metavar="FILE",
+                        help="connect to Cloakroom by TLS, and trust this certificate authority")
     parser.add_argument("--bind", default="127.0.0.1", help="where the site listens (127.0.0.1)")
     parser.add_argument("--port", type=int, default=8080, help="0: a free one (8080)")
     parser.add_argument("--proxy", metavar="IP", help="the proxy that serves the site by HTTPS")
@@ -44,9 +46,11 @@ def main() -> None:
                         help="how long a copy works all the same (600)")
     options = parser.parse_args()
 
+    tls = {"connection_class": redis.SSLConnection, "ssl_ca_certs": options.cacert,
+           "ssl_check_hostname": True} if options.cacert else {}
     try:
         client = cloakroom.any_node(options.nodes, username=env("STORE_USER"),
-                                    password=env("STORE_PASSWORD"))
+                                    password=env("STORE_PASSWORD"), **tls)
         # The history tells why a session has ended. An eleventh device ends the oldest.
         client.execute_command("SESSION.POLICY", NAMESPACE, "SET", "history", "30d", "max", 10)
     except (redis.RedisError, ValueError) as error:
